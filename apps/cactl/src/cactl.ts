@@ -1,9 +1,9 @@
 /** The table of cactl's commands. Each command's flags and help are in its own file. */
 import type { CommandLine } from '@cluster/cli'
-import { type Context, globalFlags } from './context.ts'
+import { type CactlContext, globalFlags } from './context.ts'
 import { version } from './version.ts'
 
-export const cactl: CommandLine<Context, typeof globalFlags> = {
+export const cactl: CommandLine<CactlContext, typeof globalFlags> = {
   program: 'cactl',
   version,
   summary: 'A certificate authority for your machines, in the files of etcd-ca.',
@@ -20,43 +20,43 @@ export const cactl: CommandLine<Context, typeof globalFlags> = {
       name: 'init',
       section: 'Authority',
       summary: 'Make the authority',
-      load: async () => (await import('./commands/init.ts')).init,
+      load: async () => (await import('./commands/init.ts')).initCommand,
     },
     {
       name: 'new-cert',
       section: 'Certificates',
       summary: 'Make a key and a request',
-      load: async () => (await import('./commands/new-cert.ts')).newCert,
+      load: async () => (await import('./commands/new-cert.ts')).newCertCommand,
     },
     {
       name: 'sign',
       section: 'Certificates',
       summary: 'Sign a request',
-      load: async () => (await import('./commands/sign.ts')).sign,
+      load: async () => (await import('./commands/sign.ts')).signCommand,
     },
     {
       name: 'renew',
       section: 'Certificates',
       summary: 'Make a new certificate for the same key',
-      load: async () => (await import('./commands/renew.ts')).renew,
+      load: async () => (await import('./commands/renew.ts')).renewCommand,
     },
     {
       name: 'revoke',
       section: 'Certificates',
       summary: 'Shut a machine or a person out',
-      load: async () => (await import('./commands/revoke.ts')).revoke,
+      load: async () => (await import('./commands/revoke.ts')).revokeCommand,
     },
     {
       name: 'crl',
       section: 'Authority',
       summary: 'Make and print the revocation list',
-      load: async () => (await import('./commands/revoke.ts')).printRevocationList,
+      load: async () => (await import('./commands/revoke.ts')).crlCommand,
     },
     {
       name: 'rotate-ca',
       section: 'Authority',
       summary: 'Replace the authority without an interruption',
-      load: async () => (await import('./commands/rotate-ca.ts')).rotateAuthority,
+      load: async () => (await import('./commands/rotate-ca.ts')).rotateCaCommand,
     },
     {
       name: 'chain',
@@ -68,7 +68,7 @@ export const cactl: CommandLine<Context, typeof globalFlags> = {
       name: 'bundle',
       section: 'Files',
       summary: 'Print the certificate file for a server',
-      load: async () => (await import('./commands/chain.ts')).caBundleCommand,
+      load: async () => (await import('./commands/chain.ts')).bundleCommand,
     },
     {
       name: 'export',
@@ -86,13 +86,13 @@ export const cactl: CommandLine<Context, typeof globalFlags> = {
       name: 'inspect',
       section: 'Look',
       summary: 'Show what is in a certificate',
-      load: async () => (await import('./commands/inspect.ts')).inspect,
+      load: async () => (await import('./commands/inspect.ts')).inspectCommand,
     },
     {
       name: 'verify',
       section: 'Look',
       summary: 'Say what is wrong with a certificate',
-      load: async () => (await import('./commands/verify.ts')).verify,
+      load: async () => (await import('./commands/verify.ts')).verifyCommand,
     },
   ],
 }

@@ -11,7 +11,7 @@ import {
 import { Depot } from '@cluster/pki/files'
 import { createPassphraseReader, type PassphraseReader } from './passphrases.ts'
 
-export type Context = {
+export type CactlContext = {
   readonly io: Io
   readonly depot: Depot
   readonly passphrases: PassphraseReader
@@ -27,9 +27,9 @@ export const globalFlags = {
 }
 
 /** Declares a command. A usage error exits with 1, as in etcd-ca. */
-export const cactlCommand = <F extends Flags = Record<never, never>>(
-  declaration: CommandDeclaration<Context, F>,
-): Command<Context> => defineCommand({ usageExitCode: 1, ...declaration })
+export const defineCactlCommand = <F extends Flags = Record<never, never>>(
+  declaration: CommandDeclaration<CactlContext, F>,
+): Command<CactlContext> => defineCommand({ usageExitCode: 1, ...declaration })
 
 export type ProcessDependencies = {
   readonly io: Io
@@ -41,7 +41,7 @@ export type ProcessDependencies = {
 export const createCommandContext = (
   { io, now, ask }: ProcessDependencies,
   settings: FlagValues<typeof globalFlags>,
-): Context => ({
+): CactlContext => ({
   io,
   now,
   depot: new Depot(settings.depotPath),

@@ -4,13 +4,13 @@ import { readFile } from 'node:fs/promises'
 import { fetchServerCertificates } from '@cluster/http'
 import { type Certificate, PkiError, readCertificate, readCertificates } from '@cluster/pki'
 import { isClusterError } from '@cluster/prelude'
-import type { Context } from './context.ts'
+import type { CactlContext } from './context.ts'
 
 /** Whether the argument is the URL of a server, whose certificate is then fetched. */
 export const isServerUrl = (name: string): boolean => /^https:\/\//i.test(name)
 
 /** The certificate that the argument names, followed by the rest of its chain. */
-export async function resolveCertificateChain({ depot }: Context, name: string): Promise<Chain> {
+export async function resolveCertificateChain({ depot }: CactlContext, name: string): Promise<Chain> {
   if (isServerUrl(name)) return atLeastOne((await fetchServerCertificates(name)).map(readCertificate), name)
   if (name === 'ca') return [await depot.readAuthorityCertificate()]
   try {

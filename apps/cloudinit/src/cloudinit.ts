@@ -4,15 +4,15 @@ import { existsSync, readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import type { Io } from '@cluster/cli'
 import {
-  type Addresses,
   addressEnvVariable,
   addressPlaceholders,
   type CloudConfigFinding,
+  type MachineAddresses,
   planCloudConfig,
 } from '@cluster/cloud-config'
 import { backoffMs, type Clock } from '@cluster/prelude'
 import { applySteps } from './apply-steps.ts'
-import { help, readFlags, type Settings } from './flags.ts'
+import { type CloudinitSettings, help, readFlags } from './flags.ts'
 import type { RunProgram } from './host.ts'
 import { createHttpGet, type HttpGet } from './http-get.ts'
 import { withImplicitSteps } from './implicit-steps.ts'
@@ -33,7 +33,7 @@ export type CloudinitInput = {
 export async function runCloudinit(argv: readonly string[], input: CloudinitInput): Promise<number> {
   const { io, clock, signal } = input
   const complain = (line: string): void => io.stderr.write(`${line}\n`)
-  let settings: Settings
+  let settings: CloudinitSettings
   try {
     settings = readFlags(argv, () => textOf(`${input.root}/proc/cmdline`))
   } catch (error) {
@@ -72,7 +72,7 @@ export async function runCloudinit(argv: readonly string[], input: CloudinitInpu
 }
 
 type Applying = CloudinitInput &
-  Settings & {
+  CloudinitSettings & {
     readonly source: DataSource
     readonly userData: UserData
     readonly get: HttpGet
@@ -167,7 +167,7 @@ async function firstAvailableSource(
 }
 
 /** Precedence of addresses: the platform's metadata, then the process environment, then /etc/environment. */
-function addressesOf(platform: Addresses = {}, env: Io['env'], environment: string): Addresses {
+function addressesOf(platform: MachineAddresses = {}, env: Io['env'], environment: string): MachineAddresses {
   return Object.fromEntries(
     addressPlaceholders.flatMap((name) => {
       const variable = addressEnvVariable(name)

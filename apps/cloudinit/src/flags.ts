@@ -94,7 +94,7 @@ const oems: Readonly<Record<string, readonly DataSource[]>> = {
   packet: [createPacketSource('https://metadata.packet.net/')],
 }
 
-export type Settings = {
+export type CloudinitSettings = {
   readonly sources: readonly DataSource[]
   readonly workspace: string
   readonly keyLabel: string
@@ -103,7 +103,7 @@ export type Settings = {
 }
 
 /** @throws Error for an unknown flag, an invalid value or an operand */
-export function readFlags(argv: readonly string[], kernelCommandLine: () => string): Settings {
+export function readFlags(argv: readonly string[], kernelCommandLine: () => string): CloudinitSettings {
   const parsed = parseFlags(flags, argv, goSyntax)
   if (!parsed.ok) throw new Error(describeFlagError(parsed.error).message)
   const { flags: values, given, args } = createInvocation(flags, parsed.value)

@@ -1,6 +1,6 @@
 /** Data sources: where a machine gets its document and its platform's metadata. docs/rules/cloud-config.md §10. */
 import { existsSync, readFileSync } from 'node:fs'
-import type { Addresses } from '@cluster/cloud-config'
+import type { MachineAddresses } from '@cluster/cloud-config'
 import * as v from 'valibot'
 import type { HttpGet } from './http-get.ts'
 
@@ -9,7 +9,7 @@ export type UserData = {
   readonly hostname?: string | undefined
   /** SSH keys for the user `core`. */
   readonly keys?: readonly string[] | undefined
-  readonly addresses?: Addresses | undefined
+  readonly addresses?: MachineAddresses | undefined
 }
 
 /** A data source. `fetch` returns `undefined` while the source is unavailable. */

@@ -10,7 +10,7 @@ import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import { encodeText } from '@cluster/unit-file'
 import * as v from 'valibot'
 
-export type RootAndWorkspace = { readonly root: string; readonly workspace: string }
+export type WrittenFilesLocation = { readonly root: string; readonly workspace: string }
 
 /** Schema of the record of written files: user-data source → path → hash. A damaged part counts as empty. */
 const writtenFiles = v.pipe(
@@ -25,7 +25,7 @@ const hashOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes)
 
 /** The files that an earlier cloud-config from the same data source wrote and the current one does not. */
 export function obsoleteFiles(
-  { root, workspace }: RootAndWorkspace,
+  { root, workspace }: WrittenFilesLocation,
   source: string,
   steps: readonly ProvisioningStep[],
 ): readonly string[] {

@@ -3,7 +3,7 @@
 import { flagName } from '@cluster/cli'
 import { formatIp4, type Ip4, parseIp4 } from '@cluster/subnet'
 import { usageError } from './errors.ts'
-import type { flags } from './flag-table.ts'
+import type { daemonFlags } from './flag-table.ts'
 import type { FlanneldFlagValues } from './flags.ts'
 
 /** The store's endpoints and credentials. */
@@ -70,7 +70,7 @@ function publicIpOf(settings: FlanneldFlagValues): Ip4 | undefined {
 }
 
 /** Names the flag or environment variable that set a value, for error messages. */
-function placeOf({ sources }: FlanneldFlagValues, name: keyof typeof flags): string {
+function placeOf({ sources }: FlanneldFlagValues, name: keyof typeof daemonFlags): string {
   const source = sources[name]
   return source.kind === 'environment' ? source.variable : `--${flagName(name)}`
 }

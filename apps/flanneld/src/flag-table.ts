@@ -92,7 +92,7 @@ export const flagGroups = {
   'health and log': watching,
 }
 
-export const flags = { ...storeFlags, ...externalInterface, ...thisMachine, ...lease, ...watching }
+export const daemonFlags = { ...storeFlags, ...externalInterface, ...thisMachine, ...lease, ...watching }
 
 /** The global flags of the commands, which share them with the daemon. */
 export const subcommandFlags = {
@@ -102,7 +102,7 @@ export const subcommandFlags = {
   ...storeFlags,
 }
 
-const { iface, ifaceRegex, ifaceCanReach, publicIp, ipMasq, filter, iptablesForwardRules } = flags
+const { iface, ifaceRegex, ifaceCanReach, publicIp, ipMasq, filter, iptablesForwardRules } = daemonFlags
 
 /** The daemon's flags that `status`, `check` and `plan` need to inspect the machine when no daemon is running. */
 export const interfaceAndFirewallFlags = {

@@ -1,7 +1,7 @@
 import { flagName } from '@cluster/cli'
 import { expect, it } from 'vitest'
-import { flags } from './flag-table.ts'
-import { type FlagParseResult, readFlags, usage } from './flags.ts'
+import { daemonFlags } from './flag-table.ts'
+import { daemonHelpText, type FlagParseResult, readFlags } from './flags.ts'
 
 const read = (argv: readonly string[], environment: Record<string, string> = {}): FlagParseResult =>
   readFlags(argv, environment, ['status', 'check'], 'the version\n')
@@ -76,9 +76,9 @@ it('refuses a variable that cannot be right, and names one that is nearly known'
 
 it('prints version and help wherever they stand', () => {
   expect(read(['--iface=eth0', '-version'])).toEqual({ kind: 'print', text: 'the version\n' })
-  expect(read(['-h'])).toEqual({ kind: 'print', text: usage })
+  expect(read(['-h'])).toEqual({ kind: 'print', text: daemonHelpText })
 })
 
 it('helps with every flag', () => {
-  for (const name of Object.keys(flags)) expect(usage).toContain(`--${flagName(name)}`)
+  for (const name of Object.keys(daemonFlags)) expect(daemonHelpText).toContain(`--${flagName(name)}`)
 })

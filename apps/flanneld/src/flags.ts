@@ -1,11 +1,11 @@
 /** Reads flanneld's flags and environment, with flannel's error messages. Pure. */
 import { type Flag, type FlagSetting, flagName, type ParsedFlags } from '@cluster/cli'
-import { type ConfigInput, type GoConfigNotice, type GoConfigResult, readGoConfig } from '@cluster/daemon/flags'
+import { type ConfigInput, type GoFlagNotice, type GoFlagsResult, readGoStyleFlags } from '@cluster/daemon/flags'
 import { nearestWord } from '@cluster/prelude'
-import { environmentPrefix, flagGroups, flags, ignoredFlags, unsupportedFlags } from './flag-table.ts'
+import { daemonFlags, environmentPrefix, flagGroups, ignoredFlags, unsupportedFlags } from './flag-table.ts'
 
 /** The value of every flag, and where it comes from. */
-export type FlanneldFlagValues = ParsedFlags<typeof flags>
+export type FlanneldFlagValues = ParsedFlags<typeof daemonFlags>
 
 export type FlagParseResult =
   | { readonly kind: 'run'; readonly settings: FlanneldFlagValues; readonly warnings: readonly string[] }
@@ -20,7 +20,7 @@ export type FlagParseResult =
 const seeHelp = 'flanneld --help lists every flag'
 
 const declaration = {
-  options: flags,
+  options: daemonFlags,
   environmentPrefix,
   ignored: ignoredFlags,
   isRefused: (flag: string) => refusalOf(flag) !== undefined,
@@ -37,21 +37,25 @@ export function readFlags(
   commands: readonly string[],
   version: string,
 ): FlagParseResult {
-  return outcomeOf(readGoConfig(declaration, { argv, environment }), commands, version)
+  return outcomeOf(readGoStyleFlags(declaration, { argv, environment }), commands, version)
 }
 
 /** The daemon's settings from the environment and from flags that a command has parsed. */
 export const readFlagsWithEnvironment = (
   environment: ConfigInput['environment'],
   preset: ReadonlyMap<string, FlagSetting>,
-): FlagParseResult => outcomeOf(readGoConfig(declaration, { argv: [], environment }, preset), [], '')
+): FlagParseResult => outcomeOf(readGoStyleFlags(declaration, { argv: [], environment }, preset), [], '')
 
-function outcomeOf(read: GoConfigResult<typeof flags>, commands: readonly string[], version: string): FlagParseResult {
+function outcomeOf(
+  read: GoFlagsResult<typeof daemonFlags>,
+  commands: readonly string[],
+  version: string,
+): FlagParseResult {
   switch (read.kind) {
     case 'run':
       return applyRemarks(read, read.remarks)
     case 'help':
-      return { kind: 'print', text: usage }
+      return { kind: 'print', text: daemonHelpText }
     case 'version':
       return { kind: 'print', text: version }
     case 'malformed':
@@ -80,7 +84,7 @@ function outcomeOf(read: GoConfigResult<typeof flags>, commands: readonly string
   }
 }
 
-function applyRemarks(settings: FlanneldFlagValues, remarks: readonly GoConfigNotice[]): FlagParseResult {
+function applyRemarks(settings: FlanneldFlagValues, remarks: readonly GoFlagNotice[]): FlagParseResult {
   const warnings: string[] = []
   for (const remark of remarks) {
     if (remark.kind === 'refused-variable') {
@@ -109,7 +113,7 @@ function unknownOperand(word: string, commands: readonly string[]): FlagParseRes
 }
 
 /** The whole help text. */
-export const usage = `usage: flanneld [flags]
+export const daemonHelpText = `usage: flanneld [flags]
        flanneld COMMAND [flags]
 
 Gives this machine a subnet of the overlay, and sets the routes to all others.

@@ -6,11 +6,11 @@ import {
   type Io,
   type ParsedFlags,
   runCommandLine,
-  withDefaults,
+  withFlagDefaults,
 } from '@cluster/cli'
 import type { FlanneldCommandContext } from './command.ts'
 import { buildStoreConfig, listNetworkSubnetFiles } from './config.ts'
-import { environmentPrefix, flags, subcommandFlags } from './flag-table.ts'
+import { daemonFlags, environmentPrefix, subcommandFlags } from './flag-table.ts'
 import { hostAdapters } from './machine-ports.ts'
 import { version } from './version.ts'
 
@@ -98,7 +98,7 @@ export function createCommandContext(
       source.kind === 'default' ? [] : [[key, { value: Reflect.get(values, key), source }] as const],
     ),
   )
-  const settings = withDefaults(flags, globals)
+  const settings = withFlagDefaults(daemonFlags, globals)
   const [networks, store] = [listNetworkSubnetFiles(settings), buildStoreConfig(settings)]
   return { io, networks, store, globals, machine: hostAdapters, signal }
 }

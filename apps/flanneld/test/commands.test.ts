@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { memoryIo, runCommandLine } from '@cluster/cli'
-import { createModelKernel, emptyState, type ModelKernel } from '@cluster/linux-net/state'
+import { createModelKernel, emptyNetworkState, type ModelKernel } from '@cluster/linux-net/state'
 import { createManualClock, createModelKv, type ModelKv } from '@cluster/testing'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { commandNames } from '../src/command-names.ts'
@@ -149,7 +149,7 @@ describe('where no daemon runs', () => {
   beforeEach(async () => {
     kv = createModelKv({ clock: createManualClock() })
     kernel = createModelKernel({
-      initial: { ...emptyState, links: [{ name: 'eth0', kind: '', mtu: 1500, up: true }] },
+      initial: { ...emptyNetworkState, links: [{ name: 'eth0', kind: '', mtu: 1500, up: true }] },
     })
     await kv.put(`${prefix}/config`, '{"Network":"10.1.0.0/16","Backend":{"Type":"host-gw"}}')
     await kv.put(`${prefix}/subnets/10.1.9.0-24`, JSON.stringify(peer))

@@ -38,7 +38,7 @@ type Host = {
  */
 export type RunProgram = (argv: readonly [string, ...string[]], signal: AbortSignal) => Promise<number | undefined>
 
-export type Context = {
+export type CommandContext = {
   readonly io: Io
   /** Values of the global flags. */
   readonly settings: GlobalFlagValues
@@ -57,8 +57,8 @@ export type Context = {
   /** Fires on SIGINT or SIGTERM. */
   readonly signal: AbortSignal
   /** Creates the client from the global flags. @throws FleetApiError, FleetctlError */
-  readonly openFleet: (context: Context) => Promise<FleetClient & AsyncDisposable>
+  readonly openFleet: (context: CommandContext) => Promise<FleetClient & AsyncDisposable>
 }
 
 /** The context of a command that talks to fleetd: the common dependencies, plus an open API client. */
-export type EtcdClientState = Context & { readonly fleet: FleetClient }
+export type FleetContext = CommandContext & { readonly fleet: FleetClient }

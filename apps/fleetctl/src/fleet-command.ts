@@ -11,12 +11,12 @@ import {
 } from '@cluster/cli'
 import { isQuadletArgument } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
-import type { Context, EtcdClientState } from './context.ts'
+import type { CommandContext, FleetContext } from './context.ts'
 import type { QuadletArguments, QuadletCommandKind } from './files/quadlet-files.ts'
 import { unitCompletionArgs } from './flags.ts'
 import { printFailure, printHint, printStderr } from './print/messages.ts'
 
-type FleetCommandDeclaration<F extends Flags> = CommandDeclaration<EtcdClientState, F> & {
+type FleetCommandDeclaration<F extends Flags> = CommandDeclaration<FleetContext, F> & {
   /** Printed before an error that `run` throws: `Error reading the engine: `. */
   readonly errorPrefix?: string | ((invocation: Invocation<F>) => string)
   /** Which generated units a podman Quadlet file argument expands to. Absent: the command takes no such files. */
@@ -32,8 +32,8 @@ export const defineFleetCommand = <F extends Flags = Record<never, never>>({
   isEndless = () => false,
   run,
   ...declaration
-}: FleetCommandDeclaration<F>): Command<Context> =>
-  defineCommand<Context, F>({
+}: FleetCommandDeclaration<F>): Command<CommandContext> =>
+  defineCommand<CommandContext, F>({
     ...declaration,
     run: async (context, given) => {
       const opened = await context.openFleet(context).catch((error: unknown) => printOpenFailure(context, error))
@@ -58,7 +58,7 @@ export const defineFleetCommand = <F extends Flags = Record<never, never>>({
 export const defineUnitsCommand = <F extends Flags>({
   run,
   ...declaration
-}: FleetCommandDeclaration<F>): Command<Context> =>
+}: FleetCommandDeclaration<F>): Command<CommandContext> =>
   defineFleetCommand<F>({
     completionsFrom: unitCompletionArgs,
     quadlet: 'act',
@@ -70,7 +70,7 @@ export const defineUnitsCommand = <F extends Flags>({
     },
   })
 
-function printOpenFailure(context: Context, error: unknown): number {
+function printOpenFailure(context: CommandContext, error: unknown): number {
   const prefix = 'Unable to initialize client: '
   if (!isClusterError(error, 'fleet-api/invalid-endpoint')) return printFailure(context, prefix, error)
   // For an invalid endpoint the original prints a single line, so the hint goes only to a terminal.
@@ -81,7 +81,7 @@ function printOpenFailure(context: Context, error: unknown): number {
 
 /** Replaces Quadlet arguments by their units. Prints any problems, and returns `undefined` if one is an error. */
 async function withQuadlet(
-  { io, files, fleet, signal }: EtcdClientState,
+  { io, files, fleet, signal }: FleetContext,
   use: QuadletCommandKind | undefined,
   { args }: Invocation,
 ): Promise<Pick<QuadletArguments, 'args' | 'files'> | undefined> {

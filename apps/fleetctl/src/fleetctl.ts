@@ -1,6 +1,6 @@
 /** The table of fleetctl's commands. Each command's flags and help are in its own file, which is loaded on demand. */
 import type { Command, CommandEntry, CommandGroup, CommandLine, CommandSummary } from '@cluster/cli'
-import type { Context } from './context.ts'
+import type { CommandContext } from './context.ts'
 import { globalFlags } from './global-flags.ts'
 import { version } from './version.ts'
 
@@ -34,15 +34,18 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
 type Row = readonly [
   name: string,
   summary: string,
-  load: () => Promise<{ command: Command<Context> | CommandGroup<Context> }>,
+  load: () => Promise<{ command: Command<CommandContext> | CommandGroup<CommandContext> }>,
 ]
 
-const listed = (listing: Pick<CommandSummary, 'section' | 'hidden'>, rows: readonly Row[]): CommandEntry<Context>[] =>
+const listed = (
+  listing: Pick<CommandSummary, 'section' | 'hidden'>,
+  rows: readonly Row[],
+): CommandEntry<CommandContext>[] =>
   rows.map(([name, summary, load]) => {
     return { name, summary, ...listing, suggestFor: synonyms[name], load: async () => (await load()).command }
   })
 
-const commands: readonly CommandEntry<Context>[] = [
+const commands: readonly CommandEntry<CommandContext>[] = [
   ...listed({ section: 'Units' }, [
     ['start', 'Run units somewhere in the cluster', () => import('./commands/start.ts')],
     ['stop', 'Stop units; they stay on their machines', () => import('./commands/stop.ts')],
@@ -98,7 +101,7 @@ const commands: readonly CommandEntry<Context>[] = [
   ]),
 ]
 
-export const fleetctl: CommandLine<Context, typeof globalFlags> = {
+export const fleetctl: CommandLine<CommandContext, typeof globalFlags> = {
   program: 'fleetctl',
   version,
   summary: 'fleetctl runs systemd units on a cluster of machines.',

@@ -5,7 +5,7 @@ import { homedir } from 'node:os'
 import { createProcessIo, runCommandLine } from '@cluster/cli'
 import type { UnitFileReader } from '@cluster/fleet-ops'
 import { systemClock } from '@cluster/prelude/system'
-import type { Context } from './context.ts'
+import type { CommandContext } from './context.ts'
 import { fleetctl } from './fleetctl.ts'
 import type { GlobalFlagValues } from './global-flags.ts'
 import { openFleetClient } from './open-fleet.ts'
@@ -26,7 +26,7 @@ const localFiles = async (): Promise<UnitFileReader> => {
 // The first signal aborts waits and requests. A second one kills the process, because the handler runs only once.
 for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => interruption.abort())
 
-const surroundings = (settings: GlobalFlagValues): Context => ({
+const surroundings = (settings: GlobalFlagValues): CommandContext => ({
   io,
   settings,
   clock: systemClock,

@@ -3,11 +3,11 @@
 import type { FleetClient } from '@cluster/fleet-api'
 import { withMachineLabels } from '@cluster/fleet-ops'
 import type { ClientTls } from '@cluster/http'
-import type { Context } from './context.ts'
+import type { CommandContext } from './context.ts'
 import type { GlobalFlagValues } from './global-flags.ts'
 import { FleetctlError, printLogLine, settingsError } from './print/messages.ts'
 
-type OpenContext = Pick<Context, 'io' | 'clock' | 'settings' | 'host' | 'signal' | 'askPassword'>
+type OpenContext = Pick<CommandContext, 'io' | 'clock' | 'settings' | 'host' | 'signal' | 'askPassword'>
 type Client = FleetClient & AsyncDisposable
 
 /**
@@ -60,7 +60,7 @@ async function openThroughStore(context: OpenContext): Promise<Client> {
   const given = settings.endpoint
   const endpoints = given.startsWith('unix:') ? [storeHere] : given.split(',')
   const tls = await readClientTlsFiles(settings)
-  const { createStoreClient } = await import('./machines/store-client.ts')
+  const { createEtcdDriverClient: createStoreClient } = await import('./machines/store-client.ts')
   if (settings.tunnel === '') return createStoreClient(context, { endpoints, tls })
   const [first = ''] = endpoints
   const { connectThroughTunnel } = await import('./machines/tunnel.ts')

@@ -2,14 +2,14 @@
 
 import { exitCodes } from '@cluster/cli'
 import { watchClusterChanges } from '@cluster/fleet-ops'
-import type { EtcdClientState } from './context.ts'
+import type { FleetContext } from './context.ts'
 
 /**
  * Reprints the list on each change, until interrupted or the arguments prove invalid. Survives an unreachable fleetd.
  */
 export async function watchList(
-  list: (context: EtcdClientState) => Promise<number>,
-  context: EtcdClientState,
+  list: (context: FleetContext) => Promise<number>,
+  context: FleetContext,
 ): Promise<number> {
   const { io } = context
   let shown: string | undefined

@@ -3,7 +3,7 @@
 import { memoryIo, runCommandLine } from '@cluster/cli'
 import type { FileReadResult, UnitFileReader } from '@cluster/fleet-ops'
 import type { HostUnit, JournalEntry } from '@cluster/unit-manager'
-import type { Context } from '../src/context.ts'
+import type { CommandContext } from '../src/context.ts'
 import { selectDropIns } from '../src/files/drop-in-files.ts'
 import { fleetctl } from '../src/fleetctl.ts'
 
@@ -53,7 +53,7 @@ export type FleetctlOptions = {
 }
 
 /** What is around fleetctl, with any cluster that a client can talk to. */
-export type AnyWorld = Computer & { readonly openFleet: Context['openFleet'] }
+export type AnyWorld = Computer & { readonly openFleet: CommandContext['openFleet'] }
 
 /** A long sleep passes in steps of this length, so that an event of the cluster or Ctrl-C can end it. */
 const sleepStepMs = 250
@@ -95,7 +95,7 @@ export async function fleetctlWith(
       return [...world.files.keys()].filter((path) => expression.test(path))
     },
   }
-  const surroundings = (settings: Context['settings']): Context => ({
+  const surroundings = (settings: CommandContext['settings']): CommandContext => ({
     io,
     settings,
     files,

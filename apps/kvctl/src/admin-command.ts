@@ -5,15 +5,15 @@
 
 import { type CommandDeclaration, type Flags, type FlagValues, renderLines } from '@cluster/cli'
 import type { V2Api } from '@cluster/kv-client'
-import type { Context } from './command.ts'
-import { kvctlCommand } from './define-command.ts'
+import type { KvctlContext } from './command.ts'
+import { defineKvctlCommand } from './define-command.ts'
 import { asServerErrorResponse, kvctlError, printBareErrorMessage } from './failure.ts'
 import { totalTimeoutSignal, withEtcdV2Client } from './open-api.ts'
 
 /** A v2 client and the command's context. Each `deadline()` gives a signal that fires after `--total-timeout`. */
-type Session = V2Api & { readonly context: Context; readonly deadline: () => { readonly signal: AbortSignal } }
+type Session = V2Api & { readonly context: KvctlContext; readonly deadline: () => { readonly signal: AbortSignal } }
 
-export type AdminCommandDeclaration<F extends Flags> = Omit<CommandDeclaration<Context, F>, 'run'> & {
+export type AdminCommandDeclaration<F extends Flags> = Omit<CommandDeclaration<KvctlContext, F>, 'run'> & {
   /** Checks the flags before the operands are checked. @throws KvctlError */
   readonly validate?: (flags: FlagValues<F>) => unknown
   /** The error message if the number of operands differs from the number of placeholders in `usage`. */
@@ -23,14 +23,14 @@ export type AdminCommandDeclaration<F extends Flags> = Omit<CommandDeclaration<C
 }
 
 /** Declares a subcommand that checks its arguments before it connects. */
-export const adminCommand = <F extends Flags = Record<never, never>>(
+export const defineAdminCommand = <F extends Flags = Record<never, never>>(
   name: string,
   summary: string,
   { validate, operandsMessage = 'No arguments accepted', run, ...declaration }: AdminCommandDeclaration<F>,
 ) => ({
   name,
   summary,
-  ...kvctlCommand<F>({
+  ...defineKvctlCommand<F>({
     ...declaration,
     run: async (context, { args, flags }) => {
       validate?.(flags)
@@ -42,7 +42,7 @@ export const adminCommand = <F extends Flags = Record<never, never>>(
 
 /** Like `withEtcdV2Client`, but prints the lines that `use` returns, or its failure. */
 export async function runAdminRequest(
-  context: Context,
+  context: KvctlContext,
   use: (session: Session) => Promise<readonly string[]>,
 ): Promise<number> {
   let failure: number | undefined
@@ -59,7 +59,7 @@ export async function runAdminRequest(
 }
 
 /** Whether a user or role lookup succeeds. Any server error counts as "no"; the caller's next request reports it. */
-export const resourceExists = (lookup: Promise<unknown>): Promise<boolean> =>
+export const userOrRoleExists = (lookup: Promise<unknown>): Promise<boolean> =>
   lookup.then(
     () => true,
     (error: unknown) => (asServerErrorResponse(error) === undefined ? Promise.reject(error) : false),

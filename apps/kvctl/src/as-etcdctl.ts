@@ -14,7 +14,7 @@ import {
   loadCommand,
   parseFlags,
 } from '@cluster/cli'
-import { type Context, exitCode, type SystemAdapters } from './command.ts'
+import { exitCode, type KvctlContext, type SystemAdapters } from './command.ts'
 import { etcdctlCommands } from './commands.ts'
 import { globalFlags } from './flags.ts'
 import { renderCommandHelp, renderProgramHelp } from './help.ts'
@@ -38,14 +38,14 @@ export async function runAsEtcdctl(argv: readonly string[], surroundings: System
 
 /** The commands of the program, or those of one group. */
 type Level = {
-  readonly commands: readonly (CommandEntry<Context> | LoadedCommand<Context>)[]
+  readonly commands: readonly (CommandEntry<KvctlContext> | LoadedCommand<KvctlContext>)[]
   /** The help page of the program or of this command group. */
   readonly page: string
   /** The full name of this command group, for help and errors: `etcdctl member`. */
   readonly path: string
 }
 
-async function dispatch(context: Context, level: Level, [word, ...words]: readonly string[]): Promise<number> {
+async function dispatch(context: KvctlContext, level: Level, [word, ...words]: readonly string[]): Promise<number> {
   const isHelp = word === 'help' || word === 'h'
   const name = isHelp ? words[0] : word
   if (name === undefined) return show(context, level.page)

@@ -25,7 +25,7 @@ export type SystemAdapters = {
   readonly resolveService: (name: string) => Promise<readonly { readonly host: string; readonly port: number }[]>
 }
 
-export type Context = SystemAdapters & { readonly globals: GlobalFlags }
+export type KvctlContext = SystemAdapters & { readonly globals: GlobalFlags }
 
 /** Exit codes of etcdctl (docs/rules/etcd-v2.md §7.2). */
 export const exitCode = {

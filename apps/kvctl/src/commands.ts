@@ -1,11 +1,11 @@
 /** The table of commands, and the command line of `kvctl`. Each command's flags and help are in its own file. */
 import { builtInFlags, type CommandEntry, type CommandLine, choiceFlag, gnuSyntax } from '@cluster/cli'
-import { type Context, exitCode } from './command.ts'
+import { exitCode, type KvctlContext } from './command.ts'
 import { globalFlags } from './flags.ts'
 import { version } from './version.ts'
 
 /** The commands, in the order of the help page. */
-const rows: readonly (readonly [name: string, summary: string, load: CommandEntry<Context>['load']])[] = [
+const rows: readonly (readonly [name: string, summary: string, load: CommandEntry<KvctlContext>['load']])[] = [
   ['backup', 'Copy a data directory', async () => (await import('./commands/backup.ts')).backup],
   [
     'cluster-health',
@@ -29,7 +29,11 @@ const rows: readonly (readonly [name: string, summary: string, load: CommandEntr
     async () => (await import('./commands/exec-watch.ts')).execWatch,
   ],
   ['member', 'List, add, change and remove members', async () => (await import('./commands/member.ts')).member],
-  ['import', 'Copy the keys of an etcd into this store', async () => (await import('./commands/import.ts')).importKeys],
+  [
+    'import',
+    'Copy the keys of an etcd into this store',
+    async () => (await import('./commands/import.ts')).importCommand,
+  ],
   [
     'migrate',
     'Move a cluster to another store while its units run',
@@ -46,7 +50,7 @@ const rows: readonly (readonly [name: string, summary: string, load: CommandEntr
   [
     'completion',
     'Print a script that completes commands in your shell',
-    async () => (await import('./commands/completion.ts')).completionCommand(kvctl),
+    async () => (await import('./commands/completion.ts')).completionCommand(kvctlCommandLine),
   ],
   [
     'dump',
@@ -92,7 +96,7 @@ const kvctlFlags = {
 }
 
 /** Unlike etcdctl, kvctl accepts flags anywhere, drops no argument, and fails on a usage error. */
-export const kvctl: CommandLine<Context, typeof kvctlFlags> = {
+export const kvctlCommandLine: CommandLine<KvctlContext, typeof kvctlFlags> = {
   program: 'kvctl',
   version,
   summary: 'kvctl reads, writes and administers a store with the etcd v2 API.',

@@ -8,7 +8,7 @@ import { mkdir, rm } from 'node:fs/promises'
 import { isClusterError } from '@cluster/prelude'
 import { type InspectedSnapshot, type LogEntry, type LogInspection, openLog, openSnapshots } from '@cluster/wal'
 import { createDataDirectory, randomClusterAndMemberIds, runThenCloseWal } from './create-data-directory.ts'
-import { inspectDirectory } from './data-directory.ts'
+import { inspectDataDirectory } from './data-directory.ts'
 import { kvctlError } from './failure.ts'
 
 type CopyOptions = {
@@ -30,7 +30,7 @@ const batchBytes = 1024 * 1024
  *
  * @throws KvctlError if the source is damaged or not a data directory, or if the target cannot be written
  */
-export async function copyDirectory({ from, to, segmentSizeBytes }: CopyOptions): Promise<void> {
+export async function copyDataDirectory({ from, to, segmentSizeBytes }: CopyOptions): Promise<void> {
   await createDataDirectory(to, async (aside) => {
     for (let attempt = 1; ; attempt++) {
       if (await tryCopy({ from, to: aside, segmentSizeBytes })) return
@@ -43,7 +43,7 @@ export async function copyDirectory({ from, to, segmentSizeBytes }: CopyOptions)
 
 /** Returns false if files were deleted or changed during the copy. */
 async function tryCopy({ from, to, segmentSizeBytes }: CopyOptions): Promise<boolean> {
-  const inspection = inspectDirectory(from)
+  const inspection = inspectDataDirectory(from)
   const damage = inspection.findings.find(({ severity }) => severity === 'error')
   if (damage !== undefined) {
     const hint = 'a copy would be damaged too: restore an older backup'

@@ -1,7 +1,7 @@
 /** Reads a store's data directory without opening or locking it, so the store may be running. Formats: docs/formats. */
 
 import { entryToMemberCommands } from '@cluster/kv-server/entry'
-import { type Command, createSnapshotRestorer, createStore, decodeCommand, type Store } from '@cluster/kv-store/v2'
+import { createSnapshotRestorer, createStore, decodeCommand, type Store, type StoreCommand } from '@cluster/kv-store/v2'
 import { isClusterError } from '@cluster/prelude'
 import { entryHeaderBytes, entryKind, readProposalTimeMs } from '@cluster/replica/formats'
 import {
@@ -18,16 +18,16 @@ import { describeFileError } from './file-errors.ts'
 
 /** The decoded content of a log entry. */
 export type DecodedEntry =
-  | { readonly kind: 'command'; readonly timeMs: number; readonly command: Command }
+  | { readonly kind: 'command'; readonly timeMs: number; readonly command: StoreCommand }
   /** The empty entry with which a leader starts its term. */
   | { readonly kind: 'empty' }
   /** Bootstraps the cluster or changes its membership. */
-  | { readonly kind: 'members'; readonly change: unknown; readonly commands: readonly Command[] }
+  | { readonly kind: 'members'; readonly change: unknown; readonly commands: readonly StoreCommand[] }
   /** An unknown type of entry, or bytes that do not decode. */
   | { readonly kind: 'unknown'; readonly what: string }
 
 /** Lists the log and the snapshots. @throws KvctlError if the path is not a data directory or cannot be read */
-export function inspectDirectory(directory: string): LogInspection {
+export function inspectDataDirectory(directory: string): LogInspection {
   try {
     return inspectLog(createNodeDisk(), directory)
   } catch (error) {
@@ -69,7 +69,7 @@ export async function restoreSnapshot(directory: string, at: InspectedSnapshot):
   return restore.finish()
 }
 
-export type DirectoryCheck = {
+export type DataDirectoryCheck = {
   readonly findings: readonly LogFinding[]
   /** The store after the last entry. Absent if the snapshot and the log cannot be replayed that far. */
   readonly store?: { readonly index: number; readonly nodeCount: number }
@@ -78,7 +78,7 @@ export type DirectoryCheck = {
 /**
  * Checks the whole directory: decodes every entry, restores the newest snapshot, and replays the rest of the log on it.
  */
-export async function checkDirectory(directory: string, inspection: LogInspection): Promise<DirectoryCheck> {
+export async function checkDataDirectory(directory: string, inspection: LogInspection): Promise<DataDirectoryCheck> {
   const findings: LogFinding[] = [...inspection.findings]
   const found = (path: string, what: string): void => void findings.push({ severity: 'error', path, offset: 0, what })
   const snapshot = inspection.snapshots.find(({ isWhole }) => isWhole)

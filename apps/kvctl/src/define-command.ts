@@ -1,12 +1,12 @@
 /** The error handling that all commands share. */
 import { type Command, type CommandDeclaration, defineCommand, type Flags } from '@cluster/cli'
-import { type Context, exitCode } from './command.ts'
+import { exitCode, type KvctlContext } from './command.ts'
 
 /** Declares a command whose errors are printed as etcdctl prints them, with its exit codes. */
-export const kvctlCommand = <F extends Flags = Record<never, never>>(
-  declaration: CommandDeclaration<Context, F>,
-): Command<Context> =>
-  defineCommand<Context, F>({
+export const defineKvctlCommand = <F extends Flags = Record<never, never>>(
+  declaration: CommandDeclaration<KvctlContext, F>,
+): Command<KvctlContext> =>
+  defineCommand<KvctlContext, F>({
     ...declaration,
     run: async (context, invocation) => {
       try {

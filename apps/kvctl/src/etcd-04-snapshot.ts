@@ -3,7 +3,7 @@
  * `state` as base64; a checksum line may come first.
  */
 import { err, ok, type Result } from '@cluster/prelude'
-import { type EtcdNode, parseEtcdNode, parseEtcdStore } from './etcd-node.ts'
+import { type EtcdNode, parseEtcdNode, parseEtcdStoreJson } from './etcd-node.ts'
 import type { ImportedKey } from './imported-keys.ts'
 
 /** Returns a snapshot's keys in name order. Hidden keys are omitted unless they are below a path in `hidden`. */
@@ -11,9 +11,9 @@ export function parseEtcd04SnapshotKeys(
   text: string,
   hidden: readonly string[],
 ): Result<readonly ImportedKey[], string> {
-  const outer = parseEtcdStore(text.replace(/^[0-9a-fA-F]{8}\n/, ''))
+  const outer = parseEtcdStoreJson(text.replace(/^[0-9a-fA-F]{8}\n/, ''))
   if (outer === undefined) return err('it is not JSON: expected a snapshot of etcd 0.4')
-  const store = outer.state === undefined ? outer : parseEtcdStore(Buffer.from(outer.state, 'base64').toString())
+  const store = outer.state === undefined ? outer : parseEtcdStoreJson(Buffer.from(outer.state, 'base64').toString())
   if (store === undefined) return err('its state is not base64 of JSON')
   const root = parseEtcdNode(store.Root)
   if (root === undefined) return err('it has no Root: expected the JSON of a store of etcd 0.4')

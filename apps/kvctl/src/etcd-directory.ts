@@ -12,16 +12,16 @@ import { createStore, createStoreFromNodes, type ImportedNode, type Store } from
 import { byteStringOf } from '@cluster/prelude'
 import { crc32c } from './crc32c.ts'
 import { type EtcdEntry, toV2Commands } from './etcd-entry.ts'
-import { parseEtcdNode, parseEtcdStore } from './etcd-node.ts'
+import { parseEtcdNode, parseEtcdStoreJson } from './etcd-node.ts'
 import { kvctlError } from './failure.ts'
 import { describeFileError } from './file-errors.ts'
-import { bytesField, numberField, readMessage } from './protobuf.ts'
+import { bytesField, numberField, readProtoMessage } from './protobuf.ts'
 
 /** The tree, with the index and term of the last applied entry. */
-export type EtcdStore = { readonly store: Store; readonly index: number; readonly term: number }
+export type ImportedEtcdStore = { readonly store: Store; readonly index: number; readonly term: number }
 
 /** Rebuilds the v2 tree from etcd's snapshot and WAL. @throws KvctlError for a foreign or damaged directory */
-export function readEtcdDirectory(directory: string): EtcdStore {
+export function readEtcdDirectory(directory: string): ImportedEtcdStore {
   const snapshot = newestSnapshot(join(directory, 'member/snap'))
   const entries = readLog(join(directory, 'member/wal'), snapshot.index)
   const { store } = snapshot
@@ -58,12 +58,13 @@ function filesIn(folder: string, ending: string): readonly string[] {
 }
 
 /** Returns the newest intact snapshot, or an empty tree at index 0 if there is none. */
-function newestSnapshot(folder: string): EtcdStore {
+function newestSnapshot(folder: string): ImportedEtcdStore {
   for (const path of [...filesIn(folder, '.snap')].reverse()) {
-    const file = readMessage(readFileSync(path))
+    const file = readProtoMessage(readFileSync(path))
     const content = bytesField(file, 2)
-    const state = file !== undefined && crc32c(0, content) === numberField(file, 1) ? readMessage(content) : undefined
-    const at = state && readMessage(bytesField(state, 2))
+    const state =
+      file !== undefined && crc32c(0, content) === numberField(file, 1) ? readProtoMessage(content) : undefined
+    const at = state && readProtoMessage(bytesField(state, 2))
     if (at === undefined) continue
     return { store: treeOf(path, bytesField(state, 1)), index: numberField(at, 2), term: numberField(at, 3) }
   }
@@ -71,7 +72,7 @@ function newestSnapshot(folder: string): EtcdStore {
 }
 
 function treeOf(path: string, json: Uint8Array): Store {
-  const written = parseEtcdStore(Buffer.from(json.buffer, json.byteOffset, json.length).toString())
+  const written = parseEtcdStoreJson(Buffer.from(json.buffer, json.byteOffset, json.length).toString())
   if (written === undefined) throw damaged(path, 'its content is not JSON')
   return createStoreFromNodes(written.CurrentIndex, nodesOf(path, written.Root))
 }
@@ -108,7 +109,7 @@ function readLog(folder: string, afterIndex: number): readonly EtcdEntry[] {
       // A record length of 0 marks the end of the WAL data: the rest of the file is preallocated zeros.
       if (length === 0) break
       const end = at + 8 + length
-      const record = end > bytes.length ? undefined : readMessage(bytes.subarray(at + 8, end))
+      const record = end > bytes.length ? undefined : readProtoMessage(bytes.subarray(at + 8, end))
       const [type, data] = [numberField(record, 1), bytesField(record, 3)]
       const expected = type === recordType.checksum ? checksum : crc32c(checksum, data)
       const found = record === undefined ? -1 : numberField(record, 2)
@@ -130,7 +131,7 @@ function readLog(folder: string, afterIndex: number): readonly EtcdEntry[] {
 }
 
 function put(entries: EtcdEntry[], data: Uint8Array, afterIndex: number): void {
-  const message = readMessage(data)
+  const message = readProtoMessage(data)
   const index = numberField(message, 3)
   if (index <= afterIndex) return
   while ((entries.at(-1)?.index ?? 0) >= index) entries.pop()

@@ -5,9 +5,9 @@
  * @see docs/rules/etcd-v2.md §1.5, §1.6, §2.1
  */
 import { canonicalKey } from '@cluster/kv-client'
-import type { Command, Compare, DeadlineMs } from '@cluster/kv-store/v2'
+import type { CompareCondition, DeadlineMs, StoreCommand } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
-import { bigintField, bytesField, numberField, type ProtoMessage, readMessage } from './protobuf.ts'
+import { bigintField, bytesField, numberField, type ProtoMessage, readProtoMessage } from './protobuf.ts'
 
 export type EtcdEntry = {
   readonly index: number
@@ -18,15 +18,15 @@ export type EtcdEntry = {
 }
 
 /** Returns an entry's commands in order, or `undefined` if its bytes are not an etcd entry. */
-export function toV2Commands({ type, data }: EtcdEntry): readonly Command[] | undefined {
+export function toV2Commands({ type, data }: EtcdEntry): readonly StoreCommand[] | undefined {
   if (data.length === 0) return []
-  const message = readMessage(data)
+  const message = readProtoMessage(data)
   if (message === undefined) return undefined
   if (type === 1) return memberChange(message)
   // Since 3.0, a v2 request may be wrapped in the InternalRaftRequest that also carries v3 requests.
   const method = textOf(bytesField(message, 2))
   if (/^[A-Z]+$/.test(method)) return requestOf(message, method)
-  const inner = message.has(2) ? readMessage(bytesField(message, 2)) : undefined
+  const inner = message.has(2) ? readProtoMessage(bytesField(message, 2)) : undefined
   if (inner !== undefined) return requestOf(inner, textOf(bytesField(inner, 2)))
   // etcd 3.5 has its own requests for the cluster version and for a member's attributes.
   if (message.has(1300)) return [set('/0/version')]
@@ -37,10 +37,10 @@ const textOf = (bytes: Uint8Array): ByteString =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
 
 const plainFile = { isDirectory: false, deadlineMs: undefined, isRefresh: false }
-const set = (path: ByteString): Command => ({ kind: 'set', path, value: '', ...plainFile })
+const set = (path: ByteString): StoreCommand => ({ kind: 'set', path, value: '', ...plainFile })
 
 /** etcd keeps its members in the v2 tree, so a membership change advances the tree's index. */
-function memberChange(change: ProtoMessage): readonly Command[] {
+function memberChange(change: ProtoMessage): readonly StoreCommand[] {
   const path = `/0/members/${bigintField(change, 3).toString(16)}`
   const raftAttributes = { path: `${path}/raftAttributes`, value: '{}', deadlineMs: undefined }
   const create = { kind: 'create', isDirectory: false } as const
@@ -57,7 +57,7 @@ function memberChange(change: ProtoMessage): readonly Command[] {
   }
 }
 
-function requestOf(request: ProtoMessage, method: string): readonly Command[] {
+function requestOf(request: ProtoMessage, method: string): readonly StoreCommand[] {
   const path = cleaned(textOf(bytesField(request, 3)))
   const value = textOf(bytesField(request, 4))
   const isDirectory = bigintField(request, 5) === 1n
@@ -95,7 +95,7 @@ function cleaned(path: ByteString): ByteString {
   return key.length > 1 && key.endsWith('/') ? key.slice(0, -1) : key
 }
 
-function compareOf(request: ProtoMessage): Compare | undefined {
+function compareOf(request: ProtoMessage): CompareCondition | undefined {
   const value = textOf(bytesField(request, 6))
   const index = bigintField(request, 7)
   if (value === '' && index === 0n) return undefined

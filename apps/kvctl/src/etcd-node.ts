@@ -35,7 +35,7 @@ const storeSchema = v.pipe(
 )
 
 /** Parses the JSON of a store; `undefined` if the text is something else. */
-export function parseEtcdStore(text: string): v.InferOutput<typeof storeSchema> | undefined {
+export function parseEtcdStoreJson(text: string): v.InferOutput<typeof storeSchema> | undefined {
   const { success, output } = v.safeParse(storeSchema, text)
   return success ? output : undefined
 }

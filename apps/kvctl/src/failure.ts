@@ -30,7 +30,7 @@ export class KvctlError extends ClusterError<KvctlErrorCode> {
 }
 
 /** An argument that is missing or wrong: `Error:  key required`, exit 1. */
-export const badArgument = (message: string): KvctlError => new KvctlError('kvctl/bad-argument', message)
+export const badArgumentError = (message: string): KvctlError => new KvctlError('kvctl/bad-argument', message)
 
 /** A failure whose message is printed unchanged, with exit code 1. */
 export const kvctlError = (message: string, hint?: string): KvctlError =>

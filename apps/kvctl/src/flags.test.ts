@@ -2,12 +2,12 @@ import { gnuSyntax, parseFlags, repeatedFlag } from '@cluster/cli'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { etcdctlDialect, moveFlagsBeforeOperands } from './as-etcdctl.ts'
-import { kvctl } from './commands.ts'
+import { kvctlCommandLine } from './commands.ts'
 import { globalFlags, goIntegerFlag } from './flags.ts'
 
 const flags = { ...globalFlags, ttl: goIntegerFlag({ help: '' }), roles: repeatedFlag({ help: '' }) }
 
-const parseAsKvctl = (words: readonly string[]) => parseFlags(flags, words, kvctl.dialect ?? gnuSyntax)
+const parseAsKvctl = (words: readonly string[]) => parseFlags(flags, words, kvctlCommandLine.dialect ?? gnuSyntax)
 
 const read = (words: readonly string[]) => {
   const parsed = parseFlags(flags, words, etcdctlDialect)

@@ -1,9 +1,9 @@
 /** The wrapper of the commands that send one request about one key, such as `get`, `set` and `rm`. */
 import type { CommandDeclaration, Flags, FlagValues } from '@cluster/cli'
 import type { V2Api, V2Event } from '@cluster/kv-client'
-import type { Context } from './command.ts'
-import { kvctlCommand } from './define-command.ts'
-import { badArgument } from './failure.ts'
+import type { KvctlContext } from './command.ts'
+import { defineKvctlCommand } from './define-command.ts'
+import { badArgumentError } from './failure.ts'
 import { totalTimeoutSignal, withEtcdV2Client } from './open-api.ts'
 import { printEvent } from './print-event.ts'
 
@@ -15,14 +15,14 @@ type KeyRequest<F extends Flags> = {
   readonly signal: AbortSignal
 }
 
-type KeyDeclaration<F extends Flags> = Omit<CommandDeclaration<Context, F>, 'run'> & {
+type KeyDeclaration<F extends Flags> = Omit<CommandDeclaration<KvctlContext, F>, 'run'> & {
   /** Returns the event to print, if any. */
   readonly send: (keys: V2Api['keys'], request: KeyRequest<F>) => Promise<V2Event | undefined>
 }
 
 /** Returns the first operand, a key. @throws KvctlError `kvctl/bad-argument` */
 export function requireKeyArgument([key]: readonly string[]): string {
-  if (key === undefined) throw badArgument('key required')
+  if (key === undefined) throw badArgumentError('key required')
   return key
 }
 
@@ -32,7 +32,7 @@ export const defineKeyCommand = <F extends Flags = Record<never, never>>({
   argsMax = 1,
   ...declaration
 }: KeyDeclaration<F>) =>
-  kvctlCommand<F>({
+  defineKvctlCommand<F>({
     usage: 'KEY',
     argsMax,
     ...declaration,
@@ -46,10 +46,10 @@ export const defineKeyCommand = <F extends Flags = Record<never, never>>({
     },
   })
 
-async function readStdin({ io }: Context): Promise<Uint8Array> {
+async function readStdin({ io }: KvctlContext): Promise<Uint8Array> {
   const parts: Uint8Array[] = []
   for await (const part of io.stdin) parts.push(typeof part === 'string' ? Buffer.from(part) : part)
   const bytes = Buffer.concat(parts)
-  if (bytes.length === 0) throw badArgument('value required')
+  if (bytes.length === 0) throw badArgumentError('value required')
   return bytes
 }

@@ -5,13 +5,13 @@ import { goQuote } from '@cluster/go-text'
 import { type ClientTls, defaultCrlFileForCa, readTlsFiles } from '@cluster/http'
 import { createV2Api, isV2ApiError, type V2Api, type V2LoggedRequest } from '@cluster/kv-client'
 import { isClusterError } from '@cluster/prelude'
-import { type Context, exitCode } from './command.ts'
+import { exitCode, type KvctlContext } from './command.ts'
 import { configuredEndpoints, parseEndpoint, parseLenientEndpoint } from './endpoints.ts'
 import { isConnectionFailure, KvctlError, kvctlError, printFailure } from './failure.ts'
 import { describeFileError } from './file-errors.ts'
 
 /** A signal that fires after `--total-timeout`, or on an interrupt. */
-export const totalTimeoutSignal = ({ globals, signal }: Context): AbortSignal =>
+export const totalTimeoutSignal = ({ globals, signal }: KvctlContext): AbortSignal =>
   AbortSignal.any([signal, AbortSignal.timeout(Math.max(0, Math.ceil(globals.totalTimeout)))])
 
 /**
@@ -19,7 +19,7 @@ export const totalTimeoutSignal = ({ globals, signal }: Context): AbortSignal =>
  *
  * @returns the exit code, which is 0 unless the sync fails
  */
-export async function withEtcdV2Client(context: Context, use: (api: V2Api) => Promise<unknown>): Promise<number> {
+export async function withEtcdV2Client(context: KvctlContext, use: (api: V2Api) => Promise<unknown>): Promise<number> {
   await using api = await createEtcdV2Client(context)
   const exit = context.globals.noSync ? undefined : await sync(context, api)
   if (exit !== undefined) return exit
@@ -29,10 +29,10 @@ export async function withEtcdV2Client(context: Context, use: (api: V2Api) => Pr
 }
 
 /** `--timeout` in whole milliseconds, at least 1. */
-export const requestTimeoutMsFromFlags = ({ globals }: Context): number => Math.max(1, Math.ceil(globals.timeout))
+export const requestTimeoutMsFromFlags = ({ globals }: KvctlContext): number => Math.max(1, Math.ceil(globals.timeout))
 
 /** Creates a v2 API client for the configured endpoints, without syncing them with the member list. */
-export async function createEtcdV2Client(context: Context): Promise<V2Api> {
+export async function createEtcdV2Client(context: KvctlContext): Promise<V2Api> {
   const { globals, random } = context
   return createV2Api({
     endpoints: await endpointsOf(context),
@@ -48,11 +48,11 @@ export async function createEtcdV2Client(context: Context): Promise<V2Api> {
 const curlLine = ({ method, url, body }: V2LoggedRequest): string =>
   `curl -X ${method} ${url}${body === undefined ? '' : ` -d ${goQuote(body)}`}`
 
-function debug({ globals, io }: Context, line: string): void {
+function debug({ globals, io }: KvctlContext, line: string): void {
   if (globals.debug) io.stderr.write(`${line}\n`)
 }
 
-async function endpointsOf(context: Context): Promise<readonly string[]> {
+async function endpointsOf(context: KvctlContext): Promise<readonly string[]> {
   const { program, globals, io } = context
   const domain = globals.discoverySrv || (io.env['ETCDCTL_DISCOVERY_SRV'] ?? '')
   const discovered = domain === '' ? [] : await discover(context, domain)
@@ -64,14 +64,14 @@ async function endpointsOf(context: Context): Promise<readonly string[]> {
   })
 }
 
-async function discover({ resolveService }: Context, domain: string): Promise<readonly string[]> {
+async function discover({ resolveService }: KvctlContext, domain: string): Promise<readonly string[]> {
   const find = async (scheme: string, service: string) =>
     (await resolveService(`${service}._tcp.${domain}`)).map(({ host, port }) => `${scheme}://${host}:${port}`)
   return (await Promise.all([find('https', '_etcd-client-ssl'), find('http', '_etcd-client')])).flat()
 }
 
 /** Reads the TLS files that the flags or variables name. */
-export async function readClientTls({ globals, io }: Context): Promise<ClientTls> {
+export async function readClientTls({ globals, io }: KvctlContext): Promise<ClientTls> {
   const caFile = globals.caFile || io.env['ETCDCTL_CA_FILE'] || undefined
   const files = {
     caFile,
@@ -95,7 +95,7 @@ export async function readClientTls({ globals, io }: Context): Promise<ClientTls
 export type Credentials = { readonly username?: string; readonly password?: string }
 
 /** Returns the credentials, and prompts for the password if only a user name is given. */
-export async function readCredentials({ globals, io, readPassword }: Context): Promise<Credentials> {
+export async function readCredentials({ globals, io, readPassword }: KvctlContext): Promise<Credentials> {
   // Credentials can also come from the environment, because every user of the machine can read a command line.
   const word = globals.username || (io.env['ETCDCTL_USERNAME'] ?? '')
   if (word === '') return {}
@@ -110,7 +110,7 @@ export async function splitCredentials(word: string, ask: () => Promise<string>)
 }
 
 /** Syncs the endpoints with the member list. On failure, prints the error and returns the exit code. */
-async function sync(context: Context, api: V2Api): Promise<number | undefined> {
+async function sync(context: KvctlContext, api: V2Api): Promise<number | undefined> {
   const { io, signal } = context
   const before = api.endpoints().join(',')
   debug(context, `start to sync cluster using endpoints(${before})`)

@@ -7,10 +7,10 @@
 import { renderLines } from '@cluster/cli'
 import { type JsonValue, renderGoJson } from '@cluster/go-text'
 import type { V2Event, V2Node } from '@cluster/kv-client'
-import type { Context } from './command.ts'
+import type { KvctlContext } from './command.ts'
 
 /** Prints an event as `--output` asks. As in etcdctl, an unknown format is reported but is not a failure. */
-export function printEvent({ io, globals }: Context, event: V2Event): void {
+export function printEvent({ io, globals }: KvctlContext, event: V2Event): void {
   const form = globals.output
   const render = forms[form]
   if (render === undefined) io.stderr.write(`Unsupported output format: ${form}\n`)

@@ -10,7 +10,7 @@ export type ProtoMessage = ReadonlyMap<number, bigint | Uint8Array>
 const wireType = { varint: 0, lengthDelimited: 2 } as const
 
 /** Parses a protobuf message; `undefined` if it is invalid, which the accessors below treat as an empty message. */
-export function readMessage(bytes: Uint8Array): ProtoMessage | undefined {
+export function readProtoMessage(bytes: Uint8Array): ProtoMessage | undefined {
   const fields = new Map<number, bigint | Uint8Array>()
   const reader = protobuf.Reader.create(bytes)
   try {

@@ -5,10 +5,14 @@
 import { encodeSnapshotMetadata, randomLogIncarnationId } from '@cluster/replica/formats'
 import { openLog, openSnapshots } from '@cluster/wal'
 import { createDataDirectory, randomClusterAndMemberIds, runThenCloseWal } from './create-data-directory.ts'
-import type { EtcdStore } from './etcd-directory.ts'
+import type { ImportedEtcdStore } from './etcd-directory.ts'
 
 /** Writes the imported etcd tree as a new kvd data directory. @throws KvctlError as `createDataDirectory` */
-export async function writeDataDirectory(to: string, { store, index, term }: EtcdStore, nowMs: number): Promise<void> {
+export async function writeDataDirectory(
+  to: string,
+  { store, index, term }: ImportedEtcdStore,
+  nowMs: number,
+): Promise<void> {
   for (const name of store.childrenOf('/0') ?? []) {
     const path = `/0/${name}`
     store.apply({ kind: 'delete', path, isDirectory: true, isRecursive: true }, { index, timeMs: nowMs })

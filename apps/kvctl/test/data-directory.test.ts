@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createNodeDisk, inspectLog } from '@cluster/wal'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { copyDirectory } from '../src/copy-directory.ts'
+import { copyDataDirectory } from '../src/copy-directory.ts'
 import { openFolder, put, segmentSizeBytes, writeFolder } from './data-folder.ts'
 import { run } from './run-kvctl.ts'
 
@@ -22,7 +22,7 @@ describe('backup', () => {
   it('copies log and snapshot under new identities', async () => {
     const [from, to] = [join(folder, 'a'), join(folder, 'deep/b')]
     await writeFolder(from, { commands: keys(100), snapshotAfter: 60 })
-    await copyDirectory({ from, to, segmentSizeBytes })
+    await copyDataDirectory({ from, to, segmentSizeBytes })
     const copy = inspect(to)
     expect(copy.findings).toEqual([])
     expect([copy.snapshots[0]?.index, copy.firstIndex, copy.lastIndex, copy.hardState.commit]).toEqual([

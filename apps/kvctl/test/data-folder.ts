@@ -1,12 +1,12 @@
 /** A data directory as a store leaves it: written by the log itself, with entries that the store understands. */
-import { type Command, createStore, encodeCommand, encodedSizeMax } from '@cluster/kv-store/v2'
+import { createStore, encodeCommand, encodedSizeMax, type StoreCommand } from '@cluster/kv-store/v2'
 import { byteStringOf } from '@cluster/prelude'
 import { type LogEntry, openLog, openSnapshots } from '@cluster/wal'
 
 /** Small, so that several of them are written. */
 export const segmentSizeBytes = 4096
 
-export const put = (key: string, value: string): Command => ({
+export const put = (key: string, value: string): StoreCommand => ({
   kind: 'set',
   path: byteStringOf(key.startsWith('/2/') ? key : `/1${key}`),
   value,
@@ -16,7 +16,7 @@ export const put = (key: string, value: string): Command => ({
 })
 
 /** An entry: 16 bytes of head, then the command (docs/formats/entry.md). */
-export function entryOf(index: number, command: Command): LogEntry {
+export function entryOf(index: number, command: StoreCommand): LogEntry {
   const bytes = new Uint8Array(16 + encodedSizeMax(command))
   new DataView(bytes.buffer).setFloat64(8, Date.UTC(2026, 0, 1) + index, true)
   return { index, term: 1, kind: 1, data: bytes.subarray(0, encodeCommand(command, bytes, 16)) }
@@ -24,7 +24,7 @@ export function entryOf(index: number, command: Command): LogEntry {
 
 /** The commands of a directory: the first is entry 1. */
 export type FolderOptions = {
-  readonly commands: readonly Command[]
+  readonly commands: readonly StoreCommand[]
   /** A snapshot after so many of them. */
   readonly snapshotAfter?: number
   /** What is recorded as committed; default all. */
@@ -41,7 +41,7 @@ export async function writeFolder(directory: string, options: FolderOptions): Pr
 export async function openFolder(
   directory: string,
   { commands, snapshotAfter = 0, commit = commands.length }: FolderOptions,
-): Promise<{ readonly append: (command: Command) => void; readonly close: () => void }> {
+): Promise<{ readonly append: (command: StoreCommand) => void; readonly close: () => void }> {
   const identity = { clusterId: 'c1', memberId: 'a1', extra: 'of the member' }
   const { log } = openLog({ directory, identity, segmentSizeBytes })
   const store = createStore()

@@ -6,7 +6,7 @@ import { decodeUtf8ByteString } from '@cluster/prelude'
 import { decodeSnapshotMetadata } from '@cluster/replica/formats'
 import { openSnapshots } from '@cluster/wal'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { inspectDirectory, restoreSnapshot } from '../src/data-directory.ts'
+import { inspectDataDirectory, restoreSnapshot } from '../src/data-directory.ts'
 import { readEtcdDirectory } from '../src/etcd-directory.ts'
 import { startFakeStore } from './fake-store.ts'
 import { run } from './run-kvctl.ts'
@@ -120,7 +120,7 @@ describe('the data directory of a real etcd', () => {
       stdout: `11 keys copied from ${from} to ${to}, with users, roles and indexes\n`,
       stderr: '',
     })
-    const { snapshots, findings } = inspectDirectory(to)
+    const { snapshots, findings } = inspectDataDirectory(to)
     expect(findings).toEqual([])
     const [snapshot] = snapshots
     if (snapshot === undefined) throw new Error('there is no snapshot')
@@ -133,7 +133,7 @@ describe('the data directory of a real etcd', () => {
   it('becomes a log with an incarnation, whose cluster gets one with its first command', async () => {
     const to = join(folder, 'data')
     await run(['import', '--data-dir', etcdDirectory(), '--to', to])
-    const { identity, snapshots } = inspectDirectory(to)
+    const { identity, snapshots } = inspectDataDirectory(to)
     expect(identity?.extra).toMatch(/^[0-9a-f]{16}$/)
     const parts: Uint8Array[] = []
     for (const snapshot of snapshots)

@@ -1,11 +1,11 @@
 /** Between the two stores of a real etcd, which show nothing of each other: that of the v2 API and that of the v3 API. */
 import { connectEtcd2 } from '@cluster/kv-client'
 import { connectEtcd3 } from '@cluster/kv-client/v3'
-import { startEtcd, type TestEtcd, whyWithoutEtcd } from '@cluster/testing/support/etcd'
+import { etcdSkipReason, startEtcd, type TestEtcd } from '@cluster/testing/support/etcd'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { run } from './run-kvctl.ts'
 
-const reason = whyWithoutEtcd()
+const reason = etcdSkipReason()
 if (reason !== undefined) console.warn(`left out: kvctl migrate, ${reason}`)
 
 const migrate = (...words: readonly string[]) => migrateWith({}, ...words)

@@ -2,7 +2,7 @@
 import { flagName } from '@cluster/cli'
 import type { InitialClusterSource, MemberOrProxyOptions, ProxySettings } from '@cluster/kv-server'
 import { err, groupBy, ok } from '@cluster/prelude'
-import { urlsProblem } from './flag-types.ts'
+import { findUrlProblem } from './flag-types.ts'
 import type { KvdFlagValues } from './flags.ts'
 
 export const logFormats = ['etcd', 'text', 'json', 'journal'] as const
@@ -49,7 +49,7 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
   const mustBeListed = source.kind === 'list' && intent !== 'proxy' && !hasLog(dataDirectory)
   const disagreement = mustBeListed ? clusterProblem(initial, name, peerUrls) : undefined
   if (disagreement !== undefined) return err(disagreement)
-  const badUrl = urlsProblem(initial.map(([, url]) => url))
+  const badUrl = findUrlProblem(initial.map(([, url]) => url))
   if (badUrl !== undefined) return err(`-initial-cluster: ${badUrl}`)
 
   const [certFile, keyFile, caFile] = [values.certFile, values.keyFile, values.caFile].map(unlessEmpty)

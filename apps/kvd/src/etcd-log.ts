@@ -13,21 +13,21 @@ export type EtcdLogger = Logger & {
   /** Turns debug messages on or off. */
   readonly setDebug: (isOn: boolean) => void
   /** Writes a line exactly as etcd words it, for scripts and test rigs that wait for that line. */
-  readonly say: (level: EtcdLevel, text: string) => void
+  readonly say: (level: EtcdLogLevel, text: string) => void
 }
 
 /** Critical, error, warning, notice, info, debug. */
-export type EtcdLevel = 'C' | 'E' | 'W' | 'N' | 'I' | 'D'
+export type EtcdLogLevel = 'C' | 'E' | 'W' | 'N' | 'I' | 'D'
 
 /** Creates a logger in etcd's format. It writes the libraries' messages as `kvd: message key=value`. */
 export function createEtcdLog({ isDebug, nowMs, write }: EtcdLogOptions): EtcdLogger {
   let debugs = isDebug
-  const say = (level: EtcdLevel, text: string): void => {
+  const say = (level: EtcdLogLevel, text: string): void => {
     if (level === 'D' && !debugs) return
     write(`${timeOf(nowMs())} ${level} | ${toSingleLine(text)}\n`)
   }
   const at =
-    (level: EtcdLevel): Logger['info'] =>
+    (level: EtcdLogLevel): Logger['info'] =>
     (message, fields = {}) =>
       say(level, `kvd: ${message}${renderLogFields(fields)}`)
   return {

@@ -53,13 +53,13 @@ const list = (
 export const nameListFlag = (help: string): Flag<readonly string[]> => list([], help, () => undefined)
 
 export const urlListFlag = (initial: readonly string[], help: string): Flag<readonly string[]> =>
-  list(initial, help, urlsProblem)
+  list(initial, help, findUrlProblem)
 
 /** A list of URLs that may include Unix sockets. etcd 2.3 has no sockets; the syntax is that of our other daemons. */
 export const listenUrlsFlag = (initial: readonly string[], help: string): Flag<readonly string[]> =>
   list(initial, help, (items) => {
     const isUnix = (url: string): boolean => url.startsWith('unix:')
-    return socketsProblem(items.filter(isUnix)) ?? urlsProblem(items.filter((url) => !isUnix(url)))
+    return socketsProblem(items.filter(isUnix)) ?? findUrlProblem(items.filter((url) => !isUnix(url)))
   })
 
 function socketsProblem(sockets: readonly string[]): string | undefined {
@@ -73,7 +73,7 @@ function socketsProblem(sockets: readonly string[]): string | undefined {
 /**
  * Validates URLs and returns the first problem. Each needs the scheme http or https, a host and a port, and no path.
  */
-export function urlsProblem(all: readonly string[]): string | undefined {
+export function findUrlProblem(all: readonly string[]): string | undefined {
   for (const url of all) {
     const [, scheme, rest] = /^([a-z][a-z0-9+.-]*):\/\/(.*)$/i.exec(url) ?? []
     if (scheme === undefined || rest === undefined) return `parse "${url}": missing protocol scheme`

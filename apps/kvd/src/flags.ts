@@ -1,6 +1,6 @@
 /** Reads kvd's flags and environment, with etcd's error messages. Pure. */
 import { type Flag, flagName, type ParsedFlags } from '@cluster/cli'
-import { type ConfigInput, type GoConfigNotice, readGoConfig } from '@cluster/daemon'
+import { type ConfigInput, type GoFlagNotice, readGoStyleFlags } from '@cluster/daemon'
 import { flagGroups, flags, ignoredFlags, refusedFlags } from './flag-table.ts'
 
 /** The value of every flag, and where it comes from. */
@@ -29,7 +29,7 @@ export function readFlags(
     ignored: ignoredFlags,
     isRefused: (flag: string) => refusedFlags.has(flag),
   }
-  const read = readGoConfig(declaration, { argv, environment })
+  const read = readGoStyleFlags(declaration, { argv, environment })
   switch (read.kind) {
     case 'run':
       return { kind: 'run', settings: read, notes: read.remarks.map(noteOf) }
@@ -71,7 +71,7 @@ const seeHelp = 'kvd --help lists every flag'
 
 const wrongUsage = (message: string): FlagParseResult => ({ kind: 'usage', message, remedy: seeHelp })
 
-function noteOf(remark: GoConfigNotice): Note {
+function noteOf(remark: GoFlagNotice): Note {
   if (remark.kind === 'ignored-flag') return { level: 'warn', text: `flag -${remark.flag} is no longer used` }
   const { flag } = remark
   const given = `${remark.variable}=${remark.text}`

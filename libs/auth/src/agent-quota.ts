@@ -3,7 +3,7 @@
  * compromised agent could fill the store until even its own revocation cannot be written. docs/security.md lists these
  * numbers.
  */
-import type { Decision } from './decide.ts'
+import type { AccessDecision } from './decide.ts'
 import type { AgentAuthContext, StoreRequest } from './store.ts'
 
 /** The quota per agent. A machine with a thousand units uses a tenth of it. */
@@ -29,7 +29,7 @@ type Account = {
 }
 
 /** Charges an authorized request to the agent's quota, or denies it if the quota is used up. `nowMs` is monotonic. */
-type AgentQuota = (request: StoreRequest, facts: AgentAuthContext, nowMs: number) => Decision
+type AgentQuota = (request: StoreRequest, facts: AgentAuthContext, nowMs: number) => AccessDecision
 
 /**
  * Creates the quota accounts of one store member. Requests are charged when they are authorized, whether or not they

@@ -13,7 +13,7 @@ export type Principal =
   | { readonly kind: 'stranger'; readonly why: string }
 
 /** The result of an authorization. `rule` is the reason as text for logs and messages; do not parse it. */
-export type Decision = { readonly kind: 'allow' | 'deny'; readonly rule: string }
+export type AccessDecision = { readonly kind: 'allow' | 'deny'; readonly rule: string }
 
 /**
  * The permissions of an API's roles and guests. Each function returns a description of the rule that allows the access,
@@ -27,7 +27,11 @@ export type AuthorizationRules<Access> = {
 /**
  * Decides whether an access is allowed. A user has the union of the permissions of all roles, but not those of guests.
  */
-export function decide<Access>(principal: Principal, access: Access, rules: AuthorizationRules<Access>): Decision {
+export function decideAccess<Access>(
+  principal: Principal,
+  access: Access,
+  rules: AuthorizationRules<Access>,
+): AccessDecision {
   switch (principal.kind) {
     case 'guest': {
       const rule = rules.guestAllows(access)
@@ -47,4 +51,4 @@ export function decide<Access>(principal: Principal, access: Access, rules: Auth
   }
 }
 
-const deny = (rule: string): Decision => ({ kind: 'deny', rule })
+const deny = (rule: string): AccessDecision => ({ kind: 'deny', rule })

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { decide, type Principal } from './decide.ts'
+import { decideAccess, type Principal } from './decide.ts'
 import { defaultGuestRole, type EtcdV2Access, etcdV2Rules, rootRole, withRootRole } from './etcd-v2.ts'
 import type { Role } from './role.ts'
 
@@ -25,7 +25,7 @@ const roles = new Map<string, Role>(
   ].map((role) => [role.name, role]),
 )
 const allows = (principal: Principal, access: EtcdV2Access): boolean =>
-  decide(
+  decideAccess(
     principal,
     access,
     etcdV2Rules((name) => roles.get(name)),
@@ -55,16 +55,16 @@ describe('the rules of etcd v2', () => {
 
   it('check the recursion of guests like a plain access when they read, as for users when they write', () => {
     const rules = etcdV2Rules(() => ({ name: 'guest', permissions: { read: ['/x'], write: ['/x', '/w/*'] } }))
-    expect(decide(guest, key('/x', tree), rules).kind).toBe('allow')
-    expect(decide(guest, key('/x/y', tree), rules).kind).toBe('deny')
-    expect(decide(guest, key('/x', write), rules).kind).toBe('allow')
-    expect(decide(guest, key('/x', { ...tree, ...write }), rules).kind).toBe('deny')
-    expect(decide(guest, key('/w/x', { ...tree, ...write }), rules).kind).toBe('allow')
+    expect(decideAccess(guest, key('/x', tree), rules).kind).toBe('allow')
+    expect(decideAccess(guest, key('/x/y', tree), rules).kind).toBe('deny')
+    expect(decideAccess(guest, key('/x', write), rules).kind).toBe('allow')
+    expect(decideAccess(guest, key('/x', { ...tree, ...write }), rules).kind).toBe('deny')
+    expect(decideAccess(guest, key('/w/x', { ...tree, ...write }), rules).kind).toBe('allow')
   })
 
   it('refuse guests when there is no role for them', () => {
     expect(
-      decide(
+      decideAccess(
         guest,
         key('/x'),
         etcdV2Rules(() => undefined),
@@ -74,9 +74,9 @@ describe('the rules of etcd v2', () => {
 
   it('say which rule decided', () => {
     const rules = etcdV2Rules((name) => roles.get(name))
-    expect(decide(user('one'), key('/one', write), rules).rule).toBe('role one may write /one')
-    expect(decide(user('one'), key('/two'), rules).rule).toBe('no role of user u allows it')
-    expect(decide(stranger, key('/two'), rules).rule).toBe('wrong password')
+    expect(decideAccess(user('one'), key('/one', write), rules).rule).toBe('role one may write /one')
+    expect(decideAccess(user('one'), key('/two'), rules).rule).toBe('no role of user u allows it')
+    expect(decideAccess(stranger, key('/two'), rules).rule).toBe('wrong password')
   })
 
   it('decide as a naive model does', () => {
@@ -117,7 +117,7 @@ describe('the rules of etcd v2', () => {
           )
         }
         expect(
-          decide(
+          decideAccess(
             principal,
             access,
             etcdV2Rules((name) => stored.get(name)),

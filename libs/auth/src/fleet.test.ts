@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { decide } from './decide.ts'
+import { decideAccess } from './decide.ts'
 import { type FleetAccess, fleetAccessRules, validateFleetRole } from './fleet.ts'
 
 const may = (role: string, access: FleetAccess): boolean =>
-  decide({ kind: 'user', name: 'anna', roles: [role] }, access, fleetAccessRules).kind === 'allow'
+  decideAccess({ kind: 'user', name: 'anna', roles: [role] }, access, fleetAccessRules).kind === 'allow'
 const unit = 'web@1.service'
 
 describe('a role of fleet', () => {

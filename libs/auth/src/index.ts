@@ -6,7 +6,7 @@
  */
 export { createAgentStorageQuota } from './agent-quota.ts'
 export { type Credentials, parseAuthorization } from './credentials.ts'
-export { type AuthorizationRules, type Decision, decide, type Principal } from './decide.ts'
+export { type AccessDecision, type AuthorizationRules, decideAccess, type Principal } from './decide.ts'
 export { type EtcdV2Access, etcdV2Rules, userToPrincipal } from './etcd-v2.ts'
 export { createFailedLoginTracker, type FailedLoginTracker, rateLimitKeyForAddress } from './failed-logins.ts'
 export { type FleetAccess, fleetAccessRules, validateFleetRole } from './fleet.ts'

@@ -2,13 +2,13 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   findPermittingPattern,
-  grant,
+  grantPermissions,
   hasNoPatterns,
   isSameNullableList,
   matchesKey,
   noPermissions,
   patternCoversSubtree,
-  revoke,
+  revokePermissions,
 } from './permission.ts'
 
 describe('patterns', () => {
@@ -76,7 +76,7 @@ describe('permissions', () => {
   ])('%j is empty: %s', (given, empty) => expect(hasNoPatterns(given)).toBe(empty))
 
   it('after a grant are sorted, each once, and empty lists instead of none', () => {
-    const granted = grant({ read: ['/c', '/a', '/c'], write: null }, { read: ['/b'], write: null })
+    const granted = grantPermissions({ read: ['/c', '/a', '/c'], write: null }, { read: ['/b'], write: null })
     expect(granted).toEqual({ ok: true, value: { read: ['/a', '/b', '/c'], write: [] } })
   })
 
@@ -85,11 +85,14 @@ describe('permissions', () => {
     [{ read: null, write: ['/both*'] }, 'write', '/both*'],
     [{ read: ['/n', '/n'], write: null }, 'read', '/n'],
   ])('refuse what they have: %j', (added, access, pattern) => {
-    expect(grant(permissions, added)).toEqual({ ok: false, error: { kind: 'already-granted', access, pattern } })
+    expect(grantPermissions(permissions, added)).toEqual({
+      ok: false,
+      error: { kind: 'already-granted', access, pattern },
+    })
   })
 
   it('after a revoke are sorted, and what was not there is skipped', () => {
-    expect(revoke(permissions, { read: ['/never', '/r'], write: null })).toEqual({
+    expect(revokePermissions(permissions, { read: ['/never', '/r'], write: null })).toEqual({
       read: ['/both*'],
       write: ['/both*'],
     })
@@ -100,8 +103,8 @@ describe('permissions', () => {
     fc.assert(
       fc.property(patterns, patterns, (have, candidates) => {
         const added = { read: candidates.filter((pattern) => !have.includes(pattern)), write: null }
-        const granted = grant({ read: have, write: [] }, added)
-        expect(granted.ok && revoke(granted.value, added)).toEqual({ read: [...have].sort(), write: [] })
+        const granted = grantPermissions({ read: have, write: [] }, added)
+        expect(granted.ok && revokePermissions(granted.value, added)).toEqual({ read: [...have].sort(), write: [] })
       }),
     )
   })

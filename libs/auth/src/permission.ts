@@ -54,7 +54,7 @@ export type DuplicatePattern = {
 }
 
 /** Adds patterns. The resulting lists are sorted. Duplicates are reported for reads before writes. */
-export function grant(permissions: Permissions, added: Permissions): Result<Permissions, DuplicatePattern> {
+export function grantPermissions(permissions: Permissions, added: Permissions): Result<Permissions, DuplicatePattern> {
   const read = union(permissions.read, added.read)
   if (!read.ok) return err({ kind: 'already-granted', access: 'read', pattern: read.error })
   const write = union(permissions.write, added.write)
@@ -63,7 +63,7 @@ export function grant(permissions: Permissions, added: Permissions): Result<Perm
 }
 
 /** Removes patterns, ignoring those that are not granted. The resulting lists are sorted and have no duplicates. */
-export function revoke(permissions: Permissions, removed: Permissions): Permissions {
+export function revokePermissions(permissions: Permissions, removed: Permissions): Permissions {
   return { read: difference(permissions.read, removed.read), write: difference(permissions.write, removed.write) }
 }
 

@@ -1,6 +1,12 @@
 /** Roles: named permissions, and how they change. Rules: docs/rules/etcd-v2.md §4.3. */
 import { err, ok, type Result } from '@cluster/prelude'
-import { type DuplicatePattern, grant, isSameNullableList, type Permissions, revoke } from './permission.ts'
+import {
+  type DuplicatePattern,
+  grantPermissions,
+  isSameNullableList,
+  type Permissions,
+  revokePermissions,
+} from './permission.ts'
 
 export type Role = RoleChange & { readonly name: string; readonly permissions: Permissions }
 
@@ -15,9 +21,9 @@ export type RoleUpdateError = DuplicatePattern | { readonly kind: 'nothing-chang
 
 /** Applies the grants and then the revocations. Lists that change are sorted and have no duplicates. */
 export function updateRole(role: Role, change: RoleChange): Result<Role, RoleUpdateError> {
-  const granted = change.grant === undefined ? ok(role.permissions) : grant(role.permissions, change.grant)
+  const granted = change.grant === undefined ? ok(role.permissions) : grantPermissions(role.permissions, change.grant)
   if (!granted.ok) return granted
-  const permissions = change.revoke === undefined ? granted.value : revoke(granted.value, change.revoke)
+  const permissions = change.revoke === undefined ? granted.value : revokePermissions(granted.value, change.revoke)
   const isSame =
     role.grant === undefined &&
     role.revoke === undefined &&

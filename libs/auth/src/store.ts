@@ -3,7 +3,7 @@
  * that it needs to run them, and write only its own keys. Every request that no `AgentStorePermission` allows is
  * denied. docs/security.md lists the permissions.
  */
-import type { Decision } from './decide.ts'
+import type { AccessDecision } from './decide.ts'
 
 /** A parsed store request, as input for authorization. Keys are decoded and normalized, without a trailing slash. */
 export type StoreRequest =
@@ -89,7 +89,7 @@ export function authorizeAgentRequest(
   rights: readonly AgentStorePermission[],
   request: StoreRequest,
   facts: AgentAuthContext,
-): Decision {
+): AccessDecision {
   if (request.kind === 'route') {
     const isOpen = openRoutes.includes(`${request.method} ${request.path}`)
     return { kind: isOpen ? 'allow' : 'deny', rule: `beside keys, an agent may only ${openRoutes.join(', ')}` }

@@ -1,4 +1,4 @@
-import { decide, etcdV2Rules, parseAuthorization, userToPrincipal } from '@cluster/auth'
+import { decideAccess, etcdV2Rules, parseAuthorization, userToPrincipal } from '@cluster/auth'
 
 const roles = new Map([
   ['guest', { name: 'guest', permissions: { read: ['/public/*'], write: [] } }],
@@ -17,8 +17,8 @@ for (const { key, isWrite } of [
   { key: '/services/web/address', isWrite: true },
   { key: '/services/db/address', isWrite: true },
 ]) {
-  const decision = decide(principal, { kind: 'key', key, isWrite, isRecursive: false }, rules)
+  const decision = decideAccess(principal, { kind: 'key', key, isWrite, isRecursive: false }, rules)
   console.log(isWrite ? 'write' : 'read ', key, '->', decision.kind, '-', decision.rule)
 }
-const guest = decide({ kind: 'guest' }, { kind: 'root' }, rules)
+const guest = decideAccess({ kind: 'guest' }, { kind: 'root' }, rules)
 console.log('a guest adds a user ->', guest.kind, '-', guest.rule)

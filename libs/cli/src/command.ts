@@ -4,7 +4,7 @@
  */
 import { assert } from '@cluster/prelude'
 import { booleanFlag } from './flag-types.ts'
-import { type Flags, type FlagValues, type ParsedFlags, recordFromFlags } from './flags.ts'
+import { type Flags, type FlagValues, mapFlagsToRecord, type ParsedFlags } from './flags.ts'
 import type { FlagDialect, PassThroughArgsPolicy } from './parse-flags.ts'
 
 /** The parsed arguments of one run of a command. */
@@ -134,7 +134,7 @@ export function defineCommand<Context, F extends Flags = Record<never, never>>(
 export const createInvocation = <F extends Flags>(
   flags: F,
   { values, sources, args }: ParsedFlags<F> & { readonly args: readonly string[] },
-): Invocation<F> => ({ flags: values, given: recordFromFlags(flags, (key) => sources[key]?.kind !== 'default'), args })
+): Invocation<F> => ({ flags: values, given: mapFlagsToRecord(flags, (key) => sources[key]?.kind !== 'default'), args })
 
 /** Loads the file of one command. */
 export async function loadCommand<Context>(entry: CommandEntry<Context>): Promise<LoadedCommand<Context>> {

@@ -53,10 +53,13 @@ export type FlagSetting = { readonly value: unknown; readonly source: FlagSource
 /**
  * Returns the value and source of every flag: the explicit one from `settings` if there is one, otherwise the default.
  */
-export function withDefaults<F extends Flags>(flags: F, settings: ReadonlyMap<string, FlagSetting>): ParsedFlags<F> {
+export function withFlagDefaults<F extends Flags>(
+  flags: F,
+  settings: ReadonlyMap<string, FlagSetting>,
+): ParsedFlags<F> {
   return {
-    values: recordFromFlags<FlagValues<F>>(flags, (key, flag) => (settings.get(key) ?? { value: flag.default }).value),
-    sources: recordFromFlags<ParsedFlags<F>['sources']>(
+    values: mapFlagsToRecord<FlagValues<F>>(flags, (key, flag) => (settings.get(key) ?? { value: flag.default }).value),
+    sources: mapFlagsToRecord<ParsedFlags<F>['sources']>(
       flags,
       (key) => settings.get(key)?.source ?? { kind: 'default' },
     ),
@@ -64,7 +67,7 @@ export function withDefaults<F extends Flags>(flags: F, settings: ReadonlyMap<st
 }
 
 /** Builds a record with one entry per flag. The caller guarantees the types of the entries. */
-export function recordFromFlags<Mapped extends object>(
+export function mapFlagsToRecord<Mapped extends object>(
   flags: Flags,
   map: (key: string, flag: Flag) => unknown,
 ): Mapped {

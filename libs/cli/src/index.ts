@@ -49,7 +49,7 @@ export {
   type FlagSource,
   flagEnvVariableName,
   flagName,
-  withDefaults,
+  withFlagDefaults,
 } from './flags.ts'
 export { alignColumns, flagHelpRows } from './help.ts'
 export { runUntilStdoutCloses } from './io.ts'

@@ -8,7 +8,7 @@ import {
   type Flags,
   flagName,
   type ParsedFlags,
-  withDefaults,
+  withFlagDefaults,
 } from './flags.ts'
 import { type FlagSyntax, scanArguments } from './scan.ts'
 import type { UsageError } from './usage.ts'
@@ -117,7 +117,7 @@ export function convertFlagValues<F extends Flags>(
     }
     settings.set(key, { value: accumulateFlag(flag, previous?.value, value.value), source, spelling })
   }
-  return ok(withDefaults(flags, settings))
+  return ok(withFlagDefaults(flags, settings))
 }
 
 function unknownFlag(flags: Flags, argument: string): FlagError {

@@ -6,7 +6,7 @@ export const addressPlaceholders = ['private_ipv4', 'private_ipv6', 'public_ipv4
 export type AddressPlaceholder = (typeof addressPlaceholders)[number]
 
 /** The machine's IP addresses, keyed by placeholder name, such as `private_ipv4`. */
-export type Addresses = { readonly [name in AddressPlaceholder]?: string | undefined }
+export type MachineAddresses = { readonly [name in AddressPlaceholder]?: string | undefined }
 
 /** The variable of /etc/environment that holds an address. */
 export const addressEnvVariable = (name: AddressPlaceholder): string => `COREOS_${name.toUpperCase()}`
@@ -18,7 +18,7 @@ export type SubstitutedUserData = {
 }
 
 /** Replaces each variable whose address is known. `\$private_ipv4` is an escape and loses its backslash. */
-export function substituteAddresses(source: string, addresses: Addresses): SubstitutedUserData {
+export function substituteAddresses(source: string, addresses: MachineAddresses): SubstitutedUserData {
   const unknown = new Map<AddressPlaceholder, number>()
   let text = source
   for (const name of addressPlaceholders)

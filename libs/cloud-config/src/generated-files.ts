@@ -1,6 +1,6 @@
 /** Generates configuration files and drop-ins from the `coreos` section. docs/rules/cloud-config.md §5.2, §9. */
 import { goQuote } from '@cluster/go-text'
-import { type Addresses, addressEnvVariable, addressPlaceholders } from './addresses.ts'
+import { addressEnvVariable, addressPlaceholders, type MachineAddresses } from './addresses.ts'
 import { type CloudConfig, cloudConfigSchema, type ScalarFieldSchema } from './fields.ts'
 
 type Coreos = NonNullable<CloudConfig['coreos']>
@@ -74,7 +74,7 @@ export function renderUpdateConf(update: NonNullable<Coreos['update']>, before: 
 }
 
 /** The text of /etc/environment with the addresses that are known; `undefined` if there is nothing to change. */
-export function renderEtcEnvironment(addresses: Addresses, before: string): string | undefined {
+export function renderEtcEnvironment(addresses: MachineAddresses, before: string): string | undefined {
   const lines = [...linesOf(before)]
   const known = addressPlaceholders.filter((name) => (addresses[name] ?? '') !== '')
   if (known.length === 0) return undefined

@@ -5,7 +5,7 @@
  * machine. A document with an error has no steps, so that nothing is half-applied.
  * @packageDocumentation
  */
-export { type Addresses, type AddressPlaceholder, addressEnvVariable, addressPlaceholders } from './addresses.ts'
+export { type AddressPlaceholder, addressEnvVariable, addressPlaceholders, type MachineAddresses } from './addresses.ts'
 export type { CloudConfig, UnitCommand } from './fields.ts'
 export type { CloudConfigFinding, FindingKind } from './finding.ts'
 export { type CloudConfigPlan, planCloudConfig, type TargetMachineFacts } from './plan-cloud-config.ts'

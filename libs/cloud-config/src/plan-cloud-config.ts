@@ -5,7 +5,7 @@
 
 import { cleanGoPath } from '@cluster/go-text'
 import { decodeBytes } from '@cluster/unit-file'
-import { type Addresses, addressEnvVariable, substituteAddresses } from './addresses.ts'
+import { addressEnvVariable, type MachineAddresses, substituteAddresses } from './addresses.ts'
 import { checkConfig } from './check-config.ts'
 import type { CloudConfig, UnitEntry } from './fields.ts'
 import { decodeWriteFiles, type Gunzip } from './file-content.ts'
@@ -27,7 +27,7 @@ import { isYamlNull, readYaml } from './yaml-tree.ts'
 /** The facts about the target machine that planning needs. */
 export type TargetMachineFacts = {
   /** The values of `$private_ipv4` and the other address variables. */
-  readonly addresses?: Addresses | undefined
+  readonly addresses?: MachineAddresses | undefined
   readonly hostname?: string | undefined
   /** Names of the users that exist. Default: root and core. */
   readonly users?: Iterable<string> | undefined

@@ -28,4 +28,4 @@ export type ConfigDeclaration<Options extends Flags = Flags> = {
 export const snakeCase = (optionName: string): string => flagName(optionName).replaceAll('-', '_')
 
 /** `agent_ttl` → `--agent-ttl`. */
-export const keyToFlag = (key: string): string => `--${key.replaceAll('_', '-')}`
+export const configKeyToFlag = (key: string): string => `--${key.replaceAll('_', '-')}`

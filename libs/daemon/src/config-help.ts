@@ -1,7 +1,7 @@
 /** Renders a daemon's `--help` from its declaration. */
 
 import { wrapText } from '@cluster/cli'
-import { type ConfigDeclaration, keyToFlag, snakeCase } from './config-declaration.ts'
+import { type ConfigDeclaration, configKeyToFlag, snakeCase } from './config-declaration.ts'
 
 const indent = ' '.repeat(6)
 
@@ -10,7 +10,7 @@ export function renderHelp({ name, summary, options, environmentPrefix, defaultF
     const key = snakeCase(optionName)
     const initial = option.isSecret || option.defaultText === '' ? 'none' : option.defaultText
     return (
-      entry(`${keyToFlag(key)}${option.isSwitch ? '' : ` ${option.placeholder}`}`, option.help) +
+      entry(`${configKeyToFlag(key)}${option.isSwitch ? '' : ` ${option.placeholder}`}`, option.help) +
       `${indent}default ${initial} · ${environmentPrefix}${key.toUpperCase()} · ${key}\n`
     )
   })

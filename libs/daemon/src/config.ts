@@ -13,10 +13,10 @@ import {
   goSyntax,
   type ParsedFlags,
   scanArguments,
-  withDefaults,
+  withFlagDefaults,
 } from '@cluster/cli'
 import { nearestWord } from '@cluster/prelude'
-import { type ConfigDeclaration, type ConfigInput, keyToFlag, snakeCase } from './config-declaration.ts'
+import { type ConfigDeclaration, type ConfigInput, configKeyToFlag, snakeCase } from './config-declaration.ts'
 import { type ConfigProblem, parseConfigFile } from './config-file.ts'
 import { renderHelp } from './config-help.ts'
 import { DaemonError } from './errors.ts'
@@ -60,7 +60,8 @@ export async function readConfig<Options extends Flags>(
   const keys = new Map(Object.keys(options).map((optionName) => [snakeCase(optionName), optionName]))
   /** Finds what sets an option: flag, else environment, else file. `text` is absent for a bare key in the file. */
   const choose = (key: string): { readonly source: FlagSource; readonly text: string | undefined } | undefined => {
-    if (flags.values.has(key)) return { source: { kind: 'flag', flag: keyToFlag(key) }, text: flags.values.get(key) }
+    if (flags.values.has(key))
+      return { source: { kind: 'flag', flag: configKeyToFlag(key) }, text: flags.values.get(key) }
     const variable = environmentPrefix + key.toUpperCase()
     // As in fleet, an empty variable counts as set.
     if (environment[variable] !== undefined)
@@ -102,7 +103,7 @@ export async function readConfig<Options extends Flags>(
   if (problems.length > 0) {
     throw new DaemonError('daemon/bad-config', problems.join('\n'), { hint: `${name} --help lists every option` })
   }
-  return { kind: 'run', ...withDefaults(options, given), warnings, file: text === undefined ? undefined : path }
+  return { kind: 'run', ...withFlagDefaults(options, given), warnings, file: text === undefined ? undefined : path }
 }
 
 type Arguments = {
@@ -135,7 +136,7 @@ function readArguments({ name, options, argumentHint }: ConfigDeclaration, argv:
     if (word.kind === 'unknown') {
       const near = nearestWord(key, [...byKey.keys(), 'config', 'help', 'version'])
       throw new DaemonError('daemon/usage', `unknown flag ${word.typed}`, {
-        hint: near === undefined ? hint : `did you mean ${keyToFlag(near)}? ${hint}`,
+        hint: near === undefined ? hint : `did you mean ${configKeyToFlag(near)}? ${hint}`,
       })
     }
     if (word.kind !== 'flag') throw new DaemonError('daemon/usage', `flag ${word.typed} needs a value`, { hint })

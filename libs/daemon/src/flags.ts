@@ -7,5 +7,5 @@
 export type { ConfigInput } from './config-declaration.ts'
 export { parseConfigFile } from './config-file.ts'
 export { secretFlag } from './flag-types.ts'
-export { type GoConfigNotice, type GoConfigResult, readGoConfig } from './go-config.ts'
+export { type GoFlagNotice, type GoFlagsResult, readGoStyleFlags } from './go-config.ts'
 export type { Secret } from './secret.ts'

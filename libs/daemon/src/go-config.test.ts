@@ -1,6 +1,6 @@
 import { booleanFlag, defineFlag, numberFlag, stringFlag } from '@cluster/cli'
 import { expect, it } from 'vitest'
-import { readGoConfig } from './go-config.ts'
+import { readGoStyleFlags } from './go-config.ts'
 
 const options = {
   dataDir: stringFlag({ help: '', default: 'here' }),
@@ -13,7 +13,7 @@ const options = {
 }
 
 const read = (argv: readonly string[], environment: Record<string, string> = {}) =>
-  readGoConfig(
+  readGoStyleFlags(
     {
       options,
       environmentPrefix: 'X_',

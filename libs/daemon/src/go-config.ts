@@ -15,14 +15,14 @@ import {
   goSyntax,
   type ParsedFlags,
   scanArguments,
-  withDefaults,
+  withFlagDefaults,
 } from '@cluster/cli'
 import { parseGoBoolean } from '@cluster/go-text'
 import { nearestWord } from '@cluster/prelude'
 import type { ConfigInput } from './config-declaration.ts'
 import { redactUrlCredentials } from './printable.ts'
 
-export type GoConfigDeclaration<Options extends Flags> = {
+export type GoFlagsDeclaration<Options extends Flags> = {
   readonly options: Options
   /** The prefix of the flags' environment variables, such as `ETCD_`. */
   readonly environmentPrefix: string
@@ -33,7 +33,7 @@ export type GoConfigDeclaration<Options extends Flags> = {
 }
 
 /** A notice about a flag or a variable that does not keep the program from starting. */
-export type GoConfigNotice =
+export type GoFlagNotice =
   | { readonly kind: 'ignored-flag'; readonly flag: string }
   | {
       readonly kind:
@@ -50,9 +50,9 @@ export type GoConfigNotice =
       readonly suggestion?: string | undefined
     }
 
-/** The result of `readGoConfig`. Flag names have no dashes. */
-export type GoConfigResult<Options extends Flags> =
-  | (ParsedFlags<Options> & { readonly kind: 'run'; readonly remarks: readonly GoConfigNotice[] })
+/** The result of `readGoStyleFlags`. Flag names have no dashes. */
+export type GoFlagsResult<Options extends Flags> =
+  | (ParsedFlags<Options> & { readonly kind: 'run'; readonly remarks: readonly GoFlagNotice[] })
   | { readonly kind: 'help' | 'version' }
   /** An argument that is not a flag. `followsTerminator`: it comes after `--`. */
   | { readonly kind: 'operand'; readonly text: string; readonly followsTerminator: boolean }
@@ -74,14 +74,14 @@ export type GoConfigResult<Options extends Flags> =
  *
  * @param preset flags that the caller has parsed already, by their key in `options`
  */
-export function readGoConfig<Options extends Flags>(
-  { options, environmentPrefix, ignored, isRefused }: GoConfigDeclaration<Options>,
+export function readGoStyleFlags<Options extends Flags>(
+  { options, environmentPrefix, ignored, isRefused }: GoFlagsDeclaration<Options>,
   { argv, environment }: ConfigInput,
   preset: ReadonlyMap<string, FlagSetting> = new Map(),
-): GoConfigResult<Options> {
+): GoFlagsResult<Options> {
   const known = new Map(Object.entries(options).map(([name, option]) => [flagName(name), { name, option }]))
   const given = new Map(preset)
-  const remarks: GoConfigNotice[] = []
+  const remarks: GoFlagNotice[] = []
   const lookup = (flag: string) =>
     ['help', 'h', 'version'].includes(flag) || isRefused(flag)
       ? { isSwitch: true }
@@ -125,7 +125,7 @@ export function readGoConfig<Options extends Flags>(
     // Hide the value of an unknown variable whose name suggests a secret, because these notices are logged.
     const shown =
       found === undefined && /PASS?W|SECRET|TOKEN|KEY$/.test(variable) ? '[secret]' : redactUrlCredentials(text)
-    const remark = (kind: Exclude<GoConfigNotice['kind'], 'ignored-flag'>, suggestion?: string): void =>
+    const remark = (kind: Exclude<GoFlagNotice['kind'], 'ignored-flag'>, suggestion?: string): void =>
       void remarks.push({ kind, variable, text: shown, flag, suggestion })
     if (found === undefined) {
       if (isRefused(flag)) remark('refused-variable')
@@ -145,5 +145,5 @@ export function readGoConfig<Options extends Flags>(
       remark('used-variable')
     }
   }
-  return { kind: 'run', ...withDefaults(options, given), remarks }
+  return { kind: 'run', ...withFlagDefaults(options, given), remarks }
 }

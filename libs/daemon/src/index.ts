@@ -17,7 +17,7 @@ export { Secret } from './secret.ts'
 
 // For daemons that replace a Go program and keep its flags and log format.
 
-export { type GoConfigNotice, readGoConfig } from './go-config.ts'
+export { type GoFlagNotice, readGoStyleFlags } from './go-config.ts'
 export { renderLogFields, toSingleLine } from './log-line.ts'
 export { nodeProcessControl, type ProcessControl } from './process-host.ts'
 export { exitCodeForError } from './run.ts'

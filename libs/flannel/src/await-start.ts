@@ -61,7 +61,7 @@ export async function awaitExternalInterface(
   const startedMs = clock.monotonicMs()
   for (let failures = 0; !signal.aborted; failures++) {
     try {
-      return validateInterface(await findExternal(signal))
+      return validateExternalInterface(await findExternal(signal))
     } catch (cause) {
       if (signal.aborted) return undefined
       const leftMs = deadlineMs - (clock.monotonicMs() - startedMs)
@@ -78,7 +78,7 @@ export async function awaitExternalInterface(
 }
 
 /** @throws FlannelError `flannel/no-external-interface` if an address is not valid IPv4 */
-export function validateInterface(external: ExternalInterface): ExternalInterface {
+export function validateExternalInterface(external: ExternalInterface): ExternalInterface {
   for (const [name, text] of Object.entries({ interface: external.interfaceAddress, public: external.publicIp })) {
     if (parseIp4(text) !== undefined) continue
     const message = `the ${name} address ${JSON.stringify(text)} is not an IPv4 address`

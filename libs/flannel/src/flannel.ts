@@ -11,7 +11,7 @@ import { checkPeerAndPacketDrops, type PeerCheckReport } from './inspect/check.t
 import { type KernelChangePlan, type OverlaySnapshot, planKernelChanges } from './inspect/overlay.ts'
 import { buildFlannelStatus } from './inspect/service-status.ts'
 import type { FlannelPhase, FlannelStatus } from './inspect/status.ts'
-import { type JoinResult, joinNetwork } from './join-network.ts'
+import { type JoinNetworkResult, joinNetwork } from './join-network.ts'
 import { createLeaseService, type LeaseService, runLeaseService } from './lease-service.ts'
 import { acquireLease } from './leases/acquire-lease.ts'
 import { createKeyspace } from './leases/keyspace.ts'
@@ -19,7 +19,7 @@ import { createNetworkWatchCache } from './leases/network-view.ts'
 import { Listeners } from './listeners.ts'
 import { buildLeaseAttributes } from './membership.ts'
 import { type FlannelOptions, withDefaultDependencies } from './options.ts'
-import { withDefaults } from './settings.ts'
+import { resolveFlannelConfig } from './settings.ts'
 
 /** How a run ended without a failure: on the caller's signal, or because another machine holds our subnet. */
 export type FlannelExitReason = 'stopped' | 'lease-lost'
@@ -54,14 +54,14 @@ export type Flannel = {
 export function createFlannel(given: FlannelOptions): Flannel {
   const options = withDefaultDependencies(given)
   const { kernel, clock, log, meter, name } = options
-  const settings = withDefaults(options.config)
+  const settings = resolveFlannelConfig(options.config)
   const keyspace = createKeyspace(options.prefix ?? defaultNetworkPrefix, name)
   const events = createFlannelEvents(log, meter, name ?? '', clock, options)
   const view = createNetworkWatchCache({ ...options, keyspace, events })
   const readyOrStopped = new Listeners()
   let phase: FlannelPhase = 'starting'
   let service: LeaseService | undefined
-  let joined: JoinResult | undefined
+  let joined: JoinNetworkResult | undefined
   let isConfigStale = false
   let wasReady = false
 

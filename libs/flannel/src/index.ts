@@ -16,7 +16,7 @@ export { createMemorySubnetFile, type SubnetFile } from './subnet-file.ts'
 // For command lines that inspect the overlay without a running service, and for multi-network mode.
 
 export { checkPeer, checkPeerAndPacketDrops } from './inspect/check.ts'
-export { type CleanupOptions, type CleanupReport, cleanup } from './inspect/cleanup.ts'
+export { type CleanupOptions, type CleanupReport, removeOverlay } from './inspect/cleanup.ts'
 export { type KernelChangePlan, type OverlaySnapshot, planKernelChanges } from './inspect/overlay.ts'
 export { planDaemonStart } from './inspect/plan-start.ts'
 export type { ReadOverlayOptions } from './inspect/read-network.ts'

@@ -1,4 +1,4 @@
-import { emptyState } from '@cluster/linux-net/state'
+import { emptyNetworkState } from '@cluster/linux-net/state'
 import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import type { ExternalInterface } from './external.ts'
@@ -6,7 +6,7 @@ import { createInterfaceTracker } from './interface-tracker.ts'
 
 const first: ExternalInterface = { device: 'eth0', mtu: 1500, interfaceAddress: '10.78.0.1', publicIp: '10.78.0.1' }
 const stateOf = ({ device, mtu, interfaceAddress }: ExternalInterface) => ({
-  ...emptyState,
+  ...emptyNetworkState,
   links: [{ name: device, kind: '', mtu, up: true }],
   addresses: [{ device, address: `${interfaceAddress}/24` }],
 })

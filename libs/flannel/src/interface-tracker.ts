@@ -2,7 +2,7 @@
 
 import type { NetworkState } from '@cluster/linux-net/state'
 import { createTrigger } from '@cluster/prelude'
-import { validateInterface } from './await-start.ts'
+import { validateExternalInterface } from './await-start.ts'
 import type { FlannelEvents } from './events.ts'
 import type { ExternalInterface } from './external.ts'
 import type { OverlayDeps } from './membership.ts'
@@ -25,7 +25,7 @@ export function createInterfaceTracker(options: ExternalFollowerOptions) {
   let isMissing = false
 
   async function search(signal: AbortSignal): Promise<void> {
-    const found = validateInterface(await findExternal(signal))
+    const found = validateExternalInterface(await findExternal(signal))
     if (isSame(found, external)) return
     await check(found, signal)
     const before = external

@@ -13,17 +13,22 @@ import type { FlannelPhase } from './inspect/status.ts'
 import { prepareVxlanDevice } from './kernel/prepare-device.ts'
 import { removeRoutesBlockingEtcd } from './kernel/unblock-store-routes.ts'
 import { networkDeviceAlias } from './leases/keyspace.ts'
-import { findStaleVxlanDevices, type JoinedOverlay, kernelObjectOwnership, type OverlayDeps } from './membership.ts'
+import {
+  findStaleVxlanDevices,
+  type JoinedNetworkContext,
+  kernelObjectOwnership,
+  type OverlayDeps,
+} from './membership.ts'
 import { findNetworkOverlap } from './peers/evaluate-lease.ts'
 import {
   type PreviousSubnetEnv,
   previousNetworkCidrs,
   readPreviousSubnetEnv,
-  shouldAdoptRoutes,
+  shouldAdoptUpstreamRoutes,
 } from './previous-run.ts'
 
-export type JoinResult = {
-  readonly membership: JoinedOverlay
+export type JoinNetworkResult = {
+  readonly membership: JoinedNetworkContext
   readonly external: ExternalInterface
   /** The subnet of the last run. */
   readonly previous: Subnet | undefined
@@ -45,7 +50,7 @@ export async function joinNetwork(
   context: OverlayDeps,
   onPhase: (phase: FlannelPhase) => void,
   signal: AbortSignal,
-): Promise<JoinResult | undefined> {
+): Promise<JoinNetworkResult | undefined> {
   const { kernel, keyspace, view, events, clock, storeAddresses = () => [] } = context
   onPhase('waiting-for-store')
   const forgetFirst = view.changes.add(() => {
@@ -97,8 +102,8 @@ export async function joinNetwork(
   const problem = findNetworkOverlap(state, { network: config.network, external, devices }, storeAddresses())
   throwIfProblem('flannel/network-overlaps', problem)
   const mac = await prepareVxlanDevice(newcomer, external, state, signal)
-  const takesOver = await shouldAdoptRoutes({ ...context, previous, network }, state, signal)
-  const membership: JoinedOverlay = { ...newcomer, formerDevices, mac, takesOver }
+  const takesOver = await shouldAdoptUpstreamRoutes({ ...context, previous, network }, state, signal)
+  const membership: JoinedNetworkContext = { ...newcomer, formerDevices, mac, takesOver }
   for (const { destination, gateway, device } of adoptedRoutes(state, kernelObjectOwnership(membership, external)))
     events.routeAdopted(`${destination} via ${gateway} dev ${device}`)
   return { membership, external, previous: previous.subnet, configText }

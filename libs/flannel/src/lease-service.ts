@@ -3,7 +3,7 @@
  * interface. They end on abort or when the lease is lost.
  */
 
-import type { OverlayFirewallConfig, Ownership } from '@cluster/linux-net/state'
+import type { OverlayFirewallConfig, OwnershipRules } from '@cluster/linux-net/state'
 import { formatNet4 } from '@cluster/subnet'
 import { openUdpTunnelSupervisor } from './backends/udp-tunnel-supervisor.ts'
 import { FlannelError, throwIfProblem } from './errors.ts'
@@ -13,8 +13,8 @@ import { createFirewallReconciler } from './kernel/filter-reconciler.ts'
 import { createKernelReconciler, type KernelReconciler } from './kernel/kernel-reconciler.ts'
 import type { HeldLease } from './leases/acquire-lease.ts'
 import { createLeaseRenewer } from './leases/hold-lease.ts'
-import { buildLeaseAttributes, type JoinedOverlay, kernelObjectOwnership } from './membership.ts'
-import { extractLocalTopology, findNetworkOverlap, type LocalNodeFacts } from './peers/evaluate-lease.ts'
+import { buildLeaseAttributes, type JoinedNetworkContext, kernelObjectOwnership } from './membership.ts'
+import { extractLocalTopology, findNetworkOverlap, type LeaseCheckContext } from './peers/evaluate-lease.ts'
 import { createPeerCache } from './peers/peer-cache.ts'
 import { createSubnetFileWriter } from './write-subnet-file.ts'
 
@@ -22,7 +22,7 @@ export type LeaseService = Awaited<ReturnType<typeof createLeaseService>>
 
 /** Creates the loops for one lease, and opens the udp tunnel if there is one. `runLeaseService` starts the loops. */
 export async function createLeaseService(
-  membership: JoinedOverlay,
+  membership: JoinedNetworkContext,
   lease: HeldLease,
   firstExternal: ExternalInterface,
 ) {
@@ -44,9 +44,9 @@ export async function createLeaseService(
     reconciler.notify()
   })
 
-  const ownership = (): Ownership =>
+  const ownership = (): OwnershipRules =>
     kernelObjectOwnership({ ...membership, ...progress }, link.external(), tunnel?.device())
-  const local = (): LocalNodeFacts => {
+  const local = (): LeaseCheckContext => {
     const devices = new Set(ownership().devices.map(({ name }) => name))
     const device = backend.device ?? tunnel?.device()
     return { backend, network, ownKey, own, external: link.external(), device, mac, devices }

@@ -1,7 +1,7 @@
 /**
  * This machine's membership in a network: the kernel objects that it owns, and the attributes that it publishes. Pure.
  */
-import { type NetworkState, type OwnedDevice, type Ownership, routeProtocol } from '@cluster/linux-net/state'
+import { type NetworkState, type OwnedDevice, type OwnershipRules, routeProtocol } from '@cluster/linux-net/state'
 import { formatNet4, type LeaseAttributes, type NetworkConfig, parseIp4, toIp4 } from '@cluster/subnet'
 import type { Backend } from './backends/backend.ts'
 import type { FlannelEvents } from './events.ts'
@@ -9,18 +9,18 @@ import type { ExternalInterface } from './external.ts'
 import { type Keyspace, networkDeviceAlias } from './leases/keyspace.ts'
 import type { NetworkWatchCache } from './leases/network-view.ts'
 import type { FlannelDependencies } from './options.ts'
-import type { Settings } from './settings.ts'
+import type { ResolvedFlannelConfig } from './settings.ts'
 
 /** The dependencies (store, kernel, clock) and settings that all parts of one network's service share. */
 export type OverlayDeps = Omit<FlannelDependencies, 'config'> & {
-  readonly settings: Settings
+  readonly settings: ResolvedFlannelConfig
   readonly keyspace: Keyspace
   readonly view: NetworkWatchCache
   readonly events: FlannelEvents
 }
 
 /** `OverlayDeps` plus the results of joining a network, such as its configuration. Constant while the service runs. */
-export type JoinedOverlay = OverlayDeps & {
+export type JoinedNetworkContext = OverlayDeps & {
   readonly config: NetworkConfig
   readonly backend: Backend
   /** The tunnel device's hardware address, where it has one. */
@@ -35,10 +35,10 @@ export type JoinedOverlay = OverlayDeps & {
 
 /** The kernel objects that this network may change or delete. */
 export function kernelObjectOwnership(
-  basis: Omit<JoinedOverlay, keyof OverlayDeps> & Pick<JoinedOverlay, 'keyspace'>,
+  basis: Omit<JoinedNetworkContext, keyof OverlayDeps> & Pick<JoinedNetworkContext, 'keyspace'>,
   external: ExternalInterface,
   tunDevice?: string,
-): Ownership {
+): OwnershipRules {
   const { config, backend, keyspace, formerNetworks, formerDevices, takesOver } = basis
   const devices: OwnedDevice[] = []
   if (backend.device !== undefined) devices.push({ name: backend.device, kind: 'vxlan' })
@@ -68,7 +68,7 @@ export const findStaleVxlanDevices = (
 
 /** The attributes that this machine publishes in its lease. */
 export function buildLeaseAttributes(
-  { backend, mac }: JoinedOverlay,
+  { backend, mac }: JoinedNetworkContext,
   { publicIp }: ExternalInterface,
 ): LeaseAttributes {
   return { publicIp: parseIp4(publicIp) ?? toIp4(0), backendType: backend.leaseType, backendData: backend.data?.(mac) }

@@ -39,7 +39,11 @@ type Start = Pick<OverlayDeps, 'kernel' | 'keyspace'> & {
  * Whether the original flanneld ran here last, so that its routes must be adopted. True only if a subnet file exists
  * but none of our routes, devices or filter rules do. The test is strict, because its routes look like manual ones.
  */
-export async function shouldAdoptRoutes(start: Start, state: NetworkState, signal: AbortSignal): Promise<boolean> {
+export async function shouldAdoptUpstreamRoutes(
+  start: Start,
+  state: NetworkState,
+  signal: AbortSignal,
+): Promise<boolean> {
   const { kernel, keyspace, previous, network } = start
   if (previous.subnet === undefined) return false
   if (state.routes.some(({ protocol }) => protocol === routeProtocol)) return false

@@ -2,9 +2,9 @@
 import { FlannelError } from './errors.ts'
 import type { FlannelConfig } from './options.ts'
 
-export type Settings = Required<FlannelConfig>
+export type ResolvedFlannelConfig = Required<FlannelConfig>
 
-const defaults: Settings = {
+const defaults: ResolvedFlannelConfig = {
   masquerade: false,
   forward: true,
   renewMarginMinutes: 60,
@@ -17,7 +17,7 @@ const defaults: Settings = {
 }
 
 /** Validates the options and fills in their defaults. @throws FlannelError `flannel/bad-option` */
-export function withDefaults(config: FlannelConfig = {}): Settings {
+export function resolveFlannelConfig(config: FlannelConfig = {}): ResolvedFlannelConfig {
   const settings = { ...defaults, ...config }
   const margin = settings.renewMarginMinutes
   const [min, max] = [1, 24 * 60 - 1]

@@ -4,7 +4,7 @@ export type SubnetFile = {
   readonly read: (signal?: AbortSignal) => Promise<string | undefined>
   /** Replaces the file atomically, and creates its directory if needed. Throws on failure. */
   readonly write: (text: string, signal?: AbortSignal) => Promise<void>
-  /** Removes the file, if it exists. Only `cleanup` calls this. */
+  /** Removes the file, if it exists. Only `removeOverlay` calls this. */
   readonly remove: () => Promise<void>
 }
 

@@ -4,13 +4,13 @@ import { seededRandom } from '@cluster/prelude'
 import { beforeEach, describe, expect, it } from 'vitest'
 import {
   checkPeer,
-  cleanup,
   createMemorySubnetFile,
   FlannelError,
   planDaemonStart,
   planKernelChanges,
   readOverlay,
   readStatus,
+  removeOverlay,
   runNetworks,
 } from '../src/index.ts'
 import {
@@ -330,7 +330,7 @@ describe('cleanup', () => {
     const { kernel, file } = machine
     const subnet = subnetOf(machine)
     const options = { kv: network.kv, prefix, kernel, subnetFile: file, releaseLease: true, publicIp: '10.78.0.11' }
-    const report = await cleanup(options)
+    const report = await removeOverlay(options)
     expect(report.failures).toEqual([])
     expect(report.removed).toContain('ip link delete flannel.1')
     expect(report.removed).toContain('subnet file')
@@ -339,7 +339,7 @@ describe('cleanup', () => {
     expect(kernel.filters().size).toBe(0)
     expect(file.text()).toBeUndefined()
     expect(await network.leases()).toEqual({ '10.5.240.0-24': peer })
-    await expect(cleanup({ ...options, kv: network.kv })).resolves.toEqual({ removed: [], failures: [] })
+    await expect(removeOverlay({ ...options, kv: network.kv })).resolves.toEqual({ removed: [], failures: [] })
   })
 
   it('works from the subnet file while the store is away', async () => {
@@ -347,7 +347,7 @@ describe('cleanup', () => {
     await network.clock.advance(1000)
     await machine.stop()
     machine.kv.setUnavailable(true)
-    await cleanup({ kv: machine.kv, prefix, kernel: machine.kernel, subnetFile: machine.file })
+    await removeOverlay({ kv: machine.kv, prefix, kernel: machine.kernel, subnetFile: machine.file })
     expect(machine.kernel.state()).toEqual(bareMachine('10.78.0.11'))
   })
 
@@ -356,7 +356,7 @@ describe('cleanup', () => {
     await machine.stop()
     machine.kv.setUnavailable(true)
     const { kernel, file } = machine
-    await expect(cleanup({ kv: machine.kv, prefix, kernel, subnetFile: file })).rejects.toMatchObject({
+    await expect(removeOverlay({ kv: machine.kv, prefix, kernel, subnetFile: file })).rejects.toMatchObject({
       code: 'flannel/unknown-network',
     })
   })

@@ -1,11 +1,11 @@
 import { createFlannel } from '@cluster/flannel'
-import { createModelKernel, emptyState } from '@cluster/linux-net/state'
+import { createModelKernel, emptyNetworkState } from '@cluster/linux-net/state'
 import { createModelKv } from '@cluster/testing'
 
 // Store and kernel in memory, so that this runs anywhere.
 const kv = createModelKv()
 const eth0 = { name: 'eth0', kind: '', mtu: 1500, up: true }
-const kernel = createModelKernel({ initial: { ...emptyState, links: [eth0] } })
+const kernel = createModelKernel({ initial: { ...emptyNetworkState, links: [eth0] } })
 const findExternal = async () => ({ device: 'eth0', mtu: 1500, interfaceAddress: '10.78.0.11', publicIp: '10.78.0.11' })
 await kv.put('/coreos.com/network/config', '{"Network":"10.5.0.0/16","Backend":{"Type":"vxlan"}}')
 

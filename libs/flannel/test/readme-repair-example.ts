@@ -1,5 +1,5 @@
 import { createFlannel, createMemorySubnetFile } from '@cluster/flannel'
-import { createModelKernel, emptyState } from '@cluster/linux-net/state'
+import { createModelKernel, emptyNetworkState } from '@cluster/linux-net/state'
 import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
 
@@ -9,7 +9,7 @@ const kv = createModelKv({ clock })
 await kv.put('/coreos.com/network/config', '{"Network":"10.5.0.0/16","Backend":{"Type":"vxlan"}}')
 
 const eth0 = { name: 'eth0', kind: '', mtu: 1500, up: true }
-const kernel = createModelKernel({ initial: { ...emptyState, links: [eth0] } })
+const kernel = createModelKernel({ initial: { ...emptyNetworkState, links: [eth0] } })
 const subnetFile = createMemorySubnetFile('FLANNEL_SUBNET=10.5.34.1/24\n')
 const flannel = createFlannel({
   kv,

@@ -2,7 +2,7 @@
 
 import {
   createModelKernel,
-  emptyState,
+  emptyNetworkState,
   type ModelKernel,
   type NetworkState,
   type OpenUdpTunnel,
@@ -35,7 +35,7 @@ export type LogLine = { readonly level: string; readonly message: string; readon
 
 /** A network card with its address, a default route, and nothing else. */
 export const bareMachine = (address: string, mtu = 1500): NetworkState => ({
-  ...emptyState,
+  ...emptyNetworkState,
   links: [
     { name: 'lo', kind: '', mtu: 65_536, up: true, loopback: true },
     { name: 'eth0', kind: '', mtu, up: true, mac: '52:54:00:00:00:01' },

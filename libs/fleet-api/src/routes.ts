@@ -6,7 +6,7 @@
 import * as v from 'valibot'
 import { route } from './route.ts'
 import * as schema from './schema.ts'
-import { object, singleFieldObject, withOpenApiDescription, withWireConversion, withWireName } from './wire.ts'
+import { singleFieldObject, wireObject, withOpenApiDescription, withWireConversion, withWireName } from './wire.ts'
 
 /** JSON may spell each byte of a unit as a six-byte escape. */
 const unitBodyBytesMax = 8 * 1024 * 1024
@@ -34,7 +34,7 @@ const originalRoutes = {
   /** The systemd states of units, by name and machine. Filters match exactly. */
   listStates: route('GET', '/fleet/v1/state', 'read', {
     summary: 'List the systemd states of units, by unit and machine',
-    query: object({
+    query: wireObject({
       unit: withWireName('unitName', schema.optionalString, 'Only of this unit'),
       machineId: withWireName('machineID', schema.optionalString, 'Only on this machine'),
     }),
@@ -63,7 +63,7 @@ const originalRoutes = {
   // Sending a new unit file also needs the `submit` permission; the handler checks that.
   putUnit: route('PUT', '/fleet/v1/units/{name}', 'run', {
     summary: 'Create a unit, replace its content, or set its target state',
-    body: object({
+    body: wireObject({
       targetState: withWireName('desiredState', v.optional(schema.targetState)),
       name: v.optional(v.string()),
       options: withOpenApiDescription(
@@ -110,7 +110,7 @@ export const routes = {
   /** The health check. The client throws `fleet-api/unavailable` while the daemon is not ready to serve requests. */
   health: route('ANY', '/health', 'none', {
     summary: 'Whether this fleetd serves',
-    reply: object({ status: v.string() }),
+    reply: wireObject({ status: v.string() }),
   }),
   metrics: route('ANY', '/metrics', 'read', {
     summary: "Metrics in Prometheus' text format",
@@ -123,7 +123,7 @@ export const routes = {
   /** `putUnit` with the text of a unit file, which the daemon parses. */
   putUnitText: route('PUT', '/fleet/v1/units/{name}/text', 'run', {
     summary: 'Create a unit or replace its content, from the text of a unit file',
-    body: object({ targetState: withWireName('desiredState', v.optional(schema.targetState)), text: v.string() }),
+    body: wireObject({ targetState: withWireName('desiredState', v.optional(schema.targetState)), text: v.string() }),
     bodyBytesMax: unitBodyBytesMax,
     reply: schema.putUnitResultSchema,
   }),
@@ -145,7 +145,7 @@ export const routes = {
   /** The unit's log, from the machine that has the unit or from `machineId`. */
   readLog: route('GET', '/fleet/v1/units/{name}/log', 'read', {
     summary: 'The log of a unit, from the machine that runs it',
-    query: object({
+    query: wireObject({
       lines: withOpenApiDescription('The last N lines; default 10, at most 1000', v.optional(logNumber(/^\d{1,6}$/))),
       afterMs: withWireName(
         'after',
@@ -154,7 +154,7 @@ export const routes = {
       ),
       machineId: withWireName(
         'machineID',
-        v.optional(schema.machineId()),
+        v.optional(schema.machineIdSchema()),
         'From this machine, also when the unit has left it',
       ),
     }),
@@ -162,7 +162,7 @@ export const routes = {
   }),
   watch: route('GET', '/fleet/v1/watch', 'read', {
     summary: 'Changes of units, states and machines as server-sent events; resume with Last-Event-ID',
-    query: object({ after: withOpenApiDescription('The same as Last-Event-ID', schema.optionalString) }),
+    query: wireObject({ after: withOpenApiDescription('The same as Last-Event-ID', schema.optionalString) }),
     reply: 'text/event-stream',
   }),
   whatIf: route('POST', '/fleet/v1/what-if', 'read', {
@@ -177,13 +177,13 @@ export const routes = {
   }),
   cordon: route('PUT', '/fleet/v1/cordons/{name}', 'manage-machine', {
     summary: 'Place no new units on a machine; with drain, move its units away',
-    name: schema.machineId(),
-    body: object({ drain: v.optional(v.boolean(invalidDrain)) }, invalidDrain),
+    name: schema.machineIdSchema(),
+    body: wireObject({ drain: v.optional(v.boolean(invalidDrain)) }, invalidDrain),
   }),
   /** Removes a cordon and ends a drain. Succeeds if there was none. */
   uncordon: route('DELETE', '/fleet/v1/cordons/{name}', 'manage-machine', {
     summary: 'Place units on a machine again',
-    name: schema.machineId(),
+    name: schema.machineIdSchema(),
   }),
   /** Whether the engine has paused rescheduling because many machines were lost at once (the "brake"). */
   brake: route('GET', '/fleet/v1/brake', 'read', {
@@ -222,7 +222,7 @@ export const routes = {
   /** Removes a member by its ID. Refused if the remaining members would have no quorum, unless it is forced. */
   removeStoreMember: route('DELETE', '/fleet/v1/store/{name}', 'manage', {
     summary: 'Remove a member from the store, by its ID',
-    query: object({
+    query: wireObject({
       isForced: withWireName('force', v.optional(forceParameter), 'Even if the others would be no majority'),
     }),
   }),
@@ -246,7 +246,7 @@ export const routes = {
         'a user has a name of up to 64 characters, without blanks and colons',
       ),
     ),
-    body: object(
+    body: wireObject(
       {
         roles: withOpenApiDescription(
           'All roles of the user, such as viewer or operator:web@*',
@@ -260,7 +260,7 @@ export const routes = {
       },
       invalidRoles,
     ),
-    reply: v.optional(object({ token: withOpenApiDescription('Shown only this once', v.string()) })),
+    reply: v.optional(wireObject({ token: withOpenApiDescription('Shown only this once', v.string()) })),
     statuses: { 204: 'Done; no token was asked for' },
   }),
   /** Removes a user with all roles, token and password. */

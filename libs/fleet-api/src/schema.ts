@@ -7,8 +7,8 @@ import { type Explanation, type PlacementVerdict, verdictText } from '@cluster/s
 import * as v from 'valibot'
 import {
   type DecodedValue,
-  object,
   type Schema,
+  wireObject,
   withOpenApiDescription,
   withWireConversion,
   withWireName,
@@ -28,10 +28,10 @@ export const stringArray = v.array(v.string())
 const invalidMachineId = 'machine ID invalid: expect letters, digits, dots, dashes and underscores'
 
 /** `.` and `..` are refused because a store would resolve them as parts of the key's path. */
-export const machineId = (message = invalidMachineId): Schema<string> =>
+export const machineIdSchema = (message = invalidMachineId): Schema<string> =>
   v.pipe(v.string(message), v.regex(/^(?!\.+$)[A-Za-z0-9_.-]{1,256}$/, message))
 
-export const errorBody = object({ error: object({ code: v.number(), message: v.string() }) })
+export const errorBody = wireObject({ error: wireObject({ code: v.number(), message: v.string() }) })
 
 type Page<Item> = { readonly items: readonly DecodedValue<Schema<Item>>[]; readonly nextPageToken?: string | undefined }
 
@@ -40,14 +40,14 @@ type Page<Item> = { readonly items: readonly DecodedValue<Schema<Item>>[]; reado
 export function listPageSchema<Item>(wireName: string, item: Schema<Item>): Schema<Page<Item>> {
   const items = withWireName(wireName, v.optional(v.array(item), []))
   const nextPageToken = withOpenApiDescription('Where the next page begins; absent on the last page', optionalString)
-  return object(wireName < 'nextPageToken' ? { items, nextPageToken } : { nextPageToken, items })
+  return wireObject(wireName < 'nextPageToken' ? { items, nextPageToken } : { nextPageToken, items })
 }
 
-export const unitOption = object({ name: stringOrEmpty, section: stringOrEmpty, value: stringOrEmpty })
+export const unitOption = wireObject({ name: stringOrEmpty, section: stringOrEmpty, value: stringOrEmpty })
 
 export const targetState = v.picklist(['inactive', 'loaded', 'launched'])
 
-export const unit = object({
+export const unit = wireObject({
   cameFrom: withOpenApiDescription(
     'Extension: the machine that ran the unit before, and has its older log',
     optionalString,
@@ -65,7 +65,7 @@ export const unit = object({
 /** A unit: its content, its target state and its placement. `targetState` is whatever the store holds, unchecked. */
 export type FleetUnit = DecodedValue<typeof unit>
 
-export const putUnitResultSchema = object({
+export const putUnitResultSchema = wireObject({
   hash: withOpenApiDescription("SHA-1 of the unit's content, as its states have it", optionalString),
   kind: v.picklist(['created', 'replaced', 'updated']),
   warningKinds: withOpenApiDescription(
@@ -83,7 +83,7 @@ export type PutUnitResult = DecodedValue<typeof putUnitResultSchema>
 
 const nonEmpty = <Item>(items: readonly Item[] | undefined) => (items?.length === 0 ? undefined : items)
 
-const unitReason = object({
+const unitReason = wireObject({
   about: withOpenApiDescription('The other unit that is missing on the machine, or conflicts', optionalString),
   hint: withOpenApiDescription('The remedy', optionalString),
   kind: withOpenApiDescription('A stable code; programs match on it, not on the text', v.string()),
@@ -98,7 +98,7 @@ const unitReason = object({
 /** Why a unit has failed or has not started. Programs match on `kind`, which is stable, not on `text`. */
 export type UnitFailureReason = DecodedValue<typeof unitReason>
 
-const unitStart = object({
+const unitStart = wireObject({
   outcome: withOpenApiDescription(
     'With succeeded: the unit became active, exited with status 0, or was skipped because a condition was not met',
     v.optional(v.picklist(['up', 'ended', 'skipped'])),
@@ -120,7 +120,7 @@ export type UnitStartResult = DecodedValue<typeof unitStart>
 
 const jobKinds = ['start', 'stop', 'restart'] as const
 
-export const agentUnitReportSchema = object({
+export const agentUnitReportSchema = wireObject({
   hasEnded: withOpenApiDescription(
     'The unit exited by itself. It does not run again when it moves, only when it is started',
     withWireConversion(v.optional(v.boolean()), (hasEnded) => hasEnded || undefined, identity),
@@ -131,7 +131,7 @@ export const agentUnitReportSchema = object({
   ),
   job: withOpenApiDescription(
     "The agent's last systemd job. Its result is running, then done, failed, dependency, timeout, skipped, …",
-    v.optional(object({ kind: v.picklist(jobKinds), result: v.string() })),
+    v.optional(wireObject({ kind: v.picklist(jobKinds), result: v.string() })),
   ),
   order: withOpenApiDescription(
     'The ID of the last order that the agent took; job is of this order or later',
@@ -149,12 +149,12 @@ export type AgentUnitReport = DecodedValue<typeof agentUnitReportSchema>
 
 const invalidOrder = 'expect an object with "start", "stop" or "restart" under "kind"'
 
-export const oneTimeUnitCommandSchema = object(
+export const oneTimeUnitCommandSchema = wireObject(
   {
     kind: v.picklist(jobKinds, invalidOrder),
     machineId: withWireName(
       'machineID',
-      v.optional(machineId('"machineID" is not the ID of a machine')),
+      v.optional(machineIdSchema('"machineID" is not the ID of a machine')),
       'Absent: every machine that has the unit',
     ),
   },
@@ -167,7 +167,7 @@ export const oneTimeUnitCommandSchema = object(
  */
 export type OneTimeUnitCommand = DecodedValue<typeof oneTimeUnitCommandSchema>
 
-export const unitState = object({
+export const unitState = wireObject({
   hash: withOpenApiDescription('SHA-1 of the unit text that the machine has loaded', stringOrEmpty),
   machineId: withWireName('machineID', stringOrEmpty),
   name: v.string(),
@@ -185,7 +185,7 @@ const metadata = withWireConversion(v.record(v.string(), v.string()), identity, 
   Object.fromEntries(Object.entries(value).sort(([one], [other]) => (one < other ? -1 : 1))),
 )
 
-export const machine = object({
+export const machine = wireObject({
   cordon: withOpenApiDescription(
     'Extension: cordoned (gets no new scheduled units) or draining (its units move away, too)',
     v.optional(
@@ -213,10 +213,10 @@ export type MetadataChange =
 
 /** One operation of `PATCH machines`: like JSON Patch, but `value` is an object (docs/rules/fleet.md trap 17). */
 export const metadataChange = withWireConversion(
-  object({
+  wireObject({
     op: v.picklist(['add', 'remove', 'replace']),
     path: withOpenApiDescription('/MACHINE/metadata/KEY', v.string()),
-    value: withOpenApiDescription('A plain string is accepted, too', v.optional(object({ value: v.string() }))),
+    value: withOpenApiDescription('A plain string is accepted, too', v.optional(wireObject({ value: v.string() }))),
   }),
   ({ op, path, value }): MetadataChange => {
     const [, machineId = '', , key = ''] = path.split('/')
@@ -230,7 +230,7 @@ export const metadataChange = withWireConversion(
   },
 )
 
-export const machineCordon = object({
+export const machineCordon = wireObject({
   drain: withOpenApiDescription('Its units move to other machines, as far as they fit', v.boolean()),
   machineId: withWireName('machineID', v.string()),
 })
@@ -270,14 +270,14 @@ export const rescheduleBrakeSchema = withWireConversion(
 /** Not in the original API: whether the engine has paused rescheduling because many machines were lost at once. */
 export type RescheduleBrakeStatus = DecodedValue<typeof rescheduleBrakeSchema>
 
-export const engineLeader = object({
+export const engineLeader = wireObject({
   machineId: withWireName('machineID', optionalString, 'Absent while no machine holds the engine lease'),
 })
 
 /** Extension: the machine that places units. After it is lost, another one takes over within seconds. */
 export type FleetEngineLeader = DecodedValue<typeof engineLeader>
 
-export const machineCertificate = object({
+export const machineCertificate = wireObject({
   machineId: withWireName('machineID', v.string()),
   notAfter: withOpenApiDescription('RFC 3339, UTC', v.string()),
   isOverdue: withWireName('overdue', v.boolean(), 'It should have been renewed by now'),
@@ -286,7 +286,7 @@ export const machineCertificate = object({
 /** Extension: the certificate that the cluster issued to a machine. */
 export type FleetCertificate = DecodedValue<typeof machineCertificate>
 
-const storeMember = object({
+const storeMember = wireObject({
   behind: withOpenApiDescription('How many log entries it lacks; absent if it does not answer', v.optional(v.number())),
   id: v.string(),
   leads: v.boolean(),
@@ -299,7 +299,7 @@ const storeMember = object({
 /** Extension: a Raft member of the store. `behind` is absent if the member does not answer. */
 export type FleetStoreMember = DecodedValue<typeof storeMember>
 
-export const storeMembership = object({
+export const storeMembership = wireObject({
   mayFail: withOpenApiDescription(
     'How many more members may fail before quorum is lost; negative without quorum',
     v.number(),
@@ -310,7 +310,7 @@ export const storeMembership = object({
 /** Extension: the members of the cluster's store, and how many more of them may fail before quorum is lost. */
 export type FleetStoreMembership = DecodedValue<typeof storeMembership>
 
-const user = object({
+const user = wireObject({
   name: v.string(),
   roles: withOpenApiDescription('Such as viewer or operator:web@*', stringArray),
   hasToken: withWireName('token', v.boolean(), 'Whether the user has a token'),
@@ -320,7 +320,7 @@ const user = object({
 /** Extension: a user of the API, with roles such as `viewer` or `operator:web@*`. */
 export type FleetUser = DecodedValue<typeof user>
 
-export const accessRules = object({
+export const accessRules = wireObject({
   isOn: withWireName('on', v.boolean(), 'False: every client that reaches the API has all rights'),
   users: v.array(user),
 })
@@ -328,7 +328,7 @@ export const accessRules = object({
 /** Extension: the users of the API, and whether access control is on. */
 export type FleetAccessRules = DecodedValue<typeof accessRules>
 
-const logLine = object({
+const logLine = wireObject({
   message: v.string(),
   pid: v.optional(v.number()),
   priority: withOpenApiDescription('syslog priority: 0 emergency … 7 debug', v.optional(v.number())),
@@ -339,7 +339,7 @@ const logLine = object({
 /** Extension: a journal entry of a unit, or of systemd about the unit. */
 export type FleetLogLine = DecodedValue<typeof logLine>
 
-export const unitLog = object({ lines: v.array(logLine), machineId: withWireName('machineID', v.string()) })
+export const unitLog = wireObject({ lines: v.array(logLine), machineId: withWireName('machineID', v.string()) })
 
 /** Extension: log lines of a unit on one machine, oldest first. */
 export type FleetLog = DecodedValue<typeof unitLog>
@@ -356,7 +356,7 @@ const verdict: Schema<PlacementVerdict> = v.variant('kind', [
   v.object({ kind: v.literal('replace'), unit: v.string(), direction: v.picklist(['replaces', 'replaced-by']) }),
 ])
 
-const machineVerdict = object({
+const machineVerdict = wireObject({
   fits: v.boolean(),
   machineId: withWireName('machineID', v.string()),
   rule: withOpenApiDescription(
@@ -370,7 +370,7 @@ const machineVerdict = object({
 /** Whether one machine can run a unit, and by which rule. `verdict` is absent for a rule unknown to this client. */
 export type MachinePlacementVerdict = DecodedValue<typeof machineVerdict>
 
-export const placementExplanationSchema = object({
+export const placementExplanationSchema = wireObject({
   lines: withOpenApiDescription('The summary, and then the lines about single machines', stringArray),
   machineId: withWireName('machineID', optionalString, 'The machine that the unit is placed on'),
   machines: v.array(machineVerdict),
@@ -415,12 +415,12 @@ export const whatIfQuestion = v.union(
 /** Extension: the input of a scheduling dry run: drain or lose machines (by full ID), or remove units (by name). */
 export type WhatIfQuestion = DecodedValue<typeof whatIfQuestion>
 
-export const whatIfResult = object({
-  moves: v.array(object({ from: v.optional(v.string()), to: v.string(), unit: v.string() })),
+export const whatIfResult = wireObject({
+  moves: v.array(wireObject({ from: v.optional(v.string()), to: v.string(), unit: v.string() })),
   placed: withOpenApiDescription('Units that wait now and would be placed', stringArray),
   unplaced: withOpenApiDescription(
     'Units that would fit nowhere; the first 200 have the reason',
-    v.array(object({ summary: stringArray, unit: v.string() })),
+    v.array(wireObject({ summary: stringArray, unit: v.string() })),
   ),
 })
 
@@ -437,15 +437,15 @@ const wrapped = <const Key extends string, Value>(key: Key, schema: Schema<Value
 /** The events of `GET watch`, by name. An event carries the current value; quick changes may arrive as one event. */
 export const watchEventSchemas = {
   /** Discard all earlier events: a full snapshot follows. */
-  reset: object({}),
+  reset: wireObject({}),
   unit: wrapped('unit', unit),
-  'unit-gone': object({ name: v.string() }),
+  'unit-gone': wireObject({ name: v.string() }),
   state: wrapped('state', unitState),
-  'state-gone': object({ machineId: withWireName('machineID', v.string()), name: v.string() }),
+  'state-gone': wireObject({ machineId: withWireName('machineID', v.string()), name: v.string() }),
   machine: wrapped('machine', machine),
-  'machine-gone': object({ machineId: withWireName('id', v.string()) }),
+  'machine-gone': wireObject({ machineId: withWireName('id', v.string()) }),
   /** The client now has the complete state of the cluster as of one revision of the store. */
-  synced: object({}),
+  synced: wireObject({}),
 }
 
 /** An event that the daemon sends. */

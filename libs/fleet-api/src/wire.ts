@@ -36,7 +36,7 @@ type Encodable = Schema & {
 }
 
 /** An object schema; {@link withWireName} renames fields. `message` is the error for a missing field or wrong type. */
-export function object<const Of extends Fields>(fields: Of, message?: string): Schema<ObjectOf<Of>> {
+export function wireObject<const Of extends Fields>(fields: Of, message?: string): Schema<ObjectOf<Of>> {
   const entries = Object.entries<Encodable>(fields).map(([key, schema]) => ({
     key,
     wireName: schema.wireName ?? key,
@@ -108,7 +108,7 @@ export const singleFieldObject = <Of extends Schema>(
   message?: string,
 ): Schema<DecodedValue<Of>> =>
   withWireConversion(
-    object<Fields>({ [key]: schema }, message),
+    wireObject<Fields>({ [key]: schema }, message),
     (wire) => wire[key] as DecodedValue<Of>,
     (value) => ({ [key]: value }),
   )

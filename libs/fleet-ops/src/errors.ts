@@ -6,7 +6,7 @@ import type { DrainEvent } from './cluster/drain.ts'
 import type { RestartEvent, StopEvent, SubmitEvent } from './events.ts'
 import type { SubmissionError } from './units/submission.ts'
 import { submissionErrorText } from './units/submission-text.ts'
-import type { PendingUnit } from './wait/poll-units.ts'
+import type { AwaitedUnit } from './wait/poll-units.ts'
 import { deriveUnitFailureReason, primaryUnitState } from './wait/unit-status.ts'
 
 export type FleetOpsErrorCode =
@@ -50,14 +50,14 @@ export const notFoundError = (unit: string): FleetOpsError =>
     hint: 'give its text to start or submit',
   })
 
-export function submissionError(error: SubmissionError): FleetOpsError {
+export function submissionToOpsError(error: SubmissionError): FleetOpsError {
   if (error.kind === 'no-unit') return notFoundError(error.argument.name)
   if (error.kind === 'no-template') return notFoundError(error.template)
   const { message, more, hint = more.join('; ') } = submissionErrorText(error)
   return new FleetOpsError('fleet-ops/invalid-unit', message, hint === '' ? {} : { hint })
 }
 
-export function timeoutError({ name, status }: PendingUnit, verb: string): FleetOpsError {
+export function timeoutError({ name, status }: AwaitedUnit, verb: string): FleetOpsError {
   const state = primaryUnitState(status)
   if (state !== undefined) return stateError('fleet-ops/timeout', `${name} did not ${verb} in time`, state)
   return new FleetOpsError('fleet-ops/timeout', `${name} did not ${verb} in time: no machine has it`)
@@ -81,7 +81,7 @@ export function failureEventToError(event: SubmitEvent | RestartEvent | StopEven
     case 'request-failed':
       return event.error
     case 'rejected':
-      return submissionError(event.error)
+      return submissionToOpsError(event.error)
     case 'notice': {
       const { notice } = event
       if (notice.kind !== 'in-use') return undefined

@@ -5,7 +5,7 @@ import type { FleetSnapshot } from './cluster/read-snapshot.ts'
 import type { PlacementDiagnosis } from './explain/why.ts'
 import type { UnitSource } from './files/unit-source.ts'
 import type { SubmissionError, SubmissionNotice } from './units/submission.ts'
-import type { PendingUnit, WaitingEvent } from './wait/poll-units.ts'
+import type { AwaitedUnit, WaitProgressEvent } from './wait/poll-units.ts'
 import type { StartOutcome } from './wait/start-outcome.ts'
 
 /** An operation in progress. It yields events, and returns whether it succeeded for every unit. */
@@ -40,7 +40,7 @@ type TriggeredEvent = UnitEvent<'triggered', { isGlobal: boolean }>
 export type MachineStartResult = { readonly state: FleetUnitState; readonly outcome: StartOutcome }
 
 export type StartEvent =
-  | WaitingEvent
+  | WaitProgressEvent
   | ReachedEvent
   | TriggeredEvent
   /**
@@ -57,7 +57,7 @@ export type StartEvent =
   /** Every machine that has the unit has a result, successful or not. */
   | UnitEvent<'start-finished', { results: readonly MachineStartResult[]; source: UnitSource }>
   /** The last event of a wait. The machines keep trying to start the units that timed out. */
-  | { readonly kind: 'start-wait-ended'; readonly timedOut: readonly PendingUnit[] }
+  | { readonly kind: 'start-wait-ended'; readonly timedOut: readonly AwaitedUnit[] }
 
 export type RestartEvent =
   | StartEvent
@@ -78,7 +78,7 @@ export type RestartEvent =
   | UnitEvent<'restart-finished', { wasRunning: boolean }>
 
 export type StopEvent =
-  | WaitingEvent
+  | WaitProgressEvent
   | ReachedEvent
   | TriggeredEvent
   /** The first event for each unit that is to be stopped. */
@@ -98,4 +98,4 @@ export type StopEvent =
   /** These sockets, timers or paths are launched and can start the unit again. */
   | UnitEvent<'has-triggers', { triggers: readonly string[] }>
   /** The last event: the wait for the units to stop has ended. */
-  | { readonly kind: 'stop-wait-ended'; readonly stopped: readonly string[]; readonly timedOut: readonly PendingUnit[] }
+  | { readonly kind: 'stop-wait-ended'; readonly stopped: readonly string[]; readonly timedOut: readonly AwaitedUnit[] }

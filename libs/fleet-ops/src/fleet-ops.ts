@@ -9,12 +9,12 @@ import {
 import { assert, type Clock } from '@cluster/prelude'
 import { createPlanner } from '@cluster/scheduler'
 import { hashOptions, withDefaultServiceSuffix } from '@cluster/unit-file'
-import { isGlobal } from './cluster/cluster-snapshot.ts'
+import { isGlobalUnit } from './cluster/cluster-snapshot.ts'
 import { type DrainEvent, type DrainResult, drain } from './cluster/drain.ts'
 import { readSnapshot } from './cluster/read-snapshot.ts'
 import { type ClusterStatus, readClusterStatus } from './cluster/status.ts'
 import type { OpsContext } from './context.ts'
-import { FleetOpsError, failureEventToError, notFoundError, submissionError, timeoutError } from './errors.ts'
+import { FleetOpsError, failureEventToError, notFoundError, submissionToOpsError, timeoutError } from './errors.ts'
 import type { OperationEvents, RestartEvent, StopEvent, SubmitEvent } from './events.ts'
 import { type PlacementImpact, predictPlacementImpact } from './explain/consequences.ts'
 import { explainUnit } from './explain/explain-unit.ts'
@@ -29,7 +29,7 @@ import { stopUnits } from './units/stop.ts'
 import { submitUnits } from './units/submit.ts'
 import { runOperation } from './wait/poll.ts'
 import { pollUnits } from './wait/poll-units.ts'
-import { isActive, type UnitStatus } from './wait/unit-status.ts'
+import { isActiveOrChanging, type UnitStatus } from './wait/unit-status.ts'
 import { waitForStart } from './wait/wait-for-start.ts'
 
 /** Any event of any operation. */
@@ -117,7 +117,7 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
       const { context, name } = callOf(typed, options)
       const argument = { name, path: name, typed, otherPaths: [] }
       const found = await explainUnit(context, argument, createMemoryFileReader(new Map()))
-      if (!found.ok) throw found.error === 'not-found' ? notFoundError(name) : submissionError(found.error)
+      if (!found.ok) throw found.error === 'not-found' ? notFoundError(name) : submissionToOpsError(found.error)
       return found.value.answer
     },
     async whatIf(question, { signal } = {}) {
@@ -190,12 +190,12 @@ async function* waitFor(call: Call, condition: WaitCondition): OperationEvents<F
   const unit = await getUnit(call)
   const { options } = unit
   const source = storedUnitSource(unit)
-  const starting = { name, options, isGlobal: isGlobal(name, options), source, statesBefore: [] }
+  const starting = { name, options, isGlobal: isGlobalUnit(name, options), source, statesBefore: [] }
   const wait = { targetState: 'launched', timeoutMs } as const
   return yield* waitForStart(context, [{ ...starting, expectedHash: hashOptions(options) }], wait)
 }
 
 const preconditions = {
   running: ({ unit }: UnitStatus) => unit?.targetState === 'launched',
-  stopped: ({ unit, states }: UnitStatus) => unit?.currentState !== 'launched' && !states.some(isActive),
+  stopped: ({ unit, states }: UnitStatus) => unit?.currentState !== 'launched' && !states.some(isActiveOrChanging),
 }

@@ -14,7 +14,6 @@ export type { MachineStartResult, OperationEvents, RestartEvent, StartEvent, Sto
 export { type AdoptionCandidate, describeUnitFileDrift, planAdoption } from './units/adoption.ts'
 export {
   compileUnitGlob,
-  didYouMean,
   findSimilarUnitNames,
   findUnitStates,
   findUnits,
@@ -22,6 +21,7 @@ export {
   machinesWithUnit,
   type ResolvedUnits,
   resolveUnits,
+  suggestUnitNames,
 } from './units/lookup.ts'
 export { type RestartOptions, restartUnits } from './units/restart.ts'
 export { type ActivateOptions, activateUnits } from './units/start.ts'
@@ -43,27 +43,27 @@ export {
   submissionNoticeText,
 } from './units/submission-text.ts'
 export { type SubmitOptions, type SubmittedUnit, submitUnits, targetStateByVerb } from './units/submit.ts'
-export { suggestArgument } from './units/suggest-argument.ts'
+export { suggestArgumentFix } from './units/suggest-argument.ts'
 export { systemdStates } from './units/systemd-states.ts'
 export { runOperation } from './wait/poll.ts'
-export { type PendingUnit, pollUnits, type WaitGoal, type WaitingEvent } from './wait/poll-units.ts'
+export { type AwaitedUnit, pollUnits, type WaitGoal, type WaitProgressEvent } from './wait/poll-units.ts'
 export { isRestartRefused, type StartOutcome } from './wait/start-outcome.ts'
 export {
   deriveUnitFailureReason,
-  isActive,
+  isActiveOrChanging,
   isUnitRunning,
   primaryUnitState,
   type UnitStatus,
 } from './wait/unit-status.ts'
-export { type RemovalOptions, waitForRemoval } from './wait/wait-for-removal.ts'
+export { type RemovalWaitOptions, waitForRemoval } from './wait/wait-for-removal.ts'
 
 // The cluster and its machines.
 
 export { watchClusterChanges } from './cluster/changes.ts'
-export { type AccessQuestion, accessVerbs, checkAccess } from './cluster/check-access.ts'
+export { type AccessCheckRequest, accessVerbs, checkAccess } from './cluster/check-access.ts'
 export {
   type ClusterSnapshot,
-  isGlobal,
+  isGlobalUnit,
   type ListedMachine,
   type ListedUnitState,
   toClusterSnapshot,
@@ -129,7 +129,7 @@ export {
 
 export { selectDropIns } from './files/drop-ins.ts'
 export { isQuadletArgument, quadletSuffix, quadletTypes } from './files/quadlet-types.ts'
-export { createMemoryFileReader, expandPatterns, readUnitFiles, type UnitFileReader } from './files/read-unit-files.ts'
+export { createMemoryFileReader, expandFileGlobs, readUnitFiles, type UnitFileReader } from './files/read-unit-files.ts'
 export {
   type FileReadResult,
   type FoundDropIn,

@@ -1,12 +1,12 @@
 /** Who somebody is, what a role for some units is worth, and what is written down. */
 import type { HttpPeer } from '@cluster/http'
 import {
-  type Answer,
-  idOf,
-  optionsOf,
-  readAnswer,
-  requestOf,
-  service,
+  type ApiResponse,
+  createApiRequest,
+  machineIdAt,
+  parseUnitOptions,
+  readApiResponse,
+  sleepServiceText,
   startCluster,
   type TestCluster,
 } from '@cluster/testing/support/api-cluster'
@@ -22,8 +22,8 @@ const grants = {
 }
 beforeAll(async () => {
   cluster = await startCluster({ size: 1 })
-  await cluster.put('web@.service', service(), 'inactive')
-  for (const name of ['web@1.service', 'db.service']) await cluster.put(name, service())
+  await cluster.put('web@.service', sleepServiceText(), 'inactive')
+  for (const name of ['web@1.service', 'db.service']) await cluster.put(name, sleepServiceText())
   for (const [name, roles] of Object.entries(grants)) await cluster.ask('PUT', `/fleet/v1/access/${name}`, { roles })
   await cluster.ask('PUT', '/fleet/v1/access', { on: true })
   await cluster.clock.advance(2000)
@@ -41,10 +41,10 @@ const named = (commonName: string): HttpPeer => over({ commonName, fingerprint25
 const agent = (holder: string): HttpPeer =>
   over({ commonName: holder, fingerprint256: '', role: { role: 'agent', holder } })
 
-async function ask(peer: HttpPeer, method: string, path: string, body?: unknown, token?: string): Promise<Answer> {
-  const request = requestOf(method, `/fleet/v1/${path}`, body)
+async function ask(peer: HttpPeer, method: string, path: string, body?: unknown, token?: string): Promise<ApiResponse> {
+  const request = createApiRequest(method, `/fleet/v1/${path}`, body)
   const headers = token === undefined ? request.headers : [...request.headers, ['Authorization', token] as const]
-  return readAnswer(
+  return readApiResponse(
     await cluster
       .machine(0)
       .fleet()
@@ -54,8 +54,8 @@ async function ask(peer: HttpPeer, method: string, path: string, body?: unknown,
 
 describe('access', () => {
   it('of an operator excludes unit content, except for instances of a template', async () => {
-    const unit = { options: optionsOf(service()), desiredState: 'launched' }
-    const evil = { options: optionsOf(service('Global=true')), desiredState: 'launched' }
+    const unit = { options: parseUnitOptions(sleepServiceText()), desiredState: 'launched' }
+    const evil = { options: parseUnitOptions(sleepServiceText('Global=true')), desiredState: 'launched' }
     const webster = named('webster')
     expect((await ask(webster, 'PUT', 'units/web@2.service', unit)).status).toBe(201)
     expect((await ask(webster, 'PUT', 'units/web@3.service', evil)).status).toBe(403)
@@ -71,11 +71,11 @@ describe('access', () => {
   })
 
   it("of a machine's fleetd covers reads and that machine", async () => {
-    expect((await ask(agent(idOf(0)), 'GET', 'units')).status).toBe(200)
-    expect((await ask(agent(idOf(0)), 'PUT', `cordons/${idOf(0)}`, {})).status).toBe(204)
-    expect((await ask(agent(idOf(0)), 'DELETE', `cordons/${idOf(0)}`)).status).toBe(204)
-    expect((await ask(agent(idOf(1)), 'PUT', `cordons/${idOf(0)}`, {})).status).toBe(403)
-    expect((await ask(agent(idOf(0)), 'PUT', 'access', { on: false })).status).toBe(403)
+    expect((await ask(agent(machineIdAt(0)), 'GET', 'units')).status).toBe(200)
+    expect((await ask(agent(machineIdAt(0)), 'PUT', `cordons/${machineIdAt(0)}`, {})).status).toBe(204)
+    expect((await ask(agent(machineIdAt(0)), 'DELETE', `cordons/${machineIdAt(0)}`)).status).toBe(204)
+    expect((await ask(agent(machineIdAt(1)), 'PUT', `cordons/${machineIdAt(0)}`, {})).status).toBe(403)
+    expect((await ask(agent(machineIdAt(0)), 'PUT', 'access', { on: false })).status).toBe(403)
   })
 
   it('is granted by a token, and a new token replaces the old one', async () => {
@@ -94,9 +94,9 @@ describe('access', () => {
   })
 
   it('comes with a password, whose hash is kept outside the registry as long as it counts', async () => {
-    const login = (pair: string, method = 'GET'): Promise<Answer> =>
+    const login = (pair: string, method = 'GET'): Promise<ApiResponse> =>
       ask(over(), method, 'units/db.service', undefined, `Basic ${Buffer.from(pair).toString('base64')}`)
-    const put = (body: object): Promise<Answer> => cluster.ask('PUT', '/fleet/v1/access/paul', body)
+    const put = (body: object): Promise<ApiResponse> => cluster.ask('PUT', '/fleet/v1/access/paul', body)
     const stored = async (prefix: string) => JSON.stringify((await cluster.store.range(prefix)).entries)
     for (const password of ['short', 'x'.repeat(257), 12345678]) expect((await put({ password })).status).toBe(400)
     await put({ password: 'canary: süß' })
@@ -116,7 +116,7 @@ describe('access', () => {
 
   it('is rate-limited after ten failed logins, except with a valid token', async () => {
     const { token } = (await cluster.ask('PUT', '/fleet/v1/access/vera', { token: true })).json
-    const login = (header: string): Promise<Answer> =>
+    const login = (header: string): Promise<ApiResponse> =>
       ask({ kind: 'tcp', address: '10.6.6.6', port: 1, isSecure: true }, 'GET', 'units', undefined, header)
     for (let guess = 0; guess < 10; guess++) expect((await login(`Bearer ${guess}`)).status).toBe(401)
     expect((await login('Basic YTpi')).text).toContain('too many failed logins: try again in 1 s')
@@ -128,7 +128,7 @@ describe('access', () => {
 
   it('that is taken away ends a watch', async () => {
     await cluster.ask('PUT', '/fleet/v1/access/guest', { roles: ['viewer'] })
-    const request = { ...requestOf('GET', '/fleet/v1/watch'), peer: named('guest') }
+    const request = { ...createApiRequest('GET', '/fleet/v1/watch'), peer: named('guest') }
     const { body } = await cluster.machine(0).fleet().api(request)
     if (typeof body !== 'object' || !(Symbol.asyncIterator in body)) throw new Error('no stream')
     const parts = body[Symbol.asyncIterator]()
@@ -148,17 +148,17 @@ describe('access', () => {
     expect((await ask(named('stranger'), 'PUT', 'units/db.service', { desiredState: 'launched' })).status).toBe(204)
     expect((await ask(over(undefined, false), 'GET', 'units')).status).toBe(200)
     expect((await ask(over(), 'GET', 'units')).status).toBe(401)
-    expect((await ask(agent(idOf(1)), 'DELETE', 'units/db.service')).status).toBe(403)
+    expect((await ask(agent(machineIdAt(1)), 'DELETE', 'units/db.service')).status).toBe(403)
     await cluster.ask('PUT', '/fleet/v1/access', { on: true })
   })
 
   it('is audited: changes, denials, and failures that may have changed the store', async () => {
     const { audited, kv } = cluster.machine(0)
     audited.length = 0
-    const path = `/fleet/v1/cordons/${idOf(0)}`
+    const path = `/fleet/v1/cordons/${machineIdAt(0)}`
     await cluster.ask('DELETE', path)
     await ask(named('vera'), 'GET', 'units')
-    await ask(named('vera'), 'DELETE', `cordons/${idOf(0)}`)
+    await ask(named('vera'), 'DELETE', `cordons/${machineIdAt(0)}`)
     await cluster.ask('PUT', path, 'no JSON')
     kv.setUnavailable(true)
     await cluster.ask('DELETE', path)

@@ -2,7 +2,7 @@
 import { authorizeAgentRequest, type StoreRequest } from '@cluster/auth'
 import type { Precondition } from '@cluster/kv'
 import type { ModelKv } from '@cluster/testing'
-import { service, startCluster } from '@cluster/testing/support/api-cluster'
+import { sleepServiceText, startCluster } from '@cluster/testing/support/api-cluster'
 import { expect, it } from 'vitest'
 import { agentRights, defaultPrefix as fleet } from '../src/index.ts'
 
@@ -57,9 +57,9 @@ it('an agent runs, ends, loses and leaves units without one refusal', async () =
   agent.use({ connect: () => judged(cluster.store, agent.id, refused) })
   await agent.start({ isAgent: true, drainOnStop: true })
   await cluster.ask('PUT', `/fleet/v1/cordons/${member.id}`, {})
-  await cluster.put('all.service', service('Global=true'))
-  await cluster.put('one.service', service('AtMostOne=true'))
-  for (const unit of ['job.service', 'old.service', 'web.service']) await cluster.put(unit, service())
+  await cluster.put('all.service', sleepServiceText('Global=true'))
+  await cluster.put('one.service', sleepServiceText('AtMostOne=true'))
+  for (const unit of ['job.service', 'old.service', 'web.service']) await cluster.put(unit, sleepServiceText())
   await clock.advance(15_000)
   expect(agent.systemd.upNames()).toHaveLength(5)
 

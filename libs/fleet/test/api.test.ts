@@ -1,9 +1,9 @@
 import {
-  idOf,
-  optionsOf,
-  readAnswer,
-  requestOf,
-  service,
+  createApiRequest,
+  machineIdAt,
+  parseUnitOptions,
+  readApiResponse,
+  sleepServiceText,
   startCluster,
   type TestCluster,
 } from '@cluster/testing/support/api-cluster'
@@ -12,9 +12,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 let cluster: TestCluster
 beforeAll(async () => {
   cluster = await startCluster({ size: 2, config: { tokenLimit: 2 } })
-  for (const name of ['p0', 'p1', 'p2', 'p3']) await cluster.put(`${name}.service`, service(), 'loaded')
-  await cluster.put('t@.service', service(), 'inactive')
-  await cluster.put('g.service', service('Global=true'))
+  for (const name of ['p0', 'p1', 'p2', 'p3']) await cluster.put(`${name}.service`, sleepServiceText(), 'loaded')
+  await cluster.put('t@.service', sleepServiceText(), 'inactive')
+  await cluster.put('g.service', sleepServiceText('Global=true'))
   await cluster.clock.advance(100)
 })
 afterAll(() => cluster[Symbol.asyncDispose]())
@@ -69,7 +69,7 @@ describe('requests that are refused', () => {
     expect(answer.headers['Server']).toBe('fleetd/1.0.0')
   })
 
-  const options = optionsOf(service())
+  const options = parseUnitOptions(sleepServiceText())
   it.each([
     ['', 'unable to decode body: EOF'],
     ['garbage', "unable to decode body: invalid character 'g' looking for beginning of value"],
@@ -81,7 +81,10 @@ describe('requests that are refused', () => {
     ['{"options":[null]}', 'unable to decode body: options[0] is null'],
     [{ name: 'b.service', options }, 'name in URL "a.service" differs from unit name in request body "b.service"'],
     [{ options, desiredState: 'bogus' }, 'desiredState "bogus" is none of inactive, loaded, launched'],
-    [{ options: optionsOf(service('MachineID=x', 'Global=true')) }, 'MachineID cannot be used with Global'],
+    [
+      { options: parseUnitOptions(sleepServiceText('MachineID=x', 'Global=true')) },
+      'MachineID cannot be used with Global',
+    ],
     [
       { options: [{ section: 'Unit', name: 'Description', value: 'a\nb' }] },
       'unexpected newline encountered while parsing option name',
@@ -115,9 +118,9 @@ describe('requests that are refused', () => {
   })
 
   it('malformed metadata is refused with its remedy, but not in a template', async () => {
-    const bad = { options: optionsOf(service('MachineMetadata=a=b=c')) }
+    const bad = { options: parseUnitOptions(sleepServiceText('MachineMetadata=a=b=c')) }
     expect((await cluster.ask('PUT', '/fleet/v1/units/a.service', bad)).text).toContain('not key=value')
-    const template = { options: optionsOf(service('MachineMetadata=host=%i')) }
+    const template = { options: parseUnitOptions(sleepServiceText('MachineMetadata=host=%i')) }
     expect((await cluster.ask('PUT', '/fleet/v1/units/u@.service', template)).status).toBe(201)
     expect((await cluster.ask('DELETE', '/fleet/v1/units/u@.service')).status).toBe(204)
   })
@@ -126,7 +129,7 @@ describe('requests that are refused', () => {
     'metadata at %s is refused before anything is written',
     async (path) => {
       const patch = [
-        { op: 'add', path: `/${idOf(1)}/metadata/rack`, value: 'r1' },
+        { op: 'add', path: `/${machineIdAt(1)}/metadata/rack`, value: 'r1' },
         { op: 'add', path, value: 'x' },
       ]
       const answer = await cluster.ask('PATCH', '/fleet/v1/machines', patch)
@@ -153,11 +156,11 @@ describe('requests that are refused', () => {
 
   it('a content type must be said once, and be JSON', async () => {
     const put = async (headers: readonly (readonly [string, string])[]) =>
-      readAnswer(
+      readApiResponse(
         await cluster
           .machine(0)
           .fleet()
-          .api(requestOf('PUT', '/fleet/v1/units/a.service', { options }, headers)),
+          .api(createApiRequest('PUT', '/fleet/v1/units/a.service', { options }, headers)),
       )
     expect((await put([])).text).toBe(errorBody(415, 'expected 1 Content-Type, got 0'))
     expect((await put([['Content-Type', 'text/plain']])).status).toBe(415)
@@ -174,7 +177,7 @@ describe('requests that are refused', () => {
   it('a template cannot be activated, not even when it is created', async () => {
     const message = errorBody(400, 'cannot activate template "t@.service"')
     expect((await cluster.ask('PUT', '/fleet/v1/units/t@.service', { desiredState: 'launched' })).text).toBe(message)
-    const other = { options: optionsOf('[Service]\nExecStart=/bin/true'), desiredState: 'loaded' }
+    const other = { options: parseUnitOptions('[Service]\nExecStart=/bin/true'), desiredState: 'loaded' }
     expect((await cluster.ask('PUT', '/fleet/v1/units/t@.service', other)).text).toBe(message)
   })
 
@@ -223,7 +226,7 @@ describe('requests that are granted', () => {
 
   it('an unknown requirement and a circle of MachineOf are warned about', async () => {
     const put = (name: string, ...lines: readonly string[]) =>
-      cluster.ask('PUT', `/fleet/v1/units/${name}`, { options: optionsOf(service(...lines)) })
+      cluster.ask('PUT', `/fleet/v1/units/${name}`, { options: parseUnitOptions(sleepServiceText(...lines)) })
     expect((await put('c1.service', 'Unknown=1')).headers['Warning']).toContain('unknown requirement Unknown=')
     await put('c1.service', 'MachineOf=c2.service')
     expect((await put('c2.service', 'MachineOf=c1.service')).headers['Warning']).toContain('c1.service')
@@ -231,7 +234,7 @@ describe('requests that are granted', () => {
   })
 
   it('plain text is taken as a value of metadata', async () => {
-    const patch = [{ op: 'add', path: `/${idOf(1)}/metadata/rack`, value: 'r1' }]
+    const patch = [{ op: 'add', path: `/${machineIdAt(1)}/metadata/rack`, value: 'r1' }]
     expect((await cluster.ask('PATCH', '/fleet/v1/machines', patch)).status).toBe(204)
     expect((await cluster.ask('GET', '/fleet/v1/machines')).json['machines']).toMatchObject([
       {},

@@ -1,11 +1,11 @@
 /** A unit with AtMostOne=true never runs twice, and runs again as soon as that is safe. */
 import { seededRandom } from '@cluster/prelude'
-import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { expect, it } from 'vitest'
 import { createKeyspace, createRegistry } from '../src/index.ts'
 
 const db = 'db.service'
-const only = service('AtMostOne=true')
+const only = sleepServiceText('AtMostOne=true')
 const patient = only.replace('[Service]', '[Service]\nTimeoutStopSec=30')
 
 /** A cluster whose first machine runs the unit. No machine can stop it without a kill. */
@@ -29,7 +29,7 @@ async function places(cluster: TestCluster, forMs: number): Promise<readonly str
 }
 
 it('without it, the unit of a machine that is cut off runs twice', async () => {
-  await using cluster = await running(service())
+  await using cluster = await running(sleepServiceText())
   cluster.machine(0).kv.setUnavailable(true)
   expect(await places(cluster, 10_000)).toEqual(['0', '0,1'])
 })
@@ -42,7 +42,7 @@ it.each<[string, (cluster: TestCluster) => unknown]>([
     'is cut off, and somebody deletes its key',
     async (cluster) => {
       cluster.machine(0).kv.setUnavailable(true)
-      await cluster.store.delete(createKeyspace().machine(idOf(0)))
+      await cluster.store.delete(createKeyspace().machine(machineIdAt(0)))
     },
   ],
 ])('a machine that %s ends the unit before another one starts it', async (_what, fault) => {
@@ -56,14 +56,14 @@ it('the unit gets its TimeoutStopSec=, and why says what the next machine waits 
   cluster.machine(0).kv.setUnavailable(true)
   expect(await places(cluster, 30_000)).toEqual(['0'])
   const { text } = await cluster.ask('GET', `/fleet/v1/units/${db}/why`, undefined, cluster.machine(1))
-  expect(text).toContain(`waits until the claim of machine ${idOf(0)} has ended`)
+  expect(text).toContain(`waits until the claim of machine ${machineIdAt(0)} has ended`)
   expect(text).toContain('kills it 30 s later')
   expect(await places(cluster, 10_000)).toEqual(['0', '', '1'])
 })
 
 it('a destroy and a new start wait for the old copy', async () => {
   await using cluster = await running()
-  await cluster.ask('PUT', `/fleet/v1/cordons/${idOf(0)}`, {})
+  await cluster.ask('PUT', `/fleet/v1/cordons/${machineIdAt(0)}`, {})
   await cluster.ask('DELETE', `/fleet/v1/units/${db}`)
   await cluster.put(db, only)
   cluster.machine(0).kv.setUnavailable(true)
@@ -72,7 +72,7 @@ it('a destroy and a new start wait for the old copy', async () => {
 
 it('a drain waits for a slow stop without a kill, and then for nothing else', async () => {
   await using cluster = await running()
-  await cluster.ask('PUT', `/fleet/v1/cordons/${idOf(0)}`, { drain: true })
+  await cluster.ask('PUT', `/fleet/v1/cordons/${machineIdAt(0)}`, { drain: true })
   expect(await places(cluster, 30_000)).toEqual(['0'])
   cluster.machine(0).systemd.finishStop(db)
   expect(await places(cluster, 100)).toEqual(['', '1'])
@@ -96,8 +96,8 @@ it('a restart of fleetd and a short outage of the store leave it alone', async (
 it('a long outage stops it and what is bound to it; both come back, and other units never notice', async () => {
   await using cluster = await running(only, 1)
   const { systemd } = cluster.machine(0)
-  await cluster.put('app.service', `[Unit]\nBindsTo=${db}\nAfter=${db}\n${service()}`)
-  await cluster.put('web.service', service())
+  await cluster.put('app.service', `[Unit]\nBindsTo=${db}\nAfter=${db}\n${sleepServiceText()}`)
+  await cluster.put('web.service', sleepServiceText())
   await cluster.put('done.service', '[Service]\nType=oneshot\nExecStart=/bin/true\n[X-Fleet]\nAtMostOne=true')
   await cluster.clock.advance(1000)
   cluster.store.freeze()
@@ -112,17 +112,17 @@ it('a long outage stops it and what is bound to it; both come back, and other un
 
 it('a new text switches it on and off', async () => {
   await using cluster = await startCluster({ size: 1 })
-  for (const text of [service(), only, service()]) {
+  for (const text of [sleepServiceText(), only, sleepServiceText()]) {
     await cluster.put(db, text)
     await cluster.clock.advance(20_000)
     expect(cluster.runsOn(db)).toEqual([0])
-    expect((await cluster.keys()).includes(`claims/${db}/${idOf(0)}`)).toBe(text === only)
+    expect((await cluster.keys()).includes(`claims/${db}/${machineIdAt(0)}`)).toBe(text === only)
   }
 })
 
 it.each([['AtMostOne=ture'], ['AtMostOne=true', 'Global=true']])('%s %s is refused', async (...lines) => {
   await using cluster = await startCluster({ size: 1 })
-  expect(await cluster.put(db, service(...lines))).toMatchObject({
+  expect(await cluster.put(db, sleepServiceText(...lines))).toMatchObject({
     status: 400,
     text: expect.stringContaining('AtMostOne'),
   })

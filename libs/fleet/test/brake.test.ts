@@ -1,6 +1,6 @@
 import {
-  idOf,
-  service,
+  machineIdAt,
+  sleepServiceText,
   startCluster,
   type TestCluster,
   type TestClusterOptions,
@@ -18,7 +18,7 @@ async function start(options: TestClusterOptions = {}): Promise<TestCluster> {
   clusters.push(cluster)
   // Losses are certain at once only in a store that has been well for a while.
   await cluster.clock.advance(10_000)
-  for (const unit of units) await cluster.put(unit, service())
+  for (const unit of units) await cluster.put(unit, sleepServiceText())
   await cluster.clock.advance(100)
   return cluster
 }
@@ -29,7 +29,7 @@ const placesOf = async (cluster: TestCluster): Promise<readonly (string | undefi
   Promise.all(units.map((unit) => cluster.value(`job/${unit}/target`)))
 const running = (cluster: TestCluster): number => units.filter((unit) => cluster.runsOn(unit).length === 1).length
 const stranded = async (cluster: TestCluster, indexes: readonly number[]): Promise<number> => {
-  const lost = new Set(indexes.map(idOf))
+  const lost = new Set(indexes.map(machineIdAt))
   return (await placesOf(cluster)).filter((place) => place !== undefined && lost.has(place)).length
 }
 const said = (cluster: TestCluster, message: RegExp): readonly string[] =>
@@ -50,9 +50,9 @@ it('the brake holds the units of machines that vanish together, and other schedu
   expect(said(cluster, /^the brake holds: .* machines vanished at once/)).toHaveLength(1)
   const list = await cluster.ask('GET', '/fleet/v1/machines')
   expect(list.headers['Warning']).toContain('the brake holds')
-  const held = units[(await placesOf(cluster)).findIndex((place) => half.map(idOf).includes(place ?? ''))] ?? ''
+  const held = units[(await placesOf(cluster)).findIndex((place) => half.map(machineIdAt).includes(place ?? ''))] ?? ''
   expect((await cluster.ask('GET', `/fleet/v1/units/${held}/why`)).text).toContain('the brake holds')
-  await cluster.put('new.service', service())
+  await cluster.put('new.service', sleepServiceText())
   await cluster.clock.advance(100)
   expect(cluster.runsOn('new.service')).toHaveLength(1)
 
@@ -105,16 +105,17 @@ it('a leader that takes over holds what the one before held, and heeds a release
 
 it('a release is over for a machine that came back, while it goes on for the others', async () => {
   const cluster = await start()
-  for (const index of [5, 6]) await cluster.put(`only-${index}.service`, service(`MachineID=${idOf(index)}`))
+  for (const index of [5, 6])
+    await cluster.put(`only-${index}.service`, sleepServiceText(`MachineID=${machineIdAt(index)}`))
   await cluster.clock.advance(100)
   await lose(cluster, half)
   await cluster.clock.advance(30_000)
   expect((await cluster.ask('DELETE', '/fleet/v1/brake')).status).toBe(204)
   await cluster.clock.advance(10_000)
-  expect(await brake(cluster)).toEqual({ held: false, released: half.map(idOf).sort() })
+  expect(await brake(cluster)).toEqual({ held: false, released: half.map(machineIdAt).sort() })
   await cluster.machine(5).start()
   await cluster.clock.advance(10_000)
-  expect(await brake(cluster)).toEqual({ held: false, released: [idOf(6)] })
+  expect(await brake(cluster)).toEqual({ held: false, released: [machineIdAt(6)] })
   await cluster.clock.advance(700_000)
   expect((await cluster.keys()).filter((key) => key.startsWith('brake/'))).toEqual([])
 })
@@ -132,7 +133,7 @@ it('the loss of one of three is never held back, nor is that of many when it is 
   const three = await startCluster({ size: 3 })
   clusters.push(three)
   await three.clock.advance(10_000)
-  for (const unit of units) await three.put(unit, service())
+  for (const unit of units) await three.put(unit, sleepServiceText())
   await lose(three, [2])
   await three.clock.advance(10_000)
   expect(await stranded(three, [2])).toBe(0)
@@ -148,7 +149,7 @@ it('the first machine back from a long power cut does not get the units of all, 
   const cluster = await startCluster({ size: 10, metadata })
   clusters.push(cluster)
   await cluster.clock.advance(10_000)
-  for (const unit of units) await cluster.put(unit, service('MachineMetadata=role=worker'))
+  for (const unit of units) await cluster.put(unit, sleepServiceText('MachineMetadata=role=worker'))
   await cluster.clock.advance(100)
   const before = await placesOf(cluster)
   await lose(cluster, half)

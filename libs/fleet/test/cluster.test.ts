@@ -1,8 +1,8 @@
 import {
-  idOf,
-  optionsOf,
-  requestOf,
-  service,
+  createApiRequest,
+  machineIdAt,
+  parseUnitOptions,
+  sleepServiceText,
   startCluster,
   type TestCluster,
   type TestClusterOptions,
@@ -22,15 +22,15 @@ afterEach(async () => {
 describe('a unit', () => {
   it('that is started runs on one machine without any timer passing', async () => {
     const cluster = await start()
-    expect((await cluster.put('a.service', service())).status).toBe(201)
+    expect((await cluster.put('a.service', sleepServiceText())).status).toBe(201)
     await cluster.clock.advance(1)
     expect(cluster.runsOn('a.service')).toEqual([0])
-    expect(await cluster.value('job/a.service/target')).toBe(idOf(0))
-    expect(await cluster.value('job/a.service/job-state')).toBe(idOf(0))
+    expect(await cluster.value('job/a.service/target')).toBe(machineIdAt(0))
+    expect(await cluster.value('job/a.service/job-state')).toBe(machineIdAt(0))
     expect((await cluster.ask('GET', '/fleet/v1/units/a.service')).json).toMatchObject({
       currentState: 'launched',
       desiredState: 'launched',
-      machineID: idOf(0),
+      machineID: machineIdAt(0),
     })
     expect((await cluster.ask('GET', '/fleet/v1/state/a.service')).json).toMatchObject({
       systemdActiveState: 'active',
@@ -40,7 +40,7 @@ describe('a unit', () => {
 
   it('that is stopped stays loaded, unloaded is gone from its machine, destroyed is gone altogether', async () => {
     const cluster = await start()
-    await cluster.put('a.service', service())
+    await cluster.put('a.service', sleepServiceText())
     await cluster.clock.advance(1)
     await cluster.ask('PUT', '/fleet/v1/units/a.service', { desiredState: 'loaded' })
     await cluster.clock.advance(1)
@@ -69,7 +69,7 @@ describe('a unit', () => {
     const { systemd } = cluster.machine(0)
     const state = async (query = '?alt=json') =>
       (await cluster.ask('GET', `/fleet/v1/units/a.service${query}`)).json['currentState']
-    await cluster.put('a.service', service())
+    await cluster.put('a.service', sleepServiceText())
     await cluster.clock.advance(5000)
     await cluster.ask('PUT', '/fleet/v1/units/a.service', { desiredState: 'loaded' })
     await cluster.clock.advance(250)
@@ -88,7 +88,7 @@ describe('a unit', () => {
 
   it('has its states listed without a read of the whole registry, and none once its machine is lost', async () => {
     const cluster = await start({ size: 2 })
-    await cluster.put('a.service', service(`MachineID=${cluster.machine(1).id}`))
+    await cluster.put('a.service', sleepServiceText(`MachineID=${cluster.machine(1).id}`))
     await cluster.clock.advance(100)
     const { json: all } = await cluster.ask('GET', '/fleet/v1/state')
     expect(all['states']).toHaveLength(1)
@@ -103,7 +103,7 @@ describe('a unit', () => {
 
   it('that is replaced is loaded anew with its new text', async () => {
     const cluster = await start()
-    await cluster.put('a.service', service())
+    await cluster.put('a.service', sleepServiceText())
     await cluster.clock.advance(1)
     await cluster.put('a.service', `[Service]\nExecStart=/bin/sleep 1`)
     await cluster.clock.advance(1)
@@ -113,12 +113,12 @@ describe('a unit', () => {
 
   it('that is replaced by somebody who hangs up in the middle has its new text and its new target state', async () => {
     const cluster = await start({ size: 1 })
-    await cluster.put('a.service', service(), 'inactive')
+    await cluster.put('a.service', sleepServiceText(), 'inactive')
     const { kv, fleet } = cluster.machine(0)
     kv.setSlow(100)
     const hangUp = new AbortController()
-    const options = optionsOf('[Service]\nExecStart=/bin/sleep 2')
-    const request = requestOf('PUT', '/fleet/v1/units/a.service', { options, desiredState: 'loaded' })
+    const options = parseUnitOptions('[Service]\nExecStart=/bin/sleep 2')
+    const request = createApiRequest('PUT', '/fleet/v1/units/a.service', { options, desiredState: 'loaded' })
     const before = await cluster.value('job/a.service/object')
     const answer = Promise.resolve(fleet().api({ ...request, signal: hangUp.signal }))
     for (let turn = 0; turn < 50 && (await cluster.value('job/a.service/object')) === before; turn++) {
@@ -133,7 +133,7 @@ describe('a unit', () => {
 
   it('in conflict with another goes to another machine, and one too many waits and says why', async () => {
     const cluster = await start({ size: 2 })
-    for (const n of [1, 2, 3]) await cluster.put(`w@${n}.service`, service('Conflicts=w@*.service'))
+    for (const n of [1, 2, 3]) await cluster.put(`w@${n}.service`, sleepServiceText('Conflicts=w@*.service'))
     await cluster.clock.advance(1)
     expect(cluster.runsOn('w@1.service')).toEqual([0])
     expect(cluster.runsOn('w@2.service')).toEqual([1])
@@ -149,12 +149,12 @@ describe('a unit', () => {
 
   it('that is global runs wherever the metadata fits, also where it is set later', async () => {
     const cluster = await start({ metadata: [{ disk: 'ssd' }, {}, { disk: 'ssd' }] })
-    await cluster.put('g.service', service('Global=true', 'MachineMetadata=disk=ssd'))
+    await cluster.put('g.service', sleepServiceText('Global=true', 'MachineMetadata=disk=ssd'))
     await cluster.clock.advance(1)
     expect(cluster.runsOn('g.service')).toEqual([0, 2])
     await cluster.ask('PATCH', '/fleet/v1/machines', [
-      { op: 'add', path: `/${idOf(1)}/metadata/disk`, value: { value: 'ssd' } },
-      { op: 'remove', path: `/${idOf(0)}/metadata/disk` },
+      { op: 'add', path: `/${machineIdAt(1)}/metadata/disk`, value: { value: 'ssd' } },
+      { op: 'remove', path: `/${machineIdAt(0)}/metadata/disk` },
     ])
     await cluster.clock.advance(1)
     expect(cluster.runsOn('g.service')).toEqual([1, 2])
@@ -166,10 +166,10 @@ describe('a unit', () => {
 describe('a machine', () => {
   it('that loses power is replaced soon after its key expires, also when it led', async () => {
     const cluster = await start()
-    await cluster.put('a.service', service())
+    await cluster.put('a.service', sleepServiceText())
     await cluster.clock.advance(20_000)
     expect(cluster.runsOn('a.service')).toEqual([0])
-    expect((await cluster.ask('GET', '/fleet/v1/engine')).json).toEqual({ machineID: idOf(0) })
+    expect((await cluster.ask('GET', '/fleet/v1/engine')).json).toEqual({ machineID: machineIdAt(0) })
     await cluster.machine(0).powerOff()
     const offMs = cluster.clock.nowMs()
     while (cluster.runsOn('a.service').length === 0 && cluster.clock.nowMs() - offMs < 30_000) {
@@ -179,15 +179,15 @@ describe('a machine', () => {
     expect(cluster.clock.nowMs() - offMs).toBeLessThanOrEqual(7000)
     expect(cluster.machine(1).log.map(({ message }) => message)).toContain('a machine is lost, its units move')
     expect((await cluster.ask('GET', '/fleet/v1/engine', undefined, cluster.machine(1))).json).toEqual({
-      machineID: idOf(1),
+      machineID: machineIdAt(1),
     })
   })
 
   it('that returns after it was cut off stops what has moved and nothing else', async () => {
     const cluster = await start({ metadata: [{ only: 'here' }, {}, {}] })
-    await cluster.put('moves.service', service())
-    await cluster.put('stays.service', service('Global=true'))
-    await cluster.put('pinned.service', service('MachineMetadata=only=here'))
+    await cluster.put('moves.service', sleepServiceText())
+    await cluster.put('stays.service', sleepServiceText('Global=true'))
+    await cluster.put('pinned.service', sleepServiceText('MachineMetadata=only=here'))
     await cluster.clock.advance(20_000)
     const runOf = (unit: string) => cluster.machine(0).systemd.runtimeOf(unit)?.invocationId
     const before = ['stays.service', 'pinned.service'].map(runOf)
@@ -206,12 +206,12 @@ describe('a machine', () => {
 
   it('whose key somebody deletes keeps its units and writes the key again', async () => {
     const cluster = await start()
-    await cluster.put('a.service', service())
+    await cluster.put('a.service', sleepServiceText())
     await cluster.clock.advance(20_000)
     const before = cluster.machine(0).systemd.runtimeOf('a.service')?.invocationId
-    await cluster.store.delete(`/_coreos.com/fleet/machines/${idOf(0)}/object`)
+    await cluster.store.delete(`/_coreos.com/fleet/machines/${machineIdAt(0)}/object`)
     await cluster.clock.advance(10)
-    expect(await cluster.value(`machines/${idOf(0)}/object`)).toContain(idOf(0))
+    expect(await cluster.value(`machines/${machineIdAt(0)}/object`)).toContain(machineIdAt(0))
     await cluster.clock.advance(30_000)
     expect(cluster.runsOn('a.service')).toEqual([0])
     expect(cluster.machine(0).systemd.runtimeOf('a.service')?.invocationId).toBe(before)
@@ -219,7 +219,7 @@ describe('a machine', () => {
 
   it('whose fleetd is killed and restarted restarts no unit and does not wait for its own key', async () => {
     const cluster = await start()
-    await cluster.put('a.service', service())
+    await cluster.put('a.service', sleepServiceText())
     await cluster.put('once.service', '[Service]\nType=oneshot\nExecStart=/bin/true')
     await cluster.clock.advance(20_000)
     const machine = cluster.machine(cluster.runsOn('a.service')[0] ?? 0)
@@ -244,7 +244,7 @@ describe('a machine', () => {
     ['stopForRestart', 23_000, 2],
   ] as const)('whose fleetd is away after %s for %d ms has its unit started %d times', async (how, awayMs, times) => {
     const cluster = await start()
-    await cluster.put('a.service', service())
+    await cluster.put('a.service', sleepServiceText())
     await cluster.clock.advance(21_000)
     const machine = cluster.machine(cluster.runsOn('a.service')[0] ?? 0)
     await machine[how]()
@@ -268,7 +268,7 @@ describe('a machine', () => {
 
   it('whose fleetd stops leaves its units running; told to drain it takes them along', async () => {
     const cluster = await start()
-    await cluster.put('a.service', service())
+    await cluster.put('a.service', sleepServiceText())
     await cluster.clock.advance(20_000)
     await cluster.machine(0).stop()
     expect(cluster.machine(0).systemd.upNames()).toEqual(['a.service'])
@@ -286,7 +286,7 @@ describe('a machine', () => {
 
   it('that is drained stays registered until its last unit has ended, so that none runs twice', async () => {
     const cluster = await start({ config: { drainOnStop: true } })
-    await cluster.put('slow.service', service())
+    await cluster.put('slow.service', sleepServiceText())
     await cluster.clock.advance(20_000)
     expect(cluster.runsOn('slow.service')).toEqual([0])
     cluster.machine(0).systemd.slowStop('slow.service')
@@ -302,18 +302,18 @@ describe('a machine', () => {
 
   it('that is drained signs off in the end although a unit refuses to stop', async () => {
     const cluster = await start({ config: { drainOnStop: true } })
-    await cluster.put('stuck.service', service())
+    await cluster.put('stuck.service', sleepServiceText())
     await cluster.clock.advance(20_000)
     cluster.machine(0).systemd.slowStop('stuck.service')
     const stopped = cluster.machine(0).stop()
     await cluster.clock.advance(180_000)
     await stopped
-    expect(await cluster.value(`machines/${idOf(0)}/object`)).toBeUndefined()
+    expect(await cluster.value(`machines/${machineIdAt(0)}/object`)).toBeUndefined()
   })
 
   it('that reboots gets its units back', async () => {
     const cluster = await start({ size: 1 })
-    await cluster.put('a.service', service())
+    await cluster.put('a.service', sleepServiceText())
     await cluster.clock.advance(20_000)
     await cluster.machine(0).powerOff()
     await cluster.clock.advance(3000)
@@ -326,7 +326,7 @@ describe('a machine', () => {
 describe('the store', () => {
   it('frozen for two minutes stops and moves nothing', async () => {
     const cluster = await start()
-    for (const name of ['a', 'b', 'c', 'd']) await cluster.put(`${name}.service`, service())
+    for (const name of ['a', 'b', 'c', 'd']) await cluster.put(`${name}.service`, sleepServiceText())
     await cluster.clock.advance(20_000)
     const before = cluster.machines.map(({ systemd }) => systemd.upNames())
     const calls = cluster.machines.map(({ systemd }) => systemd.calls().length)
@@ -343,7 +343,7 @@ describe('the store', () => {
 
   it('away for longer than every TTL stops and moves nothing', async () => {
     const cluster = await start()
-    for (const name of ['a', 'b', 'c']) await cluster.put(`${name}.service`, service())
+    for (const name of ['a', 'b', 'c']) await cluster.put(`${name}.service`, sleepServiceText())
     await cluster.clock.advance(20_000)
     const before = cluster.machines.map(({ systemd }) => systemd.upNames())
     for (const machine of cluster.machines) machine.kv.setUnavailable(true)
@@ -359,8 +359,8 @@ describe('the store', () => {
 
   it('with damaged and foreign values stops nothing, and says what is wrong', async () => {
     const cluster = await start()
-    await cluster.put('a.service', service())
-    await cluster.put('b.service', service('MachineMetadata=x=y'))
+    await cluster.put('a.service', sleepServiceText())
+    await cluster.put('b.service', sleepServiceText('MachineMetadata=x=y'))
     await cluster.clock.advance(10_000)
     const key = (path: string) => `/_coreos.com/fleet/${path}`
     await cluster.store.put(key('job/a.service/object'), '{"Name":')
@@ -375,7 +375,7 @@ describe('the store', () => {
     expect((await cluster.ask('GET', '/fleet/v1/machines')).json['machines']).toHaveLength(3)
     const said = cluster.machine(0).log.filter(({ message }) => message === 'a value in the registry cannot be used')
     expect(said.length).toBeGreaterThanOrEqual(4)
-    expect((await cluster.put('a.service', service())).status).toBe(201)
+    expect((await cluster.put('a.service', sleepServiceText())).status).toBe(201)
     await cluster.clock.advance(10)
     expect((await cluster.ask('GET', '/fleet/v1/units/a.service')).json).toMatchObject({ currentState: 'launched' })
     expect(cluster.runsOn('a.service')).toEqual([0])
@@ -384,8 +384,8 @@ describe('the store', () => {
   it('with a foreign directory where a target belongs keeps that unit waiting and no other', async () => {
     const cluster = await start({ size: 1 })
     await cluster.store.put('/_coreos.com/fleet/job/a.service/target/foreign', 'x')
-    await cluster.put('a.service', service())
-    await cluster.put('b.service', service())
+    await cluster.put('a.service', sleepServiceText())
+    await cluster.put('b.service', sleepServiceText())
     await cluster.clock.advance(10_000)
     expect(cluster.runsOn('b.service')).toEqual([0])
     expect(cluster.runsOn('a.service')).toEqual([])
@@ -393,7 +393,7 @@ describe('the store', () => {
 
   it('keeps no text that no unit refers to, after a while', async () => {
     const cluster = await start({ size: 1 })
-    await cluster.put('a.service', service())
+    await cluster.put('a.service', sleepServiceText())
     await cluster.put('a.service', '[Service]\nExecStart=/bin/sleep 2')
     const texts = async () => (await cluster.keys()).filter((key) => key.startsWith('unit/'))
     expect(await texts()).toHaveLength(2)
@@ -431,9 +431,9 @@ describe('a unit that systemd refuses', () => {
   it('waits alone, the others go on', async () => {
     const cluster = await start({ size: 1 })
     cluster.machine(0).systemd.refuse('bad.service')
-    await cluster.put('bad.service', service())
-    await cluster.put('good.service', service())
-    await cluster.put('zgood.service', service())
+    await cluster.put('bad.service', sleepServiceText())
+    await cluster.put('good.service', sleepServiceText())
+    await cluster.put('zgood.service', sleepServiceText())
     await cluster.clock.advance(10)
     expect(cluster.machine(0).systemd.upNames()).toEqual(['good.service', 'zgood.service'])
     cluster.machine(0).systemd.allow('bad.service')
@@ -443,11 +443,11 @@ describe('a unit that systemd refuses', () => {
 
   it('that stops slowly does not delay other units', async () => {
     const cluster = await start({ size: 1 })
-    await cluster.put('slow.service', service())
+    await cluster.put('slow.service', sleepServiceText())
     await cluster.clock.advance(10)
     cluster.machine(0).systemd.slowStop('slow.service')
     await cluster.ask('DELETE', '/fleet/v1/units/slow.service')
-    await cluster.put('other.service', service())
+    await cluster.put('other.service', sleepServiceText())
     await cluster.clock.advance(2000)
     expect(cluster.runsOn('other.service')).toEqual([0])
     expect(cluster.machine(0).systemd.textOf('slow.service')).toBeDefined()
@@ -459,9 +459,9 @@ describe('a unit that systemd refuses', () => {
 
 it('an engine keeps its lease while it writes a plan that takes longer than the lease lives', async () => {
   await using cluster = await startCluster({ size: 2 })
-  for (let at = 0; at < 30; at++) await cluster.put(`u${at}.service`, service('MachineOf=main.service'))
+  for (let at = 0; at < 30; at++) await cluster.put(`u${at}.service`, sleepServiceText('MachineOf=main.service'))
   cluster.machine(0).kv.setSlow(500)
-  await cluster.put('main.service', service())
+  await cluster.put('main.service', sleepServiceText())
   await cluster.clock.advance(30_000)
   expect(cluster.machines.flatMap(({ systemd }) => systemd.upNames())).toHaveLength(31)
   expect(cluster.machine(0).log.map(({ message }) => message)).not.toContain('engine leads no more')

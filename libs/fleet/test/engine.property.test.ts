@@ -1,6 +1,6 @@
 import { type Random, seededRandom } from '@cluster/prelude'
 import { defaultPolicy, planCluster } from '@cluster/scheduler'
-import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import { expect, it } from 'vitest'
 import { schedulableClusterState } from '../src/engine/incremental-plan.ts'
@@ -25,7 +25,7 @@ async function disturb(cluster: TestCluster, random: Random): Promise<void> {
     oneOf(random, ['put', 'put', 'destroy', 'state', 'foreign', 'cordon', 'uncordon', 'label', 'cut', 'restart'])
   ) {
     case 'put':
-      await cluster.put(unit, service(...oneOf(random, texts)))
+      await cluster.put(unit, sleepServiceText(...oneOf(random, texts)))
       break
     case 'destroy':
       await registry.api.destroyUnit(unit)
@@ -35,16 +35,16 @@ async function disturb(cluster: TestCluster, random: Random): Promise<void> {
       break
     case 'foreign':
       // Somebody else places units as well: tasks bounce.
-      if ((await registry.readUnit(unit)) !== undefined) await registry.engine.schedule(unit, idOf(index))
+      if ((await registry.readUnit(unit)) !== undefined) await registry.engine.schedule(unit, machineIdAt(index))
       break
     case 'cordon':
-      await registry.api.setCordon(idOf(index), { drain: random.next() < 0.5 })
+      await registry.api.setCordon(machineIdAt(index), { drain: random.next() < 0.5 })
       break
     case 'uncordon':
-      await registry.api.setCordon(idOf(index), undefined)
+      await registry.api.setCordon(machineIdAt(index), undefined)
       break
     case 'label':
-      await registry.api.setMetadata(idOf(index), 'disk', oneOf(random, ['ssd', 'hdd', '']))
+      await registry.api.setMetadata(machineIdAt(index), 'disk', oneOf(random, ['ssd', 'hdd', '']))
       break
     case 'cut':
       machine.kv.setUnavailable(true)
@@ -73,7 +73,7 @@ it.each(Array.from({ length: sampleSize(6) }, (_, index) => index + 1))(
     // And what is placed runs where it is placed.
     for (const { name, machine, targetState, requirements } of view.units.values()) {
       if (requirements.global || targetState !== 'launched' || machine === undefined) continue
-      expect([name, cluster.runsOn(name).map(idOf)]).toEqual([name, [machine]])
+      expect([name, cluster.runsOn(name).map(machineIdAt)]).toEqual([name, [machine]])
     }
   },
 )

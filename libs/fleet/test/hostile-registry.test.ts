@@ -2,7 +2,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { toRevision } from '@cluster/kv'
 import { escapeControlCharacters } from '@cluster/prelude'
-import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import fc from 'fast-check'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { encodeMachine, encodeUnitState } from '../src/registry/codec.ts'
@@ -36,13 +36,13 @@ const keysOf = (number: number): readonly string[] => [
   `unit/${number}`,
   ...['object', 'target-state', 'target', 'order', 'ended'].map((part) => `job/h${number}.service/${part}`),
   `job/h${number}@.service/target-state`,
-  `states/h${number}.service/${idOf(0)}`,
+  `states/h${number}.service/${machineIdAt(0)}`,
   `machines/h${number}/object`,
   `cordon/h${number}`,
 ]
 
 it('of 1,000 hostile values the log tells each kind once, and units run and move', async () => {
-  await cluster.put('before.service', service())
+  await cluster.put('before.service', sleepServiceText())
   const copies = Array.from({ length: 10 }, (_, copy) => copy)
   const writes = values.flatMap((value, number) =>
     copies.flatMap((copy) => keysOf(number * 10 + copy).map((key) => put(key, value))),
@@ -50,7 +50,7 @@ it('of 1,000 hostile values the log tells each kind once, and units run and move
   expect(await Promise.all(writes)).toHaveLength(1000)
   await put('brake/held', '{"lostMachines":["x"],"sinceMs":1e300}')
   await put('lease/engine-leader-2', steering)
-  await cluster.put('after.service', service())
+  await cluster.put('after.service', sleepServiceText())
   // So much is read in slices, each in a turn of the event loop, which the clock knows nothing of.
   for (let turn = 0; turn < 200 && cluster.runsOn('after.service').length === 0; turn++) {
     await setImmediate()
@@ -137,10 +137,10 @@ it('any stored value is read without an error or a control character', () => {
 })
 
 it('a value that names another machine than its key is rejected', async () => {
-  await cluster.put('a.service', service())
+  await cluster.put('a.service', sleepServiceText())
   await cluster.clock.advance(2000)
   const [place = 0] = cluster.runsOn('a.service')
-  const lie = { loadState: 'loaded', activeState: 'failed', subState: 'failed', machine: idOf(place), hash: '' }
+  const lie = { loadState: 'loaded', activeState: 'failed', subState: 'failed', machine: machineIdAt(place), hash: '' }
   await put('states/a.service/another', encodeUnitState(lie))
   await cluster.clock.advance(1000)
   const { text } = await cluster.ask('GET', '/fleet/v1/state?unitName=a.service')
@@ -168,7 +168,7 @@ it.each([
   await cluster.store.put('/_coreos.com/fleet/lease/engine-leader', value, { ttlSeconds })
   await put('engine/version', '999999999')
   await cluster.clock.advance(5000)
-  await cluster.put('a.service', service())
+  await cluster.put('a.service', sleepServiceText())
   await cluster.clock.advance(5000)
   expect(cluster.runsOn('a.service')).toHaveLength(1)
 })
@@ -176,15 +176,15 @@ it.each([
 it('a key without a TTL keeps no machine out', async () => {
   await cluster.machine(0).powerOff()
   await cluster.clock.advance(20_000)
-  const self = { id: idOf(0), publicIp: '192.0.2.1', metadata: {}, engineDisabled: false, version: '1' }
-  await put(`machines/${idOf(0)}/object`, encodeMachine(self))
+  const self = { id: machineIdAt(0), publicIp: '192.0.2.1', metadata: {}, engineDisabled: false, version: '1' }
+  await put(`machines/${machineIdAt(0)}/object`, encodeMachine(self))
   await cluster.machine(0).start()
   await cluster.clock.advance(3000)
   expect(JSON.stringify((await cluster.ask('GET', '/fleet/v1/machines')).json)).toContain('"10.0.0.1"')
 })
 
 it('an order from the far future does not keep later ones from being carried out', async () => {
-  await cluster.put('a.service', service())
+  await cluster.put('a.service', sleepServiceText())
   await cluster.clock.advance(2000)
   const [place = 0] = cluster.runsOn('a.service')
   await put('job/a.service/order', '{"id":"9999999999999","kind":"stop"}')
@@ -201,7 +201,7 @@ it('of many units that fail in one way the log names some, and their states say 
   for (const { systemd } of cluster.machines) {
     for (const name of names) systemd.addMachineUnit(name, `/etc/systemd/system/${name}`)
   }
-  for (const name of names) await cluster.put(name, service('Global=true'))
+  for (const name of names) await cluster.put(name, sleepServiceText('Global=true'))
   await cluster.clock.advance(2000)
   const lines = cluster.machine(0).log.filter(({ message }) => message === 'task failed')
   expect(lines).toHaveLength(20)

@@ -1,13 +1,13 @@
 /** What machines hear of each other while nothing changes, and how one notices that it hears nothing any more. */
 import type { Kv } from '@cluster/kv'
-import { idOf, service, startCluster } from '@cluster/testing/support/api-cluster'
+import { machineIdAt, sleepServiceText, startCluster } from '@cluster/testing/support/api-cluster'
 import { expect, it } from 'vitest'
 
 const prefix = '/_coreos.com/fleet'
 
 it("in an idle cluster only the leader's lease causes watch events", async () => {
   await using cluster = await startCluster({ size: 3 })
-  await cluster.put('a.service', service())
+  await cluster.put('a.service', sleepServiceText())
   await cluster.clock.advance(5000)
   const { revision } = await cluster.store.range(prefix)
   const stop = new AbortController()
@@ -38,7 +38,7 @@ it('a machine whose watch has stalled resyncs within twelve seconds', async () =
   await machine.start()
   await cluster.clock.advance(5000)
   isDeaf = true
-  await cluster.put('a.service', service(`MachineID=${idOf(1)}`))
+  await cluster.put('a.service', sleepServiceText(`MachineID=${machineIdAt(1)}`))
   await cluster.clock.advance(12_000)
   expect(cluster.runsOn('a.service')).toEqual([1])
 })

@@ -1,9 +1,9 @@
 /** What start, stop, restart and a move mean for a unit, whatever becomes of the daemons meanwhile. */
 
 import {
-  type Answer,
-  idOf,
-  service,
+  type ApiResponse,
+  machineIdAt,
+  sleepServiceText,
   startCluster,
   type TestCluster,
   type TestClusterOptions,
@@ -25,10 +25,15 @@ const once = '[Service]\nType=oneshot\nExecStart=/bin/true'
 const timer = '[Timer]\nOnActiveSec=1d'
 const socket = '[Socket]\nListenStream=8080'
 const drain = (cluster: TestCluster, index: number) =>
-  cluster.ask('PUT', `/fleet/v1/cordons/${idOf(index)}`, { drain: true }, cluster.machine(1 - Math.min(index, 1)))
+  cluster.ask(
+    'PUT',
+    `/fleet/v1/cordons/${machineIdAt(index)}`,
+    { drain: true },
+    cluster.machine(1 - Math.min(index, 1)),
+  )
 const want = (cluster: TestCluster, unit: string, desiredState: string) =>
   cluster.ask('PUT', `/fleet/v1/units/${unit}`, { desiredState })
-const stateOf = async (cluster: TestCluster, unit: string): Promise<Answer['json']> =>
+const stateOf = async (cluster: TestCluster, unit: string): Promise<ApiResponse['json']> =>
   (await cluster.ask('GET', `/fleet/v1/state/${unit}`)).json
 const why = async (cluster: TestCluster, unit: string): Promise<string> =>
   (await cluster.ask('GET', `/fleet/v1/units/${unit}/why`)).text
@@ -40,7 +45,7 @@ describe('a unit that was started outside fleet', () => {
   it('goes on when fleetd is restarted, killed or upgraded', async () => {
     const cluster = await start({ size: 1 })
     const machine = cluster.machine(0)
-    await cluster.put('bak.service', service(), 'loaded')
+    await cluster.put('bak.service', sleepServiceText(), 'loaded')
     await cluster.put('bak.timer', timer)
     await cluster.clock.advance(10)
     machine.systemd.activate('bak.service')
@@ -57,7 +62,7 @@ describe('a unit that was started outside fleet', () => {
   it('is not confused with what fleet has started: a stop ends that, also after a crash', async () => {
     const cluster = await start({ size: 1 })
     const machine = cluster.machine(0)
-    await cluster.put('a.service', service())
+    await cluster.put('a.service', sleepServiceText())
     await cluster.clock.advance(10)
     await machine.kill()
     await cluster.store.put('/_coreos.com/fleet/job/a.service/target-state', 'loaded')
@@ -83,7 +88,7 @@ describe('timers, sockets and paths', () => {
   it('a socket whose service runs already gets its turn, and the service comes back behind it', async () => {
     const cluster = await start({ size: 1 })
     const machine = cluster.machine(0)
-    await cluster.put('web.service', service())
+    await cluster.put('web.service', sleepServiceText())
     await cluster.clock.advance(10)
     const before = invocationOf(machine, 'web.service')
     machine.systemd.slowStop('web.service')
@@ -102,7 +107,7 @@ describe('timers, sockets and paths', () => {
     const cluster = await start({ size: 1 })
     const { systemd } = cluster.machine(0)
     systemd.addMachineUnit('web.socket', '/etc/systemd/system/web.socket')
-    await cluster.put('web.service', service())
+    await cluster.put('web.service', sleepServiceText())
     await cluster.clock.advance(10)
     await cluster.put('web.socket', socket)
     await cluster.clock.advance(3000)
@@ -113,7 +118,7 @@ describe('timers, sockets and paths', () => {
   it('on a move they start ahead of their services', async () => {
     const cluster = await start({ size: 2 })
     await cluster.put('web.socket', socket)
-    await cluster.put('web.service', `${service('MachineOf=web.socket')}`)
+    await cluster.put('web.service', `${sleepServiceText('MachineOf=web.socket')}`)
     await cluster.clock.advance(100)
     const from = cluster.runsOn('web.socket')[0] ?? 0
     await drain(cluster, from)
@@ -126,8 +131,8 @@ describe('timers, sockets and paths', () => {
     ['is wanted by', '', '\n[Install]\nWantedBy=app.service'],
   ])('and a unit that %s another one bring it along on a move', async (_how, wants, install) => {
     const cluster = await start({ size: 2 })
-    await cluster.put('app.service', `${wants}${service()}`, 'loaded')
-    await cluster.put('side.service', `${service('MachineOf=app.service')}${install}`, 'loaded')
+    await cluster.put('app.service', `${wants}${sleepServiceText()}`, 'loaded')
+    await cluster.put('side.service', `${sleepServiceText('MachineOf=app.service')}${install}`, 'loaded')
     await cluster.clock.advance(100)
     await want(cluster, 'app.service', 'launched')
     await cluster.clock.advance(100)
@@ -143,8 +148,8 @@ describe('timers, sockets and paths', () => {
 
   it('and a pair that requires each other moves, too', async () => {
     const cluster = await start({ size: 2 })
-    await cluster.put('app.service', `[Unit]\nRequires=side.service\n${service()}`)
-    await cluster.put('side.service', `[Unit]\nRequires=app.service\n${service('MachineOf=app.service')}`)
+    await cluster.put('app.service', `[Unit]\nRequires=side.service\n${sleepServiceText()}`)
+    await cluster.put('side.service', `[Unit]\nRequires=app.service\n${sleepServiceText('MachineOf=app.service')}`)
     await cluster.clock.advance(3000)
     await drain(cluster, 0)
     await cluster.clock.advance(3000)
@@ -153,10 +158,10 @@ describe('timers, sockets and paths', () => {
 
   it('wait a moment only for what follows them, which may fit nowhere', async () => {
     const cluster = await start({ size: 1 })
-    await cluster.put('no.service', service('Conflicts=side.service'))
+    await cluster.put('no.service', sleepServiceText('Conflicts=side.service'))
     await cluster.clock.advance(100)
-    await cluster.put('side.service', service('MachineOf=app.service'))
-    await cluster.put('app.service', `[Unit]\nWants=side.service\n${service()}`)
+    await cluster.put('side.service', sleepServiceText('MachineOf=app.service'))
+    await cluster.put('app.service', `[Unit]\nWants=side.service\n${sleepServiceText()}`)
     await cluster.clock.advance(2000)
     expect(cluster.runsOn('app.service')).toEqual([0])
   })
@@ -178,9 +183,9 @@ describe('timers, sockets and paths', () => {
     const cluster = await start({ size: 1 })
     const machine = cluster.machine(0)
     machine.systemd.failNextStart('dies.service')
-    await cluster.put('dies.service', service())
+    await cluster.put('dies.service', sleepServiceText())
     await cluster.clock.advance(20_000)
-    await cluster.put('other.service', service())
+    await cluster.put('other.service', sleepServiceText())
     await cluster.clock.advance(20_000)
     expect(startsOf(machine, 'dies.service')).toBe(1)
   })
@@ -188,10 +193,10 @@ describe('timers, sockets and paths', () => {
   it('a unit with a missing dependency starts when the dependency arrives', async () => {
     const cluster = await start({ size: 1 })
     const machine = cluster.machine(0)
-    await cluster.put('app.service', `[Unit]\nRequires=db.service\n${service()}`)
+    await cluster.put('app.service', `[Unit]\nRequires=db.service\n${sleepServiceText()}`)
     await cluster.clock.advance(60_000)
     expect(machine.systemd.upNames()).toEqual([])
-    await cluster.put('db.service', service(), 'loaded')
+    await cluster.put('db.service', sleepServiceText(), 'loaded')
     await cluster.clock.advance(10)
     expect(machine.systemd.upNames()).toEqual(['app.service', 'db.service'])
   })
@@ -201,8 +206,8 @@ describe('another text, or a restart', () => {
   it('restarts what requires the unit, too', async () => {
     const cluster = await start({ size: 1 })
     const machine = cluster.machine(0)
-    await cluster.put('db.service', service())
-    await cluster.put('app.service', `[Unit]\nRequires=db.service\nAfter=db.service\n${service()}`)
+    await cluster.put('db.service', sleepServiceText())
+    await cluster.put('app.service', `[Unit]\nRequires=db.service\nAfter=db.service\n${sleepServiceText()}`)
     await cluster.clock.advance(10)
     let before = invocationOf(machine, 'app.service')
     await cluster.put('db.service', '[Service]\nExecStart=/bin/sleep 7')
@@ -220,7 +225,7 @@ describe('another text, or a restart', () => {
   it('that a crash of fleetd kept from being run is run when it comes back', async () => {
     const cluster = await start({ size: 1 })
     const machine = cluster.machine(0)
-    await cluster.put('a.service', service())
+    await cluster.put('a.service', sleepServiceText())
     await cluster.clock.advance(10)
     const before = invocationOf(machine, 'a.service')
     machine.systemd.refuse('a.service')
@@ -241,8 +246,8 @@ describe('two copies of a unit never run', () => {
     await move()
     await cluster.clock.advance(30_000)
     expect(cluster.runsOn(unit)).toEqual([from])
-    expect(await cluster.value(`job/${unit}/target`)).toBe(idOf(1 - from))
-    expect(await why(cluster, unit)).toContain(`waits until it has ended on machine ${idOf(from)}`)
+    expect(await cluster.value(`job/${unit}/target`)).toBe(machineIdAt(1 - from))
+    expect(await why(cluster, unit)).toContain(`waits until it has ended on machine ${machineIdAt(from)}`)
     cluster.machine(from).systemd.finishStop(unit)
     await cluster.clock.advance(100)
     expect(cluster.runsOn(unit)).toEqual([1 - from])
@@ -251,36 +256,38 @@ describe('two copies of a unit never run', () => {
 
   it('while a machine is drained', async () => {
     const cluster = await start({ size: 2 })
-    await cluster.put('a.service', service())
+    await cluster.put('a.service', sleepServiceText())
     await cluster.clock.advance(100)
     await slowly(cluster, 'a.service', () => drain(cluster, 0))
   })
 
   it('while it follows other metadata', async () => {
     const cluster = await start({ size: 2, metadata: [{ disk: 'ssd' }, {}] })
-    await cluster.put('a.service', service('MachineMetadata=disk=ssd'))
+    await cluster.put('a.service', sleepServiceText('MachineMetadata=disk=ssd'))
     await cluster.clock.advance(100)
     await slowly(cluster, 'a.service', () =>
       cluster.ask('PATCH', '/fleet/v1/machines', [
-        { op: 'add', path: `/${idOf(1)}/metadata/disk`, value: { value: 'ssd' } },
-        { op: 'remove', path: `/${idOf(0)}/metadata/disk` },
+        { op: 'add', path: `/${machineIdAt(1)}/metadata/disk`, value: { value: 'ssd' } },
+        { op: 'remove', path: `/${machineIdAt(0)}/metadata/disk` },
       ]),
     )
   })
 
   it('while it follows its peer, or whoever leads moves it', async () => {
     const cluster = await start({ size: 2 })
-    await cluster.put('lead.service', service(`MachineID=${idOf(0)}`))
-    await cluster.put('a.service', service('MachineOf=lead.service'))
+    await cluster.put('lead.service', sleepServiceText(`MachineID=${machineIdAt(0)}`))
+    await cluster.put('a.service', sleepServiceText('MachineOf=lead.service'))
     await cluster.clock.advance(100)
-    await slowly(cluster, 'a.service', () => cluster.put('lead.service', service(`MachineID=${idOf(1)}`)))
+    await slowly(cluster, 'a.service', () =>
+      cluster.put('lead.service', sleepServiceText(`MachineID=${machineIdAt(1)}`)),
+    )
   })
 
   it('although another unit would start it along: its timer, its socket, or what requires it', async () => {
     const cluster = await start({ size: 2 })
-    await cluster.put('db.service', service(), 'loaded')
+    await cluster.put('db.service', sleepServiceText(), 'loaded')
     await cluster.put('db.socket', `${socket}\n[X-Fleet]\nMachineOf=db.service`)
-    await cluster.put('app.service', `[Unit]\nWants=db.service\n${service('MachineOf=db.service')}`)
+    await cluster.put('app.service', `[Unit]\nWants=db.service\n${sleepServiceText('MachineOf=db.service')}`)
     await cluster.clock.advance(100)
     expect([cluster.runsOn('db.service'), cluster.runsOn('app.service')]).toEqual([[0], [0]])
     cluster.machine(0).systemd.slowStop('db.service')
@@ -295,8 +302,8 @@ describe('two copies of a unit never run', () => {
 
   it('but a lost machine is not waited for, and a global unit for none', async () => {
     const cluster = await start({ size: 2 })
-    await cluster.put('a.service', service())
-    await cluster.put('g.service', service('Global=true'))
+    await cluster.put('a.service', sleepServiceText())
+    await cluster.put('g.service', sleepServiceText('Global=true'))
     await cluster.clock.advance(20_000)
     expect(cluster.runsOn('g.service')).toEqual([0, 1])
     await cluster.machine(0).powerOff()
@@ -313,7 +320,7 @@ describe('a service that has exited is not run again', () => {
 
   it.each([
     ['a finished oneshot', once],
-    ['a service that came to its end', service()],
+    ['a service that came to its end', sleepServiceText()],
   ])('%s does not run again when its machine is drained or lost', async (_what, text) => {
     const cluster = await start({ size: 3 })
     await cluster.put('once.service', text)
@@ -324,13 +331,13 @@ describe('a service that has exited is not run again', () => {
     expect(await why(cluster, 'once.service')).toContain('does not run again when it moves')
     await drain(cluster, 0)
     await cluster.clock.advance(1000)
-    expect(await cluster.value('job/once.service/target')).toBe(idOf(1))
+    expect(await cluster.value('job/once.service/target')).toBe(machineIdAt(1))
     expect(cluster.machine(1).systemd.textOf('once.service')).toBeDefined()
     expect((await cluster.ask('GET', '/fleet/v1/units/once.service')).json).toMatchObject({ currentState: 'launched' })
     expect(await report(cluster, 'once.service')).toMatchObject({ hasEnded: true })
     await cluster.machine(1).powerOff()
     await cluster.clock.advance(20_000)
-    expect(await cluster.value('job/once.service/target')).toBe(idOf(2))
+    expect(await cluster.value('job/once.service/target')).toBe(machineIdAt(2))
     expect(cluster.machines.map((machine) => startsOf(machine, 'once.service'))).toEqual([1, 0, 0])
   })
 
@@ -343,7 +350,7 @@ describe('a service that has exited is not run again', () => {
       await step()
     }
     await cluster.clock.advance(20_000)
-    expect(await cluster.value('job/once.service/target')).toBe(idOf(0))
+    expect(await cluster.value('job/once.service/target')).toBe(machineIdAt(0))
     expect(cluster.machines.map((machine) => startsOf(machine, 'once.service'))).toEqual([1, 0])
   })
 
@@ -364,8 +371,8 @@ describe('a service that has exited is not run again', () => {
   it('a failed unit stays failed, with its reason; one that somebody stopped, or that never began, is tried again', async () => {
     const cluster = await start({ size: 2 })
     for (const unit of ['failed', 'stopped', 'absent', 'runs'])
-      await cluster.put(`${unit}.service`, service('MachineOf=x.service'))
-    await cluster.put('x.service', service())
+      await cluster.put(`${unit}.service`, sleepServiceText('MachineOf=x.service'))
+    await cluster.put('x.service', sleepServiceText())
     await cluster.clock.advance(100)
     const { systemd } = cluster.machine(0)
     systemd.crash('failed.service', { kind: 'exited', status: 7 })

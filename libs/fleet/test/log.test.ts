@@ -1,11 +1,11 @@
-import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 let cluster: TestCluster
 beforeAll(async () => {
   cluster = await startCluster({ size: 2, metadata: [{}, { disk: 'ssd' }] })
-  await cluster.put('far.service', service('MachineMetadata=disk=ssd'))
-  await cluster.put('nowhere.service', service('MachineMetadata=no=such'))
+  await cluster.put('far.service', sleepServiceText('MachineMetadata=disk=ssd'))
+  await cluster.put('nowhere.service', sleepServiceText('MachineMetadata=no=such'))
   await cluster.clock.advance(2000)
 })
 afterAll(() => cluster[Symbol.asyncDispose]())
@@ -18,12 +18,12 @@ describe('the log of a unit', () => {
   it('comes from the machine that runs it, whichever is asked', async () => {
     for (const machine of cluster.machines) {
       const { status, json } = await cluster.ask('GET', '/fleet/v1/units/far.service/log?lines=2', undefined, machine)
-      expect([status, json['machineID'], pidsOf(json['lines'])]).toEqual([200, idOf(1), [1, 1]])
+      expect([status, json['machineID'], pidsOf(json['lines'])]).toEqual([200, machineIdAt(1), [1, 1]])
     }
   })
 
   it('comes from another machine when that is asked for, such as the one that the unit was on before', async () => {
-    const { json } = await cluster.ask('GET', `/fleet/v1/units/far.service/log?machineID=${idOf(0)}`)
+    const { json } = await cluster.ask('GET', `/fleet/v1/units/far.service/log?machineID=${machineIdAt(0)}`)
     expect(pidsOf(json['lines'])).toEqual([0, 0, 0])
   })
 

@@ -1,7 +1,13 @@
 /** A cluster that moves to another store: no unit stops for it, none runs twice, nothing is lost. */
 import { type Kv, KvError } from '@cluster/kv'
 import { createModelKv, type ModelKv } from '@cluster/testing'
-import { idOf, service, startCluster, type TestCluster, type TestMachine } from '@cluster/testing/support/api-cluster'
+import {
+  machineIdAt,
+  sleepServiceText,
+  startCluster,
+  type TestCluster,
+  type TestMachine,
+} from '@cluster/testing/support/api-cluster'
 import { afterEach, expect, it } from 'vitest'
 import {
   copyStoreKeys,
@@ -31,7 +37,7 @@ async function start(): Promise<{
   const { clock, store: from } = cluster
   const to = createModelKv({ clock })
   toStop.push(() => to[Symbol.asyncDispose]())
-  for (const unit of units) await cluster.put(unit, service())
+  for (const unit of units) await cluster.put(unit, sleepServiceText())
   await from.put(lease, 'of a machine', { ttlSeconds: 86_400 })
   await clock.advance(20_000)
   const shared = { keyspace: createKeyspace(), prefixes: ['/coreos.com/network'], clock }
@@ -85,7 +91,7 @@ it('machine by machine: no unit stops or starts, and what was submitted meanwhil
     await restartOn(cluster, machine, to)
     if (index === 0) {
       // Once through a machine of the new store, once through one of the old.
-      await cluster.put('new.service', service())
+      await cluster.put('new.service', sleepServiceText())
       const body = {
         options: [{ section: 'Service', name: 'ExecStart', value: '/bin/true' }],
         desiredState: 'launched',
@@ -125,7 +131,7 @@ it('a migration can be rolled back, before and after it is finished', async () =
   }
   await cluster.clock.advance(90_000)
   expect(startsAndStops(cluster)).toEqual(before)
-  await cluster.put('new.service', service())
+  await cluster.put('new.service', sleepServiceText())
   await cluster.clock.advance(10_000)
   expect(cluster.runsOn('new.service')).toHaveLength(1)
 })
@@ -137,7 +143,7 @@ it('a store that somebody else uses is not touched', async () => {
     code: 'fleet/store-in-use',
     message: expect.stringContaining('/coreos.com/network/config'),
   })
-  await to.put(`${defaultPrefix}/machines/${idOf(7)}/object`, '{}', { ttlSeconds: 30 })
+  await to.put(`${defaultPrefix}/machines/${machineIdAt(7)}/object`, '{}', { ttlSeconds: 30 })
   await expect(switchStore(there)).rejects.toMatchObject({ code: 'fleet/store-in-use' })
   expect(to.revision()).toBe(2)
   await expect(copyStoreKeys({ ...there, to: cluster.store.connect() })).rejects.toMatchObject({
@@ -166,7 +172,7 @@ it('if the last copy fails the engines of the old store go on', async () => {
   expect(await cluster.value('engine/version')).toBe('999')
   to.setUnavailable(true)
   await expect(during(cluster, switching)).rejects.toMatchObject({ code: 'kv/unavailable' })
-  await cluster.put('new.service', service())
+  await cluster.put('new.service', sleepServiceText())
   await cluster.clock.advance(20_000)
   expect(cluster.runsOn('new.service')).toHaveLength(1)
 })
@@ -177,7 +183,7 @@ it('a machine that is lost meanwhile is given up by name, and its units move', a
   const [lost = 0] = cluster.runsOn('a.service')
   await cluster.machine(lost).powerOff()
   for (const machine of cluster.machines) if (machine !== cluster.machine(lost)) await restartOn(cluster, machine, to)
-  expect(await finishMigration(there, false)).toEqual({ kind: 'waits', missing: [idOf(lost)] })
+  expect(await finishMigration(there, false)).toEqual({ kind: 'waits', missing: [machineIdAt(lost)] })
   expect(cluster.runsOn('a.service')).toEqual([])
   // The old store may be gone by now.
   cluster.store.setUnavailable(true)

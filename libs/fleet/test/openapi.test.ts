@@ -1,6 +1,12 @@
 /** The published description of the API, held to what a cluster answers. */
 
-import { idOf, optionsOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import {
+  machineIdAt,
+  parseUnitOptions,
+  sleepServiceText,
+  startCluster,
+  type TestCluster,
+} from '@cluster/testing/support/api-cluster'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 type Schema = {
@@ -25,9 +31,9 @@ let paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>
 let schemas: Readonly<Record<string, Schema>>
 beforeAll(async () => {
   cluster = await startCluster({ size: 2, metadata: [{ disk: 'ssd' }] })
-  await cluster.put('a.service', service())
-  await cluster.put('waits.service', service('MachineMetadata=no=such'))
-  await cluster.ask('PUT', `/fleet/v1/cordons/${idOf(1)}`, { drain: true })
+  await cluster.put('a.service', sleepServiceText())
+  await cluster.put('waits.service', sleepServiceText('MachineMetadata=no=such'))
+  await cluster.ask('PUT', `/fleet/v1/cordons/${machineIdAt(1)}`, { drain: true })
   await cluster.clock.advance(2000)
   const document = JSON.parse((await cluster.ask('GET', '/fleet/v1/openapi.json')).text)
   paths = document.paths
@@ -65,21 +71,26 @@ const requests: readonly Ask[] = [
   ['GET', '/fleet/v1/discovery'],
   ['GET', '/fleet/v1/openapi.json'],
   ['GET', '/fleet/v1/machines'],
-  ['PATCH', '/fleet/v1/machines', undefined, [{ op: 'add', path: `/${idOf(0)}/metadata/k`, value: { value: 'v' } }]],
+  [
+    'PATCH',
+    '/fleet/v1/machines',
+    undefined,
+    [{ op: 'add', path: `/${machineIdAt(0)}/metadata/k`, value: { value: 'v' } }],
+  ],
   ['GET', '/fleet/v1/state'],
   ['GET', '/fleet/v1/state/{name}', 'a.service'],
   ['GET', '/fleet/v1/units'],
   ['GET', '/fleet/v1/units/{name}', 'a.service'],
-  ['PUT', '/fleet/v1/units/{name}', 'new.service', { options: optionsOf(service()) }],
+  ['PUT', '/fleet/v1/units/{name}', 'new.service', { options: parseUnitOptions(sleepServiceText()) }],
   ['PUT', '/fleet/v1/units/{name}', 'new.service', { desiredState: 'loaded' }],
-  ['PUT', '/fleet/v1/units/{name}/text', 'new.service', { text: service(), desiredState: 'loaded' }],
+  ['PUT', '/fleet/v1/units/{name}/text', 'new.service', { text: sleepServiceText(), desiredState: 'loaded' }],
   ['DELETE', '/fleet/v1/units/{name}', 'new.service'],
   ['GET', '/fleet/v1/units/{name}/why', 'waits.service'],
   ['GET', '/fleet/v1/units/{name}/log', 'a.service'],
   ['PUT', '/fleet/v1/units/{name}/order', 'a.service', { kind: 'restart' }],
   ['GET', '/fleet/v1/cordons'],
-  ['PUT', '/fleet/v1/cordons/{name}', idOf(0), { drain: false }],
-  ['DELETE', '/fleet/v1/cordons/{name}', idOf(0)],
+  ['PUT', '/fleet/v1/cordons/{name}', machineIdAt(0), { drain: false }],
+  ['DELETE', '/fleet/v1/cordons/{name}', machineIdAt(0)],
   ['GET', '/fleet/v1/brake'],
   ['DELETE', '/fleet/v1/brake'],
   ['GET', '/fleet/v1/engine'],
@@ -92,7 +103,7 @@ const requests: readonly Ask[] = [
   ['PUT', '/fleet/v1/access', undefined, { on: true }],
   ['GET', '/fleet/v1/access'],
   ['DELETE', '/fleet/v1/access/{name}', 'ann'],
-  ['POST', '/fleet/v1/what-if', undefined, { lose: [idOf(0)] }],
+  ['POST', '/fleet/v1/what-if', undefined, { lose: [machineIdAt(0)] }],
 ]
 
 describe('the OpenAPI document', () => {

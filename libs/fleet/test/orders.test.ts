@@ -1,8 +1,8 @@
 import { type AgentUnitReport, hasAgentAcceptedOrder } from '@cluster/fleet-api'
 import {
-  type Answer,
-  idOf,
-  service,
+  type ApiResponse,
+  machineIdAt,
+  sleepServiceText,
   startCluster,
   type TestCluster,
   type TestClusterOptions,
@@ -18,9 +18,9 @@ async function start(options?: TestClusterOptions): Promise<TestCluster> {
   clusters.push(cluster)
   return cluster
 }
-const give = (cluster: TestCluster, unit: string, order: object): Promise<Answer> =>
+const give = (cluster: TestCluster, unit: string, order: object): Promise<ApiResponse> =>
   cluster.ask('PUT', `/fleet/v1/units/${unit}/order`, order)
-const messageOf = ({ status, text }: Answer): readonly [number, string] => [
+const messageOf = ({ status, text }: ApiResponse): readonly [number, string] => [
   status,
   /"message":"((?:[^"\\]|\\.)*)"/.exec(text)?.[1]?.replaceAll('\\"', '"') ?? text,
 ]
@@ -28,10 +28,10 @@ const messageOf = ({ status, text }: Answer): readonly [number, string] => [
 describe('an order that nobody would take is refused with the reason', () => {
   it('in each case', async () => {
     const cluster = await start({ size: 2 })
-    await cluster.put('a.service', service())
-    await cluster.put('idle.service', service(), 'inactive')
-    await cluster.put('gpu.service', service('MachineMetadata=gpu=yes'))
-    await cluster.put('globalgpu.service', service('Global=true', 'MachineMetadata=gpu=yes'))
+    await cluster.put('a.service', sleepServiceText())
+    await cluster.put('idle.service', sleepServiceText(), 'inactive')
+    await cluster.put('gpu.service', sleepServiceText('MachineMetadata=gpu=yes'))
+    await cluster.put('globalgpu.service', sleepServiceText('Global=true', 'MachineMetadata=gpu=yes'))
     await cluster.clock.advance(100)
     const restart = { kind: 'restart' }
     const cases: readonly (readonly [unit: string, order: object, status: number, message: string])[] = [
@@ -40,7 +40,7 @@ describe('an order that nobody would take is refused with the reason', () => {
       ['a.service', { kind: 'kill' }, 400, 'expect an object with "start", "stop" or "restart" under "kind"'],
       ['a.service', { ...restart, machineID: 'a/b' }, 400, '"machineID" is not the ID of a machine'],
       ['a.service', { ...restart, machineID: 'x' }, 409, 'there is no machine x, or it is lost'],
-      ['a.service', { ...restart, machineID: idOf(1) }, 409, `a.service is not on machine ${idOf(1)}`],
+      ['a.service', { ...restart, machineID: machineIdAt(1) }, 409, `a.service is not on machine ${machineIdAt(1)}`],
       ['idle.service', restart, 409, 'no machine has idle.service: nobody wants it loaded; start it first'],
       ['gpu.service', restart, 409, 'no machine has gpu.service: "fleetctl why gpu.service" shows the reason'],
       [
@@ -54,23 +54,23 @@ describe('an order that nobody would take is refused with the reason', () => {
       expect(messageOf(await give(cluster, unit, order))).toEqual([status, message])
     }
     expect((await cluster.ask('GET', '/fleet/v1/units/a.service/order')).status).toBe(405)
-    await cluster.put('pinned.service', service(`MachineID=${idOf(1)}`))
+    await cluster.put('pinned.service', sleepServiceText(`MachineID=${machineIdAt(1)}`))
     await cluster.machine(1).powerOff()
     await cluster.clock.advance(20_000)
-    const lost = `machine ${idOf(1)}, which has pinned.service, is lost`
+    const lost = `machine ${machineIdAt(1)}, which has pinned.service, is lost`
     expect(messageOf(await give(cluster, 'pinned.service', restart))).toEqual([409, lost])
     expect((await cluster.keys()).filter((key) => key.includes('order'))).toEqual([])
   })
 })
 
 describe('an order is carried out', () => {
-  const idIn = ({ status, json }: Answer): string => {
+  const idIn = ({ status, json }: ApiResponse): string => {
     expect(status).toBe(200)
     return String(json['id'])
   }
   /** What a machine reports of a unit. */
   const reportOf = async (cluster: TestCluster, unit: string, index = 0): Promise<AgentUnitReport> => {
-    const answer = await cluster.ask('GET', `/fleet/v1/state?unitName=${unit}&machineID=${idOf(index)}`)
+    const answer = await cluster.ask('GET', `/fleet/v1/state?unitName=${unit}&machineID=${machineIdAt(index)}`)
     const { states = [] }: { states?: readonly { report?: AgentUnitReport }[] } = answer.json
     return states[0]?.report ?? {}
   }
@@ -79,7 +79,7 @@ describe('an order is carried out', () => {
 
   it('a start runs a unit again that has failed or ended, although it is wanted launched already', async () => {
     const cluster = await start({ size: 1 })
-    await cluster.put('a.service', service())
+    await cluster.put('a.service', sleepServiceText())
     await cluster.clock.advance(10)
     cluster.machine(0).systemd.crash('a.service')
     await cluster.clock.advance(1000)
@@ -94,7 +94,7 @@ describe('an order is carried out', () => {
   it('a stop ends what a socket or a timer has started, and leaves the socket', async () => {
     const cluster = await start({ size: 1 })
     const { systemd } = cluster.machine(0)
-    await cluster.put('sock.service', service(), 'loaded')
+    await cluster.put('sock.service', sleepServiceText(), 'loaded')
     await cluster.put('sock.socket', '[Socket]\nListenStream=1')
     await cluster.clock.advance(10)
     systemd.activate('sock.service')
@@ -110,14 +110,14 @@ describe('an order is carried out', () => {
 
   it('a restart restarts a global unit on every machine, or on the one that is named', async () => {
     const cluster = await start({ size: 3 })
-    await cluster.put('g.service', service('Global=true'))
+    await cluster.put('g.service', sleepServiceText('Global=true'))
     await cluster.clock.advance(100)
     const first = livesOf(cluster, 'g.service')
     await give(cluster, 'g.service', { kind: 'restart' })
     await cluster.clock.advance(10)
     const second = livesOf(cluster, 'g.service')
     expect(second.map((life, index) => life !== first[index])).toEqual([true, true, true])
-    idIn(await give(cluster, 'g.service', { kind: 'restart', machineID: idOf(1) }))
+    idIn(await give(cluster, 'g.service', { kind: 'restart', machineID: machineIdAt(1) }))
     await cluster.clock.advance(10)
     const third = livesOf(cluster, 'g.service')
     expect(third.map((life, index) => life !== second[index])).toEqual([false, true, false])
@@ -127,7 +127,7 @@ describe('an order is carried out', () => {
   it('once, whatever becomes of fleetd', async () => {
     const cluster = await start({ size: 1 })
     const machine = cluster.machine(0)
-    await cluster.put('a.service', service())
+    await cluster.put('a.service', sleepServiceText())
     await cluster.clock.advance(10)
     const id = idIn(await give(cluster, 'a.service', { kind: 'restart' }))
     await cluster.clock.advance(10)
@@ -141,10 +141,10 @@ describe('an order is carried out', () => {
 
   it('by the next machine, while the unit moves', async () => {
     const cluster = await start({ size: 2 })
-    await cluster.put('a.service', service())
+    await cluster.put('a.service', sleepServiceText())
     await cluster.clock.advance(100)
     cluster.machine(0).systemd.slowStop('a.service')
-    await cluster.ask('PUT', `/fleet/v1/cordons/${idOf(0)}`, { drain: true })
+    await cluster.ask('PUT', `/fleet/v1/cordons/${machineIdAt(0)}`, { drain: true })
     await cluster.clock.advance(100)
     const id = idIn(await give(cluster, 'a.service', { kind: 'restart' }))
     // Longer than the order stands in the registry.
@@ -158,13 +158,13 @@ describe('an order is carried out', () => {
 
   it('also when two are given at once, to the same machines or to others', async () => {
     const cluster = await start({ size: 2 })
-    await cluster.put('g.service', service('Global=true'))
+    await cluster.put('g.service', sleepServiceText('Global=true'))
     await cluster.clock.advance(100)
     const before = livesOf(cluster, 'g.service')
     const orders = [
       { kind: 'restart' },
       { kind: 'restart' },
-      ...[0, 1].map((n) => ({ kind: 'restart', machineID: idOf(n) })),
+      ...[0, 1].map((n) => ({ kind: 'restart', machineID: machineIdAt(n) })),
     ]
     const ids = (await Promise.all(orders.map((order) => give(cluster, 'g.service', order)))).map(idIn)
     await cluster.clock.advance(10)
@@ -179,7 +179,7 @@ describe('an order is carried out', () => {
 
   it('or refused by systemd, and the report says so', async () => {
     const cluster = await start({ size: 1 })
-    await cluster.put('a.service', service())
+    await cluster.put('a.service', sleepServiceText())
     await cluster.clock.advance(10)
     cluster.machine(0).systemd.refuse('a.service')
     const id = idIn(await give(cluster, 'a.service', { kind: 'restart' }))

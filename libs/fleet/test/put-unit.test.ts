@@ -1,6 +1,6 @@
 import type { FleetClient } from '@cluster/fleet-api'
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
-import { optionsOf, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { parseUnitOptions, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 
 let cluster: TestCluster
@@ -15,7 +15,7 @@ const sleeping = (seconds: number): string => `[Service]\nExecStart=/bin/sleep $
 
 it.each([
   ['text', (text: string) => ({ text })],
-  ['options', (text: string) => ({ options: optionsOf(text) })],
+  ['options', (text: string) => ({ options: parseUnitOptions(text) })],
 ])('putUnit with %s says what it did, and returns the hash that the state will have', async (form, contentOf) => {
   const name = `${form}.service`
   const put = (seconds: number) => client.putUnit(name, { ...contentOf(sleeping(seconds)), targetState: 'launched' })

@@ -2,8 +2,8 @@
 
 import {
   createMachine,
-  idOf,
-  service,
+  machineIdAt,
+  sleepServiceText,
   startCluster,
   type TestCluster,
   type TestClusterOptions,
@@ -24,10 +24,10 @@ describe('the reason is published within a second', () => {
   it('of a unit that could not be loaded, until it can', async () => {
     const cluster = await start({ size: 2 })
     cluster.machine(0).systemd.refuse('bad.service')
-    await cluster.put('bad.service', service())
+    await cluster.put('bad.service', sleepServiceText())
     await cluster.clock.advance(1000)
     expect((await cluster.ask('GET', '/fleet/v1/state/bad.service')).json).toMatchObject({
-      machineID: idOf(0),
+      machineID: machineIdAt(0),
       systemdLoadState: 'error',
       systemdActiveState: 'inactive',
       systemdSubState: 'dead',
@@ -45,7 +45,7 @@ describe('the reason is published within a second', () => {
   it('of a unit that could not be loaded, but not once it is gone', async () => {
     const cluster = await start({ size: 1 })
     cluster.machine(0).systemd.refuse('bad.service')
-    await cluster.put('bad.service', service())
+    await cluster.put('bad.service', sleepServiceText())
     await cluster.clock.advance(1000)
     await cluster.ask('DELETE', '/fleet/v1/units/bad.service')
     await cluster.clock.advance(10_000)
@@ -55,7 +55,7 @@ describe('the reason is published within a second', () => {
   it('of a stop that systemd refuses, until something else is wanted', async () => {
     const cluster = await start({ size: 1 })
     const reported = async () => (await cluster.ask('GET', '/fleet/v1/state/a.service')).json['report']
-    await cluster.put('a.service', `[Unit]\nRefuseManualStop=yes\n${service()}`)
+    await cluster.put('a.service', `[Unit]\nRefuseManualStop=yes\n${sleepServiceText()}`)
     await cluster.clock.advance(10)
     await cluster.ask('PUT', '/fleet/v1/units/a.service', { desiredState: 'loaded' })
     await cluster.clock.advance(1000)
@@ -72,7 +72,7 @@ describe('the reason is published within a second', () => {
   it('of a service that exited, with its log tail', async () => {
     const cluster = await start({ size: 1 })
     const { systemd } = cluster.machine(0)
-    await cluster.put('dies.service', service())
+    await cluster.put('dies.service', sleepServiceText())
     await cluster.clock.advance(10)
     systemd.say('dies.service', 'no such table: users')
     systemd.crash('dies.service', { kind: 'exited', status: 7 })
@@ -80,11 +80,11 @@ describe('the reason is published within a second', () => {
     const { report } = (await cluster.ask('GET', '/fleet/v1/state/dies.service')).json
     expect(report).toMatchObject({ reason: { log: ['no such table: users'] } })
     const why = await cluster.ask('GET', '/fleet/v1/units/dies.service/why')
-    expect(why.text).toContain(`${idOf(0)}: it said: no such table: users`)
+    expect(why.text).toContain(`${machineIdAt(0)}: it said: no such table: users`)
   })
 
   it.each([
-    ['flaps', `${service()}\n[Service]\nRestart=always`],
+    ['flaps', `${sleepServiceText()}\n[Service]\nRestart=always`],
     ['is started by its timer all the time', '[Service]\nType=oneshot\nExecStart=/bin/true'],
   ])('of a unit that %s, but no more than once a second', async (_what, text) => {
     const cluster = await start({ size: 1 })
@@ -105,7 +105,7 @@ describe('the reason is published within a second', () => {
 
 it('a machine on which nothing happens writes next to nothing for its units', async () => {
   const cluster = await start({ size: 1 })
-  for (let n = 0; n < 50; n++) await cluster.put(`u${n}.service`, service())
+  for (let n = 0; n < 50; n++) await cluster.put(`u${n}.service`, sleepServiceText())
   await cluster.clock.advance(5000)
   const { revision } = await cluster.store.range('/_coreos.com/fleet/states')
   const watched = new AbortController()
@@ -122,8 +122,8 @@ it('a machine on which nothing happens writes next to nothing for its units', as
 describe('a machine whose ID another live one uses', () => {
   it('says so in the 503, and ends copies of what runs elsewhere by now', async () => {
     const cluster = await start({ size: 3 })
-    await cluster.put('moves.service', service(`MachineMetadata=x=y`))
-    for (const n of [0, 1, 2]) await cluster.put(`w@${n}.service`, service('Conflicts=w@*.service'))
+    await cluster.put('moves.service', sleepServiceText(`MachineMetadata=x=y`))
+    for (const n of [0, 1, 2]) await cluster.put(`w@${n}.service`, sleepServiceText('Conflicts=w@*.service'))
     await cluster.clock.advance(100)
     const third = cluster.machine(2)
     expect(third.systemd.upNames()).toHaveLength(1)
@@ -152,7 +152,7 @@ describe('a machine whose ID another live one uses', () => {
 
   it('but a second daemon on the same machine ends nothing', async () => {
     const cluster = await start({ size: 2 })
-    await cluster.put('a.service', service())
+    await cluster.put('a.service', sleepServiceText())
     await cluster.clock.advance(100)
     const first = cluster.machine(0)
     const life = first.systemd.runtimeOf('a.service')?.invocationId

@@ -1,7 +1,13 @@
 /** Every route with every role. The routes come from the server's table, the roles from the one in docs/operating.md. */
 import { readFileSync } from 'node:fs'
 import type { HttpPeer } from '@cluster/http'
-import { idOf, optionsOf, requestOf, service, startCluster } from '@cluster/testing/support/api-cluster'
+import {
+  createApiRequest,
+  machineIdAt,
+  parseUnitOptions,
+  sleepServiceText,
+  startCluster,
+} from '@cluster/testing/support/api-cluster'
 import fc from 'fast-check'
 import { afterAll, describe, expect, it } from 'vitest'
 
@@ -54,7 +60,7 @@ async function may(peer: HttpPeer, route: string, name: string, body: unknown = 
   await cluster.clock.advance(0)
   audited.length = 0
   const revision = cluster.store.revision()
-  const { status } = await fleet().api({ ...requestOf(method, path, body), peer })
+  const { status } = await fleet().api({ ...createApiRequest(method, path, body), peer })
   expect(status).toBeLessThan(500)
   if (status !== 401 && status !== 403) return true
   expect([audited, cluster.store.revision()]).toMatchObject([[{ method, path, status }], revision])
@@ -62,7 +68,7 @@ async function may(peer: HttpPeer, route: string, name: string, body: unknown = 
 }
 
 describe.each(routes)('%s', (route) => {
-  const name = route.includes('/cordons/') ? idOf(5) : 'web@1.service'
+  const name = route.includes('/cordons/') ? machineIdAt(5) : 'web@1.service'
   const scoped = ['operator:web@*', 'operator:db*', 'deployer:web@*', 'deployer:db*']
 
   it.each([...documented.keys(), ...scoped])('is decided for the role %s as the guide says', async (role) => {
@@ -72,7 +78,7 @@ describe.each(routes)('%s', (route) => {
 
   it.each(['agent', 'member'] as const)('is decided by its machine for the certificate of the %s', async (role) => {
     await grant(['admin'])
-    for (const holder of [idOf(5), idOf(6), 'ann']) {
+    for (const holder of [machineIdAt(5), machineIdAt(6), 'ann']) {
       const peer = { ...guest, certificate: { ...ann.certificate, role: { role, holder } } }
       expect(await may(peer, route, name)).toBe(mayNaively([`agent:${holder}`], route, name))
     }
@@ -103,24 +109,29 @@ it('any roles allow what the naive model allows, under both names of the API', a
     maxLength: 3,
   })
   const role = fc.oneof(
-    fc.constantFrom(...documented.keys(), `agent:${idOf(5)}`),
+    fc.constantFrom(...documented.keys(), `agent:${machineIdAt(5)}`),
     fc.tuple(fc.constantFrom('operator', 'deployer'), pattern).map((parts) => parts.join(':')),
   )
   const question = fc.record({
     roles: fc.array(role, { maxLength: 3 }),
     route: fc.constantFrom(...routes),
     unit: fc.constantFrom('web.service', 'web@1.service', 'db.service', 'webdb@1.service'),
-    machine: fc.constantFrom(idOf(5), idOf(6)),
+    machine: fc.constantFrom(machineIdAt(5), machineIdAt(6)),
     base: fc.constantFrom('/fleet/v1', '/v1-alpha'),
   })
-  const [submit, content] = ['PUT /fleet/v1/units/{name}', { options: optionsOf(service()), desiredState: 'inactive' }]
+  const [submit, content] = [
+    'PUT /fleet/v1/units/{name}',
+    { options: parseUnitOptions(sleepServiceText()), desiredState: 'inactive' },
+  ]
   const agrees = fc.asyncProperty(question, async ({ roles, route, unit, machine, base }) => {
     await grant(roles)
     const name = route.includes('/cordons/') ? machine : unit
     expect(await may(ann, route.replace('/fleet/v1', base), name)).toBe(mayNaively(roles, route, name))
     expect(await may(ann, submit, unit, content)).toBe(mayNaively(roles, submit, unit, true))
     await cluster.ask('DELETE', `/fleet/v1/units/${unit}`)
-    expect(await may(ann, `${submit}/text`, unit, { text: service() })).toBe(mayNaively(roles, submit, unit, true))
+    expect(await may(ann, `${submit}/text`, unit, { text: sleepServiceText() })).toBe(
+      mayNaively(roles, submit, unit, true),
+    )
     await cluster.ask('DELETE', `/fleet/v1/units/${unit}`)
   })
   await fc.assert(agrees, { numRuns: 300 })

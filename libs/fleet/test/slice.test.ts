@@ -1,17 +1,17 @@
 /** Machines that see only their slice do what the others do. The first machine leads, and gets no scheduled units. */
 import { createModelKv } from '@cluster/testing'
-import { idOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { expect, it, vi } from 'vitest'
 import { createKeyspace } from '../src/index.ts'
 
 const keyspace = createKeyspace()
 
 /** `a.service` runs on machine 1. */
-async function start(text = service()): Promise<TestCluster> {
+async function start(text = sleepServiceText()): Promise<TestCluster> {
   const cluster = await startCluster({ config: { agentView: 'slice' } })
   await cluster.machine(0).stop()
   await cluster.machine(0).start({ agentView: 'cluster' })
-  await cluster.ask('PUT', `/fleet/v1/cordons/${idOf(0)}`, {})
+  await cluster.ask('PUT', `/fleet/v1/cordons/${machineIdAt(0)}`, {})
   await cluster.clock.advance(10_000)
   await cluster.put('a.service', text)
   await cluster.clock.advance(100)
@@ -26,7 +26,7 @@ it('a restart, a new text, a stop and a destroy reach the machine, and no other 
   const path = '/fleet/v1/units/a.service'
   for (const [call, act] of [
     ['restart', () => cluster.ask('PUT', `${path}/order`, { kind: 'restart' })],
-    ['load', () => cluster.put('a.service', `${service()}\nNice=1`)],
+    ['load', () => cluster.put('a.service', `${sleepServiceText()}\nNice=1`)],
     ['stop', () => cluster.ask('PUT', path, { desiredState: 'loaded' })],
     ['unload', () => cluster.ask('DELETE', path)],
   ] as const) {
@@ -41,9 +41,9 @@ it('a restart, a new text, a stop and a destroy reach the machine, and no other 
 
 it('global units follow metadata, and the API of such a machine answers for the whole cluster', async () => {
   await using cluster = await start()
-  await cluster.put('g.service', service('Global=true', 'MachineMetadata=disk=ssd'))
+  await cluster.put('g.service', sleepServiceText('Global=true', 'MachineMetadata=disk=ssd'))
   await cluster.clock.advance(100)
-  await cluster.store.put(keyspace.machineMetadata(idOf(2), 'disk'), 'ssd')
+  await cluster.store.put(keyspace.machineMetadata(machineIdAt(2), 'disk'), 'ssd')
   await cluster.clock.advance(100)
   expect(cluster.runsOn('g.service')).toEqual([2])
   const ask = (path: string) => cluster.ask('GET', `/fleet/v1/${path}`, undefined, cluster.machine(2))
@@ -65,8 +65,8 @@ it.each(['has ended', 'is lost'])('a unit that moves waits until its old copy %s
 })
 
 it.each([
-  [service(), [1, 2]],
-  [service('AtMostOne=true'), [2]],
+  [sleepServiceText(), [1, 2]],
+  [sleepServiceText('AtMostOne=true'), [2]],
 ])('a machine that was cut off gives up its unit (%#)', async (text, meanwhile) => {
   await using cluster = await start(text)
   cluster.machine(1).kv.setUnavailable(true)

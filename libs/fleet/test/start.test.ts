@@ -1,6 +1,6 @@
 /** The agent reports whether the latest start of a unit has succeeded. */
 import type { AgentUnitReport } from '@cluster/fleet-api'
-import { service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { expect, it } from 'vitest'
 
 async function reportAfter(cluster: TestCluster, ms: number): Promise<AgentUnitReport> {
@@ -13,7 +13,7 @@ const up = { status: 'succeeded', outcome: 'up' }
 
 it('a simple service has started once it has survived its first second, and a later crash does not change that', async () => {
   await using cluster = await startCluster({ size: 1 })
-  await cluster.put('a.service', service())
+  await cluster.put('a.service', sleepServiceText())
   expect(await startAfter(cluster, 900)).toEqual({ status: 'pending' })
   expect(await startAfter(cluster, 200)).toEqual(up)
   cluster.machine(0).systemd.crash('a.service')
@@ -22,7 +22,7 @@ it('a simple service has started once it has survived its first second, and a la
 
 it('a simple service that crashes in its first second has failed', async () => {
   await using cluster = await startCluster({ size: 1 })
-  await cluster.put('a.service', service())
+  await cluster.put('a.service', sleepServiceText())
   await cluster.clock.advance(500)
   cluster.machine(0).systemd.crash('a.service')
   expect(await reportAfter(cluster, 1000)).toMatchObject({ start: { status: 'failed' }, reason: expect.anything() })
@@ -30,7 +30,7 @@ it('a simple service that crashes in its first second has failed', async () => {
 
 it('a service in a restart loop has failed, until one run lasts', async () => {
   await using cluster = await startCluster({ size: 1 })
-  await cluster.put('a.service', `${service()}\nRestart=always`)
+  await cluster.put('a.service', `${sleepServiceText()}\nRestart=always`)
   for (let crashes = 0; crashes < 24; crashes++) {
     await cluster.clock.advance(500)
     cluster.machine(0).systemd.crash('a.service')
@@ -42,7 +42,7 @@ it('a service in a restart loop has failed, until one run lasts', async () => {
 it('a service that notifies is pending as long as its job runs, and has started as soon as the job is done', async () => {
   await using cluster = await startCluster({ size: 1 })
   cluster.machine(0).systemd.slowStart('a.service')
-  await cluster.put('a.service', `${service()}\nType=notify`)
+  await cluster.put('a.service', `${sleepServiceText()}\nType=notify`)
   expect(await startAfter(cluster, 20_000)).toEqual({ status: 'pending' })
   cluster.machine(0).systemd.finishStart('a.service')
   expect(await startAfter(cluster, 100)).toEqual(up)
@@ -50,7 +50,7 @@ it('a service that notifies is pending as long as its job runs, and has started 
 
 it.each([
   ['ended', '[Service]\nType=oneshot\nExecStart=/bin/true'],
-  ['skipped', `[Unit]\nConditionPathExists=/nonexistent/x\n${service()}`],
+  ['skipped', `[Unit]\nConditionPathExists=/nonexistent/x\n${sleepServiceText()}`],
 ])('a start succeeds with the outcome %s', async (outcome, text) => {
   await using cluster = await startCluster({ size: 1 })
   await cluster.put('a.service', text)
@@ -60,7 +60,7 @@ it.each([
 it('a unit that cannot be loaded has failed, until a retry starts it', async () => {
   await using cluster = await startCluster({ size: 1 })
   cluster.machine(0).systemd.refuse('a.service')
-  await cluster.put('a.service', service())
+  await cluster.put('a.service', sleepServiceText())
   expect(await startAfter(cluster, 1000)).toEqual({ status: 'failed' })
   cluster.machine(0).systemd.allow('a.service')
   expect(await startAfter(cluster, 10_000)).toEqual(up)
@@ -68,12 +68,12 @@ it('a unit that cannot be loaded has failed, until a retry starts it', async () 
 
 it('an order and a new text are each a new start, and a stopped unit has none', async () => {
   await using cluster = await startCluster({ size: 1 })
-  await cluster.put('a.service', service())
+  await cluster.put('a.service', sleepServiceText())
   expect(await startAfter(cluster, 5000)).toEqual(up)
   const { id } = (await cluster.ask('PUT', '/fleet/v1/units/a.service/order', { kind: 'restart' })).json
   expect(await reportAfter(cluster, 100)).toMatchObject({ order: id, start: { status: 'pending' } })
   expect(await startAfter(cluster, 5000)).toEqual(up)
-  await cluster.put('a.service', `${service()}\nNice=1`)
+  await cluster.put('a.service', `${sleepServiceText()}\nNice=1`)
   expect(await startAfter(cluster, 500)).toEqual({ status: 'pending' })
   expect(await startAfter(cluster, 5000)).toEqual(up)
   await cluster.ask('PUT', '/fleet/v1/units/a.service', { desiredState: 'loaded' })
@@ -82,7 +82,7 @@ it('an order and a new text are each a new start, and a stopped unit has none', 
 
 it('a restart of fleetd leaves a start succeeded', async () => {
   await using cluster = await startCluster({ size: 1 })
-  await cluster.put('a.service', service())
+  await cluster.put('a.service', sleepServiceText())
   await cluster.clock.advance(5000)
   await cluster.machine(0).stopForRestart()
   await cluster.machine(0).start()

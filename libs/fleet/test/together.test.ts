@@ -1,6 +1,6 @@
 /** Units that start others: they are where those are. */
 
-import { service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 let cluster: TestCluster
@@ -22,15 +22,15 @@ describe('a socket, timer or path is scheduled with the unit that it starts', ()
     // Whichever comes first, and however the load would spread them.
     await cluster.put(trigger, text)
     await cluster.clock.advance(500)
-    await cluster.put('busy.service', service())
-    await cluster.put(started, service())
+    await cluster.put('busy.service', sleepServiceText())
+    await cluster.put(started, sleepServiceText())
     await cluster.clock.advance(5000)
     expect(await machineOf(started)).toBeDefined()
     expect(await machineOf(trigger)).toBe(await machineOf(started))
   })
 
   it('and moves with it when its machine is lost', async () => {
-    await cluster.put('web.service', service())
+    await cluster.put('web.service', sleepServiceText())
     await cluster.put('web.socket', '[Socket]\nListenStream=8080')
     await cluster.clock.advance(3000)
     const before = await machineOf('web.service')
@@ -45,7 +45,7 @@ describe('a socket, timer or path is scheduled with the unit that it starts', ()
   })
 
   it('and is free when that is removed, as what-if says before', async () => {
-    await cluster.put('web.service', service())
+    await cluster.put('web.service', sleepServiceText())
     await cluster.put('web.socket', '[Socket]\nListenStream=8080')
     await cluster.clock.advance(3000)
     const { json } = await cluster.ask('POST', '/fleet/v1/what-if', { remove: ['web.service'] })
@@ -56,7 +56,7 @@ describe('a socket, timer or path is scheduled with the unit that it starts', ()
   })
 
   it('but not when the unit says where it belongs, or follows its trigger itself', async () => {
-    await cluster.put('web.service', service('MachineOf=web.socket'))
+    await cluster.put('web.service', sleepServiceText('MachineOf=web.socket'))
     await cluster.put('web.socket', '[Socket]\nListenStream=8080')
     await cluster.clock.advance(3000)
     expect(await machineOf('web.socket')).toBeDefined()
@@ -64,7 +64,7 @@ describe('a socket, timer or path is scheduled with the unit that it starts', ()
   })
 
   it('nor when the unit follows its trigger by way of others', async () => {
-    await cluster.put('web.service', service('MachineOf=tick.timer'))
+    await cluster.put('web.service', sleepServiceText('MachineOf=tick.timer'))
     await cluster.put('web.socket', '[Socket]\nListenStream=8080')
     await cluster.put('tick.timer', '[Timer]\nOnCalendar=hourly\nUnit=web.socket')
     await cluster.clock.advance(3000)
@@ -73,7 +73,7 @@ describe('a socket, timer or path is scheduled with the unit that it starts', ()
   })
 
   it('the trigger of an inactive unit is scheduled on its own', async () => {
-    await cluster.put('web.service', service(), 'inactive')
+    await cluster.put('web.service', sleepServiceText(), 'inactive')
     await cluster.put('web.timer', '[Timer]\nOnCalendar=hourly')
     await cluster.clock.advance(3000)
     expect(await machineOf('web.timer')).toBeDefined()

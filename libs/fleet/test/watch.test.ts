@@ -1,7 +1,13 @@
 import type { FleetEvent } from '@cluster/fleet-api'
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import type { HttpResponse } from '@cluster/http'
-import { idOf, requestOf, service, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import {
+  createApiRequest,
+  machineIdAt,
+  sleepServiceText,
+  startCluster,
+  type TestCluster,
+} from '@cluster/testing/support/api-cluster'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 let cluster: TestCluster
@@ -16,7 +22,7 @@ type Event = { readonly event: string; readonly id: string; readonly data: Reado
 async function watch(after?: string, machine = 0) {
   const stop = new AbortController()
   const headers = after === undefined ? [] : [['Last-Event-ID', after] as const]
-  const request = { ...requestOf('GET', '/fleet/v1/watch', undefined, headers), signal: stop.signal }
+  const request = { ...createApiRequest('GET', '/fleet/v1/watch', undefined, headers), signal: stop.signal }
   const answer: HttpResponse = await cluster.machine(machine).fleet().api(request)
   const { body } = answer
   if (typeof body !== 'object' || !(Symbol.asyncIterator in body)) throw new Error(`no stream, but ${answer.status}`)
@@ -46,24 +52,24 @@ const namesOf = (events: readonly Event[]): readonly string[] =>
 
 describe('the watch', () => {
   it('begins with everything, and goes on with what changes', async () => {
-    await cluster.put('a.service', service(), 'inactive')
+    await cluster.put('a.service', sleepServiceText(), 'inactive')
     await cluster.clock.advance(1000)
     const stream = await watch()
     expect(namesOf(await stream.next())).toEqual([
       'reset',
-      `machine ${idOf(0)}`,
-      `machine ${idOf(1)}`,
+      `machine ${machineIdAt(0)}`,
+      `machine ${machineIdAt(1)}`,
       'unit a.service',
       'synced',
     ])
-    await cluster.put('b.service', service(), 'inactive')
+    await cluster.put('b.service', sleepServiceText(), 'inactive')
     expect(namesOf(await stream.next())).toContain('unit b.service')
     stream.stop()
   })
 
   it('tells a client that comes back what it has missed, on any machine, and nothing else', async () => {
-    await cluster.put('a.service', service(), 'inactive')
-    await cluster.put('b.service', service(), 'inactive')
+    await cluster.put('a.service', sleepServiceText(), 'inactive')
+    await cluster.put('b.service', sleepServiceText(), 'inactive')
     await cluster.clock.advance(1000)
     const first = await watch()
     const last = (await first.next()).at(-1)?.id
@@ -76,7 +82,7 @@ describe('the watch', () => {
   })
 
   it('tells all of it again to a client that was cut off in the middle', async () => {
-    await cluster.put('a.service', service(), 'inactive')
+    await cluster.put('a.service', sleepServiceText(), 'inactive')
     await cluster.clock.advance(1000)
     const first = await watch()
     const everything = await first.next()
@@ -111,7 +117,7 @@ describe('the client', () => {
       }
     })()
     await vi.waitUntil(() => events.length > 0, 30_000)
-    await cluster.put('a.service', service(), 'launched')
+    await cluster.put('a.service', sleepServiceText(), 'launched')
     await cluster.clock.advance(5000)
     expect(events.filter(({ kind }) => kind.endsWith('-gone'))).toEqual([])
     expect(events.findLast(({ kind }) => kind === 'state')).toMatchObject({ state: { activeState: 'active' } })
@@ -123,7 +129,7 @@ describe('the client', () => {
   })
 
   it('asks what a drain would move', async () => {
-    await cluster.put('a.service', service(), 'launched')
+    await cluster.put('a.service', sleepServiceText(), 'launched')
     await cluster.clock.advance(5000)
     const from = (await connect().getUnit('a.service'))?.machineId ?? ''
     expect(await connect().whatIf({ drain: [from] })).toMatchObject({

@@ -7,16 +7,16 @@ export { parseGoDuration, renderGoDuration } from './duration.ts'
 export { escapeGoJson, needsNoJsonEscaping } from './escape-json.ts'
 export {
   type FieldReader,
-  foldGoName,
+  foldGoFieldName,
   type GoJson,
   goJsonToJsValue,
   parseFirstGoJson,
   parseGoJson,
-  readGoFields,
   renderUnmarshalTypeError,
   stringFieldReader,
   stringSliceFieldReader,
   type UnmarshalTypeError,
+  unmarshalGoStruct,
 } from './parse-json.ts'
 export { cleanGoPath, renderGoRedirect } from './path.ts'
 export { goQuote, goQuoteBytes, goQuoteRune } from './quote.ts'

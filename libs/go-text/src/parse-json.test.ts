@@ -2,13 +2,13 @@ import { byteStringOf } from '@cluster/prelude'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
-  foldGoName,
+  foldGoFieldName,
   goJsonToJsValue,
   parseFirstGoJson,
   parseGoJson,
-  readGoFields,
   stringFieldReader,
   stringSliceFieldReader,
+  unmarshalGoStruct,
 } from './parse-json.ts'
 
 describe('JSON as Go reads it', () => {
@@ -97,7 +97,7 @@ describe('fields', () => {
       name: stringFieldReader((text) => seen.push(text)),
       sizes: stringSliceFieldReader((texts) => seen.push(texts)),
     }
-    const misfit = parsed.ok ? readGoFields(parsed.value, fields, 'T') : undefined
+    const misfit = parsed.ok ? unmarshalGoStruct(parsed.value, fields, 'T') : undefined
     return { seen, misfit }
   }
 
@@ -118,4 +118,4 @@ describe('fields', () => {
 })
 
 it('names are case-folded, including the long s and the Kelvin sign', () =>
-  expect(['NAME', 'li\u017ft', 'networ\u212a'].map(foldGoName)).toEqual(['name', 'list', 'network']))
+  expect(['NAME', 'li\u017ft', 'networ\u212a'].map(foldGoFieldName)).toEqual(['name', 'list', 'network']))

@@ -246,17 +246,17 @@ export type FieldReader = (value: GoJson) => UnmarshalTypeError | undefined
  * @param fields the reader for each field name, matched case-insensitively; unknown fields are skipped
  * @param wanted the name of the Go type, for the error message
  */
-export function readGoFields(
+export function unmarshalGoStruct(
   value: GoJson,
   fields: Readonly<Record<string, FieldReader>>,
   wanted: string,
 ): UnmarshalTypeError | undefined {
   if (value.kind === 'null') return undefined
   if (value.kind !== 'object') return { found: value.kind, field: '', wanted }
-  const readers = new Map(Object.entries(fields).map(([name, read]) => [foldGoName(name), { name, read }]))
+  const readers = new Map(Object.entries(fields).map(([name, read]) => [foldGoFieldName(name), { name, read }]))
   let first: UnmarshalTypeError | undefined
   for (const [name, field] of value.fields) {
-    const reader = readers.get(foldGoName(decodeUtf8ByteString(name)))
+    const reader = readers.get(foldGoFieldName(decodeUtf8ByteString(name)))
     const typeError = reader?.read(field)
     if (reader === undefined || typeError === undefined) continue
     first ??= { ...typeError, field: typeError.field === '' ? reader.name : `${reader.name}.${typeError.field}` }
@@ -294,5 +294,5 @@ export const renderUnmarshalTypeError = ({ found, field, wanted }: UnmarshalType
     : `json: cannot unmarshal ${found} into Go struct field .${field} of type ${wanted}`
 
 /** Case-folds a field name as Go does, including the two non-ASCII letters that fold to ASCII (long s, Kelvin sign). */
-export const foldGoName = (name: string): string =>
+export const foldGoFieldName = (name: string): string =>
   name.replaceAll('\u017f', 's').replaceAll('\u212a', 'k').toLowerCase()

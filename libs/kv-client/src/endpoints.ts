@@ -8,7 +8,7 @@ import { KvClientError } from './errors.ts'
 /** The origin of a server: `http://10.0.0.1:2379`, without a trailing slash. */
 export type Endpoint = string
 
-export type Endpoints = ReturnType<typeof createEndpointPool>
+export type EndpointPool = ReturnType<typeof createEndpointPool>
 
 const backoff = { initialMs: 200, maxMs: 10_000 }
 

@@ -1,7 +1,7 @@
 /** Converts nodes and events of the v2 API to the entries and events of the `Kv` port. Pure. */
 
 import { isKeyUnderPrefix, type Key, type KvEntry, type KvEvent, toRevision } from '@cluster/kv'
-import type { KeysEvent, V2Node } from './v2-response.ts'
+import type { KeysSuccess, V2Node } from './v2-response.ts'
 
 /** The entries of all leaves below a node. */
 export function flattenV2NodeToEntries(top: V2Node, keyOf: (key: Key) => Key): readonly KvEntry[] {
@@ -28,7 +28,7 @@ export function v2NodeToKvEntry(node: V2Node, keyOf: (key: Key) => Key): KvEntry
  * Converts a v2 watch response to an event below `prefix`; `undefined` if it affects no value there. Keys include the
  * client's namespace.
  */
-export function v2EventToKvEvent(answer: KeysEvent, prefix: Key): KvEvent | undefined {
+export function v2EventToKvEvent(answer: KeysSuccess, prefix: Key): KvEvent | undefined {
   const { action, node, previous } = answer
   const revision = toRevision(node.modifiedIndex)
   const { key } = node

@@ -37,7 +37,7 @@ export type KeysRequest = {
 }
 
 /** A decoded response, and the endpoint that sent it. */
-export type EndpointResponse = {
+export type EndpointKeysResponse = {
   readonly endpoint: Endpoint
   readonly answer: KeysResponse
   readonly clusterId: string | undefined
@@ -47,7 +47,7 @@ export type EndpointResponse = {
  * Tries the endpoints in order until one sends a valid response.
  * @throws KvError `kv/unavailable`, `kv/timeout`, `kv/invalid-answer`, `kv/aborted`
  */
-export async function sendWithFailover(connection: V2Connection, request: KeysRequest): Promise<EndpointResponse> {
+export async function sendWithFailover(connection: V2Connection, request: KeysRequest): Promise<EndpointKeysResponse> {
   const { endpoints, log } = connection
   const isWrite = request.method === 'PUT' || request.method === 'DELETE'
   const result = await failOver(endpoints, { isIdempotent: !isWrite }, async (endpoint) => {
@@ -73,7 +73,7 @@ async function tryEndpoint(
   connection: V2Connection,
   endpoint: Endpoint,
   request: KeysRequest,
-): Promise<EndpointAttempt<EndpointResponse, KvError>> {
+): Promise<EndpointAttempt<EndpointKeysResponse, KvError>> {
   let response: FetchResponse
   let text: string
   try {

@@ -3,7 +3,7 @@
 import { KvError, type KvErrorCode } from '@cluster/kv'
 import { err, isClusterError, ok, type Result } from '@cluster/prelude'
 import type { EtcdClientState } from './connect-options.ts'
-import type { Endpoint, Endpoints } from './endpoints.ts'
+import type { Endpoint, EndpointPool } from './endpoints.ts'
 
 /** The result of sending a request to one endpoint. */
 export type EndpointAttempt<Value, Failure> =
@@ -31,7 +31,7 @@ export type FailoverFailure<Failure> = {
  * @param attempt throws an error that every endpoint would give, which ends the loop
  */
 export async function failOver<Value, Failure>(
-  endpoints: Pick<Endpoints, 'inOrder' | 'succeeded' | 'failed'>,
+  endpoints: Pick<EndpointPool, 'inOrder' | 'succeeded' | 'failed'>,
   { isIdempotent }: { readonly isIdempotent: boolean },
   attempt: (endpoint: Endpoint) => Promise<EndpointAttempt<Value, Failure>>,
 ): Promise<Result<Value, FailoverFailure<Failure>>> {

@@ -25,7 +25,7 @@ export type V2Node = {
 }
 
 /** A successful response. `index` is the store's index at the time of the response. */
-export type KeysEvent = {
+export type KeysSuccess = {
   readonly kind: 'done'
   readonly action: string
   readonly node: V2Node
@@ -42,7 +42,7 @@ export type KeysError = {
   readonly index: number
 }
 
-export type KeysResponse = KeysEvent | KeysError
+export type KeysResponse = KeysSuccess | KeysError
 
 /** Describes an invalid response: `node.key: expected text, found number`. */
 export type InvalidResponse = { readonly found: string }

@@ -26,7 +26,7 @@ import {
   type V2Connection,
 } from './exchange.ts'
 import { failOver, mostInformativeError, watchRetryPolicy } from './failover.ts'
-import { decodeKeysResponse, type KeysEvent, parseEtcdIndexHeader } from './v2-response.ts'
+import { decodeKeysResponse, type KeysSuccess, parseEtcdIndexHeader } from './v2-response.ts'
 
 type WatchOptions = V2Connection & {
   /** The path of the prefix on the server, escaped: `/v2/keys/a`. */
@@ -182,7 +182,7 @@ async function checkNotRewound(options: WatchOptions, seen: number): Promise<voi
 async function finishPoll(
   options: WatchOptions,
   { endpoint, response, cut }: Opened,
-): Promise<Result<readonly KeysEvent[], KvError>> {
+): Promise<Result<readonly KeysSuccess[], KvError>> {
   let dead: KvError | undefined
   const probing = probe(options, endpoint, cut.signal).then((error) => {
     dead = error
@@ -192,7 +192,7 @@ async function finishPoll(
     const text = await readText(response.body, { sizeBytesMax: 64 * 1024 * 1024 })
     // A server that shuts down ends its polls with an empty body.
     if (text === '') return err(new KvError('kv/unavailable', `${endpoint} ended the watch`))
-    const answers: KeysEvent[] = []
+    const answers: KeysSuccess[] = []
     for (const line of text.split(/\n(?=\{)/)) {
       const decoded = decodeKeysResponse(response.status, response.headers, line)
       if (!decoded.ok) return err(invalidResponseError(endpoint, decoded.error.found))

@@ -3,13 +3,13 @@ import { type HttpResponse, jsonResponse, serve, textResponse } from '@cluster/h
 import { toRevision } from '@cluster/kv'
 import { seededRandom } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
-import { startEtcd, whyWithoutEtcd } from '@cluster/testing/support/etcd'
+import { etcdSkipReason, startEtcd } from '@cluster/testing/support/etcd'
 import { startEtcd3 } from '@cluster/testing/support/etcd3'
 import { expect, it } from 'vitest'
 import { connectEtcd, connectEtcd2 } from '../src/index.ts'
 import { connectEtcd3 } from '../src/v3.ts'
 
-const reason = whyWithoutEtcd()
+const reason = etcdSkipReason()
 if (reason !== undefined) console.warn(`left out: finding out which API a real etcd has, ${reason}`)
 
 const ports = { requestTimeoutMs: 20_000, clock: systemClock, random: seededRandom(1) }

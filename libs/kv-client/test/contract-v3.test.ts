@@ -1,12 +1,12 @@
 import { seededRandom } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { kvContract } from '@cluster/testing/contracts/kv'
-import { whyWithoutEtcd } from '@cluster/testing/support/etcd'
+import { etcdSkipReason } from '@cluster/testing/support/etcd'
 import { startEtcd3 } from '@cluster/testing/support/etcd3'
 import { describe } from 'vitest'
 import { connectEtcd3 } from '../src/v3.ts'
 
-const reason = whyWithoutEtcd()
+const reason = etcdSkipReason()
 if (reason !== undefined) console.warn(`left out: the contract against a real etcd by its v3 API, ${reason}`)
 
 describe.skipIf(reason !== undefined)('with a real etcd that has no v2 API', () => {

@@ -1,11 +1,11 @@
 import { seededRandom } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { kvContract } from '@cluster/testing/contracts/kv'
-import { startEtcd, whyWithoutEtcd } from '@cluster/testing/support/etcd'
+import { etcdSkipReason, startEtcd } from '@cluster/testing/support/etcd'
 import { describe } from 'vitest'
 import { connectEtcd2 } from '../src/index.ts'
 
-const reason = whyWithoutEtcd()
+const reason = etcdSkipReason()
 if (reason !== undefined) console.warn(`left out: the contract against a real etcd, ${reason}`)
 
 describe.skipIf(reason !== undefined)('with a real etcd', () => {

@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises'
-import { startEtcd, whyWithoutEtcd } from '@cluster/testing/support/etcd'
+import { etcdSkipReason, startEtcd } from '@cluster/testing/support/etcd'
 import { expectReadmeExample } from '@cluster/testing/support/readme-example'
 import { expect, it, vi } from 'vitest'
 
@@ -9,7 +9,7 @@ it('the README shows the example', async () => {
   expect(await read('../README.md')).toContain(`\`\`\`ts\n${await read('readme-example.ts')}\`\`\``)
 })
 
-const reason = whyWithoutEtcd()
+const reason = etcdSkipReason()
 if (reason !== undefined) console.warn(`left out: the example of the README, ${reason}`)
 
 it.skipIf(reason !== undefined)('the example runs and prints what the README says', async () => {

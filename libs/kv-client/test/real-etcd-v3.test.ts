@@ -9,7 +9,7 @@ import { type FollowUpdate, follow, type KvError, type KvEvent, type Revision } 
 import { seededRandom } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { createManualClock } from '@cluster/testing'
-import { whyWithoutEtcd } from '@cluster/testing/support/etcd'
+import { etcdSkipReason } from '@cluster/testing/support/etcd'
 import { type Etcd3Options, startEtcd3 } from '@cluster/testing/support/etcd3'
 import { freePort } from '@cluster/testing/support/free-port'
 import { type SelfSigned, selfSigned } from '@cluster/testing/support/self-signed'
@@ -17,7 +17,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { connectEtcd2, type EtcdStore as Store } from '../src/index.ts'
 import { connectEtcd3, type Etcd3ConnectOptions } from '../src/v3.ts'
 
-const reason = whyWithoutEtcd()
+const reason = etcdSkipReason()
 if (reason !== undefined) console.warn(`left out: bad days of a real etcd by its v3 API, ${reason}`)
 
 const toStop: (() => unknown)[] = []

@@ -1,11 +1,11 @@
 import { type FollowUpdate, follow, type KvEvent, type Revision } from '@cluster/kv'
 import { isClusterError, seededRandom } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
-import { startEtcd, type TestEtcd, whyWithoutEtcd } from '@cluster/testing/support/etcd'
+import { etcdSkipReason, startEtcd, type TestEtcd } from '@cluster/testing/support/etcd'
 import { afterEach, describe, expect, it } from 'vitest'
 import { connectEtcd2 } from '../src/index.ts'
 
-const reason = whyWithoutEtcd()
+const reason = etcdSkipReason()
 if (reason !== undefined) console.warn(`left out: faults of a real etcd, ${reason}`)
 
 const toStop: (() => unknown)[] = []

@@ -7,12 +7,12 @@
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Command } from '@cluster/kv-store/v2'
+import type { StoreCommand } from '@cluster/kv-store/v2'
 import { openServer } from '../src/server.ts'
 
 const [workerFile = '', folder = '.'] = process.argv.slice(2)
 const value = 'x'.repeat(256)
-const set = (number: number): Command => ({
+const set = (number: number): StoreCommand => ({
   kind: 'set',
   path: `/1/bench/${number % 10_000}`,
   value,

@@ -2,7 +2,7 @@
  * The first writes of a member: a new cluster registers its only member, and every start publishes the member's name
  * and URLs. If a crash interrupts this, the next start completes it. Rules: docs/rules/etcd-v2.md §2.1, §5.1, §8.1.
  */
-import type { Command } from '@cluster/kv-store/v2'
+import type { StoreCommand } from '@cluster/kv-store/v2'
 import { type ByteString, byteStringOf, isClusterError, type Logger, silentLogger } from '@cluster/prelude'
 import { foreignDataDirectoryError, type InitialMember } from '@cluster/replica/parts'
 import { fromReplicaError, KvServerError } from './errors.ts'
@@ -119,7 +119,7 @@ async function publishPeerUrls(replica: Replica, peerUrls: readonly ByteString[]
   }
 }
 
-function write(replica: Replica, command: Command, isPatient = () => false): Promise<void> {
+function write(replica: Replica, command: StoreCommand, isPatient = () => false): Promise<void> {
   return new Promise((resolve, reject) => {
     replica.propose(command, (settled) => {
       const fail = (why: string, hint?: string): void =>

@@ -26,12 +26,12 @@ import {
   validateWatchArguments,
 } from '@cluster/kv'
 import {
-  type Command,
-  type Compare,
+  type CompareCondition,
   type DeadlineMs,
   eventSizeBytes,
   type ListedNode,
   type ListedValueChunk,
+  type StoreCommand,
   type StoreErrorResult,
   type StoreEvent,
   type StoreNode,
@@ -115,7 +115,8 @@ export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
     }
     const path = pathOf(key)
     const compare = compareOf(onlyIf)
-    const command: Command = compare === undefined ? deleteCommand(path) : { kind: 'compare-and-delete', path, compare }
+    const command: StoreCommand =
+      compare === undefined ? deleteCommand(path) : { kind: 'compare-and-delete', path, compare }
     const applied = await propose(command, key, signal)
     if (applied.kind === 'changed') return ok(toRevision(applied.event.index))
     const { refusal } = applied
@@ -206,7 +207,7 @@ function createKeyAccess(replica: Replica) {
   }
 
   /** Proposes a command to Raft. The result includes the key's entry (`found`) right after the command is applied. */
-  const propose = (command: Command, key: Key, signal: AbortSignal | undefined): Promise<Applied> =>
+  const propose = (command: StoreCommand, key: Key, signal: AbortSignal | undefined): Promise<Applied> =>
     new Promise((resolve, reject) => {
       replica.propose(
         command,
@@ -330,7 +331,7 @@ function writeCommand(
   value: ByteString,
   deadlineMs: number | undefined,
   { onlyIf, isRefresh = false }: Pick<PutOptions, 'onlyIf' | 'isRefresh'>,
-): Command {
+): StoreCommand {
   if (onlyIf === undefined) return { kind: 'set', path, value, isDirectory: false, deadlineMs, isRefresh }
   if (onlyIf.kind === 'absent') return { kind: 'create', path, value, isDirectory: false, deadlineMs }
   const compare = compareOf(onlyIf)
@@ -338,7 +339,7 @@ function writeCommand(
   return { kind: 'compare-and-swap', path, value, compare, deadlineMs, isRefresh }
 }
 
-function compareOf(onlyIf: Precondition | undefined): Compare | undefined {
+function compareOf(onlyIf: Precondition | undefined): CompareCondition | undefined {
   if (onlyIf?.kind === 'value') return { value: byteStringOf(onlyIf.value), index: undefined }
   if (onlyIf?.kind === 'revision') return { value: undefined, index: onlyIf.revision }
   return undefined

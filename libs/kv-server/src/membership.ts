@@ -4,10 +4,16 @@
  */
 
 import { createHash } from 'node:crypto'
-import { escapeGoJson, parseGoJson, readGoFields, stringFieldReader, stringSliceFieldReader } from '@cluster/go-text'
-import type { Command, Store } from '@cluster/kv-store/v2'
+import {
+  escapeGoJson,
+  parseGoJson,
+  stringFieldReader,
+  stringSliceFieldReader,
+  unmarshalGoStruct,
+} from '@cluster/go-text'
+import type { Store, StoreCommand } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
-import { createCommand, deleteCommand, deleteTreeCommand, setCommand, updateCommand } from './replica/commands.ts'
+import { createKeyCommand, deleteCommand, deleteTreeCommand, setCommand, updateCommand } from './replica/commands.ts'
 
 /** A member's record. IDs are lower-case hex without leading zeros; texts are byte strings. */
 export type Member = {
@@ -65,24 +71,27 @@ function compareIds(left: string, right: string): number {
  * Creates a member's record, and advances the store index by one. A new cluster begins with one such command per
  * member.
  */
-export const addMemberCommand = (id: string, peerUrls: readonly ByteString[]): Command =>
-  createCommand(`${membersPath}/${id}/raftAttributes`, renderPeerUrls(peerUrls))
+export const addMemberCommand = (id: string, peerUrls: readonly ByteString[]): StoreCommand =>
+  createKeyCommand(`${membersPath}/${id}/raftAttributes`, renderPeerUrls(peerUrls))
 
 /** Sets a member's peer URLs. Advances the store index by one, even if they are unchanged. */
-export const updateMemberCommand = (id: string, peerUrls: readonly ByteString[]): Command =>
+export const updateMemberCommand = (id: string, peerUrls: readonly ByteString[]): StoreCommand =>
   updateCommand(`${membersPath}/${id}/raftAttributes`, renderPeerUrls(peerUrls))
 
 /** Deletes a member's record without a tombstone, so that its ID can be used again. Advances the store index by one. */
-export const removeMemberCommand = (id: string): Command => deleteTreeCommand(`${membersPath}/${id}`)
+export const removeMemberCommand = (id: string): StoreCommand => deleteTreeCommand(`${membersPath}/${id}`)
 
 /** Writes the tombstone of a removed member, so that its ID is never used again. Advances the store index by one. */
-export const tombstoneMemberCommand = (id: string): Command => createCommand(`${removedPath}/${id}`, '')
+export const tombstoneMemberCommand = (id: string): StoreCommand => createKeyCommand(`${removedPath}/${id}`, '')
 
 /** Deletes a removed member's tombstone, for `--force-new-cluster` on its data. Advances the store index by one. */
-export const deleteTombstoneCommand = (id: string): Command => deleteCommand(`${removedPath}/${id}`)
+export const deleteTombstoneCommand = (id: string): StoreCommand => deleteCommand(`${removedPath}/${id}`)
 
 /** Publishes a member's name and client URLs at each start. Advances the store index by one. */
-export function publishMemberCommand(id: string, { name, clientUrls }: Pick<Member, 'name' | 'clientUrls'>): Command {
+export function publishMemberCommand(
+  id: string,
+  { name, clientUrls }: Pick<Member, 'name' | 'clientUrls'>,
+): StoreCommand {
   // Empty fields are omitted, as with Go's `omitempty`.
   const fields = [
     ...(name === '' ? [] : [`"name":"${escapeGoJson(name)}"`]),
@@ -140,7 +149,7 @@ function readAttributes(json: ByteString): Partial<Member> {
     clientURLs: stringSliceFieldReader((clientUrls) => set({ clientUrls: clientUrls ?? [] })),
   }
   const parsed = parseGoJson(json)
-  if (parsed.ok) readGoFields(parsed.value, readers, 'Member')
+  if (parsed.ok) unmarshalGoStruct(parsed.value, readers, 'Member')
   return attributes
 }
 

@@ -39,17 +39,17 @@ import {
   entryBytesMaxForSegment,
   openPipeline,
   type PeerListenerOptions,
-  type Pipeline,
-  processTimers,
   randomLogIncarnationId,
   type SnapshotLimits,
+  systemTimers,
+  type WritePipeline,
 } from '@cluster/replica/parts'
 import { openSnapshots } from '@cluster/wal'
 import { createAuthorizer } from './auth/authorizer.ts'
 import { createBlockingHasher } from './auth/bcrypt-hasher.ts'
 import type { ClientAccessFilter } from './auth/gate.ts'
 import { createPasswordChecker, type PasswordHasher } from './auth/passwords.ts'
-import { createThreadHasher } from './auth/passwords-thread.ts'
+import { createWorkerHasher } from './auth/passwords-thread.ts'
 import { createAuthRecords } from './auth/records.ts'
 import { bootstrap, deriveInitialMembers, deriveMemberAndClusterId, type MemberSettings } from './bootstrap.ts'
 import { createBufferLatin1Codec } from './buffer-latin1.ts'
@@ -62,7 +62,7 @@ import type { MetricsText } from './http/metrics.ts'
 import type { Replica } from './replica/replica.ts'
 import { type RunningReplica, startStoreReplica } from './replica/store-replica.ts'
 import { createAuthHandler } from './v2/auth.ts'
-import { createAuthContext } from './v2/auth-context.ts'
+import { createAuthHandlerDeps } from './v2/auth-context.ts'
 import { resetRootPassword } from './v2/auth-users.ts'
 import { createMembersHandler } from './v2/members.ts'
 
@@ -176,7 +176,7 @@ export async function openServer(given: ServerOptions): Promise<Server> {
       pipeline,
       snapshots: openSnapshots({ directory: options.directory, keep }),
       clock,
-      timers: processTimers,
+      timers: systemTimers,
       log,
       meter,
       directory: options.directory,
@@ -254,7 +254,7 @@ function accessOf({ access, corsOrigins = [], member }: ServerOptions): AllowedH
   }
 }
 
-function pipelineOf(options: ServerOptions, clock: Pick<Clock, 'monotonicMs'>, log: Logger): Promise<Pipeline> {
+function pipelineOf(options: ServerOptions, clock: Pick<Clock, 'monotonicMs'>, log: Logger): Promise<WritePipeline> {
   const { directory, segmentSizeBytes } = options
   const member: MemberSettings = { ...defaultMember, clientUrls: [], ...options.member }
   const identity = { ...deriveMemberAndClusterId(member), extra: randomLogIncarnationId() }
@@ -324,7 +324,7 @@ function assembleHandler(
     serverVersion,
   })
   const resetRoot = async (password: string): Promise<void> => {
-    const isReset = await resetRootPassword(createAuthContext(replica, records, hasher), byteStringOf(password))
+    const isReset = await resetRootPassword(createAuthHandlerDeps(replica, records, hasher), byteStringOf(password))
     log.warn(isReset ? 'the password of root was reset' : 'no password was reset: there is no user root')
   }
   return { handler, resetRoot }
@@ -334,10 +334,10 @@ function openHasher(options: ServerOptions, onClose: (close: () => PromiseLike<v
   if (options.threads === 'none') return createBlockingHasher()
   const file = workerFileOf(options)
   const spawn = (): Worker => new Worker(file, { workerData: { role: 'passwords' }, name: 'passwords', execArgv: [] })
-  const hasher = createThreadHasher({ spawn })
+  const hasher = createWorkerHasher({ spawn })
   onClose(() => hasher[Symbol.asyncDispose]())
   // Without a listener no client can log in, so the password hashing thread is not started.
-  if (options.listen.length > 0) onClose(processTimers.after(prepareAfterMs, hasher.prepare))
+  if (options.listen.length > 0) onClose(systemTimers.after(prepareAfterMs, hasher.prepare))
   return hasher
 }
 

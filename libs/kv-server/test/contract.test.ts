@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { kvContract } from '@cluster/testing/contracts/kv'
-import { type Built, buildEntries } from '@cluster/testing/support/build-entries'
+import { type BuiltEntries, buildEntries } from '@cluster/testing/support/build-entries'
 import { openStore } from '../src/open-store.ts'
 
 for (const threads of ['workers', 'none'] as const) {
@@ -10,7 +10,7 @@ for (const threads of ['workers', 'none'] as const) {
     name: `openStore with threads: ${threads}`,
     open: async () => {
       const directory = await mkdtemp(join(tmpdir(), 'kv-server-contract-'))
-      const built: Built | undefined =
+      const built: BuiltEntries | undefined =
         threads === 'workers' ? await buildEntries(import.meta.url, { worker: '../src/worker.ts' }) : undefined
       const workerFile = built === undefined ? {} : { workerFile: built.file('worker') }
       const options = { dir: directory, threads, segmentSizeBytes: 1024 * 1024, ...workerFile }

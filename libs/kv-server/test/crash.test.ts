@@ -1,5 +1,5 @@
 /** The machine stops at every single change of the disk that a scripted history makes. docs/rules/raft.md trap 1. */
-import type { Command } from '@cluster/kv-store/v2'
+import type { StoreCommand } from '@cluster/kv-store/v2'
 import {
   createMemoryDisk,
   dropAllUnsyncedWrites,
@@ -68,7 +68,7 @@ it('§10.1 trap 1: keeps every acknowledged write, none of them half, wherever t
       for (const [key, value] of found) {
         if (value !== undefined && value !== known.proposed.get(key)) throw new Error(`${key} is half there`)
       }
-      const again: Command = set('again', 'x')
+      const again: StoreCommand = set('again', 'x')
       expect((await propose(replica, again)).kind).toBe('applied')
       await replica.close(20)
     }

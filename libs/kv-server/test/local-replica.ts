@@ -1,5 +1,5 @@
 /** The replica with its pipeline in one thread over a disk in memory, with clocks that the test sets. */
-import type { Command, StoreOptions } from '@cluster/kv-store/v2'
+import type { StoreCommand, StoreOptions } from '@cluster/kv-store/v2'
 import { type Logger, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import {
   applySnapshotLimitDefaults,
@@ -130,11 +130,11 @@ export function openLocalReplica({
 
 export const propose = (
   replica: RunningReplica,
-  command: Command,
+  command: StoreCommand,
   caller?: ProposalCancellation,
 ): Promise<ProposalResult> => new Promise((resolve) => replica.propose(command, resolve, caller))
 
-export const set = (key: string, value: string, deadlineMs?: number): Command => ({
+export const set = (key: string, value: string, deadlineMs?: number): StoreCommand => ({
   kind: 'set',
   path: `/1/${key}`,
   value,
@@ -143,7 +143,7 @@ export const set = (key: string, value: string, deadlineMs?: number): Command =>
   isRefresh: false,
 })
 
-export const append = (value: string): Command => ({
+export const append = (value: string): StoreCommand => ({
   kind: 'create-in-order',
   path: '/1/queue',
   value,

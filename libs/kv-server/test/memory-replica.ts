@@ -1,5 +1,5 @@
 /** A replica without a log: commands are applied in the turn in which they are proposed, in the order of their entries. */
-import { type Command, createStore, type Store } from '@cluster/kv-store/v2'
+import { createStore, type Store, type StoreCommand } from '@cluster/kv-store/v2'
 import { checkMembershipChange, type ProposalFailure, type ReplicaStatus } from '@cluster/replica/parts'
 import { NotCommittedError } from '../src/replica/commit.ts'
 import { createMembershipStore } from '../src/replica/membership-store.ts'
@@ -24,7 +24,7 @@ export type MemoryReplica = Replica & {
   /** Expires what is due. */
   readonly sync: () => void
   /** All commands that were proposed. */
-  readonly proposed: Command[]
+  readonly proposed: StoreCommand[]
 }
 
 /** Member `8e9e05c52164694d` of cluster `cdf818194e3a8c32`, since 2026-11-21T05:00:00Z. */
@@ -34,11 +34,11 @@ export function createMemoryReplica({
   keepsProposed = true,
 }: MemoryReplicaOptions = {}): MemoryReplica {
   const startedMs = clock.nowMs
-  const proposed: Command[] = []
+  const proposed: StoreCommand[] = []
   let appliedIndex = 4
   const memberId = '8e9e05c52164694d'
 
-  const apply = (command: Command): ProposalResult => {
+  const apply = (command: StoreCommand): ProposalResult => {
     appliedIndex += 1
     const outcome = store.apply(command, { index: appliedIndex, timeMs: clock.nowMs })
     return { kind: 'applied', outcome, index: appliedIndex, term: 2 }

@@ -1,5 +1,5 @@
 /** The numbers in names of tests are those of docs/rules/raft.md. */
-import type { Command } from '@cluster/kv-store/v2'
+import type { StoreCommand } from '@cluster/kv-store/v2'
 import { createMemoryDisk, type MemoryDisk } from '@cluster/testing/memory-disk'
 import { describe, expect, it } from 'vitest'
 import type { ProposalResult } from '../src/replica/replica.ts'
@@ -94,7 +94,7 @@ describe('a disk', () => {
     await turns(5)
     expect(failureOf(await propose(replica, set('b', 'x')))).toBe('no-space')
     // What a member says of itself at each start goes through.
-    const ofItself: Command = { kind: 'update', path: '/0', value: 'x', deadlineMs: undefined, isRefresh: false }
+    const ofItself: StoreCommand = { kind: 'update', path: '/0', value: 'x', deadlineMs: undefined, isRefresh: false }
     expect(failureOf(await propose(replica, { ...ofItself, path: '/0/members/a1/attributes' }))).toBe('applied')
     disk.capacityBytes = 1e9
     clock.pass(2000)
@@ -174,9 +174,9 @@ describe('proposals', () => {
   it('§10.4: that throw while they are encoded fail alone, at once or behind others that wait for room', async () => {
     const replica = await openLocalReplica({ disk: newDisk(), origin: 1 })
     const settled = new Map<string, string>()
-    const write = (key: string, command: Command): void =>
+    const write = (key: string, command: StoreCommand): void =>
       replica.propose(command, (one) => void settled.set(key, failureOf(one)))
-    const unencodable = (key: string): Command => {
+    const unencodable = (key: string): StoreCommand => {
       const command = set(key, 'x')
       return Object.defineProperty({ ...command }, 'value', {
         get: () => {

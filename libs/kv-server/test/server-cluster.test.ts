@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createHttpClient } from '@cluster/http'
-import { type Built, buildEntries } from '@cluster/testing/support/build-entries'
+import { type BuiltEntries, buildEntries } from '@cluster/testing/support/build-entries'
 import { freePort } from '@cluster/testing/support/free-port'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { MemberSettings } from '../src/bootstrap.ts'
@@ -14,7 +14,7 @@ import { openServer, type Server } from '../src/server.ts'
 /** An election takes its time on a busy machine. */
 const proposalTimeoutMs = 60_000
 
-let built: Built
+let built: BuiltEntries
 let directory: string
 beforeAll(async () => {
   built = await buildEntries(import.meta.url, { worker: '../src/worker.ts' })

@@ -5,11 +5,11 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { createHttpClient, type HttpHeaders, readText } from '@cluster/http'
 import type { Result } from '@cluster/prelude'
-import { type Built, buildEntries } from '@cluster/testing/support/build-entries'
+import { type BuiltEntries, buildEntries } from '@cluster/testing/support/build-entries'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { openServer, type Server, type ServerOptions } from '../src/server.ts'
 
-let built: Built
+let built: BuiltEntries
 let directory: string
 let stores = 0
 beforeAll(async () => {

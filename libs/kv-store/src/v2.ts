@@ -6,7 +6,14 @@
  */
 
 export { toClientKeyPath } from './v2/client-path.ts'
-export type { Command, Compare, DeadlineMs, StoreErrorCode, StoreErrorResult, StorePath } from './v2/command.ts'
+export type {
+  CompareCondition,
+  DeadlineMs,
+  StoreCommand,
+  StoreErrorCode,
+  StoreErrorResult,
+  StorePath,
+} from './v2/command.ts'
 export { decodeCommand, encodeCommand, encodedSizeMax } from './v2/command-codec.ts'
 export { type TtlOverflowRule, ttlToDeadlineMs } from './v2/deadline.ts'
 export { eventSizeBytes, type StoreAction, type StoreEvent, type StoreNode } from './v2/event.ts'

@@ -9,7 +9,7 @@
 import type { ChildProcessWithoutNullStreams } from 'node:child_process'
 import { programMissingError } from './errors.ts'
 import {
-  isExecFailure,
+  isNetnsExecNotFound,
   type ProgramExecOptions,
   spawnError,
   startProgram,
@@ -152,7 +152,7 @@ export class IpBatchProcess implements AsyncDisposable {
     const [run, stderrTail] = [this.#run, this.#errorText.trim()]
     this.#forget()
     if (run === undefined) return
-    if (isExecFailure(stderrTail)) run.reject(programMissingError(this.#words[0] ?? ''))
+    if (isNetnsExecNotFound(stderrTail)) run.reject(programMissingError(this.#words[0] ?? ''))
     else run.resolve({ kind: 'died', errors: run.errors, stderrTail })
   }
 

@@ -35,14 +35,14 @@ export class LinuxNetError extends ClusterError<LinuxNetErrorCode> {
 }
 
 /** Awaits an operation and returns its result, or `undefined` if it fails with one of these error codes. */
-export const ignoreErrors = <Value>(codes: readonly LinuxNetErrorCode[], answer: Promise<Value>) =>
+export const ignoreErrorCodes = <Value>(codes: readonly LinuxNetErrorCode[], answer: Promise<Value>) =>
   answer.catch((error: unknown) => {
     if (codes.some((code) => isClusterError(error, code))) return undefined
     throw error
   })
 
 /** The error for output of `ip`, `bridge` or `nstat` from which the network state cannot be read. */
-export const observationError = (message: string, cause?: unknown): LinuxNetError =>
+export const networkReadError = (message: string, cause?: unknown): LinuxNetError =>
   new LinuxNetError('linux-net/observation', message, { hint: 'iproute2 4.20 or later is needed', cause })
 
 const packages: Readonly<Record<string, string>> = { ip: 'iproute2', bridge: 'iproute2', nft: 'nftables' }

@@ -3,8 +3,8 @@
  * transaction.
  */
 
-import { ignoreErrors, LinuxNetError, type LinuxNetErrorCode, permissionHint } from './errors.ts'
-import { type ProgramExecOptions, type RunOptions, runProgram } from './run-program.ts'
+import { ignoreErrorCodes, LinuxNetError, type LinuxNetErrorCode, permissionHint } from './errors.ts'
+import { type ProgramExecOptions, type RunProgramOptions, runProgram } from './run-program.ts'
 import {
   extractOwnIptablesRules,
   type FirewallBackend,
@@ -65,16 +65,16 @@ export class HostPacketFilter implements KernelPacketFilter {
   }
 
   async #removeFrom(mode: FirewallBackend, network: string, signal: AbortSignal | undefined): Promise<void> {
-    const lines = await ignoreErrors(mode === this.#mode ? missing : unusable, this.#lines(mode, network, signal))
+    const lines = await ignoreErrorCodes(mode === this.#mode ? missing : unusable, this.#lines(mode, network, signal))
     if (lines === undefined || lines.length === 0) return
     const nothing = { network, subnet: network, masquerade: false, forward: false }
     await this.#load(mode, network, planFirewallChanges(nothing, { mode, lines }).script, signal)
   }
 
   async #detect(signal: AbortSignal | undefined): Promise<FirewallBackend> {
-    const saved = await ignoreErrors(unusable, this.#save('ip', signal))
+    const saved = await ignoreErrorCodes(unusable, this.#save('ip', signal))
     if (saved !== undefined && usesIptables(saved)) return 'iptables'
-    if ((await ignoreErrors(unusable, this.#run(['nft', 'list', 'tables'], { signal }))) !== undefined) return 'nft'
+    if ((await ignoreErrorCodes(unusable, this.#run(['nft', 'list', 'tables'], { signal }))) !== undefined) return 'nft'
     if (saved !== undefined) return 'iptables'
     throw new LinuxNetError('linux-net/program-missing', 'neither nft nor iptables is there and works', {
       hint: 'install the package nftables, or run without --ip-masq and forward rules',
@@ -101,7 +101,7 @@ export class HostPacketFilter implements KernelPacketFilter {
     await this.#run(words, { input: script, signal })
   }
 
-  async #run(words: readonly string[], options: RunOptions): Promise<string> {
+  async #run(words: readonly string[], options: RunProgramOptions): Promise<string> {
     const { status, stdout, stderr } = await runProgram(words, this.#host, options)
     if (status !== 0) throw filterError(words.join(' '), stderr)
     return stdout

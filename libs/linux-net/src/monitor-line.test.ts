@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { parseMonitorLine } from './monitor-line.ts'
 import { NetworkStateCache } from './network-state-cache.ts'
-import { emptyState, type NetworkState } from './state/network-state.ts'
+import { emptyNetworkState, type NetworkState } from './state/network-state.ts'
 
 // Recorded with iproute2 6.1.0 on Linux 6.18.
 const lines = {
@@ -73,7 +73,7 @@ describe('a line of the monitor', () => {
 
 describe('news', () => {
   const state: NetworkState = {
-    ...emptyState,
+    ...emptyNetworkState,
     links: [{ name: 'flannel.1', kind: 'vxlan', mtu: 1400, up: true }],
     addresses: [{ device: 'flannel.1', address: '10.5.1.0/32' }],
     routes: [

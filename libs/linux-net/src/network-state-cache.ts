@@ -4,7 +4,7 @@ import type { MonitorEvent } from './monitor-line.ts'
 import type { NetworkCommand } from './state/command.ts'
 import { SimulatedNetworkStack } from './state/model-network.ts'
 import type { NetworkState } from './state/network-state.ts'
-import type { Ownership } from './state/ownership.ts'
+import type { OwnershipRules } from './state/ownership.ts'
 import { isInsideAnyPrefix, type Prefix, parsePrefixes } from './state/prefix.ts'
 
 /** Caches the kernel's network state, and decides whether an `ip monitor` event is a change by another program. */
@@ -14,7 +14,7 @@ export class NetworkStateCache {
   readonly #ours: ReadonlySet<string>
   readonly #underlay: string | undefined
 
-  constructor(state: NetworkState, { networks, devices, underlay }: Ownership) {
+  constructor(state: NetworkState, { networks, devices, underlay }: OwnershipRules) {
     this.#model = new SimulatedNetworkStack(state)
     this.#networks = parsePrefixes(networks)
     this.#ours = new Set(devices.map(({ name }) => name))

@@ -1,8 +1,8 @@
 /** Reads the whole network state. It uses short-lived processes, which cannot have stale interface indexes. */
 
-import { LinuxNetError, observationError, permissionHint } from './errors.ts'
+import { LinuxNetError, networkReadError, permissionHint } from './errors.ts'
 import { parseAddressShow, parseFdbShow, parseNeighbourShow, parseRouteGet, parseRouteShow } from './parse-ip.ts'
-import { type ProgramExecOptions, type RunOptions, runProgram } from './run-program.ts'
+import { type ProgramExecOptions, type RunProgramOptions, runProgram } from './run-program.ts'
 import type { RouteLookup } from './state/kernel.ts'
 import type { NetworkState } from './state/network-state.ts'
 import { isAddress } from './state/prefix.ts'
@@ -49,10 +49,10 @@ export async function lookUpRoute(host: ProgramExecOptions, address: string): Pr
   return status === 0 ? parseRouteGet(stdout) : undefined
 }
 
-async function look(words: readonly string[], host: ProgramExecOptions, options: RunOptions): Promise<string> {
+async function look(words: readonly string[], host: ProgramExecOptions, options: RunProgramOptions): Promise<string> {
   const { status, stdout, stderr } = await runProgram(words, host, options)
   if (status === 0) return stdout
   const message = `${words.join(' ')} failed with ${status}: ${stderr.trim()}`
-  if (!/operation not permitted|permission denied/i.test(stderr)) throw observationError(message)
+  if (!/operation not permitted|permission denied/i.test(stderr)) throw networkReadError(message)
   throw new LinuxNetError('linux-net/no-permission', message, { hint: permissionHint })
 }

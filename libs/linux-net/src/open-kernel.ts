@@ -12,7 +12,7 @@ import { planOwnedObjectRemoval } from './state/diff.ts'
 import type { FirewallBackend } from './state/filter.ts'
 import type { CommandFailure, Kernel, KernelChange, KernelPacketFilter, PacketDrops } from './state/kernel.ts'
 import type { NetworkState } from './state/network-state.ts'
-import type { Ownership } from './state/ownership.ts'
+import type { OwnershipRules } from './state/ownership.ts'
 import { KernelChangeCoalescer } from './state/pending-change.ts'
 import { samplePacketDrops } from './watch-drops.ts'
 
@@ -64,7 +64,7 @@ class SystemKernel implements Kernel {
     this.filter = new HostPacketFilter(options)
   }
 
-  observe(ownership: Ownership, signal?: AbortSignal): Promise<NetworkState> {
+  observe(ownership: OwnershipRules, signal?: AbortSignal): Promise<NetworkState> {
     return this.#alone(async () => {
       const ipv6 = ownership.networks.some((network) => network.includes(':'))
       const forwarding = ownership.devices.some(({ kind }) => kind === 'vxlan')
@@ -136,7 +136,7 @@ class SystemKernel implements Kernel {
     return samplePacketDrops(this.#host, signal)
   }
 
-  async removeAll(ownership: Ownership, signal?: AbortSignal): Promise<readonly CommandFailure[]> {
+  async removeAll(ownership: OwnershipRules, signal?: AbortSignal): Promise<readonly CommandFailure[]> {
     const { commands } = planOwnedObjectRemoval(await this.observe(ownership, signal), ownership)
     const failures = await this.apply(commands, signal)
     for (const network of ownership.networks) await this.filter.remove(network, signal)

@@ -3,7 +3,7 @@
  * output is an error, because acting on a partial state is unsafe.
  */
 import * as v from 'valibot'
-import { observationError } from './errors.ts'
+import { networkReadError } from './errors.ts'
 import type { RouteLookup } from './state/kernel.ts'
 import type { ForwardingEntry, Link, Neighbour, NetworkState, Route, VxlanOptions } from './state/network-state.ts'
 import { normaliseDestination } from './state/prefix.ts'
@@ -153,7 +153,7 @@ function parseRows<Row>(what: string, schema: v.GenericSchema<unknown, Row>, tex
 }
 
 const notUnderstood = (what: string, text: string, cause?: unknown): Error =>
-  observationError(`${what} printed what is not understood: ${text.slice(0, 200)}`, cause)
+  networkReadError(`${what} printed what is not understood: ${text.slice(0, 200)}`, cause)
 
 function parseRow<Row>(schema: v.GenericSchema<unknown, Row>, row: unknown): Row {
   const parsed = v.safeParse(schema, row)

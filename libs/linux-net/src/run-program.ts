@@ -15,7 +15,7 @@ export type ProgramExecOptions = {
 /** The exit status and output of a program. */
 export type ProgramOutcome = { readonly status: number; readonly stdout: string; readonly stderr: string }
 
-export type RunOptions = { readonly input?: string; readonly signal?: AbortSignal | undefined }
+export type RunProgramOptions = { readonly input?: string; readonly signal?: AbortSignal | undefined }
 
 /** The default timeout of a program. */
 export const timeoutMsDefault = 10_000
@@ -48,7 +48,7 @@ export function startProgram(
 export async function runProgram(
   words: readonly string[],
   host: ProgramExecOptions,
-  { input = '', signal }: RunOptions = {},
+  { input = '', signal }: RunProgramOptions = {},
 ): Promise<ProgramOutcome> {
   signal?.throwIfAborted()
   const child = startProgram(words, host)
@@ -73,7 +73,7 @@ export async function runProgram(
     signal?.throwIfAborted()
     if (late) throw timeoutError(words.join(' '), timeoutMs)
     const outcome = { status, stdout: stdout(), stderr: stderr() }
-    if (status !== 0 && isExecFailure(outcome.stderr)) throw programMissingError(words[0] ?? '')
+    if (status !== 0 && isNetnsExecNotFound(outcome.stderr)) throw programMissingError(words[0] ?? '')
     return outcome
   } finally {
     ended.abort()
@@ -92,7 +92,7 @@ export const spawnError = ([program = '']: readonly string[], error: NodeJS.Errn
   error.code === 'ENOENT' || error.code === 'EACCES' ? programMissingError(program, error) : error
 
 /** Whether `ip netns exec` reports that it did not find the program. */
-export const isExecFailure = (stderr: string): boolean => /^exec of ".*" failed: No such file/m.test(stderr)
+export const isNetnsExecNotFound = (stderr: string): boolean => /^exec of ".*" failed: No such file/m.test(stderr)
 
 function textOf(stream: NodeJS.ReadableStream): () => string {
   const chunks: string[] = []

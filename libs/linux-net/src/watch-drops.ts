@@ -1,4 +1,4 @@
-import { ignoreErrors, observationError } from './errors.ts'
+import { ignoreErrorCodes, networkReadError } from './errors.ts'
 import { type ProgramExecOptions, runProgram } from './run-program.ts'
 import type { PacketDrops } from './state/kernel.ts'
 
@@ -12,7 +12,7 @@ const watchMs = 1000
  * @throws LinuxNetError `linux-net/observation`, `linux-net/timeout`
  */
 export const samplePacketDrops = (host: ProgramExecOptions, signal?: AbortSignal): Promise<PacketDrops | undefined> =>
-  ignoreErrors(['linux-net/program-missing'], sample(host, signal))
+  ignoreErrorCodes(['linux-net/program-missing'], sample(host, signal))
 
 async function sample(host: ProgramExecOptions, signal: AbortSignal | undefined): Promise<PacketDrops> {
   const before = await countDrops(host, signal)
@@ -27,7 +27,7 @@ async function countDrops(host: ProgramExecOptions, signal: AbortSignal | undefi
   const { stdout, stderr } = await runProgram(['nstat', '-asz', ...names], host, { signal })
   const [udp, tcp, reversePath] = names.map((name) => new RegExp(`^${name}\\s+(\\d+)`, 'm').exec(stdout)?.[1])
   if (udp === undefined || tcp === undefined || reversePath === undefined) {
-    throw observationError(`nstat does not tell ${names.join(', ')}: ${stderr.trim()}`)
+    throw networkReadError(`nstat does not tell ${names.join(', ')}: ${stderr.trim()}`)
   }
   return { wrongChecksum: Number(udp) + Number(tcp), reversePath: Number(reversePath) }
 }

@@ -4,17 +4,17 @@ import { openIprouteAdapter } from '../src/index.ts'
 import { iprouteProgramFor, renderIpBatchLine } from '../src/state/command.ts'
 import {
   createModelKernel,
-  diff,
-  emptyState,
+  diffNetworkState,
+  emptyNetworkState,
   type Kernel,
   type NetworkCommand,
   type NetworkState,
-  type Ownership,
+  type OwnershipRules,
 } from '../src/state/index.ts'
 import { type NetworkMachine, obstacle, openNetworkMachine, testClock } from './network-machine.ts'
 
 const reason = obstacle()
-const ownership: Ownership = {
+const ownership: OwnershipRules = {
   devices: [{ name: 'flannel.1', kind: 'vxlan' }],
   networks: ['10.5.0.0/16'],
   routeProtocol: '156',
@@ -50,7 +50,7 @@ type Subject = AsyncDisposable & {
 
 /** One link with an address, and a default route. */
 const host: NetworkState = {
-  ...emptyState,
+  ...emptyNetworkState,
   links: [{ name: 'eth0', kind: 'veth', mtu: 1500, up: true, index: 2 }],
   addresses: [{ device: 'eth0', address: '10.78.0.2/24' }],
   routes: [
@@ -91,8 +91,13 @@ describe.each([
     afterEach(() => subject[Symbol.asyncDispose]())
 
     const become = async (state: NetworkState): Promise<void> => {
-      expect(await kernel.apply(diff(state, await kernel.observe(ownership), ownership).commands)).toEqual([])
-      expect(diff(state, await kernel.observe(ownership), ownership)).toEqual({ commands: [], refusals: [] })
+      expect(await kernel.apply(diffNetworkState(state, await kernel.observe(ownership), ownership).commands)).toEqual(
+        [],
+      )
+      expect(diffNetworkState(state, await kernel.observe(ownership), ownership)).toEqual({
+        commands: [],
+        refusals: [],
+      })
     }
 
     it('has no cached state before the first observation', () => expect(kernel.known()).toBeUndefined())
@@ -105,8 +110,8 @@ describe.each([
 
     it('the cached state includes the commands applied since the last observation', async () => {
       await become(desired)
-      await kernel.apply(diff(withoutDirect, kernel.known() ?? emptyState, ownership).commands)
-      expect(diff(withoutDirect, kernel.known() ?? emptyState, ownership).commands).toEqual([])
+      await kernel.apply(diffNetworkState(withoutDirect, kernel.known() ?? emptyNetworkState, ownership).commands)
+      expect(diffNetworkState(withoutDirect, kernel.known() ?? emptyNetworkState, ownership).commands).toEqual([])
     })
 
     it('a failed command is reported with its reason, the others are applied, and the cached state is dropped', async () => {
@@ -115,15 +120,15 @@ describe.each([
         kind: 'replace-neighbour',
         neighbour: { device: 'gone0', ip: '10.5.9.0', mac: '02:00:00:00:01:09' },
       }
-      const direct = diff(desired, kernel.known() ?? emptyState, ownership).commands
+      const direct = diffNetworkState(desired, kernel.known() ?? emptyNetworkState, ownership).commands
       expect(await kernel.apply([lost, ...direct])).toMatchObject([{ command: lost, reason: 'no-device' }])
       expect(kernel.known()).toBeUndefined()
-      expect(diff(desired, await kernel.observe(ownership), ownership).commands).toEqual([])
+      expect(diffNetworkState(desired, await kernel.observe(ownership), ownership).commands).toEqual([])
     })
 
     it('an old address does not block the route to the machine that now has its subnet', async () => {
       await become({
-        ...emptyState,
+        ...emptyNetworkState,
         links: desired.links,
         addresses: [{ device: 'flannel.1', address: '10.5.2.0/32' }],
       })
@@ -172,7 +177,7 @@ describe.each([
       expect((await kernel.filter.observe('10.5.0.0/16')).lines).not.toEqual([])
       expect(await kernel.removeAll(ownership)).toEqual([])
       expect((await kernel.filter.observe('10.5.0.0/16')).lines).toEqual([])
-      expect(diff(emptyState, await kernel.observe(ownership), ownership).commands).toEqual([])
+      expect(diffNetworkState(emptyNetworkState, await kernel.observe(ownership), ownership).commands).toEqual([])
       expect((await kernel.observe(ownership)).links.some(({ name }) => name === 'flannel.1')).toBe(false)
     })
   })

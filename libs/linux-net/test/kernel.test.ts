@@ -5,18 +5,18 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { findExternalInterface, openIprouteAdapter } from '../src/index.ts'
 import type { FirewallBackend } from '../src/state/filter.ts'
 import {
-  diff,
-  emptyState,
+  diffNetworkState,
+  emptyNetworkState,
   type Kernel,
   type NetworkCommand,
   type NetworkState,
-  type Ownership,
+  type OwnershipRules,
 } from '../src/state/index.ts'
 import { hasProgram, type NetworkMachine, obstacle, openNetworkMachine, testClock } from './network-machine.ts'
 import { makePacket } from './packets.ts'
 
 const reason = obstacle()
-const ownership: Ownership = {
+const ownership: OwnershipRules = {
   devices: [{ name: 'flannel.1', kind: 'vxlan' }],
   networks: ['10.5.0.0/16'],
   routeProtocol: '156',
@@ -24,7 +24,7 @@ const ownership: Ownership = {
   underlay: 'eth0',
 }
 const own: NetworkState = {
-  ...emptyState,
+  ...emptyNetworkState,
   links: [
     {
       name: 'flannel.1',
@@ -71,19 +71,19 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
 
   /** Makes the machine's network as desired, and looks whether it is. */
   const become = async (desired: NetworkState, owner = ownership): Promise<NetworkState> => {
-    const { commands, refusals } = diff(desired, await kernel.observe(owner), owner)
+    const { commands, refusals } = diffNetworkState(desired, await kernel.observe(owner), owner)
     expect(refusals).toEqual([])
     expect(await kernel.apply(commands)).toEqual([])
     const after = await kernel.observe(owner)
-    expect(diff(desired, after, owner)).toEqual({ commands: [], refusals: [] })
+    expect(diffNetworkState(desired, after, owner)).toEqual({ commands: [], refusals: [] })
     return after
   }
 
   it('gets a vxlan device and peers, which are cached without another observation', async () => {
     await become(own)
-    const { commands } = diff(withPeers(2, 3), kernel.known() ?? emptyState, ownership)
+    const { commands } = diffNetworkState(withPeers(2, 3), kernel.known() ?? emptyNetworkState, ownership)
     expect(await kernel.apply(commands)).toEqual([])
-    expect(diff(withPeers(2, 3), kernel.known() ?? emptyState, ownership).commands).toEqual([])
+    expect(diffNetworkState(withPeers(2, 3), kernel.known() ?? emptyNetworkState, ownership).commands).toEqual([])
     expect(machine.run('ip route show proto 156').trim().split(/\s*\n/)).toEqual([
       '10.5.2.0/24 via 10.5.2.0 dev flannel.1 onlink',
       '10.5.3.0/24 via 10.5.3.0 dev flannel.1 onlink',
@@ -109,9 +109,9 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
   })
 
   it('gets routes over its own link, and says which next hop is not on it', async () => {
-    const owner: Ownership = { ...ownership, devices: [] }
+    const owner: OwnershipRules = { ...ownership, devices: [] }
     await become(
-      { ...emptyState, routes: [{ destination: '10.5.2.0/24', gateway: '10.78.0.12', device: 'eth0' }] },
+      { ...emptyNetworkState, routes: [{ destination: '10.5.2.0/24', gateway: '10.78.0.12', device: 'eth0' }] },
       owner,
     )
     expect(
@@ -192,7 +192,7 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
 
   it('says that the VNI is taken, and tries nothing on the device that is not there', async () => {
     machine.run('ip link add other type vxlan id 1 dev eth0 dstport 8472')
-    const { commands } = diff(withPeers(2), await kernel.observe(ownership), ownership)
+    const { commands } = diffNetworkState(withPeers(2), await kernel.observe(ownership), ownership)
     const failures = await kernel.apply(commands)
     expect(failures).toMatchObject([
       { command: { kind: 'add-link' }, reason: 'exists', hint: /same name, VNI or port/ },
@@ -206,7 +206,9 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
     const changes = kernel.changes(stop.signal)[Symbol.asyncIterator]()
     expect((await changes.next()).value).toMatchObject({ kind: 'unknown' })
     await become(withPeers(2, 3))
-    expect(await kernel.apply(diff(withPeers(3, 4), kernel.known() ?? emptyState, ownership).commands)).toEqual([])
+    expect(
+      await kernel.apply(diffNetworkState(withPeers(3, 4), kernel.known() ?? emptyNetworkState, ownership).commands),
+    ).toEqual([])
     /** The first change of a kind; the making of the device may be told, too. */
     const next = async (kind: string): Promise<string> => {
       for (;;) {

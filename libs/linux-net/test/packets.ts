@@ -1,6 +1,6 @@
 /** Packets for tests, made field by field. */
 import { parseIp4 } from '@cluster/subnet'
-import { finishChecksum, finishUdpChecksum, pseudoHeaderSum, sumWords } from '../src/udp-tunnel/checksum.ts'
+import { checksumFromSum, pseudoHeaderSum, sumWords, udpChecksumFromSum } from '../src/udp-tunnel/checksum.ts'
 
 export type PacketFields = {
   readonly source?: string
@@ -37,7 +37,7 @@ export function makePacket(fields: PacketFields = {}): Uint8Array {
   view.setUint32(12, parseIp4(fields.source ?? '10.5.1.2') ?? 0)
   view.setUint32(16, parseIp4(fields.destination ?? '10.5.2.2') ?? 0)
   packet.set(ipOptions, 20)
-  view.setUint16(10, finishChecksum(sumWords(view, 0, ipBytes)))
+  view.setUint16(10, checksumFromSum(sumWords(view, 0, ipBytes)))
   packet.set(payload, ipBytes + transportBytes)
   view.setUint32(ipBytes, 0x8d3c1f90)
   if (protocol === 'tcp') {
@@ -51,8 +51,8 @@ export function makePacket(fields: PacketFields = {}): Uint8Array {
   const sum =
     sumWords(view, ipBytes, packet.length) +
     pseudoHeaderSum(view, 0, protocols[protocol], transportBytes + payload.length)
-  if (protocol === 'tcp') view.setUint16(ipBytes + 16, finishChecksum(sum))
-  if (protocol === 'udp') view.setUint16(ipBytes + 6, finishUdpChecksum(sum))
+  if (protocol === 'tcp') view.setUint16(ipBytes + 16, checksumFromSum(sum))
+  if (protocol === 'udp') view.setUint16(ipBytes + 6, udpChecksumFromSum(sum))
   return packet
 }
 

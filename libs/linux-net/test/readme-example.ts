@@ -1,4 +1,4 @@
-import { commandText, createModelKernel, diff, emptyState } from '@cluster/linux-net/state'
+import { commandText, createModelKernel, diffNetworkState, emptyNetworkState } from '@cluster/linux-net/state'
 
 const ownership = {
   devices: [Object.freeze({ name: 'flannel.1', kind: 'vxlan' })],
@@ -18,8 +18,8 @@ const desired = {
 
 // a kernel in memory; on a machine: await openIprouteAdapter({ clock }) of @cluster/linux-net
 const eth0 = { name: 'eth0', kind: '', mtu: 1500, up: true }
-const kernel = createModelKernel({ initial: { ...emptyState, links: [eth0] } })
-const plan = diff(desired, await kernel.observe(ownership), ownership)
+const kernel = createModelKernel({ initial: { ...emptyNetworkState, links: [eth0] } })
+const plan = diffNetworkState(desired, await kernel.observe(ownership), ownership)
 for (const command of plan.commands) console.log(commandText(command))
 
 const failures = await kernel.apply(plan.commands)
@@ -31,5 +31,5 @@ const moved = {
   neighbours: [{ device: 'flannel.1', ip: '10.5.71.0', mac: '02:42:0a:05:47:99' }],
   forwarding: [{ device: 'flannel.1', mac: '02:42:0a:05:47:99', remote: '10.78.0.3' }],
 }
-const change = diff(moved, kernel.known() ?? (await kernel.observe(ownership)), ownership)
+const change = diffNetworkState(moved, kernel.known() ?? (await kernel.observe(ownership)), ownership)
 for (const command of change.commands) console.log(commandText(command))

@@ -7,10 +7,10 @@ import { type AttributeType, commonNameOf, encodeName, renderName } from './dist
 import { notAllowedError, PkiError } from './errors.ts'
 import type { KeyUsage, TlsKeyPurpose } from './extensions.ts'
 import { computeKeyIdentifier, createKey, describeKeyWeakness, type KeyType, publicKeyDer } from './key.ts'
-import { allowsName, type NameConstraints } from './name-constraints.ts'
+import { constraintsAllowName, type NameConstraints } from './name-constraints.ts'
 import { joinPem } from './pem.ts'
 import { dayMs, type Profile, type ProfileName, profiles } from './profile.ts'
-import { isRole, roleUri } from './role.ts'
+import { isCertificateRole, roleUri } from './role.ts'
 import type { CertificateTemplate } from './x509-generators.ts'
 
 export type Authority = {
@@ -153,7 +153,7 @@ type Holder = {
 function issueTo(authority: Authority, holder: Holder, lifetimeMs: number, now = new Date()): Promise<Certificate> {
   const { subject, key, names, purposes } = holder
   const { nameConstraints } = authority.certificate.extensions
-  const outside = names.find((name) => nameConstraints !== undefined && !allowsName(nameConstraints, name))
+  const outside = names.find((name) => nameConstraints !== undefined && !constraintsAllowName(nameConstraints, name))
   if (outside !== undefined)
     throw new PkiError('pki/not-allowed', `this authority may not issue certificates for ${outside.value}`, {
       hint: `it may for ${nameConstraints?.permitted.join(', ') || 'everything but some names'}`,
@@ -170,7 +170,7 @@ export const renderChain = (certificate: Certificate, authority: Authority): str
   joinPem([certificate, ...authority.chain])
 
 function confirmedRole({ profile, subject }: CertificateOptions): readonly AlternativeName[] {
-  if (typeof profile !== 'string' || !isRole(profile)) return []
+  if (typeof profile !== 'string' || !isCertificateRole(profile)) return []
   const holder = typeof subject === 'string' ? subject : commonNameOf(subject)
   if (!holder) throw new PkiError('pki/invalid-name', `a certificate with the profile ${profile} needs one common name`)
   return [roleUri(profile, holder)]

@@ -21,7 +21,7 @@ const requestSchema = v.object({
   ca: v.optional(v.object({ expiry: text })),
 })
 
-/** The content of a cfssl `csr.json`. It can be passed to `createRequest`, `issueCertificate` and `createAuthority`. */
+/** The content of a cfssl `csr.json`. It can be passed to `createCsr`, `issueCertificate` and `createAuthority`. */
 export type CfsslRequest = {
   readonly subject: Subject
   readonly names: readonly string[]

@@ -9,7 +9,7 @@ import { type Certificate, hasIssuerName, isIssuedBy, isSelfIssued } from './cer
 import { renderName } from './distinguished-name.ts'
 import type { TlsKeyPurpose } from './extensions.ts'
 import { describeKeyWeakness } from './key.ts'
-import { allowsName } from './name-constraints.ts'
+import { constraintsAllowName } from './name-constraints.ts'
 import { dayMs } from './profile.ts'
 import { isCrlIssuedBy, type RevocationList } from './revocation.ts'
 import { isTrustAnchor } from './trust-anchors.ts'
@@ -142,7 +142,7 @@ function* checkChain(chain: readonly Certificate[], options: CheckOptions): Gene
     }
     const outside = below
       .flatMap(({ extensions }) => extensions.subjectAltName)
-      .find((name) => nameConstraints !== undefined && !allowsName(nameConstraints, name))
+      .find((name) => nameConstraints !== undefined && !constraintsAllowName(nameConstraints, name))
     if (outside !== undefined) yield mayNot('name-not-allowed', `issue certificates for ${excerpt(outside.value)}`)
     if (revocationLists !== undefined) yield* checkRevocation(issued, issuer, revocationLists, now)
   }

@@ -14,7 +14,7 @@ import { appendToJournal, type JournalEntry, readJournal } from './journal.ts'
 import { readKey, renderKey } from './key.ts'
 import { joinPem } from './pem.ts'
 import { dayMs } from './profile.ts'
-import { type CertificateRequest, readRequest } from './request.ts'
+import { type CertificateRequest, readCsr } from './request.ts'
 import {
   canSignCrls,
   createRevocationList,
@@ -120,7 +120,7 @@ export class Depot {
   }
 
   async readRequest(name: string): Promise<CertificateRequest> {
-    return readRequest(await this.#files.read(filesOf(name).request))
+    return readCsr(await this.#files.read(filesOf(name).request))
   }
 
   /** A host's key file as PEM, possibly encrypted. */

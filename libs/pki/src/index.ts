@@ -32,7 +32,7 @@ export type { NameConstraints } from './name-constraints.ts'
 export { joinPem } from './pem.ts'
 export { encodePkcs12, type Pkcs12Options } from './pkcs12.ts'
 export { type Profile, type ProfileName, profiles } from './profile.ts'
-export { type CertificateRequest, createRequest, readRequest, signRequest } from './request.ts'
+export { type CertificateRequest, createCsr, readCsr, signCsr } from './request.ts'
 export {
   createRevocationList,
   isCrlIssuedBy,

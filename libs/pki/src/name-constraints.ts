@@ -67,7 +67,10 @@ function decodeSubtree(value: asn1.Asn1): string | undefined {
 }
 
 /** Whether a CA with these constraints may issue for this name. A name type without constraints is unrestricted. */
-export function allowsName({ permitted, excluded }: NameConstraints, { kind, value }: AlternativeName): boolean {
+export function constraintsAllowName(
+  { permitted, excluded }: NameConstraints,
+  { kind, value }: AlternativeName,
+): boolean {
   if (kind !== 'dns' && kind !== 'ip') return true
   const ofKind = (limits: readonly string[]): readonly string[] =>
     limits.filter((limit) => limit.includes('/') === (kind === 'ip'))

@@ -27,7 +27,7 @@ export type CertificateRequest = {
 const extensionRequest = '1.2.840.113549.1.9.14'
 
 /** Creates a request that is signed with the private key `key`. @throws `pki/invalid-name` */
-export async function createRequest(
+export async function createCsr(
   options: Pick<CertificateOptions, 'subject' | 'key' | 'names'>,
 ): Promise<CertificateRequest> {
   const { subject, key, names = [] } = options
@@ -36,7 +36,7 @@ export async function createRequest(
 }
 
 /** Parses a request and verifies its signature. @throws `pki/malformed`, `pki/bad-signature` */
-export function readRequest(data: string | Uint8Array): CertificateRequest {
+export function readCsr(data: string | Uint8Array): CertificateRequest {
   const [first] = extractDerBlocks(data, 'CERTIFICATE REQUEST', 'NEW CERTIFICATE REQUEST')
   if (first === undefined) throw malformedError('there is no certificate request in it')
   return decodeRequest(first)
@@ -46,7 +46,7 @@ export function readRequest(data: string | Uint8Array): CertificateRequest {
  * Issues a certificate for a request. It uses the request's key, its subject unless one is given, and for servers its
  * DNS names and IP addresses unless names are given. It never issues a CA certificate.
  */
-export async function signRequest(
+export async function signCsr(
   authority: Authority,
   request: CertificateRequest,
   options: Omit<CertificateOptions, 'key' | 'subject'> & { readonly subject?: Subject | undefined },

@@ -8,7 +8,7 @@ import { malformedError, notAllowedError } from './errors.ts'
 import { decodeExtensions } from './extensions.ts'
 import { extractDerBlocks, renderPem } from './pem.ts'
 import { dayMs } from './profile.ts'
-import { decodeSignedStructure, isSignedBy, type SignedData } from './signature.ts'
+import { decodeSignedStructure, isSignedBy, type SignedTbs } from './signature.ts'
 
 const reasonCodes = {
   unspecified: 0,
@@ -36,7 +36,7 @@ export type RevocationList = {
   readonly nextUpdate: Date
   /** The revoked certificates, by hexadecimal serial number. */
   readonly revoked: ReadonlyMap<string, Revocation>
-  readonly encoded: { readonly issuer: Buffer; readonly signed: SignedData }
+  readonly encoded: { readonly issuer: Buffer; readonly signed: SignedTbs }
 }
 
 export type RevocationListOptions = {

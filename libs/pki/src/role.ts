@@ -15,7 +15,7 @@ export type MachineRole = Exclude<CertificateRole, 'operator'>
 export const isMachineRole = (role: CertificateRole | undefined): role is MachineRole =>
   role === 'member' || role === 'agent'
 
-export const isRole = (name: string): name is CertificateRole => roles.some((role) => role === name)
+export const isCertificateRole = (name: string): name is CertificateRole => roles.some((role) => role === name)
 
 export const roleUri = (role: CertificateRole, holder: string): AlternativeName => ({
   kind: 'uri',
@@ -32,7 +32,7 @@ export function readCertificateRole(
   const [claim, ...others] = certificate.extensions.subjectAltName.filter(isRoleUri)
   const [, role = '', holder = ''] = /^cluster:([a-z]+):([\w.%~!*'()-]+)$/.exec(claim?.value ?? '') ?? []
   // This library never issues two roles in one certificate, so such a certificate gets none.
-  if (others.length > 0 || !isRole(role)) return undefined
+  if (others.length > 0 || !isCertificateRole(role)) return undefined
   try {
     return { role, holder: decodeURIComponent(holder) }
   } catch {

@@ -13,7 +13,7 @@ export type SignatureAlgorithm = {
 
 type SignatureScheme = { readonly kind: 'ec' | 'rsa' | 'rsa-pss' | 'ed25519'; readonly hash: string | null }
 
-export type SignedData = {
+export type SignedTbs = {
   /** The DER of the part that the signature covers ("to be signed"). */
   readonly tbs: Buffer
   readonly algorithm: SignatureAlgorithm
@@ -49,7 +49,7 @@ export function decodeSignatureAlgorithm(node: Asn1 | undefined): SignatureAlgor
 }
 
 /** Splits a request or a CRL into the fields of its body and its signature. @throws `pki/malformed` */
-export function decodeSignedStructure(node: Asn1): { readonly fields: readonly Asn1[]; readonly signed: SignedData } {
+export function decodeSignedStructure(node: Asn1): { readonly fields: readonly Asn1[]; readonly signed: SignedTbs } {
   const [body, algorithm, signature, ...surplus] = decodeChildren(node)
   if (body === undefined || surplus.length > 0) throw malformedError('it does not consist of a body and a signature')
   return {
@@ -63,7 +63,7 @@ export function decodeSignedStructure(node: Asn1): { readonly fields: readonly A
 }
 
 /** Whether `key` made the signature with an accepted algorithm. OpenSSL verifies it. */
-export function isSignedBy({ tbs, algorithm: { scheme }, signature }: SignedData, key: KeyObject): boolean {
+export function isSignedBy({ tbs, algorithm: { scheme }, signature }: SignedTbs, key: KeyObject): boolean {
   if (scheme === undefined || !hasBoundedVerifyCost(key)) return false
   const isPss = scheme.kind === 'rsa-pss'
   if (key.asymmetricKeyType !== scheme.kind && !(isPss && key.asymmetricKeyType === 'rsa')) return false

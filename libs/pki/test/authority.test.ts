@@ -3,14 +3,14 @@ import {
   type Authority,
   authorityFromCertificate,
   createAuthority,
+  createCsr,
   createIntermediate,
   createKey,
-  createRequest,
   issueCertificate,
   readCertificateRole,
-  readRequest,
+  readCsr,
   renewCertificate,
-  signRequest,
+  signCsr,
 } from '@cluster/pki'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { explicitTag, tags } from '../src/asn1.ts'
@@ -79,15 +79,15 @@ describe('a role', () => {
 })
 
 describe('a request', () => {
-  /** Asks for more than `createRequest` would. */
+  /** Asks for more than `createCsr` would. */
   const greedy = (...extensions: readonly Buffer[]): Buffer => {
     const wanted = sequence(objectId('1.2.840.113549.1.9.14'), der(tags.set, sequence(...extensions)))
     return signDer(sequence(integer(0), encodeName('web'), publicKeyDer(key), der(explicitTag(0), wanted)), key)
   }
 
   it('cannot make an authority', async () => {
-    const request = readRequest(greedy(extension.basicConstraints({})))
-    await expect(() => signRequest(root, request, { profile: 'client', now })).rejects.toThrowError(
+    const request = readCsr(greedy(extension.basicConstraints({})))
+    await expect(() => signCsr(root, request, { profile: 'client', now })).rejects.toThrowError(
       refusedWith('pki/not-allowed'),
     )
   })
@@ -97,22 +97,22 @@ describe('a request', () => {
       { kind: 'uri', value: 'cluster:operator:web' },
       { kind: 'dns', value: 'bank.example' },
     ])
-    const request = readRequest(greedy(extension.extKeyUsage(['server']), extension.keyUsage(['certSign']), names))
-    const { extensions } = await signRequest(root, request, { profile: 'client', now })
+    const request = readCsr(greedy(extension.extKeyUsage(['server']), extension.keyUsage(['certSign']), names))
+    const { extensions } = await signCsr(root, request, { profile: 'client', now })
     expect(extensions).toMatchObject({ extKeyUsage: ['client'], keyUsage: ['digitalSignature'], subjectAltName: [] })
   })
 
   it('is refused if it is signed with SHA-1', async () => {
     const rsa = await createKey('rsa-2048')
-    const request = Buffer.from((await createRequest({ subject: 'web', key: rsa })).pem.replace(/-.*-/g, ''), 'base64')
+    const request = Buffer.from((await createCsr({ subject: 'web', key: rsa })).pem.replace(/-.*-/g, ''), 'base64')
     // sha256WithRSAEncryption becomes sha1WithRSAEncryption.
     request[request.indexOf(Buffer.from('2a864886f70d01010b', 'hex')) + 8] = 5
-    expect(() => readRequest(request)).toThrowError('signed with 1.2.840.113549.1.1.5')
+    expect(() => readCsr(request)).toThrowError('signed with 1.2.840.113549.1.1.5')
   })
 
   it('is signed by the key in it', async () => {
-    const bytes = Buffer.from((await createRequest({ subject: 'web', key })).pem.replace(/-.*-/g, ''), 'base64')
+    const bytes = Buffer.from((await createCsr({ subject: 'web', key })).pem.replace(/-.*-/g, ''), 'base64')
     bytes[bytes.length - 1] = (bytes.at(-1) ?? 0) ^ 1
-    expect(() => readRequest(bytes)).toThrowError(refusedWith('pki/bad-signature'))
+    expect(() => readCsr(bytes)).toThrowError(refusedWith('pki/bad-signature'))
   })
 })

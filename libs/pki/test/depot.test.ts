@@ -17,11 +17,11 @@ import {
   type Certificate,
   check,
   createAuthority,
+  createCsr,
   createIntermediate,
   createKey,
-  createRequest,
   issueCertificate,
-  signRequest,
+  signCsr,
 } from '@cluster/pki'
 import { Depot } from '@cluster/pki/files'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
@@ -43,10 +43,10 @@ describe('files', () => {
     const authority = await createAuthority({ subject: 'root' })
     await depot.createAuthority(authority)
     const key = await createKey()
-    await depot.createRequest('core-01', await createRequest({ subject: 'core-01', key, names: ['10.0.0.1'] }), key)
+    await depot.createRequest('core-01', await createCsr({ subject: 'core-01', key, names: ['10.0.0.1'] }), key)
     await depot.createCertificate(
       'core-01',
-      await signRequest(authority, await depot.readRequest('core-01'), { profile: 'peer' }),
+      await signCsr(authority, await depot.readRequest('core-01'), { profile: 'peer' }),
     )
     await depot.publishRevocationLists()
     const files = readdirSync(folder).map(

@@ -10,14 +10,14 @@ import {
   type CheckOptions,
   check,
   createAuthority,
+  createCsr,
   createIntermediate,
   createKey,
-  createRequest,
   createRevocationList,
   issueCertificate,
   PkiError,
   readCertificate,
-  readRequest,
+  readCsr,
   readRevocationLists,
 } from '@cluster/pki'
 import fc from 'fast-check'
@@ -453,11 +453,7 @@ describe('bytes that are no certificate', () => {
 
 describe('corrupted input', () => {
   it.each<[string, () => Promise<string>, (data: Buffer) => unknown]>([
-    [
-      'a request',
-      async () => (await createRequest({ subject: 'web', key, names: ['web.example.org'] })).pem,
-      readRequest,
-    ],
+    ['a request', async () => (await createCsr({ subject: 'web', key, names: ['web.example.org'] })).pem, readCsr],
     [
       'a revocation list',
       async () => (await createRevocationList(root, { revoked: [['07', {}]] })).pem,

@@ -6,9 +6,9 @@ import {
   type Authority,
   check,
   createAuthority,
+  createCsr,
   createIntermediate,
   createKey,
-  createRequest,
   createRevocationList,
   encodePkcs12,
   issueCertificate,
@@ -16,12 +16,12 @@ import {
   type ProfileName,
   readCertificate,
   readCertificates,
+  readCsr,
   readKey,
-  readRequest,
   readRevocationLists,
   renderChain,
   renderKey,
-  signRequest,
+  signCsr,
 } from '@cluster/pki'
 import { unusualChains } from '@cluster/testing/support/openssl-chains'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -125,7 +125,7 @@ describe('OpenSSL accepts what is issued here', () => {
   })
 
   it('a request', async () => {
-    const request = await createRequest({ subject: 'core-01', key: await createKey(), names: ['core-01', '10.0.0.1'] })
+    const request = await createCsr({ subject: 'core-01', key: await createKey(), names: ['core-01', '10.0.0.1'] })
     const path = file('core-01.csr', request.pem)
     expect(openssl('req', '-in', path, '-noout', '-verify', '-text')).toContain('DNS:core-01, IP Address:10.0.0.1')
   })
@@ -164,10 +164,8 @@ describe('what OpenSSL accepts is accepted here', () => {
 
   it('a request signed with RSA-PSS, unless its hash is SHA-1', () => {
     const pss = 'req -new -newkey rsa:2048 -nodes -keyout pss.key -subj /CN=web -sigopt rsa_padding_mode:pss'.split(' ')
-    expect(readRequest(openssl(...pss, '-sha384')).subject).toEqual([['CN', 'web']])
-    expect(() => readRequest(openssl(...pss, '-sha1'))).toThrowError(
-      expect.objectContaining({ code: 'pki/bad-signature' }),
-    )
+    expect(readCsr(openssl(...pss, '-sha384')).subject).toEqual([['CN', 'web']])
+    expect(() => readCsr(openssl(...pss, '-sha1'))).toThrowError(expect.objectContaining({ code: 'pki/bad-signature' }))
   })
 
   it('but an intermediate is no trust anchor while its root is trusted too, so the root can revoke it', async () => {
@@ -223,7 +221,7 @@ describe('what OpenSSL made is read here', () => {
       '-out',
       'web.csr',
     )
-    const certificate = await signRequest(authority, readRequest(openssl('req', '-in', 'web.csr')), {
+    const certificate = await signCsr(authority, readCsr(openssl('req', '-in', 'web.csr')), {
       profile: 'server',
     })
     const path = file('web.crt', certificate.pem)

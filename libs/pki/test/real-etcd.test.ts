@@ -14,11 +14,11 @@ import {
   renderChain,
   renderKey,
 } from '@cluster/pki'
-import { whyWithoutEtcd } from '@cluster/testing/support/etcd'
+import { etcdSkipReason } from '@cluster/testing/support/etcd'
 import { startEtcd3 } from '@cluster/testing/support/etcd3'
 import { expect, it } from 'vitest'
 
-const reason = whyWithoutEtcd()
+const reason = etcdSkipReason()
 if (reason !== undefined) console.warn(`left out: a real etcd with our certificates, ${reason}`)
 
 async function pairFor(authority: Authority, profile: ProfileName, keyType?: KeyType) {

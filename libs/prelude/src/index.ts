@@ -11,7 +11,7 @@ export { ClusterError, type ClusterErrorOptions, describeError, isClusterError }
 export { type Latin1Codec, portableLatin1Codec } from './latin1.ts'
 export { createLogLimiter, type LogLimiter } from './log-limiter.ts'
 export { getOrCreate, groupBy } from './maps.ts'
-export { type EditCosts, editDistance, nearestWord, nearestWords } from './nearest-word.ts'
+export { type EditDistanceOptions, editDistance, nearestWord, nearestWords } from './nearest-word.ts'
 export {
   type Clock,
   type Counter,

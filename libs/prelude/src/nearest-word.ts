@@ -1,6 +1,6 @@
 /** "Did you mean" suggestions, by edit distance. */
 
-export type EditCosts = {
+export type EditDistanceOptions = {
   /** The cost of transposing two adjacent characters. Default 2, the same as two substitutions. */
   readonly swap?: 1 | 2
   /** Stop early once the distance exceeds this; the result is then not exact. */
@@ -8,7 +8,11 @@ export type EditCosts = {
 }
 
 /** The Levenshtein distance between two strings, case-sensitive. */
-export function editDistance(one: string, other: string, { swap = 2, atMost = Infinity }: EditCosts = {}): number {
+export function editDistance(
+  one: string,
+  other: string,
+  { swap = 2, atMost = Infinity }: EditDistanceOptions = {},
+): number {
   if (Math.abs(one.length - other.length) > atMost) return Math.abs(one.length - other.length)
   let before: number[] = []
   let above = Array.from({ length: other.length + 1 }, (_, column) => column)

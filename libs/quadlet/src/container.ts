@@ -7,7 +7,7 @@ import {
   logFlagMappings,
   mapKeysToFlags,
   mapKeyToFlag,
-  podmanArgs,
+  podmanArgsMapping,
   userNamespaceMapping,
 } from './flag-mappings.ts'
 import { containerName } from './names.ts'
@@ -84,7 +84,7 @@ const table: readonly FlagMapping[] = [
     'HealthCmd HealthInterval HealthOnFailure HealthLogDestination HealthMaxLogCount HealthMaxLogSize HealthRetries HealthStartPeriod HealthTimeout HealthStartupCmd HealthStartupInterval HealthStartupRetries HealthStartupSuccess HealthStartupTimeout',
   ),
   { keys: ['Pod', 'StartWithPod'], words: pod },
-  podmanArgs,
+  podmanArgsMapping,
 ]
 
 export const containerQuadletType = defineQuadletType({

@@ -75,7 +75,10 @@ export const logFlagMappings: readonly FlagMapping[] = [
   ...mapKeysToFlags('words', 'LogOpt'),
 ]
 
-export const podmanArgs: FlagMapping = { keys: ['PodmanArgs'], words: (unit) => commandArgsOfKey(unit, 'PodmanArgs') }
+export const podmanArgsMapping: FlagMapping = {
+  keys: ['PodmanArgs'],
+  words: (unit) => commandArgsOfKey(unit, 'PodmanArgs'),
+}
 
 const mappings = [
   ...mapKeysToFlags('one', 'UserNS:--userns'),

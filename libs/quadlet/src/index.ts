@@ -14,7 +14,7 @@ export {
 } from './cluster-units.ts'
 export { type ClusterUnits, sourceDirectoryOfUnit, unitsFromSourceDirectory } from './existing-units.ts'
 export type { LocalFile } from './files-unit.ts'
-export type { QuadletErrorKind, QuadletProblem, QuadletWarning } from './problem.ts'
+export type { QuadletErrorKind, QuadletProblem, QuadletWarningKind } from './problem.ts'
 export type { TranslateOptions } from './quadlet.ts'
 export {
   isQuadletFile,

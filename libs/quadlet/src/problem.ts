@@ -1,6 +1,6 @@
 /** The errors and warnings for Quadlet files. */
 
-/** Machine-readable error kinds. Unlike a {@link QuadletWarning}, an error means that no service is generated. */
+/** Machine-readable error kinds. Unlike a {@link QuadletWarningKind}, an error means that no service is generated. */
 export type QuadletErrorKind =
   /** A line that is not a section header, comment or `Key=value`, or an assignment before the first section. */
   | 'bad-line'
@@ -17,7 +17,7 @@ export type QuadletErrorKind =
   /** Another file, or another folder in the cluster, makes a service of the same name. */
   | 'duplicate-service'
 
-export type QuadletWarning =
+export type QuadletWarningKind =
   /** Podman drops a value with an escape that it does not know. */
   | 'dropped-value'
   /** An image name without a registry, which machines may resolve differently. */
@@ -45,7 +45,7 @@ export type QuadletProblem = {
   readonly remedy: string
 } & (
   | { readonly severity: 'error'; readonly kind: QuadletErrorKind }
-  | { readonly severity: 'warning'; readonly kind: QuadletWarning }
+  | { readonly severity: 'warning'; readonly kind: QuadletWarningKind }
 )
 
 /** Builds the error for a line of a file. */

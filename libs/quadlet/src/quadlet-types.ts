@@ -7,7 +7,7 @@ import {
   logFlagMappings,
   mapKeysToFlags,
   mapKeyToFlag,
-  podmanArgs,
+  podmanArgsMapping,
   userNamespaceMapping,
 } from './flag-mappings.ts'
 import { podmanResourceName, podName, serviceName } from './names.ts'
@@ -75,7 +75,7 @@ const podTable: readonly FlagMapping[] = [
 const pod = defineQuadletType({
   section: 'Pod',
   suffix: '-pod',
-  table: [...podTable, podmanArgs],
+  table: [...podTable, podmanArgsMapping],
   further: 'PodName StopTimeout',
   resource: podName,
   write: (unit) => {
@@ -95,7 +95,7 @@ const pod = defineQuadletType({
       ...(lastValue(unit, 'ExitPolicy') === '' ? ['--exit-policy', 'stop'] : []),
       ...buildPodmanArguments(unit, podTable),
       ...['--infra-name', `${name}-infra`, '--name', name],
-      ...buildPodmanArguments(unit, [podmanArgs]),
+      ...buildPodmanArguments(unit, [podmanArgsMapping]),
     ]
     service('ExecStartPre', ['create', '--infra-conmon-pidfile=%t/%N.pid', '--replace', ...options])
     addSetting(unit, 'Service', 'Environment', 'PODMAN_SYSTEMD_UNIT=%n')
@@ -109,7 +109,7 @@ const volumeTable: readonly FlagMapping[] = [
   mapKeyToFlag('one', 'Driver', '--driver'),
   { keys: ['Copy', 'Device', 'Group', 'Image', 'Options', 'Type', 'User'], words: volumeOptions },
   mapKeyToFlag('pairs', 'Label', '--label'),
-  podmanArgs,
+  podmanArgsMapping,
 ]
 
 const volume = defineQuadletType({
@@ -157,7 +157,7 @@ const networkTable: readonly FlagMapping[] = [
   mapKeyToFlag('lines', 'DNS', '--dns'),
   { keys: ['Gateway', 'IPRange', 'Subnet'], words: subnets },
   ...mapKeysToFlags('pairs', 'Label Options:--opt'),
-  podmanArgs,
+  podmanArgsMapping,
 ]
 
 const network = defineQuadletType({
@@ -197,7 +197,7 @@ const kubeTable: readonly FlagMapping[] = [
   }),
   mapKeyToFlag('words', 'ConfigMap', '--configmap', absolutePath),
   mapKeyToFlag('lines', 'PublishPort', '--publish'),
-  podmanArgs,
+  podmanArgsMapping,
 ]
 
 const kube = defineQuadletType({
@@ -241,7 +241,7 @@ const kube = defineQuadletType({
 const imageTable: readonly FlagMapping[] = [
   ...mapKeysToFlags('one', 'Arch AuthFile:--authfile CertDir Creds DecryptionKey OS Policy Retry RetryDelay Variant'),
   ...mapKeysToFlags('yes', 'AllTags TLSVerify'),
-  podmanArgs,
+  podmanArgsMapping,
 ]
 
 const imageType = defineQuadletType({
@@ -262,7 +262,7 @@ const imageType = defineQuadletType({
 const artifactTable: readonly FlagMapping[] = [
   ...mapKeysToFlags('one', 'AuthFile:--authfile CertDir Creds DecryptionKey Retry RetryDelay'),
   ...mapKeysToFlags('yes', 'Quiet TLSVerify'),
-  podmanArgs,
+  podmanArgsMapping,
 ]
 
 const artifact = defineQuadletType({
@@ -290,7 +290,7 @@ const buildTable: readonly FlagMapping[] = [
   mapKeyToFlag('args', 'Secret', '--secret'),
   volumeMapping,
   mapKeyToFlag('one', 'File', '--file'),
-  podmanArgs,
+  podmanArgsMapping,
 ]
 
 const build = defineQuadletType({

@@ -4,7 +4,7 @@
  */
 import { valueOr } from '@cluster/prelude'
 import { splitWords } from '@cluster/unit-file'
-import type { QuadletErrorKind, QuadletProblem, QuadletWarning } from './problem.ts'
+import type { QuadletErrorKind, QuadletProblem, QuadletWarningKind } from './problem.ts'
 import { ensureSection, findSection, type QuadletLine, type Section } from './sections.ts'
 
 export type TranslateOptions = {
@@ -116,7 +116,7 @@ export const addError = (
 
 export const addWarning = (
   unit: Quadlet,
-  kind: QuadletWarning,
+  kind: QuadletWarningKind,
   at: string | QuadletLine,
   message: string,
   remedy: string,

@@ -7,7 +7,7 @@ export type { Configuration, ConfigurationChange, MemberChange } from './configu
 export type { Entry, HardState, MemberId } from './entry.ts'
 export { RaftError, type RaftErrorCode } from './errors.ts'
 export type { InstallSnapshot, Message } from './message.ts'
-export type { Proposal, ProposalRefusalReason } from './proposal.ts'
+export type { ProposalRefusalReason, ProposalResult } from './proposal.ts'
 export { Raft, type RaftOptions, type RaftStatus } from './raft.ts'
 export type { ReadState, Ready, Role, StateToPersist } from './ready.ts'
 export type { RaftSettings } from './settings.ts'

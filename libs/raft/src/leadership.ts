@@ -10,7 +10,7 @@ import type { ProgressTracker } from './members.ts'
 import type { AppendAccepted, AppendRejected, HeartbeatReply } from './message.ts'
 import type { Outbox } from './outbox.ts'
 import type { Progress } from './progress.ts'
-import { type Proposal, type ProposalRefusalReason, refusedProposal } from './proposal.ts'
+import { type ProposalRefusalReason, type ProposalResult, refusedProposal } from './proposal.ts'
 import type { RaftLog } from './raft-log.ts'
 import { ReadQueue } from './read-queue.ts'
 import type { RaftSettings } from './settings.ts'
@@ -190,7 +190,7 @@ export class LeaderState {
 
   // Appending proposals to the leader's log
 
-  offer(kind: 'command' | 'configuration', data: Uint8Array): Proposal {
+  offer(kind: 'command' | 'configuration', data: Uint8Array): ProposalResult {
     if (this.#members.get(this.#id) === undefined) return refusedProposal('not-a-member')
     if (this.#transferee !== undefined) return refusedProposal('leadership-transfer')
     const bytes = this.#uncommittedBytes

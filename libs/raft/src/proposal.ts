@@ -2,7 +2,7 @@ import type { InvalidChangeReason } from './configuration.ts'
 import type { MemberId } from './entry.ts'
 
 /** The immediate result of a proposal. It is committed only once it appears in `Ready.committed`. */
-export type Proposal =
+export type ProposalResult =
   /** The entry is in the leader's log. It is lost if an entry of another term is committed at `index`. */
   | { readonly kind: 'appended'; readonly index: number; readonly term: number }
   /** The proposal was forwarded to the leader, and may be lost or duplicated. */
@@ -20,4 +20,4 @@ export type ProposalRefusalReason =
   | 'change-pending'
   | InvalidChangeReason
 
-export const refusedProposal = (reason: ProposalRefusalReason): Proposal => ({ kind: 'refused', reason })
+export const refusedProposal = (reason: ProposalRefusalReason): ProposalResult => ({ kind: 'refused', reason })

@@ -28,7 +28,7 @@ import type {
   Vote,
 } from './message.ts'
 import { Outbox } from './outbox.ts'
-import { type Proposal, refusedProposal } from './proposal.ts'
+import { type ProposalResult, refusedProposal } from './proposal.ts'
 import type { RaftLog } from './raft-log.ts'
 import { ReadQueue, type WaitingRead } from './read-queue.ts'
 import type { Ready, Role } from './ready.ts'
@@ -184,16 +184,16 @@ export class Raft {
    *
    * @param data opaque; the caller must not modify it afterwards
    */
-  propose(data: Uint8Array): Proposal {
+  propose(data: Uint8Array): ProposalResult {
     return this.#offer('command', data)
   }
 
   /** Proposes a membership change. If the leader refuses it as invalid, an empty entry is appended instead. */
-  proposeChange(change: ConfigurationChange): Proposal {
+  proposeChange(change: ConfigurationChange): ProposalResult {
     return this.#offer('configuration', encodeChange(change))
   }
 
-  #offer(kind: 'command' | 'configuration', data: Uint8Array): Proposal {
+  #offer(kind: 'command' | 'configuration', data: Uint8Array): ProposalResult {
     if (this.#leadership !== undefined) return this.#leadership.offer(kind, data)
     const { leader } = this.#role
     if (leader === undefined) return refusedProposal('no-leader')

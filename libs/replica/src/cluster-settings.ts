@@ -27,10 +27,10 @@ export type ClusterSettings = {
   readonly trustsNetwork?: boolean | undefined
 }
 
-export type ResolvedSettings = ReturnType<typeof resolveSettings>
+export type ResolvedClusterSettings = ReturnType<typeof resolveClusterSettings>
 
 /** @throws ReplicaError `replica/invalid-member` */
-export function resolveSettings({ id, members, joins, listen, tls, trustsNetwork = false }: ClusterSettings) {
+export function resolveClusterSettings({ id, members, joins, listen, tls, trustsNetwork = false }: ClusterSettings) {
   const all = Object.entries(members)
     .map(([id, url]) => ({ id, url }))
     .sort((left, right) => (left.id < right.id ? -1 : 1))

@@ -6,7 +6,12 @@ import { openSnapshots } from '@cluster/wal'
 import { startReplica } from './apply/replica-loop.ts'
 import type { RunningReplica } from './apply/replica-options.ts'
 import { applySnapshotLimitDefaults, type SnapshotLimits } from './apply/replica-options.ts'
-import { type ClusterSettings, checkNewMember, type ResolvedSettings, resolveSettings } from './cluster-settings.ts'
+import {
+  type ClusterSettings,
+  checkNewMember,
+  type ResolvedClusterSettings,
+  resolveClusterSettings,
+} from './cluster-settings.ts'
 import type { ElectionTiming } from './consensus/timing.ts'
 import { NotCommitted } from './errors.ts'
 import { createForceNewClusterMarker } from './force-marker.ts'
@@ -14,7 +19,7 @@ import { randomLogIncarnationId } from './incarnation.ts'
 import type { MembershipChangeOptions, ReplicaStatus } from './replica.ts'
 import type { StateMachine } from './state-machine.ts'
 import { entryBytesMaxForSegment, openPipeline } from './threads/open-pipeline.ts'
-import { processTimers } from './timers.ts'
+import { systemTimers } from './timers.ts'
 import { assertQuorumIsLost } from './transport/probe-cluster.ts'
 import {
   type Codec,
@@ -93,7 +98,7 @@ export async function openReplica<Command, Outcome>(
   options: OpenReplicaOptions<Command, Outcome>,
 ): Promise<Replica<Command, Outcome>> {
   const codec: Codec<Command> = options.codec ?? jsonCodec
-  const place = resolveSettings(options)
+  const place = resolveClusterSettings(options)
   const state = wrapWithMemberList(options.machine, codec)
   const running = await start(options, place, state)
   const catchUp = (): Promise<void> =>
@@ -144,7 +149,7 @@ export async function openReplica<Command, Outcome>(
 
 async function start<Command, Outcome>(
   options: OpenReplicaOptions<Command, Outcome>,
-  { clusterId, founding, peerPort }: ResolvedSettings,
+  { clusterId, founding, peerPort }: ResolvedClusterSettings,
   { machine, membership }: StateMachineWithMembers<Outcome>,
 ): Promise<RunningReplica<CommandEnvelope, CommandEnvelopeResult<Outcome>>> {
   const { id, directory, segmentSizeBytes = 16 * 2 ** 20, log = silentLogger } = options
@@ -174,7 +179,7 @@ async function start<Command, Outcome>(
     beforeForcing: (view) => assertQuorumIsLost(view, options.tls),
     signal: options.signal,
     clock: systemClock,
-    timers: processTimers,
+    timers: systemTimers,
     log,
     meter: options.meter ?? silentMeter,
     metricsPrefix: 'replica',

@@ -13,7 +13,7 @@ export type Timers = {
 }
 
 /** The timers of this process. */
-export const processTimers: Timers = {
+export const systemTimers: Timers = {
   after: (ms, callback) => {
     const timer = setTimeout(callback, ms)
     timer.unref()

@@ -4,7 +4,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, it } from 'vitest'
 import { PendingProposals } from '../src/consensus/pending-proposals.ts'
-import { Outbox } from '../src/threads/outbox.ts'
+import { RingOutbox } from '../src/threads/outbox.ts'
 import { createRingMemory, RingWriter } from '../src/threads/ring.ts'
 
 setFlagsFromString('--expose-gc')
@@ -34,7 +34,7 @@ it('a proposal that is committed is freed while others wait', async () => {
 })
 
 it('a message that is in the ring is freed while others wait', async () => {
-  const outbox = new Outbox(new RingWriter(createRingMemory(4096, 'local'), { signal: () => undefined }))
+  const outbox = new RingOutbox(new RingWriter(createRingMemory(4096, 'local'), { signal: () => undefined }))
   const held = await heldOf(
     (message) => outbox.relayEntry(message),
     () => outbox.flush(),

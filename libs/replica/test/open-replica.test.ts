@@ -1,12 +1,12 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Built, buildEntries } from '@cluster/testing/support/build-entries'
+import { type BuiltEntries, buildEntries } from '@cluster/testing/support/build-entries'
 import { freePort } from '@cluster/testing/support/free-port'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
 import { type OpenReplicaOptions, openReplica, type StateMachine } from '../src/index.ts'
 
-let built: Built
+let built: BuiltEntries
 let folder: string
 const closers: (() => Promise<void>)[] = []
 beforeAll(async () => {

@@ -1,9 +1,9 @@
-import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { expect, it } from 'vitest'
 import { decodePeerMessage, encodePeerMessage } from '../src/transport/peer-wire.ts'
 
 it('the example in docs/formats/peer.md is what members read and write', () => {
-  const lines = blocksOf('formats/peer.md').get('example:append-entries')?.split('\n') ?? []
+  const lines = readMarkedBlocks('formats/peer.md').get('example:append-entries')?.split('\n') ?? []
   const bytes = Buffer.concat(
     lines.map((line) => (line.startsWith('{') ? Buffer.from(line) : Buffer.from(line.replace(/#.*| /g, ''), 'hex'))),
   )

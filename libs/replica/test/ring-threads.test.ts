@@ -1,13 +1,13 @@
 import { Worker } from 'node:worker_threads'
 import { seededRandom } from '@cluster/prelude'
-import { type Built, buildEntries } from '@cluster/testing/support/build-entries'
+import { type BuiltEntries, buildEntries } from '@cluster/testing/support/build-entries'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { MessageReceiver } from '../src/threads/records.ts'
 import { createRingMemory, RingReader } from '../src/threads/ring.ts'
 import { createFutexWord, createThreadWaker, waitForWakeAsync } from '../src/threads/wake.ts'
 import type { ProducerData } from './ring-producer.ts'
 
-let built: Built
+let built: BuiltEntries
 beforeAll(async () => {
   built = await buildEntries(import.meta.url, { producer: './ring-producer.ts' })
 })

@@ -4,7 +4,7 @@ import type { ClusterModel } from './indexes/cluster-model.ts'
 import type { UnitEntry } from './indexes/entries.ts'
 import type { MachineLoadChanges } from './indexes/machine-table.ts'
 import type { ClusterChange, EngineTask, Unit } from './model.ts'
-import { compareText } from './order.ts'
+import { compareUtf8 } from './order.ts'
 
 /** The result of planning after a change. */
 export type ReplanResult = {
@@ -131,5 +131,5 @@ function changedLoads(notes: MachineLoadChanges, { machines }: ClusterModel): Dr
     const after = isGone ? machines.byId(machine.id)?.load : load
     if (after !== before) changed.push({ machine: machine.id, before, after })
   }
-  return changed.sort((one, other) => compareText(one.machine, other.machine))
+  return changed.sort((one, other) => compareUtf8(one.machine, other.machine))
 }

@@ -15,7 +15,13 @@ export type {
   MachineOfPeerState,
   PlacementStatus,
 } from './explain/explanation.ts'
-export { findRemedies, type Remedy, type RemedyAction, type RemedyLimits, remedyText } from './explain/remedies.ts'
+export {
+  findRemedies,
+  type Remedy,
+  type RemedyAction,
+  type RemedySearchLimits,
+  remedyText,
+} from './explain/remedies.ts'
 export {
   explainUnplaced,
   findWorstMachineLoss,
@@ -45,7 +51,7 @@ export { createDecidingLineFinder, type DecidingUnitFileLine, type UnitTextLooku
 export { enumerateLossScenarios, plannerAfterChanges, simulateMachineLosses } from './explain/what-if.ts'
 export {
   type AgentUnitState,
-  type CurrentUnit,
+  type CurrentAgentUnit,
   isTargetState,
   type MachineTask,
   type TargetUnit,
@@ -68,5 +74,5 @@ export { isNotDrained, machineDrainChanges, withoutDrainedMachines } from './rul
 export { type MissingMetadata, metadataWarnings } from './rules/metadata.ts'
 export type { MachineVerdict, PlacementVerdict } from './rules/placement-rules.ts'
 export { planMachine } from './rules/plan-machine.ts'
-export { type LocalMachine, type MachineTargetUnits, targetUnits } from './rules/target-units.ts'
+export { computeTargetUnits, type LocalMachine, type MachineTargetUnits } from './rules/target-units.ts'
 export { createTriggerAffinity, withTriggerAffinity } from './rules/trigger-affinity.ts'

@@ -69,7 +69,7 @@ export type TargetUnit = Pick<Unit, 'name' | 'targetState' | 'unknownTargetState
 }
 
 /** The actual state of a unit on the agent's machine. */
-export type CurrentUnit = {
+export type CurrentAgentUnit = {
   readonly name: string
   readonly state: AgentUnitState
   /** Hash of the text on disk. Absent if the file cannot be read, which counts as different from every hash. */

@@ -1,7 +1,7 @@
 /** The sort order of all names and IDs in the scheduler: by UTF-8 bytes, as Go compares strings. */
 
 /** A comparator for `Array.prototype.sort` that orders strings by their UTF-8 bytes. */
-export function compareText(one: string, other: string): number {
+export function compareUtf8(one: string, other: string): number {
   const length = Math.min(one.length, other.length)
   for (let index = 0; index < length; index++) {
     const left = one.charCodeAt(index)

@@ -8,7 +8,7 @@ import { type ClusterModel, createClusterModel } from './indexes/cluster-model.t
 import { compareByName } from './indexes/entries.ts'
 import { buildUnitEntriesYielding, unitsPerBatch } from './indexes/prepare-units.ts'
 import type { ClusterChange, ClusterState, Machine, Unit } from './model.ts'
-import { compareText } from './order.ts'
+import { compareUtf8 } from './order.ts'
 import { defaultPolicy, type Policy } from './policy.ts'
 import { planTasks, pruneReviewQueue } from './rules/decide.ts'
 import { type MachineVerdict, verdictsPerMachine } from './rules/placement-rules.ts'
@@ -122,9 +122,9 @@ function plannerOn(model: ClusterModel, policy: Policy): Planner {
       machines: machines.inOrder.map(({ machine }) => machine),
       units: Array.from(units, unitWithPlannedMachine),
       orphanTargets: Array.from(stored.orphans, ([unit, machine]) => ({ unit, machine })).sort((one, other) =>
-        compareText(one.unit, other.unit),
+        compareUtf8(one.unit, other.unit),
       ),
-      unconfirmedMachines: [...stored.unconfirmed].sort(compareText),
+      unconfirmedMachines: [...stored.unconfirmed].sort(compareUtf8),
     }),
   }
 }

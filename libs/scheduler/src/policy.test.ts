@@ -5,7 +5,7 @@ import type { ClusterState, Machine } from './model.ts'
 import { planCluster } from './plan-cluster.ts'
 import { defaultPolicy, fleetPolicy } from './policy.ts'
 import { planMachine } from './rules/plan-machine.ts'
-import { targetUnits } from './rules/target-units.ts'
+import { computeTargetUnits } from './rules/target-units.ts'
 import { type UnitFromTextOptions, unitFromText } from './unit-from.ts'
 
 const unit = (name: string, xFleet = '', options: UnitFromTextOptions = {}) =>
@@ -27,7 +27,7 @@ it('trap 1: a machine that the registry does not know keeps its units', () => {
   const state = { machines: [], units: [unit('a', '', { machine: 'm1' })] }
   const own = { ...machine('m1'), isRegistered: false }
   const current = [{ name: 'a.service', state: 'launched', hash: state.units[0]?.hash ?? '' }] as const
-  const plan = (policy: typeof fleetPolicy) => planMachine(targetUnits(state, own, policy), current, policy)
+  const plan = (policy: typeof fleetPolicy) => planMachine(computeTargetUnits(state, own, policy), current, policy)
   expect(plan(fleetPolicy).map(({ kind }) => kind)).toEqual(['unload', 'reload'])
   expect(plan(repaired('unknownOwnMachine'))).toEqual([])
 })
@@ -52,7 +52,7 @@ it('trap 7: a missing target state is inactive, for engine and agent', () => {
   expect(steps({ machines: two, units: [plain] }, fleetPolicy)).toEqual(['schedule a.service m1'])
   expect(steps({ machines: two, units: [plain] }, policy)).toEqual([])
   const scheduled = { machines: two, units: [{ ...plain, machine: 'm1' }] }
-  const plan = planMachine(targetUnits(scheduled, machine('m1'), policy), [], policy)
+  const plan = planMachine(computeTargetUnits(scheduled, machine('m1'), policy), [], policy)
   expect(plan).toEqual([])
 })
 
@@ -117,14 +117,14 @@ it('trap 9: a new unit goes where it replaces nothing, if it can', () => {
 it('trap 10: a global unit does not keep a scheduled one off its machine', () => {
   const units = [unit('a', 'Global=true\nConflicts=b.service'), unit('b', '', { machine: 'm1' })]
   const names = (policy: typeof fleetPolicy) =>
-    targetUnits({ machines: two, units }, machine('m1'), policy).units.map(({ name }) => name)
+    computeTargetUnits({ machines: two, units }, machine('m1'), policy).units.map(({ name }) => name)
   expect(names(fleetPolicy)).toEqual(['a.service'])
   expect(names(repaired('conflicts'))).toEqual(['b.service'])
 })
 
 it('trap 10: the agent says which unit it keeps off, and why', () => {
   const units = [unit('a', 'Global=true\nConflicts=b.service'), unit('b', '', { machine: 'm1' })]
-  expect(targetUnits({ machines: two, units }, machine('m1'), defaultPolicy).refused).toEqual([
+  expect(computeTargetUnits({ machines: two, units }, machine('m1'), defaultPolicy).refused).toEqual([
     { unit: 'a.service', verdict: { kind: 'conflict', unit: 'b.service', declaredBy: 'this-unit' } },
   ])
 })
@@ -134,7 +134,7 @@ it('trap 10: of two that conflict on one machine the same one leaves for engine 
   const state = { machines: two, units }
   expect(steps(state, fleetPolicy)[0]).toBe('unschedule a.service m1')
   expect(steps(state)).toEqual(['unschedule b.service m1', 'schedule b.service m2'])
-  expect(targetUnits(state, machine('m1'), defaultPolicy).units.map(({ name }) => name)).toEqual(['a.service'])
+  expect(computeTargetUnits(state, machine('m1'), defaultPolicy).units.map(({ name }) => name)).toEqual(['a.service'])
 })
 
 it('trap 40: followers are placed in the same plan as their leaders', () => {

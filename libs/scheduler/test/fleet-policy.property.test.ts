@@ -1,4 +1,4 @@
-import { applyTasks, type ClusterState, fleetPolicy, planCluster, targetUnits } from '@cluster/scheduler'
+import { applyTasks, type ClusterState, computeTargetUnits, fleetPolicy, planCluster } from '@cluster/scheduler'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
@@ -30,7 +30,7 @@ it('wants on each machine what its agent wants', () => {
   fc.assert(
     fc.property(clusters, (state) => {
       for (const machine of state.machines) {
-        const names = targetUnits(state, machine, fleetPolicy).units.map(({ name }) => name)
+        const names = computeTargetUnits(state, machine, fleetPolicy).units.map(({ name }) => name)
         expect(names).toEqual(naiveTarget(state, machine))
       }
     }),

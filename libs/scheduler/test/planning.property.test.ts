@@ -1,9 +1,10 @@
 import {
   type AgentUnitState,
   applyTasks,
-  type CurrentUnit,
+  type CurrentAgentUnit,
   checkPlacement,
   checkPlan,
+  computeTargetUnits,
   createPlanner,
   defaultPolicy,
   explain,
@@ -12,7 +13,6 @@ import {
   type Policy,
   planCluster,
   planMachine,
-  targetUnits,
 } from '@cluster/scheduler'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
@@ -131,7 +131,7 @@ describe('engine and agent', () => {
       fc.property(clusters, (state) => {
         const after = applyTasks(state, planCluster(state, defaultPolicy).tasks)
         for (const machine of after.machines) {
-          const { units, refused } = targetUnits(after, machine, defaultPolicy)
+          const { units, refused } = computeTargetUnits(after, machine, defaultPolicy)
           const scheduled = after.units.filter((unit) => unit.machine === machine.id)
           expect(refused.filter(({ unit }) => scheduled.some(({ name }) => name === unit))).toEqual([])
           expect(units.map(({ name }) => name)).toEqual(expect.arrayContaining(scheduled.map(({ name }) => name)))
@@ -147,7 +147,7 @@ describe('planMachine', () => {
     fc.assert(
       fc.property(clusters, currents, policies, (state, current, policy) => {
         for (const machine of state.machines) {
-          const target = targetUnits(state, machine, policy)
+          const target = computeTargetUnits(state, machine, policy)
           const after = applyMachineTasks(current, planMachine(target, current, policy), target.units)
           expect(planMachine(target, after, policy)).toEqual([])
         }
@@ -160,8 +160,8 @@ describe('planMachine', () => {
     fc.assert(
       fc.property(shuffled, currents, policies, ([state, other], current, policy) => {
         for (const machine of state.machines) {
-          const tasks = planMachine(targetUnits(state, machine, policy), current, policy)
-          expect(planMachine(targetUnits(other, machine, policy), current.toReversed(), policy)).toEqual(tasks)
+          const tasks = planMachine(computeTargetUnits(state, machine, policy), current, policy)
+          expect(planMachine(computeTargetUnits(other, machine, policy), current.toReversed(), policy)).toEqual(tasks)
         }
       }),
       runs,
@@ -214,7 +214,7 @@ function permutation<T>(items: readonly T[]): fc.Arbitrary<readonly T[]> {
   return fc.shuffledSubarray([...items], { minLength: items.length })
 }
 
-const currents: fc.Arbitrary<readonly CurrentUnit[]> = fc.uniqueArray(
+const currents: fc.Arbitrary<readonly CurrentAgentUnit[]> = fc.uniqueArray(
   fc
     .record({
       name: fc.constantFrom('a.service', 'b.service', 'g.service', 'web@1.service', 'stray.service'),
@@ -227,10 +227,10 @@ const currents: fc.Arbitrary<readonly CurrentUnit[]> = fc.uniqueArray(
 
 /** What an agent has after it did its tasks. */
 function applyMachineTasks(
-  current: readonly CurrentUnit[],
+  current: readonly CurrentAgentUnit[],
   tasks: readonly MachineTask[],
-  target: ReturnType<typeof targetUnits>['units'],
-): readonly CurrentUnit[] {
+  target: ReturnType<typeof computeTargetUnits>['units'],
+): readonly CurrentAgentUnit[] {
   const units = new Map(current.map((unit) => [unit.name, unit]))
   const hashOf = (name: string): string => target.find((unit) => unit.name === name)?.hash ?? ''
   for (const task of tasks) {

@@ -1,5 +1,5 @@
 /** The options of a backend, from the Backend object of the network configuration (docs/rules/flannel.md §2). */
-import { foldGoName, type JsonValue } from '@cluster/go-text'
+import { foldGoFieldName, type JsonValue } from '@cluster/go-text'
 import { err, excerpt, ok, type Result } from '@cluster/prelude'
 import type { ConfigProblem } from './config-fields.ts'
 import type { NetworkConfig } from './network-config.ts'
@@ -92,7 +92,7 @@ function optionReader({ backend, backendType }: Pick<NetworkConfig, 'backend' | 
   const given = (name: string): JsonValue | undefined => {
     // Option names are case-insensitive, and the last duplicate wins. A null value counts as not set.
     const found = Object.entries(backend).findLast(
-      ([key, value]) => foldGoName(key) === foldGoName(name) && value !== null,
+      ([key, value]) => foldGoFieldName(key) === foldGoFieldName(name) && value !== null,
     )
     return found?.[1]
   }

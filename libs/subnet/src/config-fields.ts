@@ -19,7 +19,7 @@ import {
   unsetIp4,
 } from './ip-net.ts'
 import { findJsonSyntaxError, lineAndColumn } from './json-fault.ts'
-import { isTooDeep, jsonDepthMax, jsonMembers, knownJsonMembers, matchFieldName, parseJson } from './json-text.ts'
+import { isJsonTooDeep, jsonDepthMax, jsonMembers, knownJsonMembers, matchFieldName, parseJson } from './json-text.ts'
 import { stripQuotes } from './lease.ts'
 
 /** Why a network configuration is invalid. */
@@ -126,7 +126,7 @@ export function parseConfigFields(text: string, rules: FlannelVersionRules): Res
   if (text.length > configLengthMax) return badJson(`the configuration is longer than ${configLengthMax} characters`)
   const fault = findJsonSyntaxError(text)
   if (fault !== undefined) return badJson(`the configuration is not JSON: ${fault.text}`, fault.hint)
-  if (isTooDeep(text)) return badJson(`the configuration has more than ${jsonDepthMax} levels`)
+  if (isJsonTooDeep(text)) return badJson(`the configuration has more than ${jsonDepthMax} levels`)
   const value = parseJson(text)
   if (value === null) return ok(unset)
   if (!isJsonObject(value)) return badJson('the configuration is JSON, but not an object')

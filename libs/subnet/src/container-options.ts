@@ -71,7 +71,7 @@ const variableRules: readonly (readonly [name: string, isValid: (text: string) =
 ]
 
 /** The names of the containers' bridge and network. */
-export type ContainerNetwork = {
+export type ContainerNetworkNames = {
   /** The bridge device, at most 15 characters. */
   readonly bridge: string
   /** The network in podman. */
@@ -79,7 +79,7 @@ export type ContainerNetwork = {
 }
 
 /** The default names of the bridge and of the podman network. */
-export const defaultContainerNetwork: ContainerNetwork = { bridge: 'overlay0', name: 'overlay' }
+export const defaultContainerNetwork: ContainerNetworkNames = { bridge: 'overlay0', name: 'overlay' }
 
 /**
  * The arguments of the `podman` command that creates a network for this machine's subnet.
@@ -89,7 +89,7 @@ export const defaultContainerNetwork: ContainerNetwork = { bridge: 'overlay0', n
  */
 export function podmanCreateArguments(
   env: SubnetEnv,
-  { bridge, name }: ContainerNetwork = defaultContainerNetwork,
+  { bridge, name }: ContainerNetworkNames = defaultContainerNetwork,
 ): readonly string[] {
   const { subnet, ipv6Subnet, mtu, ipMasq } = env
   return [
@@ -142,7 +142,7 @@ export type RenderedFile = { readonly path: string; readonly text: string }
 export function renderNspawnFiles(
   env: SubnetEnv,
   containers: readonly string[] = [],
-  { bridge }: Pick<ContainerNetwork, 'bridge'> = defaultContainerNetwork,
+  { bridge }: Pick<ContainerNetworkNames, 'bridge'> = defaultContainerNetwork,
 ): readonly RenderedFile[] {
   const { subnet, ipv6Subnet, mtu, ipMasq } = env
   const network = [

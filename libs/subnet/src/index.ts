@@ -68,7 +68,7 @@ export { parseSubnetEnv, renderSubnetEnv, type SubnetEnv } from './subnet-env.ts
 export { type AllocationPolicy, flannelV09AllocationPolicy } from './allocate.ts'
 export { parseBackendOptions, type UdpOptions, type VxlanOptions } from './backend-options.ts'
 export { configLengthMax } from './config-fields.ts'
-export { addressCount4, isUnicastHostAddress, toIp4, unsetIp4 } from './ip-net.ts'
+export { ip4PrefixSize, isUnicastHostAddress, toIp4, unsetIp4 } from './ip-net.ts'
 export { jsonDepthMax } from './json-text.ts'
 export {
   describeSubnet,

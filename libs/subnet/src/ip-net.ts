@@ -37,16 +37,16 @@ export const isUnicastHostAddress = (ip: Ip4): boolean => {
 }
 
 /** How many addresses a network of this length has: 1 to 2^32. */
-export const addressCount4 = (length: number): number => 2 ** (32 - length)
+export const ip4PrefixSize = (length: number): number => 2 ** (32 - length)
 
 /** How many addresses a network of this length has: 1 to 2^128. */
-export const addressCount6 = (length: number): bigint => 1n << BigInt(128 - length)
+export const ip6PrefixSize = (length: number): bigint => 1n << BigInt(128 - length)
 
 /** The network of this length that holds the address: host bits are dropped. */
-export const toNet4 = (ip: Ip4, length: number): Net4 => ({ ip: toIp4(ip - (ip % addressCount4(length))), length })
+export const toNet4 = (ip: Ip4, length: number): Net4 => ({ ip: toIp4(ip - (ip % ip4PrefixSize(length))), length })
 
 /** The network of this length that holds the address: host bits are dropped. */
-export const toNet6 = (ip: Ip6, length: number): Net6 => ({ ip: toIp6(ip - (ip % addressCount6(length))), length })
+export const toNet6 = (ip: Ip6, length: number): Net6 => ({ ip: toIp6(ip - (ip % ip6PrefixSize(length))), length })
 
 /** Whether the address lies in the network. */
 export const net4Contains = (net: Net4, ip: Ip4): boolean => toNet4(ip, net.length).ip === toNet4(net.ip, net.length).ip

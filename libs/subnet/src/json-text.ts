@@ -2,7 +2,7 @@
  * Reads JSON as the original flannel does: with case-insensitive names, and access to the raw text of values. Source:
  * docs/rules/flannel.md §1 (value of a lease) and §2 (address text).
  */
-import { foldGoName, type JsonValue } from '@cluster/go-text'
+import { foldGoFieldName, type JsonValue } from '@cluster/go-text'
 
 /** One member of an object: its decoded name and its value as written, without white space around it. */
 export type JsonMember = {
@@ -17,7 +17,7 @@ export const jsonDepthMax = 100
 
 /** Parses JSON; `undefined` if it is invalid or deeper than `jsonDepthMax`. */
 export function parseJson(text: string): JsonValue | undefined {
-  if (isTooDeep(text)) return undefined
+  if (isJsonTooDeep(text)) return undefined
   try {
     const value: JsonValue = JSON.parse(text)
     return value
@@ -29,7 +29,7 @@ export function parseJson(text: string): JsonValue | undefined {
 const token = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s"{}[\],:]+/gs
 
 /** Whether the text has more levels than `jsonDepthMax`. */
-export function isTooDeep(text: string): boolean {
+export function isJsonTooDeep(text: string): boolean {
   // Fast path: almost no text has enough brackets to be too deep.
   let brackets = 0
   for (const bracket of ['{', '['])
@@ -75,8 +75,8 @@ function decodedName(word: string): string {
 }
 
 const isNamed = (name: string): ((known: string) => boolean) => {
-  const folded = foldGoName(name)
-  return (known) => foldGoName(known) === folded
+  const folded = foldGoFieldName(name)
+  return (known) => foldGoFieldName(known) === folded
 }
 
 /** The members that match one of `names`, ignoring case, in order and under that canonical name. */

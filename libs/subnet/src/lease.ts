@@ -22,7 +22,7 @@ import {
   unsetIp4,
 } from './ip-net.ts'
 import { findJsonSyntaxError } from './json-fault.ts'
-import { isTooDeep, jsonDepthMax, knownJsonMembers, parseJson } from './json-text.ts'
+import { isJsonTooDeep, jsonDepthMax, knownJsonMembers, parseJson } from './json-text.ts'
 
 /** The subnet of one machine: IPv4, IPv6, or both. */
 export type Subnet = { readonly v4?: Net4 | undefined; readonly v6?: Net6 | undefined }
@@ -213,7 +213,7 @@ export function readLease(entry: {
   })
   if (value.length > leaseValueLengthMax)
     return blocked('length', `the value is longer than ${leaseValueLengthMax} characters`)
-  if (isTooDeep(value)) return blocked('depth', `the value has more than ${jsonDepthMax} levels`)
+  if (isJsonTooDeep(value)) return blocked('depth', `the value has more than ${jsonDepthMax} levels`)
   const attributes = parseLeaseAttributes(value)
   if (attributes === undefined) {
     const fault = findJsonSyntaxError(value)

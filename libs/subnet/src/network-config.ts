@@ -13,7 +13,7 @@ import {
   unknownFieldWarnings,
 } from './config-fields.ts'
 import type { Ip4, Ip6, Net4, Net6 } from './ip-net.ts'
-import { validateIpv4, validateIpv6 } from './network-rules.ts'
+import { validateIpv4Config, validateIpv6Config } from './network-rules.ts'
 
 /** The validation rules to apply: ours, or those of a flannel release. `v0.9.1` covers 0.2 to 0.9. */
 export type ConfigValidationProfile = 'ours' | 'v0.9.1' | 'v0.17.0' | 'v0.20.2' | 'v0.28.9'
@@ -103,9 +103,9 @@ function parseUnder(text: string, rules: FlannelVersionRules): Result<NetworkCon
   const read = parseConfigFields(text, rules)
   if (!read.ok) return read
   const { enableIpv4, enableIpv6, enableNftables, backendText } = read.value
-  const ipv4 = enableIpv4 ? validateIpv4(read.value.ipv4, rules) : ok(read.value.ipv4)
+  const ipv4 = enableIpv4 ? validateIpv4Config(read.value.ipv4, rules) : ok(read.value.ipv4)
   if (!ipv4.ok) return ipv4
-  const ipv6 = enableIpv6 ? validateIpv6(read.value.ipv6, rules) : ok(undefined)
+  const ipv6 = enableIpv6 ? validateIpv6Config(read.value.ipv6, rules) : ok(undefined)
   if (!ipv6.ok) return ipv6
   const backend = parseBackendField(backendText)
   if (!backend.ok) return backend

@@ -27,7 +27,10 @@ type Numbers = IpFamilyConfigFields<{ readonly ip: bigint; readonly length: numb
 type Ipv4Members = IpFamilyConfigFields<Net4, Ip4>
 
 /** Validates the IPv4 settings, and fills in defaults. */
-export function validateIpv4(members: Ipv4Members, rules: FlannelVersionRules): Result<Ipv4Members, ConfigProblem> {
+export function validateIpv4Config(
+  members: Ipv4Members,
+  rules: FlannelVersionRules,
+): Result<Ipv4Members, ConfigProblem> {
   const { network } = members
   if (rules.needsNetwork && network.ip === 0 && network.length === 0) return noNetwork('Network', '10.5.0.0/16')
   const bounds = { subnetMin: BigInt(members.subnetMin), subnetMax: BigInt(members.subnetMax) }
@@ -38,7 +41,7 @@ export function validateIpv4(members: Ipv4Members, rules: FlannelVersionRules): 
 }
 
 /** Validates the IPv6 settings, and fills in defaults. */
-export function validateIpv6(
+export function validateIpv6Config(
   members: IpFamilyConfigFields<Net6 | undefined, Ip6>,
   rules: FlannelVersionRules,
 ): Result<IpFamilyConfigFields<Net6, Ip6>, ConfigProblem> {

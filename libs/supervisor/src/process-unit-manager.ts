@@ -32,8 +32,8 @@ import { msSinceBoot } from './unit-controller.ts'
 import {
   parseSupervisorMessage,
   protocolVersion,
-  type Reply,
-  type RequestBody,
+  type SupervisorReply,
+  type SupervisorRequest,
   type SupervisorSettings,
   type WireError,
 } from './wire.ts'
@@ -140,7 +140,7 @@ export async function createProcessUnitManager(options: ProcessUnitManagerOption
     }
   }
 
-  async function ask(body: RequestBody): Promise<Reply> {
+  async function ask(body: SupervisorRequest): Promise<SupervisorReply> {
     if (connection !== undefined) return connection.ask(body)
     const why = closing.signal.aborted ? 'this unit manager was closed' : 'the connection to the supervisor is lost'
     throw new SystemdError('systemd/unavailable', why, {
@@ -236,9 +236,9 @@ function prepareDirectory(directory: string): void {
   })
 }
 
-type Connection = { readonly ask: (body: RequestBody) => Promise<Reply>; readonly close: () => void }
+type Connection = { readonly ask: (body: SupervisorRequest) => Promise<SupervisorReply>; readonly close: () => void }
 
-type Waiting = { readonly resolve: (reply: Reply) => void; readonly reject: (error: SystemdError) => void }
+type Waiting = { readonly resolve: (reply: SupervisorReply) => void; readonly reject: (error: SystemdError) => void }
 
 type ConnectionEvents = {
   readonly onChanged?: (names: readonly string[]) => void

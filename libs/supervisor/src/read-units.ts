@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import {
   createUnitTree,
   decodeBytes,
+  indexUnitFiles,
   loadUnit,
-  mapUnitFiles,
   type SpecifierContext,
   type UnitSearchPath,
   type UnitTreeEntry,
@@ -36,7 +36,7 @@ export function readUnits(
     generatorDirectories: [],
     transientDirectory: folder,
   }
-  const files = mapUnitFiles(tree, searchPath)
+  const files = indexUnitFiles(tree, searchPath)
   const textAt = (path: string): string => {
     const node = tree.follow(path)
     if (node?.kind !== 'file') return ''

@@ -13,8 +13,8 @@ import { SystemdError } from '@cluster/unit-manager'
 import { openSocketPath, readLines, writeLine } from './line-socket.ts'
 import { readSettings, writeSettings } from './settings-file.ts'
 import { createSupervisor } from './supervisor.ts'
-import { takeLock } from './supervisor-lock.ts'
-import { parseRequest, protocolVersion, type Reply, type RequestBody, type WireError } from './wire.ts'
+import { tryLockSupervisor } from './supervisor-lock.ts'
+import { parseRequest, protocolVersion, type SupervisorReply, type SupervisorRequest, type WireError } from './wire.ts'
 
 /** How long a supervisor without units and clients waits before it exits. */
 const idleMs = 1000
@@ -28,7 +28,7 @@ const idleMs = 1000
 export async function runProcessSupervisor(directory: string): Promise<void> {
   const log = stderrLogger
   ensureDirectory(directory, 0o700)
-  const lock = takeLock(directory)
+  const lock = tryLockSupervisor(directory)
   if (lock === undefined) return
   const managers = new Set<Socket>()
   const finishing = new AbortController()
@@ -66,15 +66,15 @@ export async function runProcessSupervisor(directory: string): Promise<void> {
     if (request === undefined) return void socket.destroy()
     const { id, body } = request
     try {
-      writeLine(socket, { id, ...(await handle(body)) } satisfies Reply)
+      writeLine(socket, { id, ...(await handle(body)) } satisfies SupervisorReply)
     } catch (error) {
-      writeLine(socket, { id, error: wireErrorOf(error) } satisfies Reply)
+      writeLine(socket, { id, error: wireErrorOf(error) } satisfies SupervisorReply)
       if (!isClusterError(error)) log.error('request failed', { method: body.method, error })
     }
     if (body.method === 'end') finishing.abort()
   }
 
-  async function handle(body: RequestBody): Promise<Omit<Reply, 'id'>> {
+  async function handle(body: SupervisorRequest): Promise<Omit<SupervisorReply, 'id'>> {
     switch (body.method) {
       case 'hello':
         requireVersion(body.version, directory)

@@ -45,7 +45,7 @@ export const initialSavedState: SavedUnitState = {
 export const unitRuntimeDirectory = (directory: string, unit: string): string => join(directory, 'run', unit)
 
 /** Deletes all units and their state after a reboot or in a new container, just as systemd loses `/run`. */
-export function resetAfterReboot(directory: string): void {
+export function clearUnitsIfRebooted(directory: string): void {
   const path = join(directory, 'epoch')
   const epoch = processEpoch()
   // The file names the boot and PID namespace of the previous supervisor. It is missing in a new directory.

@@ -7,7 +7,7 @@ import { hasEnded, isTerminationSignal, type ServiceDefinition, type UnitExit } 
 import { unitRuntimeDirectory } from './saved-state.ts'
 import { createServiceProcesses } from './service/service-processes.ts'
 import { initialServiceState, type ServiceState, subStateToActiveState } from './service/service-state.ts'
-import { type ControllerDeps, msSinceBoot, newInvocationId, type UnitController } from './unit-controller.ts'
+import { msSinceBoot, newInvocationId, type UnitController, type UnitControllerDeps } from './unit-controller.ts'
 import { openUnitOutputPipe, type UnitOutputPipe } from './unit-output.ts'
 
 export type ServiceController = UnitController & {
@@ -18,7 +18,7 @@ export type ServiceController = UnitController & {
   readonly reload: () => void
 }
 
-export type ServiceControllerDeps = ControllerDeps & {
+export type ServiceControllerDeps = UnitControllerDeps & {
   readonly directory: string
   readonly baseEnvironment: () => Environment
   /** Called before an automatic restart by `Restart=`, for which no job exists yet. */

@@ -17,7 +17,7 @@ export function findRunningSupervisor(directory: string): LockHolder | undefined
 }
 
 /** Acquires the directory's lock. Returns undefined if a running supervisor holds it. */
-export function takeLock(directory: string): DirectoryLock | undefined {
+export function tryLockSupervisor(directory: string): DirectoryLock | undefined {
   try {
     const lock = lockDirectory(directory, String(protocolVersion))
     return lock.ok ? lock.value : undefined

@@ -24,8 +24,8 @@ import { createPredicateWaiter } from './condition-waiter.ts'
 import { readSpecifiers } from './host-specifiers.ts'
 import { pruneJournals } from './process-journal.ts'
 import { readUnits } from './read-units.ts'
-import { readSavedState, removeUnitRuntimeDirectory, resetAfterReboot } from './saved-state.ts'
-import { createUnitTable, getUnitRuntimeState, requireStartable, type Unit } from './unit-table.ts'
+import { clearUnitsIfRebooted, readSavedState, removeUnitRuntimeDirectory } from './saved-state.ts'
+import { createUnitTable, getUnitRuntimeState, requireStartable, type SupervisedUnit } from './unit-table.ts'
 import type { SupervisorSettings } from './wire.ts'
 
 export type SupervisorOptions = {
@@ -71,7 +71,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
   const waiter = createPredicateWaiter()
   const table = createUnitTable({ directory, log, random, baseEnvironment: () => baseEnvironment, announce })
   const { units, jobs, fencer, unitOf, activeStateOf, updateGraph } = table
-  resetAfterReboot(directory)
+  clearUnitsIfRebooted(directory)
   // Unit files may contain secrets, and only the supervisor needs to read them.
   ensureDirectory(join(directory, 'units'), 0o700)
   const files = await openUnitDirectory(join(directory, 'units'), log)
@@ -142,13 +142,13 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
     announce([...units.keys()])
   }
 
-  function close({ name, run, log: unitLog }: Unit): void {
+  function close({ name, run, log: unitLog }: SupervisedUnit): void {
     fencer.define(name, undefined)
     run.close()
     unitLog.close()
   }
 
-  function forget(unit: Unit): void {
+  function forget(unit: SupervisedUnit): void {
     close(unit)
     units.delete(unit.name)
     removeUnitRuntimeDirectory(directory, unit.name)

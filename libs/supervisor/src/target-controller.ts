@@ -1,7 +1,7 @@
 /** The `UnitController` of targets and slices, which are active or inactive and have no processes. */
-import { type ControllerDeps, newInvocationId, type UnitController } from './unit-controller.ts'
+import { newInvocationId, type UnitController, type UnitControllerDeps } from './unit-controller.ts'
 
-export function createTargetController({ onChange }: Pick<ControllerDeps, 'onChange'>): UnitController {
+export function createTargetController({ onChange }: Pick<UnitControllerDeps, 'onChange'>): UnitController {
   let isUp = false
   let invocationId: string | undefined
   const turn = (up: boolean): void => {

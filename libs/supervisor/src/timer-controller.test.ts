@@ -1,4 +1,4 @@
-import { noRelations } from '@cluster/unit-manager'
+import { noDependencies } from '@cluster/unit-manager'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { initialSavedState } from './saved-state.ts'
 import { createTimerController } from './timer-controller.ts'
@@ -33,7 +33,7 @@ function startTimer({ isIdle = false, isRefused = false } = {}) {
     randomizedDelayMs: 0,
   } as const
   const lists = { onFailure: [], onSuccess: [], conditions: [], asserts: [], wantedBy: [], requiredBy: [] }
-  run.define({ kind: 'timer', timer: { rules, unit: 'a.service' }, relations: noRelations, ...lists })
+  run.define({ kind: 'timer', timer: { rules, unit: 'a.service' }, relations: noDependencies, ...lists })
   run.start(() => true)
   return { run, started }
 }

@@ -5,7 +5,7 @@ import { timerMsMax } from '@cluster/prelude/system'
 import type { UnitDefinition } from '@cluster/unit-manager'
 import { initialSavedState, type SavedUnitState } from './saved-state.ts'
 import { nextElapse } from './timer-machine.ts'
-import { type ControllerDeps, msSinceBoot, newInvocationId, type UnitController } from './unit-controller.ts'
+import { msSinceBoot, newInvocationId, type UnitController, type UnitControllerDeps } from './unit-controller.ts'
 
 export type TimerController = UnitController & {
   /** Reports that a unit has ended. If this timer activated it, the timer is armed again. */
@@ -14,7 +14,7 @@ export type TimerController = UnitController & {
   readonly resume: () => void
 }
 
-export type TimerControllerDeps = ControllerDeps & {
+export type TimerControllerDeps = UnitControllerDeps & {
   /** When the supervisor started, in ms since boot. `OnStartupSec=` counts from here. */
   readonly startupMs: number
   readonly random: Random

@@ -1,6 +1,6 @@
 /** The interface that the supervisor uses for the type-specific part of a unit: a service, a timer or a target. */
 import { randomBytes } from 'node:crypto'
-import type { StateChange, UnitDefinition, UnitRuntimeState } from '@cluster/unit-manager'
+import type { ActiveStateChange, UnitDefinition, UnitRuntimeState } from '@cluster/unit-manager'
 import type { SavedUnitState } from './saved-state.ts'
 import type { UnitLog } from './unit-log.ts'
 
@@ -27,7 +27,7 @@ export type UnitController = {
 }
 
 /** The unit's name and log, and the callbacks through which a `UnitController` reports to the supervisor. */
-export type ControllerDeps = {
+export type UnitControllerDeps = {
   readonly name: string
   readonly log: UnitLog
   /**
@@ -35,7 +35,7 @@ export type ControllerDeps = {
    *
    * @param isWholeRun true if the invocation started and ended within this one change
    */
-  readonly onChange: (change: StateChange, isWholeRun?: boolean) => void
+  readonly onChange: (change: ActiveStateChange, isWholeRun?: boolean) => void
   /** Reports a change that does not affect jobs, such as a timer's SubState. */
   readonly onDetail: () => void
 }

@@ -1,5 +1,5 @@
 /** Builds the dependency graph of a supervisor's units, including the reverse dependencies from `[Install]`. */
-import { noRelations, type UnitDefinition, type UnitGraph } from '@cluster/unit-manager'
+import { noDependencies, type UnitDefinition, type UnitGraph } from '@cluster/unit-manager'
 
 /** @param definitions of all units; `undefined` for one that does not load */
 export function buildUnitGraph(definitions: ReadonlyMap<string, UnitDefinition | undefined>): UnitGraph {
@@ -8,7 +8,7 @@ export function buildUnitGraph(definitions: ReadonlyMap<string, UnitDefinition |
   return new Map(
     Array.from(definitions, ([name, definition]) => {
       // Keep a unit that failed to load in the graph, so that its dependents are refused with its load error.
-      if (definition === undefined) return [name, noRelations]
+      if (definition === undefined) return [name, noDependencies]
       const { relations } = definition
       return [
         name,

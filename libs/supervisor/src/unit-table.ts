@@ -8,12 +8,12 @@ import type { Logger, Random } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import type { Environment } from '@cluster/unit-file'
 import {
+  type ActiveStateChange,
   createFencer,
   createJobQueue,
   type Fencer,
   hasEnded,
   type JobQueue,
-  type StateChange,
   triggerNotLoadedMessage,
   type UnitDefinition,
   type UnitGraph,
@@ -28,11 +28,11 @@ import { initialSavedState, writeSavedState } from './saved-state.ts'
 import { createServiceController, type ServiceController } from './service-controller.ts'
 import { createTargetController } from './target-controller.ts'
 import { createTimerController, type TimerController } from './timer-controller.ts'
-import { type ControllerDeps, msSinceBoot, type UnitController } from './unit-controller.ts'
+import { msSinceBoot, type UnitController, type UnitControllerDeps } from './unit-controller.ts'
 import { buildUnitGraph } from './unit-graph.ts'
 import { createUnitLog, type UnitLog } from './unit-log.ts'
 
-export type Unit = {
+export type SupervisedUnit = {
   readonly name: string
   /** The hash of the unit file on disk, which may be newer than the version loaded at the last daemon-reload. */
   fileHash?: string | undefined
@@ -48,14 +48,14 @@ export type Unit = {
   readonly run: UnitController | ServiceController | TimerController
 }
 
-type Units = ReadonlyMap<string, Unit>
+type Units = ReadonlyMap<string, SupervisedUnit>
 
 export type UnitTable = {
-  readonly units: Map<string, Unit>
+  readonly units: Map<string, SupervisedUnit>
   readonly jobs: JobQueue
   readonly fencer: Fencer
   /** Returns the unit of that name, adding it if it is new. */
-  readonly unitOf: (name: string) => Unit
+  readonly unitOf: (name: string) => SupervisedUnit
   readonly activeStateOf: (name: string) => string
   /** Rebuilds the dependency graph after units were read or removed. */
   readonly updateGraph: () => void
@@ -73,7 +73,7 @@ export type UnitTableOptions = {
 export function createUnitTable(options: UnitTableOptions): UnitTable {
   const { directory, log, random, announce } = options
   const startupMs = msSinceBoot()
-  const units = new Map<string, Unit>()
+  const units = new Map<string, SupervisedUnit>()
   let graph: UnitGraph = new Map()
   const jobs = createJobQueue({
     graph: () => graph,
@@ -92,11 +92,11 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
   })
   const fencer = createUnitFencer({ jobs, unitOf, activeStateOf })
 
-  function unitOf(name: string): Unit {
+  function unitOf(name: string): SupervisedUnit {
     const known = units.get(name)
     if (known !== undefined) return known
     const unitLog = createUnitLog(directory, name, () => unit.run.details().invocationId, log)
-    const context: ControllerDeps = {
+    const context: UnitControllerDeps = {
       name,
       log: unitLog,
       onChange: (change, isWholeRun) => changed(unit, change, isWholeRun),
@@ -105,12 +105,12 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
         announce([name])
       },
     }
-    const unit: Unit = { name, log: unitLog, run: createRun(context) }
+    const unit: SupervisedUnit = { name, log: unitLog, run: createRun(context) }
     units.set(name, unit)
     return unit
   }
 
-  function createRun(context: ControllerDeps): Unit['run'] {
+  function createRun(context: UnitControllerDeps): SupervisedUnit['run'] {
     const { name } = context
     switch (unitTypeOf(name)) {
       case 'service':
@@ -143,7 +143,7 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
   /**
    * Handles a state change: triggers `OnFailure=`, `OnSuccess=` and timers, notifies the managers, and completes jobs.
    */
-  function changed(unit: Unit, change: StateChange, isWholeRun = false): void {
+  function changed(unit: SupervisedUnit, change: ActiveStateChange, isWholeRun = false): void {
     const { name } = unit
     const { was, is, hasFailed } = change
     if (isWholeRun || (hasEnded(was) && !hasEnded(is))) unit.leftInactiveMs = msSinceBoot()
@@ -161,7 +161,7 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
   }
 
   /** Executes a start job. */
-  function start(unit: Unit): void {
+  function start(unit: SupervisedUnit): void {
     const { name } = unit
     const definition = unit.read?.definition
     if (definition === undefined) return void jobs.finish(name, 'invalid')
@@ -223,14 +223,17 @@ function problemOf(units: Units, name: string): string | undefined {
   return read.definition === undefined ? read.problem : undefined
 }
 
-export function requireStartable(units: Units, name: string): Unit {
+export function requireStartable(units: Units, name: string): SupervisedUnit {
   const unit = units.get(name)
   if (unit === undefined) throw unitRefusedError(`Unit ${name} not found.`, 'load the unit first')
   if (unit.read === undefined) throw unitRefusedError(`start of ${name}: its file was not read yet`, 'reload first')
   return unit
 }
 
-function saveState({ name, run, leftInactiveMs, enteredInactiveMs }: Unit, { directory, log }: UnitTableOptions): void {
+function saveState(
+  { name, run, leftInactiveMs, enteredInactiveMs }: SupervisedUnit,
+  { directory, log }: UnitTableOptions,
+): void {
   try {
     writeSavedState(directory, name, { ...initialSavedState, ...run.savedState(), leftInactiveMs, enteredInactiveMs })
   } catch (error) {
@@ -240,7 +243,7 @@ function saveState({ name, run, leftInactiveMs, enteredInactiveMs }: Unit, { dir
 }
 
 export function getUnitRuntimeState(
-  { name, run, read, readHash, fileHash, fileProblem, unmetCondition: unmet }: Unit,
+  { name, run, read, readHash, fileHash, fileProblem, unmetCondition: unmet }: SupervisedUnit,
   { jobs, fencer }: UnitTable,
 ): UnitRuntimeState {
   return {

@@ -58,9 +58,9 @@ const changeSchema = v.object({ changed: v.array(v.string()) })
 const answerSchema = v.union([changeSchema, replySchema])
 
 export type SupervisorSettings = v.InferOutput<typeof settingsSchema>
-export type RequestBody = v.InferOutput<typeof requestSchema>['body']
-export type Reply = v.InferOutput<typeof replySchema>
-export type WireError = NonNullable<Reply['error']>
+export type SupervisorRequest = v.InferOutput<typeof requestSchema>['body']
+export type SupervisorReply = v.InferOutput<typeof replySchema>
+export type WireError = NonNullable<SupervisorReply['error']>
 
 /** Parses a line from a client (unit manager). Returns undefined if it is not a valid request. */
 export const parseRequest = (line: string) => tryParseJson(requestSchema, line)

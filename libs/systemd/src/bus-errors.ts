@@ -38,7 +38,7 @@ export function fromDbusErrorReply(what: string, { name, text }: { name: string;
 }
 
 /** The error for a masked unit name, worded like systemd's. */
-export const maskedError = (what: string, name: string, path: string): SystemdError =>
+export const unitMaskedError = (what: string, name: string, path: string): SystemdError =>
   new SystemdError('systemd/refused', `${what}: Unit ${name} is masked.`, {
     hint: `${path} does that; run "systemctl unmask ${name}" on the machine`,
   })

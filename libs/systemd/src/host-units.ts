@@ -10,8 +10,8 @@ import { parseEnvAssignments } from '@cluster/unit-file'
 import {
   type HostUnit,
   type HostUnitFile,
-  restoreSubmittedUnit,
   SystemdError,
+  stripLocalUnitEdits,
   withContainerCleanup,
 } from '@cluster/unit-manager'
 
@@ -67,7 +67,7 @@ export async function readHostUnits(names: readonly string[]): Promise<readonly 
 /** Reads a unit file without the lines that fleetd adds locally. */
 const readUnitFile = async (path: string): Promise<HostUnitFile> => ({
   path,
-  text: Buffer.from(restoreSubmittedUnit(await readFile(path))).toString('utf8'),
+  text: Buffer.from(stripLocalUnitEdits(await readFile(path))).toString('utf8'),
   isPrivate: ((await stat(path)).mode & 0o004) === 0,
 })
 

@@ -1,7 +1,7 @@
 /** Detects host units that have the same name as one of ours. */
 import { join } from 'node:path'
 import { unitNameTakenError } from '@cluster/unit-manager'
-import { maskedError } from './bus-errors.ts'
+import { unitMaskedError } from './bus-errors.ts'
 import { findHostUnitFile, isImplicitSlice, resolveSymlinks } from './host-unit-files.ts'
 import { isActiveWithoutUnitFile } from './systemd-bus.ts'
 import type { SystemdClient } from './systemd-client.ts'
@@ -25,7 +25,7 @@ export function createNameConflictChecker(directory: string, { folders, connecti
    */
   async function requireFree(name: string, unitName: string): Promise<void> {
     const owner = await findHostUnitFile(name, { folders: folders(), ownPath: realPathOf(unitName) })
-    if (owner?.isMask === true) throw maskedError(`load of ${unitName}`, name, owner.path)
+    if (owner?.isMask === true) throw unitMaskedError(`load of ${unitName}`, name, owner.path)
     if (owner !== undefined) throw unitNameTakenError(name, owner.path)
     if (!isImplicitSlice(name) && (await isActiveWithoutUnitFile(connection(), name)))
       throw unitNameTakenError(name, undefined)

@@ -5,7 +5,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import type { Clock, Logger } from '@cluster/prelude'
 import { containerStopScript, restartPolicyRecordDirectory } from '@cluster/unit-manager'
-import { type RunCommand, runAsTransientUnit } from './run-as-unit.ts'
+import { type CommandRunner, runAsTransientUnit } from './run-as-unit.ts'
 
 export type OrphanedContainerOptions = {
   /** The directory with one file per unit: a boot ID and the container client. Default: `restartPolicyRecordDirectory`. */
@@ -13,7 +13,7 @@ export type OrphanedContainerOptions = {
   readonly bootId: string
   readonly clock: Clock
   readonly log: Logger
-  readonly run?: RunCommand
+  readonly run?: CommandRunner
 }
 
 /** docker may start some time after this process, so retry for a minute. */

@@ -6,10 +6,10 @@
 import type { Logger } from '@cluster/prelude'
 import { findContainerRunCommands, readOptionsOrEmpty } from '@cluster/unit-file'
 import { canPrePull } from '@cluster/unit-manager'
-import { type RunCommand, runAsTransientUnit } from './run-as-unit.ts'
+import { type CommandRunner, runAsTransientUnit } from './run-as-unit.ts'
 
 /** Returns a function that takes a unit file's text and queues its pulls. They run in the background, one at a time. */
-export function createImagePuller(log: Logger, run: RunCommand = runAsTransientUnit): (text: string) => void {
+export function createImagePuller(log: Logger, run: CommandRunner = runAsTransientUnit): (text: string) => void {
   const wanted = new Set<string>()
   let last: Promise<void> = Promise.resolve()
   return (text) => {

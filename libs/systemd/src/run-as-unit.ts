@@ -5,12 +5,12 @@
 import { execFile } from 'node:child_process'
 
 /** Resolves to undefined on success, and to the error output on failure. */
-export type RunCommand = (argv: readonly string[]) => Promise<string | undefined>
+export type CommandRunner = (argv: readonly string[]) => Promise<string | undefined>
 
 /** One hour, because the command may pull a container image of several gigabytes. */
 const timeoutMs = 3_600_000
 
-export const runAsTransientUnit: RunCommand = (argv) =>
+export const runAsTransientUnit: CommandRunner = (argv) =>
   new Promise((resolve) => {
     // Escape `$`, which systemd would expand as a variable.
     const escaped = argv.map((word) => word.replaceAll('$', '$$$$'))

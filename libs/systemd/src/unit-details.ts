@@ -13,7 +13,7 @@ import type { BusConnection } from './bus.ts'
 import { unitObjectPath, unitOfObjectPath } from './object-path.ts'
 import { dbusArrayItems, listUnits, readProperty, unitInterface } from './systemd-bus.ts'
 import {
-  controlCommandKeys,
+  controlExecKeys,
   dbusInterfaceByUnitType,
   findFailedExecCommand,
   findUnmetCondition,
@@ -78,7 +78,7 @@ export function createFailureDetailReader(connection: () => BusConnection): (uni
       const exit = findFailedExecCommand('ExecStart', await ofType(unit, 'ExecStart'))
       return exit?.command?.index === 0 ? undefined : exit
     }
-    for (const key of controlCommandKeys) {
+    for (const key of controlExecKeys) {
       const exit = findFailedExecCommand(key, await ofType(unit, key))
       if (exit !== undefined) return exit
     }

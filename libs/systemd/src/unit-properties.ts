@@ -6,8 +6,8 @@
 
 import {
   hasEnded,
+  isImagePullCommand,
   isTerminationSignal,
-  pullsImage,
   type UnitExit,
   type UnitRuntimeState,
   unitTypeOf,
@@ -22,7 +22,7 @@ export type Properties = Readonly<Record<string, unknown>>
 /**
  * The properties of `org.freedesktop.systemd1.Unit` that we read besides the states. Times are monotonic microseconds.
  */
-export const unitProperties = [
+export const unitPropertyNames = [
   'InvocationID',
   'ConditionResult',
   'ConditionTimestampMonotonic',
@@ -34,7 +34,7 @@ export const unitProperties = [
 ] as const
 
 /** The properties of `org.freedesktop.systemd1.Service` that we read besides `Result`. */
-export const serviceProperties = [
+export const servicePropertyNames = [
   'MainPID',
   'ControlPID',
   'ExecMainStartTimestampMonotonic',
@@ -116,13 +116,7 @@ function wasStopped(name: string, properties: Properties, exit: UnitExit | undef
 }
 
 /** The control commands whose failure can become the result of a service, in execution order. */
-export const controlCommandKeys = [
-  'ExecCondition',
-  'ExecStartPre',
-  'ExecStartPost',
-  'ExecStop',
-  'ExecStopPost',
-] as const
+export const controlExecKeys = ['ExecCondition', 'ExecStartPre', 'ExecStartPost', 'ExecStop', 'ExecStopPost'] as const
 
 /** Whether the process exited with status 0, or was terminated by SIGHUP, SIGINT or SIGTERM. */
 const isClean = (exit: UnitExit): boolean =>
@@ -150,7 +144,9 @@ export function findFailedExecCommand(key: string, value: unknown): UnitExit | u
 export const isPullingImage = (value: unknown): boolean =>
   dbusArrayItems(value).some((command) => {
     const [, argv, , , , , endedAt, pid] = dbusArrayItems(command)
-    return pullsImage(dbusArrayItems(argv).join(' ')) && propertyAsNumber(pid) > 0 && propertyAsNumber(endedAt) === 0
+    return (
+      isImagePullCommand(dbusArrayItems(argv).join(' ')) && propertyAsNumber(pid) > 0 && propertyAsNumber(endedAt) === 0
+    )
   })
 
 /**

@@ -10,8 +10,8 @@ import {
   normalizeProperty,
   propertyAsNumber,
   propertyAsString,
-  serviceProperties,
-  unitProperties,
+  servicePropertyNames,
+  unitPropertyNames,
 } from './unit-properties.ts'
 import { applyProperties, createWatchedUnit, inactiveUnitState, type WatchedUnit } from './watched-unit.ts'
 
@@ -122,13 +122,13 @@ export function createUnitReader(options: UnitReaderOptions) {
   async function readRun(unit: WatchedUnit): Promise<Record<string, unknown>> {
     const hasResult = dbusInterfaceByUnitType.has(unitTypeOf(unit.name))
     const ofItsType =
-      unitTypeOf(unit.name) === 'service' ? ['Result', ...serviceProperties] : hasResult ? ['Result'] : []
+      unitTypeOf(unit.name) === 'service' ? ['Result', ...servicePropertyNames] : hasResult ? ['Result'] : []
     const values = await Promise.all([
-      ...unitProperties.map((key) => ofUnit(unit, key)),
+      ...unitPropertyNames.map((key) => ofUnit(unit, key)),
       ...ofItsType.map((key) => ofType(unit, key)),
     ])
     return Object.fromEntries(
-      [...unitProperties, ...ofItsType].map((key, index) => [key, normalizeProperty(key, values[index])]),
+      [...unitPropertyNames, ...ofItsType].map((key, index) => [key, normalizeProperty(key, values[index])]),
     )
   }
 

@@ -6,8 +6,8 @@ import {
   normalizeProperty,
   type Properties,
   propertyAsString,
-  serviceProperties,
-  unitProperties,
+  servicePropertyNames,
+  unitPropertyNames,
   unitRuntimeFromProperties,
 } from './unit-properties.ts'
 
@@ -55,8 +55,8 @@ const trackedProperties: ReadonlySet<string> = new Set([
   'ActiveState',
   'SubState',
   'Result',
-  ...unitProperties,
-  ...serviceProperties,
+  ...unitPropertyNames,
+  ...servicePropertyNames,
 ])
 
 export const createWatchedUnit = (name: string): WatchedUnit => ({

@@ -19,14 +19,14 @@ export type TestCluster = Omit<testing.TestCluster, 'machine' | 'machines'> & {
   readonly machines: readonly TestMachine[]
   readonly machine: (index: number) => TestMachine
   /** A request to the API of one machine (default: the first). */
-  readonly ask: (method: string, target: string, body?: unknown, machine?: TestMachine) => Promise<Answer>
-  readonly put: (unit: string, text: string, targetState?: string) => Promise<Answer>
+  readonly ask: (method: string, target: string, body?: unknown, machine?: TestMachine) => Promise<ApiResponse>
+  readonly put: (unit: string, text: string, targetState?: string) => Promise<ApiResponse>
   /** Value of a key under fleet's prefix. */
   readonly value: (key: string) => Promise<string | undefined>
   readonly keys: () => Promise<readonly string[]>
 }
 
-export type Answer = {
+export type ApiResponse = {
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
   readonly json: Json
@@ -35,7 +35,7 @@ export type Answer = {
 // A loosely typed JSON response body, so that tests can read any field.
 export type Json = Readonly<Record<string, unknown>>
 
-export const idOf = testing.testMachineId
+export const machineIdAt = testing.testMachineId
 
 export type TestClusterOptions = {
   readonly size?: number
@@ -61,10 +61,12 @@ export async function startCluster({
       return found
     },
     async ask(method, target, body, machine = cluster.machine(0)) {
-      return readAnswer(await base.wait(Promise.resolve(machine.fleet().api(requestOf(method, target, body)))))
+      return readApiResponse(
+        await base.wait(Promise.resolve(machine.fleet().api(createApiRequest(method, target, body)))),
+      )
     },
     put: (unit, text, targetState = 'launched') =>
-      cluster.ask('PUT', `/fleet/v1/units/${unit}`, { options: optionsOf(text), desiredState: targetState }),
+      cluster.ask('PUT', `/fleet/v1/units/${unit}`, { options: parseUnitOptions(text), desiredState: targetState }),
     value: async (key) => (await base.store.get(`/_coreos.com/fleet/${key}`))?.value,
     keys: async () => (await base.store.range('/_coreos.com/fleet')).entries.map(({ key }) => key.slice(19)),
   }
@@ -88,7 +90,7 @@ export function createMachine(options: testing.TestMachineOptions): TestMachine 
 }
 
 function fakePorts(index: number): Pick<testing.TestMachineOptions, 'ports'> & { readonly recorded: Recorded } {
-  const id = idOf(index)
+  const id = machineIdAt(index)
   const audited: AuditEntry[] = []
   const storeMembers = ['a1', 'b2', 'c3'].map((member, at) => storeMember(member, { leads: at === 0 }))
   const storeRefusals: Error[] = []
@@ -120,7 +122,7 @@ function fakePorts(index: number): Pick<testing.TestMachineOptions, 'ports'> & {
   return { ports, recorded: { audited, storeMembers, storeRefusals } }
 }
 
-export function requestOf(
+export function createApiRequest(
   method: string,
   target: string,
   body?: unknown,
@@ -142,7 +144,7 @@ export function requestOf(
   }
 }
 
-export async function readAnswer({ status, headers = [], body = '' }: HttpResponse): Promise<Answer> {
+export async function readApiResponse({ status, headers = [], body = '' }: HttpResponse): Promise<ApiResponse> {
   let text = ''
   if (typeof body === 'string') text = body
   else if (body instanceof Uint8Array) text = new TextDecoder().decode(body)
@@ -157,7 +159,7 @@ export async function readAnswer({ status, headers = [], body = '' }: HttpRespon
 }
 
 /** Converts the text of a unit file to the API's list of options (section, name, value). */
-export function optionsOf(text: string): readonly { section: string; name: string; value: string }[] {
+export function parseUnitOptions(text: string): readonly { section: string; name: string; value: string }[] {
   let section = ''
   return text.split('\n').flatMap((line) => {
     const header = /^\[(.*)\]$/.exec(line)
@@ -170,5 +172,5 @@ export function optionsOf(text: string): readonly { section: string; name: strin
   })
 }
 
-export const service = (...fleet: readonly string[]): string =>
+export const sleepServiceText = (...fleet: readonly string[]): string =>
   ['[Service]', 'ExecStart=/bin/sleep infinity', ...(fleet.length === 0 ? [] : ['[X-Fleet]', ...fleet])].join('\n')

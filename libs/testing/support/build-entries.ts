@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 
-export type Built = AsyncDisposable & { readonly directory: string; readonly file: (name: string) => string }
+export type BuiltEntries = AsyncDisposable & { readonly directory: string; readonly file: (name: string) => string }
 
 /** Bundles `entries`, which maps each output name to a path relative to `test`, the test's `import.meta.url`. */
-export async function buildEntries(test: string, entries: Readonly<Record<string, string>>): Promise<Built> {
+export async function buildEntries(test: string, entries: Readonly<Record<string, string>>): Promise<BuiltEntries> {
   const directory = await mkdtemp(join(tmpdir(), 'entries-'))
   await build({
     entryPoints: Object.fromEntries(

@@ -13,7 +13,7 @@ const binary = process.env['CLUSTER_ETCD'] ?? 'etcd'
  * Why tests with a real etcd are skipped, or `undefined` if they run. If `CLUSTER_ETCD` names a binary that does not
  * run, the tests fail instead of being skipped.
  */
-export function whyWithoutEtcd(): string | undefined {
+export function etcdSkipReason(): string | undefined {
   if (process.env['CLUSTER_ETCD'] !== undefined) return undefined
   return spawnSync(binary, ['--version']).error === undefined
     ? undefined

@@ -4,14 +4,7 @@
  */
 
 import { createHash } from 'node:crypto'
-import {
-  type Authority,
-  type Certificate,
-  computeKeyIdentifier,
-  PkiError,
-  readRequest,
-  signRequest,
-} from '@cluster/pki'
+import { type Authority, type Certificate, computeKeyIdentifier, PkiError, readCsr, signCsr } from '@cluster/pki'
 import { type CertificateLedger, certificateKeyId } from './ledger.ts'
 import { verifyJoinSecret } from './token.ts'
 
@@ -38,7 +31,7 @@ export async function admitMachine(
   const claims = verifyJoinSecret(signer, secret)
   if (claims === undefined) throw refusal('the token is not of this cluster', 'make a new one')
   if (claims.expiresAtMs < now.getTime()) throw refusal('the token has expired', 'make a new one')
-  const request = readRequest(input.request)
+  const request = readCsr(input.request)
   const keyId = computeKeyIdentifier(request.publicKey)
   const replace = `join by the line of "fleetctl token create --replace ${machine}"`
   if ((await ledger.revokedKeyIds()).has(keyId))
@@ -60,7 +53,7 @@ export async function admitMachine(
       : refusal('the token is for another machine, or has been used', 'make a new one')
   }
   return await ledger.add(
-    await signRequest(signer, request, { profile: claims.role, subject: machine, names, lifetimeMs, now }),
+    await signCsr(signer, request, { profile: claims.role, subject: machine, names, lifetimeMs, now }),
   )
 }
 

@@ -14,7 +14,7 @@ export {
   type MachineCertificateReport,
 } from './cluster-authority.ts'
 export type { MachineCertificate } from './ledger.ts'
-export { type RotationOptions, waitForRevocation } from './revocation.ts'
+export { type CaWaitOptions, waitForRevocation } from './revocation.ts'
 export { type RotationEvent, rotateClusterAuthority } from './rotation.ts'
 
 // Joining a machine to the cluster with a token.

@@ -12,7 +12,7 @@ import type { Clock } from '@cluster/prelude'
 import { type CertificateLedger, certificateKeyId } from './ledger.ts'
 import type { MachineCredentialStorage } from './storage.ts'
 
-export type RotationOptions = {
+export type CaWaitOptions = {
   /** The credentials of the machine that has the CA. */
   readonly storage: Pick<MachineCredentialStorage, 'read'>
   readonly timeoutMs: number
@@ -55,7 +55,7 @@ export async function buildRevocationLists(
  */
 export async function waitForRevocation(
   { serial, notAfter }: Certificate,
-  { storage, timeoutMs, clock, signal }: RotationOptions,
+  { storage, timeoutMs, clock, signal }: CaWaitOptions,
 ): Promise<boolean> {
   const deadlineMs = clock.monotonicMs() + timeoutMs
   // An expired certificate is never put on a CRL.

@@ -1,7 +1,7 @@
 /** The operator's side of a CA rotation. The trust manager on the CA's machine takes the steps. */
 import type { CaRotationStatus, ClusterAuthority } from './cluster-authority.ts'
 import type { MachineCertificate } from './ledger.ts'
-import type { RotationOptions } from './revocation.ts'
+import type { CaWaitOptions } from './revocation.ts'
 
 /** The progress of `rotateClusterAuthority`. The last event is `finished` or `unfinished`. */
 export type RotationEvent =
@@ -16,7 +16,7 @@ const pollIntervalMs = 200
 /** Begins a rotation unless one is in progress, and reports its steps until this machine trusts only the new CA. */
 export async function* rotateClusterAuthority(
   authority: ClusterAuthority,
-  { storage, timeoutMs, clock, signal }: RotationOptions,
+  { storage, timeoutMs, clock, signal }: CaWaitOptions,
 ): AsyncGenerator<RotationEvent> {
   const deadlineMs = clock.monotonicMs() + timeoutMs
   await authority.beginRotation()

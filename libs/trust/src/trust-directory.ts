@@ -5,8 +5,8 @@ import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import {
+  createCsr,
   createKey,
-  createRequest,
   readCertificate,
   readCertificateRole,
   readCertificates,
@@ -68,7 +68,7 @@ export async function createMachineCsr(machine: string, { keyFile }: TrustDirect
   ensureDirectory(dirname(keyFile), 0o700)
   if (!existsSync(keyFile)) await writeFileAtomic(keyFile, renderKey(await createKey()), { mode: 0o600 })
   const keyText = await readFile(keyFile, 'utf8')
-  const { pem } = await createRequest({ subject: machine, key: await readKey(keyText) })
+  const { pem } = await createCsr({ subject: machine, key: await readKey(keyText) })
   return { keyText, request: pem }
 }
 

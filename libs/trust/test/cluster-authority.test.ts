@@ -1,7 +1,7 @@
 import { copyFile, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { check, createKey, createRequest, joinPem, type RevocationList, readCertificateRole } from '@cluster/pki'
+import { check, createCsr, createKey, joinPem, type RevocationList, readCertificateRole } from '@cluster/pki'
 import {
   applyTrustUpdate,
   type ClusterAuthority,
@@ -30,7 +30,7 @@ const secretFor = async (machine: string, date = now): Promise<string> =>
   readJoinToken(authority.createToken(url, dayMs, date, 'agent', await authority.bindingOf(machine))).secret
 async function requestOf(machine: string) {
   const key = await createKey()
-  return { machine, request: (await createRequest({ subject: 'whatever', key, names: ['bank.example'] })).pem }
+  return { machine, request: (await createCsr({ subject: 'whatever', key, names: ['bank.example'] })).pem }
 }
 const join1 = (asked: { machine: string; request: string }, secret = readJoinToken(tokenAt()).secret, date = now) =>
   authority.admit({ ...asked, secret, names: ['10.0.0.12'], lifetimeMs: 30 * dayMs, now: date })

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { HttpRequest } from '@cluster/http'
-import { createKey, createRequest, readCertificate, readCertificateRole } from '@cluster/pki'
+import { createCsr, createKey, readCertificate, readCertificateRole } from '@cluster/pki'
 import { createJoinHandler, readJoinToken, type TrustAuditEntry } from '@cluster/trust'
 import { createClusterAuthority } from '@cluster/trust/files'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -19,7 +19,7 @@ beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'join-port-'))
   const authority = await createClusterAuthority(join(folder, 'authority'))
   secret = readJoinToken(authority.createToken('https://10.0.0.11:2381', 60_000)).secret
-  request = (await createRequest({ subject: 'root', key: await createKey(), names: ['10.0.0.11'] })).pem
+  request = (await createCsr({ subject: 'root', key: await createKey(), names: ['10.0.0.11'] })).pem
   const storage = { read: async (part: string) => `the ${part}` }
   const answer = createJoinHandler({
     authority,

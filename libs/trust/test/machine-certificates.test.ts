@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createKey, createRequest, joinPem } from '@cluster/pki'
+import { createCsr, createKey, joinPem } from '@cluster/pki'
 import { systemClock } from '@cluster/prelude/system'
 import { createModelKv } from '@cluster/testing'
 import { listCertificateExpiries, readJoinToken } from '@cluster/trust'
@@ -19,7 +19,7 @@ it('leaves out machines that were revoked, also by a CA that has since been remo
   ]
   for (const [machine, by] of Object.entries({ own: authority, away: authority, revoked: authority, old: former })) {
     const { secret } = readJoinToken(by.createToken('https://10.0.0.1:2381', lifetimeMs))
-    const request = (await createRequest({ subject: machine, key: await createKey() })).pem
+    const request = (await createCsr({ subject: machine, key: await createKey() })).pem
     const { pem } = await by.admit({ secret, request, machine, names: ['10.0.0.1'], lifetimeMs })
     if (machine === 'own') writeFileSync(files.certFile, pem)
     else await kv.put(`${prefix}/machines/${machine}`, pem)

@@ -89,13 +89,13 @@ export { type KnownOption, knownOption, knownOptions } from './syntax/known-opti
 export { splitWords } from './syntax/words.ts'
 export { findDropIns } from './systemd/drop-ins.ts'
 export type { UnitCondition, UnitEnvironmentFile } from './systemd/evaluate-unit.ts'
-export { mapUnitFiles } from './systemd/find-unit.ts'
+export { indexUnitFiles } from './systemd/find-unit.ts'
 export { readSections, type SystemdAssignment } from './systemd/read-systemd.ts'
 export { systemSearchPath, type UnitSearchPath } from './systemd/unit-search-path.ts'
 export { type ContainerRunCommand, containerRunOptionValue, findContainerRunCommands } from './values/container-run.ts'
 export {
-  commandArguments,
   type Environment,
+  expandCommandArguments,
   mergeEnvironments,
   parseEnvAssignments,
   parseEnvironmentFile,

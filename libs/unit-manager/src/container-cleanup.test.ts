@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { restoreSubmittedUnit, withContainerCleanup } from './container-cleanup.ts'
+import { stripLocalUnitEdits, withContainerCleanup } from './container-cleanup.ts'
 
 const label = '--label=fleet.unit=a_x2db.service'
 
@@ -7,7 +7,7 @@ const label = '--label=fleet.unit=a_x2db.service'
 function guarded(lines: string): string {
   const text = `[Service]\n${lines}\n`
   const file = withContainerCleanup('a\\x2db.service', text)
-  expect(Buffer.from(restoreSubmittedUnit(Buffer.from(file))).toString()).toBe(text)
+  expect(Buffer.from(stripLocalUnitEdits(Buffer.from(file))).toString()).toBe(text)
   return file
 }
 

@@ -7,7 +7,7 @@
  * stopped only after that command.
  */
 import { containerRunOptionValue, findContainerRunCommands, readOptions } from '@cluster/unit-file'
-import { prePullLines } from './image-pull.ts'
+import { imagePullUnitLines } from './image-pull.ts'
 
 /** The comment that starts each block of settings that a unit manager appends to its local copy of a unit file. */
 export const appendedBlockMarker = '\n# Added on this machine: '
@@ -46,14 +46,14 @@ export function withContainerCleanup(unit: string, text: string): string {
     commands.push(line.replaceAll('\\\n', ' '))
     return line.replace(makesContainer, `$& --label=fleet.unit=${label}`)
   })
-  const lines = [...prePullLines(options.value), ...cleanupLines(label, commands)]
+  const lines = [...imagePullUnitLines(options.value), ...cleanupLines(label, commands)]
   // Skip a rewrite that cannot be undone exactly: the unit's hash is later computed from the restored original.
   if (lines.length === 0 || labelled.replace(addedLabel, '') !== text) return text
   return `${labelled}${heading}[Service]\n${lines.join('\n')}\n`
 }
 
 /** Restores the original bytes of a unit file by removing the labels and blocks that this machine added. */
-export function restoreSubmittedUnit(file: Uint8Array): Uint8Array {
+export function stripLocalUnitEdits(file: Uint8Array): Uint8Array {
   const bytes = Buffer.from(file.buffer, file.byteOffset, file.byteLength)
   const at = bytes.indexOf(appendedBlockMarker)
   if (!bytes.includes(heading)) return at === -1 ? file : file.subarray(0, at)

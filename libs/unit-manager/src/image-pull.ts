@@ -5,7 +5,8 @@
 import { type ContainerRunCommand, findContainerRunCommands, type UnitOption } from '@cluster/unit-file'
 
 /** Whether a command line fetches an image. */
-export const pullsImage = (command: string): boolean => /\b(?:docker|podman|nerdctl) +(?:image +)?pull /.test(command)
+export const isImagePullCommand = (command: string): boolean =>
+  /\b(?:docker|podman|nerdctl) +(?:image +)?pull /.test(command)
 
 /** Whether a plain `pull IMAGE` fetches the same image that this `run` command would fetch. */
 export function canPrePull({ image, options }: ContainerRunCommand): boolean {
@@ -23,7 +24,7 @@ const pullTimeoutSeconds = 3600
 /**
  * The `[Service]` lines that pull the image. Empty if the unit pulls it itself or `ExecStart=` is not a plain `run`.
  */
-export function prePullLines(options: readonly UnitOption[]): readonly string[] {
+export function imagePullUnitLines(options: readonly UnitOption[]): readonly string[] {
   const values = (key: RegExp): readonly string[] =>
     options.flatMap(({ section, name, value }) => (section === 'Service' && key.test(name) ? [value] : []))
   const [start = '', ...others] = values(/^ExecStart$/)
@@ -32,7 +33,7 @@ export function prePullLines(options: readonly UnitOption[]): readonly string[] 
   const canAskForTime = values(/^NotifyAccess$/).at(-1) === 'all'
   const limit = values(/^Timeout(?:Start)?Sec$/).at(-1)
   const isLimited = !canAskForTime && !['0', 'infinity', undefined].includes(limit)
-  if (isLimited || values(/^ExecStartPre$/).some(pullsImage)) return []
+  if (isLimited || values(/^ExecStartPre$/).some(isImagePullCommand)) return []
   const { client, image } = run
   const script = [
     // If the client is missing, succeed here, so that the failure is reported for the unit's own `ExecStart=`.

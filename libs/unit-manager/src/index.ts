@@ -32,17 +32,17 @@ export {
   appendedBlockMarker,
   containerStopScript,
   restartPolicyRecordDirectory,
-  restoreSubmittedUnit,
+  stripLocalUnitEdits,
   withContainerCleanup,
 } from './container-cleanup.ts'
-export { withContainerError } from './diagnose/container-errors.ts'
+export { explainContainerError } from './diagnose/container-errors.ts'
 export {
   dependencyFailedMessage,
   serviceAlreadyActiveMessage,
   triggerNotLoadedMessage,
 } from './diagnose/job-problem.ts'
 export { unitNameTakenError } from './errors.ts'
-export { canPrePull, pullsImage } from './image-pull.ts'
+export { canPrePull, isImagePullCommand } from './image-pull.ts'
 export { lastLogLines } from './log-tail.ts'
 export { requireManageableName, unitTypeOf } from './manageable-name.ts'
 export {
@@ -57,7 +57,7 @@ export {
 } from './rules/definition.ts'
 export { isTerminationSignal, spawnExitCodes } from './rules/exit-status.ts'
 export { createFencer, type Fencer } from './rules/fencer.ts'
-export { createJobQueue, type JobQueue, type StateChange } from './rules/job-queue.ts'
+export { type ActiveStateChange, createJobQueue, type JobQueue } from './rules/job-queue.ts'
 export {
   type ExecKey,
   type ExitStatusSet,
@@ -65,4 +65,4 @@ export {
   restartPolicies,
   type ServiceLifecycleSettings,
 } from './rules/service-rules.ts'
-export { noRelations, type UnitGraph } from './rules/transaction.ts'
+export { noDependencies, type UnitGraph } from './rules/transaction.ts'

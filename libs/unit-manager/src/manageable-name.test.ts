@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { nameProblem, requireManageableName, unitTypeOf } from './manageable-name.ts'
+import { requireManageableName, unitNameProblem, unitTypeOf } from './manageable-name.ts'
 
 it.each([
   'a.service',
@@ -13,7 +13,7 @@ it.each([
   'a@@.service',
   'a.automount',
   `${'a'.repeat(247)}.service`,
-])('%s can be managed', (name) => expect(nameProblem(name)).toBeUndefined())
+])('%s can be managed', (name) => expect(unitNameProblem(name)).toBeUndefined())
 
 it.each([
   '',
@@ -35,7 +35,7 @@ it.each([
   'a\0.service',
   `${'a'.repeat(248)}.service`,
 ])('%j cannot', (name) => {
-  expect(nameProblem(name)).toEqual(expect.any(String))
+  expect(unitNameProblem(name)).toEqual(expect.any(String))
   expect(() => requireManageableName(name)).toThrow(expect.objectContaining({ code: 'systemd/invalid-name' }))
 })
 
@@ -48,6 +48,6 @@ it('no name that can be managed leaves its folder', () =>
   fc.assert(
     fc.property(fc.string(), (text) => {
       const name = `${text}.service`
-      if (nameProblem(name) === undefined) expect(name).not.toMatch(/[/\0]/)
+      if (unitNameProblem(name) === undefined) expect(name).not.toMatch(/[/\0]/)
     }),
   ))

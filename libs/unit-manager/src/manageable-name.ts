@@ -20,7 +20,7 @@ export const unitTypeOf = (name: string): string => name.slice(name.lastIndexOf(
  * Why a name cannot be managed, or undefined when it can: wrong characters, too long, no or another type,
  * or a template without its instance.
  */
-export function nameProblem(name: string): string | undefined {
+export function unitNameProblem(name: string): string | undefined {
   if (name.length > nameLengthMax) return `is longer than ${nameLengthMax} characters`
   if (!/^[\w:.\\@-]+$/.test(name)) return 'has characters that systemd does not allow in unit names'
   const type = unitTypeOf(name)
@@ -38,7 +38,7 @@ export function nameProblem(name: string): string | undefined {
  * @throws SystemdError `systemd/invalid-name`
  */
 export function requireManageableName(name: string): void {
-  const problem = nameProblem(name)
+  const problem = unitNameProblem(name)
   if (problem === undefined) return
   throw new SystemdError('systemd/invalid-name', `unit name ${JSON.stringify(name.slice(0, 300))} ${problem}`, {
     hint: 'use a full unit name such as web.service, or web@1.service for an instance of a template',

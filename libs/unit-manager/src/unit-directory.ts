@@ -9,9 +9,9 @@ import { join } from 'node:path'
 import { ensureDirectory, isAtomicWriteTempName, writeFileAtomic } from '@cluster/fs'
 import type { Logger } from '@cluster/prelude'
 import { type AtMostOneSettings, hashRenderedUnit, readAtMostOne, readOptions } from '@cluster/unit-file'
-import { restoreSubmittedUnit, withContainerCleanup } from './container-cleanup.ts'
+import { stripLocalUnitEdits, withContainerCleanup } from './container-cleanup.ts'
 import { SystemdError } from './errors.ts'
-import { nameProblem, requireManageableName } from './manageable-name.ts'
+import { requireManageableName, unitNameProblem } from './manageable-name.ts'
 
 /** A unit file in the directory. `hash` is undefined if the file exists but cannot be read. */
 export type UnitDirectoryEntry = {
@@ -80,7 +80,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
   }
 
   function readUnit(name: string, bytes: Uint8Array): UnitDirectoryEntry | undefined {
-    const own = restoreSubmittedUnit(bytes)
+    const own = stripLocalUnitEdits(bytes)
     const options = readOptions(own)
     // Hash the stored bytes, not the parsed options: the program that wrote the file may parse differently.
     if (options.ok) return { name, hash: hashRenderedUnit(own), atMostOne: readAtMostOne(name, options.value) }
@@ -93,7 +93,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
     const candidates = new Set<string>()
     for (const name of names.sort()) {
       if (isAtomicWriteTempName(name)) continue
-      const problem = nameProblem(name)
+      const problem = unitNameProblem(name)
       if (problem === undefined) candidates.add(name)
       else reportOnce(name, problem)
     }
@@ -119,7 +119,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
     // The file may have been replaced since `lstat`: do not follow a symlink or block on a FIFO.
     const flag = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
     const bytes = await unlessMissing(file, () => readFile(file, { flag }))
-    return bytes && Buffer.from(restoreSubmittedUnit(bytes)).toString('utf8')
+    return bytes && Buffer.from(stripLocalUnitEdits(bytes)).toString('utf8')
   }
 
   async function remove(name: string): Promise<void> {

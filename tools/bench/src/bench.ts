@@ -11,7 +11,7 @@ export type BenchContext = {
 }
 
 /** The heading of a report: title, date, commit and hardware. */
-export function reportHead(title: string, nowMs: number, commit: string): string {
+export function reportHeading(title: string, nowMs: number, commit: string): string {
   const [first] = cpus()
   const machine = `${cpus().length} × ${first?.model.trim() ?? 'unknown processor'}, ${Math.round(totalmem() / 2 ** 30)} GiB, ${type()}, Node ${process.versions.node}`
   return `### ${title}, ${new Date(nowMs).toISOString().slice(0, 10)}, commit ${commit}\n\n${machine}`

@@ -3,16 +3,16 @@ import { execFileSync } from 'node:child_process'
 import { tmpdir } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { agentParts, benchAgents } from './agents/agents.ts'
-import { type BenchContext, reportHead } from './bench.ts'
+import { agentBenchCases, benchAgents } from './agents/agents.ts'
+import { type BenchContext, reportHeading } from './bench.ts'
 import { attackNames } from './hostile/attacks.ts'
 import { benchHostile } from './hostile/hostile.ts'
-import { benchKv, kvParts, kvPartsFor } from './kv/kv.ts'
+import { benchKv, kvBenchCases, kvBenchCasesFor } from './kv/kv.ts'
 import { benchSteady } from './kv/steady.ts'
-import { benchOverlay, overlayParts } from './overlay/overlay.ts'
-import { benchReaction, reactionParts } from './reaction/reaction.ts'
-import { benchScale, scaleParts } from './scale/scale.ts'
-import { benchScheduler, schedulerParts } from './scheduler/scheduler.ts'
+import { benchOverlay, overlayBenchCases } from './overlay/overlay.ts'
+import { benchReaction, reactionBenchCases } from './reaction/reaction.ts'
+import { benchScale, scaleBenchCases } from './scale/scale.ts'
+import { benchScheduler, schedulerBenchCases } from './scheduler/scheduler.ts'
 import { benchStart } from './start/start.ts'
 import { benchUnits } from './units/units.ts'
 
@@ -21,7 +21,7 @@ const usage = `usage: bench NAME [options]
 Measures one thing and prints a report in Markdown. docs/benchmarks.md has the current figures.
 
 kv         kvd and etcd 3.4 in turns: durable writes and reads through the v2 API
-  --only PART     ${kvParts.join(', ')} (repeatable; default all)
+  --only PART     ${kvBenchCases.join(', ')} (repeatable; default all)
   --rounds N      rounds for each server (5)
   --seconds N     length of a round (5)
   --connections N connections in the part "throughput" (64)
@@ -38,7 +38,7 @@ hostile    kvd while thousands of clients send without end, do not read, or leav
   --clients N     clients of each kind (5000)
   --seconds N     how long they stay (5)
 agents     what idle machines of a large cluster ask of the store and of systemd; also on etcd by both of its APIs
-  --only PART     ${agentParts.join(', ')}
+  --only PART     ${agentBenchCases.join(', ')}
   --machines N    machines in the cluster (1000)
   --units N       units in the cluster (10000)
   --seconds N     how long to count (5; use 60 for exact figures)
@@ -47,13 +47,13 @@ scale      a large cluster of whole daemons: start, idle, a lost machine, a powe
   --machines N, --units N   as above
   --ttl N         agent_ttl in seconds; raise it on a slow or busy computer (5)
 reaction   how soon a unit is active after a start and after a power cut, on systemd machines; needs root
-  --only PART     ${reactionParts.join(', ')}; CLUSTER_LAB_STORE chooses the store
+  --only PART     ${reactionBenchCases.join(', ')}; CLUSTER_LAB_STORE chooses the store
   --rounds N      as above
 scheduler  placing units, reacting to changes, explaining and predicting
-  --only PART     ${schedulerParts.join(', ')}
+  --only PART     ${schedulerBenchCases.join(', ')}
   --rounds N      as above
 overlay    flanneld in network namespaces: throughput, start, routes to new machines; needs root
-  --only PART     ${overlayParts.join(', ')}
+  --only PART     ${overlayBenchCases.join(', ')}
   --rounds N, --seconds N   as above
 start      how soon the command lines answer, compared with Node alone
   --rounds N      as above
@@ -98,8 +98,9 @@ const chosen = <Part extends string>(parts: readonly Part[], only: readonly stri
 const benches: Readonly<Record<string, Bench>> = {
   kv: {
     title: 'kv: kvd and etcd 3.4',
-    parts: kvParts,
-    run: (only, numbers, context) => benchKv({ ...numbers, parts: chosen(kvPartsFor(numbers.members), only) }, context),
+    parts: kvBenchCases,
+    run: (only, numbers, context) =>
+      benchKv({ ...numbers, parts: chosen(kvBenchCasesFor(numbers.members), only) }, context),
   },
   steady: {
     title: 'steady: three kvd under load',
@@ -114,32 +115,32 @@ const benches: Readonly<Record<string, Bench>> = {
   },
   agents: {
     title: 'agents: idle machines among many',
-    parts: agentParts,
+    parts: agentBenchCases,
     run: (only, { machines, units, seconds }, context) =>
-      benchAgents({ parts: chosen(agentParts, only), machines, units, seconds }, context),
+      benchAgents({ parts: chosen(agentBenchCases, only), machines, units, seconds }, context),
   },
   scale: {
     title: 'scale: a large cluster of whole daemons',
-    parts: scaleParts,
+    parts: scaleBenchCases,
     run: (only, { machines, units, ttl }, context) =>
-      benchScale({ parts: chosen(scaleParts, only), machines, units, ttl }, context),
+      benchScale({ parts: chosen(scaleBenchCases, only), machines, units, ttl }, context),
   },
   reaction: {
     title: 'reaction: starts and failovers on systemd machines',
-    parts: reactionParts,
-    run: (only, { rounds }, context) => benchReaction({ parts: chosen(reactionParts, only), rounds }, context),
+    parts: reactionBenchCases,
+    run: (only, { rounds }, context) => benchReaction({ parts: chosen(reactionBenchCases, only), rounds }, context),
   },
   scheduler: {
     title: 'scheduler: placing units, reacting to changes, explaining and predicting',
-    parts: schedulerParts,
+    parts: schedulerBenchCases,
     run: (only, { rounds }, context) =>
-      benchScheduler({ parts: chosen(schedulerParts, only), rounds, shrink: 1 }, context),
+      benchScheduler({ parts: chosen(schedulerBenchCases, only), rounds, shrink: 1 }, context),
   },
   overlay: {
     title: 'overlay: flanneld in network namespaces',
-    parts: overlayParts,
+    parts: overlayBenchCases,
     run: (only, { rounds, seconds }, context) =>
-      benchOverlay({ parts: chosen(overlayParts, only), rounds, seconds }, context),
+      benchOverlay({ parts: chosen(overlayBenchCases, only), rounds, seconds }, context),
   },
   start: {
     title: 'start: how soon command lines answer',
@@ -199,7 +200,7 @@ async function main(): Promise<number> {
     bench === undefined ||
     more.length > 0 ||
     unknown !== undefined ||
-    (name === 'kv' && chosen(kvPartsFor(numbers.members), values.only).length < new Set(values.only).size) ||
+    (name === 'kv' && chosen(kvBenchCasesFor(numbers.members), values.only).length < new Set(values.only).size) ||
     (values.tls && numbers.members > 1) ||
     Object.values(numbers).some((one) => !(one >= 1))
   ) {
@@ -218,7 +219,7 @@ async function main(): Promise<number> {
     },
   )
   const commit = execFileSync('git', ['rev-parse', '--short', 'HEAD'], { cwd: root, encoding: 'utf8' }).trim()
-  process.stdout.write(`${reportHead(bench.title, Date.now(), commit)}\n\n${body}\n`)
+  process.stdout.write(`${reportHeading(bench.title, Date.now(), commit)}\n\n${body}\n`)
   return 0
 }
 

@@ -1,7 +1,7 @@
 /** Reads the CPU time and memory of a process from /proc. */
 import { readFileSync } from 'node:fs'
 
-export type ProcessFigures = {
+export type ProcessUsage = {
   /** User and system time of all threads. */
   readonly cpuSeconds: number
   /** User and system time of the main thread. */
@@ -12,7 +12,7 @@ export type ProcessFigures = {
 /** USER_HZ, the unit of CPU times in /proc. It is 100 on every architecture that Node supports. */
 const ticksPerSecond = 100
 
-export function processFigures(pid: number): ProcessFigures {
+export function readProcessUsage(pid: number): ProcessUsage {
   const rss = /^VmRSS:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]
   return {
     cpuSeconds: cpuSeconds(`/proc/${pid}/stat`),

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
 import { peerLease } from '../src/overlay/lab.ts'
-import { eventsReport, peersReport } from '../src/overlay/peers.ts'
-import { type Start, startReport } from '../src/overlay/start.ts'
+import { leaseToRouteReport, peersReport } from '../src/overlay/peers.ts'
+import { type StartupSample, startReport } from '../src/overlay/start.ts'
 import { throughputReport } from '../src/overlay/throughput.ts'
-import { report } from '../src/overlay/udp.ts'
+import { udpReport } from '../src/overlay/udp.ts'
 
 it('tells each contender beside the bare link, by the middle of the rounds', () => {
   const measured = (gigabits: number, roundTrip: number) => ({
@@ -12,7 +12,7 @@ it('tells each contender beside the bare link, by the middle of the rounds', () 
     late: 3 * roundTrip,
     cpu: 1000 / gigabits,
   })
-  const text = report(
+  const text = udpReport(
     [
       [measured(10, 30), measured(8, 50), measured(12, 40)],
       [measured(5, 110), measured(4, 130), measured(6, 120)],
@@ -43,7 +43,7 @@ it('compares what flanneld set up with what was set up by hand, round by round',
 
 it('tells how long starts took, and what they cost where that is known', () => {
   const text = startReport(
-    new Map<string, readonly Start[]>([
+    new Map<string, readonly StartupSample[]>([
       ['Node alone', [{ totalMs: 40 }, { totalMs: 50 }]],
       ['vxlan, first', [100, 300, 120].map((totalMs) => ({ totalMs, cpuMs: 90, rssBytes: 57e6 }))],
     ]),
@@ -64,7 +64,7 @@ it('tells how long the leases of others took', () => {
     '| vxlan | 170 ms | 150 ms | 340 ms | 200 ms | 80 MB |',
   )
   const following = { sinceSentMs: [3, 2, 4], sinceWrittenMs: [1, 0, 2] }
-  expect(eventsReport(new Map([['vxlan, 0 peers before', following]]))).toContain(
+  expect(leaseToRouteReport(new Map([['vxlan, 0 peers before', following]]))).toContain(
     '| vxlan, 0 peers before | 3.00 ms | 4.00 ms | 1.00 ms | 2.00 ms |',
   )
 })

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest'
-import { type Phase, playScale } from '../src/scale/scale.ts'
-import { openVirtualSite } from '../src/scale/sites.ts'
+import { type PhaseResult, runScalePhases } from '../src/scale/scale.ts'
+import { openVirtualTestbed } from '../src/scale/sites.ts'
 
 it('a cluster of slices starts each unit once, reads nothing while idle, and moves nothing after a power cut', async () => {
-  await using site = openVirtualSite()
-  const phases: Phase[] = []
-  for await (const phase of playScale(site, { machines: 20, units: 200, agentView: 'slice' })) phases.push(phase)
+  await using site = openVirtualTestbed()
+  const phases: PhaseResult[] = []
+  for await (const phase of runScalePhases(site, { machines: 20, units: 200, agentView: 'slice' })) phases.push(phase)
   expect(phases.map(({ seconds }) => seconds)).not.toContain(undefined)
   expect(phases).toMatchObject([
     { starts: 0 },

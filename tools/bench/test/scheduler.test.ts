@@ -2,12 +2,12 @@ import { tmpdir } from 'node:os'
 import { defaultPolicy, planCluster } from '@cluster/scheduler'
 import { expect, it } from 'vitest'
 import { mixedCluster } from '../src/scheduler/clusters.ts'
-import { benchScheduler, schedulerParts } from '../src/scheduler/scheduler.ts'
-import { placeStraightforwardly } from '../src/scheduler/straightforward.ts'
+import { benchScheduler, schedulerBenchCases } from '../src/scheduler/scheduler.ts'
+import { placeNaively } from '../src/scheduler/straightforward.ts'
 
 it('measures every part', () => {
   const context = { root: '/', folder: tmpdir(), say: () => {} }
-  const report = benchScheduler({ parts: schedulerParts, rounds: 1, shrink: 100 }, context)
+  const report = benchScheduler({ parts: schedulerBenchCases, rounds: 1, shrink: 100 }, context)
   expect(report).toContain('Placements per second')
   expect(report).toContain('machine relabelled')
   expect(report).toContain('Explaining a unit')
@@ -18,5 +18,5 @@ it('measures every part', () => {
 it('compares with a planner that places likewise', () => {
   const state = mixedCluster(20, 200)
   const { placement } = planCluster({ ...state, units: state.units.slice(0, 40) }, defaultPolicy)
-  expect(placeStraightforwardly({ ...state, units: state.units.slice(0, 40) }, 40)).toEqual(placement)
+  expect(placeNaively({ ...state, units: state.units.slice(0, 40) }, 40)).toEqual(placement)
 })

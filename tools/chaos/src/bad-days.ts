@@ -7,11 +7,11 @@ import { join } from 'node:path'
 import { runLoad } from '@cluster/bench/load'
 import { until } from '@cluster/lab/overlay'
 import { assert } from '@cluster/prelude'
-import { builtKvd, type Member, projectFile } from './member.ts'
-import { otherBuild, raiseFormat } from './other-build.ts'
-import type { Scene } from './run.ts'
+import { kvdBuildFolder, type Member, projectFile } from './member.ts'
+import { bumpFormatVersion, createPatchedBuild } from './other-build.ts'
+import type { ChaosContext } from './run.ts'
 
-type BadScene = Scene & {
+type BadScene = ChaosContext & {
   /** The number of log entries that a member misses in the scenario `behind`. */
   readonly entries: number
 }
@@ -22,7 +22,7 @@ type BadDay = (scene: BadScene, leader: Member, follower: Member, other: Member)
 const hourMs = 3_600_000
 const floodedBytesMax = 1.1e9
 
-export const badDays: Readonly<Record<string, BadDay>> = {
+export const failureScenarios: Readonly<Record<string, BadDay>> = {
   'empty-directory': async ({ say }, leader, follower) => {
     await follower.kill()
     follower.start({ directory: join(follower.folder, 'empty') })
@@ -159,7 +159,7 @@ export const badDays: Readonly<Record<string, BadDay>> = {
 
   'wrong-state': async ({ cluster, say }, leader, follower) => {
     // This build applies one value from the log incorrectly.
-    const build = otherBuild(cluster.folder, (bundle) =>
+    const build = createPatchedBuild(cluster.folder, (bundle) =>
       bundle.replace(
         'store.apply(command, at)',
         'store.apply(command.value === "right" ? { ...command, value: "wrong" } : command, at)',
@@ -178,10 +178,10 @@ export const badDays: Readonly<Record<string, BadDay>> = {
 
   // Must run last: it leaves data directories that only the next version can read.
   upgrade: async ({ cluster, say }, leader, follower, other) => {
-    await follower.restart({ build: otherBuild(cluster.folder, raiseFormat('peer-wire.ts', 2)) })
+    await follower.restart({ build: createPatchedBuild(cluster.folder, bumpFormatVersion('peer-wire.ts', 2)) })
     say(await leader.reports(/format version \d+; .* knows/))
     const formats = ['peer-wire.ts', 'wal/src/record.ts', 'command-codec.ts', 'snapshot-format.ts']
-    const build = otherBuild(cluster.folder, ...formats.map((source) => raiseFormat(source, 1)))
+    const build = createPatchedBuild(cluster.folder, ...formats.map((source) => bumpFormatVersion(source, 1)))
     // While one member is down, the other two form the quorum. In the second step, they run different versions.
     for (const member of [follower, leader, other]) {
       await member.program.stop()
@@ -201,16 +201,16 @@ export const badDays: Readonly<Record<string, BadDay>> = {
       }
       say(`${member.name} runs the next version`)
     }
-    await follower.restart({ build: builtKvd })
+    await follower.restart({ build: kvdBuildFolder })
     say(await follower.failsWith(/format version \d+, newer than/))
     follower.start()
   },
 }
 
 /** Runs the named scenarios in table order. After each one, all reported problems must clear. */
-export async function liveThrough(names: readonly string[], scene: BadScene): Promise<void> {
+export async function runFailureScenarios(names: readonly string[], scene: BadScene): Promise<void> {
   const { cluster, clients, say } = scene
-  for (const [name, day] of Object.entries(badDays)) {
+  for (const [name, day] of Object.entries(failureScenarios)) {
     if (!names.includes(name)) continue
     say(name)
     for (const member of cluster.members) member.skipLog()

@@ -2,8 +2,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { until } from '@cluster/lab/overlay'
 import type { Random } from '@cluster/prelude'
-import type { Operation, Outcome, Version } from './history.ts'
-import type { Answer, Member } from './member.ts'
+import type { KeyVersion, Operation, OperationResult } from './history.ts'
+import type { Member, MemberResponse } from './member.ts'
 
 export type Clients = {
   /** Operations in order of completion. The list grows while the clients run. */
@@ -19,7 +19,7 @@ const keys = Array.from({ length: 16 }, (_, number) => `/v2/keys/chaos/k${number
 const clientsPerMember = 4
 /** One client of each member hangs up on a write after this long. The others wait for the member's own timeout. */
 const hangUpAfterMs = 1500
-const unknown: Outcome = { kind: 'unknown' }
+const unknown: OperationResult = { kind: 'unknown' }
 
 /** @param restMs the average pause between two requests of a client */
 export function startClients(members: readonly Member[], random: Random, restMs: number): Clients {
@@ -32,7 +32,7 @@ export function startClients(members: readonly Member[], random: Random, restMs:
   const note = async (
     member: Member,
     asked: Pick<Operation, 'key' | 'value' | 'expected'>,
-    run: () => Promise<Outcome>,
+    run: () => Promise<OperationResult>,
   ) => {
     const startMs = performance.now()
     const outcome = await run()
@@ -40,7 +40,7 @@ export function startClients(members: readonly Member[], random: Random, restMs:
     if (outcome.kind === 'unknown') await delay(50)
     return outcome
   }
-  const read = (member: Member, key: string): Promise<Outcome> =>
+  const read = (member: Member, key: string): Promise<OperationResult> =>
     note(member, { key }, () => member.ask('GET', `${key}?quorum=true`).then(outcomeOfRead))
   const write = async (member: Member, key: string, { expected, timeoutMs }: WriteOptions): Promise<void> => {
     written += 1
@@ -70,7 +70,7 @@ export function startClients(members: readonly Member[], random: Random, restMs:
   /** Watches one key, sending each successive watch request to the next member. */
   const watch = async (key: string): Promise<void> => {
     let from = 1
-    const next = async (member: Member): Promise<Outcome> => {
+    const next = async (member: Member): Promise<OperationResult> => {
       const { status, index, body } = await member.ask('GET', `${key}?wait=true&waitIndex=${from}`, '', 500)
       // The index has left the store's event history.
       if (status === 400) from = index
@@ -91,7 +91,7 @@ export function startClients(members: readonly Member[], random: Random, restMs:
     ),
     ...keys.slice(0, 2).map(watch),
   ])
-  const readSurely = (member: Member, key: string): Promise<Outcome> =>
+  const readSurely = (member: Member, key: string): Promise<OperationResult> =>
     until(() => read(member, key), { what: `${key} at ${member.name}`, is: ({ kind }) => kind === 'read' })
   return {
     history,
@@ -104,13 +104,14 @@ export function startClients(members: readonly Member[], random: Random, restMs:
   }
 }
 
-const versionOf = (node: { readonly value: string; readonly modifiedIndex: number } | undefined): Version | undefined =>
-  node && { value: node.value, index: node.modifiedIndex }
+const versionOf = (
+  node: { readonly value: string; readonly modifiedIndex: number } | undefined,
+): KeyVersion | undefined => node && { value: node.value, index: node.modifiedIndex }
 
-const outcomeOfRead = ({ status, index, body }: Answer): Outcome =>
+const outcomeOfRead = ({ status, index, body }: MemberResponse): OperationResult =>
   status === 200 || status === 404 ? { kind: 'read', index, saw: versionOf(JSON.parse(body).node) } : unknown
 
-function outcomeOfWrite({ status, index, body }: Answer): Outcome {
+function outcomeOfWrite({ status, index, body }: MemberResponse): OperationResult {
   if (status === 200 || status === 201) return { kind: 'written', index, saw: versionOf(JSON.parse(body).prevNode) }
   if (status === 412 || status === 404) return { kind: 'refused', index, found: / != (\w+)/.exec(body)?.[1] ?? '' }
   return { kind: 'unknown', isTimeout: body.includes('request timed out"') }

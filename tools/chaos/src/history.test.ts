@@ -1,15 +1,22 @@
 import { expect, it } from 'vitest'
-import { checkHistory, findLateWrites, longestPauseMs, type Operation, type Outcome, type Version } from './history.ts'
+import {
+  checkHistory,
+  findLateWrites,
+  type KeyVersion,
+  longestWriteOutageMs,
+  type Operation,
+  type OperationResult,
+} from './history.ts'
 
 const [a, b] = [
   { value: 'a', index: 1 },
   { value: 'b', index: 2 },
 ]
-const at = (startMs: number, outcome: Outcome, more: Partial<Operation> = {}): Operation => ({
+const at = (startMs: number, outcome: OperationResult, more: Partial<Operation> = {}): Operation => ({
   ...{ key: 'k', member: 'n1', startMs, endMs: startMs + 5, outcome },
   ...more,
 })
-const read = (startMs: number, index: number, saw?: Version) => at(startMs, { kind: 'read', index, saw })
+const read = (startMs: number, index: number, saw?: KeyVersion) => at(startMs, { kind: 'read', index, saw })
 const first = at(0, { kind: 'written', index: 1, saw: undefined }, { value: 'a' })
 const second = at(10, { kind: 'written', index: 2, saw: a }, { value: 'b' })
 const unanswered = at(10, { kind: 'unknown' }, { value: 'b' })
@@ -55,6 +62,6 @@ it('a failed write is not late if no newer write precedes it, however late a cli
   expect(findLateWrites([first, unanswered, read(50_000, 1, a), read(60_000, 2, b)])).toEqual([]))
 
 it('only an acknowledged write ends a pause', () => {
-  expect(longestPauseMs([first, read(3, 1, a), second], 0, 16)).toBe(10)
-  expect(longestPauseMs([first, unanswered], 0, 40)).toBe(35)
+  expect(longestWriteOutageMs([first, read(3, 1, a), second], 0, 16)).toBe(10)
+  expect(longestWriteOutageMs([first, unanswered], 0, 40)).toBe(35)
 })

@@ -5,16 +5,16 @@
  */
 
 /** A value, which is written only once in a run, and the index of that write. */
-export type Version = { readonly value: string; readonly index: number }
+export type KeyVersion = { readonly value: string; readonly index: number }
 
-export type Outcome =
+export type OperationResult =
   /** `saw` is the version that the write replaced. */
-  | { readonly kind: 'written'; readonly index: number; readonly saw: Version | undefined }
-  | { readonly kind: 'read'; readonly index: number; readonly saw: Version | undefined }
+  | { readonly kind: 'written'; readonly index: number; readonly saw: KeyVersion | undefined }
+  | { readonly kind: 'read'; readonly index: number; readonly saw: KeyVersion | undefined }
   /** The key had another value than `expected`. */
   | { readonly kind: 'refused'; readonly index: number; readonly found: string }
   /** A watch result: `saw` is the first change at or after index `from`. */
-  | { readonly kind: 'watched'; readonly from: number; readonly saw: Version }
+  | { readonly kind: 'watched'; readonly from: number; readonly saw: KeyVersion }
   /** No answer, or an error: a write may or may not happen. `isTimeout`: the member answered `request timed out`. */
   | { readonly kind: 'unknown'; readonly isTimeout?: boolean }
 
@@ -27,7 +27,7 @@ export type Operation = {
   readonly member: string
   readonly startMs: number
   readonly endMs: number
-  readonly outcome: Outcome
+  readonly outcome: OperationResult
 }
 
 /** An operation and its position in the linearization: a write's store index, or a fraction between two indexes. */
@@ -55,10 +55,10 @@ export function checkHistory(history: readonly Operation[]): readonly string[] {
 }
 
 /** How long after a client saw a write fail it may still be applied: docs/operating.md, "Writes that fail". */
-export const lateAfterMs = { timeout: 3000, hangUp: 12_000 } as const
+export const lateWriteLimitsMs = { timeout: 3000, hangUp: 12_000 } as const
 
 /**
- * Returns one line per failed write that was applied more than `lateAfterMs` after its failure, as shown by the start
+ * Returns one line per failed write that was applied more than `lateWriteLimitsMs` after its failure, as shown by the start
  * times of the writes ordered before it. Such a history is still linearizable.
  */
 export function findLateWrites(history: readonly Operation[]): readonly string[] {
@@ -73,7 +73,7 @@ export function findLateWrites(history: readonly Operation[]): readonly string[]
     if (lastBegun === undefined || startMs > lastBegun.startMs) lastBegun = operation
     if (outcome.kind !== 'unknown') continue
     const delayMs = lastBegun.startMs - endMs
-    if (delayMs > (outcome.isTimeout ? lateAfterMs.timeout : lateAfterMs.hangUp))
+    if (delayMs > (outcome.isTimeout ? lateWriteLimitsMs.timeout : lateWriteLimitsMs.hangUp))
       late.push(`applied at least ${Math.round(delayMs)} ms after it failed: ${JSON.stringify(operation)}`)
   }
   return late.slice(0, complaintsMax)
@@ -83,7 +83,7 @@ export function findLateWrites(history: readonly Operation[]): readonly string[]
 function placeWrites(history: readonly Operation[], complain: Complain): Placed[] {
   const sent = new Map(history.map((operation) => [operation.value, operation]))
   const placed = new Map<string, Placed>()
-  const place = ({ value, index }: Version, witness: Operation): void => {
+  const place = ({ value, index }: KeyVersion, witness: Operation): void => {
     const operation = sent.get(value)
     if (operation?.key !== witness.key) complain('a value that nobody wrote', witness)
     else if (operation.outcome.kind === 'refused') complain('a refused write was applied', operation, witness)
@@ -145,7 +145,7 @@ function checkValues(order: readonly Placed[], complain: Complain): void {
  * The longest time between `fromMs` and `toMs` in which no write was acknowledged. `history` must be in order of
  * completion.
  */
-export function longestPauseMs(history: readonly Operation[], fromMs: number, toMs: number): number {
+export function longestWriteOutageMs(history: readonly Operation[], fromMs: number, toMs: number): number {
   let [longestMs, lastMs] = [0, fromMs]
   for (const { outcome, endMs } of history) {
     if (outcome.kind !== 'written' || endMs < fromMs || endMs > toMs) continue

@@ -1,19 +1,19 @@
 /** `npm run chaos`: injects faults into three kvd in network namespaces. */
 import { parseArgs } from 'node:util'
 import { percentile } from '@cluster/bench/load'
-import { overlayObstacles } from '@cluster/lab/overlay'
+import { missingForOverlay } from '@cluster/lab/overlay'
 import { describeError } from '@cluster/prelude'
-import { badDays, liveThrough } from './bad-days.ts'
-import { electionMs } from './member.ts'
+import { failureScenarios, runFailureScenarios } from './bad-days.ts'
+import { memberElectionTimeoutMs } from './member.ts'
 import { runUnderLoad } from './run.ts'
-import { storm } from './storm.ts'
+import { runLeaderFaults } from './storm.ts'
 
 const usage = `usage: chaos [storm | bad-days [NAME…]] [options]
 
 storm       kill, pause and cut off one leader after the other, while one disk is slow (the default)
   --minutes N   (10)
 bad-days    cause each trouble once, and look for its line in log and status
-  NAME          ${Object.keys(badDays).join(', ')} (all)
+  NAME          ${Object.keys(failureScenarios).join(', ')} (all)
   --entries N   how far a member falls behind (3000000)
 --seed N    for the choices of clients and storm (1)
 `
@@ -40,23 +40,25 @@ async function main(): Promise<number> {
   const [minutes, entries, seed] = [Number(values.minutes), Number(values.entries), Number(values.seed)]
   const [what = 'storm', ...names] = positionals
   const isKnown =
-    what === 'storm' ? names.length === 0 : what === 'bad-days' && names.every((name) => Object.hasOwn(badDays, name))
+    what === 'storm'
+      ? names.length === 0
+      : what === 'bad-days' && names.every((name) => Object.hasOwn(failureScenarios, name))
   if (!isKnown || !(minutes >= 0) || !(entries >= 1) || !Number.isSafeInteger(seed)) {
     process.stderr.write(usage)
     return 2
   }
-  const obstacles = overlayObstacles()
+  const obstacles = missingForOverlay()
   if (obstacles.length > 0) throw new Error(obstacles.join('; '))
   if (what === 'bad-days') {
-    const chosen = names.length === 0 ? Object.keys(badDays) : names
-    await runUnderLoad({ seed, restMs: 100, say }, (scene) => liveThrough(chosen, { ...scene, entries }))
+    const chosen = names.length === 0 ? Object.keys(failureScenarios) : names
+    await runUnderLoad({ seed, restMs: 100, say }, (scene) => runFailureScenarios(chosen, { ...scene, entries }))
     return 0
   }
   let pausesMs: Float64Array = new Float64Array()
   await runUnderLoad({ seed, restMs: 3, say }, async (scene) => {
-    pausesMs = await storm(scene, minutes)
+    pausesMs = await runLeaderFaults(scene, minutes)
   })
-  const at = (share: number): number => percentile(pausesMs, share) / electionMs
+  const at = (share: number): number => percentile(pausesMs, share) / memberElectionTimeoutMs
   const figures = `median ${at(0.5).toFixed(2)}, p99 ${at(0.99).toFixed(2)}, longest ${at(1).toFixed(2)}`
   say(`${pausesMs.length} blows; election timeouts without a write: ${figures} (p99 must be below ${pauseMax})`)
   return at(0.99) < pauseMax ? 0 : 1

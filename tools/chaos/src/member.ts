@@ -8,13 +8,13 @@ import { assert } from '@cluster/prelude'
 
 /** The absolute path of a file in the repository. */
 export const projectFile = (path: string): string => fileURLToPath(new URL(`../../../${path}`, import.meta.url))
-export const builtKvd = projectFile('apps/kvd/dist')
+export const kvdBuildFolder = projectFile('apps/kvd/dist')
 export const memberNumbers = [1, 2, 3] as const
 export const addressOf = (number: number): string => `10.79.0.${number}`
-export const electionMs = 1000
+export const memberElectionTimeoutMs = 1000
 
 /** An HTTP response with its `X-Etcd-Index`. Status 0 means that no response came. */
-export type Answer = { readonly status: number; readonly index: number; readonly body: string }
+export type MemberResponse = { readonly status: number; readonly index: number; readonly body: string }
 
 /** The response body of `GET /status`. */
 type Status = {
@@ -39,7 +39,7 @@ export class Member {
   readonly directory: string
   readonly socket: string
   /** The folder of the kvd build that this member runs. */
-  build = builtKvd
+  build = kvdBuildFolder
   readonly #agent = new Agent({ keepAlive: true })
   #program: RunningProgram | undefined
   /** The offset in the log from which `logs` searches. */
@@ -73,7 +73,7 @@ export class Member {
       ...['--listen-client-urls', listen, '--advertise-client-urls', clientUrl],
       ...['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl],
       ...['--initial-cluster', memberNumbers.map((number) => `n${number}=http://${addressOf(number)}:2380`).join()],
-      ...['--election-timeout', String(electionMs), ...flags],
+      ...['--election-timeout', String(memberElectionTimeoutMs), ...flags],
     ]
     this.#program = startProgram(this.namespace.inside(command), join(this.folder, 'log'), {
       PATH: process.env['PATH'],
@@ -98,7 +98,7 @@ export class Member {
     renameSync(`${file}.new`, file)
   }
 
-  ask(method: string, path: string, form = '', timeout = 30_000): Promise<Answer> {
+  ask(method: string, path: string, form = '', timeout = 30_000): Promise<MemberResponse> {
     const headers = { 'Content-Type': 'application/x-www-form-urlencoded', 'Content-Length': form.length }
     return new Promise((resolve) => {
       const fail = (): void => resolve({ status: 0, index: 0, body: '' })

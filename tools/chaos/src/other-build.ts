@@ -1,13 +1,13 @@
 /** Copies of the built kvd that differ from it in a line or two: a later release, or one with a bug. */
 import { cpSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { builtKvd } from './member.ts'
+import { kvdBuildFolder } from './member.ts'
 
-export type Edit = (bundle: string) => string
+export type BundleEdit = (bundle: string) => string
 
 /** Raises `formatVersion` of a source file. In the bundle, a comment with its path stands before each file. */
-export const raiseFormat =
-  (source: string, by: number): Edit =>
+export const bumpFormatVersion =
+  (source: string, by: number): BundleEdit =>
   (bundle) =>
     bundle.replace(
       new RegExp(`(^// \\S*/${source}\\n(?:(?!// ).*\\n)*?.*\\bformatVersion\\d* = )(\\d+)`, 'm'),
@@ -15,9 +15,9 @@ export const raiseFormat =
     )
 
 /** Copies the kvd build below `parent`, applies the edits, and returns the folder of the copy. */
-export function otherBuild(parent: string, ...edits: readonly Edit[]): string {
+export function createPatchedBuild(parent: string, ...edits: readonly BundleEdit[]): string {
   const folder = mkdtempSync(join(parent, 'build-'))
-  cpSync(builtKvd, folder, { recursive: true })
+  cpSync(kvdBuildFolder, folder, { recursive: true })
   for (const [number, edit] of edits.entries()) {
     let isChanged = false
     for (const file of ['kvd.cjs', 'kvd-worker.cjs'].map((name) => join(folder, name))) {
@@ -26,7 +26,7 @@ export function otherBuild(parent: string, ...edits: readonly Edit[]): string {
       isChanged ||= after !== before
       writeFileSync(file, after)
     }
-    if (!isChanged) throw new Error(`edit ${number + 1} finds nothing to change in ${builtKvd}`)
+    if (!isChanged) throw new Error(`edit ${number + 1} finds nothing to change in ${kvdBuildFolder}`)
   }
   return folder
 }

@@ -11,21 +11,21 @@ import { type Clients, startClients } from './clients.ts'
 import { type Cluster, openCluster } from './cluster.ts'
 import { checkHistory, findLateWrites } from './history.ts'
 
-export type Scene = {
+export type ChaosContext = {
   readonly cluster: Cluster
   readonly clients: Clients
   readonly random: Random
   readonly say: (line: string) => void
 }
 
-export type RunOptions = Pick<Scene, 'say'> & {
+export type RunOptions = Pick<ChaosContext, 'say'> & {
   readonly seed: number
   /** The average pause between two requests of a client. */
   readonly restMs: number
 }
 
 /** @throws if a check fails; logs and data directories are then kept, and the error says where */
-export async function runUnderLoad({ seed, restMs, say }: RunOptions, trouble: (scene: Scene) => Promise<void>) {
+export async function runUnderLoad({ seed, restMs, say }: RunOptions, trouble: (scene: ChaosContext) => Promise<void>) {
   const folder = mkdtempSync(join(tmpdir(), 'cluster-chaos-'))
   let clients: Clients | undefined
   try {

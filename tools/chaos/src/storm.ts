@@ -1,15 +1,15 @@
 /** One leader after the other is killed, paused or cut off, while one disk is slow. */
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Cluster } from './cluster.ts'
-import { lateAfterMs, longestPauseMs } from './history.ts'
-import { electionMs, type Member } from './member.ts'
-import type { Scene } from './run.ts'
+import { lateWriteLimitsMs, longestWriteOutageMs } from './history.ts'
+import { type Member, memberElectionTimeoutMs } from './member.ts'
+import type { ChaosContext } from './run.ts'
 
 type Blow = {
   readonly name: string
   readonly begin: (leader: Member, others: readonly Member[], cluster: Cluster) => unknown
   readonly end: (leader: Member, cluster: Cluster) => unknown
-  /** Extends the fault beyond `lateAfterMs`, so that a failed write that is applied after it counts as late. */
+  /** Extends the fault beyond `lateWriteLimitsMs`, so that a failed write that is applied after it counts as late. */
   readonly extraMs?: number
 }
 
@@ -21,7 +21,7 @@ const paused: Omit<Blow, 'name'> = {
 }
 /** The clients still reach the member, through its unix socket. */
 const cutOff: Omit<Blow, 'name'> = { begin: (leader, others, { cut }) => cut([leader], others), end: mend }
-const longMs = lateAfterMs.hangUp + 3000
+const longMs = lateWriteLimitsMs.hangUp + 3000
 
 const blows: readonly Blow[] = [
   { name: 'is killed', begin: (leader) => leader.kill(), end: (leader) => leader.start() },
@@ -45,23 +45,26 @@ const slowFlushMs = 30
  *
  * @returns for each fault, the longest time without an acknowledged write until the cluster recovered; ascending
  */
-export async function storm({ cluster, clients, random, say }: Scene, minutes: number): Promise<Float64Array> {
+export async function runLeaderFaults(
+  { cluster, clients, random, say }: ChaosContext,
+  minutes: number,
+): Promise<Float64Array> {
   const endMs = performance.now() + minutes * 60_000
   const pausesMs: number[] = []
   do {
     for (const { name, begin, end, extraMs = 0 } of blows) {
       const slow = cluster.members[Math.floor(random.next() * cluster.members.length)]
       slow?.setFaults({ flushMs: slowFlushMs })
-      await delay(random.next() * electionMs)
+      await delay(random.next() * memberElectionTimeoutMs)
       const [leader, ...others] = await cluster.whole()
       const fromMs = performance.now()
       await begin(leader, others, cluster)
       for (const other of others) await other.takesWrites()
-      await delay(extraMs + (0.5 + random.next()) * electionMs)
+      await delay(extraMs + (0.5 + random.next()) * memberElectionTimeoutMs)
       await end(leader, cluster)
       await cluster.whole()
       slow?.setFaults({})
-      const pauseMs = longestPauseMs(clients.history, fromMs, performance.now())
+      const pauseMs = longestWriteOutageMs(clients.history, fromMs, performance.now())
       pausesMs.push(pauseMs)
       say(`leader ${leader.name} ${name}, ${slow?.name} has a slow disk: no write for ${Math.round(pauseMs)} ms`)
     }

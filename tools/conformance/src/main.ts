@@ -2,7 +2,7 @@
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { allowedDifferences } from './differential/allowed.ts'
-import { differential } from './differential/command.ts'
+import { compareWithEtcd } from './differential/command.ts'
 import { killUnderLoad } from './kill/kill.ts'
 import { etcdCommand, kvdCommand } from './server-process.ts'
 
@@ -50,7 +50,7 @@ async function main(): Promise<number> {
     )
     return found.wrong.length === 0 ? 0 : 1
   }
-  const result = await differential({ command, seed, requests, say })
+  const result = await compareWithEtcd({ command, seed, requests, say })
   for (const difference of result.differences) process.stdout.write(`${difference}\n\n`)
   for (const { name, reason } of allowedDifferences) {
     process.stdout.write(`allowed ${result.used.get(name) ?? 0} times: ${name}: ${reason}\n`)

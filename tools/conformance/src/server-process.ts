@@ -50,10 +50,10 @@ export const kvdCommand = (root: string): readonly string[] => [process.execPath
  * A long election timeout for a single kvd, which elects itself at once anyway. The write timeout and the `/health`
  * timeout (one second) grow with it, so a busy disk does not trigger them.
  */
-export const patientAlone: readonly string[] = ['--election-timeout', '50000']
+export const soloTimeoutFlags: readonly string[] = ['--election-timeout', '50000']
 
 /** A long election timeout for cluster members, so that a busy machine does not cause elections. */
-export const patientTogether: readonly string[] = ['--election-timeout', '5000']
+export const clusterTimeoutFlags: readonly string[] = ['--election-timeout', '5000']
 
 /** Starts all members of a cluster, each in a folder of its own below `folder`: `n0`, `n1`, … */
 export async function startCluster(

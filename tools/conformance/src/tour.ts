@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { etcdCommand, type ServerProcess, startServer } from './server-process.ts'
 
-export type TourStop = {
+export type EtcdctlStep = {
   readonly argv: readonly string[]
   readonly stdin?: string
   /** Runs in the background until the next command makes it exit. */
@@ -16,7 +16,7 @@ export type TourStop = {
 }
 
 /** Everything etcdctl can do with one member. */
-export const tour: readonly TourStop[] = [
+export const etcdctlSteps: readonly EtcdctlStep[] = [
   ...[
     'set /t/a one',
     'get /t/a',
@@ -97,10 +97,10 @@ export const tour: readonly TourStop[] = [
   { argv: ['ls', '--recursive', '--sort', '/'] },
 ]
 
-export type TourDifference = { readonly command: string; readonly ours: string; readonly theirs: string }
+export type EtcdctlDifference = { readonly command: string; readonly ours: string; readonly theirs: string }
 
 /** Runs the tour on two new servers, and returns the differences. */
-export async function takeTour(command: readonly string[]): Promise<readonly TourDifference[]> {
+export async function compareEtcdctlOutput(command: readonly string[]): Promise<readonly EtcdctlDifference[]> {
   const folder = mkdtempSync(join(tmpdir(), 'cluster-tour-'))
   const servers: ServerProcess[] = []
   try {
@@ -109,7 +109,7 @@ export async function takeTour(command: readonly string[]): Promise<readonly Tou
     for (const server of servers) await levelTo(server, 20)
     const texts = await Promise.all(servers.map((server) => walk(server, folder)))
     const [ours = [], theirs = []] = texts
-    return tour.flatMap(({ argv }, at) =>
+    return etcdctlSteps.flatMap(({ argv }, at) =>
       ours[at] === theirs[at] ? [] : [{ command: argv.join(' '), ours: ours[at] ?? '', theirs: theirs[at] ?? '' }],
     )
   } finally {
@@ -137,7 +137,7 @@ async function watchersOf({ clientUrl }: ServerProcess): Promise<number> {
 async function walk(server: ServerProcess, folder: string): Promise<readonly string[]> {
   const results: string[] = []
   let background: { readonly at: number; readonly ended: Promise<string> } | undefined
-  for (const [at, stop] of tour.entries()) {
+  for (const [at, stop] of etcdctlSteps.entries()) {
     const watching = stop.isBackground === true ? await watchersOf(server) : 0
     const ended = run(server, folder, stop)
     if (stop.isBackground === true) {
@@ -161,7 +161,7 @@ async function walk(server: ServerProcess, folder: string): Promise<readonly str
 /** On a busy machine, an answer can take longer than etcdctl's default timeouts. */
 const patience = ['--timeout', '60s', '--total-timeout', '60s']
 
-function run(server: ServerProcess, folder: string, { argv, stdin = '' }: TourStop): Promise<string> {
+function run(server: ServerProcess, folder: string, { argv, stdin = '' }: EtcdctlStep): Promise<string> {
   const child = spawn('etcdctl', ['--endpoints', server.clientUrl, ...patience, ...argv], {
     cwd: folder,
     env: { PATH: process.env['PATH'] ?? '', HOME: folder, ETCDCTL_API: '2' },

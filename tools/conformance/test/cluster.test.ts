@@ -5,7 +5,13 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { freePort } from '@cluster/testing/support/free-port'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { kvdCommand, patientTogether, type ServerProcess, startCluster, startServer } from '../src/server-process.ts'
+import {
+  clusterTimeoutFlags,
+  kvdCommand,
+  type ServerProcess,
+  startCluster,
+  startServer,
+} from '../src/server-process.ts'
 
 const root = resolve(import.meta.dirname, '../../..')
 const [program = '', script = ''] = kvdCommand(root)
@@ -18,7 +24,7 @@ let folder = ''
 let servers: readonly ServerProcess[] = []
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'cluster-members-'))
-  const flags = ['--strict-reconfig-check', ...patientTogether]
+  const flags = ['--strict-reconfig-check', ...clusterTimeoutFlags]
   servers = await startCluster(3, { command: kvdCommand(root), folder, flags })
 })
 afterAll(async () => {
@@ -51,7 +57,7 @@ it('a member joins, is removed, and ends without a failure, also when it is star
   ]
   const run = (): Promise<readonly [code: number | null, log: string]> =>
     new Promise((settle) => {
-      const child = execFile(program, [script, ...flags, ...patientTogether], (_, __, log) =>
+      const child = execFile(program, [script, ...flags, ...clusterTimeoutFlags], (_, __, log) =>
         settle([child.exitCode, log]),
       )
     })

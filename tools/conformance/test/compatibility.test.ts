@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { freePort } from '@cluster/testing/support/free-port'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { kvdCommand, patientAlone, type ServerProcess, startServer } from '../src/server-process.ts'
+import { kvdCommand, type ServerProcess, soloTimeoutFlags, startServer } from '../src/server-process.ts'
 
 const root = resolve(import.meta.dirname, '../../..')
 const documentPath = join(root, 'docs/compatibility/etcd-v2.md')
@@ -16,7 +16,7 @@ let folder = ''
 let kvd: ServerProcess
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'cluster-compatibility-'))
-  kvd = await startServer({ command: kvdCommand(root), folder, flags: patientAlone })
+  kvd = await startServer({ command: kvdCommand(root), folder, flags: soloTimeoutFlags })
 })
 afterAll(async () => {
   await kvd.stop()

@@ -4,13 +4,13 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import { describe, expect, it } from 'vitest'
-import { differential } from '../src/differential/command.ts'
+import { compareWithEtcd } from '../src/differential/command.ts'
 import { killUnderLoad } from '../src/kill/kill.ts'
-import { kvdCommand, patientAlone } from '../src/server-process.ts'
-import { takeTour } from '../src/tour.ts'
+import { kvdCommand, soloTimeoutFlags } from '../src/server-process.ts'
+import { compareEtcdctlOutput } from '../src/tour.ts'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))
-const command = [...kvdCommand(root), ...patientAlone]
+const command = [...kvdCommand(root), ...soloTimeoutFlags]
 const say = (): void => undefined
 const has = (program: string): boolean =>
   ['/usr/bin', '/usr/local/bin', '/bin'].some((folder) => existsSync(join(folder, program)))
@@ -19,7 +19,7 @@ const hasEtcd = has('etcd')
 // Thousands of writes or hundreds of passwords, one after the other: a busy machine takes minutes.
 describe('kvd', { timeout: 900_000 }, () => {
   it.skipIf(!hasEtcd)('answers random requests as etcd 3.4 does', async () => {
-    const { requests, differences } = await differential({ command, seed: 11, requests: sampleSize(4000), say })
+    const { requests, differences } = await compareWithEtcd({ command, seed: 11, requests: sampleSize(4000), say })
     expect(differences).toEqual([])
     expect(requests).toBeGreaterThanOrEqual(sampleSize(4000))
   })
@@ -31,6 +31,6 @@ describe('kvd', { timeout: 900_000 }, () => {
   })
 
   it.skipIf(!hasEtcd || !has('etcdctl'))('is all the same to etcdctl', async () => {
-    expect(await takeTour(command)).toEqual([])
+    expect(await compareEtcdctlOutput(command)).toEqual([])
   })
 })

@@ -4,13 +4,13 @@ import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, w
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { freePort } from '@cluster/testing/support/free-port'
-import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 
 const root = resolve(import.meta.dirname, '../../..')
 export const kvdDist = join(root, 'apps/kvd/dist')
 
 /** Marked blocks of the guide. */
-export const guideBlocks = (): ReadonlyMap<string, string> => blocksOf('operating.md')
+export const guideBlocks = (): ReadonlyMap<string, string> => readMarkedBlocks('operating.md')
 
 /** The block of that name. */
 export function procedure(name: string): string {

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
 import { compareAnswers } from '../src/differential/compare.ts'
-import { Ledger, numberedValue, numberIn } from '../src/kill/ledger.ts'
+import { numberedValue, parseSequenceNumber, WriteLedger } from '../src/kill/ledger.ts'
 
 describe('the ledger', () => {
-  const written = (): Ledger => {
-    const ledger = new Ledger()
+  const written = (): WriteLedger => {
+    const ledger = new WriteLedger()
     ledger.sendPut('/a')
     ledger.acknowledgePut('/a', 1, 10)
     ledger.sendPut('/a')
@@ -42,7 +42,7 @@ describe('the ledger', () => {
   })
 
   it('reads back its own values', () =>
-    expect([numberIn(numberedValue(7, 9)), numberIn('7:9:x')]).toEqual([7, undefined]))
+    expect([parseSequenceNumber(numberedValue(7, 9)), parseSequenceNumber('7:9:x')]).toEqual([7, undefined]))
 })
 
 describe('the comparison', () => {

@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { freePort } from '@cluster/testing/support/free-port'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { patientTogether } from '../src/server-process.ts'
+import { clusterTimeoutFlags } from '../src/server-process.ts'
 import { createHost, guideBlocks, type Host, procedure } from './guide.ts'
 
 type Machine = Host & { readonly name: string; readonly peerUrl: string }
@@ -28,7 +28,7 @@ async function on(machine: Machine, script: string, variables: Readonly<Record<s
 }
 
 async function newMachine(name: string): Promise<Machine> {
-  const machine = { ...(await createHost(patientTogether)), name, peerUrl: `http://127.0.0.1:${await freePort()}` }
+  const machine = { ...(await createHost(clusterTimeoutFlags)), name, peerUrl: `http://127.0.0.1:${await freePort()}` }
   hosts.push(machine)
   await on(machine, step('settings'))
   return machine

@@ -4,7 +4,7 @@ import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFi
 import { join } from 'node:path'
 import { freePort } from '@cluster/testing/support/free-port'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { etcdCommand, patientAlone, startServer } from '../src/server-process.ts'
+import { etcdCommand, soloTimeoutFlags, startServer } from '../src/server-process.ts'
 import { unpackDirectory } from './data-directory-text.ts'
 import { readHistory } from './data-history.ts'
 import { createHost, guideBlocks, type Host, kvdDist, procedure } from './guide.ts'
@@ -13,7 +13,7 @@ const fixture = join(import.meta.dirname, 'fixtures/data-v1')
 
 let host: Host
 beforeEach(async () => {
-  host = await createHost(patientAlone)
+  host = await createHost(soloTimeoutFlags)
 })
 afterEach(() => host[Symbol.asyncDispose]())
 

@@ -6,10 +6,10 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
-import { kvdCommand, patientAlone, startServer } from '../src/server-process.ts'
+import { kvdCommand, soloTimeoutFlags, startServer } from '../src/server-process.ts'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))
-const command = [...kvdCommand(root), ...patientAlone]
+const command = [...kvdCommand(root), ...soloTimeoutFlags]
 const recordedPlayer = join(root, '../shared/vectors/replay-etcd-v2.mjs')
 
 /** That player expects each TTL to the second. tools/vectors plays those scripts, and allows for the time that passes. */

@@ -1,6 +1,6 @@
 /** A little of each library that promises to run in a browser; runs in one, and in Node to be compared. */
 
-import { decide, etcdV2Rules, userToPrincipal } from '@cluster/auth'
+import { decideAccess, etcdV2Rules, userToPrincipal } from '@cluster/auth'
 import { createFetchFleetClient } from '@cluster/fleet-api/browser'
 import { predictPlacementImpact, toClusterSnapshot } from '@cluster/fleet-ops'
 import { createStore } from '@cluster/kv-store/v2'
@@ -55,7 +55,7 @@ export async function program() {
     machines: await fleet.listMachines(),
     put: put.ok,
     stored: [applied.kind, decodeUtf8ByteString(store.valueOf('/1/greeting') ?? '')],
-    decision: decide(ann, { kind: 'key', key: '/a/b', isWrite: false, isRecursive: false }, rules).kind,
+    decision: decideAccess(ann, { kind: 'key', key: '/a/b', isWrite: false, isRecursive: false }, rules).kind,
     committed,
     failover: await failover(),
   }

@@ -3,7 +3,7 @@
  * CoreOS's users are taken word for word, but for addresses, the discovery registry and the certificates.
  */
 import { cpSync, existsSync, readFileSync } from 'node:fs'
-import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { bringUpCluster } from '../src/cluster.ts'
 import { type Lab, takeDown } from '../src/lab.ts'
@@ -14,7 +14,7 @@ import { until } from '../src/until.ts'
 
 const names = labNames(process.env, 'e2ecc')
 const progress = streamProgress(process.stderr)
-const blocks = blocksOf('cloud-config.md')
+const blocks = readMarkedBlocks('cloud-config.md')
 const classic = `${repositoryFolder}/../shared/classic/cloud-config`
 const members = ['m1', 'm2', 'm3']
 

@@ -1,11 +1,11 @@
 /** A machine with nothing but the package joins a cluster with certificates, by the document of docs/cloud-config.md. */
 
-import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { expect, it } from 'vitest'
 import { openGuideLab } from '../e2e-install/guide.ts'
 import { until } from '../src/until.ts'
 
-const blocks = blocksOf('cloud-config.md')
+const blocks = readMarkedBlocks('cloud-config.md')
 const userData = '/var/lib/coreos-install/user_data'
 
 it('cloud-config: a machine joins by a token at its boot, and needs none at the next', async () => {

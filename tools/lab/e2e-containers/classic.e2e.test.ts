@@ -8,7 +8,7 @@ import { eachOnOne, fleetctl, fleetctlDone, freshCluster, theLab, untilPlaces } 
 import { balancerPort } from '../src/containers/images.ts'
 import { hostAddress } from '../src/names.ts'
 import { repositoryFolder } from '../src/repository.ts'
-import { unitOn } from '../src/unit-on-machine.ts'
+import { readUnitState } from '../src/unit-on-machine.ts'
 import { until } from '../src/until.ts'
 import { addressOf, filesIn, pageAt, storedAt, theOnePlaceOf } from './containers.ts'
 
@@ -106,7 +106,7 @@ describe.skipIf(!existsSync(folder))(
       const daemon = '#!/bin/sh\nexec /usr/local/bin/node /opt/cluster/fleetd.cjs\n'
       await lab.run('m3', ['sh', '-c', 'cat > /usr/bin/fleetd; chmod +x /usr/bin/fleetd'], { input: daemon })
       await lab.run('m3', ['sh', '-c', 'systemctl daemon-reload; systemctl stop fleetd; systemctl start fleet'])
-      await until(() => unitOn(lab, 'm3', 'fleet.service'), {
+      await until(() => readUnitState(lab, 'm3', 'fleet.service'), {
         what: 'fleet.service active',
         timeoutMs: 20_000,
         is: ({ activeState }) => activeState === 'active',

@@ -1,10 +1,10 @@
 /** The blocks of docs/containers.md, run as they stand there. */
 
-import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { beforeAll, expect, it } from 'vitest'
 import { fleetctlDone, freshCluster, theLab } from '../e2e/scenario.ts'
 
-const blocks = [...blocksOf('containers.md')]
+const blocks = [...readMarkedBlocks('containers.md')]
 const engine = process.env['CLUSTER_LAB_CONTAINERS'] ?? 'docker'
 const folder = '/tmp/guide'
 

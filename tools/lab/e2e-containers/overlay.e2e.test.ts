@@ -1,13 +1,13 @@
 /** Containers of three machines reach each other by address, through flanneld and the lines of docs/overlay.md. */
 
-import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { beforeEach, expect, it } from 'vitest'
 import { fleetctlDone, freshCluster, machineNames, theLab, untilPlaces } from '../e2e/scenario.ts'
 import { until } from '../src/until.ts'
 import { addressOf, pageAt } from './containers.ts'
 
 const engine = process.env['CLUSTER_LAB_CONTAINERS'] ?? 'docker'
-const blocks = blocksOf('overlay.md')
+const blocks = readMarkedBlocks('overlay.md')
 const line = blocks.get(`${engine}:flanneld.service`) ?? ''
 const prefix = '/coreos.com/network'
 

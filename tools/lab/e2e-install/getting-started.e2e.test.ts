@@ -1,7 +1,7 @@
 /** docs/getting-started.md from its first block to its last: `npm test -- install`. */
 import { expect, it } from 'vitest'
 import type { Lab } from '../src/lab.ts'
-import { activeOn, unitOn } from '../src/unit-on-machine.ts'
+import { machinesRunning, readUnitState } from '../src/unit-on-machine.ts'
 import { until } from '../src/until.ts'
 import { guide, openGuideLab } from './guide.ts'
 
@@ -12,8 +12,8 @@ const units = ['hello@1.service', 'hello@2.service', 'hello@3.service']
 const livesOf = (lab: Lab): Promise<Readonly<Record<string, unknown>>> =>
   Promise.all(
     units.map(async (unit) => {
-      const places = await activeOn(lab, unit)
-      const lives = await Promise.all(places.map((machine) => unitOn(lab, machine, unit)))
+      const places = await machinesRunning(lab, unit)
+      const lives = await Promise.all(places.map((machine) => readUnitState(lab, machine, unit)))
       return [unit, places, ...lives.map(({ mainPid, invocationId }) => `${mainPid} ${invocationId}`)] as const
     }),
   ).then((entries) => Object.fromEntries(entries.map(([unit, ...life]) => [unit, life])))
@@ -22,7 +22,7 @@ const livesOf = (lab: Lab): Promise<Readonly<Record<string, unknown>>> =>
 const lineOf = (printed: string): string => printed.trim().split('\n').at(-1) ?? ''
 
 const eachOnce = (lab: Lab) =>
-  until(() => Promise.all(units.map((unit) => activeOn(lab, unit))), {
+  until(() => Promise.all(units.map((unit) => machinesRunning(lab, unit))), {
     what: 'each unit on one machine',
     timeoutMs: 60_000,
     is: (places) => places.every((where) => where.length === 1),

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { runOrThrow } from '../src/command.ts'
 import { type Lab, takeDown } from '../src/lab.ts'
 import { labNames } from '../src/names.ts'
@@ -10,7 +10,7 @@ import { bringUpPlain } from '../src/plain-machines.ts'
 import { streamProgress } from '../src/progress.ts'
 import { repositoryFolder } from '../src/repository.ts'
 
-export const guide = blocksOf('getting-started.md')
+export const guide = readMarkedBlocks('getting-started.md')
 
 export type GuideLab = AsyncDisposable & {
   readonly lab: Lab

@@ -1,6 +1,6 @@
 /** The package on one machine that has never seen the project: the short part, which `npm test` runs. */
 import { expect, it } from 'vitest'
-import { unitOn } from '../src/unit-on-machine.ts'
+import { readUnitState } from '../src/unit-on-machine.ts'
 import { openGuideLab } from './guide.ts'
 
 it('one machine: install, start a unit, remove, purge', async () => {
@@ -15,7 +15,7 @@ it('one machine: install, start a unit, remove, purge', async () => {
   const setup = await lab.run('m1', ['cat', '/usr/lib/cluster/setup'])
   await lab.run('m1', ['apt-get', 'remove', '-y', 'cluster'])
   expect(await lab.run('m1', ['find', '/run/systemd/system', '-name', 'hello.service'])).toBe('')
-  expect(await unitOn(lab, 'm1', 'hello.service')).toMatchObject({ activeState: 'inactive' })
+  expect(await readUnitState(lab, 'm1', 'hello.service')).toMatchObject({ activeState: 'inactive' })
   expect(await lab.run('m1', ['ls', '/etc/fleet', '/var/lib/kvd'])).toBe(
     '/etc/fleet:\nfleet.conf\n\n/var/lib/kvd:\ndata\n',
   )

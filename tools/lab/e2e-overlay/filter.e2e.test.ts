@@ -1,6 +1,6 @@
 /** Who is masqueraded and what is forwarded (docs/rules/flannel.md §8), with either packet filter. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type OverlayHost, type OverlayLab, seenSource } from '../src/overlay/index.ts'
+import { type OverlayHost, type OverlayLab, probeSourceAddress } from '../src/overlay/index.ts'
 import { until } from '../src/until.ts'
 import { describeOverlay, networkOf, openLab } from './open-lab.ts'
 
@@ -33,31 +33,31 @@ describeOverlay('the filter rules of flanneld', () => {
     const tunnelAddress = (): string => one.containerAddress().replace(/\.2$/, '.0')
 
     it('leaves the source alone inside the overlay', async () => {
-      const seen = await seenSource({ from: one.container, to: two.container, address: two.containerAddress() })
+      const seen = await probeSourceAddress({ from: one.container, to: two.container, address: two.containerAddress() })
       expect(seen).toBe(one.containerAddress())
     })
 
     it('hides it from the outside', async () => {
-      expect(await seenSource({ from: one.container, to: lab.router, address: outside })).toBe('10.78.0.11')
+      expect(await probeSourceAddress({ from: one.container, to: lab.router, address: outside })).toBe('10.78.0.11')
     })
 
     it('leaves it alone towards multicast', async () => {
       const source = one.containerAddress().replace(/\.2$/, '.1')
       const address = '239.1.2.3'
-      expect(await seenSource({ from: one.network, source, to: lab.router, address, joinedThrough: outside })).toBe(
-        source,
-      )
+      expect(
+        await probeSourceAddress({ from: one.network, source, to: lab.router, address, joinedThrough: outside }),
+      ).toBe(source)
     })
 
     it('leaves the outside as it is towards the own subnet', async () => {
-      const seen = await seenSource({ from: lab.router, to: one.container, address: one.containerAddress() })
+      const seen = await probeSourceAddress({ from: lab.router, to: one.container, address: one.containerAddress() })
       expect(seen).toBe(outside)
     })
 
     it('hides the outside, and the host, from the subnets of others, so that answers come back this way', async () => {
       const to = { to: two.container, address: two.containerAddress() }
-      expect(await seenSource({ from: lab.router, ...to })).toBe(tunnelAddress())
-      expect(await seenSource({ from: one.network, source: '10.78.0.11', ...to })).toBe(tunnelAddress())
+      expect(await probeSourceAddress({ from: lab.router, ...to })).toBe(tunnelAddress())
+      expect(await probeSourceAddress({ from: one.network, source: '10.78.0.11', ...to })).toBe(tunnelAddress())
     })
   })
 })

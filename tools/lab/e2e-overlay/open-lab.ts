@@ -1,7 +1,7 @@
 /** An overlay lab for one test file, with the built programs; skipped with the reason where the host cannot have one. */
 import { existsSync } from 'node:fs'
 import { describe } from 'vitest'
-import { type HostNumber, type OverlayLab, openOverlayLab, overlayObstacles } from '../src/overlay/index.ts'
+import { type HostNumber, missingForOverlay, type OverlayLab, openOverlayLab } from '../src/overlay/index.ts'
 import { programs } from '../src/repository.ts'
 import { storeKind, storeProgram } from '../src/store-program.ts'
 
@@ -14,7 +14,7 @@ export const prefix = '/coreos.com/network'
 export const patiently = { timeoutSeconds: 60 }
 
 const obstacles = [
-  ...overlayObstacles(store.kind),
+  ...missingForOverlay(store.kind),
   ...Object.values(programs).flatMap((program) =>
     existsSync(program) ? [] : [`${program} is not built: npm run build`],
   ),

@@ -4,14 +4,14 @@
  */
 import { readFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
-import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import { bringUpCluster, fleetSocket, listedMachines, waitForFleet } from '../src/cluster.ts'
 import { type Lab, takeDown } from '../src/lab.ts'
 import { labNames } from '../src/names.ts'
 import { streamProgress } from '../src/progress.ts'
 import { programs } from '../src/repository.ts'
-import { activeOn, unitOn } from '../src/unit-on-machine.ts'
+import { machinesRunning, readUnitState } from '../src/unit-on-machine.ts'
 import { unixRequest } from '../src/unix-http.ts'
 
 const lifeSeconds = 30
@@ -42,10 +42,12 @@ const journalOf = (machine: string): Promise<string> => lab.run(machine, ['journ
 const type = (machine: string, script: string, environment: Record<string, string> = {}): Promise<string> =>
   lab.run(machine, ['bash', '-euo', 'pipefail', '-c', script], { environment, timeoutMs: 300_000 })
 
-const unused = new Set([...blocksOf('operating.md').keys()].filter((mark) => mark.startsWith('cluster:')))
+const unused = new Set([...readMarkedBlocks('operating.md').keys()].filter((mark) => mark.startsWith('cluster:')))
 function procedure(name: string): string {
   unused.delete(`cluster:${name}`)
-  return blocksOf('operating.md').get(`cluster:${name}`) ?? expect.unreachable(`there is no block cluster:${name}`)
+  return (
+    readMarkedBlocks('operating.md').get(`cluster:${name}`) ?? expect.unreachable(`there is no block cluster:${name}`)
+  )
 }
 
 /** Node's own client, which believes every server: the status for each `METHOD URL`, or 0 if the connection is cut. */
@@ -67,7 +69,8 @@ const doorsOf = (machines: readonly string[], scheme = 'https'): readonly string
 async function undisturbed(work: () => Promise<unknown>): Promise<void> {
   const troubles = async () =>
     (await Promise.all(all.map(journalOf))).map((text) => text.match(/.*expired.*|WARN.*is not reached.*/g))
-  const lives = () => Promise.all(all.map(async (one) => (await unitOn(lab, one, 'fleetd.service')).invocationId))
+  const lives = () =>
+    Promise.all(all.map(async (one) => (await readUnitState(lab, one, 'fleetd.service')).invocationId))
   const before = [await troubles(), await lives()]
   const failures: string[] = []
   let [count, isOver] = [0, false]
@@ -158,7 +161,7 @@ it('shuts a stolen machine out, and moves its units', async () => {
   const others = all.filter((machine) => machine !== 'm3').map(addressOf)
   await type('m1', `for m in ${others.join(' ')}; do fleetctl cordon $m; done`)
   await type('m1', `fleetctl start /opt/cluster/examples/hello.service; fleetctl uncordon ${addressOf('m4')}`)
-  await expect.poll(() => activeOn(lab, 'hello.service')).toEqual(['m3'])
+  await expect.poll(() => machinesRunning(lab, 'hello.service')).toEqual(['m3'])
   // A fresh certificate: it is not its end that shuts the machine out.
   const certificate = fileOf('m3', 'machine.crt')
   await expect.poll(() => fileOf('m3', 'machine.crt')).not.toBe(certificate)
@@ -173,7 +176,7 @@ it('shuts a stolen machine out, and moves its units', async () => {
   )
   expect(await said).toBe(`${idOf('m3')} is shut out.\n`)
   await expect.poll(() => journalOf('m2')).toContain('revoked client certificate')
-  await expect.poll(() => activeOn(lab, 'hello.service')).toContain('m4')
+  await expect.poll(() => machinesRunning(lab, 'hello.service')).toContain('m4')
   expect(await listedMachines(lab, 'm2')).not.toContain(idOf('m3'))
 })
 

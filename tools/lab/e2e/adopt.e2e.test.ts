@@ -1,6 +1,6 @@
 /** Services that ran on a machine before fleet came there. */
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { unitOn } from '../src/unit-on-machine.ts'
+import { readUnitState } from '../src/unit-on-machine.ts'
 import { fleetctl, fleetctlDone, freshCluster, service, theLab } from './scenario.ts'
 
 const path = '/etc/systemd/system/old.service'
@@ -12,7 +12,7 @@ const shared = '/etc/systemd/system/service.d'
 /** A shell script on the first machine. */
 const sh = (script: string, input = ''): Promise<string> => theLab().run('m1', ['sh', '-ec', script], { input })
 const life = async () => {
-  const { activeState, mainPid, invocationId } = await unitOn(theLab(), 'm1', 'old.service')
+  const { activeState, mainPid, invocationId } = await readUnitState(theLab(), 'm1', 'old.service')
   return { activeState, mainPid, invocationId }
 }
 

@@ -3,7 +3,7 @@
  * unit is as stubborn as can be: it ignores SIGTERM, restarts always, and a unit that must stop before it takes long.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { runningPlace, unitOn } from '../src/unit-on-machine.ts'
+import { readUnitState, waitForUnitMachine } from '../src/unit-on-machine.ts'
 import { until } from '../src/until.ts'
 import {
   everyMachineListed,
@@ -62,7 +62,7 @@ const untilNewRun = (known: ReadonlySet<string>, machines: readonly string[]) =>
 /** Where both units run, and which runs there have been. */
 async function settled(): Promise<{ readonly place: string; readonly known: ReadonlySet<string> }> {
   await everyMachineListed()
-  const place = await runningPlace(theLab(), 'bound.service', { timeoutMs })
+  const place = await waitForUnitMachine(theLab(), 'bound.service', { timeoutMs })
   await Promise.all(machineNames.map(readJournal))
   return { place, known: new Set(runs.keys()) }
 }
@@ -134,7 +134,7 @@ it('while no machine reaches the store it is stopped and cannot be started; then
   const lab = theLab()
   const { place, known } = await settled()
   for (const machine of machineNames) await lab.cut(machine)
-  await until(() => unitOn(lab, place, unit), {
+  await until(() => readUnitState(lab, place, unit), {
     what: 'its end',
     timeoutMs,
     everyMs: 500,

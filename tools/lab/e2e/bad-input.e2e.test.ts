@@ -1,6 +1,6 @@
 /** What people and broken programs put in: one clear error, nothing half-applied, daemons still up. */
 import { beforeEach, describe, expect, it } from 'vitest'
-import { runningPlace, unitOn } from '../src/unit-on-machine.ts'
+import { readUnitState, waitForUnitMachine } from '../src/unit-on-machine.ts'
 import { until } from '../src/until.ts'
 import {
   everyMachineListed,
@@ -88,7 +88,7 @@ describe('garbage under the keys of fleet', () => {
       await daemonsLiveOn(async () => {
         for (const [key, value] of Object.entries(garbage)) await theLab().keys.put(`${prefix}/${key}`, value)
         await fleetctlDone('start hello.service', { files: { 'hello.service': service() } })
-        await runningPlace(theLab(), 'hello.service')
+        await waitForUnitMachine(theLab(), 'hello.service')
         expect(await fleetctlDone('list-units')).toContain('hello.service')
         expect((await fleetctlDone('list-machines --no-legend')).trim().split('\n')).toHaveLength(3)
         expect(await fleetctlDone('list-unit-files')).toContain('hello.service')
@@ -106,12 +106,12 @@ describe('garbage under the keys of fleet', () => {
   it('in the lease of the engine holds it up no longer than its TTL', async () => {
     await theLab().keys.put(`${prefix}/lease/engine-leader`, 'junk', 3)
     await fleetctlDone('start hello.service', { files: { 'hello.service': service() } })
-    await runningPlace(theLab(), 'hello.service')
+    await waitForUnitMachine(theLab(), 'hello.service')
   })
 
   it('as a deleted presence key is mended by its machine, which keeps its units', async () => {
     await fleetctlDone('start hello.service', { files: { 'hello.service': service() } })
-    await runningPlace(theLab(), 'hello.service')
+    await waitForUnitMachine(theLab(), 'hello.service')
     const before = await livesOf(['hello.service'])
     for (const { machineId } of theLab().machines) await theLab().keys.remove(`${prefix}/machines/${machineId}`)
     await everyMachineListed()
@@ -134,7 +134,7 @@ describe('a store that is down', () => {
       await everyMachineListed()
     })
     await fleetctlDone('start hello.service', { files: { 'hello.service': service() } })
-    await runningPlace(theLab(), 'hello.service')
+    await waitForUnitMachine(theLab(), 'hello.service')
   })
 })
 
@@ -147,11 +147,11 @@ describe('a systemd that refuses', () => {
     }
     await daemonsLiveOn(async () => {
       await fleetctl('start --no-block bad.service gone.service good.service', { files })
-      await runningPlace(theLab(), 'good.service')
+      await waitForUnitMachine(theLab(), 'good.service')
     })
     const failed = await until(
       async () =>
-        (await Promise.all(['m1', 'm2', 'm3'].map((name) => unitOn(theLab(), name, 'gone.service')))).map(
+        (await Promise.all(['m1', 'm2', 'm3'].map((name) => readUnitState(theLab(), name, 'gone.service')))).map(
           ({ activeState }) => activeState,
         ),
       { what: 'gone.service failed', is: (states) => states.includes('failed') },

@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { beforeEach, describe, expect, it } from 'vitest'
-import { unitOn } from '../src/unit-on-machine.ts'
+import { readUnitState } from '../src/unit-on-machine.ts'
 import { until } from '../src/until.ts'
 import {
   eachOnOne,
@@ -229,6 +229,6 @@ describe('the store', () => {
     await theLab().run('m2', ['systemctl', 'restart', 'fleetd'])
     await everyMachineListed()
     expect((await keysBelow('machines')).filter((key) => key.endsWith('/object'))).toHaveLength(3)
-    expect((await unitOn(theLab(), 'm2', 'fleetd.service')).activeState).toBe('active')
+    expect((await readUnitState(theLab(), 'm2', 'fleetd.service')).activeState).toBe('active')
   })
 })

@@ -6,7 +6,7 @@ import { bringUp, type Lab, takeDown } from '../src/lab.ts'
 import { type LabNames, labNames, machineIdentities, nspawnName } from '../src/names.ts'
 import { silentProgress } from '../src/progress.ts'
 import { programs } from '../src/repository.ts'
-import { ensureRoot } from '../src/root.ts'
+import { ensureRootfs } from '../src/root.ts'
 import { storeKind, storeProgram } from '../src/store-program.ts'
 import { freshCluster, scenarioNames, theLab } from './scenario.ts'
 
@@ -20,7 +20,7 @@ afterEach(async () => {
 })
 
 async function oneBareMachine(): Promise<Lab> {
-  const root = await ensureRoot(process.env, silentProgress)
+  const root = await ensureRootfs(process.env, silentProgress)
   const machines = machineIdentities(1).map((identity) => ({ ...identity, binds: [], wants: [] }))
   return bringUp(names, { root, store, machines }, silentProgress)
 }

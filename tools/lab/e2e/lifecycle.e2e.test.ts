@@ -1,7 +1,7 @@
 /** A unit's life by fleetctl, as systemd in the machines and the keys in the store show it. */
 import { beforeEach, describe, expect, it } from 'vitest'
 import { monotonicMs } from '../src/machine.ts'
-import { activeAfterMs, runningPlace, unitOn } from '../src/unit-on-machine.ts'
+import { activeAfterMs, readUnitState, waitForUnitMachine } from '../src/unit-on-machine.ts'
 import { until } from '../src/until.ts'
 import {
   eachOnOne,
@@ -27,7 +27,7 @@ describe('one unit', () => {
   it('start runs it on exactly one machine, and the store says which', async () => {
     const requestedMs = monotonicMs()
     await fleetctlDone('start hello.service', { files })
-    const place = await runningPlace(theLab(), 'hello.service')
+    const place = await waitForUnitMachine(theLab(), 'hello.service')
     expect(await activeAfterMs(theLab(), place, 'hello.service', requestedMs)).toBeGreaterThan(0)
     expect(await keyOf('job/hello.service/target')).toBe(idOf(place))
     expect(await keyOf('job/hello.service/target-state')).toBe('launched')
@@ -36,29 +36,29 @@ describe('one unit', () => {
       is: (text) => text?.includes('"activeState":"active"') === true,
     })
     for (const machine of machineNames.filter((name) => name !== place)) {
-      expect((await unitOn(theLab(), machine, 'hello.service')).loadState).toBe('not-found')
+      expect((await readUnitState(theLab(), machine, 'hello.service')).loadState).toBe('not-found')
     }
   })
 
   it('stop leaves it loaded where it was; start runs it there again', async () => {
     await fleetctlDone('start hello.service', { files })
-    const place = await runningPlace(theLab(), 'hello.service')
+    const place = await waitForUnitMachine(theLab(), 'hello.service')
     await fleetctlDone('stop hello.service')
-    await until(() => unitOn(theLab(), place, 'hello.service'), {
+    await until(() => readUnitState(theLab(), place, 'hello.service'), {
       what: 'hello.service stopped',
       is: ({ activeState, loadState }) => activeState === 'inactive' && loadState === 'loaded',
     })
     expect(await keyOf('job/hello.service/target-state')).toBe('loaded')
     expect(await keyOf('job/hello.service/target')).toBe(idOf(place))
     await fleetctlDone('start hello.service')
-    expect(await runningPlace(theLab(), 'hello.service')).toBe(place)
+    expect(await waitForUnitMachine(theLab(), 'hello.service')).toBe(place)
   })
 
   it('unload takes it off its machine and keeps its text; destroy leaves no key', async () => {
     await fleetctlDone('start hello.service', { files })
-    const place = await runningPlace(theLab(), 'hello.service')
+    const place = await waitForUnitMachine(theLab(), 'hello.service')
     await fleetctlDone('unload hello.service')
-    await until(() => unitOn(theLab(), place, 'hello.service'), {
+    await until(() => readUnitState(theLab(), place, 'hello.service'), {
       what: 'hello.service gone from its machine',
       is: ({ loadState }) => loadState === 'not-found',
     })
@@ -90,10 +90,10 @@ describe('one unit', () => {
 
   it('restart gives it another life on the same machine', async () => {
     await fleetctlDone('start hello.service', { files })
-    const place = await runningPlace(theLab(), 'hello.service')
-    const before = await unitOn(theLab(), place, 'hello.service')
+    const place = await waitForUnitMachine(theLab(), 'hello.service')
+    const before = await readUnitState(theLab(), place, 'hello.service')
     await fleetctlDone('restart hello.service')
-    const after = await until(() => unitOn(theLab(), place, 'hello.service'), {
+    const after = await until(() => readUnitState(theLab(), place, 'hello.service'), {
       what: 'another invocation',
       is: ({ activeState, invocationId }) => activeState === 'active' && invocationId !== before.invocationId,
     })
@@ -162,7 +162,7 @@ describe('a global unit', () => {
       'on both machines with an ssd',
       (places) => places['ssd.service']?.join() === 'm1,m2',
     )
-    expect((await unitOn(theLab(), 'm3', 'ssd.service')).loadState).toBe('not-found')
+    expect((await readUnitState(theLab(), 'm3', 'ssd.service')).loadState).toBe('not-found')
     expect(await keyOf('job/ssd.service/target')).toBeUndefined()
     await fleetctlDone('destroy ssd.service')
     await untilPlaces(['ssd.service'], 'nowhere', (places) => places['ssd.service']?.length === 0)

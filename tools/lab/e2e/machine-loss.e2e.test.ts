@@ -1,7 +1,7 @@
 /** Machines that die, freeze, are cut off and come back. Which units run where is what systemd in the machines says. */
 import { beforeEach, describe, expect, it } from 'vitest'
 import { fleetSocket } from '../src/cluster.ts'
-import { activeAfterMs, runningPlace, unitOn } from '../src/unit-on-machine.ts'
+import { activeAfterMs, readUnitState, waitForUnitMachine } from '../src/unit-on-machine.ts'
 import { unixRequest } from '../src/unix-http.ts'
 import { until } from '../src/until.ts'
 import {
@@ -46,7 +46,7 @@ async function movedTo(place: string, { from }: { readonly from: string }): Prom
     what: `one@1 given to ${place}`,
     is: (id) => id === idOf(place),
   })
-  await until(() => unitOn(theLab(), place, 'one@1.service'), {
+  await until(() => readUnitState(theLab(), place, 'one@1.service'), {
     what: `one@1 active on ${place}, formerly on ${from}`,
     is: ({ activeState }) => activeState === 'active',
   })
@@ -69,12 +69,12 @@ describe('a machine whose plug is pulled', () => {
     const before = await livesOf([...pair, 'every.service'], [other, free])
     await theLab().boot(lost)
     await everyMachineListed()
-    await until(() => unitOn(theLab(), lost, 'every.service'), {
+    await until(() => readUnitState(theLab(), lost, 'every.service'), {
       what: 'every.service on the machine that came back',
       is: ({ activeState }) => activeState === 'active',
     })
     expect(await livesOf([...pair, 'every.service'], [other, free])).toEqual(before)
-    expect((await unitOn(theLab(), lost, 'one@1.service')).loadState).toBe('not-found')
+    expect((await readUnitState(theLab(), lost, 'one@1.service')).loadState).toBe('not-found')
   })
 
   it('that the engine ran on is no worse than any other', async () => {
@@ -92,7 +92,7 @@ describe('a machine whose plug is pulled', () => {
     const others = machineNames.filter((name) => name !== leader)
     const before = await livesOf(staying, others)
     const cutMs = await theLab().kill(leader)
-    const place = await runningPlace(theLab(), moving, { not: leader })
+    const place = await waitForUnitMachine(theLab(), moving, { not: leader })
     expect(await activeAfterMs(theLab(), place, moving, cutMs)).toBeLessThan(moveMsMax)
     expect(await livesOf(staying, others)).toEqual(before)
   })

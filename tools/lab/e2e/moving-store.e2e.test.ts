@@ -3,7 +3,7 @@
  * no unit stops, and the overlay keeps its routes.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
-import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { storeUrl } from '../src/names.ts'
 import { until } from '../src/until.ts'
@@ -43,7 +43,7 @@ const patient = 'kvctl() { command kvctl --timeout 20s "$@"; }'
 
 /** A step of the guide, typed on the second machine. */
 function follow(step: string): Promise<string> {
-  const block = blocksOf('choosing-a-store.md').get(`procedure:${step}`)
+  const block = readMarkedBlocks('choosing-a-store.md').get(`procedure:${step}`)
   if (block === undefined) throw new Error(`docs/choosing-a-store.md has no block procedure:${step}`)
   return run('m2', 'env', `OLD=${inside}`, `NEW=${storeUrl}`, 'sh', '-ec', `${patient}\n${block}`)
 }

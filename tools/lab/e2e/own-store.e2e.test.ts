@@ -1,6 +1,6 @@
 /** What only our own store promises, alone or inside fleetd: a full disk is survived; and systemd can run it as a unit. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { unitOn } from '../src/unit-on-machine.ts'
+import { readUnitState } from '../src/unit-on-machine.ts'
 import { until } from '../src/until.ts'
 import {
   everyMachineListed,
@@ -112,7 +112,7 @@ ProtectSystem=strict
     expect(await ask('GET', '/metrics')).toMatch(/^process_max_fds 9000$/m)
     expect((await run('stat', '-c', '%a', '/var/lib/private/kvd/data')).trim()).toBe('700')
     // systemd's range for users that live as long as their unit.
-    const { mainPid } = await unitOn(theLab(), 'm2', 'kvd')
+    const { mainPid } = await readUnitState(theLab(), 'm2', 'kvd')
     expect(Number(await run('stat', '-c', '%u', `/proc/${mainPid}`))).toBeGreaterThanOrEqual(61_184)
   })
 
@@ -126,9 +126,9 @@ ProtectSystem=strict
 
   it('killed with -9 is started again by systemd, with every key that it had answered', async () => {
     await ask('PUT', '/v2/keys/kept?value=yes')
-    const before = await unitOn(theLab(), 'm2', 'kvd')
+    const before = await readUnitState(theLab(), 'm2', 'kvd')
     await run('systemctl', 'kill', '-s', 'KILL', 'kvd')
-    await until(() => unitOn(theLab(), 'm2', 'kvd'), {
+    await until(() => readUnitState(theLab(), 'm2', 'kvd'), {
       what: 'another kvd',
       is: ({ activeState, mainPid }) => activeState === 'active' && mainPid !== before.mainPid,
     })

@@ -5,7 +5,7 @@ import { fleetSocket, listedMachines } from '../src/cluster.ts'
 import type { CommandResult } from '../src/command.ts'
 import { type Lab, openLab } from '../src/lab.ts'
 import { labNames } from '../src/names.ts'
-import { type UnitOnMachine, unitOn } from '../src/unit-on-machine.ts'
+import { readUnitState, type UnitOnMachine } from '../src/unit-on-machine.ts'
 import { unixRequest } from '../src/unix-http.ts'
 import { until } from '../src/until.ts'
 
@@ -172,7 +172,7 @@ export async function stayTheSame(units: readonly string[], before: Lives, forMs
 /** The unit on a machine, or undefined when the machine is down. */
 async function unitIfUp(lab: Lab, machine: string, unit: string): Promise<UnitOnMachine | undefined> {
   try {
-    return await unitOn(lab, machine, unit)
+    return await readUnitState(lab, machine, unit)
   } catch (error) {
     if (error instanceof Error && 'code' in error && error.code === 'lab/machine-down') return undefined
     throw error

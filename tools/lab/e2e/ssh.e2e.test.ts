@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { storeUrl } from '../src/names.ts'
-import { unitOn } from '../src/unit-on-machine.ts'
+import { readUnitState } from '../src/unit-on-machine.ts'
 import { until } from '../src/until.ts'
 import { fleetctl, freshCluster, theLab as lab, machineNames, service } from './scenario.ts'
 
@@ -56,7 +56,7 @@ it('a request to its socket starts fleetd', async () => {
   const { code, stdout } = await asked('list-machines --no-legend')
   expect([code, stdout.split('\n').length]).toEqual([0, 4])
   // It may answer before it has told systemd that it is ready.
-  await until(() => unitOn(lab(), 'm1', 'fleetd'), {
+  await until(() => readUnitState(lab(), 'm1', 'fleetd'), {
     what: 'fleetd active',
     is: ({ activeState }) => activeState === 'active',
   })

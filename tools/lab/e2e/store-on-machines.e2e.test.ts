@@ -1,6 +1,6 @@
 /** The machines keep the store themselves: any one may lose its power, two may come back, and each fleetd may start again. */
 import { beforeEach, describe, expect, it } from 'vitest'
-import { activeAfterMs, runningPlace } from '../src/unit-on-machine.ts'
+import { activeAfterMs, waitForUnitMachine } from '../src/unit-on-machine.ts'
 import { until } from '../src/until.ts'
 import {
   eachOnOne,
@@ -59,7 +59,7 @@ describe('a store that three machines keep', () => {
     const before = await livesOf(staying, others)
     const moved = async (): Promise<void> => {
       const cutMs = await theLab().kill(lost)
-      const place = await runningPlace(theLab(), moving, { timeoutMs: 30_000, not: lost })
+      const place = await waitForUnitMachine(theLab(), moving, { timeoutMs: 30_000, not: lost })
       expect(await activeAfterMs(theLab(), place, moving, cutMs)).toBeLessThan(moveMsMax)
     }
     await askedAllTheTime(others, moved())

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { fleetSocket } from '../src/cluster.ts'
-import { unitOn } from '../src/unit-on-machine.ts'
+import { readUnitState } from '../src/unit-on-machine.ts'
 import { unixRequest } from '../src/unix-http.ts'
 import { until } from '../src/until.ts'
 import {
@@ -41,7 +41,7 @@ const files = {
 }
 
 const identity = '/run/systemd/system/fleetd.service.d/identity.conf'
-const lives = async (unit: string, machine = 'm1') => (await unitOn(theLab(), machine, unit)).invocationId
+const lives = async (unit: string, machine = 'm1') => (await readUnitState(theLab(), machine, unit)).invocationId
 
 /** Sets the scene without a fleetctl for every step: the API of a machine is asked from the host. */
 async function ask(method: string, path: string, body?: object, on = 'm2'): Promise<void> {
@@ -53,7 +53,7 @@ async function ask(method: string, path: string, body?: object, on = 'm2'): Prom
 }
 const want = (unit: string, desiredState: string): Promise<void> => ask('PUT', `units/${unit}`, { desiredState })
 const untilActive = (unit: string, machine: string, state = 'active') =>
-  until(() => unitOn(theLab(), machine, unit), {
+  until(() => readUnitState(theLab(), machine, unit), {
     what: `${unit} up on ${machine}`,
     is: ({ activeState }) => activeState === state,
   })
@@ -90,7 +90,7 @@ it('a restart of fleetd leaves alone what a timer has started; a stop ends it', 
   await untilActive('app.service', 'm1')
   expect(await lives('bak.service')).toBe(before)
   await fleetctlDone('stop bak.service')
-  expect((await unitOn(theLab(), 'm1', 'bak.service')).activeState).not.toBe('activating')
+  expect((await readUnitState(theLab(), 'm1', 'bak.service')).activeState).not.toBe('activating')
 })
 
 it('a restart and another text restart what requires the unit', async () => {
@@ -126,7 +126,7 @@ it('a command knows how the job ended', async () => {
   expect(busy.stderr).toContain('/srv/data is in use')
   await theLab().run('m1', ['sh', '-c', 'kill $(cat /tmp/user)'])
   await fleetctlDone('stop srv-data.mount')
-  expect((await unitOn(theLab(), 'm1', 'srv-data.mount')).activeState).not.toBe('active')
+  expect((await readUnitState(theLab(), 'm1', 'srv-data.mount')).activeState).not.toBe('active')
 })
 
 it('a drain starts units after they have ended, sockets first, and none that is done', async () => {
@@ -151,7 +151,7 @@ it('a drain starts units after they have ended, sockets first, and none that is 
   })
   const ended = await lab.run(from, ['cat', '/tmp/ended'])
   expect(Number(started)).toBeGreaterThanOrEqual(Number(ended))
-  const finished = await until(() => unitOn(lab, to, 'once.service'), {
+  const finished = await until(() => readUnitState(lab, to, 'once.service'), {
     what: 'once.service loaded',
     is: ({ loadState }) => loadState === 'loaded',
   })
@@ -160,7 +160,7 @@ it('a drain starts units after they have ended, sockets first, and none that is 
 })
 
 it('a machine whose ID another one uses says so, and ends copies', async () => {
-  await until(() => unitOn(theLab(), 'm3', 'copy.service'), {
+  await until(() => readUnitState(theLab(), 'm3', 'copy.service'), {
     what: 'the copy is ended',
     everyMs: 200,
     is: ({ activeState }) => activeState !== 'active',

@@ -1,6 +1,6 @@
 /** Timers, sockets, paths, mounts and oneshots do on the next machine what their users expect. */
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { runningPlace, unitOn } from '../src/unit-on-machine.ts'
+import { readUnitState, waitForUnitMachine } from '../src/unit-on-machine.ts'
 import { until } from '../src/until.ts'
 import { fleetctlDone, freshCluster, keyOf, prefix, theLab } from './scenario.ts'
 
@@ -48,13 +48,13 @@ it('after a power cut they work on another machine, and a finished oneshot stays
   const lab = theLab()
   await fleetctlDone(`load ${mount} ${Object.keys(loaded).join(' ')}`, { files: { ...started, ...loaded } })
   await fleetctlDone(`start ${Object.keys(started).join(' ')}`, { files: started })
-  const first = await runningPlace(lab, mount)
+  const first = await waitForUnitMachine(lab, mount)
   expect(await use(first)).toContain('job')
   await until(() => keyOf('job/job.service/ended'), { what: 'the end of the job', is: (text) => text !== undefined })
 
   await lab.kill(first)
-  const second = await runningPlace(lab, mount, { not: first })
-  await until(() => unitOn(lab, second, 'job.service'), {
+  const second = await waitForUnitMachine(lab, mount, { not: first })
+  await until(() => readUnitState(lab, second, 'job.service'), {
     what: 'the job is loaded',
     is: ({ loadState }) => loadState === 'loaded',
   })

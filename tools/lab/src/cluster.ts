@@ -5,10 +5,10 @@
 import { cpSync, existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
-import { engineBinds, engineWants } from './containers/engine.ts'
+import { engineBinds, engineBootUnits } from './containers/engine.ts'
 import { LabError } from './errors.ts'
-import { bringUp, isUp, type Lab, ownerOf, takeDown } from './lab.ts'
-import { writeBound } from './machine.ts'
+import { bringUp, isUp, type Lab, labOwnerPid, takeDown } from './lab.ts'
+import { writeBindFile } from './machine.ts'
 import {
   type LabEnvironment,
   type LabNames,
@@ -19,9 +19,9 @@ import {
 } from './names.ts'
 import type { Progress } from './progress.ts'
 import { checkRequirements } from './requirements.ts'
-import { ensureRoot } from './root.ts'
+import { ensureRootfs } from './root.ts'
 import type { ContainerEngine, MachineState } from './state.ts'
-import { type StoreKind, storeKind, storeMachines, storeProgram } from './store-program.ts'
+import { type StoreKind, storeKind, storeMemberAddresses, storeProgram } from './store-program.ts'
 import { unixRequest } from './unix-http.ts'
 import { until } from './until.ts'
 
@@ -83,7 +83,7 @@ export async function bringUpCluster(
     }
   }
   await clearTheWay(names, progress)
-  const root = await ensureRoot(environment, progress, signal, engine === undefined ? 'plain' : 'containers')
+  const root = await ensureRootfs(environment, progress, signal, engine === undefined ? 'plain' : 'containers')
   signal?.throwIfAborted()
   try {
     return await bootCluster()
@@ -166,7 +166,7 @@ export async function listedMachines(lab: Lab, machine: string): Promise<readonl
 
 async function clearTheWay(names: LabNames, progress: Progress): Promise<void> {
   if (!existsSync(names.runtimeFolder)) return
-  const owner = ownerOf(names)
+  const owner = labOwnerPid(names)
   if (owner !== undefined && owner !== process.pid) {
     throw new LabError('lab/already-up', `the lab "${names.lab}" is used by process ${owner}`, {
       hint: `stop that process, or use another name: CLUSTER_LAB_NAME=other`,
@@ -202,7 +202,7 @@ function prepare(
   cpSync(programs.examples, `${folder}/examples`, { recursive: true })
   return identities.map((identity) => {
     const write = (name: string, text: string, mode?: number): string =>
-      writeBound(names, identity.name, name, text, mode)
+      writeBindFile(names, identity.name, name, text, mode)
     write('units/lab-network.service', networkUnit(identity.address))
     write('units/fleetd.service', joined === undefined ? fleetdUnit : `${fleetdUnit}${afterJoining}`)
     const conf = renderConfiguration(identity, settings(identity))
@@ -212,7 +212,7 @@ function prepare(
     return {
       ...identity,
       engine,
-      wants: ['lab-network.service', 'fleetd.service', ...(engine === undefined ? [] : engineWants)],
+      wants: ['lab-network.service', 'fleetd.service', ...(engine === undefined ? [] : engineBootUnits)],
       binds: [
         { from: write('machine-id', `${identity.machineId}\n`, 0o444), to: '/etc/machine-id' },
         { from: write('hostname', `${identity.hostname}\n`), to: '/etc/hostname' },
@@ -281,7 +281,7 @@ exec /usr/local/bin/node /opt/cluster/${program}.cjs "$@"
 function storeSettings(store: StoreKind, { address }: MachineIdentity, count: number): readonly string[] {
   if (store !== 'machines') return [`etcd_servers = "${storeUrl}"`]
   // One or three members, because two are less available than one.
-  const keepers = storeMachines.slice(0, count < 3 ? 1 : 3)
+  const keepers = storeMemberAddresses.slice(0, count < 3 ? 1 : 3)
   const urls = (port: number): string => keepers.map((keeper) => `http://${keeper}:${port}`).join()
   if (!keepers.includes(address)) return [`etcd_servers = "${urls(2379)}"`]
   return [

@@ -1,6 +1,6 @@
 import { memoryIo, runCommandLine } from '@cluster/cli'
 import { expect, it } from 'vitest'
-import { type LabContext, labCommandLine, spelledOut } from './command-line.ts'
+import { expandUpShorthand, type LabContext, labCommandLine } from './command-line.ts'
 import { LabError } from './errors.ts'
 
 const attached: string[] = []
@@ -25,7 +25,7 @@ const context = (io: LabContext['io']): LabContext => ({
 
 const lab = async (...argv: string[]) => {
   const io = memoryIo()
-  const code = await runCommandLine(labCommandLine, spelledOut(argv), io, () => context(io))
+  const code = await runCommandLine(labCommandLine, expandUpShorthand(argv), io, () => context(io))
   return { code, ...io.written }
 }
 

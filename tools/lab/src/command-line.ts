@@ -37,7 +37,7 @@ export type LabContext = {
 type LabCommand = CommandEntry<LabContext>
 
 /** Expands the shorthand `lab 3` to `lab up 3`. */
-export const spelledOut = (argv: readonly string[]): readonly string[] =>
+export const expandUpShorthand = (argv: readonly string[]): readonly string[] =>
   /^\d+$/.test(argv[0] ?? '') ? ['up', ...argv] : argv
 
 const define = <F extends Flags = Record<never, never>>(

@@ -4,8 +4,8 @@
  */
 import { once } from 'node:events'
 import { createProcessIo, exitCodes, isInterruption, printError } from '@cluster/cli'
-import { demonstrate, tryNext } from './demo.ts'
-import { ownerOf, takeDown } from './lab.ts'
+import { nextStepsText, runLabDemo } from './demo.ts'
+import { labOwnerPid, takeDown } from './lab.ts'
 import { labNames } from './names.ts'
 import { streamProgress } from './progress.ts'
 import { programs } from './repository.ts'
@@ -25,10 +25,10 @@ async function run(): Promise<number> {
   try {
     const asked = process.env['CLUSTER_LAB_STORE'] ? storeKind(process.env) : undefined
     const store = process.argv.includes('--etcd') ? 'etcd-v2' : asked
-    await demonstrate({ names, programs, io, signal: interrupted.signal, cutsPower, store })
+    await runLabDemo({ names, programs, io, signal: interrupted.signal, cutsPower, store })
     isComplete = true
     if (cutsPower) return exitCodes.done
-    io.stdout.write(tryNext(names.lab))
+    io.stdout.write(nextStepsText(names.lab))
     if (!interrupted.signal.aborted) {
       // A pending promise alone does not keep a process alive.
       const alive = setInterval(() => undefined, 60_000)
@@ -40,6 +40,6 @@ async function run(): Promise<number> {
     if (interrupted.signal.aborted || isInterruption(error)) return isComplete ? exitCodes.done : exitCodes.interrupted
     return printError(io, error)
   } finally {
-    if (ownerOf(names) === process.pid) await takeDown(names, streamProgress(process.stderr))
+    if (labOwnerPid(names) === process.pid) await takeDown(names, streamProgress(process.stderr))
   }
 }

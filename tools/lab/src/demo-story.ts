@@ -5,7 +5,7 @@
 import { createTerminalColors, type Io, type TerminalColors } from '@cluster/cli'
 import type { CommandResult } from './command.ts'
 import { LabError } from './errors.ts'
-import { indented, seconds } from './terminal-lines.ts'
+import { formatSeconds, indented } from './terminal-lines.ts'
 import { until } from './until.ts'
 
 /** The TTL that web-discovery@.service asks for. */
@@ -14,14 +14,14 @@ const announcementTtlSeconds = 6
 /** The target times in milliseconds. The demonstration fails if `moveMs` is exceeded. */
 const aims = { startMs: 500, moveMs: 12_000 } as const
 
-export type StageMachine = {
+export type DemoMachine = {
   /** The name shown in the demo's shell prompt. */
   readonly name: string
   readonly address: string
 }
 
 /** The cluster that the demo runs on: three machines and a store, either systemd containers or local processes. */
-export type DemoStage<Machine extends StageMachine> = {
+export type DemoCluster<Machine extends DemoMachine> = {
   readonly machines: readonly Machine[]
   /** Runs fleetctl with these arguments, the example units in the working directory. */
   readonly fleetctl: (args: readonly string[], on: Machine) => Promise<CommandResult>
@@ -52,8 +52,8 @@ export type DemoStage<Machine extends StageMachine> = {
 
 export type DemoOptions = { readonly io: Io; readonly signal: AbortSignal }
 
-type Telling<Machine extends StageMachine> = {
-  readonly stage: DemoStage<Machine>
+type Telling<Machine extends DemoMachine> = {
+  readonly stage: DemoCluster<Machine>
   readonly signal: AbortSignal
   readonly paint: TerminalColors
   readonly say: (text?: string) => void
@@ -63,7 +63,7 @@ type Telling<Machine extends StageMachine> = {
 }
 
 /** Prints a section heading of the demo. */
-export const sayHeading = (io: Io, text: string): void => {
+export const printHeading = (io: Io, text: string): void => {
   io.stdout.write(`\n${createTerminalColors(io.stdout, io.env).bold(`== ${text}`)}\n`)
 }
 
@@ -72,8 +72,8 @@ export const sayHeading = (io: Io, text: string): void => {
  *
  * @throws LabError if a step fails or takes too long
  */
-export async function tellStory<Machine extends StageMachine>(
-  stage: DemoStage<Machine>,
+export async function runDemoSteps<Machine extends DemoMachine>(
+  stage: DemoCluster<Machine>,
   { io, signal, losesMachine }: DemoOptions & { readonly losesMachine: boolean },
 ): Promise<void> {
   const paint = createTerminalColors(io.stdout, io.env)
@@ -83,7 +83,7 @@ export async function tellStory<Machine extends StageMachine>(
     signal,
     paint,
     say,
-    heading: (text) => sayHeading(io, text),
+    heading: (text) => printHeading(io, text),
     type: typist(stage, io, paint, signal),
   }
   const { heading, type } = telling
@@ -112,25 +112,28 @@ export async function tellStory<Machine extends StageMachine>(
   const moveMs = losesMachine ? await loseOne(telling) : undefined
   sayFigures(telling, startMs, moveMs)
   if (moveMs !== undefined && moveMs > aims.moveMs) {
-    throw new LabError('lab/timeout', `web@1 came back after ${seconds(moveMs)} s; it must not take more than 12 s`)
+    throw new LabError(
+      'lab/timeout',
+      `web@1 came back after ${formatSeconds(moveMs)} s; it must not take more than 12 s`,
+    )
   }
 }
 
 /** Gives how long hello.service took from the command to its being active. */
-async function startOne<M extends StageMachine>(telling: Telling<M>): Promise<number> {
+async function startOne<M extends DemoMachine>(telling: Telling<M>): Promise<number> {
   const { stage, paint, say, heading, type } = telling
   heading('Start a unit: the cluster finds it a machine')
   const requestedMs = stage.nowMs()
   await type('fleetctl start hello.service')
   const place = await runningPlace(telling, 'hello.service')
   const startMs = (await stage.becameActiveMs('hello.service', place)) - requestedMs
-  say(`\n  ${place.name} runs it ${paint.good(`${seconds(startMs, 2)} s`)} after the command was typed.`)
+  say(`\n  ${place.name} runs it ${paint.good(`${formatSeconds(startMs, 2)} s`)} after the command was typed.`)
   await type('fleetctl journal --output cat hello.service', place)
   return startMs
 }
 
 /** Stops web@2, and shows that its service discovery key disappears from the store. */
-async function stopOne<M extends StageMachine>(telling: Telling<M>): Promise<void> {
+async function stopOne<M extends DemoMachine>(telling: Telling<M>): Promise<void> {
   const { stage, paint, say, heading, type, signal } = telling
   heading(`Stop a server: its announcement ends with it (TTL ${announcementTtlSeconds} s)`)
   const stoppedMs = stage.nowMs()
@@ -140,14 +143,16 @@ async function stopOne<M extends StageMachine>(telling: Telling<M>): Promise<voi
     is: (found) => !found.has('2'),
     signal,
   })
-  say(`\n  /services/web/2 is gone from the store after ${paint.good(`${seconds(stage.nowMs() - stoppedMs)} s`)}.`)
+  say(
+    `\n  /services/web/2 is gone from the store after ${paint.good(`${formatSeconds(stage.nowMs() - stoppedMs)} s`)}.`,
+  )
   await type('fleetctl start web@2.service')
   await type('fleetctl restart web-discovery@2.service')
   await announced(telling, ['1', '2'])
 }
 
 /** Kills the machine that runs web@1, and restarts it later. Returns the downtime of web@1. */
-async function loseOne<M extends StageMachine>(telling: Telling<M>): Promise<number> {
+async function loseOne<M extends DemoMachine>(telling: Telling<M>): Promise<number> {
   const { stage, paint, say, heading, type, signal } = telling
   const lost = await runningPlace(telling, 'web@1.service')
   const others = stage.machines.filter((machine) => machine !== lost)
@@ -156,7 +161,7 @@ async function loseOne<M extends StageMachine>(telling: Telling<M>): Promise<num
   const lostMs = await stage.lose(lost)
   const place = await runningPlace(telling, 'web@1.service', { among: others })
   const moveMs = (await stage.becameActiveMs('web@1.service', place)) - lostMs
-  say(`  ${place.name} runs web@1 now, ${paint.good(`${seconds(moveMs)} s`)} after ${stage.words.event}.`)
+  say(`  ${place.name} runs web@1 now, ${paint.good(`${formatSeconds(moveMs)} s`)} after ${stage.words.event}.`)
   const found = await until(() => announcements(stage), {
     what: 'the announcement of web@1 at its new place',
     is: (all) => all.get('1')?.includes(`//${place.address}:`) === true,
@@ -172,7 +177,7 @@ async function loseOne<M extends StageMachine>(telling: Telling<M>): Promise<num
   await stage.bringBack(lost)
   await everyMachineRuns(telling, 'monitor.service')
   const tookMs = stage.nowMs() - returnedMs
-  say(`  ${lost.name} runs its global unit ${paint.good(`${seconds(tookMs)} s`)} later; web@1 stays.`)
+  say(`  ${lost.name} runs its global unit ${paint.good(`${formatSeconds(tookMs)} s`)} later; web@1 stays.`)
   // The agent publishes the state shortly after the unit becomes active, so wait until the list shows it.
   const hasAll = (list: string): boolean =>
     list.match(/^monitor\.service.*\sactive$/gm)?.length === stage.machines.length
@@ -180,7 +185,7 @@ async function loseOne<M extends StageMachine>(telling: Telling<M>): Promise<num
   return moveMs
 }
 
-function sayFigures<M extends StageMachine>(
+function sayFigures<M extends DemoMachine>(
   { stage, paint, say, heading }: Telling<M>,
   startMs: number,
   moveMs: number | undefined,
@@ -190,16 +195,16 @@ function sayFigures<M extends StageMachine>(
   const width = Math.max(start.length, move.length) + 4
   heading('Figures')
   say()
-  say(`  ${start.padEnd(width)}${paint.good(`${seconds(startMs, 2)} s`)}   (aim: under ${aims.startMs / 1000} s)`)
+  say(`  ${start.padEnd(width)}${paint.good(`${formatSeconds(startMs, 2)} s`)}   (aim: under ${aims.startMs / 1000} s)`)
   say(
     moveMs === undefined
       ? `  ${move.padEnd(width)}see it happen: npm start -- --exit`
-      : `  ${move.padEnd(width)}${paint.good(`${seconds(moveMs)} s`)}    (never more than ${aims.moveMs / 1000} s)`,
+      : `  ${move.padEnd(width)}${paint.good(`${formatSeconds(moveMs)} s`)}    (never more than ${aims.moveMs / 1000} s)`,
   )
 }
 
-function typist<M extends StageMachine>(
-  stage: DemoStage<M>,
+function typist<M extends DemoMachine>(
+  stage: DemoCluster<M>,
   io: Io,
   paint: TerminalColors,
   signal: AbortSignal,
@@ -224,7 +229,7 @@ function typist<M extends StageMachine>(
 }
 
 /** Waits until exactly one machine of `among` runs the unit, and returns that machine. */
-async function runningPlace<M extends StageMachine>(
+async function runningPlace<M extends DemoMachine>(
   { stage, signal }: Telling<M>,
   unit: string,
   { among = stage.machines }: { readonly among?: readonly M[] } = {},
@@ -241,7 +246,7 @@ async function runningPlace<M extends StageMachine>(
   return place
 }
 
-async function everyMachineRuns<M extends StageMachine>({ stage, signal }: Telling<M>, unit: string): Promise<void> {
+async function everyMachineRuns<M extends DemoMachine>({ stage, signal }: Telling<M>, unit: string): Promise<void> {
   await until(() => stage.activeOn(unit), {
     what: `${unit} active on every machine`,
     is: ({ length }) => length === stage.machines.length,
@@ -249,11 +254,11 @@ async function everyMachineRuns<M extends StageMachine>({ stage, signal }: Telli
   })
 }
 
-const announcements = <M extends StageMachine>(stage: DemoStage<M>): Promise<ReadonlyMap<string, string>> =>
+const announcements = <M extends DemoMachine>(stage: DemoCluster<M>): Promise<ReadonlyMap<string, string>> =>
   stage.valuesBelow('/services/web')
 
 /** Waits until all instances have registered their URLs in the store, and returns the URLs by instance. */
-const announced = <M extends StageMachine>(
+const announced = <M extends DemoMachine>(
   { stage, signal }: Telling<M>,
   instances: readonly string[],
 ): Promise<ReadonlyMap<string, string>> =>
@@ -263,7 +268,7 @@ const announced = <M extends StageMachine>(
     signal,
   })
 
-async function sayAnswer<M extends StageMachine>(
+async function sayAnswer<M extends DemoMachine>(
   { stage, say, signal }: Telling<M>,
   instance: string,
   url: string,

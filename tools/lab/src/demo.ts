@@ -1,13 +1,13 @@
 /** The demonstration on machines of the lab, each with its own systemd: states come from systemd inside them. */
 import { bringUpCluster, type Programs } from './cluster.ts'
-import { type DemoOptions, type DemoStage, type StageMachine, sayHeading, tellStory } from './demo-story.ts'
+import { type DemoCluster, type DemoMachine, type DemoOptions, printHeading, runDemoSteps } from './demo-story.ts'
 import type { Lab } from './lab.ts'
 import { monotonicMs } from './machine.ts'
 import type { LabNames } from './names.ts'
 import { streamProgress } from './progress.ts'
-import { leavesOf, type StoredKey } from './store-keys.ts'
+import { flattenV2Node, type StoredKey } from './store-keys.ts'
 import type { StoreKind } from './store-program.ts'
-import { activeOn, unitOn } from './unit-on-machine.ts'
+import { machinesRunning, readUnitState } from './unit-on-machine.ts'
 import { until } from './until.ts'
 
 export type LabDemoOptions = DemoOptions & {
@@ -20,12 +20,12 @@ export type LabDemoOptions = DemoOptions & {
 }
 
 /** A machine of the lab; `name` is its host name, `label` what the lab calls it. */
-type LabMachine = StageMachine & { readonly label: string }
+type LabMachine = DemoMachine & { readonly label: string }
 
 /** Runs the demonstration in a lab that the caller takes down. Throws if a step fails. */
-export async function demonstrate(options: LabDemoOptions): Promise<void> {
+export async function runLabDemo(options: LabDemoOptions): Promise<void> {
   const { names, programs, io, signal, cutsPower, store } = options
-  sayHeading(io, 'Three machines, each with its own systemd, one store, a fleetd on each')
+  printHeading(io, 'Three machines, each with its own systemd, one store, a fleetd on each')
   io.stdout.write('\n')
   const lab = await bringUpCluster(
     names,
@@ -40,13 +40,13 @@ export async function demonstrate(options: LabDemoOptions): Promise<void> {
     streamProgress(process.stdout, '  '),
     signal,
   )
-  await tellStory(labStage(lab, store, signal), { io, signal, losesMachine: cutsPower })
+  await runDemoSteps(labStage(lab, store, signal), { io, signal, losesMachine: cutsPower })
 }
 
-function labStage(lab: Lab, store: StoreKind | undefined, signal: AbortSignal): DemoStage<LabMachine> {
+function labStage(lab: Lab, store: StoreKind | undefined, signal: AbortSignal): DemoCluster<LabMachine> {
   const machines = lab.machines.map(({ name, hostname, address }) => ({ label: name, name: hostname, address }))
   const [first] = machines
-  const fleetctl: DemoStage<LabMachine>['fleetctl'] = (args, { label }) =>
+  const fleetctl: DemoCluster<LabMachine>['fleetctl'] = (args, { label }) =>
     lab.exec(label, ['sh', '-c', 'cd /opt/cluster/examples && exec fleetctl "$@"', 'fleetctl', ...args], {})
   /** The name of any running machine. */
   const asked = async (): Promise<string> => {
@@ -58,11 +58,11 @@ function labStage(lab: Lab, store: StoreKind | undefined, signal: AbortSignal): 
     fleetctl,
     hint: ({ label }) => `see what fleetd says: journalctl -u fleetd on ${label}`,
     activeOn: async (unit) => {
-      const labels = await activeOn(lab, unit)
+      const labels = await machinesRunning(lab, unit)
       return machines.filter(({ label }) => labels.includes(label))
     },
     nowMs: monotonicMs,
-    becameActiveMs: async (unit, { label }) => (await unitOn(lab, label, unit)).activeSinceMs,
+    becameActiveMs: async (unit, { label }) => (await readUnitState(lab, label, unit)).activeSinceMs,
     valuesBelow: async (directory) => {
       const found = await (store === undefined
         ? listAsMachine(lab, await asked(), directory)
@@ -94,11 +94,11 @@ async function listAsMachine(lab: Lab, machine: string, directory: string): Prom
     const [ca, cert, key] = ['ca.crt', 'machine.crt', 'machine.key'].map((name) => require('fs').readFileSync(name))
     require('https').get(process.argv[1], { ca, cert, key }, (answer) => answer.pipe(process.stdout))`
   const script = '. /etc/cluster.env && cd "$CLUSTER_TRUST" && node -e "$0" "$CLUSTER_STORE/v2/keys$1?sorted=true"'
-  return leavesOf(JSON.parse(await lab.run(machine, ['sh', '-c', script, get, directory])).node)
+  return flattenV2Node(JSON.parse(await lab.run(machine, ['sh', '-c', script, get, directory])).node)
 }
 
 /** The help text with commands to try while the demo cluster is up. */
-export const tryNext = (lab: string): string => `
+export const nextStepsText = (lab: string): string => `
 The cluster stays up until Ctrl-C. In another terminal:
 
   export CLUSTER_LAB_NAME=${lab}

@@ -20,11 +20,11 @@ import {
   cutPower,
   type ExecOptions,
   execInMachine,
-  leaderOf,
-  leaderOrThrow,
+  findInitPid,
   machineGroup,
   powerOff,
   removeNspawnTraces,
+  requireInitPid,
 } from './machine.ts'
 import { type LabNames, type MachineIdentity, nspawnName } from './names.ts'
 import {
@@ -174,7 +174,7 @@ export function openLab(names: LabNames): Lab {
   const boot = async (name: string): Promise<void> => {
     const machine = known(name)
     if (root === undefined) throw new LabError('lab/damaged-state', 'the lab does not know its root file system')
-    if (leaderOf(host, names, name) !== undefined) {
+    if (findInitPid(host, names, name) !== undefined) {
       throw new LabError('lab/already-up', `${name} is already up`, { hint: `check with: npm run lab -- status` })
     }
     await killGroup(host, machineGroup(names, name))
@@ -197,7 +197,7 @@ export function openLab(names: LabNames): Lab {
         `${command.join(' ')} on ${machine} ended with code ${result.code}: ${(result.stderr || result.stdout).trim()}`,
       )
     },
-    pathInto: (machine, path) => `/proc/${leaderOrThrow(host, names, known(machine).name)}/root${path}`,
+    pathInto: (machine, path) => `/proc/${requireInitPid(host, names, known(machine).name)}/root${path}`,
     kill: async (machine) => cutPower(host, names, known(machine).name),
     boot,
     async reboot(machine) {
@@ -205,7 +205,7 @@ export function openLab(names: LabNames): Lab {
       await boot(machine)
     },
     async freeze(machine) {
-      leaderOrThrow(host, names, known(machine).name)
+      requireInitPid(host, names, known(machine).name)
       await freezeGroup(host, machineGroup(names, machine))
     },
     thaw: async (machine) => thawGroup(host, machineGroup(names, known(machine).name)),
@@ -233,7 +233,7 @@ export function openLab(names: LabNames): Lab {
 /** The current condition of the store and of each machine. */
 async function statusOf(host: CgroupHost, names: LabNames, state: LabState): Promise<LabStatus> {
   const condition = async (machine: string): Promise<MachineCondition> => {
-    if (leaderOf(host, names, machine) === undefined) return 'down'
+    if (findInitPid(host, names, machine) === undefined) return 'down'
     if (isFrozen(host, machineGroup(names, machine))) return 'frozen'
     return (await isLinked(names, machine)) ? 'up' : 'cut off'
   }
@@ -286,7 +286,7 @@ export async function takeDown(names: LabNames, progress: Progress): Promise<boo
 }
 
 /** The PID of the running process that owns the lab, such as a demo or a test run; undefined if there is none. */
-export function ownerOf(names: LabNames): number | undefined {
+export function labOwnerPid(names: LabNames): number | undefined {
   const owner = existsSync(names.stateFile) ? readState(names)?.ownerPid : undefined
   return owner !== undefined && existsSync(`/proc/${owner}`) ? owner : undefined
 }

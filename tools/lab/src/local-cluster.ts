@@ -15,7 +15,7 @@ import { json } from 'node:stream/consumers'
 import { freePort, threeFreePorts } from '@cluster/testing/support/free-port'
 import { runOrThrow } from './command.ts'
 import { LabError } from './errors.ts'
-import { killMarked, type Mark, markedProcesses } from './marked-processes.ts'
+import { type EnvMarker, killMarked, markedProcesses } from './marked-processes.ts'
 import type { Progress } from './progress.ts'
 import { unixRequest } from './unix-http.ts'
 import { until } from './until.ts'
@@ -50,8 +50,8 @@ export type LocalCluster = {
   readonly machines: readonly LocalMachine[]
 }
 
-const clusterMark = (folder: string): Mark => ['CLUSTER_DEMO', folder]
-const machineMark = ({ folder }: LocalMachine): Mark => ['CLUSTER_DEMO_MACHINE', folder]
+const clusterMark = (folder: string): EnvMarker => ['CLUSTER_DEMO', folder]
+const machineMark = ({ folder }: LocalMachine): EnvMarker => ['CLUSTER_DEMO_MACHINE', folder]
 
 /** With a longer path, the sockets below it would exceed the kernel's limit of 107 bytes. */
 const folderLengthMax = 80
@@ -145,7 +145,7 @@ export async function bringUpLocal(
 }
 
 /** Kills all processes of a machine at once, without a graceful shutdown. */
-export async function loseMachine(machine: LocalMachine): Promise<void> {
+export async function killMachine(machine: LocalMachine): Promise<void> {
   if (markedProcesses(machineMark(machine)).length === 0) {
     throw new LabError('lab/machine-down', `${machine.name} is down already`)
   }
@@ -153,12 +153,12 @@ export async function loseMachine(machine: LocalMachine): Promise<void> {
 }
 
 /** Starts a machine as after a reboot: with the same identity, and no running units. */
-export function returnMachine(
+export function restartMachine(
   cluster: LocalCluster,
   machine: LocalMachine,
   programs: LocalPrograms,
   variables: Variables = {},
-): Started {
+): StartedDaemon {
   if (markedProcesses(machineMark(machine)).length > 0) {
     throw new LabError('lab/already-up', `${machine.name} is up`, { hint: 'lose it first' })
   }
@@ -205,7 +205,7 @@ export async function listedMachines(machine: LocalMachine): Promise<readonly st
 }
 
 /** IDs of the machines on which the unit is active, according to the fleetd of `asked`. */
-export async function activeOn(asked: LocalMachine, unit: string): Promise<readonly string[]> {
+export async function machinesRunning(asked: LocalMachine, unit: string): Promise<readonly string[]> {
   const answer = await fleetGet(asked, `/fleet/v1/state?unitName=${encodeURIComponent(unit)}`)
   return namesIn(answer, 'states', 'machineID', (state) => state['systemdActiveState'] === 'active')
 }
@@ -215,7 +215,7 @@ export const machineIdOf = (machine: LocalMachine): string => readFileSync(machi
 const machineIdFile = ({ folder }: LocalMachine): string => join(folder, 'state', 'machine-id')
 
 /** Sends a GET to the machine's store URL, and returns the parsed JSON response. */
-export function askStore({ storeUrl, trustFolder }: LocalMachine, path: string): Promise<unknown> {
+export function getFromStore({ storeUrl, trustFolder }: LocalMachine, path: string): Promise<unknown> {
   const file = (name: string): Buffer | undefined =>
     trustFolder === undefined ? undefined : readFileSync(join(trustFolder, name))
   const request = trustFolder === undefined ? requestPlain : requestSecure
@@ -360,7 +360,7 @@ const startMachine = (
   machine: LocalMachine,
   programs: LocalPrograms,
   variables: Variables = {},
-): Started =>
+): StartedDaemon =>
   start(programs.fleetd, ['--config', configurationOf(machine)], join(machine.folder, 'fleetd.log'), {
     folder: cluster.folder,
     machine,
@@ -368,7 +368,7 @@ const startMachine = (
   })
 
 /** A started daemon: its command line, its log file, and whether it has exited. */
-export type Started = { readonly what: string; readonly logPath: string; readonly hasEnded: () => boolean }
+export type StartedDaemon = { readonly what: string; readonly logPath: string; readonly hasEnded: () => boolean }
 
 function start(
   program: string,
@@ -379,7 +379,7 @@ function start(
     machine,
     variables,
   }: { readonly folder: string; readonly machine: LocalMachine; readonly variables: Variables },
-): Started {
+): StartedDaemon {
   const marks = [clusterMark(folder), machineMark(machine)]
   const log = openSync(logPath, 'a')
   try {
@@ -407,7 +407,7 @@ function start(
 async function untilUp(
   look: () => Promise<boolean>,
   what: string,
-  started: Started,
+  started: StartedDaemon,
   signal: AbortSignal,
 ): Promise<void> {
   const seen = await until(async () => (started.hasEnded() ? 'ended' : (await look()) ? 'up' : 'not yet'), {
@@ -418,11 +418,11 @@ async function untilUp(
     signal,
   })
   if (seen === 'up') return
-  throw new LabError('lab/command-failed', `${started.what} ended at once`, { hint: lastWords(started.logPath) })
+  throw new LabError('lab/command-failed', `${started.what} ended at once`, { hint: readLogTail(started.logPath) })
 }
 
 /** The last lines of a log, to quote in an error, because the log file is deleted with the cluster's folder. */
-export function lastWords(logPath: string): string {
+export function readLogTail(logPath: string): string {
   try {
     return `${basename(logPath)} ends: ${readFileSync(logPath, 'utf8').trimEnd().split('\n').slice(-5).join('\n')}`
   } catch {

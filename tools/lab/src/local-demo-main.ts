@@ -5,8 +5,8 @@
 import { once } from 'node:events'
 import { createProcessIo, exitCodes, isInterruption, printError } from '@cluster/cli'
 import { LabError } from './errors.ts'
-import { loseMachine, makeLocalFolder, openLocal, returnMachine, takeDownLocal } from './local-cluster.ts'
-import { demonstrateLocally, tryLocally } from './local-demo.ts'
+import { killMachine, makeLocalFolder, openLocal, restartMachine, takeDownLocal } from './local-cluster.ts'
+import { demonstrateLocally, localNextStepsText } from './local-demo.ts'
 import { programs } from './repository.ts'
 
 const io = createProcessIo(process)
@@ -25,7 +25,7 @@ async function runDemo(losesMachine: boolean): Promise<number> {
     const cluster = await demonstrateLocally({ folder, programs, io, signal, losesMachine })
     isComplete = true
     if (losesMachine) return exitCodes.done
-    io.stdout.write(tryLocally(cluster))
+    io.stdout.write(localNextStepsText(cluster))
     if (!signal.aborted) {
       // A pending promise alone does not keep a process alive.
       const alive = setInterval(() => undefined, 60_000)
@@ -50,8 +50,8 @@ async function runMachine([folder = '', verb = '', name = '']: readonly string[]
         hint: `choose one of ${cluster.machines.map((one) => one.name).join(', ')}`,
       })
     }
-    if (verb === 'lose') await loseMachine(machine)
-    else if (verb === 'return') returnMachine(cluster, machine, programs)
+    if (verb === 'lose') await killMachine(machine)
+    else if (verb === 'return') restartMachine(cluster, machine, programs)
     else throw new LabError('lab/bad-name', `"${verb}" is not a command for a machine`, { hint: 'use lose or return' })
     return exitCodes.done
   } catch (error) {

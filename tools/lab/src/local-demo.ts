@@ -3,20 +3,20 @@
  * process managers' own logs.
  */
 import { runCommand } from './command.ts'
-import { type DemoOptions, type DemoStage, sayHeading, tellStory } from './demo-story.ts'
+import { type DemoCluster, type DemoOptions, printHeading, runDemoSteps } from './demo-story.ts'
 import {
-  activeOn,
-  askStore,
   bringUpLocal,
   fleetctlEnvironment,
+  getFromStore,
+  killMachine,
   type LocalCluster,
   type LocalMachine,
   type LocalPrograms,
-  lastWords,
   listedMachines,
-  loseMachine,
   machineIdOf,
-  returnMachine,
+  machinesRunning,
+  readLogTail,
+  restartMachine,
   startedAtMs,
 } from './local-cluster.ts'
 import { streamProgress } from './progress.ts'
@@ -33,17 +33,17 @@ export type LocalDemoOptions = DemoOptions & {
 /** Runs the demonstration. Throws if a step fails. */
 export async function demonstrateLocally(options: LocalDemoOptions): Promise<LocalCluster> {
   const { folder, programs, io, signal, losesMachine } = options
-  sayHeading(
+  printHeading(
     io,
     'Three machines on this computer, a fleetd on each, which keep the store together; units run as processes',
   )
   io.stdout.write('\n')
   const cluster = await bringUpLocal(folder, programs, streamProgress(process.stdout, '  '), signal)
-  await tellStory(localStage(cluster, programs, signal), { io, signal, losesMachine })
+  await runDemoSteps(localStage(cluster, programs, signal), { io, signal, losesMachine })
   return cluster
 }
 
-function localStage(cluster: LocalCluster, programs: LocalPrograms, signal: AbortSignal): DemoStage<LocalMachine> {
+function localStage(cluster: LocalCluster, programs: LocalPrograms, signal: AbortSignal): DemoCluster<LocalMachine> {
   const { machines } = cluster
   const gone = new Set<LocalMachine>()
   let returned: LocalMachine | undefined
@@ -56,10 +56,10 @@ function localStage(cluster: LocalCluster, programs: LocalPrograms, signal: Abor
         env: fleetctlEnvironment(cluster, on),
         signal,
       }),
-    hint: ({ folder }) => lastWords(`${folder}/fleetd.log`),
+    hint: ({ folder }) => readLogTail(`${folder}/fleetd.log`),
     activeOn: async (unit) => {
       const asked = machines.find(isUp)
-      const ids = asked === undefined ? [] : await activeOn(asked, unit)
+      const ids = asked === undefined ? [] : await machinesRunning(asked, unit)
       // Just after a machine restarts, the store still holds the unit states from before it was killed.
       const isCurrent = (machine: LocalMachine): boolean =>
         machine !== returned || startedAtMs(machine, unit) !== undefined
@@ -75,12 +75,12 @@ function localStage(cluster: LocalCluster, programs: LocalPrograms, signal: Abor
     lose: async (machine) => {
       const lostMs = Date.now()
       gone.add(machine)
-      await loseMachine(machine)
+      await killMachine(machine)
       return lostMs
     },
     bringBack: async (machine) => {
       returned = machine
-      returnMachine(cluster, machine, programs)
+      restartMachine(cluster, machine, programs)
       const witness = machines.find(isUp) ?? machine
       await until(() => listedMachines(witness), {
         what: `${machine.name} among the machines`,
@@ -98,7 +98,7 @@ function localStage(cluster: LocalCluster, programs: LocalPrograms, signal: Abor
 }
 
 async function valuesBelow(asked: LocalMachine, directory: string): Promise<ReadonlyMap<string, string>> {
-  const node = fieldOf(await askStore(asked, `/v2/keys${directory}?sorted=true`), 'node')
+  const node = fieldOf(await getFromStore(asked, `/v2/keys${directory}?sorted=true`), 'node')
   const nodes = fieldOf(node, 'nodes')
   if (!Array.isArray(nodes)) return new Map()
   return new Map(
@@ -113,7 +113,7 @@ const fieldOf = (value: unknown, name: string): unknown =>
   typeof value === 'object' && value !== null ? Object.entries(value).find(([key]) => key === name)?.[1] : undefined
 
 /** The help text with commands to try while the local cluster is up. */
-export const tryLocally = ({ folder }: LocalCluster): string => `
+export const localNextStepsText = ({ folder }: LocalCluster): string => `
 The cluster stays up until Ctrl-C. In another terminal:
 
   . ${folder}/env

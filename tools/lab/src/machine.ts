@@ -59,7 +59,7 @@ while [ "$1" != -- ]; do shift; done; shift; exec "$@"`
     await until(
       async () => {
         if (child.exitCode !== null) return 'ended'
-        if (leaderOf(host, names, machine.name) === undefined) return 'no PID 1 yet'
+        if (findInitPid(host, names, machine.name) === undefined) return 'no PID 1 yet'
         return (await execInMachine(host, names, machine.name, ['systemctl', 'is-system-running'])).stdout.trim()
       },
       {
@@ -107,7 +107,7 @@ function diskArguments({ diskFolder }: MachineState): readonly string[] {
 }
 
 /** The host's pid of the machine's PID 1, or undefined when the machine is not up. */
-export function leaderOf(host: CgroupHost, names: LabNames, machine: string): number | undefined {
+export function findInitPid(host: CgroupHost, names: LabNames, machine: string): number | undefined {
   return processesOf(host, machineGroup(names, machine)).find((pid) => {
     try {
       // "NSpid: 812 1": the first process of a pid namespace one below ours.
@@ -124,14 +124,17 @@ export function leaderOf(host: CgroupHost, names: LabNames, machine: string): nu
  *
  * @throws LabError `lab/machine-down`
  */
-export function leaderOrThrow(host: CgroupHost, names: LabNames, machine: string): number {
-  const pid = leaderOf(host, names, machine)
+export function requireInitPid(host: CgroupHost, names: LabNames, machine: string): number {
+  const pid = findInitPid(host, names, machine)
   if (pid !== undefined) return pid
   throw new LabError('lab/machine-down', `${machine} is not up`, { hint: `boot it: npm run lab -- boot ${machine}` })
 }
 
 /** The `nsenter` arguments that precede a command to run inside a machine. */
-export const enterArguments = (pid: number, environment: Readonly<Record<string, string>> = {}): readonly string[] => [
+export const nsenterArguments = (
+  pid: number,
+  environment: Readonly<Record<string, string>> = {},
+): readonly string[] => [
   '-t',
   String(pid),
   '-a',
@@ -161,8 +164,8 @@ export function execInMachine(
   command: readonly string[],
   { environment = {}, ...options }: ExecOptions = {},
 ): Promise<CommandResult> {
-  const pid = leaderOrThrow(host, names, machine)
-  return runCommand('nsenter', [...enterArguments(pid, environment), ...command], { timeoutMs: 180_000, ...options })
+  const pid = requireInitPid(host, names, machine)
+  return runCommand('nsenter', [...nsenterArguments(pid, environment), ...command], { timeoutMs: 180_000, ...options })
 }
 
 /** Runs a command in the machine, attached to this terminal, and returns its exit code. */
@@ -172,9 +175,9 @@ export function attachToMachine(
   machine: string,
   command: readonly string[],
 ): Promise<number> {
-  const pid = leaderOrThrow(host, names, machine)
+  const pid = requireInitPid(host, names, machine)
   const environment = { TERM: process.env['TERM'] || 'xterm' }
-  const child = spawn('nsenter', [...enterArguments(pid, environment), ...command], { stdio: 'inherit' })
+  const child = spawn('nsenter', [...nsenterArguments(pid, environment), ...command], { stdio: 'inherit' })
   return new Promise((resolve, reject) => {
     child.on('error', reject)
     child.on('close', (code, signal) => resolve(code ?? (signal === 'SIGINT' ? 130 : 137)))
@@ -183,7 +186,7 @@ export function attachToMachine(
 
 /** Simulates a power cut by killing the machine's PID 1. Returns the time in monotonic milliseconds. */
 export async function cutPower(host: CgroupHost, names: LabNames, machine: string): Promise<number> {
-  const pid = leaderOrThrow(host, names, machine)
+  const pid = requireInitPid(host, names, machine)
   if (isFrozen(host, machineGroup(names, machine))) await thawGroup(host, machineGroup(names, machine))
   const atMs = monotonicMs()
   process.kill(pid, 'SIGKILL')
@@ -193,7 +196,7 @@ export async function cutPower(host: CgroupHost, names: LabNames, machine: strin
 
 /** Shuts the machine down gracefully. */
 export async function powerOff(host: CgroupHost, names: LabNames, machine: string): Promise<void> {
-  process.kill(leaderOrThrow(host, names, machine), powerOffSignal)
+  process.kill(requireInitPid(host, names, machine), powerOffSignal)
   await gone(host, names, machine)
 }
 
@@ -236,7 +239,7 @@ const tail = (file: string): string =>
   existsSync(file) ? readFileSync(file, 'utf8').trimEnd().split('\n').slice(-15).join('\n') : '(nothing)'
 
 /** Writes a file to bind-mount into a machine, and returns its path on the host. */
-export function writeBound(names: LabNames, machine: string, name: string, text: string, mode = 0o644): string {
+export function writeBindFile(names: LabNames, machine: string, name: string, text: string, mode = 0o644): string {
   const file = `${names.runtimeFolder}/${machine}/${name}`
   ensureDirectory(dirname(file))
   writeFileSync(file, text, { mode })

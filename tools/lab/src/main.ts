@@ -3,26 +3,26 @@ import { rm } from 'node:fs/promises'
 import { createProcessIo, runCommandLine } from '@cluster/cli'
 import { hostCgroups } from './cgroups.ts'
 import { bringUpCluster } from './cluster.ts'
-import { labCommandLine, spelledOut } from './command-line.ts'
+import { expandUpShorthand, labCommandLine } from './command-line.ts'
 import { openLab, takeDown } from './lab.ts'
 import { attachToMachine } from './machine.ts'
 import { labNames } from './names.ts'
 import { streamProgress } from './progress.ts'
 import { programs } from './repository.ts'
 import { checkRequirements } from './requirements.ts'
-import { cacheFolder, ensureRoot } from './root.ts'
+import { cacheFolder, ensureRootfs } from './root.ts'
 
 const io = createProcessIo(process)
 const progress = streamProgress(process.stderr)
 
-process.exitCode = await runCommandLine(labCommandLine, spelledOut(process.argv.slice(2)), io, () => {
+process.exitCode = await runCommandLine(labCommandLine, expandUpShorthand(process.argv.slice(2)), io, () => {
   const names = labNames(process.env)
   return {
     io,
     isInteractive: process.stdin.isTTY === true && process.stdout.isTTY === true,
     async root() {
       await checkRequirements()
-      return await ensureRoot(process.env, progress)
+      return await ensureRootfs(process.env, progress)
     },
     open: () => openLab(names),
     async up(machines, store, engine) {

@@ -8,10 +8,10 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { LabError } from './errors.ts'
 
 /** An environment variable that marks processes. Its value is the folder of their cluster or machine. */
-export type Mark = readonly [name: string, value: string]
+export type EnvMarker = readonly [name: string, value: string]
 
 /** The PIDs of the running processes that have the mark, except this process. */
-export function markedProcesses([name, value]: Mark): readonly number[] {
+export function markedProcesses([name, value]: EnvMarker): readonly number[] {
   const wanted = `${name}=${value}`
   return readdirSync('/proc')
     .filter((entry) => /^\d+$/.test(entry) && Number(entry) !== process.pid)
@@ -31,7 +31,7 @@ function supervises(pid: number, folder: string): boolean {
  *
  * @throws LabError `lab/timeout` when some are still there after 10 s
  */
-export async function killMarked(mark: Mark, timeoutMs = 10_000): Promise<void> {
+export async function killMarked(mark: EnvMarker, timeoutMs = 10_000): Promise<void> {
   const startMs = performance.now()
   for (;;) {
     const left = markedProcesses(mark)

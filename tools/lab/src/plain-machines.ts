@@ -1,12 +1,12 @@
 /** Stock Debian machines with systemd and a network, and none of this project's programs. */
 import { networkUnit } from './cluster.ts'
 import { bringUp, type Lab, takeDown } from './lab.ts'
-import { writeBound } from './machine.ts'
+import { writeBindFile } from './machine.ts'
 import { hostAddress, type LabEnvironment, type LabNames, machineIdentities } from './names.ts'
 import type { Progress } from './progress.ts'
 import { programs } from './repository.ts'
 import { checkRequirements } from './requirements.ts'
-import { ensureRoot } from './root.ts'
+import { ensureRootfs } from './root.ts'
 
 export type PlainOptions = {
   readonly machines: number
@@ -26,9 +26,9 @@ export async function bringUpPlain(
 ): Promise<Lab> {
   await checkRequirements('kvd')
   await takeDown(names, progress)
-  const root = await ensureRoot(environment, progress)
+  const root = await ensureRootfs(environment, progress)
   const states = machineIdentities(machines).map((identity) => {
-    const write = (name: string, text: string): string => writeBound(names, identity.name, name, text)
+    const write = (name: string, text: string): string => writeBindFile(names, identity.name, name, text)
     return {
       ...identity,
       wants: ['lab-network.service'],

@@ -6,7 +6,7 @@ import { LabError } from './errors.ts'
 import type { StoreKind } from './store-program.ts'
 
 /** The programs that the lab calls, with the Debian package that has each. */
-export const programs: Readonly<Record<string, string>> = {
+export const requiredPrograms: Readonly<Record<string, string>> = {
   'systemd-nspawn': 'systemd-container',
   debootstrap: 'debootstrap',
   ip: 'iproute2',
@@ -35,7 +35,7 @@ export function missingRequirements(
       `the lab boots systemd machines and needs Linux; this is ${platform}: use a Debian machine or virtual machine`,
     ]
   }
-  const needed = store.startsWith('etcd') ? { ...etcdPrograms, ...programs } : programs
+  const needed = store.startsWith('etcd') ? { ...etcdPrograms, ...requiredPrograms } : requiredPrograms
   const missing = Object.keys(needed).filter((name) => !hasProgram(name))
   const packages = [...new Set(missing.flatMap((name) => needed[name] ?? []))]
   return [

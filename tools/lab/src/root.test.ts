@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { cacheFolder, rootRecipe } from './root.ts'
+import { cacheFolder, rootfsRecipe } from './root.ts'
 
 it('keeps roots outside the repository, where the environment says', () => {
   expect(cacheFolder({ CLUSTER_LAB_CACHE: '/a', XDG_CACHE_HOME: '/b' })).toBe('/a')
@@ -7,6 +7,6 @@ it('keeps roots outside the repository, where the environment says', () => {
 })
 
 it('gives each release a root of its own, and the same recipe the same root', () => {
-  expect(rootRecipe('bookworm')).toEqual(rootRecipe('bookworm'))
-  expect(rootRecipe('bookworm').key).not.toBe(rootRecipe('trixie').key)
+  expect(rootfsRecipe('bookworm')).toEqual(rootfsRecipe('bookworm'))
+  expect(rootfsRecipe('bookworm').key).not.toBe(rootfsRecipe('trixie').key)
 })

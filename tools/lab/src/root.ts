@@ -45,9 +45,9 @@ const sshPackages = ['openssh-server']
 const sshMaskedUnits = ['ssh.service']
 
 /** The variant of the root file system. `containers` adds docker and podman, which take half a gigabyte. */
-export type RootKind = 'plain' | 'containers'
+export type RootfsKind = 'plain' | 'containers'
 
-export type RootRecipe = {
+export type RootfsRecipe = {
   readonly suite: string
   readonly packages: readonly string[]
   readonly maskedUnits: readonly string[]
@@ -55,7 +55,7 @@ export type RootRecipe = {
 }
 
 /** The recipe of the root file system, with a cache key derived from it. */
-export function rootRecipe(suite: string, kind: RootKind = 'plain'): RootRecipe {
+export function rootfsRecipe(suite: string, kind: RootfsKind = 'plain'): RootfsRecipe {
   const packages = [...basePackages, ...(kind === 'plain' ? sshPackages : containerPackages)]
   const maskedUnits = [...baseMaskedUnits, ...(kind === 'plain' ? sshMaskedUnits : containerMaskedUnits)]
   const contents = JSON.stringify({ suite, packages, maskedUnits, files, arch: process.arch })
@@ -72,13 +72,13 @@ export const cacheFolder = (environment: LabEnvironment): string =>
  *
  * @throws LabError `lab/root` with the last lines of debootstrap
  */
-export async function ensureRoot(
+export async function ensureRootfs(
   environment: LabEnvironment,
   progress: Progress,
   signal?: AbortSignal,
-  kind?: RootKind,
+  kind?: RootfsKind,
 ): Promise<string> {
-  const recipe = rootRecipe(await debianSuite(), kind)
+  const recipe = rootfsRecipe(await debianSuite(), kind)
   const cache = cacheFolder(environment)
   const root = `${cache}/${recipe.key}`
   if (existsSync(root)) return root
@@ -131,7 +131,7 @@ async function unmountBelow(folder: string): Promise<void> {
   for (const place of mounted.reverse()) await runOrThrow('umount', [place])
 }
 
-function furnish(root: string, { maskedUnits }: RootRecipe): void {
+function furnish(root: string, { maskedUnits }: RootfsRecipe): void {
   for (const [name, text] of Object.entries(files)) {
     ensureDirectory(dirname(`${root}/${name}`))
     writeFileSync(`${root}/${name}`, text)

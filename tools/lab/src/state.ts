@@ -9,13 +9,13 @@ import { LabError } from './errors.ts'
 import type { LabNames, MachineIdentity } from './names.ts'
 import { type StoreProgram, storeKinds } from './store-program.ts'
 
-export type Bind = { readonly from: string; readonly to: string; readonly writable?: boolean }
+export type BindMount = { readonly from: string; readonly to: string; readonly writable?: boolean }
 
 /** What runs containers on a machine. */
 export type ContainerEngine = 'docker' | 'podman'
 
 export type MachineState = MachineIdentity & {
-  readonly binds: readonly Bind[]
+  readonly binds: readonly BindMount[]
   /** Units that the machine's systemd starts at boot. */
   readonly wants: readonly string[]
   /** What runs containers there, if the lab has any. */

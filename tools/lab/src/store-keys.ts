@@ -50,7 +50,7 @@ function keysByV2(socket: string): StoreKeys {
   }
   return {
     list: async (key) =>
-      leavesOf(field(await ask('GET', key, { recursive: 'true', quorum: 'true' }), 'node')).sort(byKey),
+      flattenV2Node(field(await ask('GET', key, { recursive: 'true', quorum: 'true' }), 'node')).sort(byKey),
     put,
     remove: async (key) => {
       await ask('DELETE', key, { recursive: 'true' })
@@ -69,9 +69,9 @@ const field = (value: unknown, name: string): unknown =>
   typeof value === 'object' && value !== null ? Object.entries(value).find(([one]) => one === name)?.[1] : undefined
 
 /** The keys in a `node` of the v2 API. */
-export function leavesOf(node: unknown): StoredKey[] {
+export function flattenV2Node(node: unknown): StoredKey[] {
   const nodes = field(node, 'nodes')
-  if (Array.isArray(nodes)) return nodes.flatMap(leavesOf)
+  if (Array.isArray(nodes)) return nodes.flatMap(flattenV2Node)
   const [key, value, ttl] = [field(node, 'key'), field(node, 'value'), field(node, 'ttl')]
   if (typeof key !== 'string' || typeof value !== 'string') return []
   return [{ key, value, ttl: typeof ttl === 'number' ? ttl : undefined }]

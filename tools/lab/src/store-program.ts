@@ -47,7 +47,7 @@ export const storeProgram = (
 /** The etcd API version through which this store's keys are read and written. */
 export const storeApi = ({ kind }: Pick<StoreProgram, 'kind'>): 'v2' | 'v3' => (kind === 'etcd-v3' ? 'v3' : 'v2')
 
-export type StorePlace = {
+export type StoreLocation = {
   /** The store's working directory, which holds its unix socket (see `storeSocket`). */
   readonly folder: string
   readonly dataFolder: string
@@ -59,7 +59,7 @@ export type StorePlace = {
 export const storeSocket = (folder: string): string => `${folder}/localhost:2379`
 
 /** The command that starts a store: on port 2379 of every address, and on its socket. */
-export function storeCommand(program: StoreProgram, place: StorePlace): readonly string[] {
+export function storeCommand(program: StoreProgram, place: StoreLocation): readonly string[] {
   // Debian's etcd starts on an untested architecture only if this variable is set.
   const inFolder = ['env', `--chdir=${place.folder}`, `ETCD_UNSUPPORTED_ARCH=${process.arch}`]
   switch (program.kind) {
@@ -72,13 +72,13 @@ export function storeCommand(program: StoreProgram, place: StorePlace): readonly
     case 'etcd-v3':
       return [...inFolder, 'etcd', ...etcdFlags(place, 'unix://localhost:2379')]
     case 'machines':
-      return [process.execPath, '-e', relay, storeSocket(place.folder), ...storeMachines]
+      return [process.execPath, '-e', relay, storeSocket(place.folder), ...storeMemberAddresses]
     default:
       return program satisfies never
   }
 }
 
-function etcdFlags({ dataFolder, url }: StorePlace, socketUrl: string): readonly string[] {
+function etcdFlags({ dataFolder, url }: StoreLocation, socketUrl: string): readonly string[] {
   const peerUrl = url.replace(/:\d+$/, ':2380')
   return [
     '--name=store',
@@ -92,7 +92,7 @@ function etcdFlags({ dataFolder, url }: StorePlace, socketUrl: string): readonly
 }
 
 /** The addresses of the store's members, for the store kind `machines`. */
-export const storeMachines: readonly string[] = machineIdentities(3).map(({ address }) => address)
+export const storeMemberAddresses: readonly string[] = machineIdentities(3).map(({ address }) => address)
 
 /** A TCP relay to the first member that accepts the connection, so that the store has the same address in every lab. */
 const relay = `
@@ -125,7 +125,7 @@ createServer((incoming) => {
  * The command for a fleetd that only serves the store. It uses its own key prefix, so it is not a machine of the lab's
  * cluster, and the store survives when all machines are killed.
  */
-function fleetdCommand(file: string, { folder, dataFolder, url }: StorePlace): readonly string[] {
+function fleetdCommand(file: string, { folder, dataFolder, url }: StoreLocation): readonly string[] {
   // The shell execs fleetd, so the parent-death signal kills the forwarder when fleetd exits.
   const script = 'setpriv --pdeathsig KILL "$1" -e "$2" "$3" & shift 3; exec "$@"'
   const flags = [

@@ -9,4 +9,4 @@ export function indented(line: string): string {
   return `  ${text.join('')}`.trimEnd().concat('\n')
 }
 
-export const seconds = (ms: number, digits = 1): string => (ms / 1000).toFixed(digits)
+export const formatSeconds = (ms: number, digits = 1): string => (ms / 1000).toFixed(digits)

@@ -25,7 +25,7 @@ const properties = [
 ]
 
 /** One unit on one machine, as `systemctl show` has it. */
-export async function unitOn(lab: Lab, machine: string, unit: string): Promise<UnitOnMachine> {
+export async function readUnitState(lab: Lab, machine: string, unit: string): Promise<UnitOnMachine> {
   const text = await lab.run(machine, ['systemctl', 'show', `--property=${properties.join(',')}`, '--', unit])
   const values = new Map(
     text.split('\n').map((line) => {
@@ -46,11 +46,11 @@ export async function unitOn(lab: Lab, machine: string, unit: string): Promise<U
 }
 
 /** The machines on which the unit is active now. Frozen and powered-off machines are skipped. */
-export async function activeOn(lab: Lab, unit: string): Promise<readonly string[]> {
+export async function machinesRunning(lab: Lab, unit: string): Promise<readonly string[]> {
   const { machines } = await lab.status()
   const askable = machines.filter(({ condition }) => condition === 'up' || condition === 'cut off')
   const found = await Promise.all(
-    askable.map(async ({ name }) => ((await unitOn(lab, name, unit)).activeState === 'active' ? [name] : [])),
+    askable.map(async ({ name }) => ((await readUnitState(lab, name, unit)).activeState === 'active' ? [name] : [])),
   )
   return found.flat()
 }
@@ -60,7 +60,7 @@ export async function activeOn(lab: Lab, unit: string): Promise<readonly string[
  *
  * @throws LabError `lab/timeout`
  */
-export async function runningPlace(
+export async function waitForUnitMachine(
   lab: Lab,
   unit: string,
   {
@@ -69,7 +69,7 @@ export async function runningPlace(
     signal,
   }: { readonly timeoutMs?: number | undefined; readonly not?: string; readonly signal?: AbortSignal | undefined } = {},
 ): Promise<string> {
-  const places = await until(() => activeOn(lab, unit), {
+  const places = await until(() => machinesRunning(lab, unit), {
     what: `${unit} active on one machine${not === undefined ? '' : ` other than ${not}`}`,
     timeoutMs,
     everyMs: 100,
@@ -81,4 +81,4 @@ export async function runningPlace(
 
 /** Milliseconds from `sinceMs` until the unit became active on the machine, on the host's monotonic clock. */
 export const activeAfterMs = async (lab: Lab, machine: string, unit: string, sinceMs: number): Promise<number> =>
-  (await unitOn(lab, machine, unit)).activeSinceMs - sinceMs
+  (await readUnitState(lab, machine, unit)).activeSinceMs - sinceMs

@@ -2,13 +2,13 @@
 import { spawn } from 'node:child_process'
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { whyWithoutEtcd } from '@cluster/testing/support/etcd'
+import { etcdSkipReason } from '@cluster/testing/support/etcd'
 import { startEtcd3 } from '@cluster/testing/support/etcd3'
 import { afterEach, expect, it } from 'vitest'
 import {
-  activeOn,
   type LocalMachine,
   listedMachines,
+  machinesRunning,
   makeLocalFolder,
   startedAtMs,
   takeDownLocal,
@@ -88,7 +88,7 @@ async function failedBeats({ socket }: LocalMachine): Promise<number> {
   return Number(/^fleet_beat_failure_count_total (\d+)/m.exec(text)?.[1])
 }
 
-const reason = process.platform === 'linux' ? whyWithoutEtcd() : 'units run as processes only on Linux'
+const reason = process.platform === 'linux' ? etcdSkipReason() : 'units run as processes only on Linux'
 if (reason !== undefined) console.warn(`left out: fleetd on the bad days of a real etcd, ${reason}`)
 
 it.skipIf(reason !== undefined)(
@@ -102,7 +102,7 @@ it.skipIf(reason !== undefined)(
     const [first] = daemons
     if (first === undefined) throw new Error('no daemon')
     const isUp = (unit: string) =>
-      until(() => activeOn(first, unit), { ...patient, what: unit, is: (found) => found.length === 1 })
+      until(() => machinesRunning(first, unit), { ...patient, what: unit, is: (found) => found.length === 1 })
     const areListed = () =>
       until(() => listedMachines(first), { ...patient, what: 'both machines', is: (found) => found.length === 2 })
     const saidBy = (words: string) => daemons.map(({ log }) => log().split(words).length - 1)

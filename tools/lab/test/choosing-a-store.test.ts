@@ -3,15 +3,15 @@ import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { kvdCommand, startServer } from '@cluster/conformance/server-process'
-import { whyWithoutEtcd } from '@cluster/testing/support/etcd'
+import { etcdSkipReason } from '@cluster/testing/support/etcd'
 import { startEtcd3 } from '@cluster/testing/support/etcd3'
-import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { afterEach, expect, it } from 'vitest'
 import {
-  activeOn,
   bringUpLocal,
   type LocalMachine,
   listedMachines,
+  machinesRunning,
   makeLocalFolder,
   startedAtMs,
   takeDownLocal,
@@ -45,7 +45,7 @@ systemctl() {
 `
 
 function runBlock(name: string, variables: Readonly<Record<string, string>>): Promise<string> {
-  const block = blocksOf('choosing-a-store.md').get(`procedure:${name}`)
+  const block = readMarkedBlocks('choosing-a-store.md').get(`procedure:${name}`)
   if (block === undefined) throw new Error(`docs/choosing-a-store.md has no block procedure:${name}`)
   const own = { NODE: process.execPath, KVCTL: built('kvctl'), FLEETD: programs.fleetd, PATH: process.env['PATH'] }
   return new Promise((settle, reject) => {
@@ -71,7 +71,7 @@ async function launch({ socket }: LocalMachine, unit: string): Promise<void> {
   expect([status, text]).toEqual([201, ''])
 }
 
-const reason = process.platform === 'linux' ? whyWithoutEtcd() : 'units run as processes only on Linux'
+const reason = process.platform === 'linux' ? etcdSkipReason() : 'units run as processes only on Linux'
 if (reason !== undefined) console.warn(`left out: the guide to another store, ${reason}`)
 
 it.skipIf(reason !== undefined)(
@@ -89,7 +89,7 @@ it.skipIf(reason !== undefined)(
     const [first] = machines
     if (first === undefined) throw new Error('no machine')
     const isUp = (unit: string) =>
-      until(() => activeOn(first, unit), { ...patient, what: unit, is: (found) => found.length === 1 })
+      until(() => machinesRunning(first, unit), { ...patient, what: unit, is: (found) => found.length === 1 })
     await launch(first, 'a.service')
     const place = await isUp('a.service')
     const starts = () => machines.map((machine) => startedAtMs(machine, 'a.service'))
@@ -124,5 +124,5 @@ it.skipIf(reason !== undefined)(
 
 it('the guide has no block that is not run here', () => {
   const marks = ['copy', 'switch', 'machine', 'finish'].map((name) => `procedure:${name}`)
-  expect([...blocksOf('choosing-a-store.md').keys()]).toEqual(marks)
+  expect([...readMarkedBlocks('choosing-a-store.md').keys()]).toEqual(marks)
 })

@@ -5,13 +5,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { killMarked, type Mark, markedProcesses } from '../src/marked-processes.ts'
+import { type EnvMarker, killMarked, markedProcesses } from '../src/marked-processes.ts'
 
 const program = fileURLToPath(new URL('../dist/local-demo.js', import.meta.url))
 
 // Everything that the demonstration starts inherits its TMPDIR, and so can be found by it.
 let folder: string
-let mark: Mark
+let mark: EnvMarker
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'demo-test-'))
   mark = ['TMPDIR', folder]

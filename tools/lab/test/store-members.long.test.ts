@@ -2,17 +2,17 @@
 import { execFile } from 'node:child_process'
 import { readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import {
   bringUpLocal,
   fleetctlEnvironment,
+  killMachine,
   type LocalCluster,
   type LocalMachine,
-  loseMachine,
   makeLocalFolder,
   peerUrlOf,
-  returnMachine,
+  restartMachine,
   takeDownLocal,
 } from '../src/local-cluster.ts'
 import { silentProgress } from '../src/progress.ts'
@@ -57,7 +57,7 @@ function type(machine: LocalMachine, line: string, other = machine): Promise<str
   )
 }
 
-const guide = blocksOf('operating.md')
+const guide = readMarkedBlocks('operating.md')
 const unused = new Set([...guide.keys()].filter((mark) => mark.startsWith('procedure:fleetd-')))
 
 /** Runs a procedure line by line, and plays systemctl in it. */
@@ -70,8 +70,8 @@ async function follow(name: string, machine: LocalMachine, other?: LocalMachine)
     if (program !== 'systemctl') {
       printed = await type(machine, line, other)
       expect(printed).toMatch(/exit 0\n$/)
-    } else if (verb === 'stop') await loseMachine(machine).catch(() => 'it is down already')
-    else if (verb === 'start') returnMachine(cluster, machine, programs, variables)
+    } else if (verb === 'stop') await killMachine(machine).catch(() => 'it is down already')
+    else if (verb === 'start') restartMachine(cluster, machine, programs, variables)
     else variables[variable] = value
   }
   return printed
@@ -82,7 +82,7 @@ const eventually = (machine: LocalMachine, line: string, other?: LocalMachine) =
 
 function returnEmpty(machine: LocalMachine, variables: Readonly<Record<string, string>>): void {
   rmSync(storeOf(machine), { recursive: true })
-  returnMachine(cluster, machine, programs, variables)
+  restartMachine(cluster, machine, programs, variables)
 }
 
 const submit = (name: string): string =>
@@ -91,7 +91,7 @@ const listUnits = 'fleetctl list-unit-files --no-legend --fields unit'
 
 it('a machine that lost its disk is replaced while the others go on', async () => {
   await eventually(first, submit('early.service')).toContain('exit 0')
-  await loseMachine(third)
+  await killMachine(third)
   // As the first machine of a cluster, which has never been told of the others.
   returnEmpty(third, { FLEET_PEERS: peerUrlOf(third) })
   await expect.poll(() => logOf(third)).toContain(`fleetctl store remove ${peerUrlOf(third)}`)
@@ -104,7 +104,7 @@ it('a machine that lost its disk is replaced while the others go on', async () =
 
 it('two of three are lost: the third goes on alone', async () => {
   await follow('backup', third)
-  await Promise.all([first, second].map(loseMachine))
+  await Promise.all([first, second].map(killMachine))
   await eventually(third, 'fleetctl store').toContain('The store takes no changes')
   await follow('alone', third)
   await eventually(third, submit('late.service')).toContain('exit 0')

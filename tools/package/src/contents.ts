@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { configDeclaration as fleetd } from '@cluster/fleetd/config'
-import { type Architecture, npmNames, withoutSymbols } from './elf.ts'
+import { type Architecture, npmArchitectures, withoutSymbols } from './elf.ts'
 import { PackageError } from './errors.ts'
 import { renderFleetConf } from './fleet-conf.ts'
 import { renderManPage } from './man-page.ts'
@@ -15,7 +15,7 @@ export type PackagedFile =
   | { readonly kind: 'file'; readonly content: Buffer | string; readonly isProgram?: boolean }
   | { readonly kind: 'link'; readonly to: string }
 
-export type Contents = ReadonlyMap<string, PackagedFile>
+export type PackageContents = ReadonlyMap<string, PackagedFile>
 
 const programs = ['fleetd', 'fleetctl', 'kvd', 'kvctl', 'flanneld', 'cactl', 'cloudinit']
 
@@ -25,11 +25,11 @@ const commands = /^(fleetctl|kvctl|etcdctl|flanneld|cactl|etcd-ca|cloudinit)\.cj
 const home = 'usr/lib/cluster'
 
 /** @param repository folder in which the programs are built */
-export function contentsOf(
+export function collectPackageFiles(
   repository: string,
   node: NodeRuntime,
   release: { readonly version: string; readonly day: string },
-): Contents {
+): PackageContents {
   const contents = new Map<string, PackagedFile>()
   const add = (path: string, content: Buffer | string, isProgram = false): void =>
     void contents.set(path, { kind: 'file', content, isProgram })
@@ -87,8 +87,8 @@ function programFiles(dist: string): readonly (readonly [path: string, content: 
 
 /** The koffi FFI addon, which the udp tunnel uses to call C. Takes the glibc build, to match the bundled Node. */
 function koffiFor(repository: string, architecture: Architecture): { readonly path: string; readonly content: Buffer } {
-  const name = `@koromix/koffi-linux-${npmNames[architecture]}`
-  const path = `linux_${npmNames[architecture]}/koffi.node`
+  const name = `@koromix/koffi-linux-${npmArchitectures[architecture]}`
+  const path = `linux_${npmArchitectures[architecture]}/koffi.node`
   const read = (folder: string) => ({ path, content: readFileSync(join(folder, path)) })
   const installed = join(repository, 'node_modules', name)
   if (existsSync(installed)) return read(installed)

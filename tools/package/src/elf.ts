@@ -4,7 +4,7 @@
 export type Architecture = 'amd64' | 'arm64'
 
 /** The names of these architectures in Node and npm. */
-export const npmNames = { amd64: 'x64', arm64: 'arm64' } as const
+export const npmArchitectures = { amd64: 'x64', arm64: 'arm64' } as const
 
 const machines: Readonly<Record<number, Architecture>> = { 62: 'amd64', 183: 'arm64' }
 
@@ -27,7 +27,7 @@ export function withoutSymbols(file: Buffer): Buffer {
 }
 
 /** The minimum glibc version that the files' symbols require, such as `2.28`. */
-export function glibcOf(files: readonly Buffer[]): string {
+export function minimumGlibcVersion(files: readonly Buffer[]): string {
   const minors = files.flatMap((file) => {
     const found: number[] = []
     for (let at = file.indexOf('GLIBC_2.'); at !== -1; at = file.indexOf('GLIBC_2.', at + 1)) {

@@ -5,8 +5,8 @@ import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { describeError } from '@cluster/prelude'
-import { contentsOf } from './contents.ts'
-import { glibcOf } from './elf.ts'
+import { collectPackageFiles } from './contents.ts'
+import { minimumGlibcVersion } from './elf.ts'
 import { PackageError } from './errors.ts'
 import { fetchNode, readNode } from './node-runtime.ts'
 import { writePackage } from './write-package.ts'
@@ -58,12 +58,15 @@ function main(): void {
       version,
       architecture,
       depends: [
-        ...node.depends.map((name) => (name === 'libc6' ? `libc6 (>= ${glibcOf(binaries)})` : name)),
+        ...node.depends.map((name) => (name === 'libc6' ? `libc6 (>= ${minimumGlibcVersion(binaries)})` : name)),
         'systemd',
         // systemd only recommends D-Bus, but fleetd.service does not start without it.
         'default-dbus-system-bus | dbus-system-bus | dbus',
       ],
-      contents: contentsOf(repository, node, { version, day: new Date(time * 1000).toISOString().slice(0, 10) }),
+      contents: collectPackageFiles(repository, node, {
+        version,
+        day: new Date(time * 1000).toISOString().slice(0, 10),
+      }),
       setup: readFileSync(join(repository, 'tools/package/files/setup'), 'utf8'),
       time,
     },

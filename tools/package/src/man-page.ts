@@ -19,8 +19,8 @@ export const renderManPage = (
 ): string =>
   [
     `.TH ${name.toUpperCase()} ${section} "${day}" "cluster ${version}"`,
-    `.SH NAME\n${name} \\- ${escaped(summary.replace(new RegExp(`^${name} `), '').replace(/\.$/, ''))}`,
-    `.SH SYNOPSIS\n${synopsis.map((line) => `.B ${escaped(line)}`).join('\n.br\n')}`,
+    `.SH NAME\n${name} \\- ${escapeTroff(summary.replace(new RegExp(`^${name} `), '').replace(/\.$/, ''))}`,
+    `.SH SYNOPSIS\n${synopsis.map((line) => `.B ${escapeTroff(line)}`).join('\n.br\n')}`,
     ...sections.filter(([, text]) => text !== '').map(([title, text]) => `.SH ${title.toUpperCase()}\n${text}`),
     '',
   ].join('\n')
@@ -37,9 +37,9 @@ export async function commandLinePage<Context>(
     summary: line.summary,
     synopsis: [`${line.program} [FLAGS] COMMAND [ARGUMENTS]`, `${line.program} COMMAND --help`],
     sections: [
-      ['examples', items(line.examples.map((example) => [example.line, example.about]))],
+      ['examples', renderDefinitionList(line.examples.map((example) => [example.line, example.about]))],
       ['commands', shown.map(describeCommand).join('\n')],
-      ['global flags', items(flagHelpRows(line.flags))],
+      ['global flags', renderDefinitionList(flagHelpRows(line.flags))],
       [
         'environment',
         `Each global flag \\-\\-some\\-flag is also the variable ${environmentPrefix}SOME_FLAG; the flag wins.`,
@@ -49,8 +49,11 @@ export async function commandLinePage<Context>(
 }
 
 /** Lists a daemon's options as flags, with their other names. */
-export const optionItems = (options: Readonly<Record<string, Flag>>, otherNames: (flag: string) => string): string =>
-  items(
+export const renderOptionList = (
+  options: Readonly<Record<string, Flag>>,
+  otherNames: (flag: string) => string,
+): string =>
+  renderDefinitionList(
     Object.entries(options).map(([name, { help, defaultText, isSecret, placeholder, isSwitch }]) => {
       const flag = flagName(name)
       const initial = isSecret || defaultText === '' ? '' : `. Default: ${defaultText}`
@@ -59,23 +62,26 @@ export const optionItems = (options: Readonly<Record<string, Flag>>, otherNames:
   )
 
 /** A definition list with bold terms. */
-export const items = (rows: readonly (readonly [word: string, meaning: string])[]): string =>
-  rows.map(([word, meaning]) => `.TP\n.B ${escaped(word.trim())}\n${escaped(meaning)}`).join('\n')
+export const renderDefinitionList = (rows: readonly (readonly [word: string, meaning: string])[]): string =>
+  rows.map(([word, meaning]) => `.TP\n.B ${escapeTroff(word.trim())}\n${escapeTroff(meaning)}`).join('\n')
 
 function describeCommand<Context>(command: LoadedCommand<Context>): string {
   const { name, summary, description = '', examples = [] } = command
   const { usage = '', flags = {} } = 'subcommands' in command ? { usage: 'COMMAND' } : command
   const paragraphs = [`${summary}.`, ...description.split('\n').filter((line) => line !== '')]
-  const inner = [items(flagHelpRows(flags)), items(examples.map(({ line, about }) => [line, about]))]
+  const inner = [
+    renderDefinitionList(flagHelpRows(flags)),
+    renderDefinitionList(examples.map(({ line, about }) => [line, about])),
+  ]
   return [
-    `.SS ${escaped(`${name} ${usage}`.trimEnd())}`,
-    paragraphs.map(escaped).join('\n'),
+    `.SS ${escapeTroff(`${name} ${usage}`.trimEnd())}`,
+    paragraphs.map(escapeTroff).join('\n'),
     ...inner.filter((text) => text !== ''),
   ].join('\n')
 }
 
 /** Escapes text for troff, so that dashes can be pasted and no line is read as a command. */
-export const escaped = (text: string): string =>
+export const escapeTroff = (text: string): string =>
   text
     .replaceAll('\\', '\\e')
     .replaceAll('-', '\\-')

@@ -7,9 +7,9 @@ import { commandLine as flanneld } from '@cluster/flanneld/command-line'
 import { flagGroups as flanneldFlags } from '@cluster/flanneld/flags'
 import { fleetctl } from '@cluster/fleetctl/command-line'
 import { configDeclaration as fleetd } from '@cluster/fleetd/config'
-import { kvctl } from '@cluster/kvctl/command-line'
+import { kvctlCommandLine } from '@cluster/kvctl/command-line'
 import { flagGroups as kvdFlags } from '@cluster/kvd/flags'
-import { commandLinePage, items, type ManPage, optionItems } from './man-page.ts'
+import { commandLinePage, type ManPage, renderDefinitionList, renderOptionList } from './man-page.ts'
 
 const variableWith = (prefix: string) => (flag: string) => `Variable: ${flagEnvVariableName(prefix, flag)}`
 
@@ -22,7 +22,7 @@ const fleetdPage: ManPage = {
     ['description', `Each option is a flag, a variable, or a line in ${fleetd.defaultFile}; the first of these wins.`],
     [
       'options',
-      optionItems(fleetd.options, (flag) => {
+      renderOptionList(fleetd.options, (flag) => {
         const key = flag.replaceAll('-', '_')
         return `Variable: ${fleetd.environmentPrefix}${key.toUpperCase()}. In the file: ${key}`
       }),
@@ -37,7 +37,7 @@ const kvdPage: ManPage = {
   synopsis: ['kvd [FLAGS]'],
   sections: Object.entries(kvdFlags).map(([title, group]) => [
     `${title} flags`,
-    optionItems(group, variableWith('ETCD_')),
+    renderOptionList(group, variableWith('ETCD_')),
   ]),
 }
 
@@ -46,7 +46,7 @@ const cloudinitPage: ManPage = {
   section: 8,
   summary: cloudinitSummary,
   synopsis: ['cloudinit [--dry-run | --validate] SOURCE...'],
-  sections: [['options', items(cloudinitFlags)]],
+  sections: [['options', renderDefinitionList(cloudinitFlags)]],
 }
 
 const commandsOfFlanneld = await commandLinePage(flanneld)
@@ -57,7 +57,7 @@ const flanneldPage: ManPage = {
   synopsis: ['flanneld [FLAGS]', 'flanneld COMMAND [ARGUMENTS]'],
   sections: [
     ...Object.entries(flanneldFlags).map(
-      ([title, group]) => [title, optionItems(group, variableWith('FLANNELD_'))] as const,
+      ([title, group]) => [title, renderOptionList(group, variableWith('FLANNELD_'))] as const,
     ),
     ...commandsOfFlanneld.sections.filter(([title]) => title !== 'global flags'),
   ],
@@ -65,7 +65,7 @@ const flanneldPage: ManPage = {
 
 export const manPages: readonly ManPage[] = [
   await commandLinePage(fleetctl),
-  await commandLinePage(kvctl, 'ETCDCTL_'),
+  await commandLinePage(kvctlCommandLine, 'ETCDCTL_'),
   await commandLinePage(cactl),
   fleetdPage,
   kvdPage,
@@ -92,7 +92,7 @@ const completionsOf = <Context>(
 /** Scripts by the path at which their shell finds them. */
 export const completions = [
   ...(await completionsOf(fleetctl)),
-  ...(await completionsOf(kvctl)),
+  ...(await completionsOf(kvctlCommandLine)),
   ...(await completionsOf(cactl)),
   ...(await completionsOf(flanneld)),
 ]

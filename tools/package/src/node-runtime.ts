@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
-import { type Architecture, architectureOf, npmNames } from './elf.ts'
+import { type Architecture, architectureOf, npmArchitectures } from './elf.ts'
 import { PackageError } from './errors.ts'
 import { readNpmPackage } from './npm-package.ts'
 
@@ -41,10 +41,10 @@ export type NodeRuntime = {
  * machine's, otherwise from npm.
  */
 export const fetchNode = (architecture: Architecture): NodeRuntime =>
-  npmNames[architecture] === process.arch && hasMicromamba() ? fromCondaForge() : fromNpm(architecture)
+  npmArchitectures[architecture] === process.arch && hasMicromamba() ? fromCondaForge() : fromNpm(architecture)
 
 function fromNpm(architecture: Architecture): NodeRuntime {
-  const name = `node-linux-${npmNames[architecture]}`
+  const name = `node-linux-${npmArchitectures[architecture]}`
   return readNpmPackage({ name, version: onNpm.version, integrity: onNpm[architecture] }, (folder) => ({
     version: `v${onNpm.version}`,
     origin: `${name} of npm`,

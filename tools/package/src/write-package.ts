@@ -14,7 +14,7 @@ import {
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
-import type { Contents } from './contents.ts'
+import type { PackageContents } from './contents.ts'
 import { PackageError } from './errors.ts'
 
 export type Compression = 'small' | 'quick'
@@ -23,7 +23,7 @@ export type DebianPackage = {
   readonly version: string
   readonly architecture: string
   readonly depends: readonly string[]
-  readonly contents: Contents
+  readonly contents: PackageContents
   /** The script that dpkg runs to install, upgrade and remove the package. */
   readonly setup: string
   /** The modification time of all files, in Unix seconds. */

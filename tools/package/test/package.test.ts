@@ -5,12 +5,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { readConfig } from '@cluster/daemon'
 import { configDeclaration as fleetd } from '@cluster/fleetd/config'
-import { blocksOf } from '@cluster/testing/support/guide-blocks'
+import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { afterAll, describe, expect, it } from 'vitest'
-import type { Contents } from '../src/contents.ts'
-import { architectureOf, glibcOf, withoutSymbols } from '../src/elf.ts'
+import type { PackageContents } from '../src/contents.ts'
+import { architectureOf, minimumGlibcVersion, withoutSymbols } from '../src/elf.ts'
 import { renderFleetConf } from '../src/fleet-conf.ts'
-import { escaped, renderManPage } from '../src/man-page.ts'
+import { escapeTroff, renderManPage } from '../src/man-page.ts'
 import { manPages } from '../src/manual.ts'
 import { readNpmPackage } from '../src/npm-package.ts'
 import { writePackage } from '../src/write-package.ts'
@@ -41,7 +41,7 @@ describe('manual pages', () => {
   })
 
   it('text cannot become a command of troff', () => {
-    expect(escaped(".so /etc/passwd\n'x \\fB --flag")).toBe("\\&.so /etc/passwd\n\\&'x \\efB \\-\\-flag")
+    expect(escapeTroff(".so /etc/passwd\n'x \\fB --flag")).toBe("\\&.so /etc/passwd\n\\&'x \\efB \\-\\-flag")
   })
 
   it.skipIf(spawnSync('groff', ['--version']).status !== 0)('troff has no complaint (needs groff)', () => {
@@ -55,16 +55,18 @@ describe('manual pages', () => {
 
 describe('units', () => {
   it('kvd.service is the one of the operating guide', () => {
-    expect(readFileSync(join(files, 'kvd.service'), 'utf8')).toBe(blocksOf('operating.md').get('unit:kvd.service'))
+    expect(readFileSync(join(files, 'kvd.service'), 'utf8')).toBe(
+      readMarkedBlocks('operating.md').get('unit:kvd.service'),
+    )
   })
 
   it.each(['cloudinit.service', 'etcd2.service'])('%s is the one of the guide to documents', (name) => {
-    expect(readFileSync(join(files, name), 'utf8')).toBe(blocksOf('cloud-config.md').get(`unit:${name}`))
+    expect(readFileSync(join(files, name), 'utf8')).toBe(readMarkedBlocks('cloud-config.md').get(`unit:${name}`))
   })
 
   it('flanneld.service has every line of the one in the guide to the overlay', () => {
     const lines = readFileSync(join(files, 'flanneld.service'), 'utf8').split('\n')
-    const guide = (blocksOf('overlay.md').get('unit:flanneld.service') ?? '').replace(
+    const guide = (readMarkedBlocks('overlay.md').get('unit:flanneld.service') ?? '').replace(
       '/opt/flanneld/flanneld.cjs',
       '/usr/bin/flanneld',
     )
@@ -74,7 +76,7 @@ describe('units', () => {
 
 const hasDpkg = spawnSync('dpkg-deb', ['--version']).status === 0
 describe.skipIf(!hasDpkg)('the package (needs dpkg-deb)', () => {
-  const contents: Contents = new Map([
+  const contents: PackageContents = new Map([
     ['usr/lib/cluster/x/x.cjs', { kind: 'file', content: 'x', isProgram: true }],
     ['usr/bin/x', { kind: 'link', to: '../lib/cluster/x/x.cjs' }],
   ])
@@ -130,7 +132,7 @@ describe.skipIf(process.platform !== 'linux')('programs for Linux', () => {
   it('say for which machine and which glibc they are', () => {
     expect(architectureOf(program)).toBe(process.arch === 'x64' ? 'amd64' : 'arm64')
     expect(architectureOf(Buffer.from('#!/bin/sh\n'))).toBeUndefined()
-    expect(glibcOf([program])).toMatch(/^2\.\d+$/)
+    expect(minimumGlibcVersion([program])).toMatch(/^2\.\d+$/)
   })
 
   it('run without their symbols', () => {

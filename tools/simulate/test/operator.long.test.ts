@@ -32,8 +32,16 @@ it.each<[string, ScenarioName, string]>([
   ['a removal that costs the majority is refused', 'unsafe-removal', 'the members API answers a DELETE with 409'],
   ['a write that waited in a socket past its deadline is refused', 'stalled-stream', 'a call fails with timeout'],
   ['a stream for the former member at an address is refused', 'reused-address', 'a handshake is refused with 412'],
-  ['a follower gets its snapshot soon although a late request has restarted the transfer', 'restarted-transfer', 'a late request restarts a snapshot transfer'],
-  ['a member closes although its unfinished snapshot cannot be removed', 'stop-during-transfer', 'an unfinished snapshot cannot be removed'],
+  [
+    'a follower gets its snapshot soon although a late request has restarted the transfer',
+    'restarted-transfer',
+    'a late request restarts a snapshot transfer',
+  ],
+  [
+    'a member closes although its unfinished snapshot cannot be removed',
+    'stop-during-transfer',
+    'an unfinished snapshot cannot be removed',
+  ],
 ])('%s', { timeout }, (_, scenario, situation) => reach([situation], { scenario }))
 
 it('a member survives crashes and disk faults around snapshots and membership changes', { timeout }, () =>

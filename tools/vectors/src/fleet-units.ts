@@ -1,7 +1,7 @@
 /** Converts the machines and units of fleet's recorded cases to our planners' types. */
-import type { AgentUnitState, CurrentUnit, Machine, Unit } from '@cluster/scheduler'
+import type { AgentUnitState, CurrentAgentUnit, Machine, Unit } from '@cluster/scheduler'
 import { readUnit } from '@cluster/unit-file'
-import { isRecorded, type RecordedCase, textIn } from './recorded-cases.ts'
+import { isJsonObject, type RecordedCase, textIn } from './recorded-cases.ts'
 
 /**
  * Converts a recorded `{ name, content, targetState }` to a unit. The state `""` stands for a missing key. Some names
@@ -21,20 +21,20 @@ export function unitOf(recorded: RecordedCase): Unit {
 /** Converts a recorded `{ id, metadata }` to a machine. */
 export const machineOf = (recorded: RecordedCase): Machine => ({
   id: textIn(recorded, 'id'),
-  metadata: textsIn(recorded['metadata']),
+  metadata: stringFieldsOf(recorded['metadata']),
 })
 
 /** The string-valued fields of an object. */
-export function textsIn(value: unknown): Readonly<Record<string, string>> {
-  if (!isRecorded(value)) return {}
+export function stringFieldsOf(value: unknown): Readonly<Record<string, string>> {
+  if (!isJsonObject(value)) return {}
   return Object.fromEntries(
     Object.entries(value).flatMap(([key, text]) => (typeof text === 'string' ? [[key, text]] : [])),
   )
 }
 
 /** Converts a recorded `{ unit: [state, hash] }` to an agent's current units. An empty hash means unknown. */
-export function currentUnits(recorded: unknown): readonly CurrentUnit[] {
-  if (!isRecorded(recorded)) return []
+export function currentUnits(recorded: unknown): readonly CurrentAgentUnit[] {
+  if (!isJsonObject(recorded)) return []
   return Object.entries(recorded).map(([name, pair]) => {
     const [state, hash] = Array.isArray(pair) ? pair : []
     return { name, state: agentState(state), ...(typeof hash === 'string' && hash !== '' ? { hash } : {}) }

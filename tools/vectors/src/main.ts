@@ -1,8 +1,8 @@
 /** Entry of the bundle that `npm run vectors` starts. */
 import { fileURLToPath } from 'node:url'
-import { run } from './run.ts'
+import { runVectorsCli } from './run.ts'
 
-process.exitCode = await run(process.argv.slice(2), {
+process.exitCode = await runVectorsCli(process.argv.slice(2), {
   print: (line) => process.stdout.write(`${line}\n`),
   printError: (line) => process.stderr.write(`${line}\n`),
   // npm changes to the root of the project; the user typed DIR somewhere else.

@@ -19,12 +19,12 @@ export function recordedFiles(
 }
 
 function casesOf(json: unknown): readonly RecordedCase[] {
-  const list = isRecorded(json) ? json['cases'] : json
-  return Array.isArray(list) ? list.filter(isRecorded) : []
+  const list = isJsonObject(json) ? json['cases'] : json
+  return Array.isArray(list) ? list.filter(isJsonObject) : []
 }
 
 /** Whether the value is an object with fields. */
-export const isRecorded = (value: unknown): value is RecordedCase =>
+export const isJsonObject = (value: unknown): value is RecordedCase =>
   typeof value === 'object' && value !== null && !Array.isArray(value)
 
 /** The text in a field that must hold one. */
@@ -37,13 +37,13 @@ export function textIn(recorded: RecordedCase, field: string): string {
 /** The object in a field; empty when the field is absent. */
 export function objectIn(recorded: RecordedCase, field: string): RecordedCase {
   const value = recorded[field]
-  return isRecorded(value) ? value : {}
+  return isJsonObject(value) ? value : {}
 }
 
 /** The list of objects in a field; empty when the field is absent. */
 export function objectsIn(recorded: RecordedCase, field: string): readonly RecordedCase[] {
   const value = recorded[field]
-  return Array.isArray(value) ? value.filter(isRecorded) : []
+  return Array.isArray(value) ? value.filter(isJsonObject) : []
 }
 
 /** A text that may be given as `field`, or as `fieldParts`: pairs of a text and how often it is repeated. */

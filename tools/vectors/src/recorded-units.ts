@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { type ExecCommand, encodeText, type SpecifierContext, type UnitMessage } from '@cluster/unit-file'
 import { differences } from './differences.ts'
-import { isRecorded, objectsIn, type RecordedCase, textIn } from './recorded-cases.ts'
+import { isJsonObject, objectsIn, type RecordedCase, textIn } from './recorded-cases.ts'
 import type { Difference } from './vector-set.ts'
 
 /** The text of a case: `text`, `textBase64`, or `textParts` (pairs of a text and how often it is repeated). */
@@ -15,7 +15,7 @@ export function caseText(recorded: RecordedCase): string | Uint8Array {
 
 /** Differences of a text from a recorded one, which may be `{ length, sha256 }` of its UTF-8 bytes. */
 export function textDifferences(expected: unknown, actual: string | undefined, at: string): readonly Difference[] {
-  if (!isRecorded(expected) || actual === undefined) return differences(expected, actual, at)
+  if (!isJsonObject(expected) || actual === undefined) return differences(expected, actual, at)
   const bytes = encodeText(actual)
   return differences(expected, { length: bytes.length, sha256: sha256(bytes) }, at)
 }
@@ -28,7 +28,7 @@ export function commandDifferences(
   actual: readonly ExecCommand[],
   at: string,
 ): readonly Difference[] {
-  const recorded = Array.isArray(expected) ? expected.filter(isRecorded) : []
+  const recorded = Array.isArray(expected) ? expected.filter(isJsonObject) : []
   if (recorded.length !== actual.length) return differences(expected ?? [], actual, at)
   return recorded.flatMap((command, index) => {
     const found = actual[index]

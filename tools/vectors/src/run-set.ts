@@ -12,7 +12,7 @@ export type CaseResult =
   | { readonly kind: 'threw'; readonly name: string; readonly lines: readonly string[] }
 
 /** How many cases run concurrently. Cases that start programs spend most of their time waiting. */
-export const atOnceMax = 4
+export const concurrentCasesMax = 4
 
 /** Runs the cases concurrently, and returns the results in the order of the cases. */
 export async function runCases(
@@ -29,7 +29,7 @@ export async function runCases(
       results[index] = await runCase(vectorCase, deviation)
     }
   }
-  await Promise.all(Array.from({ length: atOnceMax }, work))
+  await Promise.all(Array.from({ length: concurrentCasesMax }, work))
   return results
 }
 

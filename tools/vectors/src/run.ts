@@ -35,7 +35,7 @@ Prints each failing case with the differences, then 'N passed, N failed'. Exits 
  *
  * @returns the exit status: 1 for a failed case, an unknown set, and a folder that cannot be read or holds no case
  */
-export async function run(args: readonly string[], io: VectorsIo): Promise<number> {
+export async function runVectorsCli(args: readonly string[], io: VectorsIo): Promise<number> {
   try {
     return await runCommand(args, io)
   } catch (error) {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { run } from '../src/run.ts'
+import { runVectorsCli } from '../src/run.ts'
 import { vectorSets } from '../src/sets.ts'
 import type { Deviation } from '../src/vector-set.ts'
 
@@ -19,7 +19,7 @@ afterEach(() => rmSync(directory, { recursive: true }))
 async function vectors(args: readonly string[], deviations: readonly Deviation[] = []) {
   const lines: string[] = []
   const errors: string[] = []
-  const status = await run(args, {
+  const status = await runVectorsCli(args, {
     print: (line) => lines.push(line),
     printError: (line) => errors.push(line),
     directories: ['/nowhere', directory],

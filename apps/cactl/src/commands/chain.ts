@@ -1,8 +1,8 @@
 import { joinPem } from '@cluster/pki'
 import { nameArgument } from '../arguments.ts'
-import { cactlCommand } from '../context.ts'
+import { defineCactlCommand } from '../context.ts'
 
-export const chainCommand = cactlCommand({
+export const chainCommand = defineCactlCommand({
   usage: '[NAME]',
   description: 'Prints the certificate of the authority, followed by that of NAME.',
   examples: [{ line: 'cactl chain > ca.crt', about: 'for clients, so that they trust your servers' }],
@@ -18,7 +18,7 @@ export const chainCommand = cactlCommand({
   },
 })
 
-export const caBundleCommand = cactlCommand({
+export const bundleCommand = defineCactlCommand({
   usage: 'NAME',
   description:
     'Prints the certificate of NAME, followed by the intermediates up to the root: what servers want in their certificate file.',

@@ -2,10 +2,10 @@ import { writeFile } from 'node:fs/promises'
 import { booleanFlag, choiceFlag, stringFlag } from '@cluster/cli'
 import { encodePkcs12, PkiError, readKey, renderCfsslOutput, renderKey } from '@cluster/pki'
 import { nameArgument } from '../arguments.ts'
-import { type Context, cactlCommand } from '../context.ts'
+import { type CactlContext, defineCactlCommand } from '../context.ts'
 import { renderTar } from '../tar.ts'
 
-export const exportCommand = cactlCommand({
+export const exportCommand = defineCactlCommand({
   usage: '[--insecure] [NAME]',
   description:
     'Writes a tar archive with certificate and private key; of the authority if you give no name. Servers need --insecure: they cannot ask for a passphrase.',
@@ -50,13 +50,17 @@ export const exportCommand = cactlCommand({
   },
 })
 
-async function keyOf({ depot, passphrases }: Context, name: string | undefined, isInsecure: boolean): Promise<string> {
+async function keyOf(
+  { depot, passphrases }: CactlContext,
+  name: string | undefined,
+  isInsecure: boolean,
+): Promise<string> {
   const pem = name === undefined ? await depot.readAuthorityKeyFile() : await depot.readKeyFile(name)
   if (!isInsecure) return pem
   return await passphrases.open(`${name ?? 'CA'} key`, async (passphrase) => renderKey(await readKey(pem, passphrase)))
 }
 
-async function exportForBrowser({ io, depot, passphrases }: Context, name: string, file: string): Promise<number> {
+async function exportForBrowser({ io, depot, passphrases }: CactlContext, name: string, file: string): Promise<number> {
   const certificates = [await depot.readCertificate(name), ...(await depot.readIntermediates())]
   const pem = await depot.readKeyFile(name)
   const key = await passphrases.open(`${name} key`, async (passphrase) => readKey(pem, passphrase))

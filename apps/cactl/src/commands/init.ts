@@ -19,9 +19,9 @@ import {
   subjectFlags,
   subjectFromFlags,
 } from '../arguments.ts'
-import { type Context, cactlCommand } from '../context.ts'
+import { type CactlContext, defineCactlCommand } from '../context.ts'
 
-export const init = cactlCommand({
+export const initCommand = defineCactlCommand({
   usage: '[--cert FILE --key FILE]',
   description:
     'Makes a root certificate and its key. With --cert and --key it takes over one that OpenSSL or cfssl made.',
@@ -64,7 +64,7 @@ export const init = cactlCommand({
   },
 })
 
-async function takeOver({ passphrases }: Context, cert: string, key: string): Promise<Authority> {
+async function takeOver({ passphrases }: CactlContext, cert: string, key: string): Promise<Authority> {
   if (cert === '' || key === '')
     throw new PkiError('pki/not-found', `--${cert === '' ? 'cert' : 'key'} is missing`, {
       hint: 'an authority is a certificate and its private key: give both',

@@ -2,10 +2,10 @@ import { printJson, renderTable } from '@cluster/cli'
 import { type Certificate, describeKey, readCertificateRole, renderName } from '@cluster/pki'
 import { escapeInvisibleChars } from '@cluster/prelude'
 import { nameArgument, reportFormatFlag } from '../arguments.ts'
-import { cactlCommand } from '../context.ts'
+import { defineCactlCommand } from '../context.ts'
 import { resolveCertificateChain } from '../named-certificate.ts'
 
-export const inspect = cactlCommand({
+export const inspectCommand = defineCactlCommand({
   usage: 'NAME|FILE|URL',
   description:
     'Shows for whom and for what a certificate is, and until when. Takes a name from the depot, any file, or the address of a server.',

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { listFlag, stringFlag } from '@cluster/cli'
-import { createKey, createRequest, readCfsslRequest } from '@cluster/pki'
+import { createCsr, createKey, readCfsslRequest } from '@cluster/pki'
 import {
   alreadyExistsError,
   keyFlags,
@@ -9,9 +9,9 @@ import {
   subjectFlags,
   subjectFromFlags,
 } from '../arguments.ts'
-import { cactlCommand } from '../context.ts'
+import { defineCactlCommand } from '../context.ts'
 
-export const newCert = cactlCommand({
+export const newCertCommand = defineCactlCommand({
   usage: '[--ip ADDRESS] [--domain NAME] NAME',
   description:
     'Makes a private key and a request for a certificate. Clients can dial the machine by the addresses and domains that you give.',
@@ -40,7 +40,7 @@ export const newCert = cactlCommand({
     const asked = file === '' ? undefined : readCfsslRequest(await readFile(file, 'utf8'))
     const given = [...flags.ip, ...flags.domain, ...(asked?.names ?? [])]
     const key = await createKey(asked?.keyType ?? keyTypeFromFlags(invocation))
-    const request = await createRequest({
+    const request = await createCsr({
       subject: asked?.subject ?? subjectFromFlags(flags, name),
       key,
       names: given.length > 0 ? given : ['127.0.0.1'],

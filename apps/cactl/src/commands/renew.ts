@@ -1,8 +1,8 @@
 import { renewCertificate } from '@cluster/pki'
 import { lifetimeFlags, lifetimeFromFlags, nameArgument } from '../arguments.ts'
-import { cactlCommand } from '../context.ts'
+import { defineCactlCommand } from '../context.ts'
 
-export const renew = cactlCommand({
+export const renewCommand = defineCactlCommand({
   usage: 'NAME',
   description:
     'Replaces a certificate by one with the same names and purpose that expires later. The old one stays valid until it expires.',

@@ -1,9 +1,9 @@
 import { choiceFlag } from '@cluster/cli'
 import { joinPem } from '@cluster/pki'
 import { nameArgument } from '../arguments.ts'
-import { cactlCommand } from '../context.ts'
+import { defineCactlCommand } from '../context.ts'
 
-export const revoke = cactlCommand({
+export const revokeCommand = defineCactlCommand({
   usage: '[--reason REASON] NAME',
   description:
     'Revokes every certificate that NAME ever got, and makes the revocation list anew. It counts where that list is.',
@@ -31,7 +31,7 @@ export const revoke = cactlCommand({
   },
 })
 
-export const printRevocationList = cactlCommand({
+export const crlCommand = defineCactlCommand({
   description: 'Makes the revocation list anew and prints it. A list is valid for a week: run this each day.',
   examples: [{ line: 'cactl crl > /etc/kvd/ca.crl', about: 'for servers' }],
   argsMax: 0,

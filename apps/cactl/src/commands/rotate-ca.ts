@@ -1,7 +1,7 @@
 import { choiceFlag } from '@cluster/cli'
 import { createAuthority } from '@cluster/pki'
 import { newCaCommonName } from '../arguments.ts'
-import { type Context, cactlCommand } from '../context.ts'
+import { type CactlContext, defineCactlCommand } from '../context.ts'
 
 /** The operator's next steps in each state of a CA rotation. Following them in order keeps all machines connected. */
 const next = {
@@ -11,7 +11,7 @@ const next = {
   signing: 'Copy the new certificates to their machines.\nWhen all have them: cactl rotate-ca --step finish\n',
 } as const
 
-export const rotateAuthority = cactlCommand({
+export const rotateCaCommand = defineCactlCommand({
   usage: '[--step STEP]',
   description:
     'Replaces the authority in three steps: prepare makes a new one, sign lets it sign all certificates anew, finish forgets the old one. Between them you copy files to your machines; without --step it says which.',
@@ -36,7 +36,7 @@ export const rotateAuthority = cactlCommand({
   },
 })
 
-async function take({ io, depot, passphrases, now }: Context, step: string | undefined): Promise<void> {
+async function take({ io, depot, passphrases, now }: CactlContext, step: string | undefined): Promise<void> {
   if (step === 'prepare') {
     const { subject } = await depot.readAuthorityCertificate()
     const owner = subject.flatMap(([kind, value]) => (kind === 'C' || kind === 'O' ? [[kind, value] as const] : []))

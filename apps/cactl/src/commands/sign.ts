@@ -1,16 +1,8 @@
 import { readFile } from 'node:fs/promises'
 import { type FlagValues, stringFlag } from '@cluster/cli'
-import {
-  PkiError,
-  type Profile,
-  type ProfileName,
-  profiles,
-  readCfsslProfile,
-  readRequest,
-  signRequest,
-} from '@cluster/pki'
+import { PkiError, type Profile, type ProfileName, profiles, readCfsslProfile, readCsr, signCsr } from '@cluster/pki'
 import { alreadyExistsError, dayMs, lifetimeFlags, lifetimeFromFlags, nameArgument } from '../arguments.ts'
-import { cactlCommand } from '../context.ts'
+import { defineCactlCommand } from '../context.ts'
 
 /**
  * The default lifetime. It is longer than the profiles' own, because cactl does not renew certificates automatically.
@@ -27,7 +19,7 @@ const signFlags = {
   ...lifetimeFlags,
 }
 
-export const sign = cactlCommand({
+export const signCommand = defineCactlCommand({
   usage: '[--profile PROFILE] NAME',
   description:
     'Makes the certificate that was asked for with new-cert, valid for a year. Members of a store need the profile peer, which is for servers and clients.',
@@ -44,12 +36,12 @@ export const sign = cactlCommand({
     if ((await depot.list()).some((entry) => entry.name === name && entry.certificate !== undefined))
       throw alreadyExistsError('Certificate')
     const file = flags.csr
-    const request = file === '' ? await depot.readRequest(name) : readRequest(await readFile(file))
+    const request = file === '' ? await depot.readRequest(name) : readCsr(await readFile(file))
     // The subject of a CSR from a file is untrusted, so the NAME argument replaces it.
     const subject = file === '' ? undefined : name
     const { profile, lifetimeMs } = await profileIn(flags)
     const authority = await passphrases.open('CA key', (passphrase) => depot.readAuthority(passphrase))
-    const certificate = await signRequest(authority, request, {
+    const certificate = await signCsr(authority, request, {
       profile,
       subject,
       lifetimeMs: lifetimeFromFlags(invocation) ?? lifetimeMs,

@@ -1,11 +1,11 @@
 import { printJson } from '@cluster/cli'
 import type { DepotEntry } from '@cluster/pki/files'
 import { dayMs, reportFormatFlag } from '../arguments.ts'
-import { cactlCommand } from '../context.ts'
+import { defineCactlCommand } from '../context.ts'
 
 type State = 'OK' | 'WARN' | 'EXPIRED' | 'REVOKED' | 'Unsigned'
 
-export const status = cactlCommand({
+export const status = defineCactlCommand({
   description: 'Lists the authority and all certificates. Those with less than 60 days are marked.',
   examples: [{ line: 'cactl status', about: 'what to renew' }],
   flags: { output: reportFormatFlag },

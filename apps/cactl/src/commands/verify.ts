@@ -3,10 +3,10 @@ import { choiceFlag, printJson, stringFlag } from '@cluster/cli'
 import { urlHostname } from '@cluster/http'
 import { check, readCertificates } from '@cluster/pki'
 import { nameArgument, reportFormatFlag } from '../arguments.ts'
-import { cactlCommand } from '../context.ts'
+import { defineCactlCommand } from '../context.ts'
 import { isServerUrl, resolveCertificateChain } from '../named-certificate.ts'
 
-export const verify = cactlCommand({
+export const verifyCommand = defineCactlCommand({
   usage: '[--name NAME] [--purpose server|client] NAME|FILE|URL',
   description: 'Says everything that is wrong with a certificate, and what to do. Exits with 1 if it must be refused.',
   examples: [

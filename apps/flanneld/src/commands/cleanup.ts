@@ -2,7 +2,7 @@
 
 import { rm } from 'node:fs/promises'
 import { booleanFlag, type Command, defineCommand, outputFlag, printJson, stringFlag } from '@cluster/cli'
-import { cleanup as cleanUp } from '@cluster/flannel'
+import { removeOverlay as cleanUp } from '@cluster/flannel'
 import { silentLogger } from '@cluster/prelude'
 import { isDaemonRunning } from '../ask-daemon.ts'
 import type { FlanneldCommandContext } from '../command.ts'

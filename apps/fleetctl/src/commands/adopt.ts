@@ -15,7 +15,7 @@ import {
 } from '@cluster/fleet-ops'
 import { renderOptions } from '@cluster/unit-file'
 import { defaultUnitsDirectory, type HostUnit } from '@cluster/unit-manager'
-import type { EtcdClientState } from '../context.ts'
+import type { FleetContext } from '../context.ts'
 import { yesFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printStderr, printUsage } from '../print/messages.ts'
@@ -45,7 +45,7 @@ export const command = defineFleetCommand({
   run,
 })
 
-async function run(context: EtcdClientState, { args, flags }: Invocation<typeof adoptFlags>): Promise<number> {
+async function run(context: FleetContext, { args, flags }: Invocation<typeof adoptFlags>): Promise<number> {
   const { io, fleet, host, ask, signal } = context
   const isAll = flags.all
   if (isAll === args.length > 0)
@@ -94,7 +94,7 @@ async function run(context: EtcdClientState, { args, flags }: Invocation<typeof 
 /** A service with `RemainAfterExit=yes` is active without a process. */
 const asProcess = ({ mainPid }: HostUnit): string => (mainPid === 0 ? '' : ` as process ${mainPid}`)
 
-async function adopt(context: EtcdClientState, { own, options }: AdoptionCandidate, directory: string): Promise<void> {
+async function adopt(context: FleetContext, { own, options }: AdoptionCandidate, directory: string): Promise<void> {
   const { io, fleet, host, signal } = context
   const { name } = own
   // Submitting it as `launched` first is safe: the agent ignores a unit while the host has its own unit file for it.

@@ -4,13 +4,13 @@ import { type CommandGroup, exitCodes, printJson } from '@cluster/cli'
 import type { FleetAccessRules } from '@cluster/fleet-api'
 import { accessVerbs, checkAccess } from '@cluster/fleet-ops'
 import { escapeInvisibleChars } from '@cluster/prelude'
-import type { Context, EtcdClientState } from '../context.ts'
+import type { CommandContext, FleetContext } from '../context.ts'
 import { outputFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
 
 /** The context of a subcommand, with the current access rules. */
-type AuthContext = EtcdClientState & {
+type AuthContext = FleetContext & {
   readonly rules: FleetAccessRules
   readonly isJson: boolean
   /** Prints a confirmation, unless JSON was asked for, and returns exit code 0. */
@@ -44,7 +44,7 @@ const subcommand = (
   }),
 })
 
-export const command: CommandGroup<Context> = {
+export const command: CommandGroup<CommandContext> = {
   description:
     'Roles: viewer (sees everything), operator (also starts and stops units), deployer (also submits and removes\n' +
     'units, which means root on every machine), admin (everything). "operator:web@*" is for some units only.\n' +

@@ -1,7 +1,7 @@
 /** `fleetctl cat`: prints the stored text of a unit, or of each unit that matches a pattern. */
 
 import { exitCodes, printJson } from '@cluster/cli'
-import { didYouMean, findUnits, parseUnitArguments, resolveUnits } from '@cluster/fleet-ops'
+import { findUnits, parseUnitArguments, resolveUnits, suggestUnitNames } from '@cluster/fleet-ops'
 import { renderOptions } from '@cluster/unit-file'
 import { outputFlags, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
@@ -24,7 +24,7 @@ export const command = defineFleetCommand({
     const units = known.map(({ name, options }) => ({ unit: name, text: renderOptions(options), options }))
     const [first] = units
     if (first === undefined)
-      return printErrorLines(context, `Unit ${argument.name} not found`, await didYouMean(context, argument))
+      return printErrorLines(context, `Unit ${argument.name} not found`, await suggestUnitNames(context, argument))
     if (flags.output === 'json') printJson(io, units.length === 1 ? first : units)
     else if (units.length === 1) io.stdout.write(first.text)
     else io.stdout.write(units.map(({ unit, text }) => `# ${unit}\n${text}`).join('\n'))

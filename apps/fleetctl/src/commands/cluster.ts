@@ -26,14 +26,14 @@ import {
   openClusterAuthority,
   writeMachineCredentials,
 } from '@cluster/trust/files'
-import type { Context } from '../context.ts'
+import type { CommandContext } from '../context.ts'
 import { type FleetConf, openFleetConf } from '../files/fleet-conf.ts'
 import {
-  type ClusterPaths,
   defineRootOnlySubcommand,
+  type MachineDataPaths,
   machineDirectoryFlags,
   openLocalClusterCa,
-  resolveClusterPaths,
+  resolveMachineDataPaths,
 } from '../machines/cluster-files.ts'
 import { chooseHostAddress } from '../machines/host-address.ts'
 import { joinAndListMembers } from '../machines/store-members.ts'
@@ -56,7 +56,7 @@ const setupHelp =
   'Makes certificates for this machine, and writes them and the configuration of fleetd. Needs root; start fleetd next.\n' +
   'ADDRESS is where other machines reach this one; name it if there are several.'
 
-export const command: CommandGroup<Context> = {
+export const command: CommandGroup<CommandContext> = {
   description: 'The store is on the first machine, and on those that join with --store. Have one or three of them.',
   examples: [
     { line: 'fleetctl cluster init', about: 'The first machine' },
@@ -101,13 +101,13 @@ export const command: CommandGroup<Context> = {
 }
 
 /** Reads the machine's ID, from `--machine-id` or /etc/machine-id, and its fleet.conf. */
-async function readMachine({ host }: Context, flags: FlagValues<typeof initFlags>) {
+async function readMachine({ host }: CommandContext, flags: FlagValues<typeof initFlags>) {
   const machine = flags.machineId || ((await host.machineId()) ?? '')
   if (!/^[0-9a-f]{32}$/.test(machine)) {
     const hint = 'it has 32 hex digits, as in /etc/machine-id; or give --machine-id as fleetd has it'
     throw settingsError(`"${machine}" is not the ID of a machine`, hint)
   }
-  return { machine, folders: resolveClusterPaths(flags.dir), conf: await openFleetConf(flags.config) }
+  return { machine, folders: resolveMachineDataPaths(flags.dir), conf: await openFleetConf(flags.config) }
 }
 
 const nothingChanged = (message: string, remedy: string) => settingsError(message, `nothing was changed; ${remedy}`)
@@ -123,13 +123,13 @@ function urlsAt(address: string, firstPort: number) {
 }
 
 /** Enables the audit log, unless fleet.conf sets `audit_log` already. */
-const auditLogOf = (conf: FleetConf, { auditLog }: ClusterPaths) =>
+const auditLogOf = (conf: FleetConf, { auditLog }: MachineDataPaths) =>
   conf.get('audit_log') === undefined ? { audit_log: auditLog } : {}
 
 const toBeginAnew = 'To leave its cluster and delete its data: apt-get purge cluster, then install it again'
 
 /** Fails if fleet.conf configures a store already, or if fleetd is running and so would keep using its old store. */
-async function refuseOtherStore({ runProgram, signal }: Context, path: string, conf: FleetConf): Promise<void> {
+async function refuseOtherStore({ runProgram, signal }: CommandContext, path: string, conf: FleetConf): Promise<void> {
   const taken = writtenKeys.find((key) => conf.get(key) !== undefined)
   if (taken !== undefined)
     throw settingsError(`${path} sets ${taken} already`, 'remove that line, and try again; nothing was changed')
@@ -141,7 +141,7 @@ async function refuseOtherStore({ runProgram, signal }: Context, path: string, c
   )
 }
 
-async function init(context: Context, { flags, args: [given] }: Invocation<typeof initFlags>): Promise<number> {
+async function init(context: CommandContext, { flags, args: [given] }: Invocation<typeof initFlags>): Promise<number> {
   const { machine, folders, conf } = await readMachine(context, flags)
   if (conf.get('trust_dir') !== undefined)
     throw nothingChanged('this machine is in a cluster already', `see trust_dir in ${flags.config}. ${toBeginAnew}`)
@@ -181,7 +181,10 @@ async function init(context: Context, { flags, args: [given] }: Invocation<typeo
 /** Lifetime of the first certificate. fleetd renews it at start, with the configured `certificate_life`. */
 const briefMs = 30_000
 
-async function join(context: Context, { flags, args: [address] }: Invocation<typeof joinFlags>): Promise<number> {
+async function join(
+  context: CommandContext,
+  { flags, args: [address] }: Invocation<typeof joinFlags>,
+): Promise<number> {
   if (address !== undefined && !isIpAddress(address))
     throw settingsError(
       `"${address.replace(/#.*/s, '#…')}" is not an IP address`,
@@ -243,8 +246,11 @@ async function join(context: Context, { flags, args: [address] }: Invocation<typ
 const rotationSteps = { prepare: 'Machines learn the new authority.', sign: 'Machines get new certificates.' }
 
 /** Creates a new CA, and waits while fleetd distributes it to all machines. */
-async function rotateCa({ io, clock, signal }: Context, { flags }: Invocation<typeof rotateFlags>): Promise<number> {
-  const folders = resolveClusterPaths(flags.dir)
+async function rotateCa(
+  { io, clock, signal }: CommandContext,
+  { flags }: Invocation<typeof rotateFlags>,
+): Promise<number> {
+  const folders = resolveMachineDataPaths(flags.dir)
   const options = { storage: createFileCredentialStorage(folders), timeoutMs: flags.timeout * 1000, clock, signal }
   for await (const event of rotateClusterAuthority(await openLocalClusterCa(folders), options)) {
     if (event.kind === 'step') io.stderr.write(`${rotationSteps[event.step]}\n`)

@@ -7,12 +7,12 @@ import {
   isCompletionShell,
   renderCompletion,
 } from '@cluster/cli'
-import type { Context } from '../context.ts'
+import type { CommandContext } from '../context.ts'
 import { printUsage } from '../print/messages.ts'
 
 /** Declares `completion`. The program's command table is a parameter, because importing it would be circular. */
-export const completionCommand = (line: CommandLine<Context>) =>
-  defineCommand<Context>({
+export const completionCommand = (line: CommandLine<CommandContext>) =>
+  defineCommand<CommandContext>({
     usage: 'bash|zsh|fish',
     description: 'Completes commands, flags, units and machines.',
     examples: [{ line: 'fleetctl completion bash > /etc/bash_completion.d/fleetctl', about: 'For all users' }],

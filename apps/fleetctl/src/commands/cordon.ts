@@ -1,7 +1,7 @@
 /** `fleetctl cordon`: stops the engine from assigning new units to machines. Not in the original. */
-import { cordonCommand } from '../shared/cordons.ts'
+import { defineCordonCommand } from '../shared/cordons.ts'
 
-export const command = cordonCommand(
+export const command = defineCordonCommand(
   'cordon',
   'A cordon ends with "uncordon". Global units ignore it.',
   'Nothing new on this machine',

@@ -7,13 +7,13 @@ import { exitCodes, outputFlag } from '@cluster/cli'
 import {
   findUnitStates,
   findUnitsToDestroy,
-  isActive,
-  type RemovalOptions,
+  isActiveOrChanging,
+  type RemovalWaitOptions,
   renderFailureReasons,
   resolveUnits,
   waitForRemoval,
 } from '@cluster/fleet-ops'
-import type { EtcdClientState } from '../context.ts'
+import type { FleetContext } from '../context.ts'
 import { blockAttemptsFlag, noBlockFlag } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
 import { describeFailure, printFailure, printStderr } from '../print/messages.ts'
@@ -57,20 +57,20 @@ export const command = defineUnitsCommand({
 })
 
 async function waitUntilGone(
-  context: EtcdClientState,
+  context: FleetContext,
   names: readonly string[],
-  options: RemovalOptions,
+  options: RemovalWaitOptions,
 ): Promise<number> {
   const labels = createMachineLabelCache(context)
   try {
     const leftovers = await runWithProgress(context, waitForRemoval(context, names, options))
     for (const { name, states } of leftovers) {
-      const running = states.filter(isActive)
+      const running = states.filter(isActiveOrChanging)
       const cell = await labels.of(states.map(({ machineId }) => machineId))
       if (running.length === 0) printStderr(context, `${name} is destroyed, but a machine still reports it`)
       else printStderr(context, ...renderFailureReasons(`${name} is destroyed, but still runs`, running, { cell }))
     }
-    return leftovers.some(({ states }) => states.some(isActive)) ? exitCodes.failed : exitCodes.done
+    return leftovers.some(({ states }) => states.some(isActiveOrChanging)) ? exitCodes.failed : exitCodes.done
   } catch (error) {
     return printAbortedWait(context, `${names.join(' ')} is destroyed; its machine stops it`, error)
   }

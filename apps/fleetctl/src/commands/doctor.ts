@@ -12,7 +12,7 @@ import {
   type TlsKeyPurpose,
 } from '@cluster/pki'
 import { describeError } from '@cluster/prelude'
-import type { Context } from '../context.ts'
+import type { CommandContext } from '../context.ts'
 import { outputFlags } from '../flags.ts'
 import { createLocalHostProbe } from '../machines/host-probe.ts'
 import { readClientTlsFiles } from '../open-fleet.ts'
@@ -45,7 +45,7 @@ export const command = defineCommand({
   run,
 })
 
-async function run(context: Context, { args, flags }: Invocation<typeof outputFlags>): Promise<number> {
+async function run(context: CommandContext, { args, flags }: Invocation<typeof outputFlags>): Promise<number> {
   const { io, settings } = context
   if (args.length === 0) return await examineComputer(context, flags.output === 'json')
   const [topic, host, ...others] = args
@@ -77,7 +77,7 @@ async function run(context: Context, { args, flags }: Invocation<typeof outputFl
   }
 }
 
-async function examineComputer(context: Context, isJson: boolean): Promise<number> {
+async function examineComputer(context: CommandContext, isJson: boolean): Promise<number> {
   const { io } = context
   const parts = await checkHost(createLocalHostProbe(context))
   if (isJson) printJson(io, parts)

@@ -17,7 +17,7 @@ import {
   runOperation,
   shortMachineId,
 } from '@cluster/fleet-ops'
-import type { EtcdClientState } from '../context.ts'
+import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, machineCompletionArgs, showAllFlag, yesFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printFailure, printStderr, printUsage, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
@@ -26,7 +26,7 @@ import { detectTextStyle } from '../print/text-style.ts'
 import { renderWhatIfReport, renderWhatIfTsv, whatIfReportToJson } from '../print/what-if-report.ts'
 
 type Drain = {
-  readonly context: EtcdClientState
+  readonly context: FleetContext
   readonly flags: FlagValues<typeof drainFlags>
   readonly snapshot: FleetSnapshot
   /** Full machine IDs, in argument order. */

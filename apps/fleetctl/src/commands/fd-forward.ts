@@ -4,10 +4,10 @@
  */
 import { defineCommand, exitCodes, isInterruption } from '@cluster/cli'
 import { describeError } from '@cluster/prelude'
-import type { Context } from '../context.ts'
+import type { CommandContext } from '../context.ts'
 import { printErrorLines } from '../print/messages.ts'
 
-export const command = defineCommand<Context>({
+export const command = defineCommand<CommandContext>({
   usage: 'SOCKET',
   description: 'A fleetctl on another computer runs this here for its --tunnel.',
   run: async (context, { args: [path, ...others] }) => {

@@ -2,7 +2,6 @@
 import { booleanFlag, exitCodes, type Invocation, integerFlag, stringFlag } from '@cluster/cli'
 import type { FleetUnit } from '@cluster/fleet-api'
 import {
-  didYouMean,
   findMachine,
   findUnits,
   type LogLocation,
@@ -12,8 +11,9 @@ import {
   parseUnitArguments,
   readMachines,
   resolveUnits,
+  suggestUnitNames,
 } from '@cluster/fleet-ops'
-import type { EtcdClientState } from '../context.ts'
+import type { FleetContext } from '../context.ts'
 import { sshPortFlag, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { followLogs } from '../machines/follow-log.ts'
@@ -53,7 +53,7 @@ export const command = defineFleetCommand({
   run,
 })
 
-async function run(context: EtcdClientState, { args, flags }: Invocation<typeof journalFlags>): Promise<number> {
+async function run(context: FleetContext, { args, flags }: Invocation<typeof journalFlags>): Promise<number> {
   const { io, fleet, signal } = context
   const { machine, ...request } = flags
   const [argument] = parseUnitArguments(args)
@@ -61,7 +61,7 @@ async function run(context: EtcdClientState, { args, flags }: Invocation<typeof 
   const names = (await resolveUnits(context, args)).units.map(({ name }) => name)
   const units = [...(await findUnits(fleet, names, signal)).values()]
   if (units.length === 0)
-    return printErrorLines(context, `Unit ${argument.name} does not exist.`, await didYouMean(context, argument))
+    return printErrorLines(context, `Unit ${argument.name} does not exist.`, await suggestUnitNames(context, argument))
   const printAll = async (places: readonly LogLocation[], headingsFrom?: MachinesById): Promise<number> => {
     let exitCode: number = exitCodes.done
     for (const place of places) {
@@ -89,7 +89,7 @@ async function run(context: EtcdClientState, { args, flags }: Invocation<typeof 
 }
 
 /** Points to the machine that a rescheduled unit came from, which has its older log lines. */
-function printPreviousMachine({ io }: EtcdClientState, unit: string, machineId: string, machines: MachinesById): void {
+function printPreviousMachine({ io }: FleetContext, unit: string, machineId: string, machines: MachinesById): void {
   const cell = machineLabel(machineId, machines)
   const where = machines.has(machineId) ? `: fleetctl journal --machine ${cell} ${unit}` : ', which is not up'
   io.stderr.write(`Older lines of ${unit} are on ${cell}${where}\n`)

@@ -20,7 +20,7 @@ import {
   type OmittedFindings,
   sarifLog,
 } from '@cluster/unit-file'
-import type { Context } from '../context.ts'
+import type { CommandContext } from '../context.ts'
 import { createLintContext, type FoundLintFiles, findLintFiles, writeLintFile } from '../files/lint-files.ts'
 import { unitFileBytesMax } from '../files/local-files.ts'
 import { lintFindingToJson, omittedFindingsToJson, renderLintReport, renderLintSummary } from '../print/lint-report.ts'
@@ -50,7 +50,7 @@ const lintFlags = {
 
 const ranks: Readonly<Record<LintSeverity, number>> = { error: 0, warning: 1, info: 2 }
 
-async function run(context: Context, { args, flags }: Invocation<typeof lintFlags>): Promise<number> {
+async function run(context: CommandContext, { args, flags }: Invocation<typeof lintFlags>): Promise<number> {
   const { io } = context
   if (args.length === 0) return printUsage(context, 'Name files or folders of units, or - for stdin', 'lint units/')
   const rank = ranks[flags.severity]
@@ -84,7 +84,7 @@ async function run(context: Context, { args, flags }: Invocation<typeof lintFlag
   return !isWhole || findings.some((finding) => finding.severity === 'error') ? exitCodes.failed : exitCodes.done
 }
 
-async function find({ io }: Context, args: readonly string[], nameOfStdin: string): Promise<FoundLintFiles> {
+async function find({ io }: CommandContext, args: readonly string[], nameOfStdin: string): Promise<FoundLintFiles> {
   const found = await findLintFiles([...new Set(args.filter((arg) => arg !== '-'))])
   if (!args.includes('-')) return found
   const chunks: Uint8Array[] = []
@@ -103,7 +103,7 @@ async function find({ io }: Context, args: readonly string[], nameOfStdin: strin
 
 /** Writes the fixed files and reports each fix. Returns false if a file could not be written. */
 async function write(
-  { io }: Context,
+  { io }: CommandContext,
   before: readonly LintFile[],
   { files: after, fixed }: ReturnType<typeof fixUnits>,
 ): Promise<boolean> {

@@ -2,7 +2,7 @@
 
 import { printTable } from '@cluster/cli'
 import type { FleetUnit } from '@cluster/fleet-api'
-import { isGlobal, type MachinesById, machineLabel, readMachines } from '@cluster/fleet-ops'
+import { isGlobalUnit, type MachinesById, machineLabel, readMachines } from '@cluster/fleet-ops'
 import { targetStates } from '@cluster/scheduler'
 import { hashOptions, shortHash } from '@cluster/unit-file'
 import { unitCompletionArgs } from '../flags.ts'
@@ -13,7 +13,7 @@ const rowOf = (unit: FleetUnit) => ({
   ...unit,
   hash: hashOptions(unit.options),
   description: unit.options.find(({ section, name }) => section === 'Unit' && name === 'Description')?.value ?? '',
-  isGlobal: isGlobal(unit.name, unit.options),
+  isGlobal: isGlobalUnit(unit.name, unit.options),
 })
 
 type Row = ReturnType<typeof rowOf>

@@ -4,7 +4,7 @@ import { printTable, renderLines } from '@cluster/cli'
 import type { FleetUnitState } from '@cluster/fleet-api'
 import { type MachinesById, machineLabel, readMachines, renderFailureReasons, systemdStates } from '@cluster/fleet-ops'
 import { shortHash } from '@cluster/unit-file'
-import type { EtcdClientState } from '../context.ts'
+import type { FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'
 import { buildListTable, defineListCommand, filterUnitRows, type ListColumns, unitListFlags } from '../shared/lists.ts'
 
@@ -73,7 +73,7 @@ const troubledMax = 10
 /**
  * Prints failure reasons to stderr instead of adding a column, because scripts rely on the original fleetctl's columns.
  */
-function printReasons({ io }: EtcdClientState, states: readonly FleetUnitState[], machines: MachinesById): void {
+function printReasons({ io }: FleetContext, states: readonly FleetUnitState[], machines: MachinesById): void {
   const troubled = new Map<string, FleetUnitState[]>()
   for (const state of states) {
     if (state.report?.reason === undefined) continue

@@ -6,13 +6,13 @@ import { readTlsFiles } from '@cluster/http'
 import { readCertificate, readCertificateRole } from '@cluster/pki'
 import { type MachineCertificate, waitForRevocation } from '@cluster/trust'
 import { createFileCredentialStorage } from '@cluster/trust/files'
-import type { Context } from '../context.ts'
+import type { CommandContext } from '../context.ts'
 import { openFleetConf } from '../files/fleet-conf.ts'
 import {
   defineRootOnlySubcommand,
   machineDirectoryFlags,
   openLocalClusterCa,
-  resolveClusterPaths,
+  resolveMachineDataPaths,
 } from '../machines/cluster-files.ts'
 import { removeMachineFromStore } from '../machines/store-members.ts'
 import { printErrorLines, printFailure, printUsage } from '../print/messages.ts'
@@ -39,7 +39,7 @@ const revoke = defineRootOnlySubcommand({
     const { io, clock, signal } = context
     if (wanted === '') return printUsage(context, 'Name a machine', 'machine revoke 10.0.0.13')
     const refuse = (why: string): number => printErrorLines(context, `Nothing done: ${why}`)
-    const folders = resolveClusterPaths(flags.dir)
+    const folders = resolveMachineDataPaths(flags.dir)
     const authority = await openLocalClusterCa(folders)
     const [one, ...more] = (await authority.machines()).filter((each) => isMeant(each, wanted))
     if (one === undefined) return refuse(`no machine with a certificate has the ID or address ${wanted}`)
@@ -73,7 +73,7 @@ const revoke = defineRootOnlySubcommand({
   },
 })
 
-export const command: CommandGroup<Context> = { examples, subcommands: [revoke] }
+export const command: CommandGroup<CommandContext> = { examples, subcommands: [revoke] }
 
 const isMeant = ({ machine, certificate }: MachineCertificate, wanted: string): boolean =>
   machine.startsWith(wanted) ||

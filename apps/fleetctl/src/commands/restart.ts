@@ -10,7 +10,7 @@ import {
   resolveUnits,
   restartUnits,
 } from '@cluster/fleet-ops'
-import type { EtcdClientState } from '../context.ts'
+import type { FleetContext } from '../context.ts'
 import { blockAttemptsFlag } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
 import { printFailure, printLogLine, printStderr } from '../print/messages.ts'
@@ -28,7 +28,7 @@ export const command = defineUnitsCommand({
   run,
 })
 
-async function run(context: EtcdClientState, { args, flags }: Invocation<typeof restartFlags>): Promise<number> {
+async function run(context: FleetContext, { args, flags }: Invocation<typeof restartFlags>): Promise<number> {
   const { io, fleet, files, signal } = context
   using results = createUnitResultCollector(io, flags.output)
   const timeoutMs = blockTimeoutMs(flags.blockAttempts)
@@ -68,7 +68,7 @@ async function run(context: EtcdClientState, { args, flags }: Invocation<typeof 
   }
 }
 
-function createRestartPrinter(context: EtcdClientState, results: UnitResultCollector, timeoutMs: number | undefined) {
+function createRestartPrinter(context: FleetContext, results: UnitResultCollector, timeoutMs: number | undefined) {
   const labels = createMachineLabelCache(context)
   const printStart = createStartEventPrinter(context, { verb: 'start', results, labels, timeoutMs })
   return async (event: Exclude<RestartEvent, { kind: 'restart-begun' }>): Promise<void> => {

@@ -2,7 +2,7 @@
 
 import { booleanFlag, exitCodes, type Invocation, stringFlag } from '@cluster/cli'
 import { machineLabel, machinesById, resolveSshTarget } from '@cluster/fleet-ops'
-import type { EtcdClientState } from '../context.ts'
+import type { FleetContext } from '../context.ts'
 import { machineCompletionArgs, sshPortFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { findSupervisorDir } from '../machines/published-status.ts'
@@ -35,7 +35,7 @@ export const command = defineFleetCommand({
   run,
 })
 
-async function run(context: EtcdClientState, { args, flags }: Invocation<typeof sshFlags>): Promise<number> {
+async function run(context: FleetContext, { args, flags }: Invocation<typeof sshFlags>): Promise<number> {
   const { io, host } = context
   const [machineName, unitName] = [flags.machine, flags.unit]
   const isNamed = machineName !== '' || unitName !== ''

@@ -6,18 +6,18 @@
 import { choiceFlag, exitCodes, type Invocation, renderLines } from '@cluster/cli'
 import { catchUnsupportedRoute, type FleetUnit } from '@cluster/fleet-api'
 import {
-  didYouMean,
   machineLabel,
   machinesWithUnit,
   readMachines,
   resolveUnits,
+  suggestUnitNames,
   type UnitArgument,
   withMachineLabels,
 } from '@cluster/fleet-ops'
-import type { EtcdClientState } from '../context.ts'
+import type { FleetContext } from '../context.ts'
 import { sshPortFlag, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { findSupervisorDir, printPublishedStatus, renderUnitFailureReason } from '../machines/published-status.ts'
+import { findSupervisorDir, printReportedUnitStatus, renderUnitFailureReason } from '../machines/published-status.ts'
 import { runOnMachine } from '../machines/run-on-machine.ts'
 import { fetchUnitLogViaApi } from '../machines/unit-log.ts'
 import { printClusterStatus } from '../print/cluster-status.ts'
@@ -53,7 +53,7 @@ export const command = defineFleetCommand({
   run,
 })
 
-async function run(context: EtcdClientState, { args, flags }: Invocation<typeof statusFlags>): Promise<number> {
+async function run(context: FleetContext, { args, flags }: Invocation<typeof statusFlags>): Promise<number> {
   if (args.length === 0) {
     return await printClusterStatus(context, flags.output).catch((error: unknown) => {
       printFailure(context, 'Error asking the cluster: ', error)
@@ -83,10 +83,10 @@ async function run(context: EtcdClientState, { args, flags }: Invocation<typeof 
   return exits.find((code) => code !== exitCodes.done) ?? exitCodes.done
 }
 
-async function printNotLoaded(context: EtcdClientState, argument: UnitArgument, unit?: FleetUnit): Promise<number> {
+async function printNotLoaded(context: FleetContext, argument: UnitArgument, unit?: FleetUnit): Promise<number> {
   const { name } = argument
   if (unit === undefined)
-    return printErrorLines(context, `Unit ${name} does not exist.`, await didYouMean(context, argument))
+    return printErrorLines(context, `Unit ${name} does not exist.`, await suggestUnitNames(context, argument))
   printStderr(context, `Unit ${name} does not appear to be loaded.`)
   if (unit.targetState === 'inactive') printHint(context, `Nobody has started it: fleetctl start ${name}`)
   else {
@@ -97,24 +97,19 @@ async function printNotLoaded(context: EtcdClientState, argument: UnitArgument, 
   return exitCodes.failed
 }
 
-async function printStatusOn(
-  context: EtcdClientState,
-  unit: FleetUnit,
-  machineId: string,
-  port: number,
-): Promise<number> {
+async function printStatusOn(context: FleetContext, unit: FleetUnit, machineId: string, port: number): Promise<number> {
   const { io, host, fleet, signal } = context
   const { name } = unit
   const directory = await findSupervisorDir(context, machineId)
   if (directory !== undefined) {
     const [description, manager] = [await host.describeProcess(directory, name), `processes of fleetd, in ${directory}`]
     const log = host.readProcessLog({ directory, unit: name, lines: 10, signal })
-    return await printPublishedStatus(context, { unit, machineId, description, manager }, log)
+    return await printReportedUnitStatus(context, { unit, machineId, description, manager }, log)
   }
   const isHere = (await host.machineId()) === machineId
   const lines = isHere ? undefined : await fetchUnitLogViaApi(context, name, { lines: 10, machineId })
   const log = lines?.map((line) => ({ ...line, unit: name }))
-  if (log !== undefined) return await printPublishedStatus(context, { unit, machineId }, log)
+  if (log !== undefined) return await printReportedUnitStatus(context, { unit, machineId }, log)
   const exitCode = await runOnMachine(context, machineId, ['systemctl', 'status', '-l', name], port)
   // Add the failure reason from the agent: `systemctl status` does not show every start that systemd refused.
   const [state] = await fleet.listStates({ unit: name, machineId }, signal)

@@ -22,7 +22,7 @@ import {
   shortMachineId,
 } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
-import type { Context, EtcdClientState } from '../context.ts'
+import type { CommandContext, FleetContext } from '../context.ts'
 import { machineCompletionArgs, outputFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import {
@@ -39,7 +39,7 @@ const changeOperand = { usage: 'MACHINE|URL', argsMax: 1, completionsFrom: machi
 
 /** Runs `fleetctl store add` or `remove`, after reading the store's members and the cluster's machines. */
 async function runChange(
-  context: EtcdClientState,
+  context: FleetContext,
   name: string,
   wanted: string,
   change: (store: FleetStoreMembership, machines: MachinesById) => Promise<number>,
@@ -52,7 +52,7 @@ async function runChange(
   })
 }
 
-export const command: CommandGroup<Context> = {
+export const command: CommandGroup<CommandContext> = {
   description:
     'Three machines keep the store together, so that any one may fail.\n' +
     'To replace a dead machine, remove it, then add another one.',
@@ -102,7 +102,7 @@ export const command: CommandGroup<Context> = {
 
 /** Reads the membership of the store for a subcommand, and prints its errors. */
 async function withStore(
-  context: EtcdClientState,
+  context: FleetContext,
   name: string,
   use: (store: FleetStoreMembership) => Promise<number>,
 ): Promise<number> {
@@ -115,7 +115,7 @@ async function withStore(
   }
 }
 
-function printStore({ io }: EtcdClientState, store: FleetStoreMembership, form: OutputFormat): number {
+function printStore({ io }: FleetContext, store: FleetStoreMembership, form: OutputFormat): number {
   const columns: ListColumns<FleetStoreMember> = {
     member: ({ name }) => (/^[\da-f]{32}$/.test(name) ? shortMachineId(name) : name || '-'),
     address: ({ peerUrls }) => peerUrls[0] ?? '-',
@@ -160,7 +160,7 @@ function faultToleranceText({ mayFail, members }: FleetStoreMembership): string 
 const startMs = 5000
 
 async function add(
-  context: EtcdClientState,
+  context: FleetContext,
   store: FleetStoreMembership,
   wanted: string,
   machines: MachinesById,
@@ -197,7 +197,7 @@ function settingsFor(url: string, peers: readonly string[]): string {
 }
 
 async function remove(
-  context: EtcdClientState,
+  context: FleetContext,
   store: FleetStoreMembership,
   wanted: string,
   machines: MachinesById,
@@ -235,7 +235,7 @@ async function remove(
  * @param ifGone the message to print if fleetd stops answering; if absent, that is an error
  */
 async function untilStore(
-  context: EtcdClientState,
+  context: FleetContext,
   intent: string,
   isWanted: (store: FleetStoreMembership) => boolean,
   ifGone?: string,

@@ -1,13 +1,13 @@
 /** `fleetctl token create`: prints a join command with a new token. Needs the CA key, not fleetd. Not in fleet. */
 
 import { booleanFlag, type CommandGroup, exitCodes, integerFlag, stringFlag } from '@cluster/cli'
-import type { Context } from '../context.ts'
+import type { CommandContext } from '../context.ts'
 import { openFleetConf } from '../files/fleet-conf.ts'
 import {
   defineRootOnlySubcommand,
   machineDirectoryFlags,
   openLocalClusterCa,
-  resolveClusterPaths,
+  resolveMachineDataPaths,
 } from '../machines/cluster-files.ts'
 import { printUsage, settingsError } from '../print/messages.ts'
 
@@ -34,7 +34,7 @@ const create = defineRootOnlySubcommand({
   errorPrefix: 'Error creating a token: ',
   run: async (context, { flags: { config, dir, minutes, replace, store } }) => {
     if (minutes < 1) return printUsage(context, '--minutes must be 1 or more: every token ends')
-    const authority = await openLocalClusterCa(resolveClusterPaths(dir))
+    const authority = await openLocalClusterCa(resolveMachineDataPaths(dir))
     const url = (await openFleetConf(config)).get('join_listen')
     if (url === undefined) {
       const hint = 'set it to https://ADDRESS:PORT of this machine, and restart fleetd'
@@ -53,4 +53,4 @@ const create = defineRootOnlySubcommand({
   },
 })
 
-export const command: CommandGroup<Context> = { examples, subcommands: [create] }
+export const command: CommandGroup<CommandContext> = { examples, subcommands: [create] }

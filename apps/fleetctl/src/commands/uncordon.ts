@@ -1,7 +1,7 @@
 /** `fleetctl uncordon`: lets the engine assign units to machines again. Not in the original. */
-import { cordonCommand } from '../shared/cordons.ts'
+import { defineCordonCommand } from '../shared/cordons.ts'
 
-export const command = cordonCommand(
+export const command = defineCordonCommand(
   'uncordon',
   'Also works for a machine that is away. Units that have moved do not come back.',
   'The machine is back in use',

@@ -10,7 +10,7 @@ import {
   startProgress,
 } from '@cluster/cli'
 import {
-  expandPatterns,
+  expandFileGlobs,
   type FleetSnapshot,
   findMachines,
   machineLabel,
@@ -39,7 +39,7 @@ import {
   simulateMachineLosses,
 } from '@cluster/scheduler'
 import { parseWhatIfArgs, type UnresolvedWhatIfArgs, whatIfScenarioFlags } from '../arguments/what-if-question.ts'
-import type { EtcdClientState } from '../context.ts'
+import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, machineCompletionArgs, showAllFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printHint, printLogLine, printUsage, unwrapOrThrow } from '../print/messages.ts'
@@ -52,7 +52,7 @@ import {
 } from '../print/what-if-report.ts'
 
 type WhatIfRun = {
-  readonly context: EtcdClientState
+  readonly context: FleetContext
   readonly planner: Planner
   readonly snapshot: FleetSnapshot
   readonly question: WhatIfQuestion
@@ -114,14 +114,14 @@ export const command = defineFleetCommand({
 })
 
 /** Resolves the unit arguments of the simulated change: reads their files, or expands patterns to stored units. */
-async function withUnits(context: EtcdClientState, question: UnresolvedWhatIfArgs): Promise<WhatIfQuestion> {
+async function withUnits(context: FleetContext, question: UnresolvedWhatIfArgs): Promise<WhatIfQuestion> {
   if (!('units' in question)) return question
   if (question.kind === 'remove') {
     const { units, unmatched } = await resolveUnits(context, question.units, { templates: true })
     // Keep a pattern without a match, so that it is reported as a missing unit.
     return { kind: 'remove', units: [...units, ...parseUnitArguments(unmatched)].map(({ name }) => name) }
   }
-  const units = parseUnitArguments(await expandPatterns(question.units, context.files))
+  const units = parseUnitArguments(await expandFileGlobs(question.units, context.files))
   return { kind: question.kind, units, files: await readUnitFiles(context.files, units) }
 }
 

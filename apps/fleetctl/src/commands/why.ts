@@ -5,7 +5,6 @@
 
 import { booleanFlag, exitCodes, outputFlag, printJson, stringFlag } from '@cluster/cli'
 import {
-  didYouMean,
   explainUnit,
   type FleetSnapshot,
   findMachine,
@@ -15,8 +14,9 @@ import {
   parseUnitArguments,
   statesForUnit,
   submissionErrorLines,
+  suggestUnitNames,
 } from '@cluster/fleet-ops'
-import type { EtcdClientState } from '../context.ts'
+import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printUsage, unwrapOrThrow } from '../print/messages.ts'
@@ -50,7 +50,7 @@ export const command = defineFleetCommand({
     if (!explained.ok) {
       if (explained.error !== 'not-found') return printErrorLines(context, ...submissionErrorLines(explained.error))
       const message = `Unit ${unit.name} does not exist, and there is no such file.`
-      return printErrorLines(context, message, await didYouMean(context, unit), 'See "fleetctl list-unit-files".')
+      return printErrorLines(context, message, await suggestUnitNames(context, unit), 'See "fleetctl list-unit-files".')
     }
     const { answer, snapshot } = explained.value
     const { machines } = snapshot
@@ -66,7 +66,7 @@ export const command = defineFleetCommand({
   },
 })
 
-function printPlain({ io }: EtcdClientState, { reasons }: PlacementDiagnosis, { machines, full }: TextStyle): void {
+function printPlain({ io }: FleetContext, { reasons }: PlacementDiagnosis, { machines, full }: TextStyle): void {
   for (const { machineId, fits, rule, text, line } of reasons) {
     const place = line === undefined ? '-' : formatFileLine(line)
     const cells = [machineLabel(machineId, machines, { full }), fits ? 'yes' : 'no', rule, text, place]

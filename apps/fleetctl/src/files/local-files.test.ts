@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expandPatterns } from '@cluster/fleet-ops'
+import { expandFileGlobs } from '@cluster/fleet-ops'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { classifyFileError, createFileReader, unitFileBytesMax } from './local-files.ts'
 
@@ -66,7 +66,7 @@ it.each([
 ])('the pattern %j matches %j', async (args, expected) => {
   mkdirSync(join(folder, 'units'))
   for (const name of ['a.service', 'b@.service', 'dev-disk\\x2done.mount', 'README.md']) write(`units/${name}`)
-  expect(await expandPatterns(args, createFileReader(folder))).toEqual(expected)
+  expect(await expandFileGlobs(args, createFileReader(folder))).toEqual(expected)
 })
 
 it('a pattern matches nothing below a path that is not a folder', async () => {

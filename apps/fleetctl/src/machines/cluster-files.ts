@@ -6,7 +6,7 @@ import { type CommandDeclaration, type CommandSummary, defineCommand, type Flags
 import { defaultConfigFile } from '@cluster/fleet-api'
 import type { ClusterAuthority } from '@cluster/trust'
 import { openClusterAuthority, resolveTrustDirectoryPaths } from '@cluster/trust/files'
-import type { Context } from '../context.ts'
+import type { CommandContext } from '../context.ts'
 import { printFailure, settingsError } from '../print/messages.ts'
 
 /** Where a machine keeps its configuration, its certificates and its store. */
@@ -22,10 +22,10 @@ export const defineRootOnlySubcommand = <F extends Flags>({
   errorPrefix,
   run,
   ...declaration
-}: CommandSummary & CommandDeclaration<Context, F> & { readonly errorPrefix: string }) => ({
+}: CommandSummary & CommandDeclaration<CommandContext, F> & { readonly errorPrefix: string }) => ({
   name,
   summary,
-  ...defineCommand<Context, F>({
+  ...defineCommand<CommandContext, F>({
     ...declaration,
     run: (context, invocation) =>
       run(context, invocation).catch((error: unknown) => {
@@ -39,10 +39,10 @@ export const defineRootOnlySubcommand = <F extends Flags>({
   }),
 })
 
-export type ClusterPaths = ReturnType<typeof resolveClusterPaths>
+export type MachineDataPaths = ReturnType<typeof resolveMachineDataPaths>
 
 /** The paths of certificates, store and audit log below `--dir`. */
-export function resolveClusterPaths(directory: string) {
+export function resolveMachineDataPaths(directory: string) {
   const trust = join(directory, 'trust')
   return {
     ...resolveTrustDirectoryPaths(trust),
@@ -53,7 +53,7 @@ export function resolveClusterPaths(directory: string) {
 }
 
 /** Opens the cluster's CA. @throws FleetctlError if its files are not on this machine */
-export async function openLocalClusterCa({ authority }: ClusterPaths): Promise<ClusterAuthority> {
+export async function openLocalClusterCa({ authority }: MachineDataPaths): Promise<ClusterAuthority> {
   if (!existsSync(authority))
     throw settingsError(`there is no ${authority}`, 'use the machine on which "fleetctl cluster init" was run, as root')
   return await openClusterAuthority(authority)

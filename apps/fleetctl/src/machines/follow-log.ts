@@ -3,7 +3,7 @@
 import { exitCodes, isInterruption } from '@cluster/cli'
 import { type LogLocation, locateLogs, type MachinesById, machineLabel } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
-import type { EtcdClientState } from '../context.ts'
+import type { FleetContext } from '../context.ts'
 import { sshFailedExitCode } from './run-on-machine.ts'
 import { type LogRequest, printUnitLog } from './unit-log.ts'
 
@@ -27,7 +27,7 @@ type Reader = {
 
 /** Prints new lines until the signal fires or the units are destroyed. Returns the exit code. */
 export async function followLogs(
-  context: EtcdClientState,
+  context: FleetContext,
   units: readonly string[],
   request: LogRequest,
 ): Promise<number> {
@@ -83,7 +83,7 @@ export async function followLogs(
 
 const keyOf = ({ unit, machineId }: LogLocation): string => `${unit} ${machineId}`
 
-function read(context: EtcdClientState, place: LogLocation, request: LogRequest): Reader {
+function read(context: FleetContext, place: LogLocation, request: LogRequest): Reader {
   const stopping = new AbortController()
   const signal = AbortSignal.any([context.signal, stopping.signal])
   const ended = printUnitLog({ ...context, signal }, place, request).then(

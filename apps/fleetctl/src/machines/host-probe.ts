@@ -8,20 +8,20 @@ import type { FleetClient } from '@cluster/fleet-api'
 import type { HostProbe } from '@cluster/fleet-ops'
 import { createHttpClient, getHeader } from '@cluster/http'
 import { resolveTrustDirectoryPaths } from '@cluster/trust/files'
-import type { Context } from '../context.ts'
+import type { CommandContext } from '../context.ts'
 import { parseFleetConf } from '../files/fleet-conf.ts'
 
 const orUndefined = <T>(promise: Promise<T>): Promise<T | undefined> => promise.catch(() => undefined)
 
 const asError = (error: unknown): Error => (error instanceof Error ? error : new Error(String(error)))
 
-async function withFleet<T>(context: Context, ask: (fleet: FleetClient) => Promise<T>): Promise<T> {
+async function withFleet<T>(context: CommandContext, ask: (fleet: FleetClient) => Promise<T>): Promise<T> {
   await using fleet = await context.openFleet(context)
   return await ask(fleet)
 }
 
 /** Creates a probe of the local machine. */
-export const createLocalHostProbe = (context: Context): HostProbe => ({
+export const createLocalHostProbe = (context: CommandContext): HostProbe => ({
   hostName: hostname(),
   isRoot: process.getuid?.() === 0,
   read: (path) => orUndefined(readFile(path, 'utf8')),

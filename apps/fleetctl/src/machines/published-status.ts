@@ -11,11 +11,11 @@ import {
   storedUnitSource,
   type UnitLogLine,
 } from '@cluster/fleet-ops'
-import type { EtcdClientState } from '../context.ts'
+import type { FleetContext } from '../context.ts'
 
 /** The state directory of a machine's process supervisor (used instead of systemd), if `--process-dir` lists it. */
 export async function findSupervisorDir(
-  { host, settings }: Pick<EtcdClientState, 'host' | 'settings'>,
+  { host, settings }: Pick<FleetContext, 'host' | 'settings'>,
   machineId: string,
 ): Promise<string | undefined> {
   const folders = settings.processDir.split(',')
@@ -35,8 +35,8 @@ type PublishedStatus = {
 }
 
 /** Prints the unit's published state and latest log lines, in the layout of `systemctl status`. */
-export async function printPublishedStatus(
-  { io, fleet, signal }: EtcdClientState,
+export async function printReportedUnitStatus(
+  { io, fleet, signal }: FleetContext,
   { unit, machineId, description: filledIn, manager }: PublishedStatus,
   log: AsyncIterable<UnitLogLine> | Iterable<UnitLogLine>,
 ): Promise<number> {

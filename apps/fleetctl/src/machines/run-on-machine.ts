@@ -6,7 +6,7 @@
 import { exitCodes } from '@cluster/cli'
 import type { FleetMachine } from '@cluster/fleet-api'
 import { machineLabel, machinesById, readMachines, shortMachineId } from '@cluster/fleet-ops'
-import type { EtcdClientState } from '../context.ts'
+import type { FleetContext } from '../context.ts'
 import { printErrorLines } from '../print/messages.ts'
 import { knownHostsFile, shellQuoted, sshCommandLine } from './ssh.ts'
 
@@ -16,7 +16,7 @@ type Argv = readonly [string, ...string[]]
 export const sshFailedExitCode = 255
 
 /** Runs the command on the machine and returns its exit code. Prints an error if the machine is unreachable. */
-export async function runOnMachine(context: EtcdClientState, id: string, argv: Argv, port: number): Promise<number> {
+export async function runOnMachine(context: FleetContext, id: string, argv: Argv, port: number): Promise<number> {
   if ((await context.host.machineId()) === id) {
     const exitCode = await context.runProgram(argv, context.signal)
     return exitCode ?? printErrorLines(context, `There is no ${argv[0]} on this computer. Is it a systemd machine?`)
@@ -37,7 +37,7 @@ export async function runOnMachine(context: EtcdClientState, id: string, argv: A
 }
 
 /** Whether the machine's address is usable for ssh. If not, prints the reason. */
-export function checkSshAddress({ io }: EtcdClientState, machine: FleetMachine): boolean {
+export function checkSshAddress({ io }: FleetContext, machine: FleetMachine): boolean {
   const cell = machineLabel(machine.id, machinesById([machine]))
   // Prevent shell injection: a machine can publish any text as its address, and ssh inserts it into `ProxyCommand`.
   if (!/^[\w.:%-]+$/.test(machine.primaryIp)) {
@@ -55,7 +55,7 @@ export function checkSshAddress({ io }: EtcdClientState, machine: FleetMachine):
 }
 
 /** Runs an ssh command line, and prints a hint if the connection fails. */
-export async function runSsh(context: EtcdClientState, call: Argv, machine: FleetMachine): Promise<number> {
+export async function runSsh(context: FleetContext, call: Argv, machine: FleetMachine): Promise<number> {
   const { io, runProgram, signal, settings } = context
   const exitCode = await runProgram(call, signal)
   const target = `${settings.sshUsername}@${machine.primaryIp}`

@@ -1,5 +1,5 @@
 /** Builds ssh command lines for remote commands, shells and `--tunnel`. Source: docs/rules/fleet.md §10.4. */
-import type { Context } from '../context.ts'
+import type { CommandContext } from '../context.ts'
 
 type SshOptions = {
   readonly port?: number
@@ -14,7 +14,7 @@ type SshOptions = {
 
 /** The ssh command line up to and including the address. The caller appends the remote command. */
 export function sshCommandLine(
-  { settings, host }: Pick<Context, 'settings' | 'host'>,
+  { settings, host }: Pick<CommandContext, 'settings' | 'host'>,
   address: string,
   { port = 22, user = settings.sshUsername, mayAsk = false, forwardsAgent = false, isDirect = false }: SshOptions = {},
 ): readonly [string, ...string[]] {
@@ -43,7 +43,7 @@ export function sshCommandLine(
 }
 
 /** The path of `--known-hosts-file`, with `~` expanded. */
-export const knownHostsFile = ({ settings, host }: Pick<Context, 'settings' | 'host'>): string =>
+export const knownHostsFile = ({ settings, host }: Pick<CommandContext, 'settings' | 'host'>): string =>
   settings.knownHostsFile.replace(/^~(?=\/|$)/, host.homeFolder)
 
 /** Parses `--tunnel`: `[USER@]HOST[:PORT]`. */
@@ -55,7 +55,7 @@ export function parseTunnel(text: string): { user: string | undefined; address: 
 }
 
 /** The `ProxyCommand` that connects through the jump host, with the same host key settings. */
-function proxyCommand(context: Pick<Context, 'settings' | 'host'>, mayAsk: boolean): string {
+function proxyCommand(context: Pick<CommandContext, 'settings' | 'host'>, mayAsk: boolean): string {
   const { user, address, port } = parseTunnel(context.settings.tunnel)
   const [program, ...words] = sshCommandLine(context, address, { user, port, mayAsk, isDirect: true })
   return [program, '-W', '[%h]:%p', ...words].map(shellQuoted).join(' ')

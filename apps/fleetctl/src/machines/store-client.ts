@@ -10,7 +10,7 @@ import type { ClientTls } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'
 import { type Clock, isClusterError } from '@cluster/prelude'
-import type { Context } from '../context.ts'
+import type { CommandContext } from '../context.ts'
 import { version } from '../version.ts'
 
 type StoreAddress = {
@@ -21,8 +21,8 @@ type StoreAddress = {
 }
 
 /** Creates the client without connecting. @throws KvClientError `kv-client/invalid-endpoint` */
-export function createStoreClient(
-  { settings, clock }: Pick<Context, 'settings' | 'clock'>,
+export function createEtcdDriverClient(
+  { settings, clock }: Pick<CommandContext, 'settings' | 'clock'>,
   { endpoints, socketPath, tls }: StoreAddress,
 ): FleetClient & AsyncDisposable {
   const options = { endpoints, socketPath, tls, requestTimeoutMs: settings.requestTimeout * 1000, clock }

@@ -6,7 +6,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type FleetClient, type FleetEndpoint, parseEndpoint } from '@cluster/fleet-api'
-import type { Context } from '../context.ts'
+import type { CommandContext } from '../context.ts'
 import { FleetctlError, settingsError } from '../print/messages.ts'
 import { knownHostsFile, parseTunnel, sshCommandLine } from './ssh.ts'
 
@@ -17,7 +17,7 @@ import { knownHostsFile, parseTunnel, sshCommandLine } from './ssh.ts'
  * @throws FleetctlError `fleetctl/tunnel-failed`; the abort reason on Ctrl-C
  */
 export async function connectThroughTunnel(
-  context: Pick<Context, 'settings' | 'host' | 'signal'>,
+  context: Pick<CommandContext, 'settings' | 'host' | 'signal'>,
   endpoint: string,
   connect: (socketPath: string) => FleetClient & AsyncDisposable,
 ): Promise<FleetClient & AsyncDisposable> {

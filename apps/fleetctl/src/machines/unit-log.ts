@@ -6,7 +6,7 @@
 import { exitCodes } from '@cluster/cli'
 import { type FleetLogLine, type FleetLogQuery, isFleetApiError } from '@cluster/fleet-api'
 import { findLogHost, journalFormats, type LogLocation } from '@cluster/fleet-ops'
-import type { EtcdClientState } from '../context.ts'
+import type { FleetContext } from '../context.ts'
 import { printErrorLines, printStderr } from '../print/messages.ts'
 import { findSupervisorDir } from './published-status.ts'
 import { runOnMachine } from './run-on-machine.ts'
@@ -23,7 +23,7 @@ export type LogRequest = {
 }
 
 /** Prints the latest lines, and with `follow` new ones until the signal fires. Returns the exit code. */
-export async function printUnitLog(context: EtcdClientState, place: LogLocation, request: LogRequest): Promise<number> {
+export async function printUnitLog(context: FleetContext, place: LogLocation, request: LogRequest): Promise<number> {
   const folder = await findSupervisorDir(context, place.machineId)
   if (folder !== undefined) return await printSupervisorLog(context, place, request, folder)
   const { lines = 'all', sinceMs, follow, output, sudo, sshPort } = request
@@ -37,7 +37,7 @@ export async function printUnitLog(context: EtcdClientState, place: LogLocation,
 }
 
 async function printSupervisorLog(
-  { io, host, fleet, signal }: EtcdClientState,
+  { io, host, fleet, signal }: FleetContext,
   { unit, machineId }: LogLocation,
   { output, sudo: _, sshPort: __, ...query }: LogRequest,
   directory: string,
@@ -59,7 +59,7 @@ const pollMs = 1000
 
 /** Prints the latest lines, and with `follow` polls for more. Returns false if fleetd has no log in this format. */
 async function printApiLog(
-  context: EtcdClientState,
+  context: FleetContext,
   { unit, machineId }: LogLocation,
   { lines = apiLinesMax, sinceMs, follow, output }: LogRequest,
 ): Promise<boolean> {
@@ -89,7 +89,7 @@ async function printApiLog(
 
 /** Requests log lines from fleetd. Any API error yields `undefined`, so that the caller falls back to SSH. */
 export async function fetchUnitLogViaApi(
-  { io, fleet, signal }: EtcdClientState,
+  { io, fleet, signal }: FleetContext,
   unit: string,
   query: FleetLogQuery,
 ): Promise<readonly FleetLogLine[] | undefined> {

@@ -12,7 +12,7 @@ import {
   readClusterStatus,
   withMachineLabels,
 } from '@cluster/fleet-ops'
-import type { EtcdClientState } from '../context.ts'
+import type { FleetContext } from '../context.ts'
 
 /** For each kind of problem, the command that lists all of them. */
 const listCommands = {
@@ -30,7 +30,7 @@ const shownPerKindMax = explainedUnitsMax
 const reasonsMax = 3
 
 /** Prints the cluster's health as text or JSON. Returns exit code 1 if the cluster has a problem. */
-export async function printClusterStatus(context: EtcdClientState, form: 'json' | 'text'): Promise<number> {
+export async function printClusterStatus(context: FleetContext, form: 'json' | 'text'): Promise<number> {
   const status = await readClusterStatus(context)
   if (form === 'json') printJson(context.io, jsonOf(status))
   else context.io.stdout.write(renderLines([...summaryLines(status), ...problemLines(status)]))

@@ -3,7 +3,7 @@
 import { exitCodes, isInterruption, renderLines } from '@cluster/cli'
 import { catchUnsupportedRoute, isFleetApiError } from '@cluster/fleet-api'
 import { ClusterError, describeError, err, isClusterError, ok, type Result } from '@cluster/prelude'
-import type { Context } from '../context.ts'
+import type { CommandContext } from '../context.ts'
 
 export class FleetctlError extends ClusterError<
   'fleetctl/invalid-settings' | 'fleetctl/tunnel-failed' | 'fleetctl/refused'
@@ -62,7 +62,7 @@ export function describeFailure(error: unknown): Failure {
 const isSaid = (line: string, before: string | undefined): boolean =>
   /^(connect|read|write) E[A-Z]+\b/.test(line) && before?.endsWith(' failed') === false
 
-type Output = Pick<Context, 'io'>
+type Output = Pick<CommandContext, 'io'>
 
 /** Writes lines to stderr in one call, leaving out the `undefined` ones. */
 export const printStderr = ({ io }: Output, ...lines: readonly (string | undefined)[]): void =>
@@ -93,7 +93,11 @@ export function printHint({ io }: Output, text: string | undefined): void {
 }
 
 /** Writes a line in the original's log format, in local time: `2006/01/02 15:04:05 LEVEL source: text`. */
-export function printLogLine({ io, clock }: Pick<Context, 'io' | 'clock'>, level: 'INFO' | 'WARN', text: string): void {
+export function printLogLine(
+  { io, clock }: Pick<CommandContext, 'io' | 'clock'>,
+  level: 'INFO' | 'WARN',
+  text: string,
+): void {
   const now = new Date(clock.nowMs())
   const two = (value: number): string => String(value).padStart(2, '0')
   const date = [now.getFullYear(), two(now.getMonth() + 1), two(now.getDate())].join('/')

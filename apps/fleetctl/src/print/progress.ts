@@ -13,9 +13,9 @@ import {
   runOperation,
   type UnitStatus,
   type WaitGoal,
-  type WaitingEvent,
+  type WaitProgressEvent,
 } from '@cluster/fleet-ops'
-import type { EtcdClientState } from '../context.ts'
+import type { FleetContext } from '../context.ts'
 import { describeFailure, printErrorLines, printStderr } from './messages.ts'
 
 /** The length of one attempt of `--block-attempts`. */
@@ -34,11 +34,11 @@ const goalTexts: Readonly<Record<WaitGoal, string>> = {
   condition: 'to change',
 }
 
-const isWaiting = (event: { readonly kind: string }): event is WaitingEvent => event.kind === 'waiting'
+const isWaiting = (event: { readonly kind: string }): event is WaitProgressEvent => event.kind === 'waiting'
 
 /** Runs an operation. Shows its `waiting` events as a progress line, and passes all other events to `print`. */
 export async function runWithProgress<Event extends { readonly kind: string }, Value>(
-  { io, clock }: EtcdClientState,
+  { io, clock }: FleetContext,
   operation: AsyncGenerator<Event, Value>,
   print: (event: Event) => void | Promise<void> = () => {},
 ): Promise<Value> {
@@ -66,7 +66,7 @@ function delayText(status: UnitStatus): string {
  *
  * @param intent the request that stays in effect: `a.service is to be launched`
  */
-export function printAbortedWait(context: EtcdClientState, intent: string, error: unknown): number {
+export function printAbortedWait(context: FleetContext, intent: string, error: unknown): number {
   if (isInterruption(error)) {
     printStderr(context, `Interrupted. Your request stands: ${intent}.`)
     return exitCodes.interrupted
@@ -83,7 +83,7 @@ export type MachineLabelCache = {
 }
 
 /** Caches the list of machines, and reads it again when a machine is missing from it (docs/rules/fleet.md trap 57). */
-export function createMachineLabelCache({ fleet, signal }: EtcdClientState): MachineLabelCache {
+export function createMachineLabelCache({ fleet, signal }: FleetContext): MachineLabelCache {
   let machines: MachinesById = new Map()
   const of: MachineLabelCache['of'] = async (machineIds) => {
     if (machineIds.some((id) => !machines.has(id)))

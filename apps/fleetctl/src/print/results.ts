@@ -1,7 +1,7 @@
 /** Reports what a command did to each unit: as lines while it runs, or as one JSON list at the end. */
 import { exitCodes, type Io, type OutputFormat, printJson } from '@cluster/cli'
-import { didYouMean, type ResolvedUnits, type StartEvent } from '@cluster/fleet-ops'
-import type { EtcdClientState } from '../context.ts'
+import { type ResolvedUnits, type StartEvent, suggestUnitNames } from '@cluster/fleet-ops'
+import type { FleetContext } from '../context.ts'
 import { printStderr } from './messages.ts'
 import type { MachineLabelCache } from './progress.ts'
 
@@ -45,7 +45,7 @@ export function createUnitResultCollector(io: Io, form: OutputFormat): UnitResul
 
 /** Reports the named units and patterns that the cluster does not have, and returns the exit code. */
 export async function printUnitsNotFound(
-  context: EtcdClientState,
+  context: FleetContext,
   results: UnitResultCollector,
   { units, unmatched }: ResolvedUnits,
   found: ReadonlyMap<string, unknown>,
@@ -55,7 +55,7 @@ export async function printUnitsNotFound(
   const names = [...missing.map(({ name }) => name), ...unmatched]
   if (names.length === 0) return exitCodes.done
   printStderr(context, `Units not found in registry: ${names.join(' ')}`)
-  for (const unit of missing) printStderr(context, await didYouMean(context, unit))
+  for (const unit of missing) printStderr(context, await suggestUnitNames(context, unit))
   return exitCodes.failed
 }
 

@@ -5,9 +5,9 @@
 
 import type { FleetUnitState } from '@cluster/fleet-api'
 import {
+  type AwaitedUnit,
   deriveUnitFailureReason,
   isRestartRefused,
-  type PendingUnit,
   primaryUnitState,
   renderFailureReasons,
   type StartEvent,
@@ -15,7 +15,7 @@ import {
   targetStateByVerb,
   withMachineLabels,
 } from '@cluster/fleet-ops'
-import type { EtcdClientState } from '../context.ts'
+import type { FleetContext } from '../context.ts'
 import { printHint, printStderr } from './messages.ts'
 import { blockAttemptMs, type MachineLabelCache } from './progress.ts'
 import { printUnitState, type UnitResultCollector } from './results.ts'
@@ -32,7 +32,7 @@ type StartOutput = {
 type EventOf<Kind> = Extract<StartEvent, { kind: Kind }>
 
 export function createStartEventPrinter(
-  context: EtcdClientState,
+  context: FleetContext,
   output: StartOutput,
 ): (event: StartEvent) => Promise<void> {
   const { verb, results, labels } = output
@@ -87,7 +87,7 @@ export function createStartEventPrinter(
 }
 
 function printUnschedulable(
-  context: EtcdClientState,
+  context: FleetContext,
   { unit, isGlobal, answer, snapshot }: EventOf<'unschedulable'>,
 ): void {
   context.io.stderr.write(
@@ -98,7 +98,7 @@ function printUnschedulable(
 }
 
 async function printResults(
-  context: EtcdClientState,
+  context: FleetContext,
   output: StartOutput,
   { unit, results, source }: EventOf<'start-finished'>,
 ): Promise<void> {
@@ -123,9 +123,9 @@ async function printResults(
 
 /** Reports units whose start timed out. @returns the states of those that an original fleetd launched */
 function printTimedOut(
-  context: EtcdClientState,
+  context: FleetContext,
   { verb, timeoutMs = 0, results }: StartOutput,
-  units: readonly PendingUnit[],
+  units: readonly AwaitedUnit[],
 ): readonly FleetUnitState[] {
   const errors: string[] = []
   const launched: FleetUnitState[] = []
@@ -154,7 +154,7 @@ function printTimedOut(
 }
 
 function printOriginalFailures(
-  context: EtcdClientState,
+  context: FleetContext,
   states: readonly FleetUnitState[],
   timeoutMs = blockAttemptMs,
 ): void {

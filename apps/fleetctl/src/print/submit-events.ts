@@ -10,16 +10,16 @@ import {
   submissionErrorText,
   submissionNoticeText,
   submitUnits,
-  suggestArgument,
+  suggestArgumentFix,
 } from '@cluster/fleet-ops'
-import type { EtcdClientState } from '../context.ts'
+import type { FleetContext } from '../context.ts'
 import { describeFailure, printFailure, printHint, printLogLine, printStderr } from './messages.ts'
 import { runWithProgress } from './progress.ts'
 import type { UnitResultCollector } from './results.ts'
 
 /** Submits the units and prints the progress. @returns the submitted units, or the exit code after a failure */
 export async function submitAndPrint(
-  context: EtcdClientState,
+  context: FleetContext,
   results: UnitResultCollector,
   options: Omit<SubmitOptions, 'files'>,
 ): Promise<readonly SubmittedUnit[] | number> {
@@ -46,7 +46,7 @@ const errorPrefixes = {
 }
 
 async function printSubmitEvent(
-  context: EtcdClientState,
+  context: FleetContext,
   results: UnitResultCollector,
   verb: SubmitCommandName,
   event: SubmitEvent,
@@ -65,7 +65,7 @@ async function printSubmitEvent(
     }
     case 'rejected': {
       const { message, more, hint: remedy } = submissionErrorText(event.error)
-      const meant = await suggestArgument(context, event.error, { verb, files: context.files })
+      const meant = await suggestArgumentFix(context, event.error, { verb, files: context.files })
       printStderr(context, `Error creating units: ${message}`, ...more, meant)
       return printHint(context, remedy)
     }

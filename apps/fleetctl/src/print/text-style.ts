@@ -2,7 +2,7 @@
 
 import { createTerminalColors, renderTable, type TerminalColors } from '@cluster/cli'
 import type { MachinesById } from '@cluster/fleet-ops'
-import type { Context } from '../context.ts'
+import type { CommandContext } from '../context.ts'
 
 export type TextStyle = {
   readonly machines: MachinesById
@@ -17,7 +17,7 @@ export type TextStyle = {
 
 /** The style for stdout or stderr, from the stream's terminal and the flags `--full`, `--all` and `--no-color`. */
 export function detectTextStyle(
-  { io, settings }: Pick<Context, 'io' | 'settings'>,
+  { io, settings }: Pick<CommandContext, 'io' | 'settings'>,
   stream: 'stdout' | 'stderr',
   machines: MachinesById = new Map(),
   { full = false, all = false } = {},

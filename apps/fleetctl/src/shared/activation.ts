@@ -1,7 +1,7 @@
 /** `fleetctl load` and `fleetctl start`. Source: docs/rules/fleet.md §10.3. */
 import { booleanFlag, type Command, exitCodes, outputFlag } from '@cluster/cli'
 import { activateUnits, targetStateByVerb } from '@cluster/fleet-ops'
-import type { Context } from '../context.ts'
+import type { CommandContext } from '../context.ts'
 import { blockAttemptsFlag, noBlockFlag, replaceFlag, signFlag } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
 import { blockTimeoutMs, createMachineLabelCache, printAbortedWait, runWithProgress } from '../print/progress.ts'
@@ -12,7 +12,7 @@ import { submitAndPrint } from '../print/submit-events.ts'
 /** Declares `load` or `start`, which differ only in their target state and their help. */
 export const defineLoadOrStartCommand = (
   verb: 'load' | 'start',
-  help: Pick<Command<Context>, 'description' | 'examples'>,
+  help: Pick<Command<CommandContext>, 'description' | 'examples'>,
 ) =>
   defineUnitsCommand({
     ...help,

@@ -8,7 +8,7 @@ import { defineFleetCommand } from '../fleet-command.ts'
 import { printFailure, printUsage, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
 
 /** Declares `cordon` or `uncordon`. @param remark the last line of its description */
-export const cordonCommand = (verb: 'cordon' | 'uncordon', remark: string, example: string) =>
+export const defineCordonCommand = (verb: 'cordon' | 'uncordon', remark: string, example: string) =>
   defineFleetCommand({
     usage: 'MACHINE...',
     description: `A machine is known by its ID, the beginning of its ID, its address or its host name.\n${remark}`,

@@ -4,13 +4,13 @@ import {
   deriveUnitFailureReason,
   findUnitStates,
   findUnits,
-  isActive,
+  isActiveOrChanging,
   renderFailureReasons,
   resolveUnits,
   type StopEvent,
   stopUnits,
 } from '@cluster/fleet-ops'
-import type { Context, EtcdClientState } from '../context.ts'
+import type { CommandContext, FleetContext } from '../context.ts'
 import { blockAttemptsFlag, noBlockFlag } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
 import { describeFailure, printStderr } from '../print/messages.ts'
@@ -25,7 +25,10 @@ import {
 type Verb = 'stop' | 'unload'
 
 /** Declares `stop` or `unload`, which differ only in their target state and their help. */
-export const defineStopOrUnloadCommand = (verb: Verb, help: Pick<Command<Context>, 'description' | 'examples'>) =>
+export const defineStopOrUnloadCommand = (
+  verb: Verb,
+  help: Pick<Command<CommandContext>, 'description' | 'examples'>,
+) =>
   defineUnitsCommand({
     ...help,
     usage: '[--no-block | --block-attempts N] UNIT|PATTERN...',
@@ -56,7 +59,7 @@ export const defineStopOrUnloadCommand = (verb: Verb, help: Pick<Command<Context
     },
   })
 
-function createStopPrinter(context: EtcdClientState, results: UnitResultCollector, verb: Verb, timeoutMs = 0) {
+function createStopPrinter(context: FleetContext, results: UnitResultCollector, verb: Verb, timeoutMs = 0) {
   const past = verb === 'stop' ? 'stopped' : 'unloaded'
   const labels = createMachineLabelCache(context)
   const fail = (unit: string, lines: readonly string[], reason = lines[0]): void => {
@@ -109,7 +112,7 @@ function createStopPrinter(context: EtcdClientState, results: UnitResultCollecto
       case 'stop-wait-ended':
         if (event.stopped.length > 0) printStderr(context, `Successfully ${past} units [${event.stopped.join(' ')}].`)
         for (const { name, status } of event.timedOut) {
-          const state = status.states.find(isActive)
+          const state = status.states.find(isActiveOrChanging)
           const on = state === undefined ? '' : await labels.on([state.machineId])
           const reason = state === undefined ? 'fleet has not taken it in yet' : deriveUnitFailureReason(state).text
           const line = `${name} is still not ${past}${on} after ${timeoutMs / 1000} s; fleet keeps trying: ${reason}`

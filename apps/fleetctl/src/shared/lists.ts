@@ -22,7 +22,7 @@ import {
   parseUnitArguments,
 } from '@cluster/fleet-ops'
 import { nearestWords } from '@cluster/prelude'
-import type { Context, EtcdClientState } from '../context.ts'
+import type { CommandContext, FleetContext } from '../context.ts'
 import { fullIdsFlag, noLegendFlag, watchFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printFailure, printUsage, unwrapOrThrow } from '../print/messages.ts'
@@ -42,10 +42,10 @@ export const defineListCommand = <F extends Flags & { fields: Flag<string>; watc
   printError = (context, error) => printFailure(context, 'Error retrieving list of units from repository: ', error),
   run,
   ...declaration
-}: CommandDeclaration<EtcdClientState, F> & {
+}: CommandDeclaration<FleetContext, F> & {
   readonly columns: ListColumns<never>
-  readonly printError?: (context: EtcdClientState, error: unknown) => number
-}): Command<Context> =>
+  readonly printError?: (context: FleetContext, error: unknown) => number
+}): Command<CommandContext> =>
   defineFleetCommand<F>({
     ...declaration,
     isEndless: ({ watch }) => watch,
@@ -57,7 +57,7 @@ export const defineListCommand = <F extends Flags & { fields: Flag<string>; watc
         // The original fleetctl exits with 1 here. It has no `--watch`, so with that flag exit with 2 (usage error).
         return (watch ? printUsage : printErrorLines)(context, message)
       }
-      const list = (each: EtcdClientState) => run(each, invocation).catch((error: unknown) => printError(each, error))
+      const list = (each: FleetContext) => run(each, invocation).catch((error: unknown) => printError(each, error))
       return await (watch ? (await import('../watched-list.ts')).watchList(list, context) : list(context))
     },
   })
@@ -90,7 +90,7 @@ type UnitFilter<Row> = {
  * a named unit is missing. After a usage error, which this function prints, there are no rows.
  */
 export function filterUnitRows<Row extends { readonly name: string; readonly machineId?: string | undefined }>(
-  { io }: Pick<Context, 'io'>,
+  { io }: Pick<CommandContext, 'io'>,
   { args, flags }: Invocation<ReturnType<typeof unitListFlags>>,
   all: readonly Row[],
   { command, machines, knownStates, statesOf, missing }: UnitFilter<Row>,

@@ -4,9 +4,9 @@ import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { flagName, stringFlag } from '@cluster/cli'
 import { renderGoLogTime } from '@cluster/go-text'
-import { type Context, exitCode } from '../command.ts'
-import { copyDirectory } from '../copy-directory.ts'
-import { kvctlCommand } from '../define-command.ts'
+import { exitCode, type KvctlContext } from '../command.ts'
+import { copyDataDirectory } from '../copy-directory.ts'
+import { defineKvctlCommand } from '../define-command.ts'
 import { kvctlError } from '../failure.ts'
 import { describeFileError } from '../file-errors.ts'
 
@@ -20,7 +20,7 @@ const walDirFlag = stringFlag({
  * Exits with 1 on any failure. A missing directory is reported as etcdctl logs it:
  * tools/vectors/sets/etcdctl-v2/backup.json.
  */
-export const backup = kvctlCommand({
+export const backup = defineKvctlCommand({
   usage: '--data-dir DIR --backup-dir DIR',
   description: 'The store may be running. Start the copy once with --force-new-cluster.',
   examples: [
@@ -50,12 +50,12 @@ export const backup = kvctlCommand({
     if (missing !== undefined) return logFatal(context, missing)
     if (from === '') throw kvctlError('no data directory given', 'add --data-dir DIR')
     if (to === '') throw kvctlError('no directory for the copy given', 'add --backup-dir DIR')
-    await copyDirectory({ from, to })
+    await copyDataDirectory({ from, to })
     return exitCode.done
   },
 })
 
-function logFatal({ io, clock }: Context, message: string): number {
+function logFatal({ io, clock }: KvctlContext, message: string): number {
   const nowMs = clock.nowMs()
   io.stderr.write(`${renderGoLogTime(nowMs, -new Date(nowMs).getTimezoneOffset())} I | ${message}\n`)
   return exitCode.badArgument

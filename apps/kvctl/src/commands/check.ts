@@ -2,21 +2,21 @@
 
 import { renderLines } from '@cluster/cli'
 import { exitCode } from '../command.ts'
-import { checkDirectory, inspectDirectory } from '../data-directory.ts'
-import { kvctlCommand } from '../define-command.ts'
+import { checkDataDirectory, inspectDataDirectory } from '../data-directory.ts'
+import { defineKvctlCommand } from '../define-command.ts'
 import { kvctlError } from '../failure.ts'
 import { reportFormatFlag } from '../flags.ts'
 
 /** Exits with 1 if there is damage. A half-written last WAL record is only a warning: start-up repairs it. */
-export const checkDataDirCommand = kvctlCommand({
+export const checkDataDirCommand = defineKvctlCommand({
   usage: 'DIR',
   description: 'Reads everything and changes nothing. Exits with 1 if there is damage.',
   examples: [{ line: 'kvctl check /backup/today', about: 'Is the backup complete?' }],
   flags: { output: reportFormatFlag },
   run: async (context, { flags, args }) => {
     const directory = requireDirectoryArgument(args)
-    const inspection = inspectDirectory(directory)
-    const { findings, store } = await checkDirectory(directory, inspection)
+    const inspection = inspectDataDirectory(directory)
+    const { findings, store } = await checkDataDirectory(directory, inspection)
     const isDamaged = findings.some(({ severity }) => severity === 'error')
     const { firstIndex, lastIndex, snapshots } = inspection
     const snapshot = snapshots.find(({ isWhole }) => isWhole)?.index

@@ -6,8 +6,8 @@
 
 import { booleanFlag, runUntilStdoutCloses } from '@cluster/cli'
 import type { V2Api, V2Member } from '@cluster/kv-client'
-import { type Context, exitCode } from '../command.ts'
-import { kvctlCommand } from '../define-command.ts'
+import { exitCode, type KvctlContext } from '../command.ts'
+import { defineKvctlCommand } from '../define-command.ts'
 import { describeUnreachable } from '../failure.ts'
 import { createEtcdV2Client, totalTimeoutSignal } from '../open-api.ts'
 
@@ -17,7 +17,7 @@ const pauseMs = 10_000
  * Exits with 0 if the cluster is healthy, otherwise with 5. With `--forever`, exits with 0 on an interrupt or a closed
  * pipe.
  */
-export const clusterHealth = kvctlCommand({
+export const clusterHealth = defineKvctlCommand({
   flags: { forever: booleanFlag({ short: 'f', help: 'Check again every 10 seconds' }) },
   argsMax: 0,
   run: (context, { flags }) =>
@@ -26,7 +26,7 @@ export const clusterHealth = kvctlCommand({
       : look(context, { isForever: false }),
 })
 
-async function look(context: Context, { isForever }: { readonly isForever: boolean }): Promise<number> {
+async function look(context: KvctlContext, { isForever }: { readonly isForever: boolean }): Promise<number> {
   await using api = await createEtcdV2Client(context)
   const members = await api.members.list({ signal: totalTimeoutSignal(context) }).catch((error: unknown) => {
     context.io.stdout.write('cluster may be unhealthy: failed to list members\n')
@@ -45,7 +45,7 @@ async function look(context: Context, { isForever }: { readonly isForever: boole
   }
 }
 
-async function checkMember(context: Context, api: V2Api, { id, clientUrls }: V2Member): Promise<boolean> {
+async function checkMember(context: KvctlContext, api: V2Api, { id, clientUrls }: V2Member): Promise<boolean> {
   const { program, io, signal } = context
   if (clientUrls.length === 0) {
     io.stdout.write(`member ${id} is unreachable: no available published client urls\n`)
@@ -77,7 +77,7 @@ const readStatus = (api: V2Api, url: string, signal: AbortSignal): ReturnType<V2
   api.status(url, { signal }).catch(() => ({ memberId: undefined, problems: [] }))
 
 /** Prints the problems that a member reports. Skipped under the name `etcdctl`, because scripts parse its output. */
-function printProblems({ io }: Context, url: string, problems: readonly string[]): void {
+function printProblems({ io }: KvctlContext, url: string, problems: readonly string[]): void {
   for (const problem of problems) io.stdout.write(`  ${url} says: ${problem}\n`)
 }
 

@@ -1,12 +1,12 @@
 /** Completion scripts for three shells, made from the declaration of the commands. */
 import { type CommandLine, completionShells, isCompletionShell, renderCompletion } from '@cluster/cli'
-import { type Context, exitCode } from '../command.ts'
-import { kvctlCommand } from '../define-command.ts'
+import { exitCode, type KvctlContext } from '../command.ts'
+import { defineKvctlCommand } from '../define-command.ts'
 import { kvctlError } from '../failure.ts'
 
 /** Declares `completion`. The program's command table is a parameter, because importing it would be circular. */
-export const completionCommand = (line: CommandLine<Context>) =>
-  kvctlCommand({
+export const completionCommand = (line: CommandLine<KvctlContext>) =>
+  defineKvctlCommand({
     usage: 'bash|zsh|fish',
     description: 'Completes commands and flags.',
     examples: [{ line: 'source <(kvctl completion bash)', about: 'In this shell' }],

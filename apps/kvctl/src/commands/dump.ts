@@ -1,23 +1,23 @@
 /** `dump`: prints a data directory's identity, files, snapshots and every log entry. */
 
-import type { Command, Compare } from '@cluster/kv-store/v2'
+import type { CompareCondition, StoreCommand } from '@cluster/kv-store/v2'
 import { type ByteString, decodeUtf8ByteString } from '@cluster/prelude'
 import type { LogEntry, LogInspection } from '@cluster/wal'
 import { exitCode } from '../command.ts'
-import { decodeLogEntry, inspectDirectory } from '../data-directory.ts'
-import { kvctlCommand } from '../define-command.ts'
+import { decodeLogEntry, inspectDataDirectory } from '../data-directory.ts'
+import { defineKvctlCommand } from '../define-command.ts'
 import { reportFormatFlag } from '../flags.ts'
 import { requireDirectoryArgument } from './check.ts'
 
 /** Prints one line per item, or one JSON object. If there is damage, prints the readable part and exits with 1. */
-export const dumpDataDirCommand = kvctlCommand({
+export const dumpDataDirCommand = defineKvctlCommand({
   usage: 'DIR',
   description: 'Only reads files, so the store may be running. A write in progress looks damaged.',
   flags: { output: reportFormatFlag },
   run: async (context, { flags, args }) => {
     const directory = requireDirectoryArgument(args)
     const write = flags.output === 'json' ? writeJson : writeText
-    const inspection = inspectDirectory(directory)
+    const inspection = inspectDataDirectory(directory)
     write(inspection, (text) => context.io.stdout.write(text))
     const isDamaged = inspection.findings.some(({ severity }) => severity === 'error')
     return isDamaged ? exitCode.badArgument : exitCode.done
@@ -88,7 +88,7 @@ const timeOf = (timeMs: number): string =>
   Math.abs(timeMs) <= 8.64e15 ? new Date(timeMs).toISOString() : String(timeMs)
 
 /** Makes a Raft log entry's command readable: decodes byte strings to text and omits password hashes. */
-function shown(command: Command): Readonly<Record<string, unknown>> {
+function shown(command: StoreCommand): Readonly<Record<string, unknown>> {
   const hasSecret = 'path' in command && command.path.startsWith('/2/users/')
   const value = (bytes: ByteString): string => (hasSecret ? '[secret]' : decodeUtf8ByteString(bytes))
   return {
@@ -99,7 +99,7 @@ function shown(command: Command): Readonly<Record<string, unknown>> {
   }
 }
 
-const comparison = ({ value, index }: Compare, show: (bytes: ByteString) => string): object => ({
+const comparison = ({ value, index }: CompareCondition, show: (bytes: ByteString) => string): object => ({
   value: value === undefined ? undefined : show(value),
   index: typeof index === 'bigint' ? String(index) : index,
 })

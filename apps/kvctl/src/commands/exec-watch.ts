@@ -2,16 +2,16 @@
 
 import { type Invocation, runUntilStdoutCloses } from '@cluster/cli'
 import type { V2Event } from '@cluster/kv-client'
-import { type Context, exitCode } from '../command.ts'
-import { kvctlCommand } from '../define-command.ts'
-import { badArgument } from '../failure.ts'
+import { exitCode, type KvctlContext } from '../command.ts'
+import { defineKvctlCommand } from '../define-command.ts'
+import { badArgumentError } from '../failure.ts'
 import { afterIndexFlag, recursiveFlag } from '../flags.ts'
 import { withEtcdV2Client } from '../open-api.ts'
 
 const execWatchFlags = { afterIndex: afterIndexFlag, recursive: recursiveFlag }
 
 /** Exits with 0 on an interrupt, which is the normal end, and with 1 if the program cannot be spawned. */
-export const execWatch = kvctlCommand({
+export const execWatch = defineKvctlCommand({
   usage: 'KEY -- PROGRAM [ARGUMENTS]',
   description:
     'The program gets the change in the variables ETCD_WATCH_ACTION, ETCD_WATCH_KEY, ETCD_WATCH_VALUE and\n' +
@@ -28,7 +28,7 @@ export const execWatch = kvctlCommand({
     runUntilStdoutCloses(context.io, context.signal, (signal) => follow({ ...context, signal }, invocation)),
 })
 
-async function follow(context: Context, { flags, args }: Invocation<typeof execWatchFlags>): Promise<number> {
+async function follow(context: KvctlContext, { flags, args }: Invocation<typeof execWatchFlags>): Promise<number> {
   const { key, program } = splitKeyAndProgram(args)
   // etcdctl increments the index twice, so it skips one more change than `watch` does: docs/rules/etcd-v2.md §7.4.
   const afterIndex = flags.afterIndex === 0n ? 0n : flags.afterIndex + 1n
@@ -57,7 +57,7 @@ async function follow(context: Context, { flags, args }: Invocation<typeof execW
 /** Splits the operands into key and program: `KEY -- PROGRAM...`, or `PROGRAM... KEY` without `--`. */
 function splitKeyAndProgram(args: readonly string[]): { key: string; program: readonly string[] } {
   const [key, program] = args.includes('--', 1) ? [args[0], args.slice(2)] : [args.at(-1), args.slice(0, -1)]
-  if (key === undefined || program.length === 0) throw badArgument('key and command to exec required')
+  if (key === undefined || program.length === 0) throw badArgumentError('key and command to exec required')
   return { key, program }
 }
 

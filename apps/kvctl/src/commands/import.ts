@@ -6,8 +6,8 @@
 import { readFile } from 'node:fs/promises'
 import { type FlagValues, repeatedFlag, stringFlag } from '@cluster/cli'
 import { createV2Api, type V2Api, type V2Node } from '@cluster/kv-client'
-import { type Context, exitCode } from '../command.ts'
-import { kvctlCommand } from '../define-command.ts'
+import { exitCode, type KvctlContext } from '../command.ts'
+import { defineKvctlCommand } from '../define-command.ts'
 import { parseEtcd04SnapshotKeys } from '../etcd-04-snapshot.ts'
 import { readEtcdDirectory } from '../etcd-directory.ts'
 import { asServerErrorResponse, kvctlError } from '../failure.ts'
@@ -31,7 +31,7 @@ const importFlags = {
 type ImportFlags = FlagValues<typeof importFlags>
 
 /** As in etcdctl, snapshot file errors go to stdout, with exit 1: tools/vectors/sets/etcdctl-v2/backup.json. */
-export const importKeys = kvctlCommand({
+export const importCommand = defineKvctlCommand({
   usage: '--from URL | --data-dir DIR [--to DIR]',
   description: 'Copies only keys of the v2 API. With --to, writes them into a new data directory for kvd.',
   examples: [
@@ -55,7 +55,7 @@ export const importKeys = kvctlCommand({
   },
 })
 
-async function takeOver({ io, clock }: Context, directory: string, to: string): Promise<number> {
+async function takeOver({ io, clock }: KvctlContext, directory: string, to: string): Promise<number> {
   const found = readEtcdDirectory(directory)
   const count = [...walkStoreKeys(found.store)].filter(({ value }) => value !== undefined).length
   await writeDataDirectory(to, found, clock.nowMs())
@@ -67,7 +67,7 @@ async function takeOver({ io, clock }: Context, directory: string, to: string): 
 const noKeys =
   'it has no keys of the v2 API; keys of the v3 API (written by etcdctl with ETCDCTL_API=3) are not copied\n'
 
-async function importDirectory(context: Context, flags: ImportFlags, directory: string): Promise<number> {
+async function importDirectory(context: KvctlContext, flags: ImportFlags, directory: string): Promise<number> {
   const { store } = readEtcdDirectory(directory)
   const exit = await write(context, flags, directory, [...walkStoreKeys(store)])
   const users = store.childrenOf('/2/users') ?? []
@@ -81,7 +81,7 @@ async function importDirectory(context: Context, flags: ImportFlags, directory: 
 /** fleet's keys must be requested by name, because a server does not list keys that start with `_`. */
 const hiddenByFleet = '/_coreos.com'
 
-async function importFrom(context: Context, flags: ImportFlags, url: string): Promise<number> {
+async function importFrom(context: KvctlContext, flags: ImportFlags, url: string): Promise<number> {
   const { hidden } = flags
   await using source = createV2Api({
     endpoints: [url],
@@ -108,7 +108,7 @@ function hasErrorCode(error: unknown, errorCode: number): boolean {
   return refusal?.kind === 'keys' && refusal.errorCode === errorCode
 }
 
-async function importSnapshot(context: Context, flags: ImportFlags): Promise<number> {
+async function importSnapshot(context: KvctlContext, flags: ImportFlags): Promise<number> {
   const file = flags.snap
   if (file === '') return refuse(context, 'no snapshot file provided (use --snap)')
   const text = await readFile(file, 'utf8').catch(() => undefined)
@@ -118,13 +118,13 @@ async function importSnapshot(context: Context, flags: ImportFlags): Promise<num
   return await write(context, flags, `snapshot ${file}`, keys.value)
 }
 
-function refuse({ io }: Context, message: string): number {
+function refuse({ io }: KvctlContext, message: string): number {
   io.stdout.write(`${message}\n`)
   return exitCode.badArgument
 }
 
 async function write(
-  context: Context,
+  context: KvctlContext,
   flags: ImportFlags,
   source: string,
   imported: readonly ImportedKey[],
@@ -142,7 +142,7 @@ async function write(
   })
 }
 
-async function copy(context: Context, { keys }: V2Api, queue: Iterable<ImportedKey>): Promise<number> {
+async function copy(context: KvctlContext, { keys }: V2Api, queue: Iterable<ImportedKey>): Promise<number> {
   let count = 0
   for (const { key, value, expiresMs } of queue) {
     const ttlSeconds = expiresMs === undefined ? 0 : Math.ceil((expiresMs - context.clock.nowMs()) / 1000)

@@ -6,8 +6,8 @@
 
 import { booleanFlag, type CommandGroup, type Flags } from '@cluster/cli'
 import { isV2ApiError, type V2Member } from '@cluster/kv-client'
-import { type AdminCommandDeclaration, adminCommand } from '../admin-command.ts'
-import type { Context } from '../command.ts'
+import { type AdminCommandDeclaration, defineAdminCommand } from '../admin-command.ts'
+import type { KvctlContext } from '../command.ts'
 import { asServerErrorResponse, describeFailure, kvctlError } from '../failure.ts'
 import { checkPeerUrl } from '../peer-url.ts'
 
@@ -17,7 +17,7 @@ const memberCommand = <F extends Flags>(
   summary: string,
   { run, ...declaration }: AdminCommandDeclaration<F>,
 ) =>
-  adminCommand<F>(name, summary, {
+  defineAdminCommand<F>(name, summary, {
     ...declaration,
     run: (...given) =>
       run(...given).catch((error: unknown) => {
@@ -95,4 +95,7 @@ const update = memberCommand('update', 'Change the peer URLs of a member', {
   },
 })
 
-export const member: CommandGroup<Context> = { defaultSubcommand: 'help', subcommands: [list, add, remove, update] }
+export const member: CommandGroup<KvctlContext> = {
+  defaultSubcommand: 'help',
+  subcommands: [list, add, remove, update],
+}

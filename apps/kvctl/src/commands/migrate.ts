@@ -13,10 +13,10 @@ import type { ClientTls } from '@cluster/http'
 import { connectEtcd, connectEtcd2, type EtcdStore } from '@cluster/kv-client'
 import { connectEtcd3 } from '@cluster/kv-client/v3'
 import { defaultNetworkPrefix } from '@cluster/subnet'
-import { type Context, exitCode } from '../command.ts'
-import { kvctlCommand } from '../define-command.ts'
+import { exitCode, type KvctlContext } from '../command.ts'
+import { defineKvctlCommand } from '../define-command.ts'
 import { parseLenientEndpoint } from '../endpoints.ts'
-import { badArgument, kvctlError } from '../failure.ts'
+import { badArgumentError, kvctlError } from '../failure.ts'
 import { type Credentials, readClientTls, readCredentials, requestTimeoutMsFromFlags } from '../open-api.ts'
 
 const migrateFlags = {
@@ -38,7 +38,7 @@ const migrateFlags = {
 }
 
 /** Each run performs one step of the migration. The last line of its output says what to do next. */
-export const migrate = kvctlCommand({
+export const migrate = defineKvctlCommand({
   usage: '[--switch | --finish] FROM TO',
   description:
     'Copies the state of fleet and flannel and compares it; may be repeated. With --switch it copies for the last\n' +
@@ -57,9 +57,9 @@ export const migrate = kvctlCommand({
   run: async (context, { flags, given, args }) => {
     const { io, clock, signal } = context
     const [from, to] = args
-    if (from === undefined || to === undefined) throw badArgument('two stores required: kvctl migrate FROM TO')
-    if (from === to) throw badArgument('FROM and TO are the same store')
-    if (flags.switch && flags.finish) throw badArgument('--switch and --finish are two steps: use one')
+    if (from === undefined || to === undefined) throw badArgumentError('two stores required: kvctl migrate FROM TO')
+    if (from === to) throw badArgumentError('FROM and TO are the same store')
+    if (flags.switch && flags.finish) throw badArgumentError('--switch and --finish are two steps: use one')
     const credentials = await readCredentials(context)
     const other = contextOfTarget(context, flags)
     const hasOtherUser = other.globals.username !== context.globals.username
@@ -95,7 +95,7 @@ export const migrate = kvctlCommand({
 })
 
 async function finish(
-  { io, signal }: Context,
+  { io, signal }: KvctlContext,
   migration: StoreMigrationOptions,
   isComplete: boolean,
   stores: string,
@@ -115,7 +115,7 @@ async function finish(
 }
 
 /** The context for the target store: each `--to-…` flag or variable overrides the source's setting. */
-function contextOfTarget(context: Context, flags: FlagValues<typeof migrateFlags>): Context {
+function contextOfTarget(context: KvctlContext, flags: FlagValues<typeof migrateFlags>): KvctlContext {
   const { globals, io, readPassword } = context
   const setting = (flag: `to${'Username' | 'CaFile' | 'CrlFile' | 'CertFile' | 'KeyFile'}`): string | undefined =>
     flags[flag] || io.env[flagEnvVariableName('ETCDCTL_', flag)]
@@ -135,13 +135,13 @@ function contextOfTarget(context: Context, flags: FlagValues<typeof migrateFlags
 
 type Access = Credentials & { readonly tls: ClientTls }
 
-function connect(context: Context, words: string, access: Access): EtcdStore {
+function connect(context: KvctlContext, words: string, access: Access): EtcdStore {
   const [, api, list = ''] = /^(?:(v[23])\+)?(.*)$/s.exec(words) ?? []
   const endpoints = list.split(',').map((word) => {
     // Refuse credentials in a URL, because the URL is printed as part of the next command.
-    if (/^[^/]*\/\/[^/]*@/.test(word)) throw badArgument('no user in the address of a store: set ETCDCTL_USERNAME')
+    if (/^[^/]*\/\/[^/]*@/.test(word)) throw badArgumentError('no user in the address of a store: set ETCDCTL_USERNAME')
     const endpoint = parseLenientEndpoint(word)
-    if (!endpoint.ok) throw badArgument(endpoint.error.message)
+    if (!endpoint.ok) throw badArgumentError(endpoint.error.message)
     return endpoint.value
   })
   const open = api === 'v3' ? connectEtcd3 : api === 'v2' ? connectEtcd2 : connectEtcd

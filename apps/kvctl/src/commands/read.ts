@@ -2,7 +2,7 @@
 
 import { booleanFlag } from '@cluster/cli'
 import type { V2Node } from '@cluster/kv-client'
-import { kvctlCommand } from '../define-command.ts'
+import { defineKvctlCommand } from '../define-command.ts'
 import { kvctlError } from '../failure.ts'
 import { defineKeyCommand } from '../key-command.ts'
 import { totalTimeoutSignal, withEtcdV2Client } from '../open-api.ts'
@@ -22,7 +22,7 @@ export const get = defineKeyCommand({
 })
 
 /** Prints a directory's keys depth first, or the name of a single key. Ignores `--output`. */
-export const ls = kvctlCommand({
+export const ls = defineKvctlCommand({
   usage: '[KEY]',
   examples: [{ line: 'kvctl ls --recursive /', about: 'All keys' }],
   flags: {

@@ -1,9 +1,9 @@
 /** `reset-clock`: corrects the cluster time by which kvd (our etcd server) expires keys. etcd has no such request. */
 
 import { runAdminRequest } from '../admin-command.ts'
-import { kvctlCommand } from '../define-command.ts'
+import { defineKvctlCommand } from '../define-command.ts'
 
-export const resetStoreClockCommand = kvctlCommand({
+export const resetStoreClockCommand = defineKvctlCommand({
   description: 'Uses the clocks of a majority of the members, so set those first. Every key keeps its remaining TTL.',
   argsMax: 0,
   run: (context) =>

@@ -6,8 +6,8 @@
 
 import { booleanFlag, type CommandGroup, type FlagValues, stringFlag } from '@cluster/cli'
 import { canonicalKey, type V2Permissions } from '@cluster/kv-client'
-import { adminCommand, resourceExists } from '../admin-command.ts'
-import type { Context } from '../command.ts'
+import { defineAdminCommand, userOrRoleExists } from '../admin-command.ts'
+import type { KvctlContext } from '../command.ts'
 import { asServerErrorResponse, kvctlError } from '../failure.ts'
 
 const permissionFlags = {
@@ -20,7 +20,7 @@ const permissionFlags = {
 const takesName = { usage: 'NAME', operandsMessage: 'Please provide a role name' }
 
 const changePermissions = (change: 'grant' | 'revoke', summary: string) =>
-  adminCommand(change, summary, {
+  defineAdminCommand(change, summary, {
     ...takesName,
     flags: permissionFlags,
     validate: permissionsOf,
@@ -41,18 +41,18 @@ function permissionsOf({ path, read, write, readwrite: both }: FlagValues<typeof
   return { read: read || both ? [path] : [], write: write || both ? [path] : [] }
 }
 
-export const role: CommandGroup<Context> = {
+export const role: CommandGroup<KvctlContext> = {
   defaultSubcommand: 'help',
   subcommands: [
-    adminCommand('add', 'Add a role', {
+    defineAdminCommand('add', 'Add a role', {
       ...takesName,
       run: async ({ auth, deadline }, [name = '']) => {
-        if (await resourceExists(auth.role(name, deadline()))) throw kvctlError(`Role ${name} already exists`)
+        if (await userOrRoleExists(auth.role(name, deadline()))) throw kvctlError(`Role ${name} already exists`)
         await auth.addRole(name, deadline())
         return [`Role ${name} created`]
       },
     }),
-    adminCommand('get', 'Print the rights of a role', {
+    defineAdminCommand('get', 'Print the rights of a role', {
       ...takesName,
       run: async ({ auth, deadline }, [name = '']) => {
         const role = await auth.role(name, deadline())
@@ -60,7 +60,7 @@ export const role: CommandGroup<Context> = {
         return [`Role: ${role.name}`, 'KV Read:', ...indented('read'), 'KV Write:', ...indented('write')]
       },
     }),
-    adminCommand('list', 'List the roles', {
+    defineAdminCommand('list', 'List the roles', {
       run: ({ auth, deadline }) =>
         auth.roles(deadline()).catch((error: unknown) => {
           // This is the only role command for which etcdctl shows the HTTP status: docs/rules/etcd-v2.md §7.6.
@@ -68,7 +68,7 @@ export const role: CommandGroup<Context> = {
           throw refusal === undefined ? error : kvctlError(`unexpected status code ${refusal.status}`)
         }),
     }),
-    adminCommand('remove', 'Remove a role', {
+    defineAdminCommand('remove', 'Remove a role', {
       ...takesName,
       run: ({ auth, deadline }, [name = '']) => auth.removeRole(name, deadline()).then(() => [`Role ${name} removed`]),
     }),

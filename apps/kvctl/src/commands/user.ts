@@ -5,15 +5,15 @@
  */
 
 import { type CommandGroup, repeatedFlag } from '@cluster/cli'
-import { adminCommand, resourceExists } from '../admin-command.ts'
-import type { Context } from '../command.ts'
+import { defineAdminCommand, userOrRoleExists } from '../admin-command.ts'
+import type { KvctlContext } from '../command.ts'
 import { kvctlError } from '../failure.ts'
 import { splitCredentials } from '../open-api.ts'
 
 const takesName = { usage: 'NAME', operandsMessage: 'Please provide a username' }
 
 const changeRoles = (name: string, summary: string, change: 'grantRoles' | 'revokeRoles') =>
-  adminCommand(name, summary, {
+  defineAdminCommand(name, summary, {
     ...takesName,
     flags: { roles: repeatedFlag({ placeholder: 'ROLE', help: 'Role (repeatable)' }) },
     validate: ({ roles }) => {
@@ -23,22 +23,22 @@ const changeRoles = (name: string, summary: string, change: 'grantRoles' | 'revo
       auth[change](user, roles, deadline()).then(() => [`User ${user} updated`]),
   })
 
-export const user: CommandGroup<Context> = {
+export const user: CommandGroup<KvctlContext> = {
   defaultSubcommand: 'help',
   subcommands: [
-    adminCommand('add', 'Add a user', {
+    defineAdminCommand('add', 'Add a user', {
       ...takesName,
       usage: 'NAME[:PASSWORD]',
       run: async ({ auth, deadline, context }, [word = '']) => {
         const [name = ''] = word.split(':', 1)
         // Check first, so that the user is not prompted for a password in vain.
-        if (await resourceExists(auth.user(name, deadline()))) throw kvctlError(`User ${name} already exists`)
+        if (await userOrRoleExists(auth.user(name, deadline()))) throw kvctlError(`User ${name} already exists`)
         const { password } = await splitCredentials(word, () => context.readPassword('New password: '))
         await auth.addUser(name, password, deadline())
         return [`User ${name} created`]
       },
     }),
-    adminCommand('get', 'Print the roles of a user', {
+    defineAdminCommand('get', 'Print the roles of a user', {
       ...takesName,
       run: async ({ auth, deadline }, [name = '']) => {
         const user = await auth.user(name, deadline())
@@ -46,14 +46,14 @@ export const user: CommandGroup<Context> = {
         return [`User: ${user.name}`, `Roles: ${user.roles.map((role) => ` ${role}`).join('')}`]
       },
     }),
-    adminCommand('list', 'List the users', { run: ({ auth, deadline }) => auth.users(deadline()) }),
-    adminCommand('remove', 'Remove a user', {
+    defineAdminCommand('list', 'List the users', { run: ({ auth, deadline }) => auth.users(deadline()) }),
+    defineAdminCommand('remove', 'Remove a user', {
       ...takesName,
       run: ({ auth, deadline }, [name = '']) => auth.removeUser(name, deadline()).then(() => [`User ${name} removed`]),
     }),
     changeRoles('grant', 'Give roles to a user', 'grantRoles'),
     changeRoles('revoke', 'Take roles from a user', 'revokeRoles'),
-    adminCommand('passwd', 'Change the password of a user', {
+    defineAdminCommand('passwd', 'Change the password of a user', {
       ...takesName,
       run: async ({ auth, deadline, context }, [name = '']) => {
         // Check that the user exists first, because the PUT would create it.

@@ -3,14 +3,14 @@
 import { booleanFlag, runUntilStdoutCloses } from '@cluster/cli'
 import type { V2Api } from '@cluster/kv-client'
 import { exitCode } from '../command.ts'
-import { kvctlCommand } from '../define-command.ts'
+import { defineKvctlCommand } from '../define-command.ts'
 import { afterIndexFlag, recursiveFlag } from '../flags.ts'
 import { requireKeyArgument } from '../key-command.ts'
 import { withEtcdV2Client } from '../open-api.ts'
 import { printEvent } from '../print-event.ts'
 
 /** Exits with 0 on an interrupt, which is the normal end. Changes of directories are not printed. */
-export const watch = kvctlCommand({
+export const watch = defineKvctlCommand({
   usage: 'KEY',
   examples: [{ line: 'kvctl watch --forever --recursive /services', about: 'All changes below a key' }],
   flags: {

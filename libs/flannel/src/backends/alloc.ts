@@ -1,5 +1,5 @@
 /** alloc: only gives out subnets, and moves no packets. docs/rules/flannel.md §7.4 */
-import { emptyState } from '@cluster/linux-net/state'
+import { emptyNetworkState } from '@cluster/linux-net/state'
 import type { Backend } from './backend.ts'
 
 /** The alloc backend. */
@@ -9,6 +9,6 @@ export function createAllocBackend(): Backend {
     leaseType: '',
     mtu: (linkMtu) => linkMtu,
     read: () => ({ kind: 'unusable', cause: 'backend', reason: 'the alloc backend moves no packets' }),
-    desired: () => emptyState,
+    desired: () => emptyNetworkState,
   }
 }

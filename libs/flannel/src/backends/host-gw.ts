@@ -1,5 +1,5 @@
 /** host-gw backend: peers on the same link are the gateways. No tunnel, full MTU. docs/rules/flannel.md §7.3 */
-import { emptyState } from '@cluster/linux-net/state'
+import { emptyNetworkState } from '@cluster/linux-net/state'
 import type { Backend } from './backend.ts'
 
 /** The host-gw backend. */
@@ -18,7 +18,7 @@ export function createHostGwBackend(): Backend {
         : { kind: 'unusable', cause: 'backend', reason: `ignoring non-host-gw subnet: type=${backendType}` },
     direct: (_, external) => external.device,
     desired: (_, peers) => ({
-      ...emptyState,
+      ...emptyNetworkState,
       routes: peers.flatMap(({ subnet, publicIp, direct }) =>
         direct === undefined ? [] : [{ destination: subnet, gateway: publicIp, device: direct }],
       ),

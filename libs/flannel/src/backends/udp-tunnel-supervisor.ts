@@ -6,7 +6,7 @@ import { formatIp4, type Net4 } from '@cluster/subnet'
 import { FlannelError } from '../errors.ts'
 import type { ExternalInterface } from '../external.ts'
 import { Listeners } from '../listeners.ts'
-import type { JoinedOverlay } from '../membership.ts'
+import type { JoinedNetworkContext } from '../membership.ts'
 import type { Peer } from './backend.ts'
 
 const backoff = { initialMs: 200, maxMs: 10_000 }
@@ -18,7 +18,7 @@ const backoff = { initialMs: 200, maxMs: 10_000 }
  * @throws FlannelError `flannel/unusable-backend` if the first open fails
  */
 export async function openUdpTunnelSupervisor(
-  { openUdpTunnel, backend: { udpPort: port }, settings, clock, random, events }: JoinedOverlay,
+  { openUdpTunnel, backend: { udpPort: port }, settings, clock, random, events }: JoinedNetworkContext,
   own: Net4,
   { interfaceAddress }: ExternalInterface,
   onChange: () => void,

@@ -1,5 +1,5 @@
 /** udp: sends packets unchanged in datagrams, through a TUN device and a process. docs/rules/flannel.md §7.1 */
-import { emptyState } from '@cluster/linux-net/state'
+import { emptyNetworkState } from '@cluster/linux-net/state'
 import { formatIp4, formatNet4, type UdpOptions } from '@cluster/subnet'
 import type { Backend } from './backend.ts'
 
@@ -17,9 +17,9 @@ export function createUdpBackend({ port }: UdpOptions): Backend {
     // Accept every lease: udp leases have no `BackendType`, so there is nothing to compare.
     read: () => ({ kind: 'usable' }),
     desired({ external, network, own, device }) {
-      if (device === undefined) return emptyState
+      if (device === undefined) return emptyNetworkState
       return {
-        ...emptyState,
+        ...emptyNetworkState,
         links: [{ name: device, kind: 'tun', mtu: mtu(external.mtu), up: true }],
         addresses: [{ device, address: `${formatIp4(own.ip)}/${network.length}` }],
         routes: [{ destination: formatNet4(network), device, scope: 'link', source: formatIp4(own.ip) }],

@@ -3,7 +3,7 @@
  * docs/rules/flannel.md §7.2
  */
 import { isJsonObject, type JsonValue } from '@cluster/go-text'
-import { emptyState, type ForwardingEntry, type Link, type NetworkState } from '@cluster/linux-net/state'
+import { emptyNetworkState, type ForwardingEntry, type Link, type NetworkState } from '@cluster/linux-net/state'
 import { formatIp4, type VxlanOptions } from '@cluster/subnet'
 import type { ExternalInterface } from '../external.ts'
 import type { Backend, Peer, PeerBackendDataResult } from './backend.ts'
@@ -51,7 +51,11 @@ export function createVxlanBackend(options: VxlanOptions): Backend {
 
 function peerState(device: string, peers: readonly Peer[]): NetworkState {
   const forwarding = new Map<string, ForwardingEntry>()
-  const state = { ...emptyState, routes: [...emptyState.routes], neighbours: [...emptyState.neighbours] }
+  const state = {
+    ...emptyNetworkState,
+    routes: [...emptyNetworkState.routes],
+    neighbours: [...emptyNetworkState.neighbours],
+  }
   for (const { subnet, gateway, publicIp, mac, direct } of peers) {
     if (direct !== undefined) {
       state.routes.push({ destination: subnet, gateway: publicIp, device: direct })

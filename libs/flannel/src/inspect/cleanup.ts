@@ -5,7 +5,7 @@ import {
   commandText,
   type NetworkState,
   type OwnedDevice,
-  type Ownership,
+  type OwnershipRules,
   planOwnedObjectRemoval,
   routeProtocol,
 } from '@cluster/linux-net/state'
@@ -18,7 +18,7 @@ import { readStoredLease } from '../leases/stored-lease.ts'
 import type { FlannelDependencies } from '../options.ts'
 import { parseSubnetFileNetwork } from '../previous-run.ts'
 
-/** The result of `cleanup`: one line of text for each device, route or rule that it removed, and for each failure. */
+/** The result of `removeOverlay`: one line of text for each device, route or rule that it removed, and for each failure. */
 export type CleanupReport = { readonly removed: readonly string[]; readonly failures: readonly string[] }
 
 export type CleanupOptions = Pick<FlannelDependencies, 'kv' | 'prefix' | 'name' | 'kernel' | 'subnetFile'> & {
@@ -34,7 +34,7 @@ export type CleanupOptions = Pick<FlannelDependencies, 'kv' | 'prefix' | 'name' 
  * @throws FlannelError `flannel/unknown-network` if neither names the network; KvError if the lease cannot be released
  *   (nothing is removed then); or an error of the kernel port
  */
-export async function cleanup(options: CleanupOptions, signal?: AbortSignal): Promise<CleanupReport> {
+export async function removeOverlay(options: CleanupOptions, signal?: AbortSignal): Promise<CleanupReport> {
   const { kernel, subnetFile } = options
   const keyspace = createKeyspace(options.prefix ?? defaultNetworkPrefix, options.name)
   const found = [
@@ -49,8 +49,8 @@ export async function cleanup(options: CleanupOptions, signal?: AbortSignal): Pr
   }
   const released = options.releaseLease === true ? await releaseLeases(options, keyspace, signal) : []
 
-  const bare: Ownership = { devices: [], networks, routeProtocol, mark: networkDeviceAlias(keyspace) }
-  const ownership: Ownership = { ...bare, devices: ourDevices(await kernel.observe(bare, signal), bare) }
+  const bare: OwnershipRules = { devices: [], networks, routeProtocol, mark: networkDeviceAlias(keyspace) }
+  const ownership: OwnershipRules = { ...bare, devices: ourDevices(await kernel.observe(bare, signal), bare) }
   const planned = planOwnedObjectRemoval(await kernel.observe(ownership, signal), ownership).commands.map(commandText)
   const filters: string[] = []
   for (const network of networks) {
@@ -72,7 +72,7 @@ export async function cleanup(options: CleanupOptions, signal?: AbortSignal): Pr
  * The overlay's vxlan devices: those with our alias, and those of the original flanneld that have an address in the
  * network.
  */
-function ourDevices({ links, addresses }: NetworkState, { mark, networks }: Ownership): readonly OwnedDevice[] {
+function ourDevices({ links, addresses }: NetworkState, { mark, networks }: OwnershipRules): readonly OwnedDevice[] {
   const nets = networks.flatMap((network) => parseNet4(network) ?? [])
   const isInside = (address: string): boolean => {
     const net = parseNet4(address)

@@ -4,21 +4,21 @@
  */
 import {
   commandText,
-  diff,
+  diffNetworkState,
   type NetworkState,
   type ObservedFirewallRules,
   type OverlayFirewallConfig,
-  type Ownership,
+  type OwnershipRules,
   type PacketDrops,
   planFirewallChanges,
 } from '@cluster/linux-net/state'
 import { describeOwnershipConflict } from '../kernel/kernel-reconciler.ts'
-import { acceptedPeers, type LocalNodeFacts, type PeerDecision } from '../peers/evaluate-lease.ts'
+import { acceptedPeers, type LeaseCheckContext, type PeerDecision } from '../peers/evaluate-lease.ts'
 
 export type OverlaySnapshot = {
-  readonly local: LocalNodeFacts
+  readonly local: LeaseCheckContext
   readonly decisions: readonly PeerDecision[]
-  readonly ownership: Ownership
+  readonly ownership: OwnershipRules
   /** The observed kernel state. */
   readonly observed: NetworkState
   readonly filter: { readonly wanted: OverlayFirewallConfig; readonly observed: ObservedFirewallRules }
@@ -40,7 +40,7 @@ export type KernelChangePlan = {
 
 /** The changes that a daemon would make to the kernel now. */
 export function planKernelChanges(overlay: OverlaySnapshot): KernelChangePlan {
-  const { commands, refusals } = diff(desiredKernelState(overlay), overlay.observed, overlay.ownership)
+  const { commands, refusals } = diffNetworkState(desiredKernelState(overlay), overlay.observed, overlay.ownership)
   const notes = overlay.decisions
     .filter((decision) => decision.kind !== 'peer')
     .map(({ lease, reason }) => `${lease.subnetText} of ${lease.publicIpText}: ${reason}`)

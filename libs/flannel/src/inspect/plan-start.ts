@@ -2,7 +2,7 @@
 
 import type { Random } from '@cluster/prelude'
 import { describeSubnet, formatNet4, parseIp4, planAllocation, sameSubnet, unsetIp4 } from '@cluster/subnet'
-import { validateInterface } from '../await-start.ts'
+import { validateExternalInterface } from '../await-start.ts'
 import { createBackend } from '../backends/create-backend.ts'
 import { toLeaseListing } from '../leases/acquire-lease.ts'
 import { findNetworkOverlap } from '../peers/evaluate-lease.ts'
@@ -26,7 +26,7 @@ export async function planDaemonStart(
   signal: AbortSignal,
 ): Promise<KernelChangePlan> {
   const [reading, found] = await Promise.all([readNetworkFromStore(options, signal), options.findExternal(signal)])
-  const external = validateInterface(found)
+  const external = validateExternalInterface(found)
   const unusable = createBackend(requireConfig(reading)).problemWith?.(external)
   if (unusable !== undefined) return { lines: [], notes: [failure(unusable)] }
   const request = requestOf(reading, external.publicIp, options.random)

@@ -2,15 +2,15 @@
 
 import { isJsonObject, type JsonValue } from '@cluster/go-text'
 import { formatIp4, formatNet4, type Net4 } from '@cluster/subnet'
-import { validateInterface } from '../await-start.ts'
+import { validateExternalInterface } from '../await-start.ts'
 import { createBackend } from '../backends/create-backend.ts'
 import { FlannelError } from '../errors.ts'
 import type { ExternalInterface } from '../external.ts'
 import { findStaleVxlanDevices, kernelObjectOwnership } from '../membership.ts'
-import { evaluateLease, extractLocalTopology, type LocalNodeFacts } from '../peers/evaluate-lease.ts'
+import { evaluateLease, extractLocalTopology, type LeaseCheckContext } from '../peers/evaluate-lease.ts'
 import { resolveLeaseConflicts } from '../peers/resolve-conflicts.ts'
-import { previousNetworkCidrs, shouldAdoptRoutes } from '../previous-run.ts'
-import { withDefaults } from '../settings.ts'
+import { previousNetworkCidrs, shouldAdoptUpstreamRoutes } from '../previous-run.ts'
+import { resolveFlannelConfig } from '../settings.ts'
 import type { OverlaySnapshot } from './overlay.ts'
 import {
   findOwnLease,
@@ -27,7 +27,7 @@ import {
  */
 export async function readOverlay(options: ReadOverlayOptions, signal: AbortSignal): Promise<OverlaySnapshot> {
   const [reading, found] = await Promise.all([readNetworkFromStore(options, signal), options.findExternal(signal)])
-  const external = validateInterface(found)
+  const external = validateExternalInterface(found)
   // Report a missing configuration before a missing lease.
   requireConfig(reading)
   const local = findOwnLease(reading, external)
@@ -57,7 +57,7 @@ export async function observeOverlay(
   signal: AbortSignal,
 ): Promise<OverlaySnapshot> {
   const { keyspace, leaseCache, previous } = reading
-  const { masquerade, forward } = withDefaults(given)
+  const { masquerade, forward } = resolveFlannelConfig(given)
   const config = requireConfig(reading)
   const backend = createBackend(config)
   const { network } = config
@@ -68,7 +68,11 @@ export async function observeOverlay(
   const hasOwnAddress = (name: string): boolean =>
     observed.addresses.some(({ device, address }) => device === name && address.startsWith(`${formatIp4(own.ip)}/`))
   const tun = observed.links.find(({ name, kind }) => kind === 'tun' && hasOwnAddress(name))
-  const takesOver = await shouldAdoptRoutes({ kernel, keyspace, previous, network: networkText }, observed, signal)
+  const takesOver = await shouldAdoptUpstreamRoutes(
+    { kernel, keyspace, previous, network: networkText },
+    observed,
+    signal,
+  )
   const tunDevice = backend.udpPort === undefined ? undefined : tun?.name
   const formerDevices = findStaleVxlanDevices(observed, keyspace, backend)
   const ownership = kernelObjectOwnership({ ...basis, formerDevices, takesOver }, external, tunDevice)
@@ -79,7 +83,7 @@ export async function observeOverlay(
   const published = isJsonObject(data) ? data['VtepMAC'] : undefined
   const existing = observed.links.find(({ name, kind }) => name === device && kind === 'vxlan')?.mac
   const mac = typeof published === 'string' ? published.toLowerCase() : existing
-  const local: LocalNodeFacts = { backend, network, ownKey, own, external, device, mac, devices }
+  const local: LeaseCheckContext = { backend, network, ownKey, own, external, device, mac, devices }
   const topology = extractLocalTopology(observed, local, storeAddresses?.() ?? [])
   const evaluated = [...leaseCache.leases.values()].flatMap((lease) => evaluateLease(lease, local, topology) ?? [])
   const decisions = resolveLeaseConflicts(evaluated)

@@ -2,7 +2,7 @@
 
 import { excerpt, isClusterError } from '@cluster/prelude'
 import { formatNet4 } from '@cluster/subnet'
-import { validateInterface } from '../await-start.ts'
+import { validateExternalInterface } from '../await-start.ts'
 import { createBackend } from '../backends/create-backend.ts'
 import type { ExternalInterface } from '../external.ts'
 import { expiresInSeconds } from '../leases/lease-cache.ts'
@@ -55,7 +55,7 @@ type Found = { readonly external?: ExternalInterface; readonly problems: readonl
 /** A missing external interface is reported as a problem in the status, not thrown. */
 async function findLink({ findExternal }: ReadOverlayOptions, signal: AbortSignal): Promise<Found> {
   try {
-    return { external: validateInterface(await findExternal(signal)), problems: [] }
+    return { external: validateExternalInterface(await findExternal(signal)), problems: [] }
   } catch (error) {
     if (!isClusterError(error)) throw error
     return { problems: [error.message] }

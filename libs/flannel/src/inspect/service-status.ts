@@ -4,7 +4,7 @@ import { groupBy } from '@cluster/prelude'
 import { formatNet4 } from '@cluster/subnet'
 import type { Backend } from '../backends/backend.ts'
 import type { ExternalInterface } from '../external.ts'
-import type { JoinResult } from '../join-network.ts'
+import type { JoinNetworkResult } from '../join-network.ts'
 import type { LeaseService } from '../lease-service.ts'
 import { expiresInSeconds, type LeaseCache } from '../leases/lease-cache.ts'
 import type { NetworkWatchCache } from '../leases/network-view.ts'
@@ -16,7 +16,7 @@ type Held = {
   readonly name: string | undefined
   readonly view: NetworkWatchCache
   readonly service: LeaseService | undefined
-  readonly joined: JoinResult | undefined
+  readonly joined: JoinNetworkResult | undefined
   readonly isConfigStale: boolean
   readonly nowMs: number
 }

@@ -6,11 +6,11 @@
 import {
   type CommandFailure,
   commandText,
-  diff,
+  diffNetworkState,
   type NetworkCommand,
   type NetworkState,
-  type Ownership,
   type OwnershipConflict,
+  type OwnershipRules,
   type Route,
 } from '@cluster/linux-net/state'
 import { createTrigger, isClusterError } from '@cluster/prelude'
@@ -19,7 +19,7 @@ import type { OverlayDeps } from '../membership.ts'
 import { filterStateByDiffScope, type IncrementalDiffScope } from './scope.ts'
 
 type KernelReconcilerOptions = OverlayDeps & {
-  readonly ownership: () => Ownership
+  readonly ownership: () => OwnershipRules
   /**
    * The desired state. `scope` limits the diff to what changed since the last call; without it, everything is compared.
    */
@@ -78,13 +78,13 @@ export function createKernelReconciler(options: KernelReconcilerOptions) {
     // With the cached state, compare only the part that the changed leases affect.
     const isFull = known === undefined || scope === undefined
     const plan = isFull
-      ? diff(target, state, ownership())
-      : diff(filterStateByDiffScope(target, scope), filterStateByDiffScope(state, scope), ownership())
+      ? diffNetworkState(target, state, ownership())
+      : diffNetworkState(filterStateByDiffScope(target, scope), filterStateByDiffScope(state, scope), ownership())
     const refused = plan.commands.length === 0 ? [] : await kernel.apply(plan.commands, signal)
     const undoneBefore = undone
     noteFailures(refused, plan.refusals, isFull)
     if (lastDesired !== undefined && known === undefined && plan.commands.length > 0) {
-      tellRepairs(diff(lastDesired, state, ownership()).commands, undoneBefore)
+      tellRepairs(diffNetworkState(lastDesired, state, ownership()).commands, undoneBefore)
     }
     lastDesired = target
     const seconds = (clock.monotonicMs() - startedMs) / 1000

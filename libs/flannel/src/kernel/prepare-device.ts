@@ -3,11 +3,17 @@
  * is kept.
  */
 
-import { diff, emptyState, type Kernel, type NetworkState, type Ownership } from '@cluster/linux-net/state'
+import {
+  diffNetworkState,
+  emptyNetworkState,
+  type Kernel,
+  type NetworkState,
+  type OwnershipRules,
+} from '@cluster/linux-net/state'
 import type { Random } from '@cluster/prelude'
 import { FlannelError } from '../errors.ts'
 import type { ExternalInterface } from '../external.ts'
-import { type JoinedOverlay, kernelObjectOwnership } from '../membership.ts'
+import { type JoinedNetworkContext, kernelObjectOwnership } from '../membership.ts'
 import { describeOwnershipConflict } from './kernel-reconciler.ts'
 
 /** A metric that no real route has, so that the route which `checkNetAdmin` deletes as a test never exists. */
@@ -18,7 +24,7 @@ const unusedMetric = 4_000_000_156
  * @throws FlannelError `flannel/foreign-device`, `flannel/kernel-refused`
  */
 export async function prepareVxlanDevice(
-  membership: JoinedOverlay,
+  membership: JoinedNetworkContext,
   external: ExternalInterface,
   state: NetworkState,
   signal: AbortSignal,
@@ -34,7 +40,7 @@ export async function prepareVxlanDevice(
   // Keep the MAC address across restarts and when the device is recreated, so that peers need no update.
   const existing = there?.kind === 'vxlan' ? there.mac : undefined
   const mac = existing === undefined || isMacClaimed(membership, existing, external) ? randomMac(random) : existing
-  const plan = diff({ ...emptyState, links: [backend.link(external, mac)] }, state, ownership)
+  const plan = diffNetworkState({ ...emptyNetworkState, links: [backend.link(external, mac)] }, state, ownership)
   const foreign = plan.refusals.find(({ kind }) => kind === 'foreign-device')
   if (foreign !== undefined) {
     const [what, why] = describeOwnershipConflict(foreign)
@@ -56,7 +62,7 @@ export async function prepareVxlanDevice(
  * Whether the oldest lease with this MAC address has another public IP, to which peers would then send this machine's
  * traffic. That lease may be this machine's own, from before its address changed.
  */
-function isMacClaimed({ view, backend }: JoinedOverlay, mac: string, { publicIp }: ExternalInterface): boolean {
+function isMacClaimed({ view, backend }: JoinedNetworkContext, mac: string, { publicIp }: ExternalInterface): boolean {
   const claims = [...view.leaseCache.leases.values()].filter(({ attributes }) => {
     const data = backend.read(attributes)
     return data.kind === 'usable' && data.mac === mac
@@ -69,7 +75,7 @@ function isMacClaimed({ view, backend }: JoinedOverlay, mac: string, { publicIp 
  * Checks for CAP_NET_ADMIN by deleting a route that does not exist. Without that capability, the service must not
  * acquire a lease or write a subnet file.
  */
-async function checkNetAdmin(kernel: Kernel, { networks, routeProtocol }: Ownership, signal: AbortSignal) {
+async function checkNetAdmin(kernel: Kernel, { networks, routeProtocol }: OwnershipRules, signal: AbortSignal) {
   const destination = `${networks[0]?.split('/')[0]}/32`
   const route = { destination, protocol: routeProtocol, metric: unusedMetric }
   const [failure] = await kernel.apply([{ kind: 'delete-route', route }], signal)

@@ -17,7 +17,7 @@ import {
   renewalDelayMs,
   unsetIp4,
 } from '@cluster/subnet'
-import type { JoinedOverlay } from '../membership.ts'
+import type { JoinedNetworkContext } from '../membership.ts'
 import { acquireLease, type HeldLease, readMonotonicAndWallTime } from './acquire-lease.ts'
 
 const backoff = { initialMs: 1000, maxMs: 60_000 }
@@ -43,7 +43,7 @@ type Next =
   | { readonly kind: 'write'; readonly why: 'renew' | 'restore' | 'update'; readonly onlyIf: Precondition }
   | { readonly kind: 'taken'; readonly by: string }
 
-export function createLeaseRenewer(options: JoinedOverlay, acquired: HeldLease) {
+export function createLeaseRenewer(options: JoinedNetworkContext, acquired: HeldLease) {
   const { kv, view, clock, random, events } = options
   const trigger = createTrigger(clock)
   let lease = acquired
@@ -195,7 +195,7 @@ export function createLeaseRenewer(options: JoinedOverlay, acquired: HeldLease) 
 
 /** Acquires the subnet of a lease whose key is gone; `undefined` if the signal has aborted. */
 async function reacquireLease(
-  options: JoinedOverlay,
+  options: JoinedNetworkContext,
   lost: HeldLease,
   attributes: LeaseAttributes,
   signal: AbortSignal,
@@ -215,7 +215,7 @@ const hasClockJumped = (clock: Clock, lease: HeldLease): boolean =>
   Math.abs(clock.nowMs() - lease.atWallMs - (clock.monotonicMs() - lease.atMonotonicMs)) > clockDriftMaxMs
 
 /** The monotonic time of the next renewal; infinite for a reservation (a lease without a TTL). */
-function nextRenewalMs({ settings, clock, random, events }: JoinedOverlay, lease: HeldLease): number {
+function nextRenewalMs({ settings, clock, random, events }: JoinedNetworkContext, lease: HeldLease): number {
   if (lease.ttlSeconds === undefined) return Number.POSITIVE_INFINITY
   const nowMs = clock.monotonicMs()
   const endMs = leaseExpiryMs(lease.atMonotonicMs, lease.ttlSeconds)

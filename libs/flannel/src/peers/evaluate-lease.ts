@@ -5,11 +5,11 @@
 
 import type { NetworkState, Route } from '@cluster/linux-net/state'
 import {
-  addressCount4,
   coversWholeNetwork,
   formatIp4,
   formatNet4,
   type Ip4,
+  ip4PrefixSize,
   isUnicastHostAddress,
   type Net4,
   net4Contains,
@@ -57,7 +57,7 @@ export type PeerDecision =
     }
 
 /** The local facts that other machines' leases are checked against. */
-export type LocalNodeFacts = LocalNode & {
+export type LeaseCheckContext = LocalNode & {
   readonly backend: Backend
   /** The key of our own lease. */
   readonly ownKey: string
@@ -88,7 +88,7 @@ export type LocalTopology = {
 /** Extracts the local topology from the kernel state. Store addresses that are not IPv4 are ignored. */
 export function extractLocalTopology(
   state: NetworkState,
-  { network, devices }: Pick<LocalNodeFacts, 'network' | 'devices'>,
+  { network, devices }: Pick<LeaseCheckContext, 'network' | 'devices'>,
   storeAddresses: readonly string[],
 ): LocalTopology {
   const outside: { readonly net: Net4; readonly route: Route }[] = []
@@ -112,7 +112,7 @@ export function extractLocalTopology(
       const ip = parseIp4(address.split('/')[0] ?? '')
       // Skip addresses inside the overlay: `evaluateLease` rejects them anyway, and they change with every container.
       if (net === undefined || ip === undefined || net4Contains(network, ip)) return []
-      return net.length > 30 ? [ip] : [ip, net.ip, toIp4(net.ip + addressCount4(net.length) - 1)]
+      return net.length > 30 ? [ip] : [ip, net.ip, toIp4(net.ip + ip4PrefixSize(net.length) - 1)]
     }),
   )
   const stores = storeAddresses.flatMap((text) => parseIp4(text) ?? [])
@@ -126,7 +126,7 @@ export function extractLocalTopology(
 /** Decides whether a lease becomes a peer; `undefined` for this machine's own lease. */
 export function evaluateLease(
   lease: CachedLease,
-  local: LocalNodeFacts,
+  local: LeaseCheckContext,
   topology: LocalTopology,
 ): PeerDecision | undefined {
   if (lease.key === local.ownKey) return undefined
@@ -182,7 +182,7 @@ const outwardKinds = new Set(['', 'vlan', 'bond', 'team', 'macvlan', 'ipvlan'])
  */
 export function findNetworkOverlap(
   state: NetworkState,
-  { network, external, devices }: Pick<LocalNodeFacts, 'network' | 'external' | 'devices'>,
+  { network, external, devices }: Pick<LeaseCheckContext, 'network' | 'external' | 'devices'>,
   storeAddresses: readonly string[],
 ): ProblemWithHint | undefined {
   const { connected, stores } = extractLocalTopology(state, { network, devices }, storeAddresses)

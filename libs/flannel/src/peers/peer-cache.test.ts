@@ -1,10 +1,10 @@
 import { toRevision } from '@cluster/kv'
-import { emptyState } from '@cluster/linux-net/state'
+import { emptyNetworkState } from '@cluster/linux-net/state'
 import { parseNet4, parseNetworkConfig } from '@cluster/subnet'
 import { beforeEach, expect, it } from 'vitest'
 import { createBackend } from '../backends/create-backend.ts'
 import { createLeaseCache } from '../leases/lease-cache.ts'
-import { extractLocalTopology, type LocalNodeFacts } from './evaluate-lease.ts'
+import { extractLocalTopology, type LeaseCheckContext } from './evaluate-lease.ts'
 import { createPeerCache, type PeerCache } from './peer-cache.ts'
 
 const subnets = '/net/subnets'
@@ -14,10 +14,10 @@ const config = parseNetworkConfig('{"Network":"10.5.0.0/16","Backend":{"Type":"h
 if (network === undefined || own === undefined || !config.ok) throw new Error('the test is wrong')
 const backend = createBackend(config.value.config)
 const external = { device: 'eth0', mtu: 1500, interfaceAddress: '10.78.0.1', publicIp: '10.78.0.1' }
-const local: LocalNodeFacts = { backend, network, own, external, ownKey: '10.5.1.0-24', devices: new Set() }
+const local: LeaseCheckContext = { backend, network, own, external, ownKey: '10.5.1.0-24', devices: new Set() }
 
 /** The machine's own link: whoever is on it can be reached by host-gw. */
-const onLink = { ...emptyState, routes: [{ destination: '10.78.0.0/24', device: 'eth0', protocol: 'kernel' }] }
+const onLink = { ...emptyNetworkState, routes: [{ destination: '10.78.0.0/24', device: 'eth0', protocol: 'kernel' }] }
 
 let told: string[]
 let book: PeerCache

@@ -2,7 +2,7 @@
  * Caches, for each other machine's lease, whether it is accepted as a peer. A lease is checked again only when it
  * changes, or when the local interface, devices or routes do. Each rejection is logged once.
  */
-import { emptyState } from '@cluster/linux-net/state'
+import { emptyNetworkState } from '@cluster/linux-net/state'
 import type { Peer } from '../backends/backend.ts'
 import type { FlannelEvents } from '../events.ts'
 import { addPeerToDiffScope, emptyDiffScope, type IncrementalDiffScope } from '../kernel/scope.ts'
@@ -11,7 +11,7 @@ import {
   acceptedPeers,
   evaluateLease,
   extractLocalTopology,
-  type LocalNodeFacts,
+  type LeaseCheckContext,
   type LocalTopology,
   type PeerDecision,
 } from './evaluate-lease.ts'
@@ -20,10 +20,10 @@ import { resolveLeaseConflicts } from './resolve-conflicts.ts'
 export type PeerCache = ReturnType<typeof createPeerCache>
 
 export function createPeerCache(
-  { network, backend }: Pick<LocalNodeFacts, 'network' | 'backend'>,
+  { network, backend }: Pick<LeaseCheckContext, 'network' | 'backend'>,
   events: Pick<FlannelEvents, 'peers' | 'peerRefused' | 'peerIgnored'>,
 ) {
-  let topology = extractLocalTopology(emptyState, { network, devices: new Set() }, [])
+  let topology = extractLocalTopology(emptyNetworkState, { network, devices: new Set() }, [])
   /** The last evaluation of each lease, by lease key. */
   const evaluated = new Map<string, { readonly lease: CachedLease; readonly decision: PeerDecision | undefined }>()
   const told = new Map<string, string>()
@@ -38,7 +38,7 @@ export function createPeerCache(
   }
 
   /** Validates the new and changed leases, and returns whether any cached result changed. */
-  function evaluateChanges(leases: ReadonlyMap<string, CachedLease>, local: LocalNodeFacts): boolean {
+  function evaluateChanges(leases: ReadonlyMap<string, CachedLease>, local: LeaseCheckContext): boolean {
     let changed = evaluated.size !== leases.size
     for (const [key, lease] of leases) {
       const before = evaluated.get(key)
@@ -95,7 +95,7 @@ export function createPeerCache(
     /** The machines that packets can be sent to; the same list as long as nothing changed. */
     peers: () => peers,
     /** Checks the leases that have changed. */
-    read(leases: ReadonlyMap<string, CachedLease>, local: LocalNodeFacts) {
+    read(leases: ReadonlyMap<string, CachedLease>, local: LeaseCheckContext) {
       if (!evaluateChanges(leases, local)) return
       const all: PeerDecision[] = []
       for (const { decision } of evaluated.values()) if (decision !== undefined) all.push(decision)

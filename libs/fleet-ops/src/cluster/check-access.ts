@@ -1,5 +1,5 @@
 /** Predicts fleetd's authorization decision for a user, like `kubectl auth can-i`. */
-import { decide, type FleetAccess, fleetAccessRules } from '@cluster/auth'
+import { decideAccess, type FleetAccess, fleetAccessRules } from '@cluster/auth'
 import type { FleetAccessRules } from '@cluster/fleet-api/browser'
 import { parseFleetName, withDefaultServiceSuffix } from '@cluster/unit-file'
 import type { OpsContext } from '../context.ts'
@@ -15,7 +15,7 @@ const verbs: Readonly<Record<FleetAccess['action'], readonly string[]>> = {
 export const accessVerbs: readonly string[] = /* @__PURE__ */ (() => Object.values(verbs).flat())()
 
 /** `subject` is the unit or machine that the verb applies to. */
-export type AccessQuestion = { readonly user: string; readonly verb: string; readonly subject?: string | undefined }
+export type AccessCheckRequest = { readonly user: string; readonly verb: string; readonly subject?: string | undefined }
 
 /**
  * Predicts whether fleetd allows the user's action. `rule` is absent if roles are not enforced for this user.
@@ -24,7 +24,7 @@ export type AccessQuestion = { readonly user: string; readonly verb: string; rea
 export async function checkAccess(
   context: OpsContext,
   { isOn, users }: FleetAccessRules,
-  { user, verb, subject }: AccessQuestion,
+  { user, verb, subject }: AccessCheckRequest,
 ): Promise<{ readonly isAllowed: boolean; readonly rule?: string } | undefined> {
   const access = accessOf(verb, subject)
   if (access === undefined) return undefined
@@ -33,7 +33,7 @@ export async function checkAccess(
   if (!isOn && !hasToken && !hasPassword) return { isAllowed: true }
   const isRun = access.action === 'submit' && verb !== 'replace' && (await followsTemplate(context, access.unit))
   const needed: FleetAccess = isRun ? { ...access, action: 'run' } : access
-  const { kind, rule } = decide({ kind: 'user', name: user, roles }, needed, fleetAccessRules)
+  const { kind, rule } = decideAccess({ kind: 'user', name: user, roles }, needed, fleetAccessRules)
   return { isAllowed: kind === 'allow', rule }
 }
 

@@ -58,5 +58,5 @@ const plannedUnit = ({ name, options, targetState, machineId }: FleetUnit, rules
 }
 
 /** Whether a unit runs on every machine that fits. */
-export const isGlobal = (name: string, options: readonly UnitOption[]): boolean =>
+export const isGlobalUnit = (name: string, options: readonly UnitOption[]): boolean =>
   readRequirements(name, options).global

@@ -4,7 +4,7 @@ import type { FleetMachine } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { parseUnitArguments } from '../files/unit-argument.ts'
-import { isGlobal } from './cluster-snapshot.ts'
+import { isGlobalUnit } from './cluster-snapshot.ts'
 import { findMachine } from './find-machine.ts'
 import { machinesById } from './machine-label.ts'
 
@@ -38,7 +38,7 @@ export async function resolveSshTarget(
   const ofUnit = machines.get(unit?.machineId ?? '')
   if (either === undefined) {
     if (unit === undefined) return refuse('Unable to proceed: unit does not exist')
-    if (isGlobal(name, unit.options)) {
+    if (isGlobalUnit(name, unit.options)) {
       return refuse('Unable to proceed: global units unsupported', `${name} runs on every machine: name one of them`)
     }
     return ofUnit === undefined

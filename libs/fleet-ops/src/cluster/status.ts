@@ -13,7 +13,7 @@ import type { OpsContext } from '../context.ts'
 import { groupPlacementReasons } from '../explain/machine-reasons.ts'
 import { pluralize } from '../text.ts'
 import { deriveUnitFailureReason } from '../wait/unit-status.ts'
-import { isGlobal } from './cluster-snapshot.ts'
+import { isGlobalUnit } from './cluster-snapshot.ts'
 import { type MachinesById, machinesById } from './machine-label.ts'
 
 /** The kinds of problems, most urgent first. */
@@ -129,7 +129,7 @@ function classifyUnits(units: readonly FleetUnit[], states: readonly FleetUnitSt
   const wanted = units.filter(({ targetState }) => targetState === 'launched' || targetState === 'loaded')
   // A unit that fits nowhere else stays assigned to its lost machine.
   const unscheduled = wanted.filter(
-    ({ name, options, machineId = '' }) => !machines.has(machineId) && !isGlobal(name, options),
+    ({ name, options, machineId = '' }) => !machines.has(machineId) && !isGlobalUnit(name, options),
   )
   const wantedNames = new Set(wanted.map(({ name }) => name))
   // The agent also reports a failure reason for a unit that is in a restart loop, or that systemd refuses to start.

@@ -50,7 +50,7 @@ export async function readUnitFiles(files: UnitFileReader, units: readonly UnitA
  * Expands quoted patterns such as `units/*.service` to the matching unit files, sorted. An argument that names an
  * existing file, or matches nothing, is kept.
  */
-export async function expandPatterns(args: readonly string[], files: UnitFileReader): Promise<readonly string[]> {
+export async function expandFileGlobs(args: readonly string[], files: UnitFileReader): Promise<readonly string[]> {
   const expanded = await Promise.all(
     args.map(async (arg) => {
       if (!isGlobPattern(arg) || (await files.exists(arg))) return [arg]

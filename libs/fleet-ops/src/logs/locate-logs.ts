@@ -1,6 +1,6 @@
 /** Tracks where units run, so that a reader can follow their logs across machines. */
 
-import { isGlobal } from '../cluster/cluster-snapshot.ts'
+import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import { type MachinesById, machinesById } from '../cluster/machine-label.ts'
 import type { OpsContext } from '../context.ts'
 import { findUnits, machinesWithUnit } from '../units/lookup.ts'
@@ -31,7 +31,7 @@ export async function locateLogs(
       const ids = await machinesWithUnit(fleet, unit, signal)
       const own = ids.filter((id) => machines.has(id)).map((machineId) => ({ unit: unit.name, machineId }))
       // While a unit is being rescheduled, keep reading the old machine, which logs its shutdown.
-      const isBetween = own.length === 0 && !isGlobal(unit.name, unit.options)
+      const isBetween = own.length === 0 && !isGlobalUnit(unit.name, unit.options)
       return isBetween ? before.filter((place) => place.unit === unit.name && machines.has(place.machineId)) : own
     }),
   )

@@ -3,7 +3,7 @@
 import type { FleetClient, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
 import { isClusterError, nearestWords } from '@cluster/prelude'
 import { matchGlob, withDefaultServiceSuffix } from '@cluster/unit-file'
-import { isGlobal } from '../cluster/cluster-snapshot.ts'
+import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import { emptyOnError, type OpsContext } from '../context.ts'
 import {
   isGlobPattern,
@@ -66,7 +66,7 @@ const suggestedMax = 5
  *
  * @param files names of local unit files; if given, they are suggested too, and only startable names are suggested
  */
-export async function didYouMean(
+export async function suggestUnitNames(
   { fleet, signal }: OpsContext,
   unit: Pick<UnitArgument, 'name' | 'typed'>,
   files?: readonly string[],
@@ -165,5 +165,5 @@ export async function machinesWithUnit(
   signal?: AbortSignal,
 ): Promise<readonly string[]> {
   const machines = (await fleet.listStates({ unit: name }, signal)).map((state) => state.machineId)
-  return isGlobal(name, options) ? machines : machines.filter((id) => id === machineId)
+  return isGlobalUnit(name, options) ? machines : machines.filter((id) => id === machineId)
 }

@@ -1,6 +1,6 @@
 /** Rolling restart: one unit at a time, and a global unit one machine at a time. The first failure ends it. */
 import type { FleetUnit } from '@cluster/fleet-api/browser'
-import { isGlobal } from '../cluster/cluster-snapshot.ts'
+import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import type { OpsContext } from '../context.ts'
 import type { OperationEvents, RestartEvent } from '../events.ts'
 import { storedUnitSource, type UnitSource } from '../files/unit-source.ts'
@@ -27,7 +27,7 @@ export async function* restartUnits(
   let hasFailed = false
   for (const [index, stored] of units.entries()) {
     const { name, options, currentState, targetState } = stored
-    const global = isGlobal(name, options)
+    const global = isGlobalUnit(name, options)
     const isRunning = (global ? targetState : currentState) === 'launched'
     if (!isRunning && onlyIfRunning?.has(name) === true) continue
     if (!isRunning && currentState !== 'loaded') {

@@ -5,12 +5,12 @@
 import { catchUnsupportedRoute, type FleetUnit, type FleetUnitState } from '@cluster/fleet-api/browser'
 import { triggeredUnitName } from '@cluster/unit-file'
 import { match } from 'ts-pattern'
-import { isGlobal } from '../cluster/cluster-snapshot.ts'
+import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import { isAborted, type OpsContext } from '../context.ts'
 import type { OperationEvents, StopEvent } from '../events.ts'
-import { createThrottledExplainer, isUnschedulable, pollUnits, type UnitPollResult } from '../wait/poll-units.ts'
+import { createThrottledPlacementQuery, isUnschedulable, pollUnits, type UnitPollResult } from '../wait/poll-units.ts'
 import { type AwaitedStopRequest, checkStopOutcome } from '../wait/stop-outcome.ts'
-import { isActive, type UnitStatus } from '../wait/unit-status.ts'
+import { isActiveOrChanging, type UnitStatus } from '../wait/unit-status.ts'
 
 export type StopOptions = {
   /** `stop` keeps the unit loaded on its machine; `unload` removes it from the machine. */
@@ -65,8 +65,8 @@ function planStop(
 ): StopStep {
   if (targetState !== targetStateOf[verb] && targetState !== 'inactive') return 'retarget'
   // Ignore states without an agent report: they come from the original fleetd, which publishes them late.
-  const isRunning = states.some((state) => state.report !== undefined && isActive(state))
-  return match({ verb, targetState, isRunning, isGlobal: isGlobal(name, options) })
+  const isRunning = states.some((state) => state.report !== undefined && isActiveOrChanging(state))
+  return match({ verb, targetState, isRunning, isGlobal: isGlobalUnit(name, options) })
     .returnType<StopStep>()
     .with({ verb: 'stop', targetState: 'loaded', isRunning: true }, () => 'order')
     .with({ isRunning: true }, () => 'wait')
@@ -83,7 +83,7 @@ async function* requestStop(
   const { name: unit, options } = stored
   const targetState = targetStateOf[verb]
   const before = states.filter(({ name }) => name === unit)
-  const stopping: StoppingUnit = { name: unit, isGlobal: isGlobal(unit, options), before, targetState }
+  const stopping: StoppingUnit = { name: unit, isGlobal: isGlobalUnit(unit, options), before, targetState }
   const isOptional = onlyIfRunning?.has(unit) === true
   switch (planStop(stored, before, verb)) {
     case 'refuse':
@@ -125,7 +125,7 @@ async function* waitForStop(
   const ends = new Map<string, 'stopped' | 'failed' | 'lost' | 'unknown'>()
   const checkerOf = (expected: StoppingUnit) => {
     const unit = expected.name
-    const why = createThrottledExplainer(context, unit, firstStateMs)
+    const why = createThrottledPlacementQuery(context, unit, firstStateMs)
     return async (status: UnitStatus, elapsedMs: number): Promise<UnitPollResult<StopEvent>> => {
       const { currentState, machineId } = status.unit ?? {}
       const outcome = checkStopOutcome(expected, status, elapsedMs)

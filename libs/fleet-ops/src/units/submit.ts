@@ -3,10 +3,10 @@
 import type { FleetUnit, FleetUnitState, PutUnitResult } from '@cluster/fleet-api/browser'
 import type { TargetState } from '@cluster/scheduler'
 import { checkUnit, hashOptions, renderOptions, type UnitOption } from '@cluster/unit-file'
-import { isGlobal } from '../cluster/cluster-snapshot.ts'
+import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import type { OpsContext } from '../context.ts'
 import type { SubmitEvent } from '../events.ts'
-import { expandPatterns, readUnitFiles, type UnitFileReader } from '../files/read-unit-files.ts'
+import { expandFileGlobs, readUnitFiles, type UnitFileReader } from '../files/read-unit-files.ts'
 import { isGlobPattern, parseUnitArguments, type UnitArgument, type UnitFiles } from '../files/unit-argument.ts'
 import { chooseUnitSource } from '../files/unit-source.ts'
 import type { StartingUnit } from '../wait/wait-for-start.ts'
@@ -72,7 +72,7 @@ export async function* submitUnits(
 
 /** A pattern matches files first. For load and start, a pattern that matches no file matches stored units. */
 async function expandArguments(context: OpsContext, { verb, args, files }: SubmitOptions): Promise<readonly string[]> {
-  const expanded = await expandPatterns(args, files)
+  const expanded = await expandFileGlobs(args, files)
   if (verb === 'submit' || !expanded.some(isGlobPattern)) return expanded
   const names = await Promise.all(
     expanded.map(async (arg) => {
@@ -114,7 +114,7 @@ async function* send(
   const describe = (name: string, options: readonly UnitOption[]): StartingUnit => ({
     name,
     options,
-    isGlobal: isGlobal(name, options),
+    isGlobal: isGlobalUnit(name, options),
     source: chooseUnitSource({ name, options }, units.find((unit) => unit.name === name) ?? { path: name }, files),
     statesBefore: states.filter((state) => state.name === name),
   })

@@ -4,12 +4,12 @@ import { hasFleetUnitType } from '@cluster/unit-file'
 import type { OpsContext } from '../context.ts'
 import { quadletSuffix } from '../files/quadlet-types.ts'
 import { siblingPath } from '../files/unit-argument.ts'
-import { didYouMean } from './lookup.ts'
+import { suggestUnitNames } from './lookup.ts'
 import type { SubmissionError } from './submission.ts'
 import type { SubmitOptions } from './submit.ts'
 
 /** One line: how to name the folder that the argument names, or similar unit names. `undefined` if there is neither. */
-export async function suggestArgument(
+export async function suggestArgumentFix(
   context: OpsContext,
   error: SubmissionError,
   { verb, files }: Pick<SubmitOptions, 'verb' | 'files'>,
@@ -23,5 +23,5 @@ export async function suggestArgument(
   if (inside.some(hasFleetUnitType)) return `${folder} is a folder; for its units: fleetctl ${verb} ${folder}/*`
   const siblings = (await files.glob(siblingPath(argument.path, '*'))).filter(hasFleetUnitType)
   const names = siblings.map((file) => file.slice(file.lastIndexOf('/') + 1))
-  return await didYouMean(context, argument, names)
+  return await suggestUnitNames(context, argument, names)
 }

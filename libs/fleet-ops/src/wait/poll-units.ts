@@ -10,16 +10,16 @@ import type { UnitStatus } from './unit-status.ts'
 export type WaitGoal = 'loaded' | 'started' | 'stopped' | 'gone' | 'adopted' | 'condition'
 
 /** Progress of a wait, yielded before each pause. */
-export type WaitingEvent = {
+export type WaitProgressEvent = {
   readonly kind: 'waiting'
   readonly goal: WaitGoal
   /** Whether this is the first event of this wait. */
   readonly isFirst: boolean
   /** The units that have no result yet, with their latest status. */
-  readonly pending: readonly PendingUnit[]
+  readonly pending: readonly AwaitedUnit[]
 }
 
-export type PendingUnit = { readonly name: string; readonly status: UnitStatus }
+export type AwaitedUnit = { readonly name: string; readonly status: UnitStatus }
 
 export type PollUnitsOptions<Event> = {
   readonly names: readonly string[]
@@ -49,11 +49,11 @@ const singleRequestsMax = 4
 export async function* pollUnits<Event = never>(
   context: OpsContext,
   { names, goal, check, timeoutMs }: PollUnitsOptions<Event>,
-): AsyncGenerator<Event | WaitingEvent, readonly PendingUnit[]> {
+): AsyncGenerator<Event | WaitProgressEvent, readonly AwaitedUnit[]> {
   const latest = new Map<string, UnitStatus>(names.map((name) => [name, { states: [] }]))
-  const pending = (): readonly PendingUnit[] => [...latest].map(([name, status]) => ({ name, status }))
+  const pending = (): readonly AwaitedUnit[] => [...latest].map(([name, status]) => ({ name, status }))
   if (names.length === 0) return []
-  yield* poll<Event | WaitingEvent>(context, {
+  yield* poll<Event | WaitProgressEvent>(context, {
     async *attempt(readElapsedMs) {
       const found = await readStatuses(context, [...latest.keys()])
       const elapsedMs = readElapsedMs()
@@ -74,7 +74,7 @@ export async function* pollUnits<Event = never>(
   return pending()
 }
 
-async function readStatuses({ fleet, signal }: OpsContext, names: readonly string[]): Promise<readonly PendingUnit[]> {
+async function readStatuses({ fleet, signal }: OpsContext, names: readonly string[]): Promise<readonly AwaitedUnit[]> {
   if (names.length > singleRequestsMax) {
     const [units, states] = await Promise.all([fleet.listUnits(signal), fleet.listStates({}, signal)])
     return names.map((name) => ({
@@ -98,7 +98,7 @@ const whyBackoff = { initialMs: 400, maxMs: 2000 }
  * @param firstMs time of the first request; the engine needs a moment to place a new unit
  * @returns a function of the elapsed time, which returns `undefined` unless a new request is due
  */
-export function createThrottledExplainer(
+export function createThrottledPlacementQuery(
   { fleet, signal }: OpsContext,
   unit: string,
   firstMs: number,

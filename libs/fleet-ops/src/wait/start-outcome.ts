@@ -4,7 +4,7 @@
  */
 import { type FleetUnitState, hasAgentAcceptedOrder, type UnitFailureReason } from '@cluster/fleet-api/browser'
 import type { UnitOption } from '@cluster/unit-file'
-import { isSameState, isUnitRunning, staleStateGraceMs } from './unit-status.ts'
+import { isUnitRunning, isUnitStateUnchanged, staleStateGraceMs } from './unit-status.ts'
 
 export type StartOutcome =
   /** The unit is active: a service runs, a socket listens, a timer waits. After a load: systemd has loaded it. */
@@ -49,7 +49,7 @@ export function createStartOutcomeChecker(expected: AwaitedStartRequest): StartO
     if (expectedHash !== undefined && state.hash !== expectedHash) return undefined
     if (targetState === 'loaded') {
       if (loadState === 'loaded') return { kind: 'up' }
-      return elapsedMs < staleStateGraceMs && isSameState(before, state) ? undefined : { kind: 'failed' }
+      return elapsedMs < staleStateGraceMs && isUnitStateUnchanged(before, state) ? undefined : { kind: 'failed' }
     }
     // An agent never acknowledges a start command for a unit that it cannot load, so fail instead of waiting for ever.
     if (order !== undefined && !hasAgentAcceptedOrder(report, order))

@@ -1,6 +1,12 @@
 /** The outcome of a stop or unload, from the published states. Source: docs/rules/fleet.md §10.3, trap 23. Pure. */
 import { type FleetUnitState, hasAgentAcceptedOrder, type UnitFailureReason } from '@cluster/fleet-api/browser'
-import { hasReachedState, isActive, isSameState, staleStateGraceMs, type UnitStatus } from './unit-status.ts'
+import {
+  hasReachedState,
+  isActiveOrChanging,
+  isUnitStateUnchanged,
+  staleStateGraceMs,
+  type UnitStatus,
+} from './unit-status.ts'
 
 export type StopOutcome =
   | { readonly kind: 'stopped' }
@@ -34,11 +40,11 @@ export function checkStopOutcome(
     const own = before.find(({ machineId }) => machineId === state.machineId)
     const isFromBefore =
       order === undefined
-        ? elapsedMs < staleStateGraceMs && isSameState(own, state)
+        ? elapsedMs < staleStateGraceMs && isUnitStateUnchanged(own, state)
         : !hasAgentAcceptedOrder(state.report, order)
     // A socket with a waiting client may have restarted the unit between two polls.
     const isAgain = own !== undefined && own.report?.invocation !== state.report?.invocation
-    return isAgain && isActive(state) && hasDoneStop(state)
+    return isAgain && isActiveOrChanging(state) && hasDoneStop(state)
       ? { state: { ...state, report: { ...state.report, reason: startedAgain } }, end: 'failed' as const }
       : { state, end: endOfStop(state, isFromBefore) }
   })
@@ -67,7 +73,7 @@ const hasDoneStop = ({ report }: FleetUnitState): boolean =>
  */
 function endOfStop(state: FleetUnitState, isFromBefore: boolean): 'stopped' | 'failed' | undefined {
   const { report } = state
-  if (report === undefined || !isActive(state)) return 'stopped'
+  if (report === undefined || !isActiveOrChanging(state)) return 'stopped'
   const { job } = report
   if (isFromBefore || job?.result === 'running' || hasDoneStop(state)) return undefined
   // If the last systemd job is not a stop, the agent has yet to act, and any failure predates the request.

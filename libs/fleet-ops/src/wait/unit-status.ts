@@ -13,7 +13,7 @@ export const primaryUnitState = ({ unit, states }: UnitStatus): FleetUnitState |
   states.find(({ machineId }) => machineId === unit?.machineId) ?? states[0]
 
 /** Whether the unit is running, starting or stopping. */
-export const isActive = ({ activeState }: Pick<FleetUnitState, 'activeState'>): boolean =>
+export const isActiveOrChanging = ({ activeState }: Pick<FleetUnitState, 'activeState'>): boolean =>
   activeState !== 'inactive' && activeState !== 'failed'
 
 /** Whether the unit has finished starting and is running. */
@@ -44,7 +44,10 @@ export function hasReachedState(state: string, { unit, states }: UnitStatus, has
 export const staleStateGraceMs = 2000
 
 /** Whether a unit's active state, systemd invocation ID, last job and failure reason are the same as before. */
-export const isSameState = (before: FleetUnitState | undefined, { activeState, report }: FleetUnitState): boolean =>
+export const isUnitStateUnchanged = (
+  before: FleetUnitState | undefined,
+  { activeState, report }: FleetUnitState,
+): boolean =>
   before?.activeState === activeState &&
   before.report?.invocation === report?.invocation &&
   before.report?.job?.kind === report?.job?.kind &&

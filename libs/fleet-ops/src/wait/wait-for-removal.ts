@@ -1,10 +1,10 @@
 /** Waits until no machine has a destroyed unit any more (docs/rules/fleet.md trap 24). */
 import type { FleetUnitState } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
-import { pollUnits, type WaitingEvent } from './poll-units.ts'
+import { pollUnits, type WaitProgressEvent } from './poll-units.ts'
 import { checkStopOutcome } from './stop-outcome.ts'
 
-export type RemovalOptions = {
+export type RemovalWaitOptions = {
   /** The states of the units before they were destroyed. */
   readonly statesBefore: readonly FleetUnitState[]
   /** Absent: no limit while a machine is stopping the unit. */
@@ -18,8 +18,8 @@ const idleMsMax = 20_000
 export async function* waitForRemoval(
   context: OpsContext,
   names: readonly string[],
-  { statesBefore, timeoutMs = Infinity }: RemovalOptions,
-): AsyncGenerator<WaitingEvent, readonly { readonly name: string; readonly states: readonly FleetUnitState[] }[]> {
+  { statesBefore, timeoutMs = Infinity }: RemovalWaitOptions,
+): AsyncGenerator<WaitProgressEvent, readonly { readonly name: string; readonly states: readonly FleetUnitState[] }[]> {
   const leftovers = new Map<string, readonly FleetUnitState[]>()
   yield* pollUnits(context, {
     names,

@@ -8,9 +8,9 @@ import type { MachineStartResult, OperationEvents, StartEvent } from '../events.
 import { explainStoredUnit } from '../explain/why.ts'
 import type { UnitSource } from '../files/unit-source.ts'
 import {
-  createThrottledExplainer,
+  type AwaitedUnit,
+  createThrottledPlacementQuery,
   isUnschedulable,
-  type PendingUnit,
   pollUnits,
   type UnitPollResult,
 } from './poll-units.ts'
@@ -73,7 +73,7 @@ export async function* waitForStart(
 }
 
 /** For a global unit, keeps only the states of machines that are still awaited, so that messages cite one of those. */
-function withLateMachines({ name, status }: PendingUnit, units: readonly StartingUnit[]): PendingUnit {
+function withLateMachines({ name, status }: AwaitedUnit, units: readonly StartingUnit[]): AwaitedUnit {
   const { isGlobal = false, onlyOn } = units.find((unit) => unit.name === name) ?? {}
   const states = status.states.filter(({ machineId, report }) =>
     onlyOn === undefined ? report?.start?.status !== 'succeeded' : machineId === onlyOn,
@@ -94,7 +94,7 @@ const placementMs = 200
 function checkScheduled(context: OpsContext, unit: StartingUnit, options: CheckOptions): Checker {
   const { name, source, order } = unit
   const { targetState } = options
-  const why = createThrottledExplainer(context, name, placementMs)
+  const why = createThrottledPlacementQuery(context, name, placementMs)
   let hasTarget = false
   let reachedMs: number | undefined
   let current: { readonly machineId: string; readonly check: StartOutcomeChecker } | undefined
@@ -135,7 +135,7 @@ function checkScheduled(context: OpsContext, unit: StartingUnit, options: CheckO
 
 function checkGlobal(context: OpsContext, unit: StartingUnit, options: CheckOptions): Checker {
   const { name, source, onlyOn } = unit
-  const why = createThrottledExplainer(context, name, 0)
+  const why = createThrottledPlacementQuery(context, name, 0)
   const checkers = new Map<string, StartOutcomeChecker>()
   const results = new Map<string, MachineStartResult>()
   let explanation: PlacementExplanation | undefined

@@ -27,7 +27,7 @@ import {
 } from './managed-units.ts'
 import { markFencedUnits, observeUnits, pendingUnitCommands } from './observe.ts'
 import type { RegistrationStatus } from './registration.ts'
-import { type AgentRoundPlan, awaitingMachineOfReason, planAgentRound } from './round-plan.ts'
+import { type AgentRoundPlan, machineOfWaitReasonKind, planAgentRound } from './round-plan.ts'
 import { createStepRunner, type StepRunnerOptions } from './step-runner.ts'
 import { currentUnitsFromSystemd, targetUnitsForMachine } from './target.ts'
 
@@ -129,7 +129,7 @@ export function createAgent(options: AgentOptions) {
     if (updateHolds(plan)) onActed()
     if (signal.aborted) return Number.POSITIVE_INFINITY
     const retryInMs = await runSteps(plan.steps, view, new Map(wanted.map((unit) => [unit.name, unit])))
-    const isAwaitingFollower = [...plan.held.values()].some(({ kind }) => kind === awaitingMachineOfReason)
+    const isAwaitingFollower = [...plan.held.values()].some(({ kind }) => kind === machineOfWaitReasonKind)
     return isAwaitingFollower ? Math.min(retryInMs, unitBatchArrivalWindowMs / 2) : retryInMs
   }
   const round = async (signal: AbortSignal): Promise<number> => Math.min(intervalMs, await reconcile(signal))

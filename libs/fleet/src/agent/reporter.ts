@@ -1,7 +1,7 @@
 /** Works out the state to publish for each unit: systemd's states, the diagnosis, the log tail and the start result. */
 
 import type { AgentUnitReport, UnitFailureReason, UnitStartResult } from '@cluster/fleet-api'
-import { diagnose, type UnitRuntimeState, withContainerError } from '@cluster/unit-manager'
+import { diagnose, explainContainerError, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { UnitCompletionRecord, UnitState } from '../registry/codec.ts'
 import { type MachineAndBootId, nextCompletionRecord } from './ended-runs.ts'
@@ -40,7 +40,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
     if (invocationId === undefined || !hasLogTail) return { reason }
     const log = logTails.of(unit, invocationId, `${runtime.hash} ${order}`)
     if (log === undefined) return undefined
-    return { reason: log.length === 0 ? reason : { ...withContainerError(unit, text, reason, log), log } }
+    return { reason: log.length === 0 ? reason : { ...explainContainerError(unit, text, reason, log), log } }
   }
 
   /** The state to publish for a unit. As in fleet, there is none while its file cannot be read. */

@@ -42,7 +42,7 @@ export type AgentRoundInput = {
 }
 
 /** The `UnitFailureReason.kind` of a start that waits for a dependency that `MachineOf=` will soon schedule here. */
-export const awaitingMachineOfReason = 'comes-along'
+export const machineOfWaitReasonKind = 'comes-along'
 
 /** Returns this round's steps, and the unit starts that are postponed. `runUnitSteps` sorts the steps into phases. */
 export function planAgentRound(input: AgentRoundInput): AgentRoundPlan {
@@ -62,7 +62,7 @@ export function planAgentRound(input: AgentRoundInput): AgentRoundPlan {
       if (late !== undefined && machine !== undefined) held.set(unit, stillElsewhere(unit, late, machine))
       else if (next !== undefined && input.mayWait(unit)) {
         const text = `waits a moment for ${next}, which it starts and which follows it here`
-        held.set(unit, { kind: awaitingMachineOfReason, text })
+        held.set(unit, { kind: machineOfWaitReasonKind, text })
       }
     }
   }

@@ -2,14 +2,14 @@
 
 import {
   type AgentUnitState,
-  type CurrentUnit,
+  type CurrentAgentUnit,
+  computeTargetUnits,
   type MachineTargetUnits,
   type Policy,
-  targetUnits,
 } from '@cluster/scheduler'
 import type { UnitRuntimeState } from '@cluster/unit-manager'
 import type { LocalMachineIdentity } from '../controller.ts'
-import { type ClusterView, overlayMetadata, type RegistryUnit } from '../registry/cluster-view.ts'
+import { type ClusterView, mergeMetadata, type RegistryUnit } from '../registry/cluster-view.ts'
 import type { Checkpoint } from './checkpoint.ts'
 import { wasTriggerStartRefused } from './unit-dependencies.ts'
 import { type ManagedUnit, type UnitLifecycle, unitFileHashAtLaunch, unitFileHashOnDisk } from './unit-fsm.ts'
@@ -27,10 +27,10 @@ export function targetUnitsForMachine(
   { id, metadata }: LocalMachineIdentity,
   policy: Policy,
 ): MachineTargetUnits {
-  const effective = overlayMetadata(metadata, view.dynamicMetadata.get(id))
+  const effective = mergeMetadata(metadata, view.dynamicMetadata.get(id))
   const units = [...view.units.values()].filter((unit) => isScheduledHereOrGlobal(unit, id))
   const own = { id, metadata: effective, isRegistered: view.machines.has(id) }
-  return targetUnits({ machines: [], units }, own, policy)
+  return computeTargetUnits({ machines: [], units }, own, policy)
 }
 
 /**
@@ -62,7 +62,7 @@ export function lifecycleOfAdoptedUnit(
 export function currentUnitsFromSystemd(
   runtimes: ReadonlyMap<string, UnitRuntimeState>,
   managedUnit: (unit: string) => ManagedUnit,
-): readonly CurrentUnit[] {
+): readonly CurrentAgentUnit[] {
   return [...runtimes].map(([name, runtime]) => {
     const unit = managedUnit(name)
     const state = agentStates[unit.lifecycle.kind]

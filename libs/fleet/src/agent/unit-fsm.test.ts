@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { createManagedUnits } from './managed-units.ts'
-import { type AgentStep, awaitingMachineOfReason } from './round-plan.ts'
+import { type AgentStep, machineOfWaitReasonKind } from './round-plan.ts'
 import { initialManagedUnit, type ManagedUnit, nextUnitState, type UnitEvent } from './unit-fsm.ts'
 
 const after = (...events: readonly UnitEvent[]): ManagedUnit => events.reduce(nextUnitState, initialManagedUnit)
@@ -84,8 +84,8 @@ it('a hold ends the back-off, and the wait for a follower counts from its first 
     loaded,
     failed({}),
     held('at-most-one', 1),
-    held(awaitingMachineOfReason, 2),
-    held(awaitingMachineOfReason, 3),
+    held(machineOfWaitReasonKind, 2),
+    held(machineOfWaitReasonKind, 3),
   )
   expect(unit).toMatchObject({ activity: { kind: 'held', followerWaitSinceMs: 2 }, backOff: undefined })
   expect(nextUnitState(unit, { type: 'released' }).activity).toEqual({ kind: 'idle' })
@@ -115,7 +115,7 @@ it('whatever happened to a unit, it is forgotten once it is destroyed and unload
       jobEnded,
       refused(0),
       observed({ runtime: { invocationId: 'i1' } }),
-      held(awaitingMachineOfReason, 0),
+      held(machineOfWaitReasonKind, 0),
     ],
     ...[failed({}), failed({ kind: 'load' }), failed({ kind: 'stop', order: '3' })],
     { type: 'interrupted' },

@@ -13,7 +13,7 @@ import type { AgentUnitReport, UnitFailureReason } from '@cluster/fleet-api'
 import type { UnitRuntimeState } from '@cluster/unit-manager'
 import { match, P } from 'ts-pattern'
 import { type BackOff, backOffAfterFailure } from './back-off.ts'
-import { type AgentStep, awaitingMachineOfReason, isStartOrRestart, type PendingUnitCommand } from './round-plan.ts'
+import { type AgentStep, isStartOrRestart, machineOfWaitReasonKind, type PendingUnitCommand } from './round-plan.ts'
 
 /** How far the agent has brought the unit. `hash` is the hash of the file on disk, as last read or written. */
 export type UnitLifecycle =
@@ -145,7 +145,7 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
     .with({ type: 'order-due' }, ({ order }) => ({ ...unit, dueOrder: order }))
     .with({ type: 'held' }, ({ reason, nowMs }) => {
       const sinceMs = unit.activity.kind === 'held' ? unit.activity.followerWaitSinceMs : undefined
-      const followerWaitSinceMs = sinceMs ?? (reason.kind === awaitingMachineOfReason ? nowMs : undefined)
+      const followerWaitSinceMs = sinceMs ?? (reason.kind === machineOfWaitReasonKind ? nowMs : undefined)
       // Waiting for another unit is not a failure of this one, so the back-off ends.
       return { ...unit, activity: { kind: 'held', reason, followerWaitSinceMs }, backOff: undefined }
     })

@@ -1,5 +1,5 @@
 /** Go's rules for the fields of a JSON body, applied before a schema decodes it. Source: docs/rules/fleet.md §8. */
-import { foldGoName } from '@cluster/go-text'
+import { foldGoFieldName } from '@cluster/go-text'
 
 /** The properties of valibot's `object`, `optional` and `array` schemas that lead to nested fields. */
 type SchemaShape = {
@@ -18,10 +18,10 @@ export function normalizeFieldCase({ entries, wrapped, item }: SchemaShape, json
   if (wrapped !== undefined) return normalizeFieldCase(wrapped, json)
   if (Array.isArray(json)) return item === undefined ? json : json.map((one) => normalizeFieldCase(item, one))
   if (entries === undefined || typeof json !== 'object' || json === null) return json
-  const given = new Map(Object.entries(json).map(([key, value]) => [foldGoName(key), value]))
+  const given = new Map(Object.entries(json).map(([key, value]) => [foldGoFieldName(key), value]))
   return Object.fromEntries(
     Object.entries(entries).flatMap(([name, schema]) => {
-      const value: unknown = given.get(foldGoName(name))
+      const value: unknown = given.get(foldGoFieldName(name))
       return value === undefined || value === null ? [] : [[name, normalizeFieldCase(schema, value)]]
     }),
   )

@@ -17,7 +17,7 @@ import { watchCluster } from './watch.ts'
 import { whatIf } from './what-if.ts'
 import { explainPlacement } from './why.ts'
 
-export const handlers: { readonly [Name in RouteName]: RouteHandler<Name> } = {
+export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> } = {
   discovery: getDiscoveryDocument,
   listMachines,
   changeMetadata: patchMachines,

@@ -8,12 +8,12 @@ import { err, ok, type Result } from '@cluster/prelude'
 import type { RegistryMachine } from '../registry/cluster-view.ts'
 import { isJsonObject } from '../registry/stored-value.ts'
 import type { RouteHandler } from './context.ts'
-import { pagedReply, sortedValues } from './pages.ts'
+import { pagedReply, valuesByKeyOrder } from './pages.ts'
 import { caseInsensitiveField, goUnmarshalErrorMessage, parseFirstJsonValue, readStringFields } from './read-json.ts'
 import { customReply, type ErrorReply, errorReply, jsonContentType } from './reply.ts'
 
 export const listMachines: RouteHandler<'listMachines'> = (context, call) =>
-  pagedReply(context, call, ({ machines }) => sortedValues(machines), toFleetMachine)
+  pagedReply(context, call, ({ machines }) => valuesByKeyOrder(machines), toFleetMachine)
 
 export function toFleetMachine({ id, effectiveMetadata, publicIp, hostName, cordon }: RegistryMachine): FleetMachine {
   const state = cordon && (cordon.drain ? 'draining' : 'cordoned')

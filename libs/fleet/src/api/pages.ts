@@ -54,5 +54,5 @@ function pageOf<Item>(items: readonly Item[], page: number, limit: number) {
 }
 
 /** The values of a map in the order of their keys. */
-export const sortedValues = <Value>(map: ReadonlyMap<string, Value>): readonly Value[] =>
+export const valuesByKeyOrder = <Value>(map: ReadonlyMap<string, Value>): readonly Value[] =>
   [...map].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, value]) => value)

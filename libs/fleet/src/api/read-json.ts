@@ -3,7 +3,7 @@
  * are case-insensitive, and errors have the same text. Source: docs/rules/fleet.md §8.
  */
 
-import { foldGoName, goJsonToJsValue, parseFirstGoJson } from '@cluster/go-text'
+import { foldGoFieldName, goJsonToJsValue, parseFirstGoJson } from '@cluster/go-text'
 import { byteStringOf, decodeUtf8ByteString, err, ok, type Result } from '@cluster/prelude'
 
 export type JsonSyntaxError = { readonly message: string }
@@ -25,8 +25,8 @@ export function goUnmarshalErrorMessage(value: unknown, target: string): string 
 
 /** Looks up a field as Go does: case-insensitive, the last match wins, and `null` counts as absent. */
 export function caseInsensitiveField(object: object, name: string): unknown {
-  const wanted = foldGoName(name)
-  const found = Object.entries(object).findLast(([key]) => foldGoName(key) === wanted)?.[1]
+  const wanted = foldGoFieldName(name)
+  const found = Object.entries(object).findLast(([key]) => foldGoFieldName(key) === wanted)?.[1]
   return found === null ? undefined : found
 }
 

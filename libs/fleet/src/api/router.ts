@@ -3,7 +3,7 @@
  * handler and encodes the reply. Redirects and the texts of 405 are those of the original: docs/rules/fleet.md §8.
  */
 
-import { decide, type FleetAccess, fleetAccessRules } from '@cluster/auth'
+import { decideAccess, type FleetAccess, fleetAccessRules } from '@cluster/auth'
 import { decodeWire, encodeWarningHeader, type Route, type RoutePermission, routes } from '@cluster/fleet-api/internal'
 import { cleanGoPath, renderGoRedirect } from '@cluster/go-text'
 import {
@@ -26,7 +26,7 @@ import {
 } from './access.ts'
 import type { AccessCheck, ApiContext, RouteRequest } from './context.ts'
 import { normalizeFieldCase } from './fold-fields.ts'
-import { handlers } from './handlers.ts'
+import { routeHandlers } from './handlers.ts'
 import { parseFirstJsonValue } from './read-json.ts'
 import { encodeRouteResponse, errorReply, errorResponse } from './reply.ts'
 
@@ -58,7 +58,7 @@ const table = Object.entries<Route>(routes).map(
     route,
     pattern: new RegExp(`^${route.path.replace('{name}', '([^/]+)')}$`),
     // The casts are safe: `handlers` has the keys of `routes`, and each handler gets its own route's input.
-    handler: handlers[name as keyof typeof handlers] as Entry['handler'],
+    handler: routeHandlers[name as keyof typeof routeHandlers] as Entry['handler'],
   }),
 )
 
@@ -104,11 +104,14 @@ async function authorizeAndHandle(options: ApiOptions, request: HttpRequest, ent
   const caller = await authenticate(options, request)
   let rule = ''
   const guard: AccessCheck = (access) => {
-    const decision = decide(caller, access, fleetAccessRules)
+    const decision = decideAccess(caller, access, fleetAccessRules)
     rule = decision.rule
     if (decision.kind === 'deny') return denialReply(caller, access, rule)
     // On an agent-only machine, refuse early what its certificate may not write: the store might refuse it halfway.
-    if (options.agent === undefined || decide(agentPrincipal(options.agent), access, fleetAccessRules).kind === 'allow')
+    if (
+      options.agent === undefined ||
+      decideAccess(agentPrincipal(options.agent), access, fleetAccessRules).kind === 'allow'
+    )
       return
     rule = agentOnlyDenialMessage
     return errorReply(403, agentOnlyDenialMessage)

@@ -11,7 +11,7 @@ import {
 } from '../registry/cluster-view.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { AccessCheck, RouteHandler } from './context.ts'
-import { pagedReply, sortedValues } from './pages.ts'
+import { pagedReply, valuesByKeyOrder } from './pages.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
 export const unitNotFoundReply = (): ErrorReply => errorReply(404, 'unit does not exist')
@@ -47,7 +47,7 @@ const placeOf = (machineId: string, cameFrom: string | undefined): Pick<FleetUni
 
 export const listUnits: RouteHandler<'listUnits'> = (context, call) => {
   const convert = (unit: RegistryUnit, view: ClusterView) => toFleetUnit(view, unit, 'list', call.request.query)
-  return pagedReply(context, call, ({ units }) => sortedValues(units), convert)
+  return pagedReply(context, call, ({ units }) => valuesByKeyOrder(units), convert)
 }
 
 /** Reads one unit's keys from the registry. An overlong name is not looked up, because the store may refuse its key. */

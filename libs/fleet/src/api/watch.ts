@@ -3,7 +3,7 @@
  * resumes with `Last-Event-ID` gets the changes since then, or `reset` and a full snapshot if the ID is too old.
  */
 
-import { decide, fleetAccessRules } from '@cluster/auth'
+import { decideAccess, fleetAccessRules } from '@cluster/auth'
 import { renderServerSentEvent, type ServerEvent } from '@cluster/fleet-api/internal'
 import { getHeader } from '@cluster/http/portable'
 import { yieldToEventLoop } from '@cluster/prelude/system'
@@ -34,7 +34,7 @@ export const watchCluster: RouteHandler<'watch'> = (context, { input, request, s
     authorizedAtMs = nowMs()
     // If the store is unreachable, keep the stream open: no new events can leak meanwhile.
     const caller = await authenticate(context, request).catch(() => undefined)
-    return caller === undefined || decide(caller, { action: 'read' }, fleetAccessRules).kind === 'allow'
+    return caller === undefined || decideAccess(caller, { action: 'read' }, fleetAccessRules).kind === 'allow'
   }
   const stream = events(feed, after === '' ? undefined : Number(after), mayRead, signal)
   return customReply(stream, { headers: [['Cache-Control', 'no-store']] })

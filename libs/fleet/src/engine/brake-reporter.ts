@@ -8,16 +8,16 @@ import { renderBrakeReason } from '@cluster/scheduler'
 import type { ControllerContext } from '../controller.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { encodeRescheduleBrake, type RescheduleBrakeState } from '../registry/codec.ts'
-import type { BrakeVerdict } from './brake-tracker.ts'
+import type { RescheduleBrakeVerdict } from './brake-tracker.ts'
 import type { PlacedUnitCounts } from './incremental-plan.ts'
 
 /** @param onWrite called with the revision of each write */
-export function createBrakeReporter(context: ControllerContext, onWrite: (revision: Revision) => void) {
+export function createRescheduleBrakeReporter(context: ControllerContext, onWrite: (revision: Revision) => void) {
   const { registry, events, clock } = context
   let loggedMachines = ''
   return {
     /** Logs when the reschedule brake engages, applies to a different set of lost machines, or disengages. */
-    log({ state, wasReleased }: BrakeVerdict): void {
+    log({ state, wasReleased }: RescheduleBrakeVerdict): void {
       if (state.kind === 'held') {
         const machines = state.reason.lostMachines
         const isNews = loggedMachines !== machines.join()
@@ -30,7 +30,12 @@ export function createBrakeReporter(context: ControllerContext, onWrite: (revisi
       }
     },
     /** Stores whether rescheduling is paused (`brake/held`), and prunes `brake/release`. Call it only on the leader. */
-    async publish(view: ClusterView, { state }: BrakeVerdict, unitsOn: PlacedUnitCounts['on'], signal: AbortSignal) {
+    async publish(
+      view: ClusterView,
+      { state }: RescheduleBrakeVerdict,
+      unitsOn: PlacedUnitCounts['on'],
+      signal: AbortSignal,
+    ) {
       if (state.kind !== 'as-before') {
         const sinceMs = view.brake?.sinceMs ?? clock.nowMs()
         const record = state.kind === 'held' ? { ...state.reason, sinceMs } : undefined

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { encodeBrakeRelease, encodeMachine } from '../registry/codec.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
 import { createClusterViewReader } from '../registry/view-reader.ts'
-import { type BrakeVerdict, createBrakeTracker } from './brake-tracker.ts'
+import { createRescheduleBrakeTracker, type RescheduleBrakeVerdict } from './brake-tracker.ts'
 
 const keyspace = createKeyspace('/f')
 const all = ['m1', 'm2', 'm3', 'm4', 'm5', 'm6']
@@ -24,13 +24,13 @@ const viewOf = (up: readonly string[], released: readonly string[] = []) =>
   )
 
 /** Six machines with ten units each; a lost machine's units would move, unless they did. */
-function scenario(policy: Parameters<typeof createBrakeTracker>[0] = defaultBrakePolicy) {
-  const watch = createBrakeTracker(policy)
+function scenario(policy: Parameters<typeof createRescheduleBrakeTracker>[0] = defaultBrakePolicy) {
+  const watch = createRescheduleBrakeTracker(policy)
   const left = new Set<string>()
   watch.observe(viewOf(all), all, 0)
   return {
     watch,
-    at(nowMs: number, lost: readonly string[], released: readonly string[] = []): BrakeVerdict {
+    at(nowMs: number, lost: readonly string[], released: readonly string[] = []): RescheduleBrakeVerdict {
       const view = viewOf(
         all.filter((id) => !lost.includes(id)),
         released,

@@ -20,7 +20,7 @@ export type BrakeTrackerInput = {
   readonly preview: () => readonly EngineTask[]
 }
 
-export type BrakeVerdict = {
+export type RescheduleBrakeVerdict = {
   /** Lost machines that units must not leave. */
   readonly withheld: ReadonlySet<string>
   /** Lost machines that units may leave from now on. */
@@ -44,7 +44,7 @@ const lossesMax = 10_000
 const previewEveryMs = 10_000
 
 /** Decides when rescheduling pauses because many machines were lost at once. @param policy `off`: never */
-export function createBrakeTracker(policy: RescheduleBrakePolicy | 'off') {
+export function createRescheduleBrakeTracker(policy: RescheduleBrakePolicy | 'off') {
   const up = new Set<string>()
   const lostAtMs = new Map<string, number>()
   let movedAtMs: number[] = []
@@ -81,7 +81,7 @@ export function createBrakeTracker(policy: RescheduleBrakePolicy | 'off') {
     takeOver(view: ClusterView): void {
       held = new Set([...held, ...(view.brake?.lostMachines ?? [])])
     },
-    evaluate({ view, nowMs, lost, placedUnits, unitsOn, preview }: BrakeTrackerInput): BrakeVerdict {
+    evaluate({ view, nowMs, lost, placedUnits, unitsOn, preview }: BrakeTrackerInput): RescheduleBrakeVerdict {
       gone = new Set(lost.filter((id) => gone.has(id)))
       held = new Set([...held].filter((id) => !view.machines.has(id) && unitsOn.has(id)))
       const before = held

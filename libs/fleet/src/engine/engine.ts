@@ -14,8 +14,8 @@ import { engineVersion } from '../registry/codec.ts'
 import type { EngineWrites } from '../registry/engine-writes.ts'
 import { keyWakesWatcher } from '../registry/keys.ts'
 import { runYielding } from '../yielding.ts'
-import { createBrakeReporter } from './brake-reporter.ts'
-import { createBrakeTracker } from './brake-tracker.ts'
+import { createRescheduleBrakeReporter } from './brake-reporter.ts'
+import { createRescheduleBrakeTracker } from './brake-tracker.ts'
 import { createRegistryChangeBuffer } from './change-buffer.ts'
 import { createGarbageCollector } from './garbage-collector.ts'
 import { createIncrementalPlan, type PlacedUnitCounts } from './incremental-plan.ts'
@@ -38,7 +38,7 @@ export function createEngine(context: ControllerContext): Controller {
   const election = createLeaderElection(context)
   const garbageCollector = createGarbageCollector({ textGraceMs, leftoverGraceMs })
   const held = createIncrementalPlan(policy)
-  const brakes = createBrakeTracker(config.brake)
+  const brakes = createRescheduleBrakeTracker(config.brake)
   let didLead = false
   let wasTooOld = false
   let lastWrite: { readonly revision: Revision; readonly atMs: number } | undefined
@@ -48,7 +48,7 @@ export function createEngine(context: ControllerContext): Controller {
     lastWrite = { revision, atMs: clock.monotonicMs() }
     observed.wrote(revision)
   }
-  const brakeReporter = createBrakeReporter(context, wrote)
+  const brakeReporter = createRescheduleBrakeReporter(context, wrote)
 
   const round = async (signal: AbortSignal): Promise<number> => {
     const view = observed.view()

@@ -8,11 +8,11 @@ import type { Key, KvEntry, Revision } from '@cluster/kv'
 import type { ClusterState, Machine, Placement, TargetState, Unit } from '@cluster/scheduler'
 import type { UnitOption } from '@cluster/unit-file'
 import {
-  type BrakeRelease,
   type Cordon,
   decodeLease,
   type EngineLease,
   type MachineObject,
+  type RescheduleBrakeRelease,
   type RescheduleBrakeState,
   type StoredUnitCommand,
   type UnitCompletionRecord,
@@ -71,7 +71,7 @@ export type ClusterView = {
   /** Present while the engine keeps units from moving because too many machines were lost at once. */
   readonly brake?: RescheduleBrakeState | undefined
   /** Present while an operator allows units to move off some lost machines despite the reschedule brake. */
-  readonly brakeRelease?: BrakeRelease | undefined
+  readonly brakeRelease?: RescheduleBrakeRelease | undefined
   /** The published unit states, by unit name and then by machine ID. */
   readonly states: ReadonlyMap<string, ReadonlyMap<string, UnitState>>
   /** The unexpired start, stop and restart commands of each unit, oldest first. */
@@ -89,7 +89,7 @@ export type ClusterView = {
 type StatesView = Pick<ClusterView, 'states' | 'machines'>
 
 /** Merges dynamic metadata over configured metadata. An empty dynamic value removes the key. */
-export function overlayMetadata(
+export function mergeMetadata(
   configured: Readonly<Record<string, string>>,
   dynamic: Readonly<Record<string, string>> | undefined,
 ): Readonly<Record<string, string>> {

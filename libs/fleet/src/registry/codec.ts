@@ -306,16 +306,17 @@ export const decodeRescheduleBrake = (value: string): Decoded<RescheduleBrakeSta
   parseStoredJson(brakeRecordSchema, value)
 
 /** An operator's permission to move units off these lost machines despite the brake. Not in fleet. */
-export type BrakeRelease = { readonly machines: readonly string[] }
+export type RescheduleBrakeRelease = { readonly machines: readonly string[] }
 
 /** Encodes the value of `brake/release`. */
-export const encodeBrakeRelease = ({ machines }: BrakeRelease): string => renderGoJson({ machines })
+export const encodeBrakeRelease = ({ machines }: RescheduleBrakeRelease): string => renderGoJson({ machines })
 
 const brakeReleaseSchema = caseInsensitiveObjectSchema({
   machines: sanitizedLinesSchema('"machines" is not a list of texts'),
 })
 
-export const decodeBrakeRelease = (value: string): Decoded<BrakeRelease> => parseStoredJson(brakeReleaseSchema, value)
+export const decodeBrakeRelease = (value: string): Decoded<RescheduleBrakeRelease> =>
+  parseStoredJson(brakeReleaseSchema, value)
 
 /**
  * The units that a machine with `agent_view = slice` must read, each with the revision of its last change. `machine` is

@@ -5,7 +5,7 @@
 import type { Kv, KvEntry, Precondition, Revision } from '@cluster/kv'
 import { brakeReleaseTtlSeconds } from './api-writes.ts'
 import { decodeEngineLeaseEntry, type KeyRevision } from './cluster-view.ts'
-import { type BrakeRelease, engineVersion } from './codec.ts'
+import { engineVersion, type RescheduleBrakeRelease } from './codec.ts'
 import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 
@@ -49,7 +49,7 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace) {
      * Restricts an operator's permission to move units off lost machines to these machines and renews its TTL, or
      * deletes it if there are none. The write applies only if the stored value is still `before`.
      */
-    narrowBrakeRelease(before: BrakeRelease, machines: readonly string[], signal?: AbortSignal) {
+    narrowBrakeRelease(before: RescheduleBrakeRelease, machines: readonly string[], signal?: AbortSignal) {
       const key = keys.brakeRelease()
       const onlyIf = key.holds(before)
       if (machines.length === 0) return key.delete({ onlyIf, signal })

@@ -3,7 +3,7 @@
 import type { KvEntry } from '@cluster/kv'
 import { excerpt } from '@cluster/prelude'
 import { forEachYielding, type YieldingComputation } from '../yielding.ts'
-import { type ClusterView, overlayMetadata, type RegistryMachine } from './cluster-view.ts'
+import { type ClusterView, mergeMetadata, type RegistryMachine } from './cluster-view.ts'
 import { type Cordon, decodeCordon, decodeMachine, type MachineObject } from './codec.ts'
 import type { ParsedKey } from './keyspace.ts'
 import { createSnapshotMap, setOrDelete } from './snapshot-map.ts'
@@ -27,7 +27,7 @@ export function createMachineKeyDecoder({ report, usable }: InvalidKeyTracker) {
 
   const settleMachine = (id: string): void => {
     const object = objects.get(id)
-    const effectiveMetadata = overlayMetadata(object?.metadata ?? {}, dynamicMetadata.get(id))
+    const effectiveMetadata = mergeMetadata(object?.metadata ?? {}, dynamicMetadata.get(id))
     machines.set(id, object && { ...object, effectiveMetadata, cordon: cordons.get(id) })
   }
 

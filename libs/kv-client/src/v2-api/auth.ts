@@ -13,7 +13,7 @@ import {
   type V2RequestOptions,
 } from './json.ts'
 import type { V2AbortOptions } from './keys.ts'
-import type { Requester } from './requester.ts'
+import type { V2RequestSender } from './requester.ts'
 import { escapePath } from './target.ts'
 
 export type V2User = { readonly name: string; readonly roles: readonly string[] }
@@ -60,7 +60,7 @@ const roleSchema = v.object({
 })
 
 /** Creates the client for etcd's `/v2/auth` API: users, roles and enabling auth. All methods throw `V2ApiError`. */
-export function createV2Auth(requester: Requester): V2Auth {
+export function createV2Auth(requester: V2RequestSender): V2Auth {
   const ask = async (
     method: V2RequestOptions['method'],
     path: string,

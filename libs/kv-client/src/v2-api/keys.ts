@@ -7,7 +7,7 @@ import { isClusterError } from '@cluster/prelude'
 import { decodeKeysResponse, type V2Node } from '../v2-response.ts'
 import { isV2ApiError, notEtcdError, requestRejectedError } from './failure.ts'
 import { parseErrorMessage, responseToV2ApiError, type V2RequestOptions, type V2Response } from './json.ts'
-import type { Requester } from './requester.ts'
+import type { V2RequestSender } from './requester.ts'
 import { encodeFields, type FormFields, keyRequestPath, type TextOrBytes } from './target.ts'
 
 export type V2Event = {
@@ -63,7 +63,7 @@ export type V2Keys = {
 }
 
 /** Creates the client for etcd's `/v2/keys` API. All methods throw `V2ApiError`. */
-export function createV2Keys(requester: Requester): V2Keys {
+export function createV2Keys(requester: V2RequestSender): V2Keys {
   const ask = async (call: V2RequestOptions): Promise<V2Event> => eventOf(await requester.send(call))
   return {
     get: (key, { isRecursive: recursive = false, isSorted: sorted = false, isQuorum: quorum = false, signal } = {}) =>
@@ -99,7 +99,7 @@ export function createV2Keys(requester: Requester): V2Keys {
   }
 }
 
-async function* watch(requester: Requester, key: string, options: V2WatchOptions): AsyncGenerator<V2Event> {
+async function* watch(requester: V2RequestSender, key: string, options: V2WatchOptions): AsyncGenerator<V2Event> {
   const { isRecursive: recursive = false, afterIndex = 0, signal } = options
   let waitIndex = BigInt(afterIndex) === 0n ? 0n : BigInt.asUintN(64, BigInt(afterIndex) + 1n)
   let cuts = 0

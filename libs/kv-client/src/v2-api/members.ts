@@ -13,7 +13,7 @@ import {
   type V2RequestOptions,
 } from './json.ts'
 import type { V2AbortOptions } from './keys.ts'
-import type { Requester } from './requester.ts'
+import type { V2RequestSender } from './requester.ts'
 import { escapePath } from './target.ts'
 
 export type V2Member = {
@@ -52,7 +52,7 @@ export const parseMembers = (text: string): readonly V2Member[] =>
   parseBody(v.object({ members: optionalArray(memberSchema) }), text).members
 
 /** Creates the client for etcd's `/v2/members` API. All methods throw `V2ApiError`. */
-export function createV2Members(requester: Requester): V2Members {
+export function createV2Members(requester: V2RequestSender): V2Members {
   const ask = async (status: number, call: V2RequestOptions, options?: V2AbortOptions): Promise<string> => {
     const answer = await requester.send({ ...call, target: `/v2/members${call.target}`, signal: options?.signal })
     if (answer.status !== status) throw responseToV2ApiError(answer)

@@ -24,13 +24,13 @@ export type V2ApiOptions = Pick<EtcdConnectOptions, 'username' | 'password' | 't
 /** A request as shown to `onRequest`. Passwords in the body are masked, and credentials are left out. */
 export type V2LoggedRequest = { readonly method: string; readonly url: string; readonly body?: string | undefined }
 
-export type Requester = ReturnType<typeof createRequester>
+export type V2RequestSender = ReturnType<typeof createV2RequestSender>
 
 /** Minimum timeout for the response headers of a watch. */
 const longPollToHeadersMs = 30_000
 
 /** Creates the object that sends HTTP requests with endpoint failover; the keys, members and auth APIs share it. */
-export function createRequester(client: HttpClient, options: V2ApiOptions) {
+export function createV2RequestSender(client: HttpClient, options: V2ApiOptions) {
   const { requestTimeoutMs = 1000, onRequest, random } = options
   const authorization = basicAuthorization(options)
   let { endpoints } = options

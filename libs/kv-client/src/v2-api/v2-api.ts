@@ -8,7 +8,7 @@ import { V2ApiError } from './failure.ts'
 import { parseBody, responseToV2ApiError, tryParseBody } from './json.ts'
 import { createV2Keys, type V2AbortOptions, type V2Keys } from './keys.ts'
 import { createV2Members, type V2Members } from './members.ts'
-import { createRequester, type V2ApiOptions } from './requester.ts'
+import { createV2RequestSender, type V2ApiOptions } from './requester.ts'
 
 /** The result of a member's `/health`. `unclear` means that the body has no `health` field. */
 export type V2Health =
@@ -48,7 +48,7 @@ export function createV2Api(options: V2ApiOptions): V2Api {
   const endpoints = options.endpoints.map(normalizeEndpoint)
   if (endpoints.length === 0) throw invalidEndpoint('no endpoint of the store was given')
   const client = createHttpClient(options)
-  const requester = createRequester(client, { ...options, endpoints })
+  const requester = createV2RequestSender(client, { ...options, endpoints })
   const members = createV2Members(requester)
   return {
     endpoints: requester.endpoints,

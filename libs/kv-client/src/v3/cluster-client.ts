@@ -11,7 +11,7 @@ import { abortedError } from '../errors.ts'
 import { allEndpointsFailedError, type EndpointAttempt, failOver } from '../failover.ts'
 import { responseSizeBytesMax } from '../limits.ts'
 import { type ClassifiedFailure, classifyFailure } from './classify-failure.ts'
-import { authenticate, range } from './messages.ts'
+import { authenticateRpc, rangeRpc } from './messages.ts'
 
 type MemberCallOptions = {
   readonly signal?: AbortSignal | undefined
@@ -49,7 +49,7 @@ export function createClusterClient(context: EtcdClientState) {
     try {
       // Checking a password takes the server about 100 ms of CPU time, and much longer under load.
       const timeoutMs = Math.max(5000, requestTimeoutMs)
-      return (await client.call(authenticate, { name, password }, { timeoutMs })).token
+      return (await client.call(authenticateRpc, { name, password }, { timeoutMs })).token
     } catch (error) {
       token = undefined
       if (error instanceof GrpcError && error.details.includes('authentication is not enabled')) return undefined
@@ -123,7 +123,7 @@ export function createClusterClient(context: EtcdClientState) {
       const metadata = metadataWith(await token?.catch(() => undefined))
       try {
         const request = { key: '/any', countOnly: true }
-        await clientOf(endpoint).call(range, request, { metadata, idleTimeoutMs: requestTimeoutMs })
+        await clientOf(endpoint).call(rangeRpc, request, { metadata, idleTimeoutMs: requestTimeoutMs })
       } catch (failure) {
         const error = failure instanceof GrpcError ? classifyFailure(failure, endpoint).error : failure
         if (!isClusterError(error, 'kv/refused')) throw error

@@ -27,8 +27,8 @@ import { ancestorIsValueError } from '../errors.ts'
 import { unlessAborted } from '../unless-aborted.ts'
 import type { ClusterClient } from './cluster-client.ts'
 import { keyAbsentCompare, keyPresentCompare, preconditionToCompares } from './comparisons.ts'
-import { createLeases, type LeaseId, type TtlByLease } from './leases.ts'
-import { type Compare, type KeyValue, range, type TxnRequestOp, txn } from './messages.ts'
+import { createLeaseManager, type LeaseId, type TtlByLease } from './leases.ts'
+import { type Compare, type KeyValue, rangeRpc, type TxnRequestOp, txnRpc } from './messages.ts'
 import { watchLoop } from './watch-loop.ts'
 
 /** The page size of a range. All pages are read at the same revision. */
@@ -44,7 +44,7 @@ type RangeResult = { readonly revision: Revision; readonly clusterId: bigint | u
 /** Creates a `Kv` on the members of one cluster. */
 export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState): Kv {
   const { clock, random, root } = context
-  const leases = createLeases(members, clock, random)
+  const leases = createLeaseManager(members, clock, random)
   const base = root === '/' ? '' : root
   let clusterId: bigint | undefined
   /** Cleared after "permission denied": a user who may not read the ancestors of a key writes without checking them. */
@@ -76,7 +76,7 @@ export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState):
       success: [operation],
       failure: [onWire(key), ...above].map((key) => ({ range: { key } })),
     }
-    const { succeeded, header, responses } = await members.call(txn, request, { isIdempotent: false, signal })
+    const { succeeded, header, responses } = await members.call(txnRpc, request, { isIdempotent: false, signal })
     if (succeeded) return ok(toRevision(header?.revision ?? 0))
     const [found, ...blocking] = responses.map((response) => response.range?.kvs[0])
     const blocked = blocking.find((value) => value !== undefined)
@@ -115,7 +115,7 @@ export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState):
     async get(key, signal) {
       checkKey(key)
       validateAbortSignal(signal)
-      const { kvs } = await members.call(range, { key: onWire(key) }, { isIdempotent: true, signal })
+      const { kvs } = await members.call(rangeRpc, { key: onWire(key) }, { isIdempotent: true, signal })
       return readEntry(kvs[0])
     },
 
@@ -143,7 +143,7 @@ export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState):
         success: [{ delete: { key: wire } }],
         failure: [{ range: { key: wire } }],
       }
-      const { succeeded, header, responses } = await members.call(txn, request, { isIdempotent: false, signal })
+      const { succeeded, header, responses } = await members.call(txnRpc, request, { isIdempotent: false, signal })
       if (!succeeded) return conflict(key, responses[0]?.range?.kvs[0])
       leases.forget(wire)
       return ok(toRevision(header?.revision ?? 0))
@@ -154,7 +154,7 @@ export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState):
       validateAbortSignal(signal)
       const itself = prefix === '/' ? [] : [{ delete: { key: onWire(prefix) } }]
       const success = [...itself, { delete: below(prefix) }]
-      const { header } = await members.call(txn, { success }, { isIdempotent: false, signal })
+      const { header } = await members.call(txnRpc, { success }, { isIdempotent: false, signal })
       return toRevision(header?.revision ?? 0)
     },
 
@@ -175,7 +175,7 @@ async function readRange(
   signal?: AbortSignal,
 ): Promise<RangeResult> {
   const readPage = (key: string, revision: number) =>
-    members.call(range, { key, rangeEnd: end, revision, limit: pageSize }, { isIdempotent: true, signal })
+    members.call(rangeRpc, { key, rangeEnd: end, revision, limit: pageSize }, { isIdempotent: true, signal })
   const found: KeyValue[] = []
   let page = await readPage(first, 0)
   const revision = toRevision(page.header?.revision ?? 0)

@@ -4,7 +4,7 @@ import { seededRandom } from '@cluster/prelude'
 import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import type { ClusterClient } from './cluster-client.ts'
-import { createLeases } from './leases.ts'
+import { createLeaseManager } from './leases.ts'
 
 /** Leases that never end and keys that stay as they were written; tells what it was asked. */
 function start({ taken = 0, lostDeletes = 0 } = {}) {
@@ -27,7 +27,7 @@ function start({ taken = 0, lostDeletes = 0 } = {}) {
       )
     },
   }
-  const leases = createLeases(members, clock, seededRandom(1))
+  const leases = createLeaseManager(members, clock, seededRandom(1))
   const write = async (key: string): Promise<void> => {
     const lease = await leases.take(10)
     const written = { value: 'x', revision: toRevision(3), lease, ttlSeconds: 10, askedMs: clock.monotonicMs() }
@@ -88,6 +88,6 @@ it('many leases are asked for a few at a time', async () => {
     },
   }
   const ids = Array.from({ length: 100 }, (_, at) => BigInt(at))
-  const left = await createLeases(members, createManualClock(), seededRandom(1)).secondsLeft(ids)
+  const left = await createLeaseManager(members, createManualClock(), seededRandom(1)).secondsLeft(ids)
   expect([left.size, most]).toEqual([99, 4])
 })

@@ -6,12 +6,12 @@ import { type Key, type Revision, toRevision } from '@cluster/kv'
 import { type Clock, isClusterError, type Random } from '@cluster/prelude'
 import type { ClusterClient } from './cluster-client.ts'
 import { modRevisionCompare } from './comparisons.ts'
-import { leaseGrant, leaseKeepAlive, leaseTimeToLive, txn } from './messages.ts'
+import { leaseGrantRpc, leaseKeepAliveRpc, leaseTimeToLiveRpc, txnRpc } from './messages.ts'
 
 export type LeaseId = bigint
 export type TtlByLease = ReadonlyMap<LeaseId, number>
 
-export type Leases = ReturnType<typeof createLeases>
+export type LeaseManager = ReturnType<typeof createLeaseManager>
 
 type Written = {
   readonly value: string
@@ -51,7 +51,7 @@ const mark = 0x5_c1e7n
 const shortTtlOf = (lease: LeaseId): number | undefined =>
   lease >> 44n === mark ? Number((lease >> 32n) & 0xfffn) : undefined
 
-export function createLeases(members: Pick<ClusterClient, 'call'>, clock: Clock, random: Random) {
+export function createLeaseManager(members: Pick<ClusterClient, 'call'>, clock: Clock, random: Random) {
   const groups = new Map<number, Group>()
   const toLookAt = new Set<Key>()
 
@@ -69,7 +69,7 @@ export function createLeases(members: Pick<ClusterClient, 'call'>, clock: Clock,
     const nowMs = clock.monotonicMs()
     if (group.lease !== undefined) {
       const options = { isIdempotent: true, endsAfterAnswer: true }
-      const { ttl } = await members.call(leaseKeepAlive, { id: group.lease }, options)
+      const { ttl } = await members.call(leaseKeepAliveRpc, { id: group.lease }, options)
       if (ttl > 0) {
         await removeOverdue(group, nowMs)
         group.renewedMs = nowMs
@@ -88,7 +88,7 @@ export function createLeases(members: Pick<ClusterClient, 'call'>, clock: Clock,
     // With ID 0, the server chooses the ID.
     const id = ttl <= shortTtlSecondsMax ? (mark << 44n) | (BigInt(ttl) << 32n) | randomBits : 0n
     try {
-      return (await members.call(leaseGrant, { ttl, id }, { isIdempotent: true })).id
+      return (await members.call(leaseGrantRpc, { ttl, id }, { isIdempotent: true })).id
     } catch (error) {
       // The ID is taken by another machine, or by an earlier attempt whose response was lost. Try a new one.
       if (isClusterError(error) && error.message.includes('lease already exists')) return grant(ttl)
@@ -101,7 +101,7 @@ export function createLeases(members: Pick<ClusterClient, 'call'>, clock: Clock,
     const waiting = [...new Set(leases)].filter((id) => id !== 0n)
     const ask = async (): Promise<void> => {
       for (let id = waiting.pop(); id !== undefined; id = waiting.pop()) {
-        const { ttl } = await members.call(leaseTimeToLive, { id }, { isIdempotent: true })
+        const { ttl } = await members.call(leaseTimeToLiveRpc, { id }, { isIdempotent: true })
         if (ttl >= 0) left.set(id, ttl)
       }
     }
@@ -124,7 +124,7 @@ export function createLeases(members: Pick<ClusterClient, 'call'>, clock: Clock,
       keys.delete(key)
       const request = { compare: [modRevisionCompare(key, member.revision)], success: [{ delete: { key } }] }
       try {
-        await members.call(txn, request, { isIdempotent: true })
+        await members.call(txnRpc, request, { isIdempotent: true })
       } catch {
         // Retry at the next renewal, without failing the refresh of the other keys.
         if (!keys.has(key)) keys.set(key, member)
@@ -143,7 +143,7 @@ export function createLeases(members: Pick<ClusterClient, 'call'>, clock: Clock,
     const answers = await Promise.all(
       chunks.map((chunk) => {
         const success = chunk.map((key) => ({ range: { key, keysOnly: true } }))
-        return members.call(txn, { success }, { isIdempotent: true })
+        return members.call(txnRpc, { success }, { isIdempotent: true })
       }),
     )
     const found = answers.flatMap(({ responses }) => responses.flatMap((response) => response.range?.kvs ?? []))

@@ -83,7 +83,7 @@ const eventFields = {
   kv: field.message(2, () => keyValue),
   prevKv: field.message(3, () => keyValue),
 } as const
-export type Event = DecodedMessage<typeof eventFields>
+export type WatchEvent = DecodedMessage<typeof eventFields>
 const watchResponseFields = {
   header: field.message(1, () => header),
   created: field.bool(3),
@@ -97,17 +97,17 @@ export type WatchResponse = DecodedMessage<typeof watchResponseFields>
 const leaseAnswer = message('LeaseKeepAliveResponse', { id: field.id(2), ttl: field.int64(3) })
 const leaseId = message('LeaseKeepAliveRequest', { id: field.id(1) })
 
-export const range = method('/etcdserverpb.KV/Range', rangeRequest, rangeResponse)
-export const txn = method('/etcdserverpb.KV/Txn', txnRequest, txnResponse)
-export const watch = method('/etcdserverpb.Watch/Watch', watchRequest, message('WatchResponse', watchResponseFields))
-export const leaseGrant = method(
+export const rangeRpc = method('/etcdserverpb.KV/Range', rangeRequest, rangeResponse)
+export const txnRpc = method('/etcdserverpb.KV/Txn', txnRequest, txnResponse)
+export const watchRpc = method('/etcdserverpb.Watch/Watch', watchRequest, message('WatchResponse', watchResponseFields))
+export const leaseGrantRpc = method(
   '/etcdserverpb.Lease/LeaseGrant',
   message('LeaseGrantRequest', { ttl: field.int64(1), id: field.id(2) }),
   leaseAnswer,
 )
-export const leaseKeepAlive = method('/etcdserverpb.Lease/LeaseKeepAlive', leaseId, leaseAnswer)
-export const leaseTimeToLive = method('/etcdserverpb.Lease/LeaseTimeToLive', leaseId, leaseAnswer)
-export const authenticate = method(
+export const leaseKeepAliveRpc = method('/etcdserverpb.Lease/LeaseKeepAlive', leaseId, leaseAnswer)
+export const leaseTimeToLiveRpc = method('/etcdserverpb.Lease/LeaseTimeToLive', leaseId, leaseAnswer)
+export const authenticateRpc = method(
   '/etcdserverpb.Auth/Authenticate',
   message('AuthenticateRequest', { name: field.text(1), password: field.text(2) }),
   message('AuthenticateResponse', { token: field.text(2) }),

@@ -11,12 +11,12 @@ import type { Endpoint } from '../endpoints.ts'
 import { watchRetryPolicy } from '../failover.ts'
 import { classifyFailure } from './classify-failure.ts'
 import type { ClusterClient } from './cluster-client.ts'
-import type { LeaseId, Leases } from './leases.ts'
-import { type Event, range, type WatchResponse, watch } from './messages.ts'
+import type { LeaseId, LeaseManager } from './leases.ts'
+import { rangeRpc, type WatchEvent, type WatchResponse, watchRpc } from './messages.ts'
 
 type WatchOptions = Omit<EtcdClientState, 'members'> & {
   readonly members: ClusterClient
-  readonly leases: Leases
+  readonly leases: LeaseManager
   /** The watched range is [first, end). */
   readonly first: string
   readonly end: string
@@ -44,7 +44,7 @@ export async function* watchLoop(options: WatchOptions): AsyncGenerator<readonly
     try {
       await checkHistory(options, next - 1)
       ;[endpoint = ''] = endpoints.inOrder()
-      const stream = await members.open(endpoint, watch, signal)
+      const stream = await members.open(endpoint, watchRpc, signal)
       stream.send({ create: { key: first, rangeEnd: end, startRevision: next, progressNotify: true, prevKv: true } })
       for await (const response of stream) {
         if (response.canceled) throw cancelled(response, endpoint, members)
@@ -85,7 +85,7 @@ const isFinal = ({ code }: KvError): boolean => code === 'kv/compacted' || code 
  */
 async function checkHistory({ members, first, signal }: WatchOptions, revision: number): Promise<void> {
   if (revision === 0) return
-  await members.call(range, { key: first, revision, countOnly: true }, { isIdempotent: true, signal })
+  await members.call(rangeRpc, { key: first, revision, countOnly: true }, { isIdempotent: true, signal })
 }
 
 function cancelled(
@@ -112,10 +112,10 @@ function cancelled(
  * failed, the rest would otherwise send 250,000 LeaseTimeToLive calls.
  */
 async function readEvents(
-  events: readonly Event[],
+  events: readonly WatchEvent[],
   { leases, keyOf, needsExpiry }: WatchOptions,
 ): Promise<readonly KvEvent[]> {
-  const leaseOf = ({ type, kv, prevKv }: Event): LeaseId => (type === 0 ? kv : prevKv)?.lease ?? 0n
+  const leaseOf = ({ type, kv, prevKv }: WatchEvent): LeaseId => (type === 0 ? kv : prevKv)?.lease ?? 0n
   const written = events.filter(({ type }) => type === 0).map(leaseOf)
   const inDoubt = new Set(events.filter(({ type, kv }) => type !== 0 && kv !== undefined && needsExpiry(keyOf(kv.key))))
   const [lifetimes, left] = await Promise.all([

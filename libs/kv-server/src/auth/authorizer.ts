@@ -1,7 +1,14 @@
 /**
  * Authorizes requests: checks their credentials against the users and roles in the store (docs/rules/etcd-v2.md §4.2).
  */
-import { decide, etcdV2Rules, type Principal, parseAuthorization, type User, userToPrincipal } from '@cluster/auth'
+import {
+  decideAccess,
+  etcdV2Rules,
+  type Principal,
+  parseAuthorization,
+  type User,
+  userToPrincipal,
+} from '@cluster/auth'
 import type { HttpPeer } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
 import type { AuthorizationResult, Authorizer, RequiredAccess } from '../http/api-ports.ts'
@@ -27,7 +34,7 @@ export function createAuthorizer({ replica, records, passwords, onRefusal = () =
   const uncountedRules = etcdV2Rules((name) => records.roleOf(name))
 
   const permissionOf = (principal: Principal, access: RequiredAccess): AuthorizationResult => {
-    const decision = decide(principal, access, rules)
+    const decision = decideAccess(principal, access, rules)
     if (decision.kind === 'allow') return 'allowed'
     onRefusal({ principal, access, rule: decision.rule })
     return 'refused'
@@ -90,7 +97,7 @@ export function createAuthorizer({ replica, records, passwords, onRefusal = () =
         const user = before === undefined ? undefined : unchanged(name, before)
         if (user === undefined && !isGuest) return false
         const principal: Principal = user === undefined ? { kind: 'guest' } : userToPrincipal(user)
-        return decide(principal, access, uncountedRules).kind === 'allow'
+        return decideAccess(principal, access, uncountedRules).kind === 'allow'
       }
     },
   }

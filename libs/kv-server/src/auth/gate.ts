@@ -4,7 +4,7 @@
  */
 import type { StoreRequest } from '@cluster/auth'
 import type { Exchange } from '@cluster/http'
-import type { Command, Compare, Store, StorePath } from '@cluster/kv-store/v2'
+import type { CompareCondition, Store, StoreCommand, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 
 /**
@@ -25,7 +25,7 @@ export const createKeyValueReader =
 export function toAccessCheckRequest(
   store: Store,
   path: StorePath,
-  command: Command | undefined,
+  command: StoreCommand | undefined,
   nowMs: number,
 ): StoreRequest {
   const key = path.slice(2)
@@ -47,7 +47,7 @@ export function toAccessCheckRequest(
 }
 
 /** The value that a write replaces. None if `prevIndex` is stale, so a lost race gives a conflict, not a denial. */
-function replacedAt(store: Store, path: StorePath, compare: Compare | undefined): ByteString | undefined {
+function replacedAt(store: Store, path: StorePath, compare: CompareCondition | undefined): ByteString | undefined {
   if (compare?.value !== undefined) return compare.value
   const value = store.valueOf(path)
   if (compare?.index === undefined) return value

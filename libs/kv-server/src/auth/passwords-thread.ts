@@ -2,16 +2,16 @@
 import type { Worker } from 'node:worker_threads'
 import { KvServerError } from '../errors.ts'
 import type { PasswordHasher } from './passwords.ts'
-import type { PasswordTask, PasswordTaskDone } from './passwords-worker.ts'
+import type { PasswordTask, PasswordTaskResult } from './passwords-worker.ts'
 
-export type ThreadHasherOptions = {
+export type WorkerHasherOptions = {
   /** Starts the worker: its entry must call `runPasswordsWorker(parentPort)`. */
   readonly spawn: () => Worker
   /** The maximum number of passwords queued for hashing; each takes about 60 ms. */
   readonly queueMax?: number
 }
 
-export interface ThreadHasher extends PasswordHasher, AsyncDisposable {
+export interface WorkerPasswordHasher extends PasswordHasher, AsyncDisposable {
   /**
    * Starts the hashing thread early. Otherwise the first login would wait for the thread's start-up, which takes twice
    * as long as the hash itself.
@@ -23,7 +23,7 @@ type Waiter = { readonly resolve: (result: string | boolean) => void; readonly r
 type Thread = { readonly worker: Worker; readonly waiters: Map<number, Waiter> }
 
 /** Creates a hasher that works in a thread. Disposing of it ends the thread, and rejects the pending tasks. */
-export function createThreadHasher({ spawn, queueMax = 512 }: ThreadHasherOptions): ThreadHasher {
+export function createWorkerHasher({ spawn, queueMax = 512 }: WorkerHasherOptions): WorkerPasswordHasher {
   let thread: Thread | undefined
   let lastId = 0
   let isClosed = false
@@ -41,7 +41,7 @@ export function createThreadHasher({ spawn, queueMax = 512 }: ThreadHasherOption
       for (const waiter of started.waiters.values()) waiter.reject(error)
       started.waiters.clear()
     }
-    started.worker.on('message', (done: PasswordTaskDone) => {
+    started.worker.on('message', (done: PasswordTaskResult) => {
       const waiter = started.waiters.get(done.id)
       started.waiters.delete(done.id)
       if (started.waiters.size === 0) started.worker.unref()

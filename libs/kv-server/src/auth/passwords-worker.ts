@@ -8,7 +8,7 @@ export type PasswordTask =
   | { readonly id: number; readonly kind: 'verify'; readonly password: string; readonly hash: string }
 
 /** The worker's answer: a hash, or whether the password matches. */
-export type PasswordTaskDone = { readonly id: number; readonly result: string | boolean }
+export type PasswordTaskResult = { readonly id: number; readonly result: string | boolean }
 
 /** bcrypt's lowest cost, which is enough to warm up the JIT compiler. */
 const warmingCost = 4
@@ -17,7 +17,7 @@ const warmingCost = 4
 export function runPasswordsWorker(port: MessagePort): void {
   hashPassword('', warmingCost)
   port.on('message', (task: PasswordTask) =>
-    port.postMessage({ id: task.id, result: resultOf(task) } satisfies PasswordTaskDone),
+    port.postMessage({ id: task.id, result: resultOf(task) } satisfies PasswordTaskResult),
   )
 }
 

@@ -9,7 +9,7 @@
 import { hash as digestOf } from 'node:crypto'
 import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
-import { processTimers, type Timers } from '@cluster/replica/parts'
+import { systemTimers, type Timers } from '@cluster/replica/parts'
 import { createPasswordCheckQueue } from './password-check-queue.ts'
 import { createAuthFailureThrottle } from './refusal-queue.ts'
 
@@ -80,7 +80,7 @@ type Check = {
 
 /** Creates a checker that caches correct passwords as digests. Identical concurrent checks share one bcrypt call. */
 export function createPasswordChecker(options: PasswordCheckerOptions): PasswordChecker {
-  const { hasher, digestKey, usersMax = 4096, timers = processTimers, monotonicMs = () => performance.now() } = options
+  const { hasher, digestKey, usersMax = 4096, timers = systemTimers, monotonicMs = () => performance.now() } = options
   const { onRefusal = () => {}, onFailure = () => {} } = options
   // Cached passwords are SHA-256 digests with this secret prefix. They are never exposed, so a slower HMAC is needless.
   const key = Buffer.from(digestKey).toString('hex')

@@ -15,9 +15,9 @@ import {
   type GoJson,
   parseFirstGoJson,
   parseGoJson,
-  readGoFields,
   stringFieldReader,
   stringSliceFieldReader,
+  unmarshalGoStruct,
 } from '@cluster/go-text'
 import type { Store, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
@@ -157,7 +157,7 @@ function readUser(value: GoJson): UserFields | undefined {
     grant: stringSliceFieldReader((grant) => set({ grant: grant ?? [] })),
     revoke: stringSliceFieldReader((revoke) => set({ revoke: revoke ?? [] })),
   }
-  return readGoFields(value, readers, 'auth.User') === undefined ? fields : undefined
+  return unmarshalGoStruct(value, readers, 'auth.User') === undefined ? fields : undefined
 }
 
 /** Parses the first JSON value of a text as a role. Undefined if it is invalid. */
@@ -182,7 +182,11 @@ function readRole(value: GoJson): Role | undefined {
         read: stringSliceFieldReader((read) => Object.assign(permissions, { read })),
         write: stringSliceFieldReader((write) => Object.assign(permissions, { write })),
       }
-      return readGoFields(field, { kv: (kv) => readGoFields(kv, lists, 'auth.RWPermission') }, 'auth.Permissions')
+      return unmarshalGoStruct(
+        field,
+        { kv: (kv) => unmarshalGoStruct(kv, lists, 'auth.RWPermission') },
+        'auth.Permissions',
+      )
     }
   const readers = {
     role: stringFieldReader((name) => Object.assign(role, { name })),
@@ -190,7 +194,7 @@ function readRole(value: GoJson): Role | undefined {
     grant: permissionsReader('grant'),
     revoke: permissionsReader('revoke'),
   }
-  return readGoFields(value, readers, 'auth.Role') === undefined ? role : undefined
+  return unmarshalGoStruct(value, readers, 'auth.Role') === undefined ? role : undefined
 }
 
 function decodeUser(json: ByteString): User | undefined {

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { type Dns, discoverBySrv, findOwnSrvPeerUrl } from './by-srv.ts'
+import { type DnsResolver, discoverBySrv, findOwnSrvPeerUrl } from './by-srv.ts'
 
 const notFound = () => Promise.reject(Object.assign(new Error('no such name'), { code: 'ENOTFOUND' }))
-const records: Record<string, Awaited<ReturnType<Dns['services']>>> = {
+const records: Record<string, Awaited<ReturnType<DnsResolver['services']>>> = {
   '_etcd-server._tcp.example': [
     { name: 'B.example.', port: 2380 },
     { name: 'a.example', port: 2380 },
@@ -10,7 +10,7 @@ const records: Record<string, Awaited<ReturnType<Dns['services']>>> = {
   '_etcd-server-ssl._tcp.secure': [{ name: 'a.example', port: 2380 }],
   '_etcd-server._tcp.secure': [{ name: '', port: 0 }],
 }
-const dns: Dns = {
+const dns: DnsResolver = {
   services: async (name) => records[name] ?? notFound(),
   addresses: async (host) => (host === 'a.example' ? [{ address: '10.0.0.1' }] : notFound()),
 }

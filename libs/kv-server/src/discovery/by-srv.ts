@@ -4,12 +4,15 @@ import { systemErrorCode, urlHostname } from '@cluster/http'
 import { KvServerError } from '../errors.ts'
 
 /** DNS lookups. Both functions reject if they find no record. */
-export type Dns = {
+export type DnsResolver = {
   readonly services: (name: string) => Promise<readonly { readonly name: string; readonly port: number }[]>
   readonly addresses: (host: string) => Promise<readonly { readonly address: string }[]>
 }
 
-export const systemDns: Dns = { services: (name) => resolveSrv(name), addresses: (host) => lookup(host, { all: true }) }
+export const systemDns: DnsResolver = {
+  services: (name) => resolveSrv(name),
+  addresses: (host) => lookup(host, { all: true }),
+}
 
 const services = { https: '_etcd-server-ssl._tcp', http: '_etcd-server._tcp' }
 
@@ -19,7 +22,7 @@ const services = { https: '_etcd-server-ssl._tcp', http: '_etcd-server._tcp' }
  *
  * @throws KvServerError `kv-server/discovery-failed`
  */
-export async function discoverBySrv(domain: string, dns: Dns): Promise<readonly string[]> {
+export async function discoverBySrv(domain: string, dns: DnsResolver): Promise<readonly string[]> {
   const urls = new Set<string>()
   const failures: string[] = []
   for (const [scheme, service] of Object.entries(services)) {
@@ -47,7 +50,7 @@ export async function discoverBySrv(domain: string, dns: Dns): Promise<readonly 
 export async function findOwnSrvPeerUrl(
   urls: readonly string[],
   { name, peerUrls }: { readonly name: string; readonly peerUrls: readonly string[] },
-  dns: Dns,
+  dns: DnsResolver,
 ): Promise<string> {
   const placesOf = async (url: string): Promise<readonly string[]> => {
     const { protocol, port } = new URL(url)

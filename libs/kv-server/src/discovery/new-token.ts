@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import type { Authorizer, RouteHandler } from '../http/api-ports.ts'
 import { respondNoPermission, respondPlainError, respondText } from '../http/plain-answers.ts'
-import { createCommand } from '../replica/commands.ts'
+import { createKeyCommand } from '../replica/commands.ts'
 import type { Replica } from '../replica/replica.ts'
 import { describeProposalFailure } from '../v2/errors.ts'
 
@@ -27,7 +27,7 @@ export function createDiscoveryTokenHandler(replica: Pick<Replica, 'propose'>, a
     const key = `${directory}/_config/size`
     authorizer.check(exchange, { kind: 'key', key, isWrite: true, isRecursive: false }, (permission) => {
       if (permission !== 'allowed') return respondNoPermission(exchange, permission)
-      replica.propose(createCommand(`/1${key}`, size), (settled) => {
+      replica.propose(createKeyCommand(`/1${key}`, size), (settled) => {
         if (settled.kind === 'applied' && settled.outcome.kind !== 'refused') return respondText(exchange, 200, url)
         const why =
           settled.kind === 'failed' ? describeProposalFailure(settled.failure) : `${registryKey} is no directory`

@@ -5,12 +5,12 @@
 import { cleanGoPath } from '@cluster/go-text'
 import type { ExchangeHandler } from '@cluster/http'
 import { type ByteString, type Meter, silentMeter } from '@cluster/prelude'
-import { processTimers, type Timers } from '@cluster/replica/parts'
+import { systemTimers, type Timers } from '@cluster/replica/parts'
 import { type ClientAccessFilter, createKeyValueReader } from '../auth/gate.ts'
 import { createDiscoveryTokenHandler, newDiscoveryTokenPath } from '../discovery/new-token.ts'
 import type { Replica } from '../replica/replica.ts'
 import { createKeysHandler } from '../v2/keys.ts'
-import { decodeEscapes, hasControlCharacter, isCleanUnescapedPath, respondMoved } from '../v2/paths.ts'
+import { decodeEscapes, hasControlCharacter, isCleanUnescapedPath, respondRedirect } from '../v2/paths.ts'
 import { createStatsHandlers } from '../v2/stats.ts'
 import type { Authorizer, RouteHandler } from './api-ports.ts'
 import { createClockResetHandler } from './clock-reset.ts'
@@ -58,7 +58,7 @@ export type ClientApiHandlerOptions = {
 /** Answers every request on the client port. */
 export function createClientApiHandler(options: ClientApiHandlerOptions): ExchangeHandler {
   const { replica, authorizer, gate, members, auth, name, renderMetrics, setLogLevel, processFacts } = options
-  const { serverVersion = etcdVersion, utcOffsetMinutes = localUtcOffsetMinutes, timers = processTimers } = options
+  const { serverVersion = etcdVersion, utcOffsetMinutes = localUtcOffsetMinutes, timers = systemTimers } = options
   const metrics = createApiMetrics(options.meter ?? silentMeter)
   const keys = createKeysHandler({ replica, authorizer, gate, timers, events: metrics })
   const stats = createStatsHandlers({ replica, name, utcOffsetMinutes })
@@ -121,7 +121,7 @@ export function createClientApiHandler(options: ClientApiHandlerOptions): Exchan
     if (exchange.method === 'OPTIONS') return exchange.respond(200, '', '')
     const cleaned = isPlain ? path : cleanGoPath(path)
     if (cleaned === path) serve(exchange, path, query)
-    else respondMoved(exchange, cleaned, query)
+    else respondRedirect(exchange, cleaned, query)
   }
 }
 

@@ -3,14 +3,14 @@
  * up to 750 ms for its Raft index to grow; this server commits a no-op entry instead, which also tests the disk.
  */
 
-import type { Command } from '@cluster/kv-store/v2'
+import type { StoreCommand } from '@cluster/kv-store/v2'
 import type { Timers } from '@cluster/replica/parts'
 import type { Replica } from '../replica/replica.ts'
 import type { RouteHandler } from './api-ports.ts'
 import { respondPlainError, respondText } from './plain-answers.ts'
 
 /** A no-op: it expires the keys that were due in 1970. */
-const nothingToDo: Command = { kind: 'sync', timeMs: 0 }
+const nothingToDo: StoreCommand = { kind: 'sync', timeMs: 0 }
 
 /** @param timeoutMs how long the probe's no-op log entry may take to be applied */
 export function createHealthHandler(replica: Replica, timers: Timers, timeoutMs = 1000): RouteHandler {

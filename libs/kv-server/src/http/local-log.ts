@@ -1,9 +1,9 @@
 /** `/config/local/log`: sets this member's log level. Needs no permission, as in etcd: see docs/compatibility. */
-import { parseFirstGoJson, readGoFields, stringFieldReader } from '@cluster/go-text'
+import { parseFirstGoJson, stringFieldReader, unmarshalGoStruct } from '@cluster/go-text'
 import type { Exchange } from '@cluster/http'
 import type { ByteString } from '@cluster/prelude'
 import { respondJsonError } from './plain-answers.ts'
-import { bodyText } from './request-body.ts'
+import { readBodyText } from './request-body.ts'
 
 /** etcd's log levels, from least to most verbose, with the accepted spellings of each. */
 const levels = [
@@ -21,13 +21,13 @@ export type LogLevel = (typeof levels)[number]['level']
 /** Parses `{"Level":"INFO"}` and passes the level to `setLevel`. */
 export function handleSetLogLevel(exchange: Exchange, setLevel: (level: LogLevel) => void): void {
   let name: ByteString = ''
-  const body = bodyText(exchange)
+  const body = readBodyText(exchange)
   if (body === undefined) return
   const json = parseFirstGoJson(body)
   const readName = stringFieldReader((text) => {
     name = text
   })
-  if (!json.ok || readGoFields(json.value, { Level: readName }, '') !== undefined) {
+  if (!json.ok || unmarshalGoStruct(json.value, { Level: readName }, '') !== undefined) {
     respondJsonError(exchange, 400, 'Invalid json body')
     return
   }

@@ -4,7 +4,7 @@ import type { ByteString } from '@cluster/prelude'
 import { respondJsonError } from './plain-answers.ts'
 
 /** Returns the whole body. If it exceeds the listener's limit, answers with an error and returns undefined. */
-export function bodyText(exchange: Exchange): ByteString | undefined {
+export function readBodyText(exchange: Exchange): ByteString | undefined {
   if (exchange.isBodyCut) {
     respondJsonError(exchange, 413, 'request body too large')
     return undefined

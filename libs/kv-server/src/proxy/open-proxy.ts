@@ -22,7 +22,7 @@ import { respondMetrics } from '../http/metrics.ts'
 import { respondBadRequest, respondMethodNotAllowed, respondText } from '../http/plain-answers.ts'
 import { fetchMembersFromPeer } from '../join-cluster.ts'
 import type { ServerOptions } from '../server.ts'
-import { hasControlCharacter, respondMoved } from '../v2/paths.ts'
+import { hasControlCharacter, respondRedirect } from '../v2/paths.ts'
 import { createProxyEndpointPool, type ProxyEndpointPool } from './endpoints.ts'
 import { createForwarder } from './forward.ts'
 
@@ -161,7 +161,7 @@ function createProxyHandler(
     const path = decodePath(sent)
     if (path === undefined || hasControlCharacter(target)) return respondBadRequest(asked)
     const exchange = withOrigin(asked)
-    if (cleanGoPath(path) !== path) return respondMoved(exchange, cleanGoPath(path), target.slice(sent.length + 1))
+    if (cleanGoPath(path) !== path) return respondRedirect(exchange, cleanGoPath(path), target.slice(sent.length + 1))
     if (path === '/metrics' && renderMetrics !== undefined) return respondMetrics(exchange, renderMetrics)
     // Forward only upper-case methods other than CONNECT: Node's client would upper-case others, or open a tunnel.
     const isAllowed = isReadOnly

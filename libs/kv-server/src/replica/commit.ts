@@ -1,5 +1,5 @@
 /** Writes of the server itself (users, roles, members): sends one command and waits for its result. */
-import type { Command, StoreCommandResult } from '@cluster/kv-store/v2'
+import type { StoreCommand, StoreCommandResult } from '@cluster/kv-store/v2'
 import type { ProposalFailure } from '@cluster/replica/parts'
 import { KvServerError } from '../errors.ts'
 import type { Replica } from './replica.ts'
@@ -21,7 +21,7 @@ export class NotCommittedError extends KvServerError {
  *
  * @throws NotCommittedError
  */
-export function proposeAndWait(replica: Replica, command: Command): Promise<StoreCommandResult> {
+export function proposeAndWait(replica: Replica, command: StoreCommand): Promise<StoreCommandResult> {
   return new Promise((resolve, reject) => {
     replica.propose(command, (settled) => {
       if (settled.kind === 'applied') return resolve(settled.outcome)

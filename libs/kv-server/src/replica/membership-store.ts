@@ -1,6 +1,6 @@
 /** The replica's list of members, kept as records in the store, where etcd keeps it. */
 
-import type { Command, Store } from '@cluster/kv-store/v2'
+import type { Store, StoreCommand } from '@cluster/kv-store/v2'
 import { byteStringOf } from '@cluster/prelude'
 import { decodeInitialMembers, decodeMembershipChange, entryKind } from '@cluster/replica/formats'
 import type { InitialMember, LoggedMembershipChange, MembershipStore } from '@cluster/replica/parts'
@@ -16,7 +16,7 @@ import {
 } from '../membership.ts'
 
 export function createMembershipStore(store: Store): MembershipStore {
-  const applyAll = (commands: readonly Command[], index: number): void => {
+  const applyAll = (commands: readonly StoreCommand[], index: number): void => {
     for (const command of commands) store.apply(command, { index, timeMs: 0 })
   }
   return {
@@ -30,13 +30,14 @@ export function createMembershipStore(store: Store): MembershipStore {
   }
 }
 
-const foundingCommand = ({ id, peerUrls }: InitialMember): Command => addMemberCommand(id, peerUrls.map(byteStringOf))
+const foundingCommand = ({ id, peerUrls }: InitialMember): StoreCommand =>
+  addMemberCommand(id, peerUrls.map(byteStringOf))
 
 /** As in etcd, a restored backup gets these peer URLs (docs/rules/etcd-v2.md §5.6). */
 const restoredPeerUrls = ['http://localhost:2380', 'http://localhost:7001']
 
 /** The store commands that apply a change to the member list. */
-function commandsOf(change: LoggedMembershipChange): readonly Command[] {
+function commandsOf(change: LoggedMembershipChange): readonly StoreCommand[] {
   switch (change.kind) {
     case 'add':
       return [addMemberCommand(change.id, change.peerUrls)]
@@ -62,7 +63,7 @@ type StoredEntry = { readonly index: number; readonly kind: number; readonly dat
 /**
  * The store commands that update the member list for the bootstrap entry (index 1) or a membership change; else empty.
  */
-export function entryToMemberCommands({ index, kind, data }: StoredEntry): readonly Command[] {
+export function entryToMemberCommands({ index, kind, data }: StoredEntry): readonly StoreCommand[] {
   if (kind === entryKind.configuration) {
     const asked = decodeMembershipChange(data)
     return asked === undefined ? [] : commandsOf(asked)

@@ -2,7 +2,7 @@
  * The interface through which the API handlers use the replicated store: they read the tree, propose commands and get
  * the applied index. It hides the WAL, Raft and the worker threads.
  */
-import type { Command, Store, StoreCommandResult } from '@cluster/kv-store/v2'
+import type { Store, StoreCommand, StoreCommandResult } from '@cluster/kv-store/v2'
 import type { ReplicaPort, SettledProposal as SettledWith } from '@cluster/replica/parts'
 
 /** The result of a proposal. One that timed out may still be applied, which is also what etcd's error 300 means. */
@@ -11,6 +11,6 @@ export type ProposalResult = SettledWith<StoreCommandResult>
 /**
  * The Raft-replicated store as the API handlers see it. IDs are hex without leading zeros; errors are `KvServerError`s.
  */
-export interface Replica extends ReplicaPort<Command, StoreCommandResult> {
+export interface Replica extends ReplicaPort<StoreCommand, StoreCommandResult> {
   readonly store: Store
 }

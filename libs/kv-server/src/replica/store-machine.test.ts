@@ -1,10 +1,10 @@
-import type { Command } from '@cluster/kv-store/v2'
+import type { StoreCommand } from '@cluster/kv-store/v2'
 import { expect, it } from 'vitest'
 import { createCommandCodec } from './store-machine.ts'
 
 const { heldBytesOf } = createCommandCodec()
 const long = 'x'.repeat(100_000)
-const swap: Command = {
+const swap: StoreCommand = {
   kind: 'compare-and-swap',
   path: `/1/${long}`,
   value: long,

@@ -1,12 +1,12 @@
 /** The store as the state machine of a replica: how commands become bytes, and which of them need disk space. */
 import {
-  type Command,
   createSnapshotRestorer,
   decodeCommand,
   encodeCommand,
   encodedSizeMax,
   type SnapshotChunkIterator,
   type Store,
+  type StoreCommand,
   type StoreCommandResult,
   type StoreOptions,
   snapshotVersion,
@@ -15,7 +15,7 @@ import { type Latin1Codec, portableLatin1Codec } from '@cluster/prelude'
 import type { StateMachine, ZeroCopyCommandCodec } from '@cluster/replica/parts'
 import { clockOffsetPath, readClockOffsetMs } from './clock-offset.ts'
 
-export type StoreStateMachine = StateMachine<Command, StoreCommandResult> & {
+export type StoreStateMachine = StateMachine<StoreCommand, StoreCommandResult> & {
   /** The correction from the last clock reset. It is cached, because every response needs it for expiration times. */
   readonly clockOffsetMs: () => number
 }
@@ -53,7 +53,7 @@ function* eachPart(open: () => SnapshotChunkIterator): Iterable<Uint8Array> {
 }
 
 /** @param codec converts keys and values to bytes; the default is portable, and slower than `Buffer` */
-export const createCommandCodec = (codec: Latin1Codec = portableLatin1Codec): ZeroCopyCommandCodec<Command> => ({
+export const createCommandCodec = (codec: Latin1Codec = portableLatin1Codec): ZeroCopyCommandCodec<StoreCommand> => ({
   encodedSizeMax,
   encode: (command, bytes, offset) => encodeCommand(command, bytes, offset, codec),
   decode: (bytes) => decodeCommand(bytes, codec),
@@ -64,7 +64,7 @@ export const createCommandCodec = (codec: Latin1Codec = portableLatin1Codec): Ze
  * Estimates the memory that a pending command holds, including its path and comparison value. Returns 0 for a malformed
  * command, which is rejected later during encoding.
  */
-function heldBytesOf(command: Command): number {
+function heldBytesOf(command: StoreCommand): number {
   try {
     return encodedSizeMax(command) || 0
   } catch {
@@ -76,7 +76,7 @@ function heldBytesOf(command: Command): number {
  * Whether a command is refused while the disk is full. Deletes, reads, expiry and writes to the member records (`/0/`)
  * stay allowed, so that a member can still start and an operator can free space.
  */
-function takesRoom(command: Command): boolean {
+function takesRoom(command: StoreCommand): boolean {
   switch (command.kind) {
     case 'delete':
     case 'compare-and-delete':

@@ -1,5 +1,5 @@
 /** Runs the v2 store as the state machine of `@cluster/replica`, which provides WAL, Raft, snapshots and transport. */
-import { type Command, createStore, type StoreCommandResult, type StoreOptions } from '@cluster/kv-store/v2'
+import { createStore, type StoreCommand, type StoreCommandResult, type StoreOptions } from '@cluster/kv-store/v2'
 import type { Latin1Codec } from '@cluster/prelude'
 import { type ReplicaOptions, type RunningReplica as Running, startReplica } from '@cluster/replica/parts'
 import { fromReplicaError } from '../errors.ts'
@@ -9,7 +9,7 @@ import type { Replica } from './replica.ts'
 import { createCommandCodec, createStoreStateMachine } from './store-machine.ts'
 
 export type StoreReplicaOptions = Omit<
-  ReplicaOptions<Command, StoreCommandResult>,
+  ReplicaOptions<StoreCommand, StoreCommandResult>,
   'machine' | 'codec' | 'membership' | 'waitingLimits' | 'metricsPrefix' | 'measure' | 'explain' | 'clockReset'
 > & {
   readonly storeOptions?: StoreOptions
@@ -18,7 +18,7 @@ export type StoreReplicaOptions = Omit<
 }
 
 /** A running replica of the store. */
-export type RunningReplica = Running<Command, StoreCommandResult> & Pick<Replica, 'store'>
+export type RunningReplica = Running<StoreCommand, StoreCommandResult> & Pick<Replica, 'store'>
 
 /**
  * Starts the replica. Resolves when the store has applied all previously committed entries.

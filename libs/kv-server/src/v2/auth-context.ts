@@ -1,5 +1,5 @@
 /** Shared by the handlers of the auth API: reading records, and writing to the store below `/2`. */
-import type { Command, StoreCommandResult, StorePath } from '@cluster/kv-store/v2'
+import type { StoreCommand, StoreCommandResult, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 import type { PasswordHasher } from '../auth/passwords.ts'
 import {
@@ -12,12 +12,12 @@ import {
   userPath,
   usersPath,
 } from '../auth/records.ts'
-import { createCommand, deleteCommand, updateCommand } from '../replica/commands.ts'
+import { createKeyCommand, deleteCommand, updateCommand } from '../replica/commands.ts'
 import { proposeAndWait } from '../replica/commit.ts'
 import type { Replica } from '../replica/replica.ts'
 import type { AuthApiResponse } from './auth-answer.ts'
 
-export type AuthHandlerDeps = ReturnType<typeof createAuthContext>
+export type AuthHandlerDeps = ReturnType<typeof createAuthHandlerDeps>
 
 /** One request of the auth API. `name` is the user or role in the path; `query` as sent; `body` as bytes. */
 export type AuthRequest = { readonly name: ByteString; readonly query: string; readonly body: ByteString }
@@ -27,7 +27,7 @@ export type AuthResource = Readonly<
   Record<string, (context: AuthHandlerDeps, request: AuthRequest) => Promise<AuthApiResponse>>
 >
 
-export function createAuthContext(replica: Replica, records: AuthRecords, hasher: PasswordHasher) {
+export function createAuthHandlerDeps(replica: Replica, records: AuthRecords, hasher: PasswordHasher) {
   /**
    * Waits until all previously committed entries are applied on this member. etcd does so by reading the record through
    * the log, which counts in `/v2/stats/store`.
@@ -35,7 +35,7 @@ export function createAuthContext(replica: Replica, records: AuthRecords, hasher
   const awaitLinearizableRead = (path: StorePath) =>
     proposeAndWait(replica, { kind: 'get', path, isRecursive: false, isSorted: false })
 
-  const write = async (command: Command): Promise<StoreCommandResult> => {
+  const write = async (command: StoreCommand): Promise<StoreCommandResult> => {
     await ensureDirectories(replica)
     return proposeAndWait(replica, command)
   }
@@ -46,7 +46,7 @@ export function createAuthContext(replica: Replica, records: AuthRecords, hasher
     counted: countAuthReadsInStats(records, replica.store),
     readUser: (name: ByteString) => awaitLinearizableRead(userPath(name)).then(() => records.userOf(name)),
     readRole: (name: ByteString) => awaitLinearizableRead(rolePath(name)).then(() => records.roleOf(name)),
-    create: (path: StorePath, value: ByteString) => write(createCommand(path, value)),
+    create: (path: StorePath, value: ByteString) => write(createKeyCommand(path, value)),
     update: (path: StorePath, value: ByteString) => write(updateCommand(path, value)),
     delete: (path: StorePath) => write(deleteCommand(path)),
   }
@@ -59,9 +59,9 @@ export function createAuthContext(replica: Replica, records: AuthRecords, hasher
 async function ensureDirectories(replica: Replica): Promise<void> {
   if (replica.store.valueOf(authEnabledKey) !== undefined) return
   for (const path of [authRootKey, usersPath, rolesPath]) {
-    await proposeAndWait(replica, { ...createCommand(path, ''), isDirectory: true })
+    await proposeAndWait(replica, { ...createKeyCommand(path, ''), isDirectory: true })
   }
-  await proposeAndWait(replica, createCommand(authEnabledKey, 'false'))
+  await proposeAndWait(replica, createKeyCommand(authEnabledKey, 'false'))
 }
 
 /** Whether Go's url.ParseQuery refuses a query. */

@@ -12,11 +12,11 @@ import {
   respondNoPermission,
   respondNotFound,
 } from '../http/plain-answers.ts'
-import { bodyText } from '../http/request-body.ts'
+import { readBodyText } from '../http/request-body.ts'
 import { NotCommittedError } from '../replica/commit.ts'
 import type { Replica } from '../replica/replica.ts'
 import { type AuthApiResponse, httpErrorResponse, internalErrorResponse } from './auth-answer.ts'
-import { type AuthResource, createAuthContext } from './auth-context.ts'
+import { type AuthResource, createAuthHandlerDeps } from './auth-context.ts'
 import { authEnableResource } from './auth-enable.ts'
 import { roleListResource, roleResource } from './auth-roles.ts'
 import { userListResource, userResource } from './auth-users.ts'
@@ -34,7 +34,7 @@ export type AuthHandlerOptions = {
 /** Serves `/v2/auth/enable`, `/v2/auth/users…` and `/v2/auth/roles…`; 404 for other paths. */
 export function createAuthHandler(options: AuthHandlerOptions): RouteHandler {
   const { replica, authorizer, records, hasher, onFailure = () => {} } = options
-  const context = createAuthContext(replica, records, hasher)
+  const context = createAuthHandlerDeps(replica, records, hasher)
   const inTurn = createTurns()
 
   return (exchange, path, query) => {
@@ -46,7 +46,7 @@ export function createAuthHandler(options: AuthHandlerOptions): RouteHandler {
     if (serve === undefined) return respondMethodNotAllowed(exchange, Object.keys(resource).join())
 
     const run = (): void => {
-      const body = bodyText(exchange)
+      const body = readBodyText(exchange)
       if (body === undefined) return
       const answer = () => serve(context, { name, query, body })
       void (method === 'GET' ? answer() : inTurn(answer))

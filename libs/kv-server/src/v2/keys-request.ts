@@ -4,9 +4,9 @@
  */
 import { parseGoBoolean } from '@cluster/go-text'
 import {
-  type Command,
-  type Compare,
+  type CompareCondition,
   type DeadlineMs,
+  type StoreCommand,
   type StorePath,
   type TtlOverflowRule,
   ttlToDeadlineMs,
@@ -31,7 +31,7 @@ export type KeysRequest =
     }
   | {
       readonly kind: 'propose'
-      readonly command: Command
+      readonly command: StoreCommand
       /** The `recursive` field, which affects the permission check of every method. */
       readonly isRecursive: boolean
     }
@@ -96,15 +96,15 @@ type Write = {
   readonly time: StoreTime
   readonly isRefresh: boolean
   /** The `prevValue` and `prevIndex` conditions; undefined if there are none. */
-  readonly compare: Compare | undefined
+  readonly compare: CompareCondition | undefined
 }
 
-function compareOf(value: ByteString | undefined, index: number | bigint): Compare | undefined {
+function compareOf(value: ByteString | undefined, index: number | bigint): CompareCondition | undefined {
   if (value === undefined && index === 0) return undefined
   return { value, index: index === 0 ? undefined : index }
 }
 
-function putOf({ path, form, ttl, time, isRefresh, compare }: Write): Command {
+function putOf({ path, form, ttl, time, isRefresh, compare }: Write): StoreCommand {
   const value = form.value ?? ''
   const isDirectory = isTrue(form.dir) === true
   if (form.prevExist !== undefined && isTrue(form.prevExist) === false) {
@@ -119,7 +119,7 @@ function putOf({ path, form, ttl, time, isRefresh, compare }: Write): Command {
   return { kind: 'set', path, value, isDirectory, deadlineMs: deadlineAfter(ttl, time, 'create'), isRefresh }
 }
 
-const postOf = ({ path, form, ttl, time }: Write): Command => ({
+const postOf = ({ path, form, ttl, time }: Write): StoreCommand => ({
   kind: 'create-in-order',
   path,
   value: form.value ?? '',
@@ -127,7 +127,7 @@ const postOf = ({ path, form, ttl, time }: Write): Command => ({
   deadlineMs: deadlineAfter(ttl, time, 'create'),
 })
 
-function deleteOf({ path, form, compare }: Write): Command {
+function deleteOf({ path, form, compare }: Write): StoreCommand {
   if (compare !== undefined) return { kind: 'compare-and-delete', path, compare }
   return { kind: 'delete', path, isDirectory: isTrue(form.dir) === true, isRecursive: isTrue(form.recursive) === true }
 }

@@ -3,7 +3,7 @@ import { escapeGoJson } from '@cluster/go-text'
 import type { ListedNode, ListedValueChunk, Listing, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 import { renderExpirationAndTtl } from './lifetime.ts'
-import { renderIndexes, renderKey, renderLeadingNodeFields, renderNode } from './node-json.ts'
+import { renderKey, renderLeadingNodeFields, renderNode, renderNodeIndexes } from './node-json.ts'
 
 /** A response body that is rendered in chunks, so that a large one does not block the event loop. */
 export interface ChunkedResponseBody {
@@ -58,11 +58,11 @@ export function createDirectoryJsonBody(
     }
     if (node.value === undefined) {
       text += `{${renderLeadingNodeFields(node, key, nowMs, offsetMs)}`
-      stack.push({ key, end: renderIndexes(node.modifiedIndex, node.createdIndex), hasNodes: false })
+      stack.push({ key, end: renderNodeIndexes(node.modifiedIndex, node.createdIndex), hasNodes: false })
     } else if (node.bytesLeft === 0) text += renderNode(node, key, nowMs, offsetMs)
     else {
       text += `{"key":"${key}","value":"`
-      valueEnd = `"${renderExpirationAndTtl(node.deadlineMs, nowMs, offsetMs)}${renderIndexes(node.modifiedIndex, node.createdIndex)}}`
+      valueEnd = `"${renderExpirationAndTtl(node.deadlineMs, nowMs, offsetMs)}${renderNodeIndexes(node.modifiedIndex, node.createdIndex)}}`
     }
   }
 

@@ -13,7 +13,7 @@ import {
 } from '@cluster/replica/parts'
 import type { Authorizer, RouteHandler } from '../http/api-ports.ts'
 import { respondMethodNotAllowed, respondNoPermission } from '../http/plain-answers.ts'
-import { bodyText } from '../http/request-body.ts'
+import { readBodyText } from '../http/request-body.ts'
 import {
   addMemberReadsToStats,
   deriveMemberId,
@@ -141,7 +141,7 @@ function readPeerUrls(exchange: Exchange): Result<readonly ByteString[], Answer>
   if (type !== 'application/json') {
     return err({ status: 415, message: `Bad Content-Type ${type}, accept application/json` })
   }
-  const text = bodyText(exchange)
+  const text = readBodyText(exchange)
   if (text === undefined) return undefined
   const urls = decodePeerUrls(text)
   return urls.ok ? urls : err({ status: 400, message: urls.error })

@@ -1,18 +1,22 @@
-import { type Command, createStore, type StoreEvent } from '@cluster/kv-store/v2'
+import { createStore, type StoreCommand, type StoreEvent } from '@cluster/kv-store/v2'
 import { expect, it } from 'vitest'
 import { createEventJsonCache } from './event-bodies.ts'
 import { renderEvent } from './node-json.ts'
 
 const nowMs = 1_700_000_000_000
 
-function eventsOf(...commands: readonly Command[]): readonly StoreEvent[] {
+function eventsOf(...commands: readonly StoreCommand[]): readonly StoreEvent[] {
   const store = createStore()
   const watching = store.watch('/1', { isRecursive: true, isStream: true, fromIndex: 0 }, () => undefined)
   for (const command of commands) store.apply(command, { index: 1, timeMs: nowMs + 1 })
   return watching.kind === 'watching' ? watching.watcher.take() : []
 }
 
-const set = (path: string, value: string, more: Partial<Extract<Command, { kind: 'set' }>> = {}): Command => ({
+const set = (
+  path: string,
+  value: string,
+  more: Partial<Extract<StoreCommand, { kind: 'set' }>> = {},
+): StoreCommand => ({
   kind: 'set',
   path,
   value,
@@ -50,7 +54,7 @@ it('is rendered once for all watchers, and a long one shares its buffer', () => 
 
 it('is evicted when newer bodies exceed the cache size', () => {
   const bodies = createEventJsonCache(() => 0, 50_000)
-  const long = (name: string): Command => set(`/1/${name}`, 'x'.repeat(20_000))
+  const long = (name: string): StoreCommand => set(`/1/${name}`, 'x'.repeat(20_000))
   const events = eventsOf(long('a'), long('b'), long('c'))
   const made = new Map(events.map((event) => [event, bodies.sharedOf(event)]))
   const isKept = (event: StoreEvent): boolean => bodies.sharedOf(event) === made.get(event)

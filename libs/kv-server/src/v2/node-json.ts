@@ -26,12 +26,12 @@ export const renderValueResponse = (node: StoreNode, path: StorePath, nowMs: num
 function renderRemoved({ action, index, previous }: StoreEvent, key: ByteString): ByteString {
   // etcd omits `"dir":true` for an expired directory: tools/vectors/sets/etcd-v2/ttl-expire-dir.json.
   const kind = previous?.value === undefined && action !== 'expire' ? ',"dir":true' : ''
-  return `{"key":"${key}"${kind}${renderIndexes(index, previous?.createdIndex ?? 0)}}`
+  return `{"key":"${key}"${kind}${renderNodeIndexes(index, previous?.createdIndex ?? 0)}}`
 }
 
 /** A node without its children. */
 export const renderNode = (node: StoreNode, key: ByteString, nowMs: number, offsetMs: number): ByteString =>
-  `{${renderLeadingNodeFields(node, key, nowMs, offsetMs)}${renderIndexes(node.modifiedIndex, node.createdIndex)}}`
+  `{${renderLeadingNodeFields(node, key, nowMs, offsetMs)}${renderNodeIndexes(node.modifiedIndex, node.createdIndex)}}`
 
 /** Renders the JSON fields of a node that precede `nodes`. */
 export function renderLeadingNodeFields(
@@ -47,5 +47,5 @@ export function renderLeadingNodeFields(
 }
 
 /** Renders the JSON fields of a node that follow `nodes`, with a leading comma. */
-export const renderIndexes = (modified: number, created: number): ByteString =>
+export const renderNodeIndexes = (modified: number, created: number): ByteString =>
   modified === 0 && created === 0 ? '' : `,"modifiedIndex":${modified},"createdIndex":${created}`

@@ -2,7 +2,7 @@ import { cleanGoPath } from '@cluster/go-text'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FakeExchange } from '../../test/fake-exchange.ts'
-import { decodeEscapes, encodePath, isCleanUnescapedPath, respondMoved } from './paths.ts'
+import { decodeEscapes, encodePath, isCleanUnescapedPath, respondRedirect } from './paths.ts'
 
 describe('a path is cleaned as Go does it', () => {
   it.each([
@@ -94,7 +94,7 @@ describe('a redirect', () => {
     ['PUT', '/v2/keys/\xe6', 'q=1', '/v2/keys/%E6?q=1', ''],
   ])('%s %j?%j', (method, path, query, location, body) => {
     const exchange = new FakeExchange({ method, target: '/' })
-    respondMoved(exchange, path, query)
+    respondRedirect(exchange, path, query)
     const type = body === '' ? {} : { 'Content-Type': 'text/html; charset=utf-8' }
     expect(exchange.answer).toEqual({ status: 301, headers: { Location: location, ...type }, body })
   })

@@ -65,7 +65,7 @@ export const percentEncode = (byte: string): string =>
   `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`
 
 /** Redirects (301) to the clean path, and keeps the query as sent. Only GET and HEAD get an HTML body. */
-export function respondMoved(exchange: Exchange, path: ByteString, query: string): void {
+export function respondRedirect(exchange: Exchange, path: ByteString, query: string): void {
   const place = query === '' ? encodePath(path) : `${encodePath(path)}?${query}`
   const header = place.replace(/[\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16)}`)
   const head = `Location: ${header}\r\n`

@@ -2,7 +2,7 @@
  * Reads the body that adds or changes a member: `{"peerURLs":[…]}`, with the errors of Go's decoder
  * (docs/rules/etcd-v2.md §3.1).
  */
-import { parseGoJson, readGoFields, renderUnmarshalTypeError, stringSliceFieldReader } from '@cluster/go-text'
+import { parseGoJson, renderUnmarshalTypeError, stringSliceFieldReader, unmarshalGoStruct } from '@cluster/go-text'
 import { type ByteString, err, type Result } from '@cluster/prelude'
 import { parseMemberUrls } from './go-url.ts'
 
@@ -15,6 +15,6 @@ export function decodePeerUrls(body: ByteString): Result<readonly ByteString[], 
     urls = texts ?? []
   })
   // The last argument is the Go type name that etcd's JSON error messages quote.
-  const misfit = readGoFields(parsed.value, { peerURLs }, 'struct { PeerURLs []string "json:\\"peerURLs\\"" }')
+  const misfit = unmarshalGoStruct(parsed.value, { peerURLs }, 'struct { PeerURLs []string "json:\\"peerURLs\\"" }')
   return misfit === undefined ? parseMemberUrls(urls) : err(renderUnmarshalTypeError(misfit))
 }

@@ -6,7 +6,7 @@ import { isClusterError } from '@cluster/prelude'
 import { build } from 'esbuild'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { hashPassword } from '../../src/auth/bcrypt-hasher.ts'
-import { createThreadHasher, type ThreadHasherOptions } from '../../src/auth/passwords-thread.ts'
+import { createWorkerHasher, type WorkerHasherOptions } from '../../src/auth/passwords-thread.ts'
 
 let folder: string
 const source = (name: string): string => new URL(`../../src/auth/${name}`, import.meta.url).pathname
@@ -32,14 +32,14 @@ beforeAll(async () => {
 
 afterAll(() => rm(folder, { recursive: true, force: true }))
 
-function createCase(options: Omit<Partial<ThreadHasherOptions>, 'spawn'> = {}) {
+function createCase(options: Omit<Partial<WorkerHasherOptions>, 'spawn'> = {}) {
   const workers: Worker[] = []
   const spawn = (): Worker => {
     const worker = new Worker(join(folder, 'worker.mjs'))
     workers.push(worker)
     return worker
   }
-  return { hasher: createThreadHasher({ spawn, ...options }), workers }
+  return { hasher: createWorkerHasher({ spawn, ...options }), workers }
 }
 
 const hash = hashPassword('pw', 4)

@@ -7,7 +7,7 @@ import {
   type Watcher,
 } from '@cluster/kv-store/v2'
 import { sampleSize } from '@cluster/testing/support/sample-size'
-import { paths, startMs, writes } from '@cluster/testing/support/store-commands'
+import { clockStartMs, commandArbitrary, pathArbitrary } from '@cluster/testing/support/store-commands'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createDirectoryJsonBody } from '../../src/v2/listing-body.ts'
@@ -21,13 +21,13 @@ const watchOptions = fc.record({
 })
 
 const steps = fc.oneof(
-  { weight: 12, arbitrary: fc.record({ do: fc.constant('write' as const), command: writes }) },
+  { weight: 12, arbitrary: fc.record({ do: fc.constant('write' as const), command: commandArbitrary }) },
   { weight: 2, arbitrary: fc.record({ do: fc.constant('sync' as const), stepMs: fc.constantFrom(300, 1400, 2500) }) },
   {
     weight: 3,
     arbitrary: fc.record({
       do: fc.constant('read' as const),
-      path: fc.oneof(paths, fc.constantFrom('/1', '/')),
+      path: fc.oneof(pathArbitrary, fc.constantFrom('/1', '/')),
       isRecursive: fc.boolean(),
       isSorted: fc.boolean(),
     }),
@@ -36,7 +36,7 @@ const steps = fc.oneof(
     weight: 2,
     arbitrary: fc.record({
       do: fc.constant('watch' as const),
-      path: fc.oneof(paths, fc.constant('/1')),
+      path: fc.oneof(pathArbitrary, fc.constant('/1')),
       options: watchOptions,
     }),
   },
@@ -90,7 +90,7 @@ function run(script: readonly (typeof steps extends fc.Arbitrary<infer Step> ? S
   let store = createStore({ sliceNodesMax: 2, partBytesMax: 600, reclaimSteps: 1 })
   /** Another member: it gets the commands, and no reads or restarts. */
   const twin = createStore({ hashSeed: 7 })
-  let nowMs = startMs
+  let nowMs = clockStartMs
   let logIndex = 0
   let watchers: { readonly naive: NaiveWatcher; readonly real: Watcher }[] = []
   let open: Open[] = []

@@ -3,9 +3,9 @@
  * Written from docs/rules/etcd-v2.md; only ASCII and valid UTF-8 are rendered right.
  */
 import type {
-  Command,
   CommandIndexAndTime,
-  Compare,
+  CompareCondition,
+  StoreCommand,
   StoreErrorCode,
   StoreErrorResult,
   StoreStats,
@@ -114,7 +114,7 @@ export class NaiveStore {
     this.root.children?.set('1', directory(0))
   }
 
-  apply(command: Command, at: CommandIndexAndTime): Answer {
+  apply(command: StoreCommand, at: CommandIndexAndTime): Answer {
     this.#nowMs = at.timeMs
     this.#isWhole = false
     switch (command.kind) {
@@ -252,7 +252,7 @@ export class NaiveStore {
     return created
   }
 
-  #set(command: Extract<Command, { kind: 'set' }>) {
+  #set(command: Extract<StoreCommand, { kind: 'set' }>) {
     const { path } = command
     let old: Node | undefined
     try {
@@ -268,14 +268,14 @@ export class NaiveStore {
     return this.#happened('set', path, this.#shown(node, path), previous, command.isRefresh)
   }
 
-  #create(command: Extract<Command, { kind: 'create' | 'create-in-order' }>, path: string) {
+  #create(command: Extract<StoreCommand, { kind: 'create' | 'create-in-order' }>, path: string) {
     if (readOnly.includes(path)) throw new Refusal(107, '/')
     if (this.#find(path) !== undefined) throw new Refusal(105, path)
     const node = this.#put(path, command.value, command.isDirectory, command.deadlineMs)
     return this.#happened('create', path, this.#shown(node, path), undefined, false)
   }
 
-  #update(command: Extract<Command, { kind: 'update' }>) {
+  #update(command: Extract<StoreCommand, { kind: 'update' }>) {
     const { path } = command
     if (readOnly.includes(path)) throw new Refusal(107, '/')
     const node = this.#walk(path)
@@ -283,7 +283,7 @@ export class NaiveStore {
     return this.#change('update', node, command)
   }
 
-  #swap(command: Extract<Command, { kind: 'compare-and-swap' }>) {
+  #swap(command: Extract<StoreCommand, { kind: 'compare-and-swap' }>) {
     const { path } = command
     if (readOnly.includes(path)) throw new Refusal(107, '/')
     const node = this.#walk(path)
@@ -292,7 +292,7 @@ export class NaiveStore {
     return this.#change('compareAndSwap', node, command)
   }
 
-  #change(action: string, node: Node, command: Extract<Command, { kind: 'update' | 'compare-and-swap' }>) {
+  #change(action: string, node: Node, command: Extract<StoreCommand, { kind: 'update' | 'compare-and-swap' }>) {
     const { path } = command
     const previous = this.#shown(node, path)
     if (node.children === undefined) {
@@ -304,7 +304,7 @@ export class NaiveStore {
     return this.#happened(action, path, shown, previous, command.isRefresh)
   }
 
-  #compare(node: Node, { value, index }: Compare): void {
+  #compare(node: Node, { value, index }: CompareCondition): void {
     const causes: string[] = []
     if (value !== undefined && value !== '' && value !== node.value) causes.push(`[${value} != ${node.value}]`)
     const wanted = index === undefined ? 0n : BigInt(index)
@@ -312,7 +312,7 @@ export class NaiveStore {
     if (causes.length > 0) throw new Refusal(101, causes.join(' '))
   }
 
-  #delete(command: Extract<Command, { kind: 'delete' }>) {
+  #delete(command: Extract<StoreCommand, { kind: 'delete' }>) {
     const { path } = command
     if (readOnly.includes(path)) throw new Refusal(107, '/')
     const node = this.#walk(path)
@@ -323,7 +323,7 @@ export class NaiveStore {
     return this.#remove('delete', node, path)
   }
 
-  #compareAndDelete(command: Extract<Command, { kind: 'compare-and-delete' }>) {
+  #compareAndDelete(command: Extract<StoreCommand, { kind: 'compare-and-delete' }>) {
     const node = this.#walk(command.path)
     if (node.children !== undefined) throw new Refusal(102, command.path)
     this.#compare(node, command.compare)

@@ -1,13 +1,13 @@
-import { writes } from '@cluster/testing/support/store-commands'
+import { commandArbitrary } from '@cluster/testing/support/store-commands'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { Command } from './command.ts'
+import type { StoreCommand } from './command.ts'
 import { decodeCommand, encodeCommand, encodedSizeMax } from './command-codec.ts'
 
-const syncs: fc.Arbitrary<Command> = fc.double({ noNaN: true }).map((timeMs) => ({ kind: 'sync', timeMs }))
-const commands = fc.oneof({ weight: 9, arbitrary: writes }, { weight: 1, arbitrary: syncs })
+const syncs: fc.Arbitrary<StoreCommand> = fc.double({ noNaN: true }).map((timeMs) => ({ kind: 'sync', timeMs }))
+const commands = fc.oneof({ weight: 9, arbitrary: commandArbitrary }, { weight: 1, arbitrary: syncs })
 
-const encode = (command: Command, at: number): Uint8Array => {
+const encode = (command: StoreCommand, at: number): Uint8Array => {
   const room = new Uint8Array(at + encodedSizeMax(command))
   return room.subarray(at, encodeCommand(command, room, at))
 }
@@ -32,7 +32,7 @@ describe('a command as bytes', () => {
   })
 
   it('is laid out as docs/formats/keyspace.md says', () => {
-    const set: Command = {
+    const set: StoreCommand = {
       kind: 'set',
       path: '/1/a',
       value: 'xy',
@@ -41,7 +41,7 @@ describe('a command as bytes', () => {
       isRefresh: false,
     }
     expect(Buffer.from(encode(set, 0)).toString('hex')).toBe('010110000000000000f83f042f312f61027879')
-    const swap: Command = {
+    const swap: StoreCommand = {
       kind: 'compare-and-swap',
       path: '/1/a',
       value: '',

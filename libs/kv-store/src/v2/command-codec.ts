@@ -1,7 +1,7 @@
 /** Encodes commands as Raft log entries; see docs/formats/keyspace.md. `set` is the hot path. */
 import { type ByteString, type Latin1Codec, portableLatin1Codec } from '@cluster/prelude'
 import { KvStoreError } from '../errors.ts'
-import type { Command, Compare } from './command.ts'
+import type { CompareCondition, StoreCommand } from './command.ts'
 import { ByteReader, varintBytesMax, writeVarint } from './varint.ts'
 
 const formatVersion = 1
@@ -21,7 +21,7 @@ const kindBytes = {
   'compare-and-delete': 7,
   get: 8,
   sync: 9,
-} as const satisfies Record<Command['kind'], number>
+} as const satisfies Record<StoreCommand['kind'], number>
 
 /** The flags in the third byte. Each kind of command uses a subset. */
 const bit = {
@@ -37,7 +37,7 @@ const bit = {
 } as const
 
 /** An upper bound for the encoded size of a command, in bytes. */
-export function encodedSizeMax(command: Command): number {
+export function encodedSizeMax(command: StoreCommand): number {
   if (command.kind === 'sync') return 3 + 8
   let size = 3 + varintBytesMax + command.path.length
   if ('value' in command) size += varintBytesMax + command.value.length + 8
@@ -51,7 +51,7 @@ export function encodedSizeMax(command: Command): number {
  * @param codec a native Latin-1 codec such as `Buffer`'s, if available
  */
 export function encodeCommand(
-  command: Command,
+  command: StoreCommand,
   into: Uint8Array,
   at: number,
   codec: Latin1Codec = portableLatin1Codec,
@@ -108,7 +108,7 @@ export function encodeCommand(
  *
  * @throws KvStoreError `kv-store/unknown-version`, `kv-store/invalid-command`
  */
-export function decodeCommand(bytes: Uint8Array, codec: Latin1Codec = portableLatin1Codec): Command {
+export function decodeCommand(bytes: Uint8Array, codec: Latin1Codec = portableLatin1Codec): StoreCommand {
   const version = bytes[0] ?? 0
   if (version > formatVersion) {
     throw new KvStoreError('kv-store/unknown-version', `a command has format ${version}, known is ${formatVersion}`, {
@@ -122,7 +122,7 @@ export function decodeCommand(bytes: Uint8Array, codec: Latin1Codec = portableLa
   return command
 }
 
-function readCommand(kind: number, flags: number, reader: ByteReader, codec: Latin1Codec): Command | undefined {
+function readCommand(kind: number, flags: number, reader: ByteReader, codec: Latin1Codec): StoreCommand | undefined {
   const isDirectory = (flags & bit.isDirectory) !== 0
   const isRefresh = (flags & bit.isRefresh) !== 0
   const isRecursive = (flags & bit.isRecursive) !== 0
@@ -156,7 +156,7 @@ function readCommand(kind: number, flags: number, reader: ByteReader, codec: Lat
 
 const deadlineBit = (deadlineMs: number | undefined): number => (deadlineMs === undefined ? 0 : bit.hasDeadline)
 
-function compareBits({ value, index }: Compare): number {
+function compareBits({ value, index }: CompareCondition): number {
   const valueBit = value === undefined ? 0 : bit.hasCompareValue
   if (index === undefined) return valueBit
   return valueBit | (typeof index === 'bigint' ? bit.hasCompareIndex | bit.isCompareIndexBig : bit.hasCompareIndex)
@@ -186,7 +186,7 @@ function writeFloat(into: Uint8Array, value: number, at: number): number {
 const writeDeadline = (into: Uint8Array, deadlineMs: number | undefined, at: number): number =>
   deadlineMs === undefined ? at : writeFloat(into, deadlineMs, at)
 
-function writeCompare(into: Uint8Array, { value, index }: Compare, at: number, codec: Latin1Codec): number {
+function writeCompare(into: Uint8Array, { value, index }: CompareCondition, at: number, codec: Latin1Codec): number {
   const end = value === undefined ? at : writeBytes(into, value, at, codec)
   if (index === undefined) return end
   if (typeof index === 'number') return writeVarint(into, index, end)
@@ -194,7 +194,7 @@ function writeCompare(into: Uint8Array, { value, index }: Compare, at: number, c
   return end + 8
 }
 
-function readCompare(flags: number, reader: ByteReader, codec: Latin1Codec): Compare {
+function readCompare(flags: number, reader: ByteReader, codec: Latin1Codec): CompareCondition {
   const value = (flags & bit.hasCompareValue) === 0 ? undefined : readBytes(reader, codec)
   if ((flags & bit.hasCompareIndex) === 0) return { value, index: undefined }
   if ((flags & bit.isCompareIndexBig) === 0) return { value, index: reader.varint() }

@@ -20,9 +20,9 @@ export type DeadlineMs = number | undefined
  * The `prevValue` and `prevIndex` conditions. Undefined, an empty value and index 0 all mean "no condition". An index
  * above 2⁵³ is a bigint: no node can match it, but the error message quotes it.
  */
-export type Compare = { readonly value: ByteString | undefined; readonly index: number | bigint | undefined }
+export type CompareCondition = { readonly value: ByteString | undefined; readonly index: number | bigint | undefined }
 
-export type Command =
+export type StoreCommand =
   | {
       readonly kind: 'set'
       readonly path: StorePath
@@ -58,7 +58,7 @@ export type Command =
       readonly kind: 'compare-and-swap'
       readonly path: StorePath
       readonly value: ByteString
-      readonly compare: Compare
+      readonly compare: CompareCondition
       readonly deadlineMs: DeadlineMs
       readonly isRefresh: boolean
     }
@@ -68,7 +68,7 @@ export type Command =
       readonly isDirectory: boolean
       readonly isRecursive: boolean
     }
-  | { readonly kind: 'compare-and-delete'; readonly path: StorePath; readonly compare: Compare }
+  | { readonly kind: 'compare-and-delete'; readonly path: StorePath; readonly compare: CompareCondition }
   /** `quorum=true`: a linearizable read. It does not advance the store index. */
   | { readonly kind: 'get'; readonly path: StorePath; readonly isRecursive: boolean; readonly isSorted: boolean }
   /** Expires up to 1,000 nodes that are due at `timeMs`, earliest first. Each expiry advances the store index. */

@@ -3,7 +3,7 @@
  * returned in chunks, and the caller yields to the event loop between them.
  */
 import type { ByteString } from '@cluster/prelude'
-import type { Command, DeadlineMs, StoreErrorResult, StorePath } from './command.ts'
+import type { DeadlineMs, StoreCommand, StoreErrorResult, StorePath } from './command.ts'
 import type { StoreEvent, StoreNode } from './event.ts'
 
 /** The log index of a command and the time at which it was proposed. */
@@ -86,7 +86,7 @@ export interface Store {
   readonly index: number
   /** The number of nodes, including directories. */
   readonly nodeCount: number
-  apply(command: Command, at: CommandIndexAndTime): StoreCommandResult
+  apply(command: StoreCommand, at: CommandIndexAndTime): StoreCommandResult
   read(path: StorePath, options: ReadOptions): ReadResult
   /** The value of a key, or undefined; for the server's own records (auth, members). Not counted in the stats. */
   valueOf(path: StorePath): ByteString | undefined

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { Command, StoreCommandResult, StoreEvent, StoreNode, Watcher } from '../v2.ts'
+import type { StoreCommand, StoreCommandResult, StoreEvent, StoreNode, Watcher } from '../v2.ts'
 import { createStore } from './store.ts'
 
 const nowMs = 1_700_000_000_000
@@ -8,11 +8,11 @@ const nowMs = 1_700_000_000_000
 function openTestStore(options: Parameters<typeof createStore>[0] = {}) {
   const store = createStore(options)
   let logIndex = 0
-  const apply = (command: Command, timeMs = nowMs): StoreCommandResult =>
+  const apply = (command: StoreCommand, timeMs = nowMs): StoreCommandResult =>
     store.apply(command, { index: ++logIndex, timeMs })
-  const set = (path: string, value = '', more: Partial<Extract<Command, { kind: 'set' }>> = {}) =>
+  const set = (path: string, value = '', more: Partial<Extract<StoreCommand, { kind: 'set' }>> = {}) =>
     apply({ kind: 'set', path, value, isDirectory: false, deadlineMs: undefined, isRefresh: false, ...more })
-  const update = (path: string, value = '', more: Partial<Extract<Command, { kind: 'update' }>> = {}) =>
+  const update = (path: string, value = '', more: Partial<Extract<StoreCommand, { kind: 'update' }>> = {}) =>
     apply({ kind: 'update', path, value, deadlineMs: undefined, isRefresh: false, ...more })
   const remove = (path: string, isRecursive = false) =>
     apply({ kind: 'delete', path, isDirectory: isRecursive, isRecursive })

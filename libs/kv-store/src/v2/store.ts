@@ -4,7 +4,14 @@
  */
 import { assert, type ByteString, type Latin1Codec, portableLatin1Codec } from '@cluster/prelude'
 import { toClientKeyPath } from './client-path.ts'
-import type { Command, Compare, DeadlineMs, StoreErrorCode, StoreErrorResult, StorePath } from './command.ts'
+import type {
+  CompareCondition,
+  DeadlineMs,
+  StoreCommand,
+  StoreErrorCode,
+  StoreErrorResult,
+  StorePath,
+} from './command.ts'
 import { isDirectoryRemoval, type StoreEvent, type StoreNode } from './event.ts'
 import { storeLimits } from './limits.ts'
 import { startNodeListing, valueChunkBytes } from './listing.ts'
@@ -26,7 +33,7 @@ import type {
 import type { StoreState } from './store-state.ts'
 import { latestMvccEpoch, readNodeFromSlot, Tree } from './tree.ts'
 import { WatchHistory } from './watch-history.ts'
-import { HubWatcher, WatcherHub } from './watcher-hub.ts'
+import { QueuedWatcher, WatcherHub } from './watcher-hub.ts'
 
 export type StoreOptions = {
   /** A native Latin-1 codec such as `Buffer`'s, which is faster than the pure JavaScript default. */
@@ -143,7 +150,7 @@ export class TreeStore implements Store {
     else this.#counters.getsFail++
   }
 
-  apply(command: Command, at: CommandIndexAndTime): StoreCommandResult {
+  apply(command: StoreCommand, at: CommandIndexAndTime): StoreCommandResult {
     if (this.#tree.hasGarbage) {
       const steps = this.#state.reclaimSteps
       this.#tree.reclaim(command.kind === 'sync' ? steps * reclaimFactorOfSync : steps)
@@ -221,7 +228,7 @@ export class TreeStore implements Store {
       const cause = `the requested history has been cleared [${scan.oldestIndex}/${fromIndex}]`
       return { kind: 'refused', code: 401, cause, index: this.index }
     }
-    const watcher = new HubWatcher(this.#hub, path, { ...options, fromIndex }, this.index, wake)
+    const watcher = new QueuedWatcher(this.#hub, path, { ...options, fromIndex }, this.index, wake)
     // As in etcd, a streaming watch answered from the history gets no further events (docs/rules/etcd-v2.md §2.5).
     if (scan.kind === 'found') watcher.push(scan.event)
     else this.#hub.add(watcher)
@@ -264,7 +271,7 @@ export class TreeStore implements Store {
     this.#hub.endAll()
   }
 
-  #set(command: Extract<Command, { kind: 'set' }>, timeMs: number): StoreCommandResult {
+  #set(command: Extract<StoreCommand, { kind: 'set' }>, timeMs: number): StoreCommandResult {
     const { path, isRefresh, deadlineMs } = command
     const tree = this.#tree
     let slot = tree.walk(path)
@@ -337,7 +344,7 @@ export class TreeStore implements Store {
     return this.#publish({ action, index, path, node, previous: undefined, timeMs, isRefresh: false })
   }
 
-  #update(command: Extract<Command, { kind: 'update' }>, timeMs: number): StoreCommandResult {
+  #update(command: Extract<StoreCommand, { kind: 'update' }>, timeMs: number): StoreCommandResult {
     const { path, isRefresh } = command
     const tree = this.#tree
     const slot = tree.walk(path)
@@ -353,7 +360,7 @@ export class TreeStore implements Store {
     return this.#change('update', slot, command, timeMs, isRefresh)
   }
 
-  #compareAndSwap(command: Extract<Command, { kind: 'compare-and-swap' }>, timeMs: number): StoreCommandResult {
+  #compareAndSwap(command: Extract<StoreCommand, { kind: 'compare-and-swap' }>, timeMs: number): StoreCommandResult {
     const { path, isRefresh, compare } = command
     const tree = this.#tree
     const slot = tree.walk(path)
@@ -402,7 +409,7 @@ export class TreeStore implements Store {
     return this.#publish({ action, index, path, node, previous, timeMs, isRefresh })
   }
 
-  #delete(command: Extract<Command, { kind: 'delete' }>, timeMs: number): StoreCommandResult {
+  #delete(command: Extract<StoreCommand, { kind: 'delete' }>, timeMs: number): StoreCommandResult {
     const { path, isRecursive } = command
     const tree = this.#tree
     const slot = tree.walk(path)
@@ -426,7 +433,7 @@ export class TreeStore implements Store {
   }
 
   #compareAndDelete(
-    { path, compare }: Extract<Command, { kind: 'compare-and-delete' }>,
+    { path, compare }: Extract<StoreCommand, { kind: 'compare-and-delete' }>,
     timeMs: number,
   ): StoreCommandResult {
     const tree = this.#tree
@@ -503,7 +510,7 @@ export class TreeStore implements Store {
     return this.#refuse(this.#tree.stop.code, path.slice(0, this.#tree.stop.end))
   }
 
-  #refuseOnMismatch(slot: NodeSlot, { value, index }: Compare): StoreErrorResult | undefined {
+  #refuseOnMismatch(slot: NodeSlot, { value, index }: CompareCondition): StoreErrorResult | undefined {
     const tree = this.#tree
     const causes: ByteString[] = []
     if (value !== undefined && value !== '') {

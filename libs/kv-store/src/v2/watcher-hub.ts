@@ -6,7 +6,7 @@ import type { Watcher, WatchOptions } from './store-port.ts'
 
 const noEvents: readonly StoreEvent[] = []
 
-export class HubWatcher implements Watcher {
+export class QueuedWatcher implements Watcher {
   readonly startIndex: number
   readonly isRecursive: boolean
   readonly isStream: boolean
@@ -74,7 +74,7 @@ export class HubWatcher implements Watcher {
 }
 
 export class WatcherHub {
-  readonly #watchers = new Map<StorePath, Set<HubWatcher>>()
+  readonly #watchers = new Map<StorePath, Set<QueuedWatcher>>()
   /** Counts watched paths by length, so that `notify` can skip the lookup for most ancestors of an event's path. */
   readonly #lengths = new Map<number, number>()
   #size = 0
@@ -84,7 +84,7 @@ export class WatcherHub {
     return this.#size
   }
 
-  add(watcher: HubWatcher): void {
+  add(watcher: QueuedWatcher): void {
     const others = this.#watchers.get(watcher.path)
     if (others === undefined) {
       this.#watchers.set(watcher.path, new Set([watcher]))
@@ -95,7 +95,7 @@ export class WatcherHub {
     this.#size++
   }
 
-  remove(watcher: HubWatcher): void {
+  remove(watcher: QueuedWatcher): void {
     const others = this.#watchers.get(watcher.path)
     if (others?.delete(watcher) !== true) return
     this.#size--

@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { commandText } from './command.ts'
-import { diff, planOwnedObjectRemoval } from './diff.ts'
+import { diffNetworkState, planOwnedObjectRemoval } from './diff.ts'
 import { SimulatedNetworkStack } from './model-network.ts'
-import { emptyState, type Link, type NetworkState, type Route } from './network-state.ts'
-import type { Ownership } from './ownership.ts'
+import { emptyNetworkState, type Link, type NetworkState, type Route } from './network-state.ts'
+import type { OwnershipRules } from './ownership.ts'
 
-const ownership: Ownership = {
+const ownership: OwnershipRules = {
   devices: [{ name: 'flannel.1', kind: 'vxlan' }],
   networks: ['10.5.0.0/16'],
   routeProtocol: '156',
@@ -31,7 +31,7 @@ const host: NetworkState = {
   forwarding: [],
 }
 const peer = (n: number, mac = `02:00:00:00:00:0${n}`): NetworkState => ({
-  ...emptyState,
+  ...emptyNetworkState,
   routes: [{ destination: `10.5.${n}.0/24`, gateway: `10.5.${n}.0`, device: 'flannel.1', onlink: true }],
   neighbours: [{ device: 'flannel.1', ip: `10.5.${n}.0`, mac }],
   forwarding: [{ device: 'flannel.1', mac, remote: `10.78.0.${n}` }],
@@ -44,19 +44,19 @@ const merge = (...states: readonly NetworkState[]): NetworkState => ({
   forwarding: states.flatMap(({ forwarding }) => forwarding),
 })
 const own: NetworkState = {
-  ...emptyState,
+  ...emptyNetworkState,
   links: [overlayLink],
   addresses: [{ device: 'flannel.1', address: '10.5.34.0/32' }],
 }
 const applied = (desired: NetworkState, observed: NetworkState, owner = ownership): NetworkState => {
   const model = new SimulatedNetworkStack(observed)
-  for (const command of diff(desired, observed, owner).commands) {
+  for (const command of diffNetworkState(desired, observed, owner).commands) {
     expect([commandText(command), model.apply(command)]).toEqual([commandText(command), undefined])
   }
   return model.state()
 }
 const lines = (desired: NetworkState, observed: NetworkState, owner = ownership): readonly string[] =>
-  diff(desired, observed, owner).commands.map(commandText)
+  diffNetworkState(desired, observed, owner).commands.map(commandText)
 
 describe('from nothing', () => {
   it('a vxlan device, its address and a peer are made in an order that no packet can fall through', () => {
@@ -70,9 +70,9 @@ describe('from nothing', () => {
     ])
   })
   it('a tun device is not made: what it should carry waits for it', () => {
-    const tun: Ownership = { ...ownership, devices: [{ name: 'flannel0', kind: 'tun' }] }
+    const tun: OwnershipRules = { ...ownership, devices: [{ name: 'flannel0', kind: 'tun' }] }
     const desired: NetworkState = {
-      ...emptyState,
+      ...emptyNetworkState,
       links: [{ name: 'flannel0', kind: 'tun', mtu: 1472, up: true }],
       addresses: [{ device: 'flannel0', address: '10.5.34.0/32' }],
       routes: [{ destination: '10.5.0.0/16', device: 'flannel0' }],
@@ -116,7 +116,7 @@ describe('one change', () => {
     ],
     [
       'a peer on the same link is reached directly',
-      merge(own, peer(2), { ...emptyState, routes: [{ destination: '10.5.3.0/24', gateway: '10.78.0.3' }] }),
+      merge(own, peer(2), { ...emptyNetworkState, routes: [{ destination: '10.5.3.0/24', gateway: '10.78.0.3' }] }),
       [
         'ip route replace 10.5.3.0/24 via 10.78.0.3 proto 156',
         'ip neighbour delete 10.5.3.0 dev flannel.1',
@@ -163,7 +163,7 @@ describe('objects of other programs', () => {
       { destination: '10.5.34.0/24', gateway: '10.5.34.0', device: 'flannel.1', onlink: true },
       { destination: '10.5.34.128/25', gateway: '10.5.34.128', device: 'flannel.1', onlink: true },
     ]
-    const { commands, refusals } = diff({ ...own, routes: leases }, applied(own, host), ownership)
+    const { commands, refusals } = diffNetworkState({ ...own, routes: leases }, applied(own, host), ownership)
     expect(commands).toEqual([])
     expect(refusals).toMatchObject(
       leases.map((route) => ({ kind: 'connected-route', route, existing: { device: 'docker0' } })),
@@ -172,7 +172,9 @@ describe('objects of other programs', () => {
   it('a route that refuses packets stays', () => {
     const blackhole: Route = { destination: '10.5.2.0/24', type: 'blackhole', protocol: 'static' }
     const observed = { ...applied(own, host), routes: [blackhole] }
-    expect(diff(merge(own, { ...emptyState, routes: peer(2).routes }), observed, ownership)).toMatchObject({
+    expect(
+      diffNetworkState(merge(own, { ...emptyNetworkState, routes: peer(2).routes }), observed, ownership),
+    ).toMatchObject({
       commands: [],
       refusals: [{ kind: 'connected-route', existing: blackhole }],
     })
@@ -194,7 +196,7 @@ describe('objects of other programs', () => {
       links: [...host.links, foreign],
       addresses: address === undefined ? host.addresses : [...host.addresses, { device: 'flannel.1', address }],
     }
-    expect(diff(merge(own, peer(2)), observed, ownership)).toMatchObject({
+    expect(diffNetworkState(merge(own, peer(2)), observed, ownership)).toMatchObject({
       commands: [],
       refusals: [{ kind: 'foreign-device', link: foreign }],
     })
@@ -219,8 +221,8 @@ describe('objects of other programs', () => {
     ]
     const observed = { ...host, routes: [...host.routes, ...routes] }
     const deletion = 'ip route delete 10.5.8.0/24 via 10.78.0.8 dev eth0 proto 156'
-    expect(lines(emptyState, observed)).toEqual([deletion])
-    expect(lines(emptyState, observed, { ...ownership, adoptedProtocols: ['boot'] })).toEqual([
+    expect(lines(emptyNetworkState, observed)).toEqual([deletion])
+    expect(lines(emptyNetworkState, observed, { ...ownership, adoptedProtocols: ['boot'] })).toEqual([
       'ip route delete 10.5.7.0/24 via 10.78.0.7 dev eth0 proto boot',
       deletion,
     ])
@@ -302,7 +304,7 @@ describe('any two states', () => {
     fc.assert(
       fc.property(desiredState, observedState.map(possible), (desired, observed) => {
         const after = applied(desired, observed)
-        expect(diff(desired, after, ownership).commands).toEqual([])
+        expect(diffNetworkState(desired, after, ownership).commands).toEqual([])
       }),
       { numRuns: 2000, ...cases },
     )
@@ -310,7 +312,7 @@ describe('any two states', () => {
   it('every desired object that is not refused exists afterwards', () => {
     fc.assert(
       fc.property(desiredState, observedState.map(possible), (desired, observed) => {
-        const { refusals } = diff(desired, observed, ownership)
+        const { refusals } = diffNetworkState(desired, observed, ownership)
         const after = applied(desired, observed)
         const refused = refusals.flatMap((refusal) => (refusal.kind === 'connected-route' ? [refusal.route] : []))
         const seen = new Set<string>()
@@ -354,7 +356,7 @@ describe('any two states', () => {
   it('removal leaves nothing of ours, and a second one has nothing to do', () => {
     fc.assert(
       fc.property(observedState.map(possible), (observed) => {
-        const after = applied(emptyState, observed)
+        const after = applied(emptyNetworkState, observed)
         expect(planOwnedObjectRemoval(after, ownership).commands).toEqual([])
         const ours = after.routes.filter(({ destination, protocol, type }) => {
           return type === undefined && protocol === '156' && destination.startsWith('10.5.')

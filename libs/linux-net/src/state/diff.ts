@@ -4,7 +4,7 @@ import type { NetworkCommand } from './command.ts'
 import { MultiMap } from './multi-map.ts'
 import {
   addressKey,
-  emptyState,
+  emptyNetworkState,
   type ForwardingEntry,
   type Link,
   type Neighbour,
@@ -13,7 +13,7 @@ import {
   routeKey,
   type VxlanOptions,
 } from './network-state.ts'
-import { explainUnownedDevice, isConnectedRoute, isOurRoute, type Ownership } from './ownership.ts'
+import { explainUnownedDevice, isConnectedRoute, isOurRoute, type OwnershipRules } from './ownership.ts'
 import { containsPrefix, isInsideAnyPrefix, type Prefix, parsePrefix, parsePrefixes } from './prefix.ts'
 
 /** A desired object that is not created, because it would replace one that the overlay does not own. */
@@ -41,7 +41,11 @@ export type NetworkPlan = {
  * Objects on a refused device, or on a `tun` device that does not exist yet, are left out. Of two desired objects with
  * the same key, the first wins.
  */
-export function diff(desired: NetworkState, observed: NetworkState, ownership: Ownership): NetworkPlan {
+export function diffNetworkState(
+  desired: NetworkState,
+  observed: NetworkState,
+  ownership: OwnershipRules,
+): NetworkPlan {
   const links = diffLinks(desired, observed, ownership)
   const scope: Scope = { desired, observed, ownership, ...links }
   const addresses = diffAddresses(scope)
@@ -65,8 +69,8 @@ export function diff(desired: NetworkState, observed: NetworkState, ownership: O
 }
 
 /** Plans the removal of all owned objects. */
-export const planOwnedObjectRemoval = (observed: NetworkState, ownership: Ownership): NetworkPlan =>
-  diff(emptyState, observed, ownership)
+export const planOwnedObjectRemoval = (observed: NetworkState, ownership: OwnershipRules): NetworkPlan =>
+  diffNetworkState(emptyNetworkState, observed, ownership)
 
 type Changes = { readonly upsert: readonly NetworkCommand[]; readonly remove: readonly NetworkCommand[] }
 
@@ -84,10 +88,10 @@ type LinkChanges = NetworkPlan & {
 type Scope = Omit<LinkChanges, 'commands' | 'refusals'> & {
   readonly desired: NetworkState
   readonly observed: NetworkState
-  readonly ownership: Ownership
+  readonly ownership: OwnershipRules
 }
 
-function diffLinks(desired: NetworkState, observed: NetworkState, ownership: Ownership): LinkChanges {
+function diffLinks(desired: NetworkState, observed: NetworkState, ownership: OwnershipRules): LinkChanges {
   const commands: NetworkCommand[] = []
   const refusals: OwnershipConflict[] = []
   const [kept, vanishing] = [new Set<string>(), new Set<string>()]
@@ -122,14 +126,14 @@ function diffLinks(desired: NetworkState, observed: NetworkState, ownership: Own
   return { commands, refusals, kept, usable, ours, vanishing }
 }
 
-const upAndMarked = ({ name, up }: Link, { mark }: Ownership): NetworkCommand => ({
+const upAndMarked = ({ name, up }: Link, { mark }: OwnershipRules): NetworkCommand => ({
   kind: 'set-link',
   device: name,
   ...(mark === undefined ? {} : { alias: mark }),
   up,
 })
 
-function setLink(target: Link, link: Link, { mark }: Ownership): readonly NetworkCommand[] {
+function setLink(target: Link, link: Link, { mark }: OwnershipRules): readonly NetworkCommand[] {
   const change = {
     ...(target.mtu === link.mtu ? {} : { mtu: target.mtu }),
     ...(target.mac === undefined || target.mac === link.mac ? {} : { mac: target.mac }),

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { chooseExternalInterface, type InterfaceOptions } from './external-interface.ts'
-import { emptyState, type NetworkState } from './network-state.ts'
+import { emptyNetworkState, type NetworkState } from './network-state.ts'
 
 const machine: NetworkState = {
-  ...emptyState,
+  ...emptyNetworkState,
   links: [
     { name: 'lo', kind: '', mtu: 65536, up: true, index: 1 },
     { name: 'eth0', kind: '', mtu: 1500, up: true, index: 2 },

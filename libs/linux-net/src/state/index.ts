@@ -4,7 +4,7 @@
  * @packageDocumentation
  */
 export { commandText, type NetworkCommand } from './command.ts'
-export { diff, type NetworkPlan, type OwnershipConflict, planOwnedObjectRemoval } from './diff.ts'
+export { diffNetworkState, type NetworkPlan, type OwnershipConflict, planOwnedObjectRemoval } from './diff.ts'
 export {
   type FirewallPlan,
   type ObservedFirewallRules,
@@ -15,14 +15,14 @@ export type { CommandFailure, Kernel, KernelChange, KernelPacketFilter, PacketDr
 export { createModelKernel, type ModelKernel, type ModelKernelOptions } from './model-kernel.ts'
 export {
   type Address,
-  emptyState,
+  emptyNetworkState,
   type ForwardingEntry,
   type Link,
   type Neighbour,
   type NetworkState,
   type Route,
 } from './network-state.ts'
-export type { OwnedDevice, Ownership } from './ownership.ts'
+export type { OwnedDevice, OwnershipRules } from './ownership.ts'
 
 // For other @cluster packages: helpers to identify overlay routes, and the interface of the UDP tunnel.
 

@@ -5,7 +5,7 @@
 import type { NetworkCommand } from './command.ts'
 import type { FirewallBackend, ObservedFirewallRules, OverlayFirewallConfig } from './filter.ts'
 import type { NetworkState } from './network-state.ts'
-import type { Ownership } from './ownership.ts'
+import type { OwnershipRules } from './ownership.ts'
 
 /** Why a command had no effect. */
 export type CommandFailureReason =
@@ -83,7 +83,7 @@ export interface Kernel extends AsyncDisposable {
    * Reads all links and addresses, the main table's routes, and the neighbours and FDB entries of the owned devices. It
    * rejects instead of returning a partial state.
    */
-  observe(ownership: Ownership, signal?: AbortSignal): Promise<NetworkState>
+  observe(ownership: OwnershipRules, signal?: AbortSignal): Promise<NetworkState>
   /**
    * The last observation plus the commands applied since. `undefined` before the first one, after a failed command, and
    * after an outside change.
@@ -96,6 +96,6 @@ export interface Kernel extends AsyncDisposable {
   /** Counts dropped incoming packets for one second; `undefined` if this host cannot report them. */
   watchDrops(signal?: AbortSignal): Promise<PacketDrops | undefined>
   /** Deletes all devices, addresses, routes, neighbours, FDB entries and firewall rules that `ownership` selects. */
-  removeAll(ownership: Ownership, signal?: AbortSignal): Promise<readonly CommandFailure[]>
+  removeAll(ownership: OwnershipRules, signal?: AbortSignal): Promise<readonly CommandFailure[]>
   readonly filter: KernelPacketFilter
 }

@@ -10,8 +10,8 @@ import {
 } from './filter.ts'
 import type { CommandFailure, Kernel, KernelChange, KernelPacketFilter, PacketDrops } from './kernel.ts'
 import { SimulatedNetworkStack } from './model-network.ts'
-import { emptyState, type NetworkState } from './network-state.ts'
-import type { Ownership } from './ownership.ts'
+import { emptyNetworkState, type NetworkState } from './network-state.ts'
+import type { OwnershipRules } from './ownership.ts'
 import { KernelChangeCoalescer } from './pending-change.ts'
 
 /** The fake kernel, with extra methods for tests. */
@@ -42,7 +42,7 @@ export type ModelKernelOptions = {
 
 /** Creates an in-memory kernel that behaves like the real one. New devices get the MAC `02:00:00:00:00:NN`. */
 export function createModelKernel(options: ModelKernelOptions = {}): ModelKernel {
-  const network = new SimulatedNetworkStack(options.initial ?? emptyState)
+  const network = new SimulatedNetworkStack(options.initial ?? emptyNetworkState)
   const filters = new Map<string, OverlayFirewallConfig>()
   const mode = options.filterMode ?? 'nft'
   const applied: string[] = []
@@ -113,7 +113,7 @@ export function createModelKernel(options: ModelKernelOptions = {}): ModelKernel
       }
     },
     watchDrops: async () => options.drops ?? { wrongChecksum: 0, reversePath: 0 },
-    removeAll: async (ownership: Ownership) => {
+    removeAll: async (ownership: OwnershipRules) => {
       for (const name of ownership.networks) filters.delete(name)
       return apply(planOwnedObjectRemoval(network.state(), ownership).commands)
     },

@@ -87,7 +87,7 @@ export type NetworkState = {
 }
 
 /** The empty state. As the desired state, it removes all owned objects. */
-export const emptyState: NetworkState = { links: [], addresses: [], routes: [], neighbours: [], forwarding: [] }
+export const emptyNetworkState: NetworkState = { links: [], addresses: [], routes: [], neighbours: [], forwarding: [] }
 
 /**
  * The kernel's key of a route: destination and metric. With the default metric it is the destination itself, which

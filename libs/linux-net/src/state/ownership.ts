@@ -17,7 +17,7 @@ export type OwnedDevice = { readonly name: string; readonly kind: 'vxlan' | 'tun
  *   have both. Routes that the kernel created are never owned.
  * - Permanent neighbours and forwarding entries of owned devices.
  */
-export type Ownership = {
+export type OwnershipRules = {
   readonly devices: readonly OwnedDevice[]
   /** The overlay's networks, including former ones whose leftovers must be removed: `10.5.0.0/16`. */
   readonly networks: readonly string[]
@@ -45,7 +45,7 @@ export function explainUnownedDevice(
   link: Link,
   owned: OwnedDevice,
   { addresses }: NetworkState,
-  { mark, networks }: Ownership,
+  { mark, networks }: OwnershipRules,
 ): string | undefined {
   if (link.kind !== owned.kind) return `it is of kind ${link.kind === '' ? 'hardware' : link.kind}, not ${owned.kind}`
   // This process created the tun device, under a name that the kernel chose.
@@ -79,7 +79,7 @@ export function isOurRoute(
   route: Route,
   networks: readonly Prefix[],
   ourDevices: ReadonlySet<string>,
-  { routeProtocol: ours, adoptedProtocols = [], underlay }: Ownership,
+  { routeProtocol: ours, adoptedProtocols = [], underlay }: OwnershipRules,
 ): boolean {
   if (route.type !== undefined || route.protocol === 'kernel') return false
   const onOurs = route.device !== undefined && ourDevices.has(route.device)
@@ -96,7 +96,7 @@ const isPlainWay = ({ gateway, device, metric, source }: Route, underlay: string
   gateway !== undefined && metric === undefined && source === undefined && [undefined, device].includes(underlay)
 
 /** The existing routes (such as upstream flanneld's) taken over through `adoptedProtocols`, for logging. */
-export function adoptedRoutes({ routes }: Pick<NetworkState, 'routes'>, ownership: Ownership): readonly Route[] {
+export function adoptedRoutes({ routes }: Pick<NetworkState, 'routes'>, ownership: OwnershipRules): readonly Route[] {
   const networks = parsePrefixes(ownership.networks)
   const { adoptedProtocols: _, ...own } = ownership
   const devices = new Set(ownership.devices.map(({ name }) => name))

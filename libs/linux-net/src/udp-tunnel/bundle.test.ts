@@ -2,9 +2,14 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { countedBytes, layOut, makePacket, type PacketFields, viewOf } from '../../test/packets.ts'
 import { GroCoalescer } from './bundle.ts'
-import { finishChecksum, foldSum, pseudoHeaderSum, sumWords } from './checksum.ts'
+import { checksumFromSum, foldSum, pseudoHeaderSum, sumWords } from './checksum.ts'
 import { isChecksumPartial, readGsoSize, readGsoType, vnetHeaderBytes } from './offload.ts'
-import { completeChecksum, ipAndTransportHeaderBytes, isTransportChecksumValid, writeSegmentHeader } from './segment.ts'
+import {
+  completePartialChecksum,
+  ipAndTransportHeaderBytes,
+  isTransportChecksumValid,
+  writeSegmentHeader,
+} from './segment.ts'
 
 /** What a bundle cut into packets gives, each as bytes of its own. */
 function cut(view: DataView, at: number, segmentBytes: number): Uint8Array[] {
@@ -128,27 +133,27 @@ describe('writeSegmentHeader', () => {
   })
 })
 
-describe('completeChecksum', () => {
+describe('completePartialChecksum', () => {
   it.each(['tcp', 'udp'] as const)('makes what the kernel left open in %s', (protocol) => {
     const packet = makePacket({ protocol, payload: countedBytes(33) })
     const view = viewOf(packet)
     const [offset, transportBytes] = protocol === 'tcp' ? [16, 53] : [6, 41]
     const right = view.getUint16(20 + offset)
     view.setUint16(20 + offset, foldSum(pseudoHeaderSum(view, 0, protocol === 'tcp' ? 6 : 17, transportBytes)))
-    expect(completeChecksum(view, 0, 20, offset)).toBe(true)
+    expect(completePartialChecksum(view, 0, 20, offset)).toBe(true)
     expect(view.getUint16(20 + offset)).toBe(right)
   })
   it('touches nothing outside the packet', () => {
-    expect(completeChecksum(viewOf(makePacket({})), 0, 30, 16)).toBe(false)
+    expect(completePartialChecksum(viewOf(makePacket({})), 0, 30, 16)).toBe(false)
   })
   it('writes 0xffff where the UDP checksum would be 0', () => {
     // Every checksum occurs for some two bytes; the one that would be 0 is found and made.
     const packet = makePacket({ protocol: 'udp', payload: Uint8Array.of(0, 0) })
     const view = viewOf(packet)
     view.setUint16(26, 0)
-    view.setUint16(28, finishChecksum(pseudoHeaderSum(view, 0, 17, 10) + sumWords(view, 20, 30)))
+    view.setUint16(28, checksumFromSum(pseudoHeaderSum(view, 0, 17, 10) + sumWords(view, 20, 30)))
     view.setUint16(26, foldSum(pseudoHeaderSum(view, 0, 17, 10)))
-    completeChecksum(view, 0, 20, 6)
+    completePartialChecksum(view, 0, 20, 6)
     expect(view.getUint16(26)).toBe(0xffff)
   })
 })

@@ -3,7 +3,7 @@
  * which the kernel handles as one packet. Packets are merged only if `segment.ts` would split the bundle into exactly
  * the same ones.
  */
-import { finishChecksum, foldSum, pseudoHeaderSum, sumWords } from './checksum.ts'
+import { checksumFromSum, foldSum, pseudoHeaderSum, sumWords } from './checksum.ts'
 import {
   protocolTcp,
   protocolUdp,
@@ -118,7 +118,7 @@ export class GroCoalescer {
     }
     target.setUint16(at + 2, headerBytes + this.#payloadBytes)
     target.setUint16(at + 10, 0)
-    target.setUint16(at + 10, finishChecksum(sumWords(target, at, at + 20)))
+    target.setUint16(at + 10, checksumFromSum(sumWords(target, at, at + 20)))
     const transportBytes = headerBytes - 20 + this.#payloadBytes
     const openSum = foldSum(pseudoHeaderSum(target, at, this.#protocol, transportBytes))
     if (isTcp) {

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { makePacket, viewOf } from '../../test/packets.ts'
-import { decrementTimeToLive, finishChecksum, foldSum, sumWords } from './checksum.ts'
+import { checksumFromSum, decrementTimeToLive, foldSum, sumWords } from './checksum.ts'
 
 /** RFC 1071, read literally. */
 function plainSum(bytes: Uint8Array): number {
@@ -29,7 +29,7 @@ describe('sumWords', () => {
   })
   it('is what the header of an example has', () => {
     const header = Uint8Array.of(0x45, 0, 0, 0x73, 0, 0, 0x40, 0, 0x40, 0x11, 0, 0, 192, 168, 0, 1, 192, 168, 0, 199)
-    expect(finishChecksum(sumWords(viewOf(header), 0, 20))).toBe(0xb861)
+    expect(checksumFromSum(sumWords(viewOf(header), 0, 20))).toBe(0xb861)
   })
 })
 

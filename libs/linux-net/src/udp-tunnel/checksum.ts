@@ -32,10 +32,10 @@ export function foldSum(sum: number): number {
 }
 
 /** The value of a checksum field, from a sum that was computed with that field set to 0. */
-export const finishChecksum = (sum: number): number => ~foldSum(sum) & 0xffff
+export const checksumFromSum = (sum: number): number => ~foldSum(sum) & 0xffff
 
-/** Like `finishChecksum`, but never 0, which in UDP means "no checksum". */
-export const finishUdpChecksum = (sum: number): number => finishChecksum(sum) || 0xffff
+/** Like `checksumFromSum`, but never 0, which in UDP means "no checksum". */
+export const udpChecksumFromSum = (sum: number): number => checksumFromSum(sum) || 0xffff
 
 /**
  * The sum of the TCP or UDP pseudo header: both addresses, the protocol and the length.

@@ -22,7 +22,7 @@ import {
   vnetHeaderBytes,
 } from './offload.ts'
 import { isPeerPublicIp, lookUpPeer, type PeerTable } from './peer-table.ts'
-import { completeChecksum, ipAndTransportHeaderBytes, writeSegmentHeader } from './segment.ts'
+import { completePartialChecksum, ipAndTransportHeaderBytes, writeSegmentHeader } from './segment.ts'
 import {
   EAGAIN,
   EINTR,
@@ -241,7 +241,7 @@ export class DataPlane {
     if (kind === gsoType.none) {
       const isComplete =
         !isChecksumPartial(view, offloadAt) ||
-        completeChecksum(view, at, readChecksumStart(view, offloadAt), readChecksumOffset(view, offloadAt))
+        completePartialChecksum(view, at, readChecksumStart(view, offloadAt), readChecksumOffset(view, offloadAt))
       if (isComplete) this.#sender.add(peer, at, readIpTotalLength(view, at), 0, 0)
       else this.#counters.drop('truncated')
       return

@@ -2,7 +2,7 @@
  * Longest-prefix match from an address to a peer. Nested prefixes are flattened into disjoint ranges for a binary
  * search. The table consists of typed arrays, which are cheap to send to the worker thread.
  */
-import { addressCount4, parseIp4, parseNet4 } from '@cluster/subnet'
+import { ip4PrefixSize, parseIp4, parseNet4 } from '@cluster/subnet'
 import type { UdpTunnelPeer } from '../state/udp-tunnel.ts'
 
 /** A lookup table from overlay address ranges to peers. IPv4 addresses are unsigned 32-bit numbers. */
@@ -45,7 +45,7 @@ export function buildPeerTable(peers: readonly UdpTunnelPeer[], defaultPort: num
   for (const { ip: first, length, peer } of prefixes) {
     closeUntil(first)
     begin(first, peer)
-    open.push({ end: first + addressCount4(length), peer })
+    open.push({ end: first + ip4PrefixSize(length), peer })
   }
   closeUntil(2 ** 32)
   const inSpace = ranges.filter(({ start }) => start < 2 ** 32)

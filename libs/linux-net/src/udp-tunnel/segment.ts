@@ -3,7 +3,7 @@
  * checksums. Only headers are written; the payload is not copied. Rules: the kernel's tcp_gso_segment and UDP
  * segmentation; RFC 9293, RFC 768.
  */
-import { finishChecksum, finishUdpChecksum, foldSum, pseudoHeaderSum, sumWords } from './checksum.ts'
+import { checksumFromSum, foldSum, pseudoHeaderSum, sumWords, udpChecksumFromSum } from './checksum.ts'
 import { protocolTcp, protocolUdp, readIpHeaderLength, readIpProtocol, readIpTotalLength } from './ip-packet.ts'
 
 const tcpFin = 0x01
@@ -47,7 +47,7 @@ export function writeSegmentHeader(
   target.setUint16(targetAt + 2, headerBytes + payloadBytes)
   target.setUint16(targetAt + 4, (view.getUint16(at + 4) + payloadAt / segmentBytes) & 0xffff)
   target.setUint16(targetAt + 10, 0)
-  target.setUint16(targetAt + 10, finishChecksum(sumWords(target, targetAt, targetAt + ipBytes)))
+  target.setUint16(targetAt + 10, checksumFromSum(sumWords(target, targetAt, targetAt + ipBytes)))
 
   const transport = targetAt + ipBytes
   const protocol = readIpProtocol(view, at)
@@ -63,23 +63,23 @@ export function writeSegmentHeader(
     if (payloadAt > 0) flags &= ~tcpCongestionWindowReduced
     target.setUint8(transport + 13, flags)
     target.setUint16(transport + 16, 0)
-    target.setUint16(transport + 16, finishChecksum(payloadSum + sumWords(target, transport, targetAt + headerBytes)))
+    target.setUint16(transport + 16, checksumFromSum(payloadSum + sumWords(target, transport, targetAt + headerBytes)))
   } else {
     target.setUint16(transport + 4, 8 + payloadBytes)
     target.setUint16(transport + 6, 0)
-    target.setUint16(transport + 6, finishUdpChecksum(payloadSum + sumWords(target, transport, transport + 8)))
+    target.setUint16(transport + 6, udpChecksumFromSum(payloadSum + sumWords(target, transport, transport + 8)))
   }
   return payloadBytes
 }
 
 /** Completes the partial checksum of a single packet; `false` if the checksum field is out of bounds. */
-export function completeChecksum(view: DataView, at: number, start: number, offset: number): boolean {
+export function completePartialChecksum(view: DataView, at: number, start: number, offset: number): boolean {
   const end = at + readIpTotalLength(view, at)
   const from = at + start
   const field = from + offset
   if (field + 2 > end) return false
   const sum = sumWords(view, from, end)
-  view.setUint16(field, readIpProtocol(view, at) === protocolUdp ? finishUdpChecksum(sum) : finishChecksum(sum))
+  view.setUint16(field, readIpProtocol(view, at) === protocolUdp ? udpChecksumFromSum(sum) : checksumFromSum(sum))
   return true
 }
 

@@ -1,5 +1,5 @@
 /** Builds the ICMP "net unreachable" reply (RFC 792) to a packet that matches no peer, as flannel's proxy does. */
-import { finishChecksum, sumWords } from './checksum.ts'
+import { checksumFromSum, sumWords } from './checksum.ts'
 import {
   protocolIcmp,
   readIpDestination,
@@ -42,12 +42,12 @@ export function writeIcmpUnreachable(
   target.setUint32(targetAt + 8, timeToLive * 0x1000000 + protocolIcmp * 0x10000)
   target.setUint32(targetAt + 12, address)
   target.setUint32(targetAt + 16, source)
-  target.setUint16(targetAt + 10, finishChecksum(sumWords(target, targetAt, targetAt + 20)))
+  target.setUint16(targetAt + 10, checksumFromSum(sumWords(target, targetAt, targetAt + 20)))
   target.setUint32(targetAt + 20, typeUnreachable * 0x1000000)
   target.setUint32(targetAt + 24, 0)
   for (let offset = 0; offset < quotedBytes; offset += 1) {
     target.setUint8(targetAt + 28 + offset, view.getUint8(at + offset))
   }
-  target.setUint16(targetAt + 22, finishChecksum(sumWords(target, targetAt + 20, targetAt + totalBytes)))
+  target.setUint16(targetAt + 22, checksumFromSum(sumWords(target, targetAt + 20, targetAt + totalBytes)))
   return totalBytes
 }

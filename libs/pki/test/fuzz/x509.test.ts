@@ -1,8 +1,8 @@
 import {
   check,
   createAuthority,
+  createCsr,
   createKey,
-  createRequest,
   createRevocationList,
   describeKey,
   isCrlIssuedBy,
@@ -10,7 +10,7 @@ import {
   PkiError,
   readCertificate,
   readCertificateRole,
-  readRequest,
+  readCsr,
   readRevocationLists,
 } from '@cluster/pki'
 import { fuzz } from '@cluster/testing/support/fuzz'
@@ -21,7 +21,7 @@ const holder = { subject: 'web', key: await createKey(), names: ['web.example.or
 const seeds = [
   root.certificate,
   await issueCertificate(root, { ...holder, profile: 'member' }),
-  await createRequest(holder),
+  await createCsr(holder),
   await createRevocationList(root, {
     revoked: [
       ['07', { reason: 'keyCompromise' }],
@@ -40,7 +40,7 @@ const readers: readonly ((der: Buffer) => string)[] = [
       ...findings.map(({ kind }) => kind),
     ].join()
   },
-  (der) => describeKey(readRequest(der).publicKey),
+  (der) => describeKey(readCsr(der).publicKey),
   (der) => String(readRevocationLists(der).some((list) => isCrlIssuedBy(list, root.certificate))),
 ]
 

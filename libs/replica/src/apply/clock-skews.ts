@@ -1,14 +1,14 @@
 import type { MemberId } from '@cluster/raft'
 import { findMajorityTime } from '../majority-clock.ts'
-import type { ApplyContext } from './context.ts'
+import type { ApplyThreadDeps } from './context.ts'
 
 const reportAgeMsMax = 5000
 
-export class ClockSkews {
-  readonly #context: ApplyContext
+export class ClockSkewTracker {
+  readonly #context: ApplyThreadDeps
   readonly #reports = new Map<MemberId, { readonly skewMs: number; readonly atMs: number }>()
 
-  constructor(context: ApplyContext) {
+  constructor(context: ApplyThreadDeps) {
     this.#context = context
   }
 

@@ -2,9 +2,9 @@
 import { createClusterTime } from '../cluster-time.ts'
 import { noClusterTimeProblem, slowDiskProblem } from '../problems.ts'
 import { Applier } from './applier.ts'
-import { ClockSkews } from './clock-skews.ts'
+import { ClockSkewTracker } from './clock-skews.ts'
 import { ConsensusThreadSender } from './consensus-link.ts'
-import type { ApplyContext, ReplicaLifecycle } from './context.ts'
+import type { ApplyThreadDeps, ReplicaLifecycle } from './context.ts'
 import { ReplicaHealth } from './health.ts'
 import { AppliedMembership } from './membership.ts'
 import { ProposalQueue } from './proposals.ts'
@@ -23,7 +23,7 @@ export function createApplyThreadComponents<Command, Outcome>(
   const link = new ConsensusThreadSender(pipeline.sender, timers)
   const time = createClusterTime(clock)
   const clockOffsetMs = options.clockReset?.offsetMs ?? (() => 0)
-  const context: ApplyContext = {
+  const context: ApplyThreadDeps = {
     ...options,
     ...lifecycle,
     link,
@@ -34,7 +34,7 @@ export function createApplyThreadComponents<Command, Outcome>(
   }
   const health = new ReplicaHealth(context)
   const membership = new AppliedMembership(context, options.membership)
-  const skews = new ClockSkews(context)
+  const skews = new ClockSkewTracker(context)
   const timeExchange = new ClusterClockSync(context, () => health.problems.note(noClusterTimeProblem))
   const proposals = new ProposalQueue<Command, Outcome>({
     ...context,

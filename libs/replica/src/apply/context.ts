@@ -18,7 +18,7 @@ export type ReplicaLifecycle = {
 type SharedOptions = Omit<ReplicaOptions<unknown, unknown>, 'codec' | 'membership'> & ReplicaLifecycle
 
 /** The options and dependencies that the components of the apply thread share. */
-export type ApplyContext = SharedOptions & {
+export type ApplyThreadDeps = SharedOptions & {
   readonly link: ConsensusThreadSender
   readonly time: ClusterTime
   /** The offset from cluster time to calendar time that an operator's last clock reset stored; 0 if there was none. */

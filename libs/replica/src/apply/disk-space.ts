@@ -1,6 +1,6 @@
-import type { ApplyContext } from './context.ts'
+import type { ApplyThreadDeps } from './context.ts'
 
-export type DiskSpaceCheckOptions = Pick<ApplyContext, 'isServing' | 'log' | 'directory'> & {
+export type DiskSpaceCheckOptions = Pick<ApplyThreadDeps, 'isServing' | 'log' | 'directory'> & {
   readonly hasRoom: () => boolean
 }
 

@@ -6,7 +6,7 @@ import { createReplicaMetrics, type ReplicaMetrics } from '../metrics.ts'
 import { HealthProblemTracker, slowDiskProblem, tooManyWritesProblem } from '../problems.ts'
 import type { ProposalFailure } from '../replica.ts'
 import type { LogFlushSample } from '../threads/pipeline-memory.ts'
-import type { ApplyContext } from './context.ts'
+import type { ApplyThreadDeps } from './context.ts'
 import { createDiskSpaceCheck } from './disk-space.ts'
 import { slowProposalSeconds } from './proposals.ts'
 import { StateHashChecker } from './state-hashes.ts'
@@ -21,11 +21,11 @@ export class ReplicaHealth {
   readonly metrics: ReplicaMetrics
   /** Whether the disk has space for client writes. */
   readonly hasRoom: () => boolean
-  readonly #context: ApplyContext
+  readonly #context: ApplyThreadDeps
   /** The total duration of the slow flushes since the last fast one. */
   #slowFlushesSeconds = 0
 
-  constructor(context: ApplyContext) {
+  constructor(context: ApplyThreadDeps) {
     const { machine, pipeline, timers, log, meter, metricsPrefix } = context
     this.#context = context
     this.problems = new HealthProblemTracker(log)

@@ -25,7 +25,7 @@ import {
 import { checkMembershipChange } from '../membership-rules.ts'
 import type { MembershipChangeOptions, ProposalFailure } from '../replica.ts'
 import type { MembershipView } from '../transport/peers.ts'
-import type { ApplyContext } from './context.ts'
+import type { ApplyThreadDeps } from './context.ts'
 
 type ChangeRequest = { readonly ticket: string; readonly change: MembershipChange; readonly timeMs: number }
 
@@ -34,7 +34,7 @@ const retryMs = 250
 const removedExitDelayMs = 1000
 
 export class AppliedMembership {
-  readonly #context: ApplyContext
+  readonly #context: ApplyThreadDeps
   readonly #store: MembershipStore
   /** The callbacks of pending membership changes, by request ID. */
   readonly #waiting = new Map<string, (error: Error | undefined) => void>()
@@ -47,7 +47,7 @@ export class AppliedMembership {
   /** The member list and cluster identity last sent to the consensus thread, so that only changes are sent. */
   #published: string | undefined
 
-  constructor(context: ApplyContext, store: MembershipStore) {
+  constructor(context: ApplyThreadDeps, store: MembershipStore) {
     this.#context = context
     this.#store = store
   }

@@ -8,11 +8,11 @@ import type { ProposalCancellation, ProposalFailure, SettledProposal } from '../
 import type { ZeroCopyCommandCodec } from '../state-machine.ts'
 import { ringRecordKind } from '../threads/records.ts'
 import { cancelledProposalFlagsMax } from '../threads/withdrawn-proposals.ts'
-import type { ApplyContext } from './context.ts'
+import type { ApplyThreadDeps } from './context.ts'
 import { EventLoopStallDetector } from './stall-detector.ts'
 import { type ProposalWaiter, ProposalWaiters } from './waiters.ts'
 
-export type ProposalQueueOptions<Command> = ApplyContext & {
+export type ProposalQueueOptions<Command> = ApplyThreadDeps & {
   readonly codec: ZeroCopyCommandCodec<Command>
   /** Called repeatedly while a proposal has waited for more than `slowProposalSeconds`. */
   readonly onSlow: () => void

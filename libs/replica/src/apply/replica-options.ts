@@ -5,7 +5,7 @@ import type { MembershipPolicy } from '../membership-rules.ts'
 import type { ReplicaPort } from '../replica.ts'
 import type { StateMachine, ZeroCopyCommandCodec } from '../state-machine.ts'
 import type { LogPosition, OpenedLogState } from '../threads/messages.ts'
-import type { Pipeline } from '../threads/pipeline.ts'
+import type { WritePipeline } from '../threads/pipeline.ts'
 import type { Timers } from '../timers.ts'
 import type { ForceNewClusterOptions } from './force-new-cluster.ts'
 import type { ExpectedMemberIdentity } from './identity.ts'
@@ -69,7 +69,7 @@ export type ReplicaOptions<Command, Outcome> = StartOptions & {
   readonly codec: ZeroCopyCommandCodec<Command>
   readonly membership: MembershipStore
   readonly membershipPolicy?: MembershipPolicy | undefined
-  readonly pipeline: Pipeline
+  readonly pipeline: WritePipeline
   readonly snapshots: SnapshotFiles
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>
   readonly clockReset?: ClockOffsetCorrection | undefined

@@ -2,7 +2,7 @@
 import { assert } from '@cluster/prelude'
 import { decodeSnapshotMetadata, type SnapshotMetadata } from '../entry.ts'
 import type { LogPosition } from '../threads/messages.ts'
-import type { ApplyContext } from './context.ts'
+import type { ApplyThreadDeps } from './context.ts'
 import { SnapshotExchange } from './snapshot-exchange.ts'
 import { createSnapshotter, type Snapshotter, type SnapshotterOptions } from './snapshotter.ts'
 
@@ -78,7 +78,7 @@ export class SnapshotManager {
  *
  * @throws ReplicaError `replica/unknown-snapshot`, and errors from the disk or from `restore`
  */
-async function readSnapshot(at: LogPosition, { snapshots, machine, timers }: ApplyContext) {
+async function readSnapshot(at: LogPosition, { snapshots, machine, timers }: ApplyThreadDeps) {
   let head: SnapshotMetadata | undefined
   async function* partsBehindHead(): AsyncIterable<Uint8Array> {
     for await (const part of snapshots.read(at, { verify: 'along' })) {

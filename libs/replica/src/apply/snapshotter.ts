@@ -10,10 +10,10 @@
 import { describeError } from '@cluster/prelude'
 import { encodeSnapshotMetadata } from '../entry.ts'
 import type { LogPosition } from '../threads/messages.ts'
-import type { ApplyContext } from './context.ts'
+import type { ApplyThreadDeps } from './context.ts'
 import type { AppliedMembership } from './membership.ts'
 
-export type SnapshotterOptions = ApplyContext & {
+export type SnapshotterOptions = ApplyThreadDeps & {
   /** The cluster time to store in a snapshot. */
   readonly nowMs: () => number
   readonly membership: Pick<AppliedMembership, 'snapshotFields' | 'lastAdditionIndex'>

@@ -1,7 +1,7 @@
 import type { MemberId } from '@cluster/raft'
 import { findMajorityTime } from '../majority-clock.ts'
 import type { ClockRequest, ClockResponse } from '../transport/peers.ts'
-import type { ApplyContext } from './context.ts'
+import type { ApplyThreadDeps } from './context.ts'
 
 const askEveryMs = 100
 /** How many times a starting leader asks its peers for the cluster time before it falls back to their wall clocks. */
@@ -11,7 +11,7 @@ const asksForMissingClocks = 50
 const asksUntilProblem = 50
 
 export class ClusterClockSync {
-  readonly #context: ApplyContext
+  readonly #context: ApplyThreadDeps
   readonly #onWaiting: () => void
   #start: { readonly answerMsMax: number; readonly onKnown: () => void } | undefined
   #isKnown = false
@@ -21,7 +21,7 @@ export class ClusterClockSync {
   #cancel: (() => void) | undefined
 
   /** @param onWaiting called repeatedly while a starting member has waited long for its clock to be synchronized */
-  constructor(context: ApplyContext, onWaiting: () => void) {
+  constructor(context: ApplyThreadDeps, onWaiting: () => void) {
     this.#context = context
     this.#onWaiting = onWaiting
   }

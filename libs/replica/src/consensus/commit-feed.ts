@@ -2,14 +2,14 @@
 import type { Entry, Snapshot } from '@cluster/raft'
 import { proposalSequenceFromBytes } from '../entry.ts'
 import type { ConsensusToApplyMessage } from '../threads/messages.ts'
-import type { CommittedProposalRange, Outbox } from '../threads/outbox.ts'
+import type { CommittedProposalRange, RingOutbox } from '../threads/outbox.ts'
 import type { ConsensusThreadDeps } from './context.ts'
 import type { ProposalForwarder } from './forwarding.ts'
-import { RecentEntries } from './recent-entries.ts'
+import { RecentEntryWindow } from './recent-entries.ts'
 import type { CatchUpLogRetention } from './retained-entries.ts'
 
 export type CommittedEntryFeedOptions = {
-  readonly toApply: Outbox<ConsensusToApplyMessage>
+  readonly toApply: RingOutbox<ConsensusToApplyMessage>
   readonly forwarding: ProposalForwarder
   readonly retained: CatchUpLogRetention
   /** The last entry that was delivered during recovery. */
@@ -23,14 +23,14 @@ const recentAloneMax = 256
 export class CommittedEntryFeed {
   readonly #context: ConsensusThreadDeps
   readonly #options: CommittedEntryFeedOptions
-  readonly #recent: RecentEntries
+  readonly #recent: RecentEntryWindow
   #appliedIndex: number
   #installedIndex = 0
 
   constructor(context: ConsensusThreadDeps, options: CommittedEntryFeedOptions) {
     this.#context = context
     this.#options = options
-    this.#recent = new RecentEntries(options.recentMax)
+    this.#recent = new RecentEntryWindow(options.recentMax)
     this.#appliedIndex = options.appliedIndex
   }
 

@@ -13,7 +13,7 @@ import type {
   ConsensusToLogMessage,
   LogToConsensusMessage,
 } from '../threads/messages.ts'
-import { Outbox } from '../threads/outbox.ts'
+import { RingOutbox } from '../threads/outbox.ts'
 import type { PipelineStage } from '../threads/part.ts'
 import { type PipelineMemory, sharedCounterIndex } from '../threads/pipeline-memory.ts'
 import { MessageReceiver } from '../threads/records.ts'
@@ -24,10 +24,10 @@ import type { PeerTransport } from '../transport/peers.ts'
 import { LogWriter } from './log-writer.ts'
 import { RaftDriver } from './raft-driver.ts'
 import { recentEntriesMax } from './recent-entries.ts'
-import { Recovery, type RecoveryOptions } from './recovery.ts'
+import { LogRecovery, type LogRecoveryOptions } from './recovery.ts'
 import { defaultTiming, type ElectionTiming } from './timing.ts'
 
-export type ConsensusStageOptions = Pick<RecoveryOptions, 'founding'> & {
+export type ConsensusStageOptions = Pick<LogRecoveryOptions, 'founding'> & {
   readonly memory: PipelineMemory
   /** Identifies this process's proposals: an unsigned 32-bit number that differs from that of every earlier run. */
   readonly origin: number
@@ -51,12 +51,12 @@ export function createConsensusStage(
   const control = new Int32Array(memory.control)
   const logRing = new RingWriter(memory.appends, wakes.log)
   const applyRing = new RingWriter(memory.committed, wakes.apply)
-  const toLog = new Outbox<ConsensusToLogMessage>(logRing)
-  const toApply = new Outbox<ConsensusToApplyMessage>(applyRing)
+  const toLog = new RingOutbox<ConsensusToLogMessage>(logRing)
+  const toApply = new RingOutbox<ConsensusToApplyMessage>(applyRing)
   const fromLog = new MessageReceiver<LogToConsensusMessage>(new RingReader(memory.recovered, wakes.log))
   const fromApply = new MessageReceiver<ApplyToConsensusMessage>(new RingReader(memory.proposals, wakes.apply))
   const log = new LogWriter(toLog, () => Atomics.load(control, sharedCounterIndex.durableCount))
-  const recovery = new Recovery({ fromLog, toApply, log, founding, recentMax })
+  const recovery = new LogRecovery({ fromLog, toApply, log, founding, recentMax })
   const isStopped = (): boolean => Atomics.load(control, sharedCounterIndex.stop) === 1
   let driver: RaftDriver | undefined
 

@@ -1,7 +1,7 @@
 /** Queues entries and hard state for the log thread, and tracks which `Ready` batches have become durable. */
 import type { Entry, HardState, Message, Ready } from '@cluster/raft'
 import type { ConsensusToLogMessage } from '../threads/messages.ts'
-import type { Outbox } from '../threads/outbox.ts'
+import type { RingOutbox } from '../threads/outbox.ts'
 
 /** A `Ready` whose writes are not durable yet. */
 export type PendingWrite = {
@@ -14,7 +14,7 @@ export type PendingWrite = {
   readonly sendAfterSync: readonly Message[]
 }
 
-type LogOutbox = Pick<Outbox<ConsensusToLogMessage>, 'send' | 'sendEntry' | 'isEmpty'>
+type LogOutbox = Pick<RingOutbox<ConsensusToLogMessage>, 'send' | 'sendEntry' | 'isEmpty'>
 
 /** The stored commit index is only a hint for the next start, so it is written once per this many entries. */
 const entriesPerCommitHint = 1000

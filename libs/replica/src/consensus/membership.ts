@@ -5,7 +5,7 @@ import { decodeChangeRequest, type MemberChangeRequest } from '../member-changes
 /** A learner is promoted when it lags the commit index by at most this many entries. */
 const promotionLagMax = 1000
 
-export class Membership {
+export class ConsensusMembership {
   readonly #raft: Raft
   readonly #hasExpired: (timeMs: number) => boolean
   /** The index of the last applied membership change, or an upper bound for it after a restart or a snapshot. */

@@ -2,7 +2,7 @@
 import { assert } from '@cluster/prelude'
 import { decodeChange, type MemberId, type Raft, type Ready, type Role } from '@cluster/raft'
 import type { ApplyToConsensusMessage, ConsensusToApplyMessage, LogPosition } from '../threads/messages.ts'
-import type { Outbox } from '../threads/outbox.ts'
+import type { RingOutbox } from '../threads/outbox.ts'
 import { type MessageReceiver, ringRecordKind } from '../threads/records.ts'
 import type { MemberRejectionReason, MembershipView, PeerMessage, PeerTransport } from '../transport/peers.ts'
 import { CommitIndexBatcher } from './commit-batching.ts'
@@ -12,7 +12,7 @@ import { PeerRejectionTracker, unconfirmedRemovalWarning } from './exclusion-cla
 import { ProposalForwarder, type ProposalForwarderOptions } from './forwarding.ts'
 import { ConsensusHealth } from './health.ts'
 import type { LogWriter, PendingWrite } from './log-writer.ts'
-import { Membership } from './membership.ts'
+import { ConsensusMembership } from './membership.ts'
 import { ElectionRetryTicker, pickTransferee } from './quick-elections.ts'
 import { ReadBarrier } from './read-barrier.ts'
 import { CatchUpLogRetention } from './retained-entries.ts'
@@ -25,7 +25,7 @@ export type RaftDriverOptions = Pick<ProposalForwarderOptions, 'origin' | 'faile
   readonly applied: LogPosition
   readonly view: MembershipView
   readonly fromApply: MessageReceiver<ApplyToConsensusMessage>
-  readonly toApply: Outbox<ConsensusToApplyMessage>
+  readonly toApply: RingOutbox<ConsensusToApplyMessage>
   readonly log: LogWriter
   readonly peers: PeerTransport
   readonly timing: ElectionTiming
@@ -42,7 +42,7 @@ const leadershipTransferMs = 1000
 export class RaftDriver {
   readonly #options: RaftDriverOptions
   readonly #raft: Raft
-  readonly #membership: Membership
+  readonly #membership: ConsensusMembership
   readonly #forwarding: ProposalForwarder
   readonly #commits: CommittedEntryFeed
   readonly #commitBatching: CommitIndexBatcher
@@ -71,7 +71,7 @@ export class RaftDriver {
       monotonicMs,
     }
     const retained = this.#retained
-    const membership = new Membership(raft, applied.index, (timeMs) => this.#forwarding.hasExpired(timeMs))
+    const membership = new ConsensusMembership(raft, applied.index, (timeMs) => this.#forwarding.hasExpired(timeMs))
     const isAlone = (): boolean => membership.isAlone
     const forwarding = new ProposalForwarder(context, { ...options, appliedTerm: applied.term, isAlone })
     this.#options = options

@@ -5,7 +5,7 @@
 export const recentEntriesMax = 5000
 const bytesMax = 8 * 1024 * 1024
 
-export class RecentEntries {
+export class RecentEntryWindow {
   countMax: number
   /** The count and size of the newer half of the applied entries that are kept in memory. */
   #count = 0

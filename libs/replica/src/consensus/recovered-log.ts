@@ -4,7 +4,7 @@
  */
 import type { Configuration, Entry, HardState, Snapshot } from '@cluster/raft'
 import type { LogPosition, OpenedLogState } from '../threads/messages.ts'
-import { RecentEntries } from './recent-entries.ts'
+import { RecentEntryWindow } from './recent-entries.ts'
 
 /** The stored state with which a `Raft` is constructed. */
 export type RaftInitialState = {
@@ -21,13 +21,13 @@ export class RecoveredLog {
    * same one.
    */
   readonly #committed: number
-  readonly #recent: RecentEntries
+  readonly #recent: RecentEntryWindow
   #entries: Entry[] = []
   /** The last entry that was sent to the apply thread, or is in the snapshot. */
   #passed: LogPosition
 
   constructor({ identity, hardState, snapshot }: OpenedLogState, recentMax: number) {
-    this.#recent = new RecentEntries(recentMax)
+    this.#recent = new RecentEntryWindow(recentMax)
     this.self = identity.memberId
     this.#hardState = hardState
     this.#passed = snapshot ?? { index: 0, term: 0 }

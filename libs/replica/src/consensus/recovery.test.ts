@@ -2,10 +2,10 @@ import { type Entry, emptyConfiguration } from '@cluster/raft'
 import { expect, it } from 'vitest'
 import { entryKind } from '../entry.ts'
 import type { ConsensusToApplyMessage, LogToConsensusMessage } from '../threads/messages.ts'
-import { Outbox } from '../threads/outbox.ts'
+import { RingOutbox } from '../threads/outbox.ts'
 import { MessageReceiver, MessageSender, ringRecordKind } from '../threads/records.ts'
 import { createRingMemory, RingReader, RingWriter } from '../threads/ring.ts'
-import { Recovery } from './recovery.ts'
+import { LogRecovery } from './recovery.ts'
 
 function recover({ lastIndex = 0, commit = 0, founding = null as Uint8Array | null }) {
   const wake = { signal: () => undefined }
@@ -17,9 +17,9 @@ function recover({ lastIndex = 0, commit = 0, founding = null as Uint8Array | nu
   for (let index = 1; index <= lastIndex; index += 1) log.sendEntry(index, 1, entryKind.empty, new Uint8Array(0))
   log.post({ type: 'recovered' })
   const appended: Entry[] = []
-  const recovery = new Recovery({
+  const recovery = new LogRecovery({
     fromLog: new MessageReceiver(new RingReader(logRing, wake)),
-    toApply: new Outbox(new RingWriter(applyRing, wake)),
+    toApply: new RingOutbox(new RingWriter(applyRing, wake)),
     log: { append: (entry) => void appended.push(entry) },
     founding,
     recentMax: 10,

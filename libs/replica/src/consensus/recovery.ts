@@ -5,15 +5,15 @@ import { decodeEntryKind } from '../entry.ts'
 import { initialConfiguration } from '../founding.ts'
 import { decodeMembershipChange } from '../member-changes.ts'
 import type { ConsensusToApplyMessage, ForceNewClusterRequest, LogToConsensusMessage } from '../threads/messages.ts'
-import type { Outbox } from '../threads/outbox.ts'
+import type { RingOutbox } from '../threads/outbox.ts'
 import { entryRecordHeaderBytes, type MessageReceiver, ringRecordKind } from '../threads/records.ts'
 import { ByteArena } from './blocks.ts'
 import type { LogWriter } from './log-writer.ts'
 import { RecoveredLog } from './recovered-log.ts'
 
-export type RecoveryOptions = {
+export type LogRecoveryOptions = {
   readonly fromLog: MessageReceiver<LogToConsensusMessage>
-  readonly toApply: Outbox<ConsensusToApplyMessage>
+  readonly toApply: RingOutbox<ConsensusToApplyMessage>
   readonly log: Pick<LogWriter, 'append'>
   /**
    * The bootstrap entry (the initial members), written if the log is empty. Null for a member that joins an existing
@@ -23,13 +23,13 @@ export type RecoveryOptions = {
   readonly recentMax: number
 }
 
-export class Recovery {
-  readonly #options: RecoveryOptions
+export class LogRecovery {
+  readonly #options: LogRecoveryOptions
   readonly #blocks = new ByteArena()
   #recovered: RecoveredLog | undefined
   #isLogClosed = false
 
-  constructor(options: RecoveryOptions) {
+  constructor(options: LogRecoveryOptions) {
     this.#options = options
   }
 

@@ -6,11 +6,11 @@ import type { Random } from '@cluster/prelude'
 import { systemRandom } from '@cluster/prelude/system'
 import type { Log, RecoveredLogState } from '@cluster/wal'
 import { type ConsensusStageOptions, createConsensusStage } from '../consensus/consensus-part.ts'
-import { processTimers } from '../timers.ts'
+import { systemTimers } from '../timers.ts'
 import { noopPeerTransport, type PeerTransport } from '../transport/peers.ts'
 import { createLogWriterStage } from './log-part.ts'
 import type { PipelineStage } from './part.ts'
-import { connectPipeline, type Pipeline } from './pipeline.ts'
+import { connectPipeline, type WritePipeline } from './pipeline.ts'
 import {
   createPipelineMemory,
   defaultRingBufferSizes,
@@ -44,7 +44,7 @@ export type SingleThreadPipelineOptions = PassedOn & {
 }
 
 /** Starts the consensus and log-writing stages in this thread, over an open log. */
-export function createSingleThreadPipeline(options: SingleThreadPipelineOptions): Pipeline {
+export function createSingleThreadPipeline(options: SingleThreadPipelineOptions): WritePipeline {
   const { opened, origin, monotonicMs, schedule = scheduleTurn, sizes = defaultRingBufferSizes } = options
   const { peers = noopPeerTransport, founding = new Uint8Array(0), random = systemRandom } = options
   const { atDisk = (log) => log } = options
@@ -118,7 +118,7 @@ export function createSingleThreadPipeline(options: SingleThreadPipelineOptions)
 }
 
 const scheduleTurn: ScheduleCallback = (callback, afterMs) => {
-  if (afterMs !== 0) return processTimers.after(afterMs, callback)
+  if (afterMs !== 0) return systemTimers.after(afterMs, callback)
   const immediate = setImmediate(callback)
   return () => clearImmediate(immediate)
 }

@@ -3,7 +3,7 @@ import { randomInt } from 'node:crypto'
 import { openLog } from '@cluster/wal'
 import { openSocketTransport } from '../transport/socket-peers.ts'
 import { createSingleThreadPipeline } from './local-pipeline.ts'
-import type { Pipeline } from './pipeline.ts'
+import type { WritePipeline } from './pipeline.ts'
 import { startWorkerPipeline, type WorkerPipelineOptions } from './worker-pipeline.ts'
 
 export type OpenPipelineOptions = Omit<WorkerPipelineOptions, 'origin' | 'workerFile'> & {
@@ -16,7 +16,11 @@ export type OpenPipelineOptions = Omit<WorkerPipelineOptions, 'origin' | 'worker
 export const entryBytesMaxForSegment = (segmentSizeBytes: number): number => segmentSizeBytes - 4096
 
 /** Opens the log and the peer port. @throws WalError, HttpError; worker threads report them through `onFatal` */
-export async function openPipeline({ workerFile, monotonicMs, ...options }: OpenPipelineOptions): Promise<Pipeline> {
+export async function openPipeline({
+  workerFile,
+  monotonicMs,
+  ...options
+}: OpenPipelineOptions): Promise<WritePipeline> {
   // Random, so that log entries from an earlier run are not mistaken for proposals of this one.
   const origin = randomInt(2 ** 32)
   if (workerFile !== undefined) return startWorkerPipeline({ ...options, workerFile, origin })

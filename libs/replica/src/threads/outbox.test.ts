@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest'
-import { Outbox } from './outbox.ts'
+import { RingOutbox } from './outbox.ts'
 import { MessageReceiver } from './records.ts'
 import { createRingMemory, RingReader, RingWriter } from './ring.ts'
 
 it('an outbox keeps its order and counts the queued bytes while the consumer is slow', () => {
   const memory = createRingMemory(4096, 'local')
   const wake = { signal: () => undefined }
-  const outbox = new Outbox(new RingWriter(memory, wake))
+  const outbox = new RingOutbox(new RingWriter(memory, wake))
   const receiver = new MessageReceiver(new RingReader(memory, wake))
   const count = 10_000
   const read: number[] = []

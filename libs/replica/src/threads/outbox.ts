@@ -23,7 +23,7 @@ const outgoingBytes = 200
 /** Sent records are removed from the front of the queue's array once there are this many. */
 const goneMax = 4096
 
-export class Outbox<Message extends InterThreadMessage = never> {
+export class RingOutbox<Message extends InterThreadMessage = never> {
   readonly #sender: MessageSender
   #waiting: (Outgoing | undefined)[] = []
   #at = 0

@@ -7,7 +7,7 @@ import { RingReader, RingWriter } from './ring.ts'
 import type { ThreadWaker } from './wake.ts'
 import { CancelledProposalFlags } from './withdrawn-proposals.ts'
 
-export type Pipeline = Readonly<ReturnType<typeof connectPipeline>>
+export type WritePipeline = Readonly<ReturnType<typeof connectPipeline>>
 
 /** Runs the consensus and log stages: in worker threads, or in this one. */
 type StageRunner = {

@@ -1,7 +1,7 @@
 /** The main function of a replica's worker threads. `role` selects the log thread or the consensus thread. */
 import type { MessagePort } from 'node:worker_threads'
 import { type ConsensusWorkerData, runConsensusWorker } from './consensus-worker.ts'
-import { describeFailure } from './failure.ts'
+import { serializeWorkerError } from './failure.ts'
 import { type LogWorkerData, runLogWorker } from './log-worker.ts'
 
 /** Runs until the replica is closed. Never rejects: a failure is posted to the port. */
@@ -10,6 +10,6 @@ export async function runReplicaWorker(port: MessagePort, data: ConsensusWorkerD
     if (data.role === 'log') runLogWorker(data)
     else await runConsensusWorker(data, (text) => port.postMessage({ type: 'said', text }))
   } catch (error) {
-    port.postMessage(describeFailure(error))
+    port.postMessage(serializeWorkerError(error))
   }
 }

@@ -5,7 +5,7 @@ import { ReplicaError } from '../errors.ts'
 import type { ConsensusWorkerData } from './consensus-worker.ts'
 import type { WorkerFailure } from './failure.ts'
 import type { LogWorkerData, WalOpenOptions } from './log-worker.ts'
-import { connectPipeline, type Pipeline } from './pipeline.ts'
+import { connectPipeline, type WritePipeline } from './pipeline.ts'
 import {
   createPipelineMemory,
   defaultRingBufferSizes,
@@ -24,7 +24,7 @@ export type WorkerPipelineOptions = Omit<ConsensusWorkerData, 'role' | 'memory'>
 }
 
 /** Starts the two threads. Later failures, including a log that cannot be opened, are reported through `onFatal`. */
-export function startWorkerPipeline(options: WorkerPipelineOptions): Pipeline {
+export function startWorkerPipeline(options: WorkerPipelineOptions): WritePipeline {
   const { workerFile, log, origin, sizes = defaultRingBufferSizes, founding, peerPort, timing, say } = options
   const memory = createPipelineMemory(sizes, 'shared')
   const control = new Int32Array(memory.control)

@@ -7,7 +7,7 @@ import {
   type PeerLogPosition,
   type ReportedLogPosition,
 } from './peer-logs.ts'
-import { supportedVersions } from './peer-wire.ts'
+import { supportedWireVersions } from './peer-wire.ts'
 import type { MemberRejectionReason, MembershipView } from './peers.ts'
 
 export const peerProtocolName = 'cluster-peer'
@@ -73,8 +73,8 @@ export function checkHandshake(
   }
   if (headers['x-to'] !== self) return { status: handshakeMismatchHttpStatus, reason: `this is member ${self}` }
   const version = Number(headers['x-format'])
-  if (!supportedVersions.includes(version)) {
-    const known = supportedVersions.join(' and ')
+  if (!supportedWireVersions.includes(version)) {
+    const known = supportedWireVersions.join(' and ')
     const reason = `format version ${version}; this member knows ${known}: upgrade one release at a time`
     return { status: handshakeMismatchHttpStatus, reason }
   }

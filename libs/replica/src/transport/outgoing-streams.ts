@@ -12,7 +12,7 @@ import {
   peerProtocolName,
 } from './handshake.ts'
 import type { PeerNetwork } from './peer-network.ts'
-import { encodePeerMessage, minWireVersionForMessage, supportedVersions } from './peer-wire.ts'
+import { encodePeerMessage, minWireVersionForMessage, supportedWireVersions } from './peer-wire.ts'
 import type { MemberStatus, MembershipView, PeerMessage } from './peers.ts'
 
 export type OutgoingStreamsOptions = {
@@ -225,7 +225,7 @@ async function openInCommonVersion({ openFrames }: PeerNetwork, options: FrameCl
     version,
     ...(await openFrames({ ...options, headers: { ...options.headers, 'X-Format': String(version) } })),
   })
-  const [latest, previous] = supportedVersions
+  const [latest, previous] = supportedWireVersions
   const first = await offer(latest)
   return first.kind === 'refused' && first.status === handshakeMismatchHttpStatus ? offer(previous) : first
 }

@@ -5,7 +5,7 @@ import type { PeerMessage } from './peers.ts'
 
 const formatVersion = 2
 /** The wire format versions that this member speaks, latest first. The previous one allows rolling upgrades. */
-export const supportedVersions: readonly number[] = [formatVersion, formatVersion - 1]
+export const supportedWireVersions: readonly number[] = [formatVersion, formatVersion - 1]
 
 /** The first format version that has this message. It is not sent on streams of an older version. */
 export const minWireVersionForMessage = ({ type }: PeerMessage): number => (type === 'alive' ? 2 : 1)

@@ -9,7 +9,7 @@ import {
 } from '@cluster/http'
 import { type LogFields, silentLogger } from '@cluster/prelude'
 import type { ProblemsByTopic } from '../problems.ts'
-import { processTimers } from '../timers.ts'
+import { systemTimers } from '../timers.ts'
 import { changedPeerUrlProblem, configuredPeerUrls, hasOwnPeerUrlChanged, type PeerUrlSettings } from './addresses.ts'
 import { peerProtocolName } from './handshake.ts'
 import { IncomingStreams } from './incoming-streams.ts'
@@ -47,7 +47,7 @@ export async function openSocketTransport(options: SocketTransportOptions): Prom
   let stored: PeerLogPositionsFile | undefined
   const { receive, answer, close, ...peers } = createStreamTransport({
     ...options,
-    network: { openFrames: openFrameStream, monotonicMs: () => performance.now(), after: processTimers.after },
+    network: { openFrames: openFrameStream, monotonicMs: () => performance.now(), after: systemTimers.after },
     loadPeerLogs: (owner) => {
       if (directory !== undefined) stored = openPeerLogPositionsFile(directory, owner)
       return stored?.logs

@@ -1,6 +1,6 @@
 /** Explains a unit's placement: the verdict for each machine, and the state of the units that it waits for. */
 import type { ClusterState, Machine, Unit } from '../model.ts'
-import { compareText } from '../order.ts'
+import { compareUtf8 } from '../order.ts'
 import { createPlanner, type Planner } from '../planner.ts'
 import type { Policy } from '../policy.ts'
 import { isConflict } from '../rules/conflict.ts'
@@ -8,7 +8,7 @@ import { isNotDrained, withoutDrainedMachines } from '../rules/drain.ts'
 import { hasMetadata } from '../rules/metadata.ts'
 import type { MachineVerdict, PlacementVerdict } from '../rules/placement-rules.ts'
 import { shouldBeScheduled } from '../rules/target-state.ts'
-import { targetUnits } from '../rules/target-units.ts'
+import { computeTargetUnits } from '../rules/target-units.ts'
 import type { ExplainOptions, Explanation, MachineOfPeerState, PlacementStatus } from './explanation.ts'
 import { explanationLines } from './explanation-lines.ts'
 import { findMachineOfCycles } from './machine-of-cycles.ts'
@@ -57,7 +57,7 @@ function withDrained(verdicts: readonly MachineVerdict[], drained: readonly Mach
   const ofDrained = drained.map(
     ({ id }): MachineVerdict => ({ machine: id, verdict: id === here ? fits : { kind: 'cordoned' } }),
   )
-  return [...verdicts, ...ofDrained].sort((one, other) => compareText(one.machine, other.machine))
+  return [...verdicts, ...ofDrained].sort((one, other) => compareUtf8(one.machine, other.machine))
 }
 
 /** Suggests existing names that differ only in suffix, instance or case. */
@@ -112,7 +112,7 @@ function globalVerdicts(planner: Planner, unit: Unit): readonly MachineVerdict[]
     if (!hasMetadata(unit.requirements.metadata, machine.metadata)) return { machine: machine.id, verdict }
     const others = [...globals, ...(scheduled.get(machine.id) ?? [])]
     if (!others.some((other) => rivals.has(other))) return { machine: machine.id, verdict: fits }
-    const { refused } = targetUnits({ machines: [], units: others }, machine, planner.policy)
+    const { refused } = computeTargetUnits({ machines: [], units: others }, machine, planner.policy)
     return { machine: machine.id, verdict: refused.find((each) => each.unit === unit.name)?.verdict ?? fits }
   })
 }

@@ -1,7 +1,7 @@
 /** Finds `MachineOf=` cycles. No unit in one can be placed first (docs/rules/fleet.md trap 40). */
 import { getOrCreate } from '@cluster/prelude'
 import type { Unit } from '../model.ts'
-import { compareText } from '../order.ts'
+import { compareUtf8 } from '../order.ts'
 
 /**
  * Returns one cycle per strongly connected group of units, in name order. Each unit in a cycle names the next in
@@ -15,7 +15,7 @@ export function findMachineOfCycles(units: readonly Pick<Unit, 'name' | 'require
   // A unit in a cycle both has `MachineOf=` and is named in one, so all other units are pruned first.
   const inside = [...withoutEnds(peers)]
   const leading = withoutEnds(followersIn(new Map(inside.map((name) => [name, peers.get(name) ?? []]))))
-  for (const name of inside.filter((each) => leading.has(each)).sort(compareText)) {
+  for (const name of inside.filter((each) => leading.has(each)).sort(compareUtf8)) {
     if (told.has(name)) continue
     const cycle = shortestWayBack(name, peers)
     if (cycle === undefined) continue

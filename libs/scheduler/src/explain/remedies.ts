@@ -3,7 +3,7 @@
 import { matchGlob } from '@cluster/unit-file'
 import type { DryRun } from '../dry-run.ts'
 import type { ClusterChange, Machine, Unit } from '../model.ts'
-import { compareText } from '../order.ts'
+import { compareUtf8 } from '../order.ts'
 import type { Planner } from '../planner.ts'
 import type { PlacementVerdict } from '../rules/placement-rules.ts'
 
@@ -37,7 +37,7 @@ export type Remedy = RemedyAction & {
 }
 
 /** Limits of the search for remedies. */
-export type RemedyLimits = {
+export type RemedySearchLimits = {
   /** Maximum number of remedies to return. Default 5. */
   readonly most?: number | undefined
   /** Maximum number of dry runs; the smallest changes are tried first. Default 100. */
@@ -53,7 +53,7 @@ export type RemedyLimits = {
 export function findRemedies(
   planner: Planner,
   unitName: string,
-  { most = 5, tries = 100 }: RemedyLimits = {},
+  { most = 5, tries = 100 }: RemedySearchLimits = {},
 ): readonly Remedy[] {
   const unit = planner.unitByName(unitName)
   if (unit === undefined || !planner.isUnplaced(unitName)) return []
@@ -118,7 +118,7 @@ function bySize(one: Remedy, other: Remedy): number {
   ]
   const [mine, theirs] = [harm(one), harm(other)]
   const difference = mine.map((value, index) => value - (theirs[index] ?? 0)).find((each) => each !== 0)
-  return difference ?? compareText(remedyText(one), remedyText(other))
+  return difference ?? compareUtf8(remedyText(one), remedyText(other))
 }
 
 /** The candidate changes without duplicates, the smallest first. */

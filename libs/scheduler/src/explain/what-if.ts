@@ -3,7 +3,7 @@
 import { assert, getOrCreate } from '@cluster/prelude'
 import type { DryRun } from '../dry-run.ts'
 import type { ClusterChange, ClusterState, Machine } from '../model.ts'
-import { compareText } from '../order.ts'
+import { compareUtf8 } from '../order.ts'
 import { createPlanner, type Planner } from '../planner.ts'
 import type { Policy } from '../policy.ts'
 import { explain } from './explain.ts'
@@ -54,7 +54,7 @@ export function enumerateLossScenarios(
   which: LossScenarioSelector,
 ): { readonly total: number; readonly sets: Iterable<readonly string[]> } {
   if (which.kind === 'any') {
-    const ids = machines.map(({ id }) => id).sort(compareText)
+    const ids = machines.map(({ id }) => id).sort(compareUtf8)
     return { total: combinations(ids.length, which.count), sets: { [Symbol.iterator]: () => choose(ids, which.count) } }
   }
   const byValue = new Map<string, string[]>()
@@ -63,7 +63,7 @@ export function enumerateLossScenarios(
     if (value === undefined || (which.value !== undefined && which.value !== value)) continue
     getOrCreate(byValue, value, () => []).push(id)
   }
-  const sets = [...byValue].sort(([one], [other]) => compareText(one, other)).map(([, ids]) => ids.sort(compareText))
+  const sets = [...byValue].sort(([one], [other]) => compareUtf8(one, other)).map(([, ids]) => ids.sort(compareUtf8))
   return { total: sets.length, sets }
 }
 

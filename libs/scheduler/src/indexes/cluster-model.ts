@@ -7,7 +7,7 @@
 
 import type { ClusterChange, ClusterState, Machine, Unit } from '../model.ts'
 import type { Policy } from '../policy.ts'
-import { createDirtyUnits, type DirtyUnits } from './dirty-units.ts'
+import { createDirtyUnitTracker, type DirtyUnits } from './dirty-units.ts'
 import type { MachineEntry, UnitEntry } from './entries.ts'
 import { createGlobalUnitIndex } from './global-units.ts'
 import { createMachineTable, type MachineTable } from './machine-table.ts'
@@ -43,7 +43,7 @@ export function createClusterModel(
   prepared: BuiltUnitEntries = buildUnitEntries(state.units, policy),
 ): ClusterModel {
   const machines = createMachineTable(state.machines)
-  const dirty = createDirtyUnits()
+  const dirty = createDirtyUnitTracker()
   const units = createUnitTable(prepared, policy, reshape)
   const globals = createGlobalUnitIndex(prepared.entries, machines, dirty)
   const stored = createStoredPlacements(state, prepared.entries, machines, policy)

@@ -7,12 +7,12 @@ import { conflictBetween, type MachineEntry, replacesRelation, type UnitEntry } 
 import { createPendingQueue } from './pending-queue.ts'
 import { createWorkQueue } from './work-queue.ts'
 
-export type DirtyUnitsWriter = ReturnType<typeof createDirtyUnits>
+export type DirtyUnitTracker = ReturnType<typeof createDirtyUnitTracker>
 
 /** The planner's view of the units that need another check. It lacks the methods that mark units as dirty. */
-export type DirtyUnits = Pick<DirtyUnitsWriter, 'review' | 'replaced' | 'waiting' | 'stuck' | 'version' | 'untracked'>
+export type DirtyUnits = Pick<DirtyUnitTracker, 'review' | 'replaced' | 'waiting' | 'stuck' | 'version' | 'untracked'>
 
-export function createDirtyUnits() {
+export function createDirtyUnitTracker() {
   const review = createWorkQueue()
   const replaced = createWorkQueue()
   const waiting = createPendingQueue()

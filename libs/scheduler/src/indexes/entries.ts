@@ -3,7 +3,7 @@
  * planning rarely compares strings. Only the cluster model writes the mutable fields.
  */
 import type { Machine, Unit } from '../model.ts'
-import { compareText } from '../order.ts'
+import { compareUtf8 } from '../order.ts'
 import type { InternedRequirements } from './shape.ts'
 
 export type UnitEntry = {
@@ -65,7 +65,7 @@ export type UnitsOnMachine = {
 
 /** Compares units by name. It compares strings only if the ranks are equal. */
 export const compareByName = (one: UnitEntry, other: UnitEntry): number =>
-  one.rank - other.rank || (one === other ? 0 : compareText(one.unit.name, other.unit.name))
+  one.rank - other.rank || (one === other ? 0 : compareUtf8(one.unit.name, other.unit.name))
 
 /** Of the units that pass `test`, the first in name order. */
 export function findFirstUnitByName(

@@ -1,11 +1,11 @@
 /** Tracks which global units run on each machine: those whose metadata matches and that conflict with no unit there. */
 
-import type { DirtyUnitsWriter } from './dirty-units.ts'
+import type { DirtyUnitTracker } from './dirty-units.ts'
 import { compareByName, type MachineEntry, type UnitEntry } from './entries.ts'
 import type { MachineTable } from './machine-table.ts'
 
 /** @param entries all units in name order; only the global ones are used */
-export function createGlobalUnitIndex(entries: readonly UnitEntry[], machines: MachineTable, dirty: DirtyUnitsWriter) {
+export function createGlobalUnitIndex(entries: readonly UnitEntry[], machines: MachineTable, dirty: DirtyUnitTracker) {
   const globals = entries.filter(({ role }) => role === 'global')
   let conflicts: ReadonlySet<number> = new Set()
   let matches: ReadonlySet<number> = new Set()

@@ -1,7 +1,7 @@
 import { matchGlob } from '@cluster/unit-file'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { compareText } from '../order.ts'
+import { compareUtf8 } from '../order.ts'
 import { indexGlobs } from './glob-index.ts'
 import { createLoadIndex } from './load-index.ts'
 import { createOrderedBitSet } from './ordered-bits.ts'
@@ -89,9 +89,9 @@ describe('compareText', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary' }), fc.string({ unit: 'binary' }), (one, other) => {
         const expected = Buffer.compare(Buffer.from(one), Buffer.from(other))
-        expect(Math.sign(compareText(one, other))).toBe(expected)
+        expect(Math.sign(compareUtf8(one, other))).toBe(expected)
       }),
     )
-    expect(['\u{1f600}', '\uffff', 'b', 'B'].sort(compareText)).toEqual(['B', 'b', '\uffff', '\u{1f600}'])
+    expect(['\u{1f600}', '\uffff', 'b', 'B'].sort(compareUtf8)).toEqual(['B', 'b', '\uffff', '\u{1f600}'])
   })
 })

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { compareText } from '../order.ts'
+import { compareUtf8 } from '../order.ts'
 import { createMachineTable } from './machine-table.ts'
 
 it('keeps machines in order of load and ID while they join, leave and change', () => {
@@ -35,7 +35,7 @@ it('keeps machines in order of load and ID while they join, leave and change', (
           table.leastLoaded(requirement, (each) => seen.push(each.machine.id) === 0)
           const expected = [...model]
             .filter(([, each]) => requirement === undefined || each.disk === 'ssd')
-            .sort(([a, one], [b, other]) => one.load - other.load || compareText(a, b))
+            .sort(([a, one], [b, other]) => one.load - other.load || compareUtf8(a, b))
           expect(seen).toEqual(expected.map(([each]) => each))
         }
       }

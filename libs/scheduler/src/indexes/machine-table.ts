@@ -5,7 +5,7 @@
 
 import { SchedulerError } from '../errors.ts'
 import type { Machine } from '../model.ts'
-import { compareText, partitionPoint } from '../order.ts'
+import { compareUtf8, partitionPoint } from '../order.ts'
 import { hasMetadata } from '../rules/metadata.ts'
 import type { MachineEntry, UnitEntry } from './entries.ts'
 import { createLoadIndex, type LoadIndex } from './load-index.ts'
@@ -25,7 +25,7 @@ const gap = 4
 
 /** @throws SchedulerError scheduler/duplicate-machine */
 export function createMachineTable(machines: readonly Machine[]) {
-  const inOrder = [...machines].sort((one, other) => compareText(one.id, other.id)).map(createMachineEntry)
+  const inOrder = [...machines].sort((one, other) => compareUtf8(one.id, other.id)).map(createMachineEntry)
   const byId = new Map<string, MachineEntry>()
   for (const entry of inOrder) byId.set(entry.machine.id, entry)
   if (byId.size < inOrder.length) throw duplicate(inOrder)
@@ -170,7 +170,7 @@ const createMachineEntry = (machine: Machine, rank: number): MachineEntry => ({
 
 /** The index at which the ID is, or would be inserted. */
 const positionOf = (entries: readonly MachineEntry[], id: string): number =>
-  partitionPoint(entries, ({ machine }) => compareText(machine.id, id) < 0)
+  partitionPoint(entries, ({ machine }) => compareUtf8(machine.id, id) < 0)
 
 function duplicate(entries: readonly MachineEntry[]): SchedulerError {
   const twice = entries.find(({ machine: { id } }, index) => entries[index + 1]?.machine.id === id)

@@ -1,7 +1,7 @@
 /** Converts the units of a cluster state into the planner's entries, and interns their globs and requirements. */
 import { SchedulerError } from '../errors.ts'
 import type { ClusterState, Unit } from '../model.ts'
-import { compareText } from '../order.ts'
+import { compareUtf8 } from '../order.ts'
 import type { Policy } from '../policy.ts'
 import { shouldBeScheduled } from '../rules/target-state.ts'
 import type { UnitEntry } from './entries.ts'
@@ -87,7 +87,7 @@ function sortByName(units: ClusterState['units']): readonly Unit[] {
   // Without surrogates, JavaScript's own string order equals byte order and is several times faster.
   const isPlain = !units.some(({ name }) => /[\ud800-\uffff]/.test(name))
   if (isPlain && isAscending(units)) return units
-  const compare = isPlain ? compareUnits : (one: Unit, other: Unit): number => compareText(one.name, other.name)
+  const compare = isPlain ? compareUnits : (one: Unit, other: Unit): number => compareUtf8(one.name, other.name)
   const sorted = [...units].sort(compare)
   const twice = sorted.find(({ name }, index) => sorted[index + 1]?.name === name)
   if (twice === undefined) return sorted

@@ -1,6 +1,6 @@
 /** A list of units sorted by name, stored in short chunks so that an insertion or removal shifts only one chunk. */
 
-import { compareText, partitionPoint } from '../order.ts'
+import { compareUtf8, partitionPoint } from '../order.ts'
 import { compareByName, type UnitEntry } from './entries.ts'
 
 export type SortedUnitSet = ReturnType<typeof createSortedUnitSet>
@@ -69,13 +69,13 @@ export function createSortedUnitSet(sorted: readonly UnitEntry[] = []) {
     },
     /** The last member with a smaller name. */
     before(name: string): UnitEntry | undefined {
-      const isAhead = (other: UnitEntry): boolean => compareText(other.unit.name, name) < 0
+      const isAhead = (other: UnitEntry): boolean => compareUtf8(other.unit.name, name) < 0
       const chunk = chunks[chunkOf(isAhead)] ?? []
       return chunk[partitionPoint(chunk, isAhead) - 1]
     },
     /** The members whose names begin with the prefix, in order. The list must not change during the iteration. */
     *withPrefix(prefix: string): Iterable<UnitEntry> {
-      const isAhead = (other: UnitEntry): boolean => compareText(other.unit.name, prefix) < 0
+      const isAhead = (other: UnitEntry): boolean => compareUtf8(other.unit.name, prefix) < 0
       const first = chunkOf(isAhead)
       for (let at = first; at < chunks.length; at++) {
         const chunk = chunks[at] ?? []

@@ -3,7 +3,7 @@
  * machine or on none.
  */
 import type { ClusterState, Unit } from '../model.ts'
-import { compareText } from '../order.ts'
+import { compareUtf8 } from '../order.ts'
 import type { Policy } from '../policy.ts'
 import type { UnitEntry } from './entries.ts'
 import type { MachineTable } from './machine-table.ts'
@@ -82,7 +82,7 @@ export function createStoredPlacements(
       toRecheck.clear()
       goneUnplaced.clear()
       isUnplacedKnown = true
-      return { newly: newly.sort(compareText), noLonger: noLonger.sort(compareText) }
+      return { newly: newly.sort(compareUtf8), noLonger: noLonger.sort(compareUtf8) }
     },
     /** Records each later move of a unit in the map, with its previous machine. `undefined` stops recording. */
     noteChanges(given: Map<UnitEntry, string | undefined> | undefined): void {

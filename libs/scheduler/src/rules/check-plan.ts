@@ -5,7 +5,7 @@
 
 import { applyTasks } from '../apply-tasks.ts'
 import type { ClusterState, EngineTask, Machine, Unit } from '../model.ts'
-import { compareText } from '../order.ts'
+import { compareUtf8 } from '../order.ts'
 import { defaultPolicy, type Policy } from '../policy.ts'
 import { isConflict, isReplacing } from './conflict.ts'
 import { hasMetadata, missingMetadata } from './metadata.ts'
@@ -112,7 +112,7 @@ export function checkPlacement(state: ClusterState, policy: Policy = defaultPoli
     const isSpared = policy.lostPlaces === 'kept-until-another-fits' || spared.has(id)
     return isSpared ? [] : broken('machine-gone', 'that machine is not alive')
   })
-  return [...ofOrphans, ...ofUnits].sort((one, other) => compareText(one.unit, other.unit))
+  return [...ofOrphans, ...ofUnits].sort((one, other) => compareUtf8(one.unit, other.unit))
 }
 
 type Report = (rule: PlanViolation['rule'], message: string, other?: string) => readonly PlanViolation[]
@@ -136,7 +136,7 @@ function sceneOf({ machines, units }: ClusterState, policy: Policy): MachinesByI
     .filter(
       (unit) => unit.requirements.global && (policy.inactiveGlobals === 'counted' || shouldBeScheduled(unit, policy)),
     )
-    .sort((one, other) => compareText(one.name, other.name))
+    .sort((one, other) => compareUtf8(one.name, other.name))
   const onMachine = new Map<string, Unit[]>(machines.map(({ id }) => [id, []]))
   for (const unit of units) {
     if (!unit.requirements.global && shouldBeScheduled(unit, policy)) onMachine.get(unit.machine ?? '')?.push(unit)

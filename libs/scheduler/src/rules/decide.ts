@@ -2,7 +2,7 @@
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { UnitEntry } from '../indexes/entries.ts'
 import type { EngineTask } from '../model.ts'
-import { compareText } from '../order.ts'
+import { compareUtf8 } from '../order.ts'
 import { planUntilConverged } from './converge.ts'
 import { createDraftPlan, type PlanStep } from './draft.ts'
 import { verdictOnCurrentMachine } from './placement-rules.ts'
@@ -88,5 +88,5 @@ function clearStaleTargets({ stored }: ClusterModel): readonly EngineTask[] {
   const ofNobody = [...stored.orphans].map(
     ([unit, machine]): EngineTask => ({ kind: 'unschedule', unit, machine, reason: unscheduleMissingUnitReason }),
   )
-  return [...ofGlobals, ...ofNobody].sort((one, other) => compareText(one.unit, other.unit))
+  return [...ofGlobals, ...ofNobody].sort((one, other) => compareUtf8(one.unit, other.unit))
 }

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import type { AgentUnitState, CurrentUnit, TargetUnit } from '../model.ts'
+import type { AgentUnitState, CurrentAgentUnit, TargetUnit } from '../model.ts'
 import { defaultPolicy, fleetPolicy, type Policy } from '../policy.ts'
 import { planMachine } from './plan-machine.ts'
 
-const words = (target: readonly TargetUnit[], current: readonly CurrentUnit[], policy: Policy = defaultPolicy) =>
+const words = (target: readonly TargetUnit[], current: readonly CurrentAgentUnit[], policy: Policy = defaultPolicy) =>
   planMachine({ units: target, isCertain: true }, current, policy).map((task) =>
     task.kind === 'reload' ? task.kind : `${task.kind} ${task.unit}`,
   )
@@ -13,7 +13,7 @@ const target = (targetState: TargetUnit['targetState'], name = 'a', hash = '1'):
   hash,
   ...(targetState === undefined ? {} : { targetState }),
 })
-const has = (state: AgentUnitState, name = 'a', hash = '1'): CurrentUnit => ({ name, state, hash })
+const has = (state: AgentUnitState, name = 'a', hash = '1'): CurrentAgentUnit => ({ name, state, hash })
 
 describe('planMachine', () => {
   it.each([

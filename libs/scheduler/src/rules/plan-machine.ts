@@ -1,6 +1,6 @@
 /** Plans the agent's tasks from one machine's target and current units. Rules: docs/rules/fleet.md §6.3. */
-import type { CurrentUnit, MachineTask, TargetUnit } from '../model.ts'
-import { compareText } from '../order.ts'
+import type { CurrentAgentUnit, MachineTask, TargetUnit } from '../model.ts'
+import { compareUtf8 } from '../order.ts'
 import { defaultPolicy, type Policy } from '../policy.ts'
 import { effectiveTargetState } from './target-state.ts'
 import type { MachineTargetUnits } from './target-units.ts'
@@ -20,18 +20,18 @@ const reasons = {
 /**
  * The agent's tasks for one round: unloads, loads, one reload if files changed, stops, restarts and starts. Each group
  * is in name order.
- * @param target the result of `targetUnits`; no tasks are planned if its `isCertain` is false
+ * @param target the result of `computeTargetUnits`; no tasks are planned if its `isCertain` is false
  * @param current the units that the machine has, in any order
  */
 export function planMachine(
   target: Pick<MachineTargetUnits, 'units' | 'isCertain'>,
-  current: readonly CurrentUnit[],
+  current: readonly CurrentAgentUnit[],
   policy: Policy = defaultPolicy,
 ): readonly MachineTask[] {
   if (!target.isCertain) return []
   const targetByName = new Map(target.units.map((unit) => [unit.name, unit]))
   const currentByName = new Map(current.map((unit) => [unit.name, unit]))
-  const names = [...new Set([...targetByName.keys(), ...currentByName.keys()])].sort(compareText)
+  const names = [...new Set([...targetByName.keys(), ...currentByName.keys()])].sort(compareUtf8)
   const tasks = names.flatMap((name) => planUnit(name, targetByName.get(name), currentByName.get(name), policy))
   const of = (kind: UnitTask['kind']): readonly UnitTask[] => tasks.filter((task) => task.kind === kind)
   const changes = [...of('unload'), ...of('load')]
@@ -42,7 +42,7 @@ export function planMachine(
 function planUnit(
   unit: string,
   target: TargetUnit | undefined,
-  current: CurrentUnit | undefined,
+  current: CurrentAgentUnit | undefined,
   policy: Policy,
 ): readonly UnitTask[] {
   const state = target === undefined ? 'inactive' : effectiveTargetState(target, policy)

@@ -29,7 +29,7 @@ export type MachineTargetUnits = {
  *
  * @throws SchedulerError scheduler/duplicate-unit
  */
-export function targetUnits(
+export function computeTargetUnits(
   { units }: ClusterState,
   machine: LocalMachine,
   policy: Policy = defaultPolicy,

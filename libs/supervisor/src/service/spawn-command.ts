@@ -8,9 +8,9 @@ import { closeSync, constants, openSync, readFileSync } from 'node:fs'
 import { constants as osConstants, userInfo } from 'node:os'
 import { basename, delimiter, join } from 'node:path'
 import {
-  commandArguments,
   type Environment,
   type ExecCommand,
+  expandCommandArguments,
   mergeEnvironments,
   parseEnvAssignments,
   parseEnvironmentFile,
@@ -59,7 +59,7 @@ export function spawnCommand(request: SpawnRequest): SpawnOutcome {
   }
   const path = findExecutable(command.path, service.searchPath, variables)
   if (path === undefined) return failed(spawnExitCodes.exec, `${command.path} is not there or cannot be executed`)
-  const [argv0 = command.path, ...args] = commandArguments(command, variables)
+  const [argv0 = command.path, ...args] = expandCommandArguments(command, variables)
 
   const opened: number[] = []
   try {

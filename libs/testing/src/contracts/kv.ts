@@ -39,14 +39,14 @@ export type KvOptionalFeatures = {
   readonly remakes?: boolean | undefined
 }
 
-export type ContractOptions = {
+export type KvContractOptions = {
   readonly name: string
   readonly open: () => Promise<KvStoreUnderTest>
   readonly supports: KvOptionalFeatures
 }
 
 /** Registers the contract's tests with vitest. */
-export function kvContract({ name, open, supports }: ContractOptions): void {
+export function kvContract({ name, open, supports }: KvContractOptions): void {
   const { remakes = true } = supports
   describe(`${name} keeps the contract of a key-value store`, () => {
     let opened: KvStoreUnderTest | undefined

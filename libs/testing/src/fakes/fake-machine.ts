@@ -8,7 +8,7 @@ import {
   describeCondition,
   hasEnded,
   type LoadableUnit,
-  noRelations,
+  noDependencies,
   SystemdError,
   serviceAlreadyActiveMessage,
   triggerNotLoadedMessage,
@@ -162,8 +162,8 @@ export function createFakeMachine(clock: Clock) {
   /** Rebuilds the dependency graph after units were read, added or removed. */
   function updateGraph(): void {
     graph = new Map([
-      ...[...units].map(([name, { read }]) => [name, read?.definition?.relations ?? noRelations] as const),
-      ...[...machineUnits.keys()].map((name) => [name, noRelations] as const),
+      ...[...units].map(([name, { read }]) => [name, read?.definition?.relations ?? noDependencies] as const),
+      ...[...machineUnits.keys()].map((name) => [name, noDependencies] as const),
     ])
   }
 

@@ -18,7 +18,7 @@ import {
 } from '../names/unit-name.ts'
 import { compareBytes } from '../syntax/byte-text.ts'
 import { wordSet } from '../syntax/words.ts'
-import { isIgnoredFile, isValidDependencySymlink } from '../systemd/drop-ins.ts'
+import { isHiddenOrBackupFile, isValidDependencySymlink } from '../systemd/drop-ins.ts'
 import { validateAlias } from '../systemd/find-unit.ts'
 import { loadUnit } from '../systemd/load-unit.ts'
 import { systemSearchPath, type UnitSearchPath } from '../systemd/unit-search-path.ts'
@@ -473,13 +473,13 @@ function stateByLinks(
 function linksTo(tree: UnitTree, directory: string, name: string, isBelowFile: boolean) {
   const names: string[] = []
   let sameName = false
-  for (const entry of tree.list(directory).filter((file) => !isIgnoredFile(file))) {
+  for (const entry of tree.list(directory).filter((file) => !isHiddenOrBackupFile(file))) {
     const path = `${directory}/${entry}`
     const node = tree.look(path)
     if (node?.kind === 'directory' && /\.(wants|requires)$/.test(entry)) {
       const links = tree
         .list(path)
-        .filter((file) => !isIgnoredFile(file) && tree.look(`${path}/${file}`)?.kind === 'link')
+        .filter((file) => !isHiddenOrBackupFile(file) && tree.look(`${path}/${file}`)?.kind === 'link')
       // A template counts as enabled if one of its instances is.
       names.push(...links.filter((file) => file === name || templateOf(file) === name))
     } else if (node?.kind === 'link') {

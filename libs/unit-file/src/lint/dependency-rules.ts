@@ -276,7 +276,7 @@ function* missingUnits({ units, names }: LintedUnitSet, { unitExists }: LintTarg
     if (unit.parts?.kind === 'template') continue
     for (const { loaded: name, at } of dependenciesOf(unit, 'Requires', 'BindsTo', 'Requisite')) {
       if (!isUnitName(name) || /\.(?:slice|device|mount|swap|automount|scope)$/.test(name)) continue
-      if (containsUnit(name, names) || unitExists(name) !== false) continue
+      if (hasUnitOrTemplate(name, names) || unitExists(name) !== false) continue
       yield {
         id: 'UF089',
         ...at,
@@ -288,7 +288,7 @@ function* missingUnits({ units, names }: LintedUnitSet, { unitExists }: LintTarg
 }
 
 /** Whether `names` contains the unit or, for an instance, its template. */
-export const containsUnit = (name: string, names: ReadonlySet<string>): boolean =>
+export const hasUnitOrTemplate = (name: string, names: ReadonlySet<string>): boolean =>
   names.has(name) || names.has(templateOf(name) ?? name)
 
 function* triggered({ units, names }: LintedUnitSet, { unitExists }: LintTargetFacts): Iterable<CrossUnitFinding> {
@@ -298,7 +298,7 @@ function* triggered({ units, names }: LintedUnitSet, { unitExists }: LintTargetF
     if (main === undefined || trigger === undefined) continue
     const { written, loaded, given } = trigger
     // Only triggered services are checked for existence.
-    if (!loaded.endsWith('.service') || containsUnit(loaded, names) || unitExists?.(loaded) === true) continue
+    if (!loaded.endsWith('.service') || hasUnitOrTemplate(loaded, names) || unitExists?.(loaded) === true) continue
     const accepts = trigger.isForEach
     const isMissing = unitExists?.(loaded) === false
     yield {

@@ -11,7 +11,7 @@ import type { AssignmentBlock } from '../syntax/source.ts'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
 import { typeSpecificSectionName } from '../systemd/read-systemd.ts'
 import { containerRunOptionValue, findContainerRunCommands } from '../values/container-run.ts'
-import { containsUnit, findTriggeredUnit } from './dependency-rules.ts'
+import { findTriggeredUnit, hasUnitOrTemplate } from './dependency-rules.ts'
 import type { CrossUnitFinding, LintTargetFacts, RuleFinding } from './finding.ts'
 import {
   dependencyNames,
@@ -219,7 +219,7 @@ function* peers({ units, names }: LintedUnitSet, { unitExists }: LintTargetFacts
   const reported = new Set<LintedUnit>()
   for (const unit of units) {
     for (const { written, loaded, block, path } of peersOf(unit)) {
-      if (byName.has(loaded) || containsUnit(loaded, names) || unitExists?.(loaded) === true) continue
+      if (byName.has(loaded) || hasUnitOrTemplate(loaded, names) || unitExists?.(loaded) === true) continue
       yield {
         id: 'UF115',
         range: valueRange(block),

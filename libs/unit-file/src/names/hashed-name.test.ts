@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { machine } from '../../test/machine.ts'
-import { hashedName, isHashedName } from './hashed-name.ts'
+import { hashLongUnitName, isHashedName } from './hashed-name.ts'
 import { expandSpecifiers } from './specifiers.ts'
 import { mangleUnitName, parseUnitName } from './unit-name.ts'
 
@@ -16,7 +16,7 @@ describe('names of too long paths', () => {
   })
 
   test('is as long as a name may be', () => {
-    expect(hashedName(`${'a'.repeat(300)}.device`)).toHaveLength(255)
+    expect(hashLongUnitName(`${'a'.repeat(300)}.device`)).toHaveLength(255)
   })
 
   test.each([

@@ -12,14 +12,14 @@ const mask = 0xffffffffffffffffn
 const key = [0x324a3258fb37f2ecn, 0x9aeb210d9b069f84n] as const
 
 /** Shortens an overlong unit name with a hash, keeping its type suffix. */
-export function hashedName(name: string): string {
+export function hashLongUnitName(name: string): string {
   const type = name.slice(name.lastIndexOf('.'))
   const bytes = encodeText(name)
   const length = nameBytesMax - type.length - hashDigits - 1
   return `${new TextDecoder().decode(bytes.subarray(0, length))}_${littleEndianHex(sipHash(bytes))}${type}`
 }
 
-/** Whether a unit name looks like a result of `hashedName`. The original path cannot be recovered from such a name. */
+/** Whether a unit name looks like a result of `hashLongUnitName`. The original path cannot be recovered from such a name. */
 export const isHashedName = (name: string): boolean => /._[0-9a-f]{16}\.[a-z]+$/s.test(name) && !name.includes('@')
 
 const littleEndianHex = (value: bigint): string =>

@@ -4,7 +4,7 @@ import { type Brand, err, ok, type Result, valueOr } from '@cluster/prelude'
 import { byteLength } from '../syntax/byte-text.ts'
 import { wordSet } from '../syntax/words.ts'
 import { type EscapeError, escapeBytes, escapePath, unescapePath } from './escape.ts'
-import { hashedName, isHashedName } from './hashed-name.ts'
+import { hashLongUnitName, isHashedName } from './hashed-name.ts'
 import { simplifyPath } from './path-text.ts'
 
 /** A valid unit name with its type suffix, such as `web.service` or the template `web@.service`. */
@@ -168,7 +168,7 @@ function nameOfPath(path: string): string | undefined {
   const escaped = escapePath(path)
   if (!escaped.ok) return undefined
   const name = `${escaped.value}.${/^\/(dev|sys)\/./s.test(path) ? 'device' : 'mount'}`
-  return name.length > unitNameBytesMax ? hashedName(name) : name
+  return name.length > unitNameBytesMax ? hashLongUnitName(name) : name
 }
 
 /**

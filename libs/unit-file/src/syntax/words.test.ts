@@ -2,12 +2,12 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   cEscapedWordSyntax,
+  decodeCEscapes,
   quotedKeepEscapesSyntax,
   quotedWordSyntax,
   quoteWord,
   relaxedEscapeWordSyntax,
   splitWords,
-  unescapeText,
   unquotedKeepEscapesSyntax,
   unquotedWordSyntax,
   wordsUntilError,
@@ -41,8 +41,8 @@ describe('words', () => {
   })
 
   it('joins bytes written one by one to a character', () => {
-    expect(unescapeText(String.raw`\xc3\xa9`)).toBe('é')
-    expect(unescapeText(String.raw`\xff`)).toBe('\udcff')
+    expect(decodeCEscapes(String.raw`\xc3\xa9`)).toBe('é')
+    expect(decodeCEscapes(String.raw`\xff`)).toBe('\udcff')
   })
 
   it('gives back quoted words', () => {

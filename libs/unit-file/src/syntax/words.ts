@@ -138,7 +138,7 @@ export function quoteWord(word: string): string {
 }
 
 /** Decodes C escapes without splitting; `undefined` if one is unknown. `zero` says whether `\x00` is allowed. */
-export function unescapeText(text: string, zero: 'refused' | 'allowed' = 'refused'): string | undefined {
+export function decodeCEscapes(text: string, zero: 'refused' | 'allowed' = 'refused'): string | undefined {
   let result = ''
   for (let index = 0; index < text.length; ) {
     if (text[index] !== '\\') {

@@ -84,7 +84,7 @@ export function listFilesSortedByName(tree: UnitTree, folders: readonly string[]
   const found = new Map<string, string>()
   for (const folder of folders) {
     for (const file of tree.list(folder)) {
-      if (file.endsWith(suffix) && !isIgnoredFile(file) && !found.has(file)) found.set(file, `${folder}/${file}`)
+      if (file.endsWith(suffix) && !isHiddenOrBackupFile(file) && !found.has(file)) found.set(file, `${folder}/${file}`)
     }
   }
   return [...found].sort(([one], [other]) => compareBytes(one, other)).map(([, path]) => path)
@@ -114,7 +114,7 @@ const backupSuffixes =
   /\.(rpmnew|rpmsave|rpmorig|dpkg-(old|new|tmp|dist|bak|backup|remove)|ucf-(new|old|dist)|swp|bak|old|new)$/
 
 /** Whether systemd skips this file name: hidden files, and backups made by editors and package managers. */
-export const isIgnoredFile = (name: string): boolean =>
+export const isHiddenOrBackupFile = (name: string): boolean =>
   name.startsWith('.') ||
   name.endsWith('~') ||
   backupSuffixes.test(name) ||

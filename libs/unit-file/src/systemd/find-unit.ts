@@ -15,7 +15,7 @@ import type { UnitSearchPath } from './unit-search-path.ts'
 import { isMask, type UnitTree } from './unit-tree.ts'
 
 /** An index of all unit files in a tree by name. Build it once to load many units. */
-export type UnitFileMap = {
+export type UnitFileIndex = {
   /** Name → path of its file, or the name it is an alias of. */
   readonly targets: ReadonlyMap<string, string>
   /** Main name → all names that lead to it. */
@@ -41,7 +41,7 @@ export const aliasableTypes: ReadonlySet<string> = new Set(['service', 'socket',
 /**
  * Lists the unit files on the search path. If several directories have a name, the one with the highest priority wins.
  */
-export function mapUnitFiles(tree: UnitTree, { directories }: UnitSearchPath): UnitFileMap {
+export function indexUnitFiles(tree: UnitTree, { directories }: UnitSearchPath): UnitFileIndex {
   const targets = new Map<string, string>()
   const messages: UnitMessage[] = []
   for (const directory of directories) {
@@ -140,7 +140,7 @@ function aliasesOf(tree: UnitTree, targets: ReadonlyMap<string, string>): Readon
 }
 
 /** The main file and the names of a unit. `unit` is plain or an instance. */
-export function findUnit({ targets, aliases }: UnitFileMap, unit: UnitNameParts): FoundUnit {
+export function findUnit({ targets, aliases }: UnitFileIndex, unit: UnitNameParts): FoundUnit {
   const own = lookUp(targets, unit.name)
   const usesTemplate = !own.ok && own.error === 'missing' && unit.kind === 'instance'
   const found = usesTemplate ? lookUp(targets, templateOf(unit.name) ?? '') : own

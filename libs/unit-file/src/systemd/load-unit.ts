@@ -10,7 +10,7 @@ import { compareBytes } from '../syntax/byte-text.ts'
 import type { UnitMessage } from '../values/unit-message.ts'
 import { findDependencyLinks, findDropIns } from './drop-ins.ts'
 import { evaluateUnitSources, type LoadState, type UnitEvaluation } from './evaluate-unit.ts'
-import { findUnit, mapUnitFiles, type UnitFileMap } from './find-unit.ts'
+import { findUnit, indexUnitFiles, type UnitFileIndex } from './find-unit.ts'
 import type { SystemdFile } from './read-systemd.ts'
 import { systemSearchPath, type UnitSearchPath } from './unit-search-path.ts'
 import { isMask, type UnitTree } from './unit-tree.ts'
@@ -21,8 +21,8 @@ export type LoadOptions = {
   readonly specifiers?: SpecifierContext | undefined
   /** Default: the system manager's search path. */
   readonly searchPath?: UnitSearchPath | undefined
-  /** `mapUnitFiles(tree, searchPath)`, for callers that load many units of one tree. */
-  readonly files?: UnitFileMap | undefined
+  /** `indexUnitFiles(tree, searchPath)`, for callers that load many units of one tree. */
+  readonly files?: UnitFileIndex | undefined
 }
 
 /** A loaded unit: its load state, names, files and evaluation. */
@@ -56,7 +56,7 @@ export type LoadError = UnitNameError | { readonly kind: 'template' | 'no-instan
  */
 export function loadUnit(tree: UnitTree, name: string, options: LoadOptions = {}): Result<LoadedUnit, LoadError> {
   const { specifiers: given = placeholderSpecifierContext, searchPath = systemSearchPath } = options
-  const files = options.files ?? mapUnitFiles(tree, searchPath)
+  const files = options.files ?? indexUnitFiles(tree, searchPath)
   const parsed = parseUnitName(name)
   if (!parsed.ok) return parsed
   const unit = parsed.value
@@ -129,7 +129,7 @@ function readMain(tree: UnitTree, path: string): File | undefined {
 /** An unreadable drop-in counts as empty: it still hides files of the same name in lower directories. */
 const readDropIn = (tree: UnitTree, path: string): File => readMain(tree, path) ?? { path, text: '' }
 
-function notFound(name: string, { messages }: UnitFileMap, fragment: string | undefined): LoadedUnit {
+function notFound(name: string, { messages }: UnitFileIndex, fragment: string | undefined): LoadedUnit {
   const text = `${name}: Failed to open ${fragment}: No such file or directory`
   const unreadable: UnitMessage[] = fragment === undefined ? [] : [{ kind: 'bad-link', priority: 'notice', text }]
   return {
@@ -151,7 +151,7 @@ const messagesOf = ({ messages, unitName }: UnitEvaluation): readonly UnitMessag
 
 /** The `Wants=` and `Requires=` dependencies, with aliases resolved to primary names. */
 function dependenciesOf(
-  files: UnitFileMap,
+  files: UnitFileIndex,
   { dependencies }: UnitEvaluation,
   wantedByLink: readonly string[],
   requiredByLink: readonly string[],

@@ -45,7 +45,7 @@ export function mergeEnvironments(...environments: readonly Environment[]): Envi
 }
 
 /** A command's arguments with variables expanded, unless it has the `:` prefix. */
-export const commandArguments = (command: ExecCommand, environment: Environment): readonly string[] =>
+export const expandCommandArguments = (command: ExecCommand, environment: Environment): readonly string[] =>
   command.flags.includes('no-env-expand') ? command.argv : expandArguments(command.argv, environment)
 
 /**

@@ -2,7 +2,7 @@
 import { ok } from '@cluster/prelude'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { commandArguments, expandArguments, parseEnvironmentFile } from './exec-environment.ts'
+import { expandArguments, expandCommandArguments, parseEnvironmentFile } from './exec-environment.ts'
 import { parseExecLine } from './exec-line.ts'
 
 const verbatim = (word: string) => ok(word)
@@ -67,7 +67,7 @@ describe('variables', () => {
 
   it('leaves arguments alone under the colon prefix', () => {
     const [command] = parseExecLine(':/bin/a $X', verbatim).commands
-    expect(command && commandArguments(command, environment)).toEqual(['/bin/a', '$X'])
+    expect(command && expandCommandArguments(command, environment)).toEqual(['/bin/a', '$X'])
   })
 })
 

@@ -7,6 +7,7 @@ import { isNormalizedPath } from '../names/path-text.ts'
 import {
   cEscapedColonSyntax,
   colonSeparatedSyntax,
+  decodeCEscapes,
   type ExtractedField,
   type ExtractedWord,
   extractFirstWord,
@@ -14,7 +15,6 @@ import {
   quotedKeepEscapesSyntax,
   quotedWordSyntax,
   splitWords,
-  unescapeText,
   unquotedWordSyntax,
   wordSet,
   wordsUntilError,
@@ -213,7 +213,7 @@ const credentialText = credential((_id, text, { key, value }) => {
       ? acceptedValue(value)
       : ignoredValue('Encrypted credential data not valid Base64 data, ignoring.')
   }
-  if (unescapeText(text, 'allowed') !== undefined) return acceptedValue(value)
+  if (decodeCEscapes(text, 'allowed') !== undefined) return acceptedValue(value)
   return ignoredValue(`Can't unescape "${text}", ignoring: Invalid argument`)
 })
 

@@ -1,6 +1,6 @@
 /** Parsers for free text, URLs and names with simple rules, as in systemd 252. */
 
-import { quotedKeepEscapesSyntax, unescapeText } from '../syntax/words.ts'
+import { decodeCEscapes, quotedKeepEscapesSyntax } from '../syntax/words.ts'
 import { isInterfaceName } from './address.ts'
 import { isDocumentationUrl } from './scalars.ts'
 import {
@@ -47,7 +47,7 @@ export const textParsers: ValueParsers = {
       : parseAnyText(input)
   },
   text: (input) => {
-    const value = unescapeText(input.value)
+    const value = decodeCEscapes(input.value)
     if (value !== undefined) return withExpandedSpecifiers(acceptedValue)({ ...input, value })
     return ignoredValue(`Failed to decode C escaped text '${input.value}', ignoring: Invalid argument`)
   },

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { withContainerError } from './container-errors.ts'
+import { explainContainerError } from './container-errors.ts'
 
 it.each([
   ['docker', 'Error response from daemon: manifest for web:2 not found', 'its image web:2 does not exist'],
@@ -8,5 +8,5 @@ it.each([
   ['web', 'Error: no space left on device', 'it exited'],
 ])('containers: %s ends with "%s": %s', (program, line, text) => {
   const unit = `[Service]\nExecStart=/usr/bin/${program} run web:2\n`
-  expect(withContainerError('web.service', unit, { kind: 'exited', text: 'it exited' }, [line]).text).toBe(text)
+  expect(explainContainerError('web.service', unit, { kind: 'exited', text: 'it exited' }, [line]).text).toBe(text)
 })

@@ -57,7 +57,7 @@ const clientErrorPrefix =
   /^(?:\S*docker: |Error: |Error response from daemon|Get "http|error pulling|Cannot connect to|Got permission denied|unknown .*flag|failed to register layer|write \/var\/lib\/)/
 
 /** Refines `reason` with the docker or podman error in the unit's log tail, if there is one. */
-export function withContainerError(
+export function explainContainerError(
   unit: string,
   text: string,
   reason: UnitFailureReason,

@@ -4,7 +4,7 @@ import { SystemdError, unitNameTakenError } from '../errors.ts'
 import type { UnitExit, UnitRuntimeState } from '../unit-manager.ts'
 import { diagnose, diagnoseError } from './diagnose.ts'
 import { dependencyFailedMessage, serviceAlreadyActiveMessage, triggerNotLoadedMessage } from './job-problem.ts'
-import { setupFailures } from './process-setup.ts'
+import { setupFailuresByExitStatus } from './process-setup.ts'
 import type { UnitFailureReason } from './unit-reason.ts'
 
 const web = '[Unit]\nRequires=db.service\n[Service]\nExecStart=/usr/bin/web --port 80\n'
@@ -481,7 +481,7 @@ describe('reports no reason for', () => {
 })
 
 it('every setup exit status of systemd is traced to its option', () => {
-  for (const [status, { keys }] of Object.entries(setupFailures)) {
+  for (const [status, { keys }] of Object.entries(setupFailuresByExitStatus)) {
     for (const key of keys) {
       const text = `[Socket]\n${key}=1\n[Service]\nExecStart=/usr/bin/web\n${key}=1\n`
       const name = key.startsWith('Socket') ? 'web.socket' : 'web.service'

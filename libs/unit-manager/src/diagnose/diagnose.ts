@@ -10,7 +10,7 @@ import { unitTypeOf } from '../manageable-name.ts'
 import { classifyActiveState } from '../states.ts'
 import type { UnitExit, UnitRuntimeState } from '../unit-manager.ts'
 import { parseJobProblem } from './job-problem.ts'
-import { setupFailures } from './process-setup.ts'
+import { setupFailuresByExitStatus } from './process-setup.ts'
 import { readUnitLines, type UnitLine, type UnitLineLookup } from './unit-lines.ts'
 import type { UnitFailureReason, UnitFailureReasonKind } from './unit-reason.ts'
 
@@ -392,7 +392,7 @@ function exitReason(subject: Subject, exit: UnitExit): UnitFailureReason {
     const hint = 'install it there or correct the path; a script needs "chmod +x" and a first line such as #!/bin/sh'
     return reason('missing-program', `${program} is not on this machine, or cannot be executed`, line, hint)
   }
-  const failure = setupFailures[status]
+  const failure = setupFailuresByExitStatus[status]
   const blamed = lines.firstSet(failure?.keys ?? [])
   if (failure !== undefined && blamed !== undefined) {
     return reason(failure.kind, failure.text(blamed.key, blamed.value), blamed, failure.hint)

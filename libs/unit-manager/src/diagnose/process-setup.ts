@@ -30,7 +30,7 @@ const output = 'its directory must be on the machine, and writable'
 const mayBeLess = 'take it out, or check that the machine allows it'
 
 /** Setup failures that can be traced to an option, by exit status. diagnose.ts handles 203 (EXEC). */
-export const setupFailures: Readonly<Record<number, SetupFailure>> = {
+export const setupFailuresByExitStatus: Readonly<Record<number, SetupFailure>> = {
   200: failure(
     'WorkingDirectory',
     'make the directory on the machine, or let systemd make one with StateDirectory=',

@@ -20,7 +20,7 @@ import {
 } from '@cluster/unit-file'
 import { unitTypeOf } from '../manageable-name.ts'
 import { type ExecKey, type ExitStatusSet, restartPolicies, type ServiceLifecycleSettings } from './service-rules.ts'
-import type { UnitRelations } from './transaction.ts'
+import type { UnitDependencies } from './transaction.ts'
 
 /** The event that a monotonic timer counts from: `OnActiveSec=`, `OnBootSec=` and so on. */
 export type TimerBase = 'active' | 'boot' | 'startup' | 'unit-active' | 'unit-inactive'
@@ -66,7 +66,7 @@ export type TimerDefinition = { readonly rules: TimerSettings; readonly unit: st
 
 /** The typed settings of a unit that loaded successfully. */
 export type UnitDefinition = {
-  readonly relations: UnitRelations
+  readonly relations: UnitDependencies
   readonly onFailure: readonly string[]
   readonly onSuccess: readonly string[]
   readonly conditions: readonly UnitCondition[]

@@ -13,9 +13,9 @@ import {
   planStart,
   planStop,
   readyJobs,
-  requiredBy,
   type UnitGraph,
   unitsBoundTo,
+  unitsRequiring,
 } from './transaction.ts'
 
 /** The callbacks through which the queue inspects and controls units. */
@@ -32,7 +32,7 @@ export type JobQueueCallbacks = {
 }
 
 /** A unit went from one ActiveState to another. */
-export type StateChange = {
+export type ActiveStateChange = {
   readonly was: string
   readonly is: string
   /** Whether the invocation that just ended failed. */
@@ -50,7 +50,7 @@ export type JobQueue = {
   readonly pull: (name: string) => void
   /** Handles a restart by `Restart=`: running units that depend on this one are restarted too. */
   readonly autoRestart: (name: string) => void
-  readonly changed: (name: string, change: StateChange) => void
+  readonly changed: (name: string, change: ActiveStateChange) => void
   /** Completes a job without a state change of its unit, as after an unmet condition. */
   readonly finish: (name: string, result: string, why?: string) => void
   /** The unit's pending or running job. Compare by identity to detect that a job was replaced. */
@@ -147,7 +147,7 @@ export function createJobQueue(target: JobQueueCallbacks): JobQueue {
     target.onFinished(name, result, why)
     if (job.phase !== 'start' || !isFailure(result)) return
     // A failed start also fails the waiting start jobs of the units that require this one.
-    for (const other of requiredBy(target.graph(), name)) {
+    for (const other of unitsRequiring(target.graph(), name)) {
       const waiting = jobs.get(other)
       if (waiting?.phase === 'start' && !waiting.isRunning) {
         finish(other, 'dependency', dependencyFailedMessage(name))
@@ -155,7 +155,7 @@ export function createJobQueue(target: JobQueueCallbacks): JobQueue {
     }
   }
 
-  function changed(name: string, { was, is, hasFailed }: StateChange): void {
+  function changed(name: string, { was, is, hasFailed }: ActiveStateChange): void {
     const job = jobs.get(name)
     if (job?.isRunning === true) {
       const now = classifyActiveState(is)

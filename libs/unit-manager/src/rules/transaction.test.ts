@@ -4,17 +4,17 @@ import {
   isAssumedHostUnit,
   type Job,
   mustJobWaitFor,
-  noRelations,
+  noDependencies,
   planStart,
   planStop,
   readyJobs,
   startsAfter,
+  type UnitDependencies,
   type UnitGraph,
-  type UnitRelations,
 } from './transaction.ts'
 
-const graphOf = (units: Readonly<Record<string, Partial<UnitRelations>>>): UnitGraph =>
-  new Map(Object.entries(units).map(([name, relations]) => [name, { ...noRelations, ...relations }]))
+const graphOf = (units: Readonly<Record<string, Partial<UnitDependencies>>>): UnitGraph =>
+  new Map(Object.entries(units).map(([name, relations]) => [name, { ...noDependencies, ...relations }]))
 
 const idle = { isUp: (_name: string): boolean => false, problemOf: (_name: string): string | undefined => undefined }
 
@@ -126,7 +126,7 @@ const anyGraph: fc.Arbitrary<UnitGraph> = fc
     }),
     { minLength: names.length, maxLength: names.length },
   )
-  .map((relations) => new Map(names.map((name, index) => [name, relations[index] ?? noRelations])))
+  .map((relations) => new Map(names.map((name, index) => [name, relations[index] ?? noDependencies])))
 
 it('a planned start contains its unit and all requirements, and has no conflict or cycle', () => {
   fc.assert(

@@ -5,12 +5,12 @@
 import { err, ok, type Result } from '@cluster/prelude'
 
 /** The dependencies that a unit declares, which may name units that are not loaded. `requires` includes `BindsTo=`. */
-export type UnitRelations = Readonly<Record<Relation, readonly string[]>>
+export type UnitDependencies = Readonly<Record<Relation, readonly string[]>>
 
 type Relation = 'wants' | 'requires' | 'requisite' | 'bindsTo' | 'partOf' | 'conflicts' | 'after' | 'before'
 
 /** Empty dependency lists, for a unit that declares none or failed to load. */
-export const noRelations: UnitRelations = {
+export const noDependencies: UnitDependencies = {
   wants: [],
   requires: [],
   requisite: [],
@@ -22,7 +22,7 @@ export const noRelations: UnitRelations = {
 }
 
 /** The dependency graph: the declared dependencies of each unit of a unit manager, by unit name. */
-export type UnitGraph = ReadonlyMap<string, UnitRelations>
+export type UnitGraph = ReadonlyMap<string, UnitDependencies>
 
 /** The current step of a job. A restart is a `stop` phase followed by a `start` phase. */
 export type JobPhase = 'start' | 'stop'
@@ -185,7 +185,7 @@ export const unitsBoundTo = (graph: UnitGraph, name: string): readonly string[] 
   [...graph].filter(([, { bindsTo }]) => bindsTo.includes(name)).map(([unit]) => unit)
 
 /** The units that require this one; their pending start fails if its start fails. */
-export const requiredBy = (graph: UnitGraph, name: string): readonly string[] =>
+export const unitsRequiring = (graph: UnitGraph, name: string): readonly string[] =>
   [...graph].filter(([, { requires }]) => requires.includes(name)).map(([unit]) => unit)
 
 /** A pending or running job. */

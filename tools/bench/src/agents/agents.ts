@@ -16,14 +16,14 @@ import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { createFakeSystemd, type FakeSystemd, startTestDaemon } from '@cluster/testing'
 import { loadableUnit, type UnitManager } from '@cluster/unit-manager'
 import type { BenchContext } from '../bench.ts'
-import { processFigures } from '../process-figures.ts'
+import { readProcessUsage } from '../process-figures.ts'
 import { table } from '../table.ts'
 
-export const agentParts = ['refresh', 'aloud', 'etcd-v2', 'etcd-v3'] as const
-export type AgentPart = (typeof agentParts)[number]
+export const agentBenchCases = ['refresh', 'aloud', 'etcd-v2', 'etcd-v3'] as const
+export type AgentBenchCase = (typeof agentBenchCases)[number]
 
 export type AgentsOptions = {
-  readonly parts: readonly AgentPart[]
+  readonly parts: readonly AgentBenchCase[]
   readonly machines: number
   readonly units: number
   readonly seconds: number
@@ -47,7 +47,7 @@ export async function benchAgents(options: AgentsOptions, context: BenchContext)
 }
 
 async function measure(
-  part: AgentPart,
+  part: AgentBenchCase,
   { machines, units, seconds }: AgentsOptions,
   context: BenchContext,
 ): Promise<readonly string[]> {
@@ -84,10 +84,14 @@ async function measure(
     // Waits until the daemons' initial unit states have reached all watchers.
     await systemClock.sleep(10_000)
     context.say(`${part}: measuring`)
-    const before = { ...counts, requests: await requestsTo(server), cpuSeconds: processFigures(server.pid).cpuSeconds }
+    const before = {
+      ...counts,
+      requests: await requestsTo(server),
+      cpuSeconds: readProcessUsage(server.pid).cpuSeconds,
+    }
     await systemClock.sleep(seconds * 1000)
     const perMinute = (count: number): string => ((count * 60) / seconds / wholeDaemons).toFixed(1)
-    const share = (processFigures(server.pid).cpuSeconds - before.cpuSeconds) / seconds
+    const share = (readProcessUsage(server.pid).cpuSeconds - before.cpuSeconds) / seconds
     const requests = ((await requestsTo(server)) - before.requests) / seconds
     return [
       perMinute(counts.reads - before.reads),
@@ -135,7 +139,7 @@ type PlayedMachine = {
 }
 
 /** Simulates the store traffic of an idle machine. */
-function playMachine(kv: Kv, id: string, units: readonly string[], part: AgentPart): PlayedMachine {
+function playMachine(kv: Kv, id: string, units: readonly string[], part: AgentBenchCase): PlayedMachine {
   const keyspace = createKeyspace()
   const { agent } = createRegistry(kv, keyspace)
   const machine = { id, publicIp: '', metadata: {}, engineDisabled: true, version: '1.0.0' }

@@ -10,8 +10,8 @@ import { fileURLToPath } from 'node:url'
 import { kvdCommand, startServer } from '@cluster/conformance/server-process'
 import { freePort } from '@cluster/testing/support/free-port'
 import type { BenchContext } from '../bench.ts'
-import { openWire, percentile, type Target } from '../kv/load.ts'
-import { processFigures } from '../process-figures.ts'
+import { type LoadTarget, openConnection, percentile } from '../kv/load.ts'
+import { readProcessUsage } from '../process-figures.ts'
 import { table } from '../table.ts'
 import { type AttackName, attacks } from './attacks.ts'
 
@@ -78,8 +78,8 @@ async function measureAttack(
   const tls = part === 'handshakes' ? certificate(folder) : []
   const alsoListen = part === 'handshakes' ? [`https://127.0.0.1:${tlsPort}`] : []
   const server = await startServer({ command: kvdCommand(context.root), folder, flags: tls, alsoListen })
-  const target: Target = { host: server.host, port: server.port }
-  const memory = (): number => processFigures(server.pid).rssBytes
+  const target: LoadTarget = { host: server.host, port: server.port }
+  const memory = (): number => readProcessUsage(server.pid).rssBytes
   try {
     if (writesLarge === 'before') await writeLarge(target)
     const beforeBytes = memory()
@@ -119,21 +119,21 @@ async function measureAttack(
   }
 }
 
-const put = ({ host, port }: Target, key: string, value: string): Buffer =>
+const put = ({ host, port }: LoadTarget, key: string, value: string): Buffer =>
   Buffer.from(
     `PUT /v2/keys/${key} HTTP/1.1\r\nHost: ${host}:${port}\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: ${value.length + 6}\r\n\r\nvalue=${value}`,
     'latin1',
   )
 
-async function writeLarge(target: Target): Promise<void> {
-  const wire = await openWire(target)
+async function writeLarge(target: LoadTarget): Promise<void> {
+  const wire = await openConnection(target)
   await wire.ask(put(target, 'bench-large', 'x'.repeat(10_000_000)))
   wire.close()
 }
 
 /** Until `something` resolves, four connections write and read a small key, each up to 100 times per second. */
 async function workWhile(
-  target: Target,
+  target: LoadTarget,
   something: () => Promise<void>,
 ): Promise<{ readonly latenciesMs: Float64Array; readonly failures: number }> {
   const latencies: number[] = []
@@ -144,7 +144,7 @@ async function workWhile(
     Buffer.from(`GET /v2/keys/bench-small HTTP/1.1\r\nHost: ${target.host}\r\n\r\n`, 'latin1'),
   ] as const
   const work = async (): Promise<void> => {
-    const wire = await openWire(target)
+    const wire = await openConnection(target)
     for (let at = 0; !isOver; at++) {
       const startMs = performance.now()
       const status = await wire.ask(at % 2 === 0 ? requests[0] : requests[1])

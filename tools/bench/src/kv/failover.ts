@@ -1,6 +1,6 @@
 /** How long after `kill -9` of the leader does the cluster take a write? */
 import { setTimeout as delay } from 'node:timers/promises'
-import { type Peer, probeKey } from './peer.ts'
+import { type BenchServer, probeKey } from './peer.ts'
 
 const everyMs = 20
 const giveUpMs = 60_000
@@ -9,7 +9,7 @@ const giveUpMs = 60_000
  * etcd never answers a write that it forwarded to the dead leader. So this keeps starting new writes, and times the
  * first success.
  */
-export async function measureFailoverMs({ name, pid, followerUrls }: Peer): Promise<number> {
+export async function measureFailoverMs({ name, pid, followerUrls }: BenchServer): Promise<number> {
   const writes: AbortController[] = []
   let foundMs: number | undefined
   // etcd shortens the first election timeout after its start.

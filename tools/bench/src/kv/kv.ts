@@ -5,15 +5,15 @@ import type { BenchContext } from '../bench.ts'
 import { median } from '../statistics.ts'
 import { table } from '../table.ts'
 import { measureFailoverMs } from './failover.ts'
-import { measureMillion } from './million.ts'
-import { passwordSection } from './password.ts'
-import { type Peer, peerCommands, startPeer } from './peer.ts'
+import { measureMillionKeys } from './million.ts'
+import { benchPasswordAuth } from './password.ts'
+import { type BenchServer, serverCommands, startBenchServer } from './peer.ts'
 import type { KeySpace } from './requests.ts'
-import { measureThroughput, medianRound, operations, type Round } from './throughput.ts'
+import { measureThroughput, medianRound, operations, type RoundResult } from './throughput.ts'
 import { measureWatchers } from './watchers.ts'
 
-export type KvOptions = {
-  readonly parts: readonly KvPart[]
+export type KvBenchOptions = {
+  readonly parts: readonly KvBenchCase[]
   readonly rounds: number
   readonly seconds: number
   readonly connections: number
@@ -27,12 +27,12 @@ export type KvOptions = {
   readonly baseline?: string | undefined
 }
 
-export const kvParts = ['throughput', 'latency', 'password', 'million', 'watchers', 'failover'] as const
-export type KvPart = (typeof kvParts)[number]
+export const kvBenchCases = ['throughput', 'latency', 'password', 'million', 'watchers', 'failover'] as const
+export type KvBenchCase = (typeof kvBenchCases)[number]
 
 /** The parts of the benchmark that support this cluster size. */
-export const kvPartsFor = (members: number): readonly KvPart[] =>
-  kvParts.filter((part) =>
+export const kvBenchCasesFor = (members: number): readonly KvBenchCase[] =>
+  kvBenchCases.filter((part) =>
     part === 'failover' ? members >= 3 : members === 1 || !['million', 'password'].includes(part),
   )
 
@@ -41,14 +41,14 @@ const small: KeySpace = { keys: 10_000, valueBytes: 256, perDirectory: 1000 }
 /**
  * Returns the report as Markdown. Data directories are created below the context's `folder`, which selects the disk.
  */
-export async function benchKv(options: KvOptions, { root, folder, say }: BenchContext): Promise<string> {
+export async function benchKv(options: KvBenchOptions, { root, folder, say }: BenchContext): Promise<string> {
   const sections: string[] = []
-  const commands = peerCommands(root, options, options.baseline)
-  const withPeers = async <Value>(work: (peers: readonly Peer[]) => Promise<Value>): Promise<Value> => {
+  const commands = serverCommands(root, options, options.baseline)
+  const withPeers = async <Value>(work: (peers: readonly BenchServer[]) => Promise<Value>): Promise<Value> => {
     const base = mkdtempSync(join(folder, 'bench-kv-'))
-    const peers: Peer[] = []
+    const peers: BenchServer[] = []
     try {
-      for (const command of commands) peers.push(await startPeer(command, join(base, command.name)))
+      for (const command of commands) peers.push(await startBenchServer(command, join(base, command.name)))
       return await work(peers)
     } finally {
       for (const peer of peers) await peer.stop()
@@ -71,13 +71,13 @@ export async function benchKv(options: KvOptions, { root, folder, say }: BenchCo
   }
   const kvd = commands.find(({ name }) => name === 'kvd')
   if (options.parts.includes('password') && kvd !== undefined)
-    sections.push(await passwordSection(kvd, { ...options, space: small }, { folder, say }))
+    sections.push(await benchPasswordAuth(kvd, { ...options, space: small }, { folder, say }))
   if (options.parts.includes('million')) sections.push(await millionSection(options, commands, folder, say))
   if (options.parts.includes('watchers')) {
     const rows: (readonly string[])[] = []
     for (const command of commands) {
       const base = mkdtempSync(join(folder, 'bench-kv-'))
-      const peer = await startPeer(command, base)
+      const peer = await startBenchServer(command, base)
       try {
         const one = await measureWatchers(peer, options.watchers)
         say(`${one.peer}: last of ${one.watchers} watchers after ${one.lastMs.toFixed(0)} ms`)
@@ -107,8 +107,8 @@ export async function benchKv(options: KvOptions, { root, folder, say }: BenchCo
 }
 
 async function millionSection(
-  { keys }: KvOptions,
-  commands: ReturnType<typeof peerCommands>,
+  { keys }: KvBenchOptions,
+  commands: ReturnType<typeof serverCommands>,
   folder: string,
   say: (line: string) => void,
 ): Promise<string> {
@@ -116,7 +116,7 @@ async function millionSection(
   for (const command of commands) {
     const base = mkdtempSync(join(folder, 'bench-kv-'))
     try {
-      const one = await measureMillion(command, base, { keys, valueBytes: 256, perDirectory: 1000 }, say)
+      const one = await measureMillionKeys(command, base, { keys, valueBytes: 256, perDirectory: 1000 }, say)
       rows.push([
         one.peer,
         `${Math.round(one.fillPerSecond)}/s`,
@@ -135,7 +135,7 @@ async function millionSection(
   return `**${keys} keys of 256 bytes, with a probe while they are written**\n\n${table(heads, rows)}`
 }
 
-function throughputSection(rounds: readonly Round[], what: string): string {
+function throughputSection(rounds: readonly RoundResult[], what: string): string {
   const failures = rounds.reduce((sum, one) => sum + one.failures, 0)
   const rows = operations.flatMap((operation) => {
     const [reference, kvd] = [...new Set(rounds.map(({ peer }) => peer))].map((peer) =>

@@ -5,7 +5,7 @@
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 
-export type Target = {
+export type LoadTarget = {
   readonly host: string
   readonly port: number
   /** A unix socket, used instead of `host` and `port`. */
@@ -27,7 +27,7 @@ export type LoadResult = {
 }
 
 export type LoadOptions = {
-  readonly target: Target
+  readonly target: LoadTarget
   readonly connections: number
   readonly make: RequestMaker
   /** Ends after this many seconds, or after `requestsMax` requests. */
@@ -116,13 +116,13 @@ export function percentile(ascending: Float64Array, share: number): number {
 }
 
 /** One keep-alive connection. */
-export type Wire = {
+export type LoadConnection = {
   /** The status of the answer, once it is complete; 0 when the connection broke. */
   readonly ask: (request: Buffer) => Promise<number>
   readonly close: () => void
 }
 
-export function openWire(target: Target): Promise<Wire> {
+export function openConnection(target: LoadTarget): Promise<LoadConnection> {
   return new Promise((resolve, reject) => {
     let settle: (status: number) => void = () => undefined
     connectWire(target, {
@@ -153,7 +153,7 @@ type WireEvents = {
 
 const headEnd = Buffer.from('\r\n\r\n')
 
-function connectWire(target: Target, { onOpen, onAnswer, onBroken }: WireEvents): void {
+function connectWire(target: LoadTarget, { onOpen, onAnswer, onBroken }: WireEvents): void {
   const { host, port, ca } = target
   const socket = ca === undefined ? connect(target) : connectTls({ host, port, ca })
   socket.setNoDelay()

@@ -2,12 +2,12 @@
  * Claim: a million keys cost no more memory than in etcd, a restart takes no longer, and no request waits for 100 ms
  * while snapshots are taken. A probe asks for one small key all the time; its longest wait is the longest stall.
  */
-import { processFigures } from '../process-figures.ts'
-import { openWire, percentile, runLoad } from './load.ts'
-import { type Peer, type PeerCommand, probeKey, startPeer } from './peer.ts'
+import { readProcessUsage } from '../process-figures.ts'
+import { openConnection, percentile, runLoad } from './load.ts'
+import { type BenchServer, probeKey, type ServerCommand, startBenchServer } from './peer.ts'
 import { fillRequests, getRequests, type KeySpace } from './requests.ts'
 
-export type MillionResult = {
+export type MillionKeysResult = {
   readonly peer: string
   readonly keys: number
   readonly fillPerSecond: number
@@ -20,13 +20,13 @@ export type MillionResult = {
   readonly failures: number
 }
 
-export async function measureMillion(
-  command: PeerCommand,
+export async function measureMillionKeys(
+  command: ServerCommand,
   folder: string,
   space: KeySpace,
   say: (line: string) => void,
-): Promise<MillionResult> {
-  const first = await startPeer(command, folder)
+): Promise<MillionKeysResult> {
+  const first = await startBenchServer(command, folder)
   const probe = probeWhile(first)
   const fill = await runLoad({
     target: first.target,
@@ -36,11 +36,11 @@ export async function measureMillion(
     requestsMax: space.keys,
   })
   const waits = await probe.stop()
-  const { rssBytes } = processFigures(first.pid)
+  const { rssBytes } = readProcessUsage(first.pid)
   say(`${command.name}: ${space.keys} keys in ${fill.seconds.toFixed(0)} s, ${Math.round(rssBytes / 1e6)} MB`)
   await first.stop()
   const startMs = performance.now()
-  const second = await startPeer(command, folder)
+  const second = await startBenchServer(command, folder)
   const restartSeconds = (performance.now() - startMs) / 1000
   const check = await runLoad({
     target: second.target,
@@ -49,7 +49,7 @@ export async function measureMillion(
     seconds: 60,
     requestsMax: 10_000,
   })
-  const after = processFigures(second.pid).rssBytes
+  const after = readProcessUsage(second.pid).rssBytes
   await second.stop()
   return {
     peer: command.name,
@@ -65,11 +65,11 @@ export async function measureMillion(
 }
 
 /** Reads one key repeatedly on a separate connection. `stop` returns the sorted latencies. */
-function probeWhile({ target }: Peer): { readonly stop: () => Promise<Float64Array> } {
+function probeWhile({ target }: BenchServer): { readonly stop: () => Promise<Float64Array> } {
   let isOn = true
   const request = Buffer.from(`GET /v2/keys${probeKey} HTTP/1.1\r\nHost: ${target.host}\r\n\r\n`, 'latin1')
   const asked = (async () => {
-    const wire = await openWire(target)
+    const wire = await openConnection(target)
     const waits: number[] = []
     while (isOn) {
       const beganMs = performance.now()

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import type { BenchContext } from '../bench.ts'
 import { median } from '../statistics.ts'
 import { table } from '../table.ts'
-import { openWire, type RequestMaker, runLoad, type Target } from './load.ts'
-import { type Peer, type PeerCommand, startPeer } from './peer.ts'
-import { getRequests, type KeySpace, prepared, putRequests } from './requests.ts'
+import { type LoadTarget, openConnection, type RequestMaker, runLoad } from './load.ts'
+import { type BenchServer, type ServerCommand, startBenchServer } from './peer.ts'
+import { getRequests, type KeySpace, prebuildRequests, putRequests } from './requests.ts'
 
 export type PasswordOptions = {
   readonly space: KeySpace
@@ -16,15 +16,15 @@ export type PasswordOptions = {
 }
 
 /** Measures two servers alternately, one with authentication and one without. Returns the report as Markdown. */
-export async function passwordSection(
-  command: PeerCommand,
+export async function benchPasswordAuth(
+  command: ServerCommand,
   { space, connections, seconds, rounds }: PasswordOptions,
   { folder, say }: Pick<BenchContext, 'folder' | 'say'>,
 ): Promise<string> {
   const base = mkdtempSync(join(folder, 'bench-kv-'))
-  const peers: Peer[] = []
-  const start = async (name: string): Promise<Target> => {
-    const peer = await startPeer(command, join(base, name))
+  const peers: BenchServer[] = []
+  const start = async (name: string): Promise<LoadTarget> => {
+    const peer = await startBenchServer(command, join(base, name))
     peers.push(peer)
     return peer.target
   }
@@ -35,8 +35,12 @@ export async function passwordSection(
     let failures = 0
     for (const [operation, requests] of Object.entries({ PUT: putRequests, GET: getRequests })) {
       const sides = [
-        { target: open, make: prepared(requests(open, space), space), rates: [] as number[] },
-        { target: guarded, make: prepared(withPassword(requests(guarded, space)), space), rates: [] as number[] },
+        { target: open, make: prebuildRequests(requests(open, space), space), rates: [] as number[] },
+        {
+          target: guarded,
+          make: prebuildRequests(withPassword(requests(guarded, space)), space),
+          rates: [] as number[],
+        },
       ]
       // Warm-up: one request per key, so that the keys exist and the password is cached.
       for (const side of sides) await runLoad({ ...side, connections, seconds: 600, requestsMax: space.keys })
@@ -67,8 +71,8 @@ const withPassword =
 /**
  * Enables auth, with no rights for guests. The benchmark's user is not root, because root skips the permission lookup.
  */
-async function closeToGuests(target: Target): Promise<void> {
-  const wire = await openWire(target)
+async function closeToGuests(target: LoadTarget): Promise<void> {
+  const wire = await openConnection(target)
   const steps = [
     ['auth/roles/guest', { role: 'guest' }, 201],
     ['auth/roles/app', { role: 'app', permissions: { kv: { read: ['/bench/*'], write: ['/bench/*'] } } }, 201],

@@ -11,22 +11,22 @@ import {
 import { ensureDirectory } from '@cluster/fs'
 import { createAuthority, createKey, issueCertificate, renderKey } from '@cluster/pki'
 import { freePort } from '@cluster/testing/support/free-port'
-import type { Target } from './load.ts'
+import type { LoadTarget } from './load.ts'
 
-export type PeerName = 'etcd' | 'baseline' | 'kvd'
+export type ServerName = 'etcd' | 'baseline' | 'kvd'
 
-export type Peer = {
-  readonly name: PeerName
+export type BenchServer = {
+  readonly name: ServerName
   readonly pid: number
-  readonly target: Target
+  readonly target: LoadTarget
   /** Client URLs of the other members. */
   readonly followerUrls: readonly string[]
   /** Sends SIGTERM, and waits for the process to exit. */
   readonly stop: () => Promise<void>
 }
 
-export type PeerCommand = {
-  readonly name: PeerName
+export type ServerCommand = {
+  readonly name: ServerName
   readonly command: readonly string[]
   /** Whether clients connect over TLS. */
   readonly isSecure: boolean
@@ -40,11 +40,11 @@ export type PeerCommand = {
  * @param root the repository root
  * @param baseline the root of another built checkout, whose kvd takes the place of etcd
  */
-export const peerCommands = (
+export const serverCommands = (
   root: string,
-  how: Pick<PeerCommand, 'isSecure' | 'members'>,
+  how: Pick<ServerCommand, 'isSecure' | 'members'>,
   baseline?: string,
-): readonly PeerCommand[] => [
+): readonly ServerCommand[] => [
   baseline === undefined
     ? { ...how, name: 'etcd', command: etcdCommand }
     : { ...how, name: 'baseline', command: kvdCommand(baseline) },
@@ -55,7 +55,10 @@ export const peerCommands = (
 export const probeKey = '/bench-probe'
 
 /** Starts a server on a new or existing data directory below `folder`, and waits until it accepts writes. */
-export async function startPeer({ name, command, isSecure, members }: PeerCommand, folder: string): Promise<Peer> {
+export async function startBenchServer(
+  { name, command, isSecure, members }: ServerCommand,
+  folder: string,
+): Promise<BenchServer> {
   if (members > 1) return startCluster(members, { command, folder }).then((servers) => leaderAsPeer(name, servers))
   const secure = isSecure ? await secureListener(folder) : undefined
   const { pid, host, port, clientUrl, stop } = await startServer({ command, folder, ...secure?.options })
@@ -63,7 +66,7 @@ export async function startPeer({ name, command, isSecure, members }: PeerComman
   return { name, pid, target: secure?.target ?? { host, port }, followerUrls: [], stop }
 }
 
-async function leaderAsPeer(name: PeerName, servers: readonly ServerProcess[]): Promise<Peer> {
+async function leaderAsPeer(name: ServerName, servers: readonly ServerProcess[]): Promise<BenchServer> {
   const stop = async (): Promise<void> => void (await Promise.all(servers.map((server) => server.stop())))
   const [first] = servers
   const leader = await (await fetch(`${first?.clientUrl}/v2/members/leader`)).text()

@@ -1,5 +1,5 @@
 /** The requests of the benchmark, byte for byte the same for both servers. */
-import type { RequestMaker, Target } from './load.ts'
+import type { LoadTarget, RequestMaker } from './load.ts'
 
 export type KeySpace = {
   readonly keys: number
@@ -15,7 +15,7 @@ export function keyPath(n: number, { keys, perDirectory }: KeySpace): string {
 }
 
 /** Form-encoded PUT requests that visit every key in a scattered order. */
-export function putRequests(target: Target, space: KeySpace): RequestMaker {
+export function putRequests(target: LoadTarget, space: KeySpace): RequestMaker {
   const value = 'v'.repeat(space.valueBytes)
   const body = `value=${value}`
   return (n) =>
@@ -25,7 +25,7 @@ export function putRequests(target: Target, space: KeySpace): RequestMaker {
     )
 }
 
-export function getRequests(target: Target, space: KeySpace, query = ''): RequestMaker {
+export function getRequests(target: LoadTarget, space: KeySpace, query = ''): RequestMaker {
   return (n) =>
     Buffer.from(
       `GET /v2/keys${keyPath(spread(n, space.keys), space)}${query} HTTP/1.1\r\nHost: ${target.host}:${target.port}\r\n\r\n`,
@@ -34,14 +34,14 @@ export function getRequests(target: Target, space: KeySpace, query = ''): Reques
 }
 
 /** Builds the requests in advance, so that building them is not measured. */
-export function prepared(make: RequestMaker, space: KeySpace): RequestMaker {
+export function prebuildRequests(make: RequestMaker, space: KeySpace): RequestMaker {
   const requests = Array.from({ length: space.keys }, (_, n) => make(n))
   const [first = Buffer.alloc(0)] = requests
   return (n) => requests[n % space.keys] ?? first
 }
 
 /** PUT requests that write every key once, in key order. */
-export function fillRequests(target: Target, space: KeySpace): RequestMaker {
+export function fillRequests(target: LoadTarget, space: KeySpace): RequestMaker {
   const value = 'v'.repeat(space.valueBytes)
   const body = `value=${value}`
   return (n) =>

@@ -3,10 +3,10 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { kvdCommand } from '@cluster/conformance/server-process'
 import type { BenchContext } from '../bench.ts'
-import { processFigures } from '../process-figures.ts'
+import { readProcessUsage } from '../process-figures.ts'
 import { table } from '../table.ts'
 import { type LoadOptions, percentile, runLoad } from './load.ts'
-import { type Peer, probeKey, startPeer } from './peer.ts'
+import { type BenchServer, probeKey, startBenchServer } from './peer.ts'
 import { fillRequests, putRequests } from './requests.ts'
 
 export type SteadyOptions = { readonly keys: number; readonly minutes: number; readonly connections: number }
@@ -15,14 +15,18 @@ export type SteadyOptions = { readonly keys: number; readonly minutes: number; r
 export async function benchSteady(options: SteadyOptions, { root, folder, say }: BenchContext): Promise<string> {
   const base = mkdtempSync(join(folder, 'bench-steady-'))
   try {
-    const peer = await startPeer({ name: 'kvd', command: kvdCommand(root), isSecure: false, members: 3 }, base)
+    const peer = await startBenchServer({ name: 'kvd', command: kvdCommand(root), isSecure: false, members: 3 }, base)
     return await measure(peer, options, say).finally(peer.stop)
   } finally {
     rmSync(base, { recursive: true, force: true })
   }
 }
 
-async function measure({ target, pid }: Peer, { keys, minutes, connections }: SteadyOptions, say: BenchContext['say']) {
+async function measure(
+  { target, pid }: BenchServer,
+  { keys, minutes, connections }: SteadyOptions,
+  say: BenchContext['say'],
+) {
   const space = { keys, valueBytes: 256, perDirectory: 1000 }
   const readTerm = async (): Promise<number> => {
     const answer = await fetch(`http://${target.host}:${target.port}/v2/keys${probeKey}?quorum=true`)
@@ -35,7 +39,7 @@ async function measure({ target, pid }: Peer, { keys, minutes, connections }: St
     const termBefore = await readTerm()
     const { requests, seconds, failures, latenciesMs } = await runLoad({ target, connections, ...load })
     const waits = [percentile(latenciesMs, 0.99), percentile(latenciesMs, 1)]
-    const figures = [seconds, requests / seconds, ...waits, processFigures(pid).rssBytes / 1e6, failures]
+    const figures = [seconds, requests / seconds, ...waits, readProcessUsage(pid).rssBytes / 1e6, failures]
     rows.push([name, ...[...figures, (await readTerm()) - termBefore].map((figure) => figure.toFixed(0))])
     return requests / seconds
   }

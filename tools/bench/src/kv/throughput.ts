@@ -8,11 +8,11 @@
  * Rounds are interleaved, so that background load affects both servers equally. Medians are compared.
  */
 
-import { processFigures } from '../process-figures.ts'
+import { readProcessUsage } from '../process-figures.ts'
 import { median } from '../statistics.ts'
 import { type LoadResult, percentile, type RequestMaker, runLoad } from './load.ts'
-import type { Peer, PeerName } from './peer.ts'
-import { fillRequests, getRequests, type KeySpace, prepared, putRequests } from './requests.ts'
+import type { BenchServer, ServerName } from './peer.ts'
+import { fillRequests, getRequests, type KeySpace, prebuildRequests, putRequests } from './requests.ts'
 
 export const operations = ['PUT', 'GET', 'quorum GET'] as const
 type Operation = (typeof operations)[number]
@@ -23,8 +23,8 @@ const requestsOf: Readonly<Record<Operation, typeof putRequests>> = {
   'quorum GET': (target, space) => getRequests(target, space, '?quorum=true'),
 }
 
-export type Round = {
-  readonly peer: PeerName
+export type RoundResult = {
+  readonly peer: ServerName
   readonly operation: Operation
   readonly connections: number
   readonly perSecond: number
@@ -38,7 +38,7 @@ export type Round = {
 }
 
 export type ThroughputOptions = {
-  readonly peers: readonly Peer[]
+  readonly peers: readonly BenchServer[]
   readonly space: KeySpace
   readonly connections: number
   readonly seconds: number
@@ -47,7 +47,7 @@ export type ThroughputOptions = {
 }
 
 /** Fills the key space, warms both up, then measures each operation in interleaved rounds. */
-export async function measureThroughput(options: ThroughputOptions): Promise<readonly Round[]> {
+export async function measureThroughput(options: ThroughputOptions): Promise<readonly RoundResult[]> {
   const { peers, space, connections, seconds, rounds, say } = options
   for (const { name, target } of peers) {
     say(`${name}: ${space.keys} keys`)
@@ -61,11 +61,11 @@ export async function measureThroughput(options: ThroughputOptions): Promise<rea
     for (const operation of operations)
       await runLoad({ target, connections, make: requestsOf[operation](target, space), seconds: 2 })
   }
-  const found: Round[] = []
+  const found: RoundResult[] = []
   for (let round = 1; round <= rounds; round += 1) {
     for (const operation of operations) {
       for (const peer of peers) {
-        const make = prepared(requestsOf[operation](peer.target, space), space)
+        const make = prebuildRequests(requestsOf[operation](peer.target, space), space)
         const one = await measureRound(peer, operation, make, connections, seconds)
         found.push(one)
         say(`round ${round} ${operation} ${peer.name}: ${Math.round(one.perSecond)}/s, p99 ${one.p99Ms.toFixed(2)} ms`)
@@ -76,15 +76,15 @@ export async function measureThroughput(options: ThroughputOptions): Promise<rea
 }
 
 async function measureRound(
-  { name, pid, target }: Peer,
+  { name, pid, target }: BenchServer,
   operation: Operation,
   make: RequestMaker,
   connections: number,
   seconds: number,
-): Promise<Round> {
-  const before = processFigures(pid)
+): Promise<RoundResult> {
+  const before = readProcessUsage(pid)
   const result: LoadResult = await runLoad({ target, connections, make, seconds })
-  const after = processFigures(pid)
+  const after = readProcessUsage(pid)
   return {
     peer: name,
     operation,
@@ -101,9 +101,13 @@ async function measureRound(
 }
 
 /** The medians of the rounds of one peer and operation. */
-export function medianRound(rounds: readonly Round[], peer: PeerName, operation: Operation): Omit<Round, 'failures'> {
+export function medianRound(
+  rounds: readonly RoundResult[],
+  peer: ServerName,
+  operation: Operation,
+): Omit<RoundResult, 'failures'> {
   const own = rounds.filter((one) => one.peer === peer && one.operation === operation)
-  const of = (pick: (round: Round) => number): number => median(own.map(pick))
+  const of = (pick: (round: RoundResult) => number): number => median(own.map(pick))
   return {
     peer,
     operation,

@@ -3,9 +3,9 @@
  * etcd.
  */
 import { connect, type Socket } from 'node:net'
-import { processFigures } from '../process-figures.ts'
-import { openWire } from './load.ts'
-import type { Peer } from './peer.ts'
+import { readProcessUsage } from '../process-figures.ts'
+import { openConnection } from './load.ts'
+import type { BenchServer } from './peer.ts'
 
 export type WatchersResult = {
   readonly peer: string
@@ -16,9 +16,9 @@ export type WatchersResult = {
 }
 
 /** Opens the watchers on one key, lets them settle, writes the key once and waits for the last answer. */
-export async function measureWatchers(peer: Peer, watchers: number): Promise<WatchersResult> {
+export async function measureWatchers(peer: BenchServer, watchers: number): Promise<WatchersResult> {
   const { target, pid, name } = peer
-  const before = processFigures(pid).rssBytes
+  const before = readProcessUsage(pid).rssBytes
   const request = Buffer.from(`GET /v2/keys/bench-watched?wait=true HTTP/1.1\r\nHost: ${target.host}\r\n\r\n`, 'latin1')
   const sockets: Socket[] = []
   const heard: Promise<number>[] = []
@@ -30,8 +30,8 @@ export async function measureWatchers(peer: Peer, watchers: number): Promise<Wat
     }
   }
   await new Promise((resolve) => setTimeout(resolve, 2000))
-  const bytesEach = (processFigures(pid).rssBytes - before) / watchers
-  const wire = await openWire(target)
+  const bytesEach = (readProcessUsage(pid).rssBytes - before) / watchers
+  const wire = await openConnection(target)
   const startMs = performance.now()
   await wire.ask(
     Buffer.from(
@@ -47,7 +47,7 @@ export async function measureWatchers(peer: Peer, watchers: number): Promise<Wat
 
 /** Resolves on the response headers, when the watch is registered. `heard` resolves with the time of its event. */
 function openWatcher(
-  { host, port }: Peer['target'],
+  { host, port }: BenchServer['target'],
   request: Buffer,
 ): Promise<{ readonly socket: Socket; readonly heard: Promise<number> }> {
   return new Promise((resolve, reject) => {

@@ -4,10 +4,10 @@ import { closeSync, openSync, readFileSync, statSync, watch } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { type OverlayHost, overlayStoreUrl } from '@cluster/lab/overlay'
 import { BenchError } from '../errors.ts'
-import { type ProcessFigures, processFigures } from '../process-figures.ts'
+import { type ProcessUsage, readProcessUsage } from '../process-figures.ts'
 
 /** A network in the lab's store and the host that takes part in it. */
-export type Seat = {
+export type FlanneldSetup = {
   readonly host: OverlayHost
   /** The key prefix of the network. */
   readonly prefix: string
@@ -17,12 +17,12 @@ export type Seat = {
   readonly root: string
 }
 
-export type Daemon = {
+export type RunningFlanneld = {
   /** The value of `performance.now()` just before the process was spawned. */
   readonly startedMs: number
   /** The value of `performance.now()` when the subnet file appeared. */
   readonly subnetFileMs: number
-  readonly figures: () => ProcessFigures
+  readonly figures: () => ProcessUsage
   /** Sends SIGTERM and waits for the exit. Devices, routes and the lease remain. */
   readonly stop: () => Promise<void>
 }
@@ -30,7 +30,7 @@ export type Daemon = {
 const subnetFileWithinMs = 30_000
 
 /** Starts flanneld, and resolves when it has written the subnet file. Error: `bench/machine-ended`. */
-export async function startDaemon(seat: Seat): Promise<Daemon> {
+export async function startFlanneld(seat: FlanneldSetup): Promise<RunningFlanneld> {
   const { subnetFile } = seat.host
   const logFile = `${subnetFile}.bench.log`
   const fresh = watchFile(subnetFile)
@@ -50,11 +50,11 @@ export async function startDaemon(seat: Seat): Promise<Daemon> {
     const lastLines = readFileSync(logFile, 'utf8').trimEnd().split('\n').slice(-5).join('\n')
     throw new BenchError('bench/machine-ended', `flanneld wrote no subnet file:\n${lastLines}`)
   }
-  return { startedMs, subnetFileMs, figures: () => processFigures(pid), stop }
+  return { startedMs, subnetFileMs, figures: () => readProcessUsage(pid), stop }
 }
 
 /** The baseline: milliseconds to start and run an empty Node program in the host's namespace. */
-export async function startNothing(seat: Seat): Promise<number> {
+export async function timeEmptyNodeStart(seat: FlanneldSetup): Promise<number> {
   const startedMs = performance.now()
   const child = startInside(seat, ['-e', '0'], '/dev/null')
   await new Promise<void>((resolve) => child.once('exit', () => resolve()))
@@ -62,7 +62,7 @@ export async function startNothing(seat: Seat): Promise<number> {
 }
 
 /** Removes everything that flanneld created, including its lease. */
-export async function cleanUp({ host, prefix, publicIp, root }: Seat): Promise<void> {
+export async function cleanUp({ host, prefix, publicIp, root }: FlanneldSetup): Promise<void> {
   const words = ['cleanup', '--release-lease', '--public-ip', publicIp]
   const { code, stderr } = await host.network.run([
     ...[process.execPath, programOf({ root }), ...words],
@@ -71,16 +71,16 @@ export async function cleanUp({ host, prefix, publicIp, root }: Seat): Promise<v
   if (code !== 0) throw new BenchError('bench/machine-ended', `flanneld cleanup failed: ${stderr.trim()}`)
 }
 
-const programOf = ({ root }: Pick<Seat, 'root'>): string => join(root, 'apps/flanneld/dist/flanneld.cjs')
+const programOf = ({ root }: Pick<FlanneldSetup, 'root'>): string => join(root, 'apps/flanneld/dist/flanneld.cjs')
 
-const flagsOf = ({ host, prefix }: Pick<Seat, 'host' | 'prefix'>): readonly string[] => [
+const flagsOf = ({ host, prefix }: Pick<FlanneldSetup, 'host' | 'prefix'>): readonly string[] => [
   `--etcd-endpoints=${overlayStoreUrl}`,
   `--etcd-prefix=${prefix}`,
   `--subnet-file=${host.subnetFile}`,
 ]
 
 /** Each wrapper execs the next program, so the child's PID ends up being Node's. */
-function startInside({ host }: Seat, args: readonly string[], logFile: string): ChildProcess {
+function startInside({ host }: FlanneldSetup, args: readonly string[], logFile: string): ChildProcess {
   const [file, words] = host.network.inside([process.execPath, ...args])
   const output = openSync(logFile, 'w')
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('FLANNELD_')))

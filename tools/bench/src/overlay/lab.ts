@@ -1,8 +1,8 @@
 /** Sets up the overlay lab for benchmarks: hosts, network configurations, and leases of simulated peers. */
 import { join } from 'node:path'
-import { addressOf, type HostNumber, type OverlayLab, openOverlayLab, overlayObstacles } from '@cluster/lab/overlay'
+import { addressOf, type HostNumber, missingForOverlay, type OverlayLab, openOverlayLab } from '@cluster/lab/overlay'
 import { BenchError } from '../errors.ts'
-import type { Seat } from './daemon.ts'
+import type { FlanneldSetup } from './daemon.ts'
 
 export type BackendName = 'vxlan' | 'host-gw'
 
@@ -10,7 +10,7 @@ export const backendNames: readonly BackendName[] = ['vxlan', 'host-gw']
 
 /** Opens a lab with the given hosts and a store; flanneld is not started. Error: `bench/no-namespaces`. */
 export function openLab(root: string, hosts: readonly HostNumber[]): Promise<OverlayLab> {
-  const obstacles = overlayObstacles()
+  const obstacles = missingForOverlay()
   if (obstacles.length > 0) {
     throw new BenchError('bench/no-namespaces', 'the overlay lab cannot run here', { hint: obstacles.join('; ') })
   }
@@ -25,7 +25,7 @@ export async function makeNetwork(
   lab: OverlayLab,
   root: string,
   { name, network, backend }: { readonly name: string; readonly network: string; readonly backend: string },
-): Promise<Seat> {
+): Promise<FlanneldSetup> {
   const prefix = `/bench/${name}`
   await lab.store.put(
     `${prefix}/config`,
@@ -35,10 +35,10 @@ export async function makeNetwork(
 }
 
 /** A network with room for more than 4,000 /24 subnets. */
-export const roomyNetwork = '172.16.0.0/12'
+export const largeNetworkCidr = '172.16.0.0/12'
 
 /** Adds a /16 to the first host's link, so that the public addresses of `peerLease` are on-link. */
-export const lengthenLink = (lab: OverlayLab): Promise<void> =>
+export const addPeerAddressRange = (lab: OverlayLab): Promise<void> =>
   lab.host(1).network.ip(['addr add 10.80.0.1/16 dev eth0'])
 
 export type PeerLease = {

@@ -11,7 +11,7 @@ export type Machine = Pick<MachineProcess, 'ask'> & {
 export type TwoMachines = AsyncDisposable & { readonly first: Machine; readonly second: Machine }
 
 /** The machines' addresses on the veth pair. */
-export const wireAddresses = ['10.78.0.1', '10.78.0.2'] as const
+export const vethAddresses = ['10.78.0.1', '10.78.0.2'] as const
 
 /** Creates both machines; needs root. `file` is the script that their processes run. Error: `bench/no-namespaces`. */
 export function openTwoMachines(file: string): TwoMachines {
@@ -22,7 +22,7 @@ export function openTwoMachines(file: string): TwoMachines {
     for (const name of names) ip(`netns add ${name}`)
     ip(`-n ${names[0]} link add wire type veth peer name wire netns ${names[1]}`)
     for (const [index, name] of names.entries()) {
-      ip(`-n ${name} addr add ${wireAddresses[index]}/24 dev wire`)
+      ip(`-n ${name} addr add ${vethAddresses[index]}/24 dev wire`)
       for (const link of ['lo', 'wire']) ip(`-n ${name} link set ${link} up`)
     }
   } catch (cause) {

@@ -2,15 +2,15 @@
 import { fileURLToPath } from 'node:url'
 import type { BenchContext } from '../bench.ts'
 import { openTwoMachines } from './namespaces.ts'
-import { benchEvents, benchPeers } from './peers.ts'
+import { benchLeaseToRoute, benchPeers } from './peers.ts'
 import { benchStart } from './start.ts'
 import { benchThroughput } from './throughput.ts'
 import { benchUdp } from './udp.ts'
 
-export const overlayParts = ['throughput', 'udp', 'start', 'lease', 'peers'] as const
+export const overlayBenchCases = ['throughput', 'udp', 'start', 'lease', 'peers'] as const
 
 export type OverlayOptions = {
-  readonly parts: readonly (typeof overlayParts)[number][]
+  readonly parts: readonly (typeof overlayBenchCases)[number][]
   readonly rounds: number
   readonly seconds: number
 }
@@ -19,14 +19,14 @@ export type OverlayOptions = {
 export async function benchOverlay({ parts, rounds, seconds }: OverlayOptions, context: BenchContext): Promise<string> {
   // In the bundle, the machines' script is next to this file.
   const machineFile = fileURLToPath(new URL('./overlay-machine.js', import.meta.url))
-  const run: Readonly<Record<(typeof overlayParts)[number], () => Promise<string>>> = {
+  const run: Readonly<Record<(typeof overlayBenchCases)[number], () => Promise<string>>> = {
     throughput: () => benchThroughput({ rounds, seconds, machineFile }, context),
     udp: async () => {
       await using machines = openTwoMachines(machineFile)
       return await benchUdp({ rounds, seconds }, machines, context)
     },
     start: () => benchStart(rounds, context),
-    lease: () => benchEvents(rounds, context),
+    lease: () => benchLeaseToRoute(rounds, context),
     peers: () => benchPeers(rounds, context),
   }
   const reports: string[] = []

@@ -7,20 +7,20 @@ import type { OverlayLab } from '@cluster/lab/overlay'
 import type { BenchContext } from '../bench.ts'
 import { median } from '../statistics.ts'
 import { table } from '../table.ts'
-import { cleanUp, type Seat, startDaemon } from './daemon.ts'
+import { cleanUp, type FlanneldSetup, startFlanneld } from './daemon.ts'
 import {
+  addPeerAddressRange,
   type BackendName,
   backendNames,
-  lengthenLink,
+  largeNetworkCidr,
   makeNetwork,
   openLab,
   peerLease,
-  roomyNetwork,
   writePeers,
 } from './lab.ts'
 import { type RouteWatch, watchRoutes } from './route-watch.ts'
 
-export type Programming = {
+export type RouteSetupResult = {
   readonly startToFileMs: number
   readonly fileToLastMs: number
   readonly cpuMs: number
@@ -33,14 +33,14 @@ const eventsPerRound = 60
 /** Repeatedly starts flanneld with many leases in the store. Returns the report as Markdown. */
 export async function benchPeers(rounds: number, { root, say }: BenchContext): Promise<string> {
   await using lab = await openLab(root, [1])
-  await lengthenLink(lab)
+  await addPeerAddressRange(lab)
   await using watch = await watchRoutes(lab.host(1).network)
   const seats = await seatsWith(lab, root, peerCount)
-  const results = new Map<string, Programming[]>()
+  const results = new Map<string, RouteSetupResult[]>()
   for (let round = 1; round <= rounds; round += 1) {
     for (const { backend, seat } of seats) {
       const programmed = watch.whenRoutes(peerCount)
-      const daemon = await startDaemon(seat)
+      const daemon = await startFlanneld(seat)
       const { startedMs, subnetFileMs } = daemon
       const lastMs = await programmed
       const { cpuSeconds, rssBytes } = daemon.figures()
@@ -60,9 +60,9 @@ export async function benchPeers(rounds: number, { root, say }: BenchContext): P
 }
 
 /** Renders each backend's time to program all routes, as Markdown. */
-export function peersReport(results: ReadonlyMap<string, readonly Programming[]>): string {
+export function peersReport(results: ReadonlyMap<string, readonly RouteSetupResult[]>): string {
   const rows = [...results].map(([name, programmings]) => {
-    const middle = (of: (one: Programming) => number): number => median(programmings.map(of))
+    const middle = (of: (one: RouteSetupResult) => number): number => median(programmings.map(of))
     return [
       name,
       `${middle((one) => one.fileToLastMs).toFixed(0)} ms`,
@@ -81,7 +81,7 @@ export function peersReport(results: ReadonlyMap<string, readonly Programming[]>
   ].join('\n')
 }
 
-export type Following = {
+export type LeaseToRouteTimes = {
   /** For each lease, the time from sending the write until its route appeared. */
   readonly sinceSentMs: readonly number[]
   /** For each lease, the time from the store's response until its route appeared; 0 if the route came first. */
@@ -89,11 +89,11 @@ export type Following = {
 }
 
 /** Writes leases one by one, and times how soon each becomes a route. Returns the report as Markdown. */
-export async function benchEvents(rounds: number, { root, say }: BenchContext): Promise<string> {
+export async function benchLeaseToRoute(rounds: number, { root, say }: BenchContext): Promise<string> {
   await using lab = await openLab(root, [1])
-  await lengthenLink(lab)
+  await addPeerAddressRange(lab)
   await using watch = await watchRoutes(lab.host(1).network)
-  const results = new Map<string, Following>()
+  const results = new Map<string, LeaseToRouteTimes>()
   for (const before of [0, peerCount]) {
     const seats = await seatsWith(lab, root, before)
     for (let round = 1; round <= rounds; round += 1) {
@@ -111,11 +111,11 @@ export async function benchEvents(rounds: number, { root, say }: BenchContext): 
       }
     }
   }
-  return eventsReport(results)
+  return leaseToRouteReport(results)
 }
 
 /** Renders the lease-to-route latencies for each backend and peer count, as Markdown. */
-export function eventsReport(results: ReadonlyMap<string, Following>): string {
+export function leaseToRouteReport(results: ReadonlyMap<string, LeaseToRouteTimes>): string {
   const rows = [...results].map(([name, { sinceSentMs, sinceWrittenMs }]) => [
     name,
     milliseconds(median(sinceSentMs)),
@@ -143,10 +143,10 @@ async function seatsWith(
   lab: OverlayLab,
   root: string,
   count: number,
-): Promise<readonly { readonly backend: BackendName; readonly seat: Seat }[]> {
-  const seats: { readonly backend: BackendName; readonly seat: Seat }[] = []
+): Promise<readonly { readonly backend: BackendName; readonly seat: FlanneldSetup }[]> {
+  const seats: { readonly backend: BackendName; readonly seat: FlanneldSetup }[] = []
   for (const backend of backendNames) {
-    const seat = await makeNetwork(lab, root, { name: `${backend}-${count}`, network: roomyNetwork, backend })
+    const seat = await makeNetwork(lab, root, { name: `${backend}-${count}`, network: largeNetworkCidr, backend })
     const leases = Array.from({ length: count }, (_, at) => peerLease(seat.prefix, at + 1, backend))
     await writePeers(lab, leases)
     seats.push({ backend, seat })
@@ -157,7 +157,7 @@ async function seatsWith(
 type Follow = {
   readonly lab: OverlayLab
   readonly watch: RouteWatch
-  readonly seat: Seat
+  readonly seat: FlanneldSetup
   readonly backend: BackendName
   /** How many leases are there at the start. */
   readonly before: number
@@ -168,13 +168,13 @@ const firstNewcomer = 3500
 /** The number of initial leases that are not measured. */
 const warmUp = 10
 
-async function followOneByOne({ lab, watch, seat, backend, before }: Follow): Promise<Following> {
+async function followOneByOne({ lab, watch, seat, backend, before }: Follow): Promise<LeaseToRouteTimes> {
   const [sinceSentMs, sinceWrittenMs]: [number[], number[]] = [[], []]
   const leases = Array.from({ length: eventsPerRound + warmUp }, (_, at) =>
     peerLease(seat.prefix, firstNewcomer + at, backend),
   )
   const all = before === 0 ? Promise.resolve(0) : watch.whenRoutes(before)
-  const daemon = await startDaemon(seat)
+  const daemon = await startFlanneld(seat)
   try {
     await all
     for (const [at, { key, value, subnet }] of leases.entries()) {

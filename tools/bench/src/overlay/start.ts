@@ -5,10 +5,10 @@
 import type { BenchContext } from '../bench.ts'
 import { median } from '../statistics.ts'
 import { table } from '../table.ts'
-import { cleanUp, type Daemon, startDaemon, startNothing } from './daemon.ts'
+import { cleanUp, type RunningFlanneld, startFlanneld, timeEmptyNodeStart } from './daemon.ts'
 import { makeNetwork, openLab } from './lab.ts'
 
-export type Start = {
+export type StartupSample = {
   readonly totalMs: number
   /** The CPU time of flanneld, without its child processes. */
   readonly cpuMs?: number
@@ -26,15 +26,15 @@ export async function benchStart(rounds: number, { root, say }: BenchContext): P
     { name: 'host-gw', seat: await makeNetwork(lab, root, { name: 'host-gw', network, backend: 'host-gw' }) },
     { name: 'udp', seat: await makeNetwork(lab, root, { name: 'udp', network, backend: 'udp' }) },
   ]
-  const results = new Map<string, Start[]>()
-  const note = (name: string, start: Start): void => {
+  const results = new Map<string, StartupSample[]>()
+  const note = (name: string, start: StartupSample): void => {
     results.set(name, [...(results.get(name) ?? []), start])
   }
   for (let turn = 1; turn <= rounds * turnsPerRound; turn += 1) {
     for (const { name, seat } of seats) {
-      note('Node alone', { totalMs: await startNothing(seat) })
+      note('Node alone', { totalMs: await timeEmptyNodeStart(seat) })
       for (const how of ['first', 'again']) {
-        const daemon = await startDaemon(seat)
+        const daemon = await startFlanneld(seat)
         note(`${name}, ${how}`, startOf(daemon))
         await daemon.stop()
       }
@@ -48,7 +48,7 @@ export async function benchStart(rounds: number, { root, say }: BenchContext): P
 }
 
 /** Renders the start times of each backend and of the baseline, as Markdown. */
-export function startReport(results: ReadonlyMap<string, readonly Start[]>): string {
+export function startReport(results: ReadonlyMap<string, readonly StartupSample[]>): string {
   const rows = [...results].map(([name, starts]) => {
     const ms = starts.map(({ totalMs }) => totalMs)
     const [cpu, rss] = [starts.flatMap(({ cpuMs }) => cpuMs ?? []), starts.flatMap(({ rssBytes }) => rssBytes ?? [])]
@@ -70,7 +70,7 @@ export function startReport(results: ReadonlyMap<string, readonly Start[]>): str
   ].join('\n')
 }
 
-function startOf({ startedMs, subnetFileMs, figures }: Daemon): Start {
+function startOf({ startedMs, subnetFileMs, figures }: RunningFlanneld): StartupSample {
   const { cpuSeconds, rssBytes } = figures()
   return { totalMs: subnetFileMs - startedMs, cpuMs: cpuSeconds * 1000, rssBytes }
 }

@@ -10,7 +10,7 @@ import { median } from '../statistics.ts'
 import { table } from '../table.ts'
 import { type BackendName, backendNames, openLab } from './lab.ts'
 import { type MachineProcess, openMachineProcess } from './machine-process.ts'
-import { type Ends, gigabits, measureTraffic, type Traffic } from './traffic.ts'
+import { formatGigabits, measureTraffic, type TrafficEndpoints, type TrafficResult } from './traffic.ts'
 
 export type ThroughputOptions = {
   readonly rounds: number
@@ -21,7 +21,7 @@ export type ThroughputOptions = {
 
 type Contender = {
   readonly name: string
-  readonly ends: Ends
+  readonly ends: TrafficEndpoints
   /** The address of the second end. */
   readonly address: string
 }
@@ -44,7 +44,7 @@ export async function benchThroughput(
   }
   const endIn = ({ inside }: Namespace): MachineProcess =>
     keep(openMachineProcess(inside([process.execPath, machineFile])))
-  const containersOf = (lab: OverlayLab): Ends => ({
+  const containersOf = (lab: OverlayLab): TrafficEndpoints => ({
     first: endIn(lab.host(1).container),
     second: endIn(lab.host(2).container),
   })
@@ -63,20 +63,20 @@ export async function benchThroughput(
         { name: `${backend} by flanneld`, ends: containersOf(ours), address: ours.host(2).containerAddress() },
       )
     }
-    const results = new Map<string, Traffic[]>(contenders.map(({ name }) => [name, []]))
+    const results = new Map<string, TrafficResult[]>(contenders.map(({ name }) => [name, []]))
     for (let round = 1; round <= rounds; round += 1) {
       // Short turns in alternating order, so that a slowdown of the machine affects all contenders equally.
       const turns = Array.from({ length: turnsPerRound }, (_, at) =>
         at % 2 === 0 ? contenders : contenders.toReversed(),
       )
-      const parts = new Map<string, Traffic[]>(contenders.map(({ name }) => [name, []]))
+      const parts = new Map<string, TrafficResult[]>(contenders.map(({ name }) => [name, []]))
       for (const { name, ends, address } of turns.flat()) {
         const options = { address, seconds: seconds / turnsPerRound, roundTrips }
         parts.get(name)?.push(await measureTraffic(ends, options))
       }
       for (const [name, several] of parts) results.get(name)?.push(meanOf(several))
       say(
-        `round ${round}: ${[...results].map(([name, all]) => `${name} ${gigabits(all.at(-1)?.bytesPerSecond ?? 0)}`).join(', ')} Gbit/s`,
+        `round ${round}: ${[...results].map(([name, all]) => `${name} ${formatGigabits(all.at(-1)?.bytesPerSecond ?? 0)}`).join(', ')} Gbit/s`,
       )
     }
     return throughputReport(results, rounds, seconds)
@@ -87,20 +87,20 @@ export async function benchThroughput(
 
 /** Renders the throughput of each setup as Markdown. `results` has one value per round. */
 export function throughputReport(
-  results: ReadonlyMap<string, readonly Traffic[]>,
+  results: ReadonlyMap<string, readonly TrafficResult[]>,
   rounds: number,
   seconds: number,
 ): string {
   const rows = [...results].map(([name, traffic]) => {
-    const middle = (of: (one: Traffic) => number): number => median(traffic.map(of))
+    const middle = (of: (one: TrafficResult) => number): number => median(traffic.map(of))
     const byHand = results.get(name.replace('by flanneld', 'by hand'))
     const ratios = traffic.map(
       ({ bytesPerSecond }, at) => bytesPerSecond / (byHand?.[at]?.bytesPerSecond ?? Number.NaN),
     )
     return [
       name,
-      gigabits(middle((one) => one.bytesPerSecond)),
-      gigabits(Math.max(...traffic.map((one) => one.bytesPerSecond))),
+      formatGigabits(middle((one) => one.bytesPerSecond)),
+      formatGigabits(Math.max(...traffic.map((one) => one.bytesPerSecond))),
       name.endsWith('by flanneld') ? median(ratios).toFixed(3) : '',
       `${middle((one) => one.roundTrip).toFixed(0)} µs`,
       middle((one) => one.cpu).toFixed(0),
@@ -115,8 +115,9 @@ export function throughputReport(
   ].join('\n')
 }
 
-const meanOf = (parts: readonly Traffic[]): Traffic => {
-  const mean = (of: (one: Traffic) => number): number => parts.reduce((sum, one) => sum + of(one), 0) / parts.length
+const meanOf = (parts: readonly TrafficResult[]): TrafficResult => {
+  const mean = (of: (one: TrafficResult) => number): number =>
+    parts.reduce((sum, one) => sum + of(one), 0) / parts.length
   return {
     bytesPerSecond: mean((one) => one.bytesPerSecond),
     roundTrip: mean((one) => one.roundTrip),

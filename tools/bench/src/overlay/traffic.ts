@@ -3,10 +3,13 @@ import { median } from '../statistics.ts'
 import type { MachineProcess } from './machine-process.ts'
 
 /** The first machine is the client; the second sends the stream. */
-export type Ends = { readonly first: Pick<MachineProcess, 'ask'>; readonly second: Pick<MachineProcess, 'ask'> }
+export type TrafficEndpoints = {
+  readonly first: Pick<MachineProcess, 'ask'>
+  readonly second: Pick<MachineProcess, 'ask'>
+}
 
 /** The results of one round. */
-export type Traffic = {
+export type TrafficResult = {
   readonly bytesPerSecond: number
   /** The median round-trip time, in microseconds. */
   readonly roundTrip: number
@@ -25,9 +28,9 @@ export type TrafficOptions = {
 
 /** Measures round trips, and a stream from the second machine to the first. */
 export async function measureTraffic(
-  { first, second }: Ends,
+  { first, second }: TrafficEndpoints,
   { address, seconds, roundTrips: count }: TrafficOptions,
-): Promise<Traffic> {
+): Promise<TrafficResult> {
   const { port = 0 } = await second.ask({ do: 'listen', address })
   const { roundTrips = [] } = await first.ask({ do: 'round-trips', address, port, count })
   const before = await processorMs(first, second)
@@ -42,7 +45,7 @@ export async function measureTraffic(
   }
 }
 
-export const gigabits = (bytesPerSecond: number): string => ((bytesPerSecond * 8) / 1e9).toFixed(2)
+export const formatGigabits = (bytesPerSecond: number): string => ((bytesPerSecond * 8) / 1e9).toFixed(2)
 
 async function processorMs(...ends: readonly Pick<MachineProcess, 'ask'>[]): Promise<number> {
   let sum = 0

@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import type { BenchContext } from '../bench.ts'
 import { median } from '../statistics.ts'
 import { table } from '../table.ts'
-import { type TwoMachines, wireAddresses } from './namespaces.ts'
-import { gigabits, measureTraffic, type Traffic } from './traffic.ts'
+import { type TwoMachines, vethAddresses } from './namespaces.ts'
+import { formatGigabits, measureTraffic, type TrafficResult } from './traffic.ts'
 
 export type UdpOptions = { readonly rounds: number; readonly seconds: number }
 
@@ -21,32 +21,33 @@ export async function benchUdp(
   machines: TwoMachines,
   { root, say }: BenchContext,
 ): Promise<string> {
-  const through = (address: string): Promise<Traffic> =>
+  const through = (address: string): Promise<TrafficResult> =>
     measureTraffic(machines, { address, seconds, roundTrips: roundTripCount })
-  const results = contenders.map((): Traffic[] => [])
+  const results = contenders.map((): TrafficResult[] => [])
   for (let round = 1; round <= rounds; round += 1) {
     for (const [index, name] of contenders.entries()) {
       const measured =
         index === 0
-          ? await through(wireAddresses[1])
+          ? await through(vethAddresses[1])
           : await throughTunnel(root, machines, index === 1, () => through('10.5.2.0'))
       results[index]?.push(measured)
       const { bytesPerSecond, roundTrip } = measured
-      say(`round ${round}, ${name}: ${gigabits(bytesPerSecond)} Gbit/s, ${roundTrip.toFixed(0)} µs`)
+      say(`round ${round}, ${name}: ${formatGigabits(bytesPerSecond)} Gbit/s, ${roundTrip.toFixed(0)} µs`)
     }
   }
-  return report(results, rounds, seconds)
+  return udpReport(results, rounds, seconds)
 }
 
 /** Renders the report as Markdown. `results` has one list per entry of `contenders`, the bare link first. */
-export function report(results: readonly (readonly Traffic[])[], rounds: number, seconds: number): string {
-  const middle = (measured: readonly Traffic[], of: (one: Traffic) => number): number => median(measured.map(of))
+export function udpReport(results: readonly (readonly TrafficResult[])[], rounds: number, seconds: number): string {
+  const middle = (measured: readonly TrafficResult[], of: (one: TrafficResult) => number): number =>
+    median(measured.map(of))
   const bare = middle(results[0] ?? [], (one) => one.bytesPerSecond)
   const rows = results.map((measured, index) => {
     const speed = middle(measured, (one) => one.bytesPerSecond)
     return [
       contenders[index] ?? '',
-      gigabits(speed),
+      formatGigabits(speed),
       `${((100 * speed) / bare).toFixed(1)}%`,
       `${middle(measured, (one) => one.roundTrip).toFixed(0)} µs`,
       `${middle(measured, (one) => one.late).toFixed(0)} µs`,
@@ -66,8 +67,8 @@ async function throughTunnel(
   root: string,
   { first, second }: TwoMachines,
   isBundling: boolean,
-  use: () => Promise<Traffic>,
-): Promise<Traffic> {
+  use: () => Promise<TrafficResult>,
+): Promise<TrafficResult> {
   const workerFile = join(root, 'apps/flanneld/dist/flanneld-udp-worker.cjs')
   const sides = [
     { machine: first, own: 1, other: 2 },

@@ -11,19 +11,22 @@ import {
   labNames,
   monotonicMs,
   programs,
-  runningPlace,
   takeDown,
   unixRequest,
   waitForFleet,
+  waitForUnitMachine,
 } from '@cluster/lab'
 import { systemClock } from '@cluster/prelude/system'
 import type { BenchContext } from '../bench.ts'
 import { median } from '../statistics.ts'
 import { table } from '../table.ts'
 
-export const reactionParts = ['start', 'loss'] as const
+export const reactionBenchCases = ['start', 'loss'] as const
 
-export type ReactionOptions = { readonly parts: readonly (typeof reactionParts)[number][]; readonly rounds: number }
+export type ReactionOptions = {
+  readonly parts: readonly (typeof reactionBenchCases)[number][]
+  readonly rounds: number
+}
 
 type Sample = readonly [what: string, ms: number]
 
@@ -70,7 +73,7 @@ async function* starts(lab: Lab, rounds: number): AsyncGenerator<Sample> {
   const activeAfter = async (unit: string, askedMs: number): Promise<number> => {
     // Waits before polling, because polling three machines would take CPU time from the start.
     await systemClock.sleep(500)
-    return activeAfterMs(lab, await runningPlace(lab, unit, { timeoutMs }), unit, askedMs)
+    return activeAfterMs(lab, await waitForUnitMachine(lab, unit, { timeoutMs }), unit, askedMs)
   }
   const options = [{ section: 'Service', name: 'ExecStart', value: '/bin/sleep infinity' }]
   const request = {
@@ -95,14 +98,14 @@ async function* losses(lab: Lab, rounds: number): AsyncGenerator<Sample> {
     // An engine trusts an expiry only after it has run for one TTL. The delay varies, to spread the power cuts over the
     // heartbeat interval.
     await systemClock.sleep(5000 + (5000 * round) / rounds)
-    const lost = await runningPlace(lab, 'plain.service', { timeoutMs })
+    const lost = await waitForUnitMachine(lab, 'plain.service', { timeoutMs })
     const cutMs = await lab.kill(lost)
     await systemClock.sleep(10_000)
     for (const [what, unit] of [
       ['a power cut', 'plain.service'],
       ['a power cut, with `AtMostOne=true`', 'only.service'],
     ] as const) {
-      yield [what, await activeAfterMs(lab, await runningPlace(lab, unit, { timeoutMs }), unit, cutMs)]
+      yield [what, await activeAfterMs(lab, await waitForUnitMachine(lab, unit, { timeoutMs }), unit, cutMs)]
     }
     await lab.boot(lost)
     await waitForFleet(lab)

@@ -4,7 +4,7 @@ import type { Kv } from '@cluster/kv'
 import { type Clock, type Meter, seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import { createFakeSystemd, startTestDaemon, type TestDaemon } from '@cluster/testing'
 
-export type GroupPlan = {
+export type MachineGroupOptions = {
   /** The number of the group's first machine; the others follow consecutively. */
   readonly first: number
   readonly count: number
@@ -17,9 +17,9 @@ export type GroupPlan = {
 }
 
 /** Counts of a group's operations since it booted. */
-export type Work = { placements: number; starts: number; reads: number; writes: number; events: number }
+export type OperationCounts = { placements: number; starts: number; reads: number; writes: number; events: number }
 
-export type Census = Work & {
+export type GroupStatus = OperationCounts & {
   readonly registered: number
   /** The unit name of each running copy. */
   readonly running: readonly string[]
@@ -27,18 +27,18 @@ export type Census = Work & {
   readonly complaints: Readonly<Record<string, number>>
 }
 
-export type Group = {
-  readonly census: () => Promise<Census>
+export type MachineGroup = {
+  readonly census: () => Promise<GroupStatus>
   /** The last `count` machines lose their power. */
   readonly powerOff: (count: number) => Promise<void>
 }
 
 export function bootGroup(
-  { first, count, agentView, agentTtlSeconds, bootId, withinMs }: GroupPlan,
+  { first, count, agentView, agentTtlSeconds, bootId, withinMs }: MachineGroupOptions,
   connect: () => Kv,
   clock: Clock,
-): Group {
-  const work: Work = { placements: 0, starts: 0, reads: 0, writes: 0, events: 0 }
+): MachineGroup {
+  const work: OperationCounts = { placements: 0, starts: 0, reads: 0, writes: 0, events: 0 }
   const meter: Meter = {
     ...silentMeter,
     counter: (name) => ({
@@ -89,7 +89,7 @@ export function bootGroup(
   }
 }
 
-function counted(kv: Kv, work: Work): Kv {
+function counted(kv: Kv, work: OperationCounts): Kv {
   const count = <Answer>(kind: 'reads' | 'writes', answer: Answer): Answer => {
     work[kind] += 1
     return answer

@@ -5,22 +5,22 @@
 import { createKeyspace, createRegistry } from '@cluster/fleet'
 import { loadableUnit } from '@cluster/unit-manager'
 import type { BenchContext } from '../bench.ts'
-import { processFigures } from '../process-figures.ts'
+import { readProcessUsage } from '../process-figures.ts'
 import { table } from '../table.ts'
-import type { Census, Group, Work } from './machines.ts'
-import { openRealSite, openVirtualSite, type Site } from './sites.ts'
+import type { GroupStatus, MachineGroup, OperationCounts } from './machines.ts'
+import { openRealTestbed, openVirtualTestbed, type Testbed } from './sites.ts'
 
-export const scaleParts = ['virtual', 'real', 'whole'] as const
+export const scaleBenchCases = ['virtual', 'real', 'whole'] as const
 
 export type ScaleOptions = {
-  readonly parts: readonly (typeof scaleParts)[number][]
+  readonly parts: readonly (typeof scaleBenchCases)[number][]
   readonly machines: number
   readonly units: number
   /** `agent_ttl` in seconds, to be raised on a host too slow for all heartbeats. Absent: fleetd's default. */
   readonly ttl?: number | undefined
 }
 
-export type Phase = Work & {
+export type PhaseResult = OperationCounts & {
   readonly name: string
   /** The duration of the phase; `undefined` if it timed out. */
   readonly seconds: number | undefined
@@ -37,12 +37,12 @@ const counts = ['placements', 'starts', 'reads', 'writes', 'events'] as const
 export async function benchScale({ parts, ttl, ...size }: ScaleOptions, context: BenchContext): Promise<string> {
   const reports: string[] = []
   for (const part of parts) {
-    await using site = part === 'real' ? await openRealSite(context) : openVirtualSite()
+    await using site = part === 'real' ? await openRealTestbed(context) : openVirtualTestbed()
     // A thousand copies of the whole registry do not fit into one process.
     const share = part === 'whole' ? 0.1 : 1
     const [machines, units] = [Math.max(engines + 2, Math.ceil(size.machines * share)), Math.ceil(size.units * share)]
     const rows: (readonly string[])[] = []
-    for await (const phase of playScale(site, {
+    for await (const phase of runScalePhases(site, {
       machines,
       units,
       ttl,
@@ -71,9 +71,12 @@ type Play = Omit<ScaleOptions, 'parts'> & {
 /**
  * Runs a cluster through all phases. A phase ends when every machine is registered and every unit runs exactly once.
  */
-export async function* playScale(site: Site, { machines, units, ttl, agentView, say }: Play): AsyncGenerator<Phase> {
+export async function* runScalePhases(
+  site: Testbed,
+  { machines, units, ttl, agentView, say }: Play,
+): AsyncGenerator<PhaseResult> {
   const everyMs = 1000 / site.startsPerSecondMax
-  let groups: readonly Group[] = []
+  let groups: readonly MachineGroup[] = []
   const boot = async (bootId: string, withinMs: number): Promise<void> => {
     const count = machines - engines
     groups = [
@@ -95,13 +98,17 @@ export async function* playScale(site: Site, { machines, units, ttl, agentView, 
       }),
     ]
   }
-  const census = (): Promise<readonly Census[]> => Promise.all(groups.map((group) => group.census()))
+  const census = (): Promise<readonly GroupStatus[]> => Promise.all(groups.map((group) => group.census()))
 
-  async function phase(name: string, wanted: Omit<ScaleOptions, 'parts'>, act: () => Promise<unknown>): Promise<Phase> {
+  async function phase(
+    name: string,
+    wanted: Omit<ScaleOptions, 'parts'>,
+    act: () => Promise<unknown>,
+  ): Promise<PhaseResult> {
     const before = await census()
-    const used = new Map(Array.from(site.processes().values(), (pid) => [pid, processFigures(pid).cpuSeconds]))
+    const used = new Map(Array.from(site.processes().values(), (pid) => [pid, readProcessUsage(pid).cpuSeconds]))
     const startMs = site.nowMs()
-    const isDone = (all: readonly Census[]): boolean => {
+    const isDone = (all: readonly GroupStatus[]): boolean => {
       const running = all.flatMap((group) => group.running)
       return (
         sum(all, 'registered') === wanted.machines &&
@@ -116,10 +123,10 @@ export async function* playScale(site: Site, { machines, units, ttl, agentView, 
       after = await census()
       if (look % 20 === 0) say?.(`${name}: ${progressOf(after)}`)
     }
-    const work: Work = { placements: 0, starts: 0, reads: 0, writes: 0, events: 0 }
+    const work: OperationCounts = { placements: 0, starts: 0, reads: 0, writes: 0, events: 0 }
     for (const count of counts) work[count] = sum(after, count) - sum(before, count)
     const costs = Array.from(site.processes(), ([what, pid]) => {
-      const { cpuSeconds, rssBytes } = processFigures(pid)
+      const { cpuSeconds, rssBytes } = readProcessUsage(pid)
       return [what, `${(cpuSeconds - (used.get(pid) ?? 0)).toFixed(1)} s, ${Math.round(rssBytes / 1e6)} MB`] as const
     })
     return {
@@ -152,12 +159,12 @@ export async function* playScale(site: Site, { machines, units, ttl, agentView, 
   yield await phase(name, { machines, units }, () => boot('second', withinMs))
 }
 
-const progressOf = (all: readonly Census[]): string =>
+const progressOf = (all: readonly GroupStatus[]): string =>
   [
     `${sum(all, 'registered')} machines`,
     `${all.flatMap(({ running }) => running).length} copies of units`,
     ...all.flatMap(({ complaints }) => Object.entries(complaints).map(([message, count]) => `${count} × ${message}`)),
   ].join(', ')
 
-const sum = (all: readonly Census[], count: keyof Work | 'registered'): number =>
+const sum = (all: readonly GroupStatus[], count: keyof OperationCounts | 'registered'): number =>
   all.reduce((total, group) => total + group[count], 0)

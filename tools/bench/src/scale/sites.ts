@@ -10,26 +10,26 @@ import { connectEtcd2 } from '@cluster/kv-client'
 import { systemClock } from '@cluster/prelude/system'
 import { createManualClock, createModelKv } from '@cluster/testing'
 import type { BenchContext } from '../bench.ts'
-import { bootGroup, type Census, type Group, type GroupPlan } from './machines.ts'
+import { bootGroup, type GroupStatus, type MachineGroup, type MachineGroupOptions } from './machines.ts'
 
-export type Site = AsyncDisposable & {
+export type Testbed = AsyncDisposable & {
   /** A store client, usable until `cutPower` is called. */
   readonly kv: Kv
   /** The highest rate of unit starts. It limits how fast units are submitted and how fast machines reboot. */
   readonly startsPerSecondMax: number
   readonly nowMs: () => number
   readonly pass: (ms: number) => Promise<void>
-  readonly boot: (name: string, plan: GroupPlan) => Group
+  readonly boot: (name: string, plan: MachineGroupOptions) => MachineGroup
   /** Ends all machines and the store, and brings the store back. */
   readonly cutPower: () => Promise<void>
   /** The PIDs to measure, by their label in the report. */
   readonly processes: () => ReadonlyMap<string, number>
 }
 
-export function openVirtualSite(): Site {
+export function openVirtualTestbed(): Testbed {
   const clock = createManualClock()
   const kv = createModelKv({ clock })
-  const groups: Group[] = []
+  const groups: MachineGroup[] = []
   const cutPower = async (): Promise<void> => {
     await Promise.all(groups.splice(0).map((group) => group.powerOff(Number.POSITIVE_INFINITY)))
     await clock.advance(600_000)
@@ -56,7 +56,7 @@ export function openVirtualSite(): Site {
   }
 }
 
-export async function openRealSite({ root, folder: parent }: BenchContext): Promise<Site> {
+export async function openRealTestbed({ root, folder: parent }: BenchContext): Promise<Testbed> {
   const folder = mkdtempSync(join(parent, 'bench-scale-'))
   const command = kvdCommand(root)
   let server = await startServer({ command, folder })
@@ -78,7 +78,7 @@ export async function openRealSite({ root, folder: parent }: BenchContext): Prom
       children.set(name, child)
       const ended = new AbortController()
       child.once('exit', () => ended.abort(new Error(`the process of ${name} has ended`)))
-      const ask = async (powerOff: number): Promise<Census> => {
+      const ask = async (powerOff: number): Promise<GroupStatus> => {
         child.send(powerOff)
         return (await once(child, 'message', { signal: ended.signal }))[0]
       }

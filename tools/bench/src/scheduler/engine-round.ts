@@ -4,7 +4,7 @@ import { type Key, type KvEntry, toRevision } from '@cluster/kv'
 import { type ClusterState, defaultPolicy, planCluster, type Unit } from '@cluster/scheduler'
 
 /** Times in milliseconds. A pause is a yield to the event loop. */
-export type EngineRounds = {
+export type EngineRoundTimes = {
   /** The first round after a cold start: its total time, and its longest stretch without a pause. */
   readonly firstMs: number
   readonly longestWithoutPauseMs: number
@@ -19,7 +19,7 @@ const changeCount = 1000
 const anewCount = 5
 
 /** Measures rounds over a registry in which every unit is already scheduled. */
-export function measureEngineRounds(state: ClusterState, nowMs: () => number): EngineRounds {
+export function measureEngineRounds(state: ClusterState, nowMs: () => number): EngineRoundTimes {
   const entries = placedRegistry(state)
   let revision = entries.size
   const write = (key: Key, value: string): void => {

@@ -14,14 +14,14 @@ import { table } from '../table.ts'
 import { type ChangeKind, changeKinds, nthChange } from './changes.ts'
 import { mixedCluster } from './clusters.ts'
 import { measureEngineRounds } from './engine-round.ts'
-import { placeStraightforwardly } from './straightforward.ts'
+import { placeNaively } from './straightforward.ts'
 
-export const schedulerParts = ['placements', 'replan', 'explain', 'lose-two', 'engine'] as const
+export const schedulerBenchCases = ['placements', 'replan', 'explain', 'lose-two', 'engine'] as const
 
-export type SchedulerPart = (typeof schedulerParts)[number]
+export type SchedulerBenchCase = (typeof schedulerBenchCases)[number]
 
 export type SchedulerOptions = {
-  readonly parts: readonly SchedulerPart[]
+  readonly parts: readonly SchedulerBenchCase[]
   readonly rounds: number
   /** Divides all cluster sizes, for quick tests. 1 runs the benchmark at full size. */
   readonly shrink: number
@@ -29,7 +29,7 @@ export type SchedulerOptions = {
 
 /** Runs the selected parts, and returns the report as Markdown. */
 export function benchScheduler({ parts, rounds, shrink }: SchedulerOptions, context: BenchContext): string {
-  const reports: Readonly<Record<SchedulerPart, () => string>> = {
+  const reports: Readonly<Record<SchedulerBenchCase, () => string>> = {
     placements: () => measurePlacements(rounds, shrink, context),
     replan: () => measureReplan(shrink, context),
     explain: () => measureExplain(rounds, shrink, context),
@@ -53,7 +53,7 @@ function measurePlacements(rounds: number, shrink: number, { say }: BenchContext
     for (let round = -warmUpRounds; round < rounds; round++) {
       say(`placements: ${machines} × ${units}, round ${round + 1} of ${rounds}`)
       const plan = timed(() => planCluster(state, defaultPolicy))
-      const naive = timed(() => placeStraightforwardly(state, sample))
+      const naive = timed(() => placeNaively(state, sample))
       if (round < 0) continue
       ours.push(perSecond(plan, plan.result.placement.size))
       theirs.push(perSecond(naive, naive.result.size))

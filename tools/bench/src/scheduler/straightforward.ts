@@ -6,7 +6,7 @@ import type { ClusterState, Machine, Unit } from '@cluster/scheduler'
 import { matchGlob } from '@cluster/unit-file'
 
 /** Places up to `most` units in name order, and returns the machine of each. */
-export function placeStraightforwardly({ machines, units }: ClusterState, most: number): ReadonlyMap<string, string> {
+export function placeNaively({ machines, units }: ClusterState, most: number): ReadonlyMap<string, string> {
   const placed = new Map<string, string>()
   const waiting = [...units].sort((one, other) => (one.name < other.name ? -1 : 1))
   for (const unit of waiting.slice(0, most)) {

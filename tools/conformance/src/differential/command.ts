@@ -16,7 +16,7 @@ export type DifferentialOptions = {
 }
 
 /** Runs the differential test against etcd, with temporary data directories. */
-export async function differential({ command, seed, requests, say }: DifferentialOptions): Promise<RunResult> {
+export async function compareWithEtcd({ command, seed, requests, say }: DifferentialOptions): Promise<RunResult> {
   const folder = mkdtempSync(join(tmpdir(), 'cluster-differential-'))
   const agents = [new Agent({ keepAlive: true }), new Agent({ keepAlive: true })]
   const started: ServerProcess[] = []

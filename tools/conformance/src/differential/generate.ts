@@ -4,7 +4,7 @@
 import type { Random } from '@cluster/prelude'
 import type { DifferentialRequest } from './request.ts'
 
-export type Generator = {
+export type GeneratorState = {
   readonly random: Random
   /** The key directory of this episode (one seeded batch of requests), such as `/e17`. */
   readonly base: string
@@ -12,13 +12,13 @@ export type Generator = {
   readonly indexes: number[]
 }
 
-export const pick = <Item>({ random }: Pick<Generator, 'random'>, items: readonly Item[]): Item => {
+export const pick = <Item>({ random }: Pick<GeneratorState, 'random'>, items: readonly Item[]): Item => {
   const item = items[Math.floor(random.next() * items.length)]
   if (item === undefined) throw new Error('there is nothing to pick from')
   return item
 }
 
-export const chance = ({ random }: Pick<Generator, 'random'>, share: number): boolean => random.next() < share
+export const chance = ({ random }: Pick<GeneratorState, 'random'>, share: number): boolean => random.next() < share
 
 const names = ['a', 'b', 'c', '_h', 'd', 'x', 'xy']
 /** Unusual key names as sent in a request: escapes, raw bytes and punctuation. */
@@ -60,7 +60,7 @@ const oddNames = [
 ]
 
 /** Some path below the base, without the leading `/v2/keys`. */
-export function keyPath(generator: Generator): string {
+export function keyPath(generator: GeneratorState): string {
   const depth = pick(generator, [1, 1, 1, 2, 2, 3, 4])
   const parts = Array.from({ length: depth }, () =>
     chance(generator, 0.05) ? pick(generator, oddNames) : pick(generator, names),
@@ -96,7 +96,7 @@ const ttls = ['100', '1000', '5000', '0100', '', '-1', '1.5', 'x', '184467440737
 /** TTLs that expire at once, or that overflow in etcd into an immediate expiry or none. */
 const shortTtls = ['0', '1', '9223372035', '9223372036', '9223372037', '18446744073709551615', '99999999999']
 
-function indexText(generator: Generator): string {
+function indexText(generator: GeneratorState): string {
   const known = generator.indexes.length === 0 ? 1 : pick(generator, generator.indexes.slice(-6))
   return pick(generator, [
     String(known),
@@ -123,7 +123,7 @@ const encode = (text: string): string =>
 
 type Pair = readonly [name: string, value: string]
 
-const render = (generator: Generator, pairs: readonly Pair[]): string =>
+const render = (generator: GeneratorState, pairs: readonly Pair[]): string =>
   pairs
     .map(([name, value]) => {
       if (chance(generator, 0.01)) return name
@@ -131,12 +131,15 @@ const render = (generator: Generator, pairs: readonly Pair[]): string =>
     })
     .join(chance(generator, 0.01) ? ';' : '&')
 
-const isOdd = (generator: Generator): boolean => chance(generator, 0.08)
+const isOdd = (generator: GeneratorState): boolean => chance(generator, 0.08)
 
-const flag = (generator: Generator, name: string): Pair => [name, isOdd(generator) ? pick(generator, booleans) : 'true']
+const flag = (generator: GeneratorState, name: string): Pair => [
+  name,
+  isOdd(generator) ? pick(generator, booleans) : 'true',
+]
 
 /** A GET, PUT, POST, DELETE or HEAD of a key. */
-export function keyRequest(generator: Generator): DifferentialRequest {
+export function keyRequest(generator: GeneratorState): DifferentialRequest {
   const method = pick(generator, ['GET', 'GET', 'GET', 'PUT', 'PUT', 'PUT', 'PUT', 'POST', 'DELETE', 'DELETE', 'HEAD'])
   const query: Pair[] = []
   const form: Pair[] = []
@@ -209,7 +212,7 @@ const types = [
 ]
 
 /** A write whose key may expire at once. The caller must wait for the expiry before it compares the servers again. */
-export function shortLivedRequest(generator: Generator): DifferentialRequest {
+export function shortLivedRequest(generator: GeneratorState): DifferentialRequest {
   const method = pick(generator, ['PUT', 'PUT', 'PUT', 'POST'])
   const condition =
     method === 'PUT' ? pick(generator, ['', '?prevExist=true', '?prevExist=false', '?refresh=true']) : ''
@@ -223,7 +226,7 @@ export function shortLivedRequest(generator: Generator): DifferentialRequest {
 }
 
 /** A request for a path outside the keys, or with an unsupported method. */
-export function otherRequest(generator: Generator): DifferentialRequest {
+export function nonKeyRequest(generator: GeneratorState): DifferentialRequest {
   const method = pick(generator, ['GET', 'GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'PATCH', 'OPTIONS'])
   const path = pick(generator, [
     '/',
@@ -255,7 +258,7 @@ export function otherRequest(generator: Generator): DifferentialRequest {
 }
 
 /** A watch (`wait=true`). It may be answered at once from the event history. */
-export function watchRequest(generator: Generator): DifferentialRequest {
+export function watchRequest(generator: GeneratorState): DifferentialRequest {
   const query: Pair[] = [['wait', 'true']]
   if (chance(generator, 0.5)) query.push(['recursive', 'true'])
   if (chance(generator, 0.3)) query.push(['stream', 'true'])
@@ -266,7 +269,7 @@ export function watchRequest(generator: Generator): DifferentialRequest {
 
 const users = ['root', 'u1', 'u2', 'guest', '_u', 'u%201']
 const roles = ['root', 'guest', 'r1', 'r2', '_r']
-const patterns = (generator: Generator): string =>
+const patterns = (generator: GeneratorState): string =>
   pick(generator, [
     '/*',
     '*',
@@ -280,7 +283,7 @@ const patterns = (generator: Generator): string =>
   ])
 
 /** A request to the auth API, with random credentials. */
-export function authRequest(generator: Generator): DifferentialRequest {
+export function authRequest(generator: GeneratorState): DifferentialRequest {
   const kind = pick(generator, ['user', 'user', 'user', 'role', 'role', 'role', 'enable', 'list'])
   const method = pick(generator, ['GET', 'PUT', 'PUT', 'PUT', 'DELETE'])
   const headers = { 'Content-Type': 'application/json', ...credentials(generator) }
@@ -302,10 +305,10 @@ export function authRequest(generator: Generator): DifferentialRequest {
   return { method, path: `/v2/auth/roles/${name}`, headers, body: roleBody(generator, name) }
 }
 
-const someOf = <Item>(generator: Generator, items: readonly Item[]): readonly Item[] =>
+const someOf = <Item>(generator: GeneratorState, items: readonly Item[]): readonly Item[] =>
   items.filter(() => chance(generator, 0.35))
 
-function userBody(generator: Generator, name: string): string {
+function userBody(generator: GeneratorState, name: string): string {
   if (chance(generator, 0.05))
     return pick(generator, ['', '{', 'null', '[]', '{"user":1}', '{"user":"other"}', 'x', '{"user":"u1"}x'])
   const body: Record<string, unknown> = { [chance(generator, 0.95) ? 'user' : 'User']: name }
@@ -316,7 +319,7 @@ function userBody(generator: Generator, name: string): string {
   return JSON.stringify(body)
 }
 
-function roleBody(generator: Generator, name: string): string {
+function roleBody(generator: GeneratorState, name: string): string {
   if (chance(generator, 0.05))
     return pick(generator, [
       '',
@@ -344,7 +347,7 @@ function roleBody(generator: Generator, name: string): string {
 }
 
 /** Random credentials, weighted towards valid ones. */
-export function credentials(generator: Generator): Readonly<Record<string, string>> {
+export function credentials(generator: GeneratorState): Readonly<Record<string, string>> {
   const pair = pick(generator, [
     'root:p1',
     'root:p1',

@@ -21,7 +21,7 @@ export type Answer = {
 export type Server = { readonly name: string; readonly host: string; readonly port: number; readonly agent: Agent }
 
 /** A request in flight. A watch may never finish. */
-export type Pending = {
+export type PendingRequest = {
   /** Resolves when the response head has arrived. */
   readonly opened: Promise<void>
   readonly ended: Promise<Answer>
@@ -31,7 +31,7 @@ export type Pending = {
   readonly abort: () => void
 }
 
-export function begin(server: Server, request: DifferentialRequest): Pending {
+export function startRequest(server: Server, request: DifferentialRequest): PendingRequest {
   const chunks: Buffer[] = []
   let status = 0
   let headers: Record<string, string> = {}
@@ -82,8 +82,8 @@ export function begin(server: Server, request: DifferentialRequest): Pending {
 }
 
 /** A request and its whole answer; a connection that breaks is an answer with status 0. */
-export async function ask(server: Server, request: DifferentialRequest, limitMs = 60_000): Promise<Answer> {
-  const pending = begin(server, request)
+export async function fetchAnswer(server: Server, request: DifferentialRequest, limitMs = 60_000): Promise<Answer> {
+  const pending = startRequest(server, request)
   let timer: ReturnType<typeof setTimeout> | undefined
   const late = new Promise<Answer>((resolve) => {
     timer = setTimeout(() => {

@@ -9,14 +9,22 @@ import {
   authRequest,
   chance,
   credentials,
-  type Generator,
+  type GeneratorState,
   keyRequest,
-  otherRequest,
+  nonKeyRequest,
   pick,
   shortLivedRequest,
   watchRequest,
 } from './generate.ts'
-import { type Answer, ask, begin, curlLine, type DifferentialRequest, type Pending, type Server } from './request.ts'
+import {
+  type Answer,
+  curlLine,
+  type DifferentialRequest,
+  fetchAnswer,
+  type PendingRequest,
+  type Server,
+  startRequest,
+} from './request.ts'
 
 export type RunOptions = {
   readonly ours: Server
@@ -74,10 +82,13 @@ class Stage {
   readonly #theirs: Server
   readonly #allowed: readonly AllowedDifference[]
   readonly #used: Map<string, number>
-  readonly #generator: Generator
+  readonly #generator: GeneratorState
   readonly #name: string
   readonly #story: string[] = []
-  readonly #watches: { readonly request: DifferentialRequest; readonly pair: readonly [Pending, Pending] }[] = []
+  readonly #watches: {
+    readonly request: DifferentialRequest
+    readonly pair: readonly [PendingRequest, PendingRequest]
+  }[] = []
   #withCredentials = false
   #slowestMs = 0
 
@@ -113,7 +124,7 @@ class Stage {
     for (let step = 0; step < episodeRequests && this.found.length === 0; step += 1) {
       if (kind === 'watch' && step % 10 === 0) await this.#openWatch()
       if (chance(generator, 0.001)) await this.#compareShortLived()
-      else await this.#compare(chance(generator, 0.02) ? otherRequest(generator) : keyRequest(generator))
+      else await this.#compare(chance(generator, 0.02) ? nonKeyRequest(generator) : keyRequest(generator))
     }
     if (kind === 'watch' && this.found.length === 0) await this.#closeWatches()
     await this.#both({ method: 'DELETE', path: `/v2/keys${generator.base}?recursive=true`, headers: {} })
@@ -181,7 +192,7 @@ class Stage {
     await pause(2200)
     const read = { method: 'GET', path: request.path.replace(/\?.*/s, ''), headers: {} }
     for (const server of Date.parse(expiration) < Date.now() ? [this.#ours, this.#theirs] : []) {
-      await giveTime(async () => (await ask(server, read)).status === 404)
+      await giveTime(async () => (await fetchAnswer(server, read)).status === 404)
     }
     await this.#compare({ method: 'GET', path: `/v2/keys${this.#generator.base}?recursive=true`, headers: {} })
   }
@@ -189,7 +200,7 @@ class Stage {
   async #both(request: DifferentialRequest): Promise<readonly [Answer, Answer]> {
     this.sent += 1
     const sentMs = performance.now()
-    const [theirs, ours] = await Promise.all([ask(this.#theirs, request), ask(this.#ours, request)])
+    const [theirs, ours] = await Promise.all([fetchAnswer(this.#theirs, request), fetchAnswer(this.#ours, request)])
     this.#slowestMs = Math.max(this.#slowestMs, performance.now() - sentMs)
     return [ours, theirs]
   }
@@ -232,7 +243,7 @@ class Stage {
     const request = watchRequest(this.#generator)
     this.#story.push(`watch: ${curlLine(request)}`)
     this.sent += 1
-    const pair = [begin(this.#ours, request), begin(this.#theirs, request)] as const
+    const pair = [startRequest(this.#ours, request), startRequest(this.#theirs, request)] as const
     await Promise.race([Promise.all(pair.map(({ opened }) => opened.catch(() => undefined))), pause(10_000)])
     this.#watches.push({ request, pair })
   }
@@ -243,8 +254,8 @@ class Stage {
   async #closeWatches(): Promise<void> {
     const fence = `/v2/keys/fence/${this.#generator.base.slice(1)}`
     const watching = [
-      begin(this.#ours, { method: 'GET', path: `${fence}?wait=true`, headers: {} }),
-      begin(this.#theirs, { method: 'GET', path: `${fence}?wait=true`, headers: {} }),
+      startRequest(this.#ours, { method: 'GET', path: `${fence}?wait=true`, headers: {} }),
+      startRequest(this.#theirs, { method: 'GET', path: `${fence}?wait=true`, headers: {} }),
     ]
     await Promise.all(watching.map(({ opened }) => opened))
     await this.#both({
@@ -266,7 +277,7 @@ class Stage {
   }
 }
 
-const seenOf = (watch: Pending): Answer => ({
+const seenOf = (watch: PendingRequest): Answer => ({
   ...watch.soFar(),
   headers: { ...watch.soFar().headers, 'x-run': watch.isEnded() ? 'ended' : 'open' },
 })
@@ -274,14 +285,14 @@ const seenOf = (watch: Pending): Answer => ({
 /** Writes to the server that is behind until both stand at the same index. */
 async function levelIndexes(...servers: readonly Server[]): Promise<void> {
   const read = (server: Server): Promise<number> =>
-    ask(server, { method: 'GET', path: '/v2/keys/_level', headers: {} }).then(({ headers }) =>
+    fetchAnswer(server, { method: 'GET', path: '/v2/keys/_level', headers: {} }).then(({ headers }) =>
       Number(headers['x-etcd-index']),
     )
   const indexes = await Promise.all(servers.map(read))
   const highest = Math.max(...indexes)
   for (const [at, server] of servers.entries()) {
     for (let index = indexes[at] ?? highest; index < highest; index += 1) {
-      await ask(server, { method: 'PUT', path: '/v2/keys/_level', headers: {}, body: '' })
+      await fetchAnswer(server, { method: 'PUT', path: '/v2/keys/_level', headers: {}, body: '' })
     }
   }
 }

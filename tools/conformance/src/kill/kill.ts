@@ -7,9 +7,9 @@ import { Agent } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Random, seededRandom } from '@cluster/prelude'
-import { ask, type Server } from '../differential/request.ts'
+import { fetchAnswer, type Server } from '../differential/request.ts'
 import { startServer } from '../server-process.ts'
-import { Ledger, numberedValue } from './ledger.ts'
+import { numberedValue, WriteLedger } from './ledger.ts'
 
 export type KillOptions = {
   readonly command: readonly string[]
@@ -30,7 +30,7 @@ const keysPerWriter = 20
 export async function killUnderLoad({ command, seed, kills, writers = 16, say }: KillOptions): Promise<KillResult> {
   const folder = mkdtempSync(join(tmpdir(), 'cluster-kill-'))
   const random = seededRandom(seed)
-  const ledger = new Ledger()
+  const ledger = new WriteLedger()
   const wrong: string[] = []
   // A low snapshot count, so that snapshots and new WAL segments occur between two kills.
   const flags = ['--snapshot-count', '500']
@@ -67,7 +67,7 @@ export async function killUnderLoad({ command, seed, kills, writers = 16, say }:
 /** Sends random puts and deletes, one at a time, until the server is killed. */
 async function write(
   server: Server,
-  ledger: Ledger,
+  ledger: WriteLedger,
   random: Random,
   writer: string,
   onAcknowledged: () => void,
@@ -76,7 +76,7 @@ async function write(
     const key = `/kill/${writer}/k${Math.floor(random.next() * keysPerWriter)}`
     if (random.next() < 0.1) {
       ledger.sendDelete(key)
-      const answer = await ask(server, { method: 'DELETE', path: `/v2/keys${key}`, headers: {} })
+      const answer = await fetchAnswer(server, { method: 'DELETE', path: `/v2/keys${key}`, headers: {} })
       if (answer.status === 0) return
       // A 404 also confirms that the key is absent.
       ledger.acknowledgeDelete(key, Number(answer.headers['x-etcd-index']))
@@ -85,7 +85,7 @@ async function write(
     }
     const n = ledger.sendPut(key)
     const fillBytes = random.next() < 0.02 ? 100_000 : Math.floor(random.next() * 500)
-    const answer = await ask(server, {
+    const answer = await fetchAnswer(server, {
       method: 'PUT',
       path: `/v2/keys${key}`,
       headers: { 'Content-Type': 'application/x-www-form-urlencoded' },
@@ -100,7 +100,7 @@ async function write(
 async function readTree(
   server: Server,
 ): Promise<{ readonly tree: ReadonlyMap<string, string>; readonly index: number }> {
-  const answer = await ask(server, { method: 'GET', path: '/v2/keys/kill?recursive=true', headers: {} })
+  const answer = await fetchAnswer(server, { method: 'GET', path: '/v2/keys/kill?recursive=true', headers: {} })
   const tree = new Map<string, string>()
   const walk = (node: unknown): void => {
     if (!isObject(node)) return

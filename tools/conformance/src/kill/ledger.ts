@@ -6,7 +6,7 @@ export function numberedValue(n: number, fillBytes: number): string {
 }
 
 /** The sequence number in a value; undefined if the value is torn. */
-export function numberIn(value: string): number | undefined {
+export function parseSequenceNumber(value: string): number | undefined {
   const [, n, length, fill] = /^(\d+):(\d+):(x*)$/.exec(value) ?? []
   return fill === undefined || fill.length !== Number(length) ? undefined : Number(n)
 }
@@ -22,7 +22,7 @@ type KeyHistory = {
   isDeletePending: boolean
 }
 
-export class Ledger {
+export class WriteLedger {
   readonly #keys = new Map<string, KeyHistory>()
   /** The highest X-Etcd-Index that an acknowledgement carried. */
   highestIndex = 0
@@ -80,7 +80,7 @@ export class Ledger {
       const value = tree.get(key)
       const problem = problemOf(history, value)
       if (problem !== undefined) wrong.push(`${key}: ${problem}`)
-      const n = value === undefined ? undefined : numberIn(value)
+      const n = value === undefined ? undefined : parseSequenceNumber(value)
       history.isDeletePending = false
       history.isDeleted = value === undefined
       if (n !== undefined) history.acknowledged = n
@@ -96,7 +96,7 @@ function problemOf(history: KeyHistory, value: string | undefined): string | und
     if (isDeleted || isDeletePending || acknowledged === 0) return undefined
     return `number ${acknowledged} was acknowledged, and the key is gone`
   }
-  const n = numberIn(value)
+  const n = parseSequenceNumber(value)
   if (n === undefined) return `its value is not whole: ${value.slice(0, 40)} (${value.length} bytes)`
   if (n > sent) return `number ${n} was never sent`
   if (n < acknowledged) return `number ${acknowledged} was acknowledged, and it holds ${n}`

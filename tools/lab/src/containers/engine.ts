@@ -4,7 +4,7 @@
  */
 import { ensureDirectory } from '@cluster/fs'
 import { hostAddress, type LabNames, type MachineIdentity, storeUrl } from '../names.ts'
-import type { Bind, ContainerEngine } from '../state.ts'
+import type { BindMount, ContainerEngine } from '../state.ts'
 
 export const containerEngines: readonly ContainerEngine[] = ['docker', 'podman']
 
@@ -39,7 +39,7 @@ export const registryAddress = hostAddress
 export const registryPort = 80
 
 /** Writes a file to bind-mount into the machine, and returns its path on the host. */
-export type WriteBound = (name: string, text: string, mode?: number) => string
+export type BindFileWriter = (name: string, text: string, mode?: number) => string
 
 /**
  * The bind mounts that set up a machine's container engine.
@@ -50,13 +50,13 @@ export function engineBinds(
   engine: ContainerEngine,
   names: LabNames,
   { name, address }: MachineIdentity,
-  write: WriteBound,
+  write: BindFileWriter,
   examples: string,
-): readonly Bind[] {
+): readonly BindMount[] {
   // Container storage is on the host, because the machine's root is an overlayfs and neither engine can nest one.
   const storage = `${names.runtimeFolder}/${name}/containers`
   ensureDirectory(storage)
-  const bound = (to: string, text: string, mode?: number): Bind => ({
+  const bound = (to: string, text: string, mode?: number): BindMount => ({
     from: write(`engine/${to.replaceAll('/', '_')}`, text, mode),
     to,
   })
@@ -87,7 +87,7 @@ export function engineBinds(
 }
 
 /** Units that a machine starts at boot for its containers. */
-export const engineWants = ['etcd2.socket']
+export const engineBootUnits = ['etcd2.socket']
 
 /** CoreOS-era units expect the store on localhost, at either port. */
 const storeSocket = `[Unit]

@@ -12,14 +12,14 @@ export {
   addressOf,
   type HostNumber,
   hostNumbers,
+  missingForOverlay,
   type OverlayLab,
   type OverlayLabOptions,
   openOverlayLab,
-  overlayObstacles,
   overlayPrograms,
 } from './overlay-lab.ts'
 export { type PingAnswer, type PingCount, ping, startPings } from './ping.ts'
 export { type RunningProgram, startProgram } from './running-program.ts'
-export { type Datagram, seenSource } from './seen-source.ts'
+export { type Datagram, probeSourceAddress } from './seen-source.ts'
 export { type OverlayStore, overlayStoreUrl } from './store.ts'
 export { type Transfer, transfer } from './transfer.ts'

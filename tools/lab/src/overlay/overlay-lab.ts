@@ -47,7 +47,7 @@ export const overlayPrograms: Readonly<Record<string, string>> = {
 }
 
 /** The requirements of an overlay lab with this store that the host does not meet; empty if it meets all. */
-export function overlayObstacles(store: StoreKind = 'kvd', facts: HostFacts = hostFacts()): readonly string[] {
+export function missingForOverlay(store: StoreKind = 'kvd', facts: HostFacts = hostFacts()): readonly string[] {
   const { platform, isRoot, hasProgram } = facts
   if (platform !== 'linux') return [`the overlay lab makes network namespaces and needs Linux; this is ${platform}`]
   const needed = { ...overlayPrograms, ...(store.startsWith('etcd') ? etcdPrograms : {}) }

@@ -38,7 +38,7 @@ export type Datagram = {
 }
 
 /** Sends a datagram, and returns the source address that the receiver sees. Rejects if nothing arrives in 30 s. */
-export async function seenSource({ from, source = '', to, address, joinedThrough }: Datagram): Promise<string> {
+export async function probeSourceAddress({ from, source = '', to, address, joinedThrough }: Datagram): Promise<string> {
   const group = joinedThrough === undefined ? '' : address
   const [file, args] = to.inside([process.execPath, '-e', receiver, group, joinedThrough ?? ''])
   const child = spawn(file, args, { stdio: ['pipe', 'pipe', 'inherit'] })

@@ -1,13 +1,13 @@
 /** Simulated clients that write and read a few keys, and report each answer to the checker of the member's history. */
 import { type RunningReplica, submitCommand } from '@cluster/kv-server/one-thread'
-import type { Command } from '@cluster/kv-store/v2'
+import type { StoreCommand } from '@cluster/kv-store/v2'
 import type { Entry } from '@cluster/raft'
 import { readProposalTimeMs } from '@cluster/replica/formats'
 import { type SimulationEnvironment, violated } from '@cluster/testing/sim'
 import type { History } from './history.ts'
 import type { Process } from './process.ts'
 
-type KeyCommand = Exclude<Command, { kind: 'sync' }>
+type KeyCommand = Exclude<StoreCommand, { kind: 'sync' }>
 
 /** What a client needs from a machine. */
 type CalledMachine = {

@@ -21,8 +21,8 @@ import {
   PeerLogLossDetector,
   type PeerMessage,
   type PeerTransport,
-  type Pipeline,
   probeOtherMembers,
+  type WritePipeline,
 } from '@cluster/replica/parts'
 import { InvariantCheckedRaft, type SimulationEnvironment, violated } from '@cluster/testing/sim'
 import { openSnapshots } from '@cluster/wal'
@@ -179,7 +179,7 @@ export class Member {
     if (this.#durable !== undefined) machine.history.raft.watch(machine.id, this.#durable)
   }
 
-  #openPipeline(settings: MemberSettings): Pipeline {
+  #openPipeline(settings: MemberSettings): WritePipeline {
     const machine = this.#machine
     const world = this.#world
     const { after } = this.process

@@ -2,7 +2,13 @@
  * The network under the members' real transport: it carries handshakes, frames and plain requests between peer ports.
  * Frames are lost, duplicated and reordered, which is harsher than TCP and which the replica must tolerate.
  */
-import { decodePeerMessage, type MembershipView, type PeerMessage, type PeerNetwork, type StreamTransport } from '@cluster/replica/parts'
+import {
+  decodePeerMessage,
+  type MembershipView,
+  type PeerMessage,
+  type PeerNetwork,
+  type StreamTransport,
+} from '@cluster/replica/parts'
 import { type SimulationEnvironment, violated } from '@cluster/testing/sim'
 import type { History } from './history.ts'
 import type { Process } from './process.ts'

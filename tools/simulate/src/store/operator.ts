@@ -124,17 +124,15 @@ export class Operator {
   /** Adds a member, on a new machine by default, and waits until it has joined. */
   async add(machine = this.cluster.install({})): Promise<void> {
     this.join(machine)
-    await this.waitFor(
-      () => (machine.id === '' ? `${machine.name} did not join` : undefined),
-      { retry: () => this.requestAddition(this.anyMember(), machine) },
-    )
+    await this.waitFor(() => (machine.id === '' ? `${machine.name} did not join` : undefined), {
+      retry: () => this.requestAddition(this.anyMember(), machine),
+    })
   }
 
   async remove(id: string): Promise<void> {
-    await this.waitFor(
-      () => (this.cluster.history.removed.has(id) ? undefined : `${id} was not removed`),
-      { retry: () => this.request(this.anyMember(), { method: 'DELETE', path: `/${id}` }) },
-    )
+    await this.waitFor(() => (this.cluster.history.removed.has(id) ? undefined : `${id} was not removed`), {
+      retry: () => this.request(this.anyMember(), { method: 'DELETE', path: `/${id}` }),
+    })
   }
 
   /** The documented remedy for a lost data directory. */

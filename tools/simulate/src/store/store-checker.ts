@@ -1,9 +1,9 @@
 /** Checks the guarantees that clients of a replicated store have at any member. A violation ends the simulation. */
 import type { Replica } from '@cluster/kv-server/one-thread'
-import type { Command, Store, StoreCommandResult, StoreEvent, StoreNode } from '@cluster/kv-store/v2'
+import type { Store, StoreCommand, StoreCommandResult, StoreEvent, StoreNode } from '@cluster/kv-store/v2'
 import { violated } from '@cluster/testing/sim'
 
-type KeyCommand = Exclude<Command, { kind: 'sync' }>
+type KeyCommand = Exclude<StoreCommand, { kind: 'sync' }>
 
 /** A description of an event that must be equal on all members. */
 const textOf = ({ action, path, index, node, previous, timeMs }: StoreEvent): string =>

@@ -5,7 +5,7 @@ import { encodeText } from '@cluster/unit-file'
 import { objectsIn, type RecordedCase } from '../recorded-cases.ts'
 
 /** Whether the unit is one of the four services that coreos-cloudinit tries to unmask in every run. */
-export const isOwnService = (unit: string): boolean => /^(etcd2?|fleet|locksmithd)\.service$/.test(unit)
+export const isCoreosService = (unit: string): boolean => /^(etcd2?|fleet|locksmithd)\.service$/.test(unit)
 
 /**
  * @param http path → body, served at http://127.0.0.1/
@@ -37,7 +37,7 @@ export function recordedSteps(steps: readonly ProvisioningStep[], http: Recorded
       case 'mask-unit':
         return [{ mask: step.unit }]
       case 'unmask-unit':
-        return isOwnService(step.unit) ? [] : [{ unmask: step.unit }]
+        return isCoreosService(step.unit) ? [] : [{ unmask: step.unit }]
       case 'enable-unit':
         return [{ enable: step.unit, runtime: step.isRuntime }]
       case 'reload-systemd':

@@ -2,9 +2,9 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { assert } from '@cluster/prelude'
 import { requireBuilt } from '../programs.ts'
-import { isRecorded, objectIn, objectsIn, type RecordedCase } from '../recorded-cases.ts'
+import { isJsonObject, objectIn, objectsIn, type RecordedCase } from '../recorded-cases.ts'
 import type { Difference } from '../vector-set.ts'
-import { get, type Member, untilInStep } from './member.ts'
+import { httpGet, type Member, waitUntilCaughtUp } from './member.ts'
 import { expand, type Variables } from './template.ts'
 import { pause } from './waiting.ts'
 
@@ -18,7 +18,7 @@ export async function playCommandScript(
   const [member] = members
   assert(member !== undefined, 'a script has a member to talk to')
   const variables = new Map<string, string | number>([
-    ['index', (await get(member.clientUrl, '/v2/keys')).index],
+    ['index', (await httpGet(member.clientUrl, '/v2/keys')).index],
     ['endpoint', member.clientUrl],
     ['endpoints', members.map(({ clientUrl }) => clientUrl).join()],
     ['peer', member.peerUrl],
@@ -53,7 +53,7 @@ export async function playCommandScript(
     /** The command in the background, and what it had printed when the last other command began. */
     let beside: { readonly one: Running; readonly printed: string } | undefined
     for (const [index, step] of steps.entries()) {
-      await untilInStep(members)
+      await waitUntilCaughtUp(members)
       if (step['sleepMs'] !== undefined) {
         // The pause exists so that the background command can print its reaction to the previous command.
         if (beside !== undefined) await giveTime(beside.one, () => beside?.one.stdout() !== beside?.printed)
@@ -109,7 +109,7 @@ async function giveTime({ child }: Running, isReady: () => boolean | Promise<boo
 /** The total number of watchers. A stopped member counts as 0. */
 async function watchersOf(members: readonly Member[]): Promise<number> {
   const counts = members.map(({ clientUrl }) =>
-    get(clientUrl, '/v2/stats/store').then(
+    httpGet(clientUrl, '/v2/stats/store').then(
       ({ text }) => Number(JSON.parse(text).watchers),
       () => 0,
     ),
@@ -195,7 +195,7 @@ function compareText(at: string, expected: unknown, actual: string, variables: V
   if (typeof expected === 'string') {
     return isText(expected, actual, variables) ? [] : [{ at, expected: expand(expected, variables), actual }]
   }
-  if (!isRecorded(expected)) throw new Error(`the script has a ${at} of a form that nobody knows`)
+  if (!isJsonObject(expected)) throw new Error(`the script has a ${at} of a form that nobody knows`)
   if (expected['$re'] !== undefined) {
     const isMatch = new RegExp(expand(String(expected['$re']), variables)).test(actual)
     return isMatch ? [] : [{ at, expected, actual }]

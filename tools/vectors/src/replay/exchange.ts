@@ -1,6 +1,6 @@
 /** Sends one HTTP request of a recorded script, byte for byte, and collects the response. */
 import { type Agent, type IncomingHttpHeaders, type OutgoingHttpHeaders, request as sendRequest } from 'node:http'
-import { isRecorded, objectIn, type RecordedCase } from '../recorded-cases.ts'
+import { isJsonObject, objectIn, type RecordedCase } from '../recorded-cases.ts'
 import { expand, type Variables } from './template.ts'
 
 export type Exchange = {
@@ -96,8 +96,8 @@ function headersOf(request: RecordedCase, body: Buffer | undefined, variables: V
 function bodyOf(body: unknown, variables: Variables): Buffer | undefined {
   if (body === undefined || body === null) return undefined
   if (typeof body === 'string') return Buffer.from(expand(body, variables), 'utf8')
-  if (isRecorded(body) && typeof body['$base64'] === 'string') return Buffer.from(body['$base64'], 'base64')
-  const fill = isRecorded(body) ? objectIn(body, '$fill') : {}
+  if (isJsonObject(body) && typeof body['$base64'] === 'string') return Buffer.from(body['$base64'], 'base64')
+  const fill = isJsonObject(body) ? objectIn(body, '$fill') : {}
   const { prefix = '', char, count, suffix = '' } = fill
   if (typeof char !== 'string') throw new Error('the script has a body of a form that nobody knows')
   return Buffer.from(`${prefix}${char.repeat(Number(count))}${suffix}`, 'utf8')

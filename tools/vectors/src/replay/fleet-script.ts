@@ -3,7 +3,7 @@
 import { type AnyWorld, createComputer, fleetctlWith } from '@cluster/fleetctl/test-support'
 import type { KvEntry } from '@cluster/kv'
 import { differences } from '../differences.ts'
-import { isRecorded, objectIn, objectsIn, type RecordedCase } from '../recorded-cases.ts'
+import { isJsonObject, objectIn, objectsIn, type RecordedCase } from '../recorded-cases.ts'
 import type { Difference } from '../vector-set.ts'
 import { type FleetAnswer, type FleetCluster, openFleetCluster } from './fleet-cluster.ts'
 
@@ -23,14 +23,14 @@ export async function playFleetScript(
   for (const [index, recorded] of objectsIn(script, 'steps').entries()) {
     const step = fleet.filledIn(recorded)
     const [title, seen] = await playStep(stage, step)
-    const other = unknownOf(seen, deviations[`${script['name']} ${index + 1}`])
+    const other = unlistedDifferences(seen, deviations[`${script['name']} ${index + 1}`])
     found.push(...other.map(({ at, ...rest }) => ({ ...rest, at: `step ${index + 1} ${title}: ${at}` })))
   }
   return found
 }
 
 /** The differences beyond a known deviation. A listed deviation that no longer occurs is a difference too. */
-export const unknownOf = (
+export const unlistedDifferences = (
   seen: readonly Difference[],
   known: StepDeviations[string] | undefined,
 ): readonly Difference[] =>
@@ -64,7 +64,7 @@ async function playStep(stage: Stage, step: RecordedCase): Promise<Played> {
   if (Array.isArray(step['argv']) && step['argv'][0] === 'fleetctl') {
     return [step['argv'].join(' '), await compareCommand(stage, step, step['argv'].map(String))]
   }
-  if (isRecorded(step['request'])) {
+  if (isJsonObject(step['request'])) {
     const request = step['request']
     const answer = await fleet.ask(request)
     // For a global unit, the state of any machine is accepted.
@@ -174,7 +174,7 @@ async function awaitCondition(fleet: FleetCluster, condition: RecordedCase): Pro
     return undefined
   }
   const { status: wanted, on, ...rest } = condition
-  const { path, holds } = awaited(rest)
+  const { path, holds } = parseAwaitCondition(rest)
   for (let waitedMs = 0; ; waitedMs += stepMs) {
     const { status, text } = await fleet.ask({ on, method: 'GET', path: `/fleet/v1/${path}` })
     if (wanted === undefined ? holds(text) : status === wanted) return undefined
@@ -184,7 +184,7 @@ async function awaitCondition(fleet: FleetCluster, condition: RecordedCase): Pro
 }
 
 /** For a step's `await` condition: the API path to poll, and a predicate for the response. */
-export function awaited({ unit, state, count, absent, ...fields }: RecordedCase): {
+export function parseAwaitCondition({ unit, state, count, absent, ...fields }: RecordedCase): {
   readonly path: string
   readonly holds: (text: string) => boolean
 } {
@@ -229,10 +229,10 @@ async function changeStore({ cluster }: FleetCluster, request: string, form: Rec
   else throw new Error(`the script has a request that nobody knows: ${request}`)
 }
 
-export const prefix = '/_coreos.com/fleet'
+export const fleetKeyPrefix = '/_coreos.com/fleet'
 
 /** Keys that fleet does not have: docs/compatibility/fleet-v1.md. */
-export const additions = /^\/(job\/[^/]+\/(came-from|ended|order)|cordon\/|brake\/)/
+export const addedKeysPattern = /^\/(job\/[^/]+\/(came-from|ended|order)|cordon\/|brake\/)/
 
 /**
  * Compares the directories that the dump shows, except empty ones, which the `Kv` port does not have. TTLs are only
@@ -242,7 +242,7 @@ async function compareStore(fleet: FleetCluster, step: RecordedCase): Promise<re
   const { cluster } = fleet
   const recorded = objectsIn(step, 'dump').map((entry) => ({
     ...entry,
-    key: String(entry['key']).slice(prefix.length),
+    key: String(entry['key']).slice(fleetKeyPrefix.length),
   }))
   const only = Array.isArray(step['only']) ? step['only'].map(String) : undefined
   const tops = new Set(recorded.map(({ key }) => `/${key.split('/')[1]}`))
@@ -255,8 +255,8 @@ async function compareStore(fleet: FleetCluster, step: RecordedCase): Promise<re
   if (step['await'] === undefined && !/at once/.test(String(step['label']))) {
     await cluster.clock.advance(Number(later ?? 6) * 1000)
   }
-  const { entries } = await cluster.store.range(prefix)
-  const seen = entries.map((entry) => ({ ...entry, key: entry.key.slice(prefix.length) }))
+  const { entries } = await cluster.store.range(fleetKeyPrefix)
+  const seen = entries.map((entry) => ({ ...entry, key: entry.key.slice(fleetKeyPrefix.length) }))
   const expected = recorded.filter((entry) => !Object.hasOwn(entry, 'dir'))
   const alive = new Set(seen.flatMap(({ key }) => /^\/machines\/([^/]+)\/object$/.exec(key)?.[1] ?? []))
   return differences(
@@ -268,7 +268,7 @@ async function compareStore(fleet: FleetCluster, step: RecordedCase): Promise<re
     ),
     Object.fromEntries(
       seen
-        .filter(({ key }) => isShown(key) && !additions.test(key))
+        .filter(({ key }) => isShown(key) && !addedKeysPattern.test(key))
         .map((entry) => [entry.key, { value: shownValue(entry, alive), expires: entry.ttlSeconds !== undefined }]),
     ),
   )

@@ -4,11 +4,18 @@
  */
 import type { Precondition } from '@cluster/kv'
 import { createManualClock, createModelKv, type ModelKv } from '@cluster/testing'
-import { createMachine, idOf, optionsOf, readAnswer, requestOf, service } from '@cluster/testing/support/api-cluster'
+import {
+  createApiRequest,
+  createMachine,
+  machineIdAt,
+  parseUnitOptions,
+  readApiResponse,
+  sleepServiceText,
+} from '@cluster/testing/support/api-cluster'
 import { objectIn, objectsIn, type RecordedCase, textIn } from '../recorded-cases.ts'
-import { lifetimeDeviations } from '../sets/fleet-deviations.ts'
+import { ttlDeviations } from '../sets/fleet-deviations.ts'
 import type { Difference } from '../vector-set.ts'
-import { additions, prefix, withoutReport } from './fleet-script.ts'
+import { addedKeysPattern, fleetKeyPrefix, withoutReport } from './fleet-script.ts'
 
 type Write = {
   readonly method: string
@@ -21,7 +28,7 @@ type Write = {
 }
 
 /** The writes of each phase, in order. */
-export type Phases = ReadonlyMap<string, readonly Write[]>
+export type WritesByPhase = ReadonlyMap<string, readonly Write[]>
 
 /** The successful writes among a phase's recorded requests. */
 function recordedWrites(phase: RecordedCase): readonly Write[] {
@@ -30,16 +37,16 @@ function recordedWrites(phase: RecordedCase): readonly Write[] {
     const [, key = '', query = ''] = /^\/v2\/keys([^?]*)\??(.*)$/.exec(String(path)) ?? []
     const condition = query.startsWith('prevIndex') ? 'revision' : query
     const { value = '', ttl } = objectIn({ form }, 'form')
-    const found = { method: String(method), key: key.slice(prefix.length), condition, value: String(value) }
+    const found = { method: String(method), key: key.slice(fleetKeyPrefix.length), condition, value: String(value) }
     return [{ ...found, ttlSeconds: ttl === undefined ? undefined : Number(ttl) }]
   })
 }
 
 /** Replaces the first machine's ID and address with the recording's placeholders. */
-const named = (text: string): string => text.replaceAll(idOf(0), '{{m1}}').replaceAll('10.0.0.1', '{{m1.ip}}')
+const named = (text: string): string => text.replaceAll(machineIdAt(0), '{{m1}}').replaceAll('10.0.0.1', '{{m1.ip}}')
 
 /** Reports missing writes, extra writes, and a different order. */
-export function compareWrites(phase: RecordedCase, phases: Phases): readonly Difference[] {
+export function compareWrites(phase: RecordedCase, phases: WritesByPhase): readonly Difference[] {
   const name = textIn(phase, 'phase')
   const ours = phases.get(name)
   if (ours === undefined) return [{ at: 'phase', expected: name, actual: 'nobody knows how to get there' }]
@@ -52,7 +59,7 @@ export function compareWrites(phase: RecordedCase, phases: Phases): readonly Dif
   const wanted = new Set(recorded.map(line))
   const done = new Set(
     ours
-      .filter((write) => isAbout(write) && !additions.test(write.key))
+      .filter((write) => isAbout(write) && !addedKeysPattern.test(write.key))
       .map((write) => line(loosened(write, recorded))),
   )
   const missing = [...wanted].filter((one) => !done.has(one))
@@ -75,7 +82,7 @@ export function compareWrites(phase: RecordedCase, phases: Phases): readonly Dif
 const otherLifetimes = (recorded: readonly Write[], ours: readonly Write[]): readonly Difference[] =>
   recorded.flatMap(({ key, ttlSeconds }) => {
     if (ttlSeconds === undefined) return []
-    const expected = lifetimeDeviations.find(({ keys }) => keys.test(key))?.ttlSeconds ?? ttlSeconds
+    const expected = ttlDeviations.find(({ keys }) => keys.test(key))?.ttlSeconds ?? ttlSeconds
     const other = ours.find(
       (write) => write.method === 'PUT' && named(write.key) === key && write.ttlSeconds !== expected,
     )
@@ -126,17 +133,17 @@ const told = (kv: ModelKv, tell: (write: Write) => void): ModelKv => ({
     // A refresh needs the key to be there, as fleet's renewals do.
     const condition = isRefresh === true ? 'prevExist=true' : conditionOf(onlyIf)
     const seen = withoutReport(value)
-    if (written.ok) tell({ method: 'PUT', key: key.slice(prefix.length), condition, value: seen, ttlSeconds })
+    if (written.ok) tell({ method: 'PUT', key: key.slice(fleetKeyPrefix.length), condition, value: seen, ttlSeconds })
     return written
   },
   async delete(key, options) {
     const deleted = await kv.delete(key, options)
     const condition = conditionOf(options?.onlyIf)
-    if (deleted.ok) tell({ method: 'DELETE', key: key.slice(prefix.length), condition, value: '' })
+    if (deleted.ok) tell({ method: 'DELETE', key: key.slice(fleetKeyPrefix.length), condition, value: '' })
     return deleted
   },
   deletePrefix(key, signal) {
-    tell({ method: 'DELETE', key: key.slice(prefix.length), condition: 'recursive=true', value: '' })
+    tell({ method: 'DELETE', key: key.slice(fleetKeyPrefix.length), condition: 'recursive=true', value: '' })
     return kv.deletePrefix(key, signal)
   },
   setUnavailable: (isUnavailable) => kv.setUnavailable(isUnavailable),
@@ -148,10 +155,10 @@ const told = (kv: ModelKv, tell: (write: Write) => void): ModelKv => ({
   [Symbol.asyncDispose]: () => kv[Symbol.asyncDispose](),
 })
 
-const text = service('MachineMetadata=az=us-west-1a')
+const text = sleepServiceText('MachineMetadata=az=us-west-1a')
 
 /** Runs one daemon through all recorded phases in order. */
-export async function playPhases(): Promise<Phases> {
+export async function captureWritesByPhase(): Promise<WritesByPhase> {
   const clock = createManualClock()
   await using store = createModelKv({ clock })
   let writes: Write[] = []
@@ -167,14 +174,14 @@ export async function playPhases(): Promise<Phases> {
     phases.set(name, [...writes])
   }
   const ask = async (method: string, path: string, body?: unknown): Promise<void> => {
-    await readAnswer(await machine.fleet().api(requestOf(method, `/fleet/v1/${path}`, body)))
+    await readApiResponse(await machine.fleet().api(createApiRequest(method, `/fleet/v1/${path}`, body)))
   }
   const put = (body: object) => () => ask('PUT', 'units/a.service', body)
   const metadataChange = { path: `/${machine.id}/metadata/k`, value: { value: 'v' } }
 
   await phase('start of the first daemon on an empty registry', () => machine.start())
   await phase('idle, holding the engine lease', undefined, 16_000)
-  await phase('create unit (inactive)', put({ options: optionsOf(text), desiredState: 'inactive' }))
+  await phase('create unit (inactive)', put({ options: parseUnitOptions(text), desiredState: 'inactive' }))
   await phase('desiredState loaded', put({ desiredState: 'loaded' }))
   await phase('desiredState launched', put({ desiredState: 'launched' }))
   await phase('steady, launched', undefined, 100_000)
@@ -187,7 +194,7 @@ export async function playPhases(): Promise<Phases> {
   ] as const) {
     await phase(name, () => ask('GET', path))
   }
-  const longer = optionsOf(`${text}\nMachineMetadata=disk=ssd`)
+  const longer = parseUnitOptions(`${text}\nMachineMetadata=disk=ssd`)
   await phase('replace content', put({ options: longer, desiredState: 'launched' }))
   await phase('desiredState loaded (stop)', put({ desiredState: 'loaded' }))
   await phase('desiredState inactive (unload)', put({ desiredState: 'inactive' }))
@@ -198,7 +205,7 @@ export async function playPhases(): Promise<Phases> {
     await ask('PATCH', 'machines', [{ op: 'add', ...metadataChange }])
     await ask('PATCH', 'machines', [{ op: 'remove', ...metadataChange }])
   })
-  await put({ options: optionsOf(text), desiredState: 'launched' })()
+  await put({ options: parseUnitOptions(text), desiredState: 'launched' })()
   await clock.advance(6000)
   await other.start()
   await phase('SIGTERM (holding the lease, one launched unit)', () => machine.stop())

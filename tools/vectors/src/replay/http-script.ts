@@ -1,11 +1,11 @@
 /** Plays one recorded script of HTTP requests against a running server. Form: tools/vectors/README.md. */
 import { Agent, type IncomingHttpHeaders } from 'node:http'
-import { isRecorded, objectIn, objectsIn, type RecordedCase, textIn } from '../recorded-cases.ts'
+import { isJsonObject, objectIn, objectsIn, type RecordedCase, textIn } from '../recorded-cases.ts'
 import type { Difference } from '../vector-set.ts'
 import { type Exchange, send } from './exchange.ts'
 import { mismatches } from './matching.ts'
 import { expand, type Variables } from './template.ts'
-import { pause, within } from './waiting.ts'
+import { pause, withTimeLimit } from './waiting.ts'
 
 /**
  * Replays a script of HTTP requests, and returns the differences. Each `at` begins with the step number.
@@ -113,7 +113,7 @@ async function begin({ agent, variables, pending, urlOf }: Stage, step: Recorded
   const one = send(urlOf(step), objectIn(step, 'request'), variables, agent)
   pending.set(textIn(step, 'id'), one)
   const mustBeEarly = step['headersEarly'] === true
-  const isEarly = await within(one.opened, mustBeEarly ? stepLimitMs : 2500, 'the head of the answer').then(
+  const isEarly = await withTimeLimit(one.opened, mustBeEarly ? stepLimitMs : 2500, 'the head of the answer').then(
     () => true,
     () => false,
   )
@@ -135,13 +135,13 @@ async function awaitPending(stage: Stage, step: RecordedCase): Promise<readonly 
     one.abort()
     return []
   }
-  await within(one.opened, stepLimitMs, 'the head of the answer')
+  await withTimeLimit(one.opened, stepLimitMs, 'the head of the answer')
   if (step['events'] === undefined) {
-    await within(one.ended, stepLimitMs, 'the end of the answer')
+    await withTimeLimit(one.ended, stepLimitMs, 'the end of the answer')
     return capture(stage, step, seenOf(one))
   }
   const wanted = Number(step['events'])
-  await within(
+  await withTimeLimit(
     new Promise<void>((resolve) => {
       const look = (): void => {
         if (one.text().split('\n').length > wanted || one.isEnded()) resolve()
@@ -182,8 +182,8 @@ async function exchange(
 ): Promise<Seen> {
   const one = send(baseUrl, request, variables, agent)
   try {
-    await within(one.opened, limitMs, 'the head of the answer')
-    await within(one.ended, limitMs, 'the end of the answer')
+    await withTimeLimit(one.opened, limitMs, 'the head of the answer')
+    await withTimeLimit(one.ended, limitMs, 'the end of the answer')
   } catch (error) {
     one.abort()
     throw error
@@ -205,12 +205,12 @@ function capture(stage: Stage, step: RecordedCase, seen: Seen): readonly Differe
 const pick = (value: unknown, path: string): unknown =>
   path.split('.').reduce<unknown>((within, name) => {
     if (Array.isArray(within)) return within[Number(name)]
-    return isRecorded(within) ? within[name] : undefined
+    return isJsonObject(within) ? within[name] : undefined
   }, value)
 
 function judge({ variables }: Stage, step: RecordedCase, seen: Seen): readonly Difference[] {
   const { response } = step
-  if (!isRecorded(response)) return []
+  if (!isJsonObject(response)) return []
   const found = compare(response, seen, variables)
   const accepted = [...objectsIn(step, 'alsoAccept'), ...inALaterSecond(response)]
   return accepted.some((other) => compare(other, seen, variables).length === 0) ? [] : found

@@ -5,8 +5,8 @@ import { fleetSocket, type Lab, unixRequest, until } from '@cluster/lab/machines
 import { differences } from '../differences.ts'
 import { objectIn, objectsIn, type RecordedCase, textIn } from '../recorded-cases.ts'
 import type { Difference } from '../vector-set.ts'
-import { awaited, type StepDeviations, unknownOf } from './fleet-script.ts'
-import { personEnvironment, type SshMachines } from './ssh-machines.ts'
+import { parseAwaitCondition, type StepDeviations, unlistedDifferences } from './fleet-script.ts'
+import { type SshMachines, userEnvironment } from './ssh-machines.ts'
 import { pause } from './waiting.ts'
 
 /** Where the commands run. */
@@ -32,7 +32,7 @@ export async function playOnMachines(
           ? differences(comparable(textIn(recorded, field), step), comparable(inTemplates(value), step), field)
           : differences(recorded[field], value, field),
       )
-      return unknownOf(seen, deviations[`${script['name']} ${index + 1}`])
+      return unlistedDifferences(seen, deviations[`${script['name']} ${index + 1}`])
     }
     let other = await play()
     // Retry `status` and `journal`, which are read-only: the script does not wait for global units or journal lines.
@@ -68,12 +68,12 @@ async function clear(lab: Lab): Promise<void> {
     await ask(lab, 'DELETE', `units/${name}`)
     await awaitCondition(lab, { state: name, absent: true })
   }
-  await lab.run('m1', ['sh', '-ec', `rm -rf ${folder} ${personEnvironment.HOME}/.fleetctl; mkdir ${folder}`])
+  await lab.run('m1', ['sh', '-ec', `rm -rf ${folder} ${userEnvironment.HOME}/.fleetctl; mkdir ${folder}`])
 }
 
 async function awaitCondition(lab: Lab, condition: RecordedCase): Promise<void> {
   if (condition['sleep'] !== undefined) return pause(Number(condition['sleep']) * 1000)
-  const { path, holds } = awaited(condition)
+  const { path, holds } = parseAwaitCondition(condition)
   await until(() => ask(lab, 'GET', path), { what: JSON.stringify(condition), is: holds })
 }
 
@@ -82,7 +82,7 @@ async function runCommand(lab: Lab, step: RecordedCase): Promise<RecordedCase> {
     writeFileSync(lab.pathInto('m1', resolve(folder, path)), String(text))
   }
   const input = String(step['stdin'] ?? '')
-  const variables = { ...personEnvironment, ANSWER: /^y(es)?\n/i.test(input) ? 'yes' : 'no', ...objectIn(step, 'env') }
+  const variables = { ...userEnvironment, ANSWER: /^y(es)?\n/i.test(input) ? 'yes' : 'no', ...objectIn(step, 'env') }
   const environment = Object.fromEntries(Object.entries(variables).filter(([, value]) => value !== null))
   const words = wordsOf(step)
   // A log that is followed is read up to its first new line.
@@ -96,7 +96,7 @@ async function runCommand(lab: Lab, step: RecordedCase): Promise<RecordedCase> {
 }
 
 function lookAtFile(lab: Lab, file: string): RecordedCase {
-  const path = lab.pathInto('m1', file.replace('~', personEnvironment.HOME))
+  const path = lab.pathInto('m1', file.replace('~', userEnvironment.HOME))
   const modeOf = (of: string): string => `0o${(statSync(of).mode & 0o777).toString(8)}`
   return { content: readFileSync(path, 'utf8'), mode: modeOf(path), dirMode: modeOf(dirname(path)) }
 }

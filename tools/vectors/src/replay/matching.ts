@@ -1,5 +1,5 @@
 /** Comparison of what a server answered with what was recorded, matchers included. Form: tools/vectors/README.md. */
-import { isRecorded } from '../recorded-cases.ts'
+import { isJsonObject } from '../recorded-cases.ts'
 import type { Difference } from '../vector-set.ts'
 import { expand, type Variables } from './template.ts'
 
@@ -16,13 +16,13 @@ export function mismatches(
     if (!Array.isArray(actual) || expected.length !== actual.length) return no()
     return expected.flatMap((item, index) => mismatches(item, actual[index], variables, `${at}[${index}]`))
   }
-  if (isRecorded(expected)) {
+  if (isJsonObject(expected)) {
     const names = Object.keys(expected)
     const [first = ''] = names
     if (names.length === 1 && first.startsWith('$')) {
       return fits(first, expected[first], actual, variables) ? [] : no()
     }
-    if (!isRecorded(actual)) return no()
+    if (!isJsonObject(actual)) return no()
     const found = Object.keys(actual)
     if (names.join() !== found.join()) return [{ at: `${at} (members)`, expected: names, actual: found }]
     return names.flatMap((name) =>

@@ -3,11 +3,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { Agent } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { patientAlone, patientTogether, startCluster, startServer } from '@cluster/conformance/server-process'
+import { clusterTimeoutFlags, soloTimeoutFlags, startCluster, startServer } from '@cluster/conformance/server-process'
 import { requireBuilt } from '../programs.ts'
-import { isRecorded, objectsIn, type RecordedCase } from '../recorded-cases.ts'
+import { isJsonObject, objectsIn, type RecordedCase } from '../recorded-cases.ts'
 import { send } from './exchange.ts'
-import { pause, within } from './waiting.ts'
+import { pause, withTimeLimit } from './waiting.ts'
 
 export type Member = AsyncDisposable & {
   readonly clientUrl: string
@@ -37,7 +37,7 @@ export async function startMembers(command: readonly string[], script: RecordedC
     const options = { command, folder, startLimitMs, until: 'published' } as const
     const count = Number(script['cluster'] ?? script['members'] ?? 1)
     // A destructive script breaks the quorum and waits for writes to time out, so it keeps the short default timeouts.
-    const flags = script['destructive'] === true ? [] : count === 1 ? patientAlone : patientTogether
+    const flags = script['destructive'] === true ? [] : count === 1 ? soloTimeoutFlags : clusterTimeoutFlags
     const servers =
       count === 1 ? [await startServer({ ...options, flags })] : await startCluster(count, { ...options, flags })
     const ids = await memberIds(servers[0]?.clientUrl ?? '')
@@ -64,20 +64,21 @@ export async function startMembers(command: readonly string[], script: RecordedC
  * Waits until every running member has a leader and has caught up. A recorded command may ask any member, and none
  * lagged during the recording.
  */
-export async function untilInStep(members: readonly Member[]): Promise<void> {
+export async function waitUntilCaughtUp(members: readonly Member[]): Promise<void> {
   if (members.length === 1) return
   const endMs = performance.now() + startLimitMs
   for (const { clientUrl } of members.filter(({ hasEnded }) => !hasEnded())) {
-    while ((await get(clientUrl, '/v2/keys?quorum=true')).status === 500 && performance.now() < endMs) await pause(100)
+    while ((await httpGet(clientUrl, '/v2/keys?quorum=true')).status === 500 && performance.now() < endMs)
+      await pause(100)
   }
 }
 
 /** The member IDs, by client URL. */
 async function memberIds(clientUrl: string): Promise<ReadonlyMap<string, string>> {
-  const { text } = await get(clientUrl, '/v2/members')
+  const { text } = await httpGet(clientUrl, '/v2/members')
   const parsed: unknown = JSON.parse(text)
   return new Map(
-    objectsIn(isRecorded(parsed) ? parsed : {}, 'members').map((member) => [
+    objectsIn(isJsonObject(parsed) ? parsed : {}, 'members').map((member) => [
       String(member['clientURLs']),
       String(member['id']),
     ]),
@@ -85,14 +86,14 @@ async function memberIds(clientUrl: string): Promise<ReadonlyMap<string, string>
 }
 
 /** Sends a GET and reads the whole response. */
-export async function get(
+export async function httpGet(
   baseUrl: string,
   path: string,
 ): Promise<{ readonly status: number | undefined; readonly text: string; readonly index: number }> {
   const agent = new Agent()
   try {
     const one = send(baseUrl, { method: 'GET', path }, new Map(), agent)
-    await within(one.opened, startLimitMs, 'the answer')
+    await withTimeLimit(one.opened, startLimitMs, 'the answer')
     await one.ended
     return { status: one.status(), text: one.text(), index: Number(one.headers()['x-etcd-index'] ?? 0) }
   } finally {

@@ -2,7 +2,7 @@
  * Normalizes the state of a recorded or a running overlay for comparison. Values that vary between runs become
  * placeholders: `10.5.<N>.x` is the subnet of host N, `<vtepmacN>` the MAC of its device. Pure.
  */
-import { isRecorded, objectIn, objectsIn, type RecordedCase, textIn } from '../recorded-cases.ts'
+import { isJsonObject, objectIn, objectsIn, type RecordedCase, textIn } from '../recorded-cases.ts'
 
 /** Everything that must match, sorted, so that order does not count. */
 export type OverlayFacts = {
@@ -22,7 +22,7 @@ export type KernelFacts = {
 }
 
 /** A host's network state, recorded or live, as `ip -json` and `bridge -json` print it. */
-export type SeenKernel = {
+export type RawKernelState = {
   /** Flannel's devices only. */
   readonly links: readonly RecordedCase[]
   readonly routes: readonly RecordedCase[]
@@ -33,8 +33,8 @@ export type SeenKernel = {
 /** The facts of a recorded phase. FDB entries for a peer's former MAC are dropped: our flanneld removes them. */
 export function recordedFacts(phase: RecordedCase): OverlayFacts {
   const hosts = Object.entries(objectIn(phase, 'state')).map(([host, state]) => {
-    const seen = isRecorded(state) ? state : {}
-    const facts = kernelFacts({
+    const seen = isJsonObject(state) ? state : {}
+    const facts = normalizeKernelState({
       links: objectsIn(seen, 'links'),
       routes: objectsIn(seen, 'routes'),
       neighbours: Object.keys(objectIn(seen, 'neigh')).flatMap((device) => objectsIn(objectIn(seen, 'neigh'), device)),
@@ -46,7 +46,7 @@ export function recordedFacts(phase: RecordedCase): OverlayFacts {
   })
   const files = Object.entries(objectIn(phase, 'subnet_env')).map(([host, text]) => [host, String(text)] as const)
   return {
-    keys: keyFacts(
+    keys: normalizeLeases(
       objectsIn(phase, 'etcd').map((one) => ({
         key: textIn(one, 'key'),
         ttl: typeof one['ttl'] === 'number' ? one['ttl'] : undefined,
@@ -59,7 +59,7 @@ export function recordedFacts(phase: RecordedCase): OverlayFacts {
 }
 
 /** Normalizes lease keys for comparison. JSON values are parsed; `VNI` and `PublicIPv6: null` are ignored. */
-export const keyFacts = (
+export const normalizeLeases = (
   keys: readonly { readonly key: string; readonly ttl: number | undefined; readonly value: string }[],
 ): OverlayFacts['keys'] =>
   Object.fromEntries(keys.map(({ key, ttl, value }) => [key, { ttl: ttlClass(ttl), value: leaseValue(value) }]))
@@ -80,7 +80,7 @@ function leaseValue(text: string): unknown {
 }
 
 const withoutOptional = (value: unknown): unknown =>
-  isRecorded(value)
+  isJsonObject(value)
     ? Object.fromEntries(
         Object.entries(value)
           .filter(([name, member]) => name !== 'VNI' && !(name === 'PublicIPv6' && member === null))
@@ -89,7 +89,7 @@ const withoutOptional = (value: unknown): unknown =>
     : value
 
 /** Renders a host's network state as sorted lines with only the fields that must match. */
-export function kernelFacts({ links, routes, neighbours, forwarding }: SeenKernel): KernelFacts {
+export function normalizeKernelState({ links, routes, neighbours, forwarding }: RawKernelState): KernelFacts {
   return {
     links: links.map(linkFact).sort(),
     routes: routes.map(routeFact).sort(),
@@ -132,7 +132,7 @@ export function withPlaceholders<Value>(value: Value, names: ReadonlyMap<string,
 export function withPlaceholders(value: unknown, names: ReadonlyMap<string, string>): unknown {
   if (typeof value === 'string') return [...names].reduce((text, [own, name]) => text.replaceAll(own, name), value)
   if (Array.isArray(value)) return value.map((one: unknown) => withPlaceholders(one, names))
-  if (!isRecorded(value)) return value
+  if (!isJsonObject(value)) return value
   return Object.fromEntries(
     Object.entries(value).map(([key, member]) => [
       String(withPlaceholders(key, names)),

@@ -15,18 +15,18 @@ import { objectIn, objectsIn, type RecordedCase, textIn } from '../recorded-case
 import type { Difference } from '../vector-set.ts'
 import {
   type KernelFacts,
-  kernelFacts,
-  keyFacts,
+  normalizeKernelState,
+  normalizeLeases,
   type OverlayFacts,
+  type RawKernelState,
   recordedFacts,
-  type SeenKernel,
   withPlaceholders,
 } from './overlay-facts.ts'
 
 export type OverlayPrograms = { readonly flanneld: string; readonly kvd: string }
 
 /** The differences found in each phase, by phase name. */
-export type PlayedPhases = ReadonlyMap<string, readonly Difference[]>
+export type DifferencesByPhase = ReadonlyMap<string, readonly Difference[]>
 
 const prefix = '/coreos.com/network'
 const device = /^flannel/
@@ -40,7 +40,7 @@ export async function playOverlay(
   script: RecordedCase,
   programs: OverlayPrograms,
   store?: StoreProgram,
-): Promise<PlayedPhases> {
+): Promise<DifferencesByPhase> {
   const phases = objectsIn(script, 'phases')
   const played = new Map<string, readonly Difference[]>()
   const hosts = hostNumbers.filter((number) =>
@@ -222,7 +222,7 @@ async function look(stage: Stage, wanted: OverlayFacts): Promise<OverlayFacts> {
     wanted.files[String(number)] === undefined ? [] : [[String(number), lab.host(number).subnetEnv()] as const],
   )
   return {
-    keys: withPlaceholders(keyFacts(keys), names),
+    keys: withPlaceholders(normalizeLeases(keys), names),
     files: withPlaceholders(Object.fromEntries(files), names),
     hosts: Object.fromEntries(kernels),
   }
@@ -236,14 +236,14 @@ async function lookAtKernel(host: OverlayHost, names: ReadonlyMap<string, string
     host.look(['bridge', '-json', 'fdb']),
   ])
   const isOurs = ({ ifname, dev }: RecordedCase): boolean => device.test(String(ifname ?? dev))
-  const seen: SeenKernel = {
+  const seen: RawKernelState = {
     links: links.filter(isOurs),
     routes,
     neighbours: neighbours.filter(isOurs),
     forwarding: forwarding.filter(isOurs),
   }
   // Insert the placeholders before sorting, so that the order matches the recordings.
-  return kernelFacts(withPlaceholders(seen, names))
+  return normalizeKernelState(withPlaceholders(seen, names))
 }
 
 const pingWanted = ({ ok, ttl }: RecordedCase): unknown => ({ ok: ok === true, ttl })

@@ -8,7 +8,7 @@ import {
   type Entry,
   type HardState,
   type Message,
-  type Proposal,
+  type ProposalResult,
   Raft,
   type RaftOptions,
   type Ready,
@@ -26,7 +26,7 @@ type Disk = {
   entries: readonly Entry[]
 }
 
-export type Machine = {
+export type ScriptedMember = {
   readonly id: string
   disk: Disk
   /** Undefined while the member is down. */
@@ -47,9 +47,9 @@ const noData = new Uint8Array(0)
 /** The limit that detects a command which never settles. */
 const roundsMax = 2_000
 
-export class RaftWorld {
+export class ScriptedRaftCluster {
   readonly #settings: RecordedCase
-  readonly #machines = new Map<string, Machine>()
+  readonly #machines = new Map<string, ScriptedMember>()
   #inFlight: Message[] = []
   #reads: AnsweredRead[] = []
 
@@ -60,19 +60,22 @@ export class RaftWorld {
     for (const node of nodes) this.#start(String(node), objectIn(recorded, 'snapshot'))
   }
 
-  machine(id: string): Machine | undefined {
+  machine(id: string): ScriptedMember | undefined {
     return this.#machines.get(id)
   }
 
   /** Does what the command says, and everything that follows from it. */
-  run(command: RecordedCase): { readonly outcome: Proposal | undefined; readonly reads: readonly AnsweredRead[] } {
+  run(command: RecordedCase): {
+    readonly outcome: ProposalResult | undefined
+    readonly reads: readonly AnsweredRead[]
+  } {
     this.#reads = []
     const outcome = this.#do(command)
     this.#drain()
     return { outcome, reads: this.#reads }
   }
 
-  #do(command: RecordedCase): Proposal | undefined {
+  #do(command: RecordedCase): ProposalResult | undefined {
     const machine = this.#machines.get(String(command['node']))
     switch (command['do']) {
       case 'start':
@@ -95,7 +98,7 @@ export class RaftWorld {
     }
   }
 
-  #tell(machine: Machine, raft: Raft, command: RecordedCase): Proposal | undefined {
+  #tell(machine: ScriptedMember, raft: Raft, command: RecordedCase): ProposalResult | undefined {
     const other = String(command['to'])
     switch (command['do']) {
       case 'crash':
@@ -166,12 +169,21 @@ export class RaftWorld {
     const hardState = { term: state.term, votedFor: undefined, commit: state.index }
     const disk = { hardState, state, entries: [] }
     const readData = new Map<number, string>()
-    const machine: Machine = { id, disk, raft: undefined, isHeld: false, boots: 0, readData, writes: [], batches: [] }
+    const machine: ScriptedMember = {
+      id,
+      disk,
+      raft: undefined,
+      isHeld: false,
+      boots: 0,
+      readData,
+      writes: [],
+      batches: [],
+    }
     this.#machines.set(id, machine)
     this.#boot(machine)
   }
 
-  #boot(machine: Machine): void {
+  #boot(machine: ScriptedMember): void {
     const { hardState, state, entries } = machine.disk
     machine.isHeld = false
     machine.boots += 1
@@ -192,7 +204,7 @@ export class RaftWorld {
     })
   }
 
-  #running(): readonly Machine[] {
+  #running(): readonly ScriptedMember[] {
     return [...this.#machines.values()].filter(({ raft }) => raft !== undefined).sort(byNumber)
   }
 
@@ -204,7 +216,7 @@ export class RaftWorld {
   }
 
   /** Returns false if there was nothing to do. */
-  #takeReady(machine: Machine): boolean {
+  #takeReady(machine: ScriptedMember): boolean {
     const { raft } = machine
     if (raft === undefined) return false
     // etcd's Raft fetches a snapshot of the current state on demand. Emulate that by refreshing ours before each Ready.
@@ -227,7 +239,7 @@ export class RaftWorld {
     return true
   }
 
-  #finishWrite(machine: Machine): boolean {
+  #finishWrite(machine: ScriptedMember): boolean {
     const ready = machine.writes.shift()
     if (ready === undefined) return false
     const { snapshot, entries, hardState } = ready.persist
@@ -244,7 +256,7 @@ export class RaftWorld {
     return true
   }
 
-  #finishBatch(machine: Machine): boolean {
+  #finishBatch(machine: ScriptedMember): boolean {
     const last = machine.batches.shift()?.committed.at(-1)
     if (last === undefined || machine.raft === undefined) return false
     machine.raft.applied(last.index)
@@ -293,7 +305,7 @@ export class RaftWorld {
   }
 }
 
-const byNumber = (one: Machine, other: Machine): number => Number(one.id) - Number(other.id)
+const byNumber = (one: ScriptedMember, other: ScriptedMember): number => Number(one.id) - Number(other.id)
 
 function isAlone({ status: { role, configuration } }: Raft): boolean {
   return role.kind !== 'leader' && configuration.voters.length + configuration.outgoing.length === 1
@@ -301,7 +313,7 @@ function isAlone({ status: { role, configuration } }: Raft): boolean {
 
 const assertEnds = (round: number): void => assert(round < roundsMax, 'the members come to rest')
 
-function compact({ disk }: Machine, raft: Raft, upTo: number): void {
+function compact({ disk }: ScriptedMember, raft: Raft, upTo: number): void {
   const last = Math.min(upTo, disk.state.index)
   if (last < raft.status.firstIndex) return
   // The last compacted entry stays on disk, because its term is needed after a restart.

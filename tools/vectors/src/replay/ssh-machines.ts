@@ -20,7 +20,7 @@ export type SshMachines = AsyncDisposable & {
 }
 
 /** The environment of the user on the first machine. */
-export const personEnvironment = {
+export const userEnvironment = {
   HOME: '/root',
   FLEETCTL_SSH_TIMEOUT: '50',
   FLEETCTL_REQUEST_TIMEOUT: '50',
@@ -79,7 +79,7 @@ export async function openSshMachines(): Promise<SshMachines> {
 }
 
 async function setUp(lab: Lab): Promise<SshMachines['templates']> {
-  const key = await lab.run('m1', ['sh', '-ec', personSetUp], { environment: personEnvironment })
+  const key = await lab.run('m1', ['sh', '-ec', personSetUp], { environment: userEnvironment })
   const bare = (publicKey: string): string => publicKey.split(' ')[1] ?? ''
   const ofMachines = await Promise.all(
     lab.machines.map(async ({ name, machineId, address }): Promise<SshMachines['templates']> => {
@@ -97,7 +97,7 @@ async function setUp(lab: Lab): Promise<SshMachines['templates']> {
   return [
     ...ofMachines.flat(),
     ['{{etcd}}', new URL(storeUrl).host],
-    ['{{home}}', personEnvironment.HOME],
+    ['{{home}}', userEnvironment.HOME],
     ['{{otherkey}}', bare(key)],
   ]
 }

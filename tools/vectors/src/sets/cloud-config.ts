@@ -13,7 +13,7 @@ import {
 import { encodeText } from '@cluster/unit-file'
 import { differences } from '../differences.ts'
 import { longTextIn, objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
-import { changedFiles, isOwnService, machineFiles, recordedSteps } from '../replay/cloud-config-steps.ts'
+import { changedFiles, isCoreosService, machineFiles, recordedSteps } from '../replay/cloud-config-steps.ts'
 import type { Difference, VectorSet } from '../vector-set.ts'
 
 export const cloudConfig: VectorSet = {
@@ -159,7 +159,7 @@ function appliedDifferences(
   const isOnlyRead = !Object.hasOwn(expected, 'steps') || JSON.stringify(recorded['args'])?.includes('-validate')
   if (isOnlyRead) return []
   const steps = recordedSteps(plan.steps, objectIn(recorded, 'http'))
-  const wanted = objectsIn(expected, 'steps').filter(({ unmask }) => !isOwnService(String(unmask)))
+  const wanted = objectsIn(expected, 'steps').filter(({ unmask }) => !isCoreosService(String(unmask)))
   // A step failed during the recording, so the recorded steps must be a prefix of our plan.
   if (Object.hasOwn(expected, 'applyError')) return differences(wanted, steps.slice(0, wanted.length), 'steps')
   return [

@@ -1,7 +1,7 @@
 /** Real unit files: each must round-trip byte for byte, and its option count and hash must match fleet's. */
 import { encodeText, hashOptions, parseUnitFile, readOptions, renderUnitFile } from '@cluster/unit-file'
 import { differences } from '../differences.ts'
-import { isRecorded, objectsIn, type RecordedCase, textIn } from '../recorded-cases.ts'
+import { isJsonObject, objectsIn, type RecordedCase, textIn } from '../recorded-cases.ts'
 import { sha256 } from '../recorded-units.ts'
 import type { Difference, VectorFolder, VectorSet } from '../vector-set.ts'
 
@@ -24,7 +24,7 @@ function manifests(
     .filter((file) => file.endsWith('.json') && !file.startsWith('files/'))
     .flatMap((file) => {
       const json = folder.readJson(file)
-      const entries = isRecorded(json) ? objectsIn(json, 'files').filter((entry) => 'sha256' in entry) : []
+      const entries = isJsonObject(json) ? objectsIn(json, 'files').filter((entry) => 'sha256' in entry) : []
       return entries.length === 0 ? [] : [{ place: file.slice(0, file.lastIndexOf('/') + 1), entries }]
     })
 }

@@ -13,7 +13,7 @@ import {
 import { differences } from '../differences.ts'
 import { objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
 import type { Difference, VectorFolder, VectorSet } from '../vector-set.ts'
-import { contextOf } from './specifiers.ts'
+import { toSpecifierContext } from './specifiers.ts'
 
 /** Files of the folder whose cases have `files`, and a `command` or a `unit` with what was `expected` of it. */
 export const dropins: VectorSet = {
@@ -40,7 +40,7 @@ function entryOf(file: RecordedCase): UnitTreeEntry {
 }
 
 /** The machine on which all commands and units were recorded. */
-const specifiers = contextOf({
+const specifiers = toSpecifierContext({
   scope: 'system',
   architecture: 'x86-64',
   machineId: '11112222333344445555666677778888',

@@ -1,8 +1,8 @@
 /** Recorded from systemd 252: a command line → commands or the verdict, and what the started process gets. */
 import {
-  commandArguments,
   type ExecCommand,
   evaluateUnit,
+  expandCommandArguments,
   expandSpecifiers,
   mergeEnvironments,
   parseEnvAssignments,
@@ -73,7 +73,7 @@ function compareStart(recorded: RecordedCase): readonly Difference[] {
   return [
     ...differences(
       recorded['argv'],
-      line.commands.map((command) => commandArguments(command, environment)),
+      line.commands.map((command) => expandCommandArguments(command, environment)),
       'argv',
     ),
     ...messageDifferences(recorded, messages, { lines: 'other-file' }),

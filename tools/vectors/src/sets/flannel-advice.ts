@@ -3,7 +3,7 @@
  */
 
 /** The expected outcome: that of a release, or an explicit one. */
-export type Advice =
+export type OutcomeOverride =
   | 'v0.9.1'
   | 'v0.28.9'
   | { readonly result: string; readonly ops: readonly string[]; readonly subnets: readonly string[] }
@@ -17,7 +17,7 @@ const lowestWithout = (taken: number): readonly string[] =>
 
 const oneToFifteen = Array.from({ length: 15 }, (_, index) => index + 1)
 
-export const advisedOutcomes: Readonly<Record<string, Advice>> = {
+export const outcomeOverrides: Readonly<Record<string, OutcomeOverride>> = {
   // The lease of another machine is neither taken over nor deleted.
   'held by another public IP': 'v0.28.9',
   'held by another public IP as a reservation': 'v0.28.9',

@@ -25,7 +25,7 @@ import {
 import { differences } from '../differences.ts'
 import { objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
 import type { Difference, VectorSet } from '../vector-set.ts'
-import { advisedOutcomes } from './flannel-advice.ts'
+import { outcomeOverrides } from './flannel-advice.ts'
 
 /** Each case runs with this many random seeds, because the allocator picks a subnet at random. */
 const seedsPerCase = 400
@@ -49,7 +49,11 @@ export const flannelAllocator: VectorSet = {
 }
 
 /** An allowed outcome of an allocation: its result, its store operations, and the subnets that it may pick. */
-export type Outcome = { readonly result: string; readonly ops: readonly string[]; readonly subnets: readonly string[] }
+export type AllocationOutcome = {
+  readonly result: string
+  readonly ops: readonly string[]
+  readonly subnets: readonly string[]
+}
 
 function compareAllocation(recorded: RecordedCase): readonly Difference[] {
   const { release, outcomes } = expectedOf(recorded)
@@ -75,11 +79,11 @@ function compareAllocation(recorded: RecordedCase): readonly Difference[] {
  */
 function expectedOf(recorded: RecordedCase): {
   readonly release: 'v0.9.1' | 'v0.28.9'
-  readonly outcomes: readonly Outcome[]
+  readonly outcomes: readonly AllocationOutcome[]
 } {
   const expect = objectIn(recorded, 'expect')
   const release = Object.hasOwn(expect, 'v0.9.1') ? 'v0.9.1' : 'v0.28.9'
-  const advised = advisedOutcomes[textIn(recorded, 'name')]
+  const advised = outcomeOverrides[textIn(recorded, 'name')]
   if (typeof advised === 'object') return { release, outcomes: [advised] }
   const outcomes = objectsIn(expect, advised ?? release).map((outcome) => ({
     result: textIn(outcome, 'result'),

@@ -10,7 +10,7 @@ import {
   parseNetworkConfig,
 } from '@cluster/subnet'
 import { differences } from '../differences.ts'
-import { isRecorded, objectIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
+import { isJsonObject, objectIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
 import type { Difference, VectorSet } from '../vector-set.ts'
 
 const releases = ['v0.9.1', 'v0.17.0', 'v0.20.2', 'v0.28.9'] as const satisfies readonly ConfigValidationProfile[]
@@ -24,7 +24,7 @@ export const flannelConfig: VectorSet = {
       .flatMap(({ file, cases }) =>
         releases.flatMap((release) =>
           cases
-            .filter((recorded) => isRecorded(objectIn(recorded, 'expect')[release]))
+            .filter((recorded) => isJsonObject(objectIn(recorded, 'expect')[release]))
             .map((recorded) => ({
               name: `${file}: ${textIn(recorded, 'name')} [${release}]`,
               run: () => compare(recorded, release),

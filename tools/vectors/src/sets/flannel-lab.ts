@@ -2,10 +2,10 @@
  * An overlay's keys, subnet files and kernel states, recorded from flannel. Each file is replayed with our flanneld in
  * network namespaces, on a store with the API that the release spoke. Needs root.
  */
-import { overlayObstacles, type StoreKind } from '@cluster/lab/overlay'
+import { missingForOverlay, type StoreKind } from '@cluster/lab/overlay'
 import { requireBuilt } from '../programs.ts'
-import { isRecorded, objectsIn, type RecordedCase, textIn } from '../recorded-cases.ts'
-import { type PlayedPhases, playOverlay } from '../replay/overlay-script.ts'
+import { isJsonObject, objectsIn, type RecordedCase, textIn } from '../recorded-cases.ts'
+import { type DifferencesByPhase, playOverlay } from '../replay/overlay-script.ts'
 import type { VectorFolder, VectorSet } from '../vector-set.ts'
 
 /**
@@ -23,10 +23,10 @@ export const flannelLab: VectorSet = {
   name: 'flannel-lab',
   cases: (folder, programs) => {
     const wanted = scripts(folder).filter(({ script }) => storeOf(script) !== undefined)
-    const plays = new Map<number, Promise<PlayedPhases>>()
+    const plays = new Map<number, Promise<DifferencesByPhase>>()
     // Each phase builds on the previous one, so a whole file is replayed once, when its first case runs. The next
     // files start at the same time, because a replay mostly waits.
-    const played = (index: number): Promise<PlayedPhases> | undefined => {
+    const played = (index: number): Promise<DifferencesByPhase> | undefined => {
       for (const [at, { script }] of wanted.entries()) {
         if (at < index || at >= index + playsAtOnce || plays.has(at)) continue
         const play = playWith(programs.flanneld, programs.kvd, script)
@@ -55,14 +55,14 @@ export const flannelLab: VectorSet = {
       .map(({ file }) => `${file} is of another release; its differences: docs/rules/flannel.md`),
     'behaviour-etcd.json is not for a runner: its cases are tests of tools/lab/e2e-overlay',
   ],
-  obstacles: () => overlayObstacles('etcd-v3'),
+  obstacles: () => missingForOverlay('etcd-v3'),
 }
 
 async function playWith(
   flanneld: readonly string[],
   kvd: readonly string[],
   script: RecordedCase,
-): Promise<PlayedPhases> {
+): Promise<DifferencesByPhase> {
   requireBuilt(flanneld)
   requireBuilt(kvd)
   const programs = { flanneld: flanneld.at(-1) ?? '', kvd: kvd.at(-1) ?? '' }
@@ -74,5 +74,5 @@ const scripts = (folder: VectorFolder): readonly { readonly file: string; readon
     .filter((file) => file.endsWith('.json'))
     .flatMap((file) => {
       const script = folder.readJson(file)
-      return isRecorded(script) && Array.isArray(script['phases']) ? [{ file, script }] : []
+      return isJsonObject(script) && Array.isArray(script['phases']) ? [{ file, script }] : []
     })

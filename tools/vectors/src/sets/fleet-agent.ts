@@ -3,12 +3,12 @@
  * must match exactly.
  */
 import {
+  computeTargetUnits,
   fleetPolicy,
   type LocalMachine,
   type MachineTask,
   planMachine,
   type TargetUnit,
-  targetUnits,
 } from '@cluster/scheduler'
 import { differences } from '../differences.ts'
 import { currentUnits, machineOf, unitOf } from '../fleet-units.ts'
@@ -42,7 +42,7 @@ function compareRound(recorded: RecordedCase): readonly Difference[] {
     ...machineOf(objectIn(recorded, 'machine')),
     isRegistered: recorded['registryMachineID'] !== '',
   }
-  const target = targetUnits({ machines: [own], units }, own, fleetPolicy)
+  const target = computeTargetUnits({ machines: [own], units }, own, fleetPolicy)
   return [
     ...differences(recorded['desired'], target.units.map(recordedTarget), 'desired'),
     ...differences(recorded['tasks'], tasksOf(recorded, target.units), 'tasks'),

@@ -6,12 +6,12 @@ import { fleetDeviations } from './fleet-deviations.ts'
 
 export const fleetApi: VectorSet = {
   name: 'fleet-api',
-  cases: (folder) => scripts(folder),
+  cases: (folder) => fleetScriptCases(folder),
   notes: (folder) => deviationNotes(folder),
 }
 
 /** One case for each recorded script in the folder, except those for which `isLeftOut` is true. */
-export function scripts(
+export function fleetScriptCases(
   folder: VectorFolder,
   deviations = fleetDeviations,
   isLeftOut: (name: string) => boolean = () => false,

@@ -2,10 +2,10 @@
  * Steps in which fleetd deliberately differs from fleet 1.0, by case and step, or by phase. "trap N" refers to
  * docs/rules/fleet.md §12. User-visible differences are in docs/compatibility/fleet-v1.md.
  */
-import { idOf } from '@cluster/testing/support/api-cluster'
+import { machineIdAt } from '@cluster/testing/support/api-cluster'
 import type { StepDeviations } from '../replay/fleet-script.ts'
 
-const [m1, m2, m3] = [idOf(0), idOf(1), idOf(2)]
+const [m1, m2, m3] = [machineIdAt(0), machineIdAt(1), machineIdAt(2)]
 const kept = (value: string, expires = false) => ({ value, expires })
 const sleeper = [{ name: 'ExecStart', section: 'Service', value: '/bin/sleep infinity' }]
 const badState = '400 {"error":{"code":400,"message":"desiredState \\"bogus\\" is none of inactive, loaded, launched"}}'
@@ -50,7 +50,7 @@ const trimmed = {
 }
 
 /** Keys with another time to live than fleet's, in all phases. */
-export const lifetimeDeviations = [
+export const ttlDeviations = [
   {
     keys: /^\/states?\/|\/job-state$/,
     ttlSeconds: 120,

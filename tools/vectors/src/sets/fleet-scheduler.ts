@@ -6,13 +6,13 @@ import {
   applyTasks,
   type ClusterState,
   checkPlacement,
+  computeTargetUnits,
   type EngineTask,
   fleetPolicy,
   planCluster,
-  targetUnits,
 } from '@cluster/scheduler'
 import { differences } from '../differences.ts'
-import { machineOf, textsIn, unitOf } from '../fleet-units.ts'
+import { machineOf, stringFieldsOf, unitOf } from '../fleet-units.ts'
 import { objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
 import type { Difference, VectorSet } from '../vector-set.ts'
 
@@ -101,7 +101,7 @@ function compareInvariants(invariants: RecordedCase, settled: ClusterState): rea
 }
 
 function stateOf(recorded: RecordedCase): ClusterState {
-  const previous = textsIn(recorded['previous'])
+  const previous = stringFieldsOf(recorded['previous'])
   const units = objectsIn(recorded, 'units').map((each) => {
     const unit = unitOf(each)
     const machine = previous[unit.name]
@@ -129,7 +129,7 @@ function runRounds(state: ClusterState): Course {
 function namesIn(recorded: RecordedCase, { rounds }: Course): readonly string[] {
   const jobs = stateOf(recorded).units.flatMap(({ name, requirements }) => (requirements.global ? [] : [name]))
   const written = rounds.flatMap(({ tasks }) => tasks.map(({ unit }) => unit))
-  return [...new Set([...jobs, ...Object.keys(textsIn(recorded['previous'])), ...written])]
+  return [...new Set([...jobs, ...Object.keys(stringFieldsOf(recorded['previous'])), ...written])]
 }
 
 function schedule({ units, orphanTargets = [] }: ClusterState, names: readonly string[]): Schedule {
@@ -142,7 +142,7 @@ function schedule({ units, orphanTargets = [] }: ClusterState, names: readonly s
 
 const wantedBy = (state: ClusterState, machine: ClusterState['machines'][number]): Readonly<Record<string, string>> =>
   Object.fromEntries(
-    targetUnits(state, machine, fleetPolicy).units.map(({ name, targetState, unknownTargetState }) => [
+    computeTargetUnits(state, machine, fleetPolicy).units.map(({ name, targetState, unknownTargetState }) => [
       name,
       targetState ?? unknownTargetState ?? '',
     ]),

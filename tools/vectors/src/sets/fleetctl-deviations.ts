@@ -379,11 +379,11 @@ const byReason: ByReason = {
 }
 
 /** Re-indexes the deviations by step, as the script players look them up. */
-export const byStep = (reasons: ByReason): StepDeviations =>
+export const indexDeviationsByStep = (reasons: ByReason): StepDeviations =>
   Object.fromEntries(
     Object.entries(reasons).flatMap(([because, steps]) =>
       Object.entries(steps).map(([step, found]) => [step, { because, found }]),
     ),
   )
 
-export const fleetctlDeviations = byStep(byReason)
+export const fleetctlDeviations = indexDeviationsByStep(byReason)

@@ -1,5 +1,5 @@
 /** Deviations from fleetctl 1.0 in the scripts that run on lab machines. Placeholders: replay/machine-script.ts. */
-import { byStep } from './fleetctl-deviations.ts'
+import { indexDeviationsByStep } from './fleetctl-deviations.ts'
 
 const cell = (machine: number): string => `{{m${machine}.short}}.../{{m${machine}.ip}}`
 
@@ -44,7 +44,7 @@ check that "ssh ${user}@${address}" works
 `,
 })
 
-export const fleetctlLabDeviations = byStep({
+export const fleetctlLabDeviations = indexDeviationsByStep({
   'the status of a unit on another machine comes from fleetd, so that nobody needs a login there': {
     'status-journal 6': { stdout: running },
     'status-journal 7': { stdout: running, stderr: '', exit: 0 },

@@ -3,7 +3,7 @@ import { type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
 import { playOnMachines } from '../replay/machine-script.ts'
 import { openSshMachines } from '../replay/ssh-machines.ts'
 import type { Difference, VectorSet } from '../vector-set.ts'
-import { deviationNotes, scripts } from './fleet-api.ts'
+import { deviationNotes, fleetScriptCases } from './fleet-api.ts'
 import { fleetctlDeviations } from './fleetctl-deviations.ts'
 import { fleetctlLabDeviations } from './fleetctl-lab-deviations.ts'
 
@@ -13,7 +13,7 @@ const onMachines: ReadonlySet<string> = new Set(['status-journal', 'ssh', 'ssh-k
 /** Scripts recorded from fleetctl 1.0, replayed against an in-process cluster. */
 export const fleetctl: VectorSet = {
   name: 'fleetctl',
-  cases: (folder) => scripts(folder, fleetctlDeviations, (name) => onMachines.has(name)),
+  cases: (folder) => fleetScriptCases(folder, fleetctlDeviations, (name) => onMachines.has(name)),
   notes: (folder) => [
     `the set fleetctl-lab plays what needs systemd and sshd: ${[...onMachines].join(', ')}`,
     'steps of fleetctl 0.11.8 are not played: they need that program',

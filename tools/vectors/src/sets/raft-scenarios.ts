@@ -2,11 +2,11 @@
  * Recorded from etcd's Raft library: commands to members, disks and network → each member's state after each command.
  * Fields in which correct implementations may differ are listed in the step's `free`, and are not compared.
  */
-import type { Proposal, Raft } from '@cluster/raft'
+import type { ProposalResult, Raft } from '@cluster/raft'
 import { differences } from '../differences.ts'
 import { objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
 import { recordedConfiguration } from '../replay/raft-configuration.ts'
-import { RaftWorld } from '../replay/raft-world.ts'
+import { ScriptedRaftCluster } from '../replay/raft-world.ts'
 import type { Difference, VectorFolder, VectorSet } from '../vector-set.ts'
 
 export const raftScenarios: VectorSet = {
@@ -50,7 +50,7 @@ const ownChoices: Readonly<Record<string, string>> = {
 
 /** Replays a scenario and stops at the first command with differences, because later ones would follow from it. */
 function compareScenario(recorded: RecordedCase): readonly Difference[] {
-  const world = new RaftWorld(recorded)
+  const world = new ScriptedRaftCluster(recorded)
   const steps = objectsIn(recorded, 'steps')
   const firstCompared = Object.hasOwn(ownChoices, textIn(recorded, 'name')) ? steps.length - 1 : 0
   for (const [index, step] of steps.entries()) {
@@ -124,13 +124,13 @@ function compareLog(expected: RecordedCase, raft: Raft, at: string): readonly Di
   ]
 }
 
-function compareResult(step: RecordedCase, outcome: Proposal | undefined, at: string): readonly Difference[] {
+function compareResult(step: RecordedCase, outcome: ProposalResult | undefined, at: string): readonly Difference[] {
   const { result, reason } = step
   if (result === undefined || result === 'notRunning') return []
   return differences({ result, reason }, recordedResult(outcome), at)
 }
 
-function recordedResult(outcome: Proposal | undefined): RecordedCase {
+function recordedResult(outcome: ProposalResult | undefined): RecordedCase {
   if (outcome?.kind !== 'refused') return { result: outcome?.kind }
   switch (outcome.reason) {
     case 'change-pending':

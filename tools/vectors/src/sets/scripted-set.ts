@@ -1,5 +1,5 @@
 /** Sets whose files are scripts, each played against a new store. */
-import { isRecorded, type RecordedCase, textIn } from '../recorded-cases.ts'
+import { isJsonObject, type RecordedCase, textIn } from '../recorded-cases.ts'
 import { type Member, startMembers } from '../replay/member.ts'
 import type { Difference, VectorFolder, VectorSet } from '../vector-set.ts'
 
@@ -31,5 +31,5 @@ const scriptsIn = (folder: VectorFolder): readonly Script[] =>
     .filter((file) => file.endsWith('.json'))
     .flatMap((file) => {
       const script = folder.readJson(file)
-      return isRecorded(script) && Array.isArray(script['steps']) ? [{ file, script }] : []
+      return isJsonObject(script) && Array.isArray(script['steps']) ? [{ file, script }] : []
     })

@@ -18,7 +18,7 @@ export const specifiers: VectorSet = {
 
 function compare(recorded: RecordedCase): readonly Difference[] {
   const text = textIn(recorded, 'text')
-  const result = expandSpecifiers(textIn(recorded, 'unit'), text, contextOf(objectIn(recorded, 'context')))
+  const result = expandSpecifiers(textIn(recorded, 'unit'), text, toSpecifierContext(objectIn(recorded, 'context')))
   if (result.ok) return differences(recorded['expanded'], result.value, 'expanded')
   const message = `Failed to resolve unit specifiers in '${text}', ignoring: ${result.error.message}`
   return [
@@ -28,7 +28,7 @@ function compare(recorded: RecordedCase): readonly Difference[] {
 }
 
 /** Converts a recorded machine to a specifier context. Values that the machine lacked are recorded as null. */
-export function contextOf(context: RecordedCase): SpecifierContext {
+export function toSpecifierContext(context: RecordedCase): SpecifierContext {
   const { prettyHostName, fragmentPath } = context
   return {
     scope: context['scope'] === 'user' ? 'user' : 'system',

@@ -21,7 +21,7 @@ import {
 import { differences } from '../differences.ts'
 import { longTextIn, type RecordedCase, recordedFiles } from '../recorded-cases.ts'
 import type { Difference, VectorFolder, VectorSet } from '../vector-set.ts'
-import { contextOf } from './specifiers.ts'
+import { toSpecifierContext } from './specifiers.ts'
 
 /** Files of the folder whose cases have `valid`, `escape`, `unescape` or `mangled`. */
 export const unitNames: VectorSet = {
@@ -90,7 +90,7 @@ function fleetInfo(name: string): RecordedCase | null {
 }
 
 /** Names are expanded without a machine; none of the specifiers asked for here needs one. */
-const noMachine = contextOf(
+const noMachine = toSpecifierContext(
   Object.fromEntries(
     [
       ...['architecture', 'machineId', 'bootId', 'hostName', 'kernelRelease', 'user', 'group', 'home', 'shell'],

@@ -12,7 +12,7 @@ import {
   type UnitEvaluation,
 } from '@cluster/unit-file'
 import { differences } from '../differences.ts'
-import { isRecorded, objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
+import { isJsonObject, objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
 import {
   caseText,
   commandDifferences,
@@ -97,7 +97,7 @@ function listDifferences(expected: unknown, actual: readonly string[], at: strin
 }
 
 function conditionDifferences(expected: unknown, actual: readonly UnitCondition[], at: string): readonly Difference[] {
-  const recorded = Array.isArray(expected) ? expected.filter(isRecorded) : []
+  const recorded = Array.isArray(expected) ? expected.filter(isJsonObject) : []
   if (recorded.length !== actual.length) return differences(recorded, actual, at)
   return recorded.flatMap((condition, index) => {
     const { parameter, ...rest } = condition

@@ -15,7 +15,7 @@ import {
   type UnitEvaluation,
 } from '@cluster/unit-file'
 import { differences } from '../differences.ts'
-import { isRecorded, objectIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
+import { isJsonObject, objectIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
 import { messageDifferences, recordedMachine } from '../recorded-units.ts'
 import type { Difference, VectorCase, VectorFolder, VectorSet } from '../vector-set.ts'
 
@@ -38,7 +38,7 @@ const valueCases = (folder: VectorFolder): readonly VectorCase[] =>
     }))
   })
 
-const contextOf = (json: unknown): RecordedCase => (isRecorded(json) ? objectIn(json, 'context') : {})
+const contextOf = (json: unknown): RecordedCase => (isJsonObject(json) ? objectIn(json, 'context') : {})
 
 /** For each section, a valid unit to put the tested line in: its type, and the text before and after the line. */
 const surroundings: Readonly<Record<string, readonly [type: string, before: string, behind: string]>> = {
@@ -181,7 +181,7 @@ const optionCases = (folder: VectorFolder): readonly VectorCase[] =>
     .filter((file) => file.endsWith('.json'))
     .flatMap((file) => {
       const json = folder.readJson(file)
-      if (!isRecorded(json)) return []
+      if (!isJsonObject(json)) return []
       return Object.keys(objectIn(json, 'sections')).map((section) => ({
         name: `${file}: [${section}]`,
         run: () => sectionDifferences(section, objectIn(objectIn(json, 'sections'), section)),
