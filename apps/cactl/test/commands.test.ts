@@ -302,6 +302,13 @@ it.each([
   expect(openssl('verify', '-x509_strict', '-CAfile', 'ca.crt', 'x.crt')).toBe('x.crt: OK\n')
 })
 
+it('a new authority keeps the name constraints of the old one', async () => {
+  await cactl('init --permit example.org')
+  for (const step of ['prepare', 'sign', 'finish']) await cactl(`rotate-ca --step ${step}`)
+  await cactl('new-cert --domain example.com outside')
+  expect(await cactl('sign outside')).toMatchObject({ exit: 1 })
+})
+
 it('a new authority takes over in three steps, each with what to do before the next', async () => {
   for (const command of ['init', 'new-cert core-01', 'sign core-01']) await cactl(command)
   expect((await cactl('rotate-ca')).stdout).toContain('--step prepare')

@@ -19,14 +19,14 @@ export const createHttpGet =
     for (let tries = 1; ; tries += 1) {
       const answer = await request(url, headers, signal)
       if (answer instanceof Uint8Array) return answer
-      if (answer.isFinal && !isRequired) return undefined
+      if (answer.isAbsent && !isRequired) return undefined
       if (answer.isFinal || tries >= triesMax) throw new Error(`${url}: ${answer.why}`)
       await clock.sleep(backoffMs({ initialMs: 100, maxMs: 5000 }, tries - 1), signal)
       signal.throwIfAborted()
     }
   }
 
-type Failed = { readonly why: string; readonly isFinal: boolean }
+type Failed = { readonly why: string; readonly isFinal: boolean; readonly isAbsent?: boolean }
 
 async function request(
   url: string,
@@ -35,7 +35,8 @@ async function request(
 ): Promise<Uint8Array | Failed> {
   try {
     const response = await fetch(url, { headers, signal: AbortSignal.any([signal, AbortSignal.timeout(10_000)]) })
-    if (!response.ok) return { why: `HTTP status ${response.status}`, isFinal: response.status < 500 }
+    const isAbsent = response.status < 500
+    if (!response.ok) return { why: `HTTP status ${response.status}`, isFinal: isAbsent, isAbsent }
     const bytes = new Uint8Array(await response.arrayBuffer())
     return bytes.length <= sizeBytesMax ? bytes : { why: `more than ${sizeBytesMax} bytes`, isFinal: true }
   } catch (error) {

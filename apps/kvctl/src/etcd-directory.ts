@@ -140,6 +140,6 @@ function put(entries: EtcdEntry[], data: Uint8Array, afterIndex: number): void {
     index,
     term: numberField(message, 2),
     type: numberField(message, 1),
-    data: bytesField(message, 4).slice(),
+    data: new Uint8Array(bytesField(message, 4)),
   })
 }

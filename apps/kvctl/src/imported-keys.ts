@@ -38,6 +38,6 @@ export function* walkNodeKeys(root: V2Node): Generator<ImportedKey> {
       const expires = expiration === undefined ? {} : { expiresMs: Date.parse(expiration) }
       yield { key, value: isDirectory ? undefined : (value ?? ''), ...expires }
     }
-    open.push(...nodes)
+    for (const child of nodes) open.push(child)
   }
 }

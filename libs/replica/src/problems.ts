@@ -43,7 +43,7 @@ export class HealthProblemTracker {
 
 export const slowDiskProblem: ProblemsByTopic = { disk: 'slow disk: flushes of the log take more than 0.1 s' }
 export const tooManyWritesProblem: ProblemsByTopic = {
-  tooManyWritesProblem: 'too many writes wait: new ones are refused until those are committed',
+  queue: 'too many writes wait: new ones are refused until those are committed',
 }
 export const noClusterTimeProblem: ProblemsByTopic = {
   time: "this member waits for the cluster's time: the others answer too slowly, or not at all",

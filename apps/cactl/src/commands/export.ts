@@ -40,7 +40,8 @@ export const exportCommand = defineCactlCommand({
       io.stdout.write(renderCfsslOutput({ cert: pem, csr, key }))
       return 0
     }
-    const file = name ?? 'ca'
+    // A tar header has 100 bytes for the name, including the longest suffix.
+    const file = (name ?? 'ca').slice(0, 100 - '.key.insecure'.length)
     const files = [
       { name: `${file}.crt`, mode: 0o644, text: pem },
       { name: `${file}.key${isInsecure ? '.insecure' : ''}`, mode: 0o600, text: key },

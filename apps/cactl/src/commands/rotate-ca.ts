@@ -38,9 +38,10 @@ export const rotateCaCommand = defineCactlCommand({
 
 async function take({ io, depot, passphrases, now }: CactlContext, step: string | undefined): Promise<void> {
   if (step === 'prepare') {
-    const { subject } = await depot.readAuthorityCertificate()
+    const { subject, extensions } = await depot.readAuthorityCertificate()
     const owner = subject.flatMap(([kind, value]) => (kind === 'C' || kind === 'O' ? [[kind, value] as const] : []))
-    const authority = await createAuthority({ subject: [...owner, ['CN', newCaCommonName(now())]], now: now() })
+    const name = [...owner, ['CN', newCaCommonName(now())] as const]
+    const authority = await createAuthority({ subject: name, nameConstraints: extensions.nameConstraints, now: now() })
     await passphrases.open('CA key', (passphrase) => depot.prepareRotation(authority, passphrase))
     io.stdout.write('Created ca.next/key\nCreated ca.next/crt\n')
   }

@@ -48,7 +48,7 @@ function depthFirst(nodes: readonly V2Node[]): readonly V2Node[] {
   const open = [...nodes].reverse()
   for (let node = open.pop(); node !== undefined; node = open.pop()) {
     listed.push(node)
-    open.push(...[...node.nodes].reverse())
+    for (const child of [...node.nodes].reverse()) open.push(child)
   }
   return listed
 }

@@ -127,8 +127,8 @@ const calendarWords: Readonly<Record<string, string>> = {
 function betterValue(id: LintId, { key, value, option }: LintedAssignment): string | undefined {
   switch (id) {
     case 'UF021': {
-      const words: Readonly<Record<string, string>> = { enable: 'yes', enabled: 'yes', disable: 'no', disabled: 'no' }
-      return words[value.toLowerCase().replace(/^["']|["']$/g, '')]
+      const word = /^["']?(en|dis)abled?["']?$/.exec(value.toLowerCase())?.[1]
+      return word && (word === 'en' ? 'yes' : 'no')
     }
     case 'UF022': {
       const plain = value

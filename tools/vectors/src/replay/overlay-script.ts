@@ -48,7 +48,7 @@ export async function playOverlay(
   )
   await using lab = await openOverlayLab({ hosts, programs, store })
   await lab.store.put(`${prefix}/config`, JSON.stringify(script['config']))
-  const stage: Stage = { lab, hosts, started: new Map(), argv: argumentsOf(script), lastState: undefined }
+  const stage: Stage = { lab, hosts, started: new Map(), argv: argumentsOf(script) }
   for (const phase of phases) {
     const name = textIn(phase, 'name')
     try {
@@ -67,7 +67,6 @@ type Stage = {
   /** The subnet and MAC of each started host, which are replaced by placeholders. */
   readonly started: Map<HostNumber, { readonly subnet: string; readonly mac: string | undefined }>
   readonly argv: readonly string[]
-  lastState: OverlayFacts['hosts'] | undefined
 }
 
 const argumentsOf = (script: RecordedCase): readonly string[] => {
