@@ -28,7 +28,7 @@ const moreFlag = 1
 
 /** Index, term and kind before the data of an entry. */
 export const entryRecordHeaderBytes = 24
-export const proposalRangeRecordBytes = 24
+export const ownEntriesRecordBytes = 24
 
 /**
  * Writes messages into a ring: a small one as one record, a large one in pieces as space becomes free. While `isBusy`,
@@ -97,14 +97,14 @@ export class MessageSender<Message extends InterThreadMessage = never> {
   /** Sends a range of committed local proposals as sequence numbers, without data. False if the ring is full. */
   sendOwnRun(firstIndex: number, term: number, firstNumber: number, count: number): boolean {
     assert(this.#rest === undefined, 'one message at a time')
-    const offset = this.#reserve(proposalRangeRecordBytes)
+    const offset = this.#reserve(ownEntriesRecordBytes)
     if (offset === -1) return false
     const { view } = this.#writer
     view.setFloat64(offset, firstIndex, true)
     view.setFloat64(offset + 8, term, true)
     view.setUint32(offset + 16, firstNumber, true)
     view.setUint32(offset + 20, count, true)
-    this.#writer.commit(proposalRangeRecordBytes, ringRecordKind.ownRun, 0)
+    this.#writer.commit(ownEntriesRecordBytes, ringRecordKind.ownRun, 0)
     return true
   }
 

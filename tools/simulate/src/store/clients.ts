@@ -40,6 +40,8 @@ export class Clients {
   /** The writes, by the cluster time in their proposal. The writes of one burst share it, and so their fate. */
   readonly #writes = new Map<number, Call>()
   #nextValue = 1
+  /** While set, `burst` sends nothing. */
+  isIdle = false
 
   /** @param check as in `MemberEnvironment` */
   constructor(world: SimulationEnvironment, check: (run: () => void) => void) {
@@ -51,7 +53,7 @@ export class Clients {
   burst(machine: CalledMachine, count: number): void {
     const world = this.#world
     const { replica } = machine
-    if (replica === undefined) return
+    if (replica === undefined || this.isIdle) return
     const isAlone = count === 1 && !this.#writes.has(replica.nowMs())
     for (let left = count; left > 0; left -= 1) {
       const ttlMs = world.chance(0.3) ? 4_000 * world.random.next() : undefined

@@ -147,6 +147,9 @@ export class Cluster {
 
   /** Compares the states, the incarnations, the member lists and the clocks of all serving members. */
   compare(): void {
+    const { raft, learners } = this.history
+    const idle = raft.latest?.configuration.voters.find((id) => learners.has(id) && !raft.diskOf(id)?.lastIndex)
+    if (idle !== undefined) violated('a learner is promoted only after it has caught up', `${idle} has no entry`)
     for (const machine of this.machines) {
       const { name, history, replica, member } = machine
       if (replica === undefined || member?.view === undefined) continue

@@ -12,6 +12,8 @@ export class History {
   readonly watches: Watch[] = []
   /** The members whose addition is committed. */
   readonly added = new Set<string>()
+  /** Those of them that were added as learners. */
+  readonly learners = new Set<string>()
   /** The members whose removal is committed, with the index of that entry. */
   readonly removed = new Map<string, number>()
   readonly #world: SimulationEnvironment

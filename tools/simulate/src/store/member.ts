@@ -133,7 +133,8 @@ export class Member {
       forceMarker: createForceNewClusterMarker(directory, this.#volume.disk),
       beforeForcing: (view) => this.#beforeForcing(view),
       snapshotLimits: applySnapshotLimitDefaults({ entryCount: drawn.snapshotEvery, entriesKept: faults.entriesKept }),
-      storeOptions: { partBytesMax: 16_384 },
+      // Frequent snapshots are small, and should still have several parts.
+      storeOptions: { partBytesMax: 128 * drawn.snapshotEvery },
       entryBytesMax: 8192,
       proposalTimeoutMs,
       onFatal,
@@ -235,6 +236,7 @@ export class Member {
       if (kind !== 'configuration') continue
       const change = decodeMembershipChange(data)
       if (change?.kind === 'add') history.added.add(change.id)
+      if (change?.kind === 'add' && change.votesAtOnce !== true) history.learners.add(change.id)
       if (change?.kind === 'remove') history.removed.set(change.id, index)
       this.#durable?.expectCommit(index, this.raft?.status.lastIndex ?? index)
       this.#crashSoon(0.15, 'right after a membership change')
@@ -306,6 +308,9 @@ export class Member {
     else if (type === 'vote' || type === 'request-vote' || type === 'append-accepted') {
       history.raft.sent(message)
       if (this.#world.chance(type === 'append-accepted' ? 0.004 : 0.15)) this.audit()
+    } else if (type === 'heartbeat-reply' && message.term > (this.#durable?.term ?? message.term)) {
+      // Peers must not rely on what a power cut can take back.
+      this.#crashSoon(0.5, 'after it has answered in a term that is not durable')
     }
   }
 

@@ -40,6 +40,7 @@ export const scenarios = {
   'conflicting-tail': { weight: 1, founders: [3, 5], faults: shortLog, run: leaveConflictingTail },
   'restarted-transfer': { weight: 1, founders: [3], faults: shortLog, run: replaySnapshotRequest },
   'stop-during-transfer': { weight: 1, founders: [3], faults: shortLog, run: stopDuringTransfer },
+  'idle-cluster': { weight: 1, founders: [3, 5], faults: shortLog, run: catchUpWhileIdle },
 } as const satisfies Record<string, Scenario>
 
 export type ScenarioName = keyof typeof scenarios
@@ -218,7 +219,12 @@ async function rollBackDisk(operator: Operator): Promise<void> {
   // The copy counts as a history of its own, so any vote or acknowledgement that its peers accept is a violation.
   const latest = machine.disk.mount({ ...copy, history: cluster.newHistory(), isOutdated: true })
   machine.allowedExits = ['kv-server/lost-log']
+  // Without a leader, whose heartbeat would expose the loss, only the handshake keeps the copy from voting.
+  const leader = world.chance(0.5) ? cluster.leader : undefined
+  leader?.stop()
   machine.start()
+  await operator.sleep(leader === undefined ? 0 : 3_000)
+  leader?.start()
   await operator.withFaults(1_000)
   await operator.waitForExit(machine)
   if (world.chance(0.5)) await operator.replace(machine)
@@ -322,14 +328,16 @@ async function bootWithWrongClock(operator: Operator): Promise<void> {
   const wrong = members.slice(0, members.length >> 1)
   for (const skewMs of [world.pick([60_000, 3e10]), world.pick([-3e10, 3e10])]) {
     // If a voter is missing for five seconds, the earlier reading wins. So a clock that is behind needs all of them.
-    if (skewMs < 0) await operator.settle()
+    const isMissing = skewMs > 0 && world.chance(0.6)
+    if (skewMs < 0 || isMissing) await operator.settle()
     for (const machine of members) machine.stop()
     await operator.sleep(skewMs < 0 ? 10_000 : 1_000)
     for (const machine of wrong) machine.bootSkewMs = skewMs
     world.say(`the clocks of ${wrong.map(({ name }) => name).join(', ')} are off by ${skewMs} ms`)
+    const delayMs = isMissing ? 9_000 : 3_000 * world.random.next()
     for (const machine of members) {
       machine.start()
-      await operator.sleep(machine === members.at(-2) ? 3_000 * world.random.next() : 0)
+      await operator.sleep(machine === members[wrong.length] ? delayMs : 0)
     }
     await operator.settle()
     world.reach('all members start with a wrong clock among them')
@@ -473,5 +481,30 @@ async function stopDuringTransfer(operator: Operator): Promise<void> {
     await operator.sleep(1_000)
   }
   cluster.network.tap = undefined
+  await operator.withFaults(3_000)
+}
+
+/** A follower misses an election, and catches up by a snapshot. Its own write must succeed, with no other entry to help. */
+async function catchUpWhileIdle(operator: Operator): Promise<void> {
+  const { cluster, world } = operator
+  const members = await prepare(operator, 3)
+  await operator.settle()
+  const [follower, successor] = members.filter((machine) => machine !== cluster.leader)
+  if (follower === undefined || successor === undefined) return
+  world.isolate([follower.name], cluster.names, 6_000)
+  cluster.clients.isIdle = true
+  cluster.tellLeaders((raft) => raft.transferLeadership(successor.id))
+  // The last keys with a TTL expire meanwhile.
+  await operator.sleep(5_000)
+  void cluster.leader?.replica?.snapshot()
+  await operator.sleep(4_000)
+  let isWritten = false
+  const onWritten = (): void => {
+    isWritten = true
+  }
+  await operator.waitFor(() => (isWritten ? undefined : `${follower.name} takes no write`), {
+    retry: () => cluster.clients.write(follower, onWritten),
+  })
+  cluster.clients.isIdle = false
   await operator.withFaults(3_000)
 }
