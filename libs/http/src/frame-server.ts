@@ -164,7 +164,9 @@ export async function openFrameStream(options: FrameClientOptions): Promise<Open
       socket.resume()
       resolve({ kind: 'open', sender: createFrameSender(socket) })
     })
-    request.end()
+    // Node verifies the server in JavaScript. A worker that is being terminated skips that, but sends queued data.
+    if (isTls) request.once('socket', (socket) => socket.once('secureConnect', () => request.end()))
+    else request.end()
   })
 }
 
