@@ -80,6 +80,9 @@ function nxRuns(part, base = 'main') {
 async function runNx(args, store) {
   rmSync(`${cache}/run.json`, { force: true })
   const env = { ...process.env, NX_DAEMON: 'false', NX_TUI: 'false', NO_COLOR: '1', FORCE_COLOR: '0' }
+  // Read by tools/config/vitest.config.ts.
+  env.CLUSTER_TEST_MODULE_CACHE = `${repository}/.nx/modules`
+  rmSync(env.CLUSTER_TEST_MODULE_CACHE, { recursive: true, force: true })
   if (store !== undefined) env.CLUSTER_LAB_STORE = store
   const nx = spawn(process.execPath, ['node_modules/.bin/nx', ...args, '--output-style=static'], {
     cwd: repository,

@@ -1,11 +1,21 @@
 /** How the tests of one package run. `--mode long` runs its `*.long.test.ts` files instead of the others. */
 import { readdirSync, readFileSync } from 'node:fs'
+import { relative, resolve } from 'node:path'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 import { reporters } from './suite-reporter.ts'
 
 /** Tests run from source: the condition `@cluster/source` resolves every workspace package to its `src/`. */
 const conditions = ['@cluster/source']
 export const fromSource = { resolve: { conditions }, ssr: { resolve: { conditions } } }
+
+const repository = resolve(import.meta.dirname, '../..')
+
+/**
+ * Compiling the imported libraries again for each package is a tenth of the work of `npm test`, so that run names a
+ * directory for compiled modules. The cache does not notice a changed `exports` map, and is not kept between runs.
+ */
+const moduleCache = process.env['CLUSTER_TEST_MODULE_CACHE']
+const experimental = moduleCache ? { fsModuleCache: true, fsModuleCachePath: moduleCache } : {}
 
 /** The settings that all suites share. The timeouts only catch hangs: no test asserts how long it takes. */
 export const testDefaults = {
@@ -31,19 +41,21 @@ export function projectsOf(root: string, mode = 'test'): TestProjectInlineConfig
       readdirSync(`${root}/${folder}`, { recursive: true, encoding: 'utf8' }).map((file) => `${folder}/${file}`),
     )
     .filter((file) => file.endsWith('.test.ts') && file.endsWith('.long.test.ts') === (mode === 'long'))
-  const name = root.split('/').slice(-2).join('/')
+  const name = relative(repository, root)
   return [false, true].flatMap((isolate) => {
     const include = files.filter((file) => changesWorker.test(readFileSync(`${root}/${file}`, 'utf8')) === isolate)
     const test = {
       ...testDefaults,
       name: isolate ? `${name} isolated` : name,
-      include,
+      include: include.map((file) => `${name}/${file}`),
       isolate,
+      experimental,
       env: name === 'tools/gates' ? {} : offline,
-      setupFiles: [`${import.meta.dirname}/../../libs/testing/support/property-seed.ts`],
+      setupFiles: [`${repository}/libs/testing/support/property-seed.ts`],
       expect: { poll: { timeout: 120_000 } },
     }
-    return include.length === 0 ? [] : [{ ...fromSource, root, test }]
+    // The root is part of the module cache's key, so all packages have the same.
+    return include.length === 0 ? [] : [{ ...fromSource, root: repository, test }]
   })
 }
 
@@ -51,5 +63,7 @@ export default defineConfig(({ mode }) => {
   const root = process.cwd()
   // nx runs several packages at once. The tests of tools mostly wait for programs, so they get a second worker.
   const underNx = { maxWorkers: /\/tools\/[^/]+$/.test(root) ? 2 : 1 }
-  return { test: { ...(process.env['NX_TASK_HASH'] && underNx), reporters, projects: projectsOf(root, mode) } }
+  return {
+    test: { ...(process.env['NX_TASK_HASH'] && underNx), reporters, experimental, projects: projectsOf(root, mode) },
+  }
 })

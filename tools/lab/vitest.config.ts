@@ -13,9 +13,11 @@ const inapplicable = [
   ...(store.startsWith('etcd') ? ['own-store'] : []),
   ...(store === 'machines' ? ['own-store', 'control-plane', 'moving-store'] : ['store-on-machines']),
 ]
-const failover = ['machine-loss', 'at-most-one', 'own-store', 'moving-store', 'drain-and-brake', 'store-on-machines']
+const failover = ['machine-loss', 'at-most-one', 'own-store', 'drain-and-brake', 'store-on-machines']
+/** These are left to `npm test -- all`. */
+const long = ['ssh', 'moving-store']
 
-/** Scenarios that run one after the other in one cluster. Most of their time is waiting, so there are three clusters. */
+/** Scenarios that run one after the other in one cluster. Most of their time is waiting, so there are several clusters. */
 function scenarios(names: readonly string[], except: readonly string[] = []): TestUserConfig {
   const path = (name: string): string => `e2e/${name}.e2e.test.ts`
   return {
@@ -27,7 +29,8 @@ function scenarios(names: readonly string[], except: readonly string[] = []): Te
 }
 
 const suites: Readonly<Record<string, TestUserConfig>> = {
-  scenarios: scenarios(['*'], [...failover, 'control-plane']),
+  scenarios: scenarios(['*'], [...failover, ...long, 'control-plane']),
+  'long-scenarios': scenarios(long),
   failover: scenarios(failover),
   'control-plane': scenarios(['control-plane']),
   overlay: { include: ['e2e-overlay/*.e2e.test.ts'], env: offline, maxWorkers: 3 },

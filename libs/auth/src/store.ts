@@ -114,7 +114,7 @@ export function authorizeAgentRequest(
 
 /**
  * Matches a key against a pattern. Returns the segment that matched `*` (empty without one), or undefined if the key
- * does not match. The machine ID is compared literally.
+ * does not match. `FLEET` and `OVERLAY` in the pattern stand for those prefixes, and `ID` for the agent's machine ID.
  */
 function nameIn(parts: readonly string[], pattern: string, facts: AgentAuthContext): string | undefined {
   const { fleet, overlay, machine } = facts

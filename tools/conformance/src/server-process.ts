@@ -116,13 +116,15 @@ export async function startServer({
     await ended
     clearTimeout(late)
   }
-  const giveUpMs = performance.now() + startLimitMs
+  const startMs = performance.now()
   while (!(await isReady(clientUrl, until))) {
-    if (hasEnded || performance.now() > giveUpMs) {
+    const waitedMs = performance.now() - startMs
+    if (hasEnded || waitedMs > startLimitMs) {
       await stop('SIGKILL')
       throw new Error(`${program} did not become ready:\n${log().trimEnd().split('\n').slice(-8).join('\n')}`)
     }
-    await new Promise((resolve) => setTimeout(resolve, 10))
+    // On a busy host, frequent probes would take more processor time than the start itself.
+    await new Promise((resolve) => setTimeout(resolve, Math.min(20 + waitedMs / 8, 250)))
   }
   return {
     pid: child.pid ?? 0,

@@ -1,6 +1,7 @@
 /** Each rule of the lint is broken once, in a copy of the workspace, and must be seen. */
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
+import { stripVTControlCharacters } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { copyWorkspace, projectRoot, type WorkspaceCopy } from './workspace-copy.ts'
 
@@ -20,7 +21,7 @@ const run = (program: string, args: readonly string[]): { readonly status: numbe
       encoding: 'utf8',
     },
   )
-  return { status, output: stdout + stderr }
+  return { status, output: stripVTControlCharacters(stdout + stderr) }
 }
 
 const layers = (): { readonly status: number | null; readonly output: string } =>

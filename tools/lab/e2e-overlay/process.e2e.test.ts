@@ -8,7 +8,7 @@ import { describeOverlay, networkOf, openLab, prefix } from './open-lab.ts'
 
 /** What an HTTP server inside a host's namespace answers. */
 async function ask(host: OverlayHost, url: string): Promise<string> {
-  const script = `fetch(process.argv[1]).then(async (answer) => console.log(answer.status, await answer.text()))`
+  const script = `fetch(process.argv[1]).then(async (answer) => console.log(String(answer.status), await answer.text()))`
   return (await host.network.run([process.execPath, '-e', script, url])).stdout.trimEnd()
 }
 

@@ -134,8 +134,7 @@ export const untilPlaces = (
   what: string,
   is: (places: Readonly<Record<string, readonly string[]>>) => boolean,
   timeoutMs?: number,
-): Promise<Readonly<Record<string, readonly string[]>>> =>
-  until(() => placesOf(units), { what, timeoutMs, everyMs: 200, is })
+): Promise<Readonly<Record<string, readonly string[]>>> => until(() => placesOf(units), { what, timeoutMs, is })
 
 /** Whether every unit is active on exactly one machine. */
 export const eachOnOne = (places: Readonly<Record<string, readonly string[]>>): boolean =>

@@ -72,7 +72,6 @@ export async function waitForUnitMachine(
   const places = await until(() => machinesRunning(lab, unit), {
     what: `${unit} active on one machine${not === undefined ? '' : ` other than ${not}`}`,
     timeoutMs,
-    everyMs: 100,
     is: (machines) => machines.length === 1 && machines[0] !== not,
     signal,
   })

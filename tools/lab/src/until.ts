@@ -7,7 +7,7 @@ export type UntilOptions<T> = {
   /** Only a guard against hangs, because a busy host can be very slow. Default: three minutes. */
   readonly timeoutMs?: number | undefined
   /**
-   * The pause between probes. Default: twice the duration of the last probe, from 50 ms to 1 s, because a probe that
+   * The pause between probes. Default: five times the duration of the last probe, from 50 ms to 1 s, because a probe that
    * starts a process would otherwise take a whole core from the cluster that it waits for.
    */
   readonly everyMs?: number | undefined
@@ -32,7 +32,7 @@ export async function until<T>(look: () => Promise<T> | T, options: UntilOptions
     if (last.kind === 'value' && is(last.value)) return last.value
     signal?.throwIfAborted()
     if (performance.now() - startMs > timeoutMs) break
-    const pauseMs = everyMs ?? Math.min(Math.max(2 * (performance.now() - probeStartMs), 50), 1000)
+    const pauseMs = everyMs ?? Math.min(Math.max(5 * (performance.now() - probeStartMs), 50), 1000)
     await delay(pauseMs, undefined, signal === undefined ? {} : { signal })
   }
   throw new LabError('lab/timeout', `${what}: not within ${timeoutMs / 1000} s; last seen: ${render(last)}`, {

@@ -53,7 +53,7 @@ function type(machine: LocalMachine, line: string, other = machine): Promise<str
     BACKUP: join(folder, 'backup'),
   }
   return new Promise((settle) =>
-    execFile('sh', ['-c', `${line} 2>&1; echo "exit $?"`], { env, cwd: folder }, (_, text) => settle(text)),
+    execFile('sh', ['-c', `exec 2>&1\n${line}\necho "exit $?"`], { env, cwd: folder }, (_, text) => settle(text)),
   )
 }
 

@@ -7,8 +7,8 @@ import type { ClusterView } from '../registry/cluster-view.ts'
 import type { AgentStep } from './round-plan.ts'
 
 /**
- * Returns the unload steps. A unit that is scheduled on the shared ID is a duplicate only if the other machine reports
- * a different invocation. This keeps a second fleetd on the same machine from stopping the units of the first.
+ * Unloads the local units that a machine of the cluster runs too. If that machine has our own ID (a clone), its report
+ * must show another systemd invocation: otherwise it is a second fleetd on this host, and the unit runs only once.
  */
 export function planDuplicateUnloads(
   runtimes: ReadonlyMap<string, UnitRuntimeState>,
