@@ -1,7 +1,4 @@
-/**
- * Reads passphrases from a file, the environment or a prompt. They are never taken from the command line, which other
- * users can read.
- */
+/** Reads passphrases from a file, the environment or a prompt, never the command line, which other users can read. */
 
 import { readFile } from 'node:fs/promises'
 import type { Io } from '@cluster/cli'

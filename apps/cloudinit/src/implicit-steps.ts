@@ -1,6 +1,4 @@
-/**
- * Completes a document's steps with the implicit ones: creating the user `core`, and applying the platform's metadata.
- */
+/** Adds the implicit steps to those of a document: creating the user `core`, and applying the platform's metadata. */
 import type { CloudConfig, ProvisioningStep } from '@cluster/cloud-config'
 import type { UserData } from './sources.ts'
 

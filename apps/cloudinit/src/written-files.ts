@@ -37,9 +37,7 @@ export function obsoleteFiles(
     .map(([path]) => path)
 }
 
-/**
- * Records the files that the steps write. Only root can read the record, because the source URL may contain a password.
- */
+/** Records the files that the steps write. Only root can read the record, as the source URL may contain a password. */
 export async function recordWrittenFiles(
   workspace: string,
   source: string,

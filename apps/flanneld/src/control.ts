@@ -34,9 +34,7 @@ export function createHealthHandler({ services, metrics }: ControlHandlerOptions
   }
 }
 
-/**
- * Serves the health routes plus `/v1/status`, `/v1/plan` and `/v1/check?peer=`. For a socket that only root can reach.
- */
+/** Serves the health routes, `/v1/status`, `/v1/plan` and `/v1/check?peer=`. For a socket that only root can reach. */
 export function createControlHandler(options: ControlHandlerOptions): Handler {
   const { services } = options
   const health = createHealthHandler(options)

@@ -5,8 +5,6 @@ import type { Kernel } from '@cluster/linux-net/state'
 import { systemClock } from '@cluster/prelude/system'
 import type { FlanneldConfig } from './config.ts'
 
-/**
- * Opens the adapter that configures kernel networking. Each overlay needs its own, to track its own devices and routes.
- */
+/** Opens the adapter that configures kernel networking. Each overlay needs its own, to track its devices and routes. */
 export const openHostKernelAdapter = ({ filter }: Pick<FlanneldConfig, 'filter'>): Promise<Kernel> =>
   openIprouteAdapter({ clock: systemClock, ...(filter === 'auto' ? {} : { filterMode: filter }) })

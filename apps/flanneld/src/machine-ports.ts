@@ -1,6 +1,4 @@
-/**
- * The interfaces through which subcommands reach etcd and the kernel when no daemon runs. Implementations load lazily.
- */
+/** The interfaces that let subcommands reach etcd and the kernel when no daemon runs. Implementations load lazily. */
 import type { ExternalInterfaceFinder } from '@cluster/flannel'
 import type { EtcdStore } from '@cluster/kv-client'
 import type { Kernel } from '@cluster/linux-net/state'

@@ -8,9 +8,7 @@ import { type Clock, describeError, excerpt, type Logger } from '@cluster/prelud
  * rotate all other entries out of the log.
  */
 const refusalsPerMinuteMax = 60
-/**
- * The reason for an access decision is truncated to this length, because it may contain a unit name from the request.
- */
+/** The reason for an access decision is cut to this length, because it may contain a unit name from the request. */
 const ruleLengthMax = 300
 
 /** A file of this size is renamed to `NAME.1`, the previous `NAME.1` to `NAME.2`, and so on. The oldest is deleted. */

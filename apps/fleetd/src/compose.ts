@@ -1,7 +1,4 @@
-/**
- * Wires fleetd together from its configuration. Adapters are opened, passed to the fleet service, and closed in reverse
- * order.
- */
+/** Builds fleetd from its configuration: opens adapters, passes them to the service, and closes them in reverse. */
 
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -34,9 +31,7 @@ export type FleetdEnvironment = {
   readonly programFolder: string
 }
 
-/**
- * Starts fleetd, which runs until the context's signal fires. `fleet` is returned so that SIGHUP can reconfigure it.
- */
+/** Starts fleetd, which runs until the context's signal fires. Returns `fleet` so that SIGHUP can reconfigure it. */
 export async function composeFleetd(
   given: FleetdConfig,
   context: DaemonLifecycle,

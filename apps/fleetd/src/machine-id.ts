@@ -32,10 +32,7 @@ export async function chooseMachineId(
   }
 }
 
-/**
- * Reads the machine ID in a directory, and generates it if there is none. If two processes race, both use the first
- * one's ID.
- */
+/** Reads a directory's machine ID, or generates it if missing. If two processes race, both use the first one's ID. */
 async function keepMachineId(directory: string): Promise<string> {
   const path = join(directory, 'machine-id')
   try {

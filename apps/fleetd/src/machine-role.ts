@@ -1,6 +1,4 @@
-/**
- * Detects whether this machine has the agent role. The store lets an agent write only its own keys (docs/security.md).
- */
+/** Detects whether this machine has the agent role. An agent may write only its own store keys (docs/security.md). */
 
 import { readTlsFiles } from '@cluster/http'
 import { readCertificate, readCertificateRole } from '@cluster/pki'

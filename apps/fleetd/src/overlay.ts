@@ -79,10 +79,7 @@ async function runOnce(config: OverlayConfig, options: OverlayOptions, signal: A
 export const renderFlannelConfig = (config: Pick<OverlayConfig, 'overlay' | 'overlayNetwork'>): string =>
   JSON.stringify({ Network: config.overlayNetwork, Backend: { Type: config.overlay } })
 
-/**
- * Writes the network configuration unless the store has one. If the store is unreachable, this throws and `runOverlay`
- * retries.
- */
+/** Writes the network configuration if the store has none. Throws if the store is unreachable; `runOverlay` retries. */
 export async function seedFlannelConfig(
   config: Pick<OverlayConfig, 'overlay' | 'overlayNetwork'>,
   kv: Kv,

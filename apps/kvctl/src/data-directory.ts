@@ -75,9 +75,7 @@ export type DataDirectoryCheck = {
   readonly store?: { readonly index: number; readonly nodeCount: number }
 }
 
-/**
- * Checks the whole directory: decodes every entry, restores the newest snapshot, and replays the rest of the log on it.
- */
+/** Checks the whole directory: decodes every entry, restores the newest snapshot, and replays the rest of the log. */
 export async function checkDataDirectory(directory: string, inspection: LogInspection): Promise<DataDirectoryCheck> {
   const findings: LogFinding[] = [...inspection.findings]
   const found = (path: string, what: string): void => void findings.push({ severity: 'error', path, offset: 0, what })

@@ -34,10 +34,7 @@ const forms: Readonly<Record<string, (event: V2Event) => string>> = {
     `${renderGoJson({ action, node: nodeJson(node), prevNode: prevNode === undefined ? null : nodeJson(prevNode) })}\n`,
 }
 
-/**
- * etcdctl prints its client's JSON shape, which differs from the server's:
- * tools/vectors/sets/etcdctl-v2/output-forms.json.
- */
+/** etcdctl prints its client's JSON shape, not the server's: tools/vectors/sets/etcdctl-v2/output-forms.json. */
 const nodeJson = (node: V2Node): JsonValue => ({
   key: node.key,
   dir: node.isDirectory || undefined,

@@ -145,10 +145,7 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
   })
 }
 
-/**
- * Detects a listener that is reachable from the network without client certificates. Like etcd, kvd allows it, but
- * warns.
- */
+/** Detects a listener reachable from the network without client certificates. Like etcd, kvd allows it, but warns. */
 const isOpenToAll = (urls: readonly string[], isClientCertRequired: boolean): boolean =>
   urls.some(
     (url) =>

@@ -121,9 +121,7 @@ export const ignoredFlags: ReadonlyMap<string, Flag> = new Map<string, Flag>([
   ...['force', 'snapshot', 'v', 'vv', 'experimental-v3demo'].map((name) => [name, toggleFlag('')] as const),
 ])
 
-/**
- * Flags of etcd 0.4 that are rejected, because ignoring them would change the cluster. Each maps to its replacement.
- */
+/** Maps etcd 0.4 flags to their replacements. They are rejected, because ignoring them would change the cluster. */
 export const refusedFlags: ReadonlyMap<string, string> = new Map([
   ['peers', 'initial-cluster'],
   ['peers-file', 'initial-cluster'],

@@ -70,9 +70,7 @@ function socketsProblem(sockets: readonly string[]): string | undefined {
   return undefined
 }
 
-/**
- * Validates URLs and returns the first problem. Each needs the scheme http or https, a host and a port, and no path.
- */
+/** Returns the first problem in the URLs. Each needs the scheme http or https, a host and a port, and no path. */
 export function findUrlProblem(all: readonly string[]): string | undefined {
   for (const url of all) {
     const [, scheme, rest] = /^([a-z][a-z0-9+.-]*):\/\/(.*)$/i.exec(url) ?? []

@@ -31,10 +31,7 @@ type Account = {
 /** Charges an authorized request to the agent's quota, or denies it if the quota is used up. `nowMs` is monotonic. */
 type AgentQuota = (request: StoreRequest, facts: AgentAuthContext, nowMs: number) => AccessDecision
 
-/**
- * Creates the quota accounts of one store member. Requests are charged when they are authorized, whether or not they
- * succeed.
- */
+/** Creates one store member's quota accounts. Requests are charged once authorized, whether or not they succeed. */
 export function createAgentStorageQuota(): AgentQuota {
   const accounts = new Map<string, Account>()
   const rule = `an agent may take ${quotaBytes / 2 ** 20} MiB of the store`

@@ -20,9 +20,7 @@ export function parseAuthorization(header: string | undefined): Credentials {
 
 const unreadable = (why: string): Credentials => ({ kind: 'unreadable', why })
 
-/**
- * Decodes as Go's `base64.StdEncoding` does: padding is required, and unused bits in the last character are ignored.
- */
+/** Decodes like Go's `base64.StdEncoding`: padding is required, and unused bits in the last character are ignored. */
 function decodeBase64(encoded: string): string | undefined {
   if (encoded.length % 4 !== 0 || !/^[A-Za-z0-9+/]*={0,2}$/.test(encoded)) return undefined
   return atob(encoded)

@@ -24,9 +24,7 @@ export type AuthorizationRules<Access> = {
   readonly guestAllows: (access: Access) => string | undefined
 }
 
-/**
- * Decides whether an access is allowed. A user has the union of the permissions of all roles, but not those of guests.
- */
+/** Decides whether an access is allowed. A user has the permissions of all their roles, but not those of guests. */
 export function decideAccess<Access>(
   principal: Principal,
   access: Access,

@@ -40,10 +40,7 @@ export function createFailedLoginTracker(keysMax = 10_000): FailedLoginTracker {
   }
 }
 
-/**
- * The rate-limit key of a remote address. IPv6 addresses are reduced to their /64, because one client usually controls
- * a whole /64.
- */
+/** The rate-limit key of a remote address. For IPv6 it is the /64, because one client usually controls a whole /64. */
 export function rateLimitKeyForAddress(address: string): string {
   if (/^(::ffff:)?[\d.]*$/.test(address)) return address.replace('::ffff:', '')
   const [head = [], tail = []] = address.split('::').map((half) => half.split(':').filter((group) => group !== ''))

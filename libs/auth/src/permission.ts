@@ -22,9 +22,7 @@ export type KeyAccess = {
 /** Permissions in which neither list has been set. */
 export const noPermissions: Permissions = { read: null, write: null }
 
-/**
- * Whether a pattern matches a key: by prefix if it ends in `*`, otherwise exactly. An empty pattern matches nothing.
- */
+/** A pattern matches a key by prefix if it ends in `*`, otherwise exactly. An empty pattern matches nothing. */
 export function matchesKey(pattern: string, key: string): boolean {
   return pattern.endsWith('*') ? key.startsWith(pattern.slice(0, -1)) : pattern !== '' && key === pattern
 }

@@ -49,9 +49,7 @@ export type AgentAuthContext = {
 type Condition<Request> = (request: Request, facts: AgentAuthContext, name: string) => boolean
 
 export type AgentStorePermission = {
-  /**
-   * A key pattern. `ID` is the agent's machine ID, `*` any one path segment, and `/**` the key itself and its subtree.
-   */
+  /** A key pattern. `ID` is the agent's machine ID, `*` any one path segment, and `/**` the key and its subtree. */
   readonly key: string
   readonly read?: true
   readonly put?: Condition<StorePut>
@@ -60,9 +58,7 @@ export type AgentStorePermission = {
   readonly only?: string
 }
 
-/**
- * Size limit in bytes of a value that an agent writes. Large enough for the longest reply to a request for unit logs.
- */
+/** Size limit in bytes of a value that an agent writes. The longest reply to a request for unit logs fits in it. */
 const valueLengthMax = 1024 * 1024
 /** Length limit of a key. It also applies to reads, because a read with `quorum=true` is written to the Raft log. */
 const keyLengthMax = 1024

@@ -5,10 +5,7 @@ import { isSameNullableList } from './permission.ts'
 export type User = {
   readonly name: string
   readonly passwordHash: string
-  /**
-   * Role names in stored order; the roles need not exist. `null` means never set, which etcd distinguishes from an
-   * empty list.
-   */
+  /** Role names in stored order; the roles need not exist. As in etcd, `null` (never set) differs from `[]`. */
   readonly roles: readonly string[] | null
 }
 

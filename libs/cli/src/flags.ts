@@ -50,9 +50,7 @@ export type ParsedFlags<F extends Flags> = {
 /** A value that was set explicitly, with its source. */
 export type FlagSetting = { readonly value: unknown; readonly source: FlagSource }
 
-/**
- * Returns the value and source of every flag: the explicit one from `settings` if there is one, otherwise the default.
- */
+/** Returns the value and source of every flag: the explicit one from `settings`, if any, otherwise the default. */
 export function withFlagDefaults<F extends Flags>(
   flags: F,
   settings: ReadonlyMap<string, FlagSetting>,

@@ -12,9 +12,7 @@ export type OutputSink = {
    * and our own colours are escaped. Pipes and files get the text unchanged.
    */
   readonly write: (text: string) => void
-  /**
-   * Clears the screen, which `write` cannot do because it escapes control characters. Absent unless this is a terminal.
-   */
+  /** Clears the screen, which `write` cannot do because it escapes control characters. Only a terminal has it. */
   readonly clear?: (() => void) | undefined
   readonly isTerminal: boolean
   /** Width in characters; absent if the stream is not a terminal. */

@@ -10,9 +10,7 @@ import type { ParsedConfig } from './read-config.ts'
 /** Decompresses gzip and throws on invalid data, like `gunzipSync` of node:zlib. */
 export type Gunzip = (packed: Uint8Array) => Uint8Array
 
-/**
- * Returns the document with its files decoded. A file that cannot be decoded is reported as an error and left as it is.
- */
+/** Returns the document with its files decoded. A file that fails to decode is reported as an error and left as is. */
 export function decodeWriteFiles(
   { config, places }: ParsedConfig,
   gunzip: Gunzip | undefined,

@@ -1,7 +1,4 @@
-/**
- * Turns user-data into the steps that apply it: all of them, or none if there is an error. docs/rules/cloud-config.md
- * §5.1.
- */
+/** Turns user-data into the steps that apply it: all of them, or none on an error. docs/rules/cloud-config.md §5.1. */
 
 import { cleanGoPath } from '@cluster/go-text'
 import { decodeBytes } from '@cluster/unit-file'

@@ -10,9 +10,7 @@ const textLengthMax = 8192
 /** Log fields with such a name are redacted, unless their value is a number. */
 const sensitiveName = /(?:password|passphrase|passwd|secret|token|authorization|cookie|private_?key|credential)/i
 
-/**
- * Converts log fields to JSON-safe values. Never throws: an unprintable value becomes a marker such as `[circular]`.
- */
+/** Makes log fields JSON-safe. Never throws: an unprintable value becomes a marker such as `[circular]`. */
 export const toJsonSafeLogFields = (fields: LogFields): LogFields =>
   printableRecord(Object.entries(fields), 0, new Set())
 

@@ -1,6 +1,4 @@
-/**
- * This machine's membership in a network: the kernel objects that it owns, and the attributes that it publishes. Pure.
- */
+/** This machine's membership in a network: the kernel objects it owns and the attributes it publishes. Pure. */
 import { type NetworkState, type OwnedDevice, type OwnershipRules, routeProtocol } from '@cluster/linux-net/state'
 import { formatNet4, type LeaseAttributes, type NetworkConfig, parseIp4, toIp4 } from '@cluster/subnet'
 import type { Backend } from './backends/backend.ts'

@@ -1,6 +1,4 @@
-/**
- * Parses the endpoint of a fleet daemon. Error messages are those of the original fleetctl (docs/rules/fleet.md §10.1).
- */
+/** Parses a fleet daemon's endpoint. Error messages are those of the original fleetctl (docs/rules/fleet.md §10.1). */
 import { defaultEndpoint } from './defaults.ts'
 import { FleetApiError } from './errors.ts'
 

@@ -3,9 +3,7 @@ import type { Handler, HttpBody } from '@cluster/http'
 import type { FleetTransport } from './transport.ts'
 import { decodeWarningHeader } from './warning.ts'
 
-/**
- * Creates a transport that calls the handler directly. Requests count as coming from the unix socket, with full access.
- */
+/** Creates a transport that calls the handler directly. Requests have full access, as if from the unix socket. */
 export const createInProcessTransport =
   (handler: Handler): FleetTransport =>
   async ({ method, path, headers: given = {}, body = '', isStream = false, signal = new AbortController().signal }) => {

@@ -36,9 +36,7 @@ export function decodePageToken(text: string, limit: number): Result<PageToken, 
   return ok(token)
 }
 
-/**
- * Decodes as Go does: padding is required, CR and LF are skipped, and an error names the offset of the first bad byte.
- */
+/** Decodes like Go: padding is required, CR and LF are skipped, and an error names the offset of the first bad byte. */
 function decodeBase64Url(input: string): Result<readonly number[], { readonly message: string }> {
   const illegal = (at: number) => err({ message: `illegal base64 data at input byte ${at}` })
   const skipLineEnds = (from: number): number => from + input.slice(from).search(/[^\r\n]|$/)

@@ -39,9 +39,7 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
   const agentFailures = meter.counter('fleet_agent_task_failure_count_total', 'Tasks that failed', ['type'])
   const beats = meter.counter('fleet_beat_failure_count_total', 'Heartbeats that failed')
 
-  /**
-   * Rate-limits per-unit log lines, because thousands of units may fail at once. Each unit's state has its own reason.
-   */
+  /** Rate-limits per-unit log lines, as thousands of units may fail at once. Each unit's state has its own reason. */
   const tally = createLogLimiter(clock)
   const tell = (kind: string, say: (fields: LogFields) => void, fields: LogFields): void => {
     tally.add(kind, say, fields, unitLinesMax)

@@ -1,7 +1,4 @@
-/**
- * An HTTP/2 connection to one server. It opens on demand, reopens after a failure, and sends keepalive pings while
- * calls are open.
- */
+/** An HTTP/2 connection to one server. It opens on demand or after a failure, and sends keepalives during calls. */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, type OutgoingHttpHeaders } from 'node:http2'
 import type { ConnectionOptions as TlsConnectionOptions } from 'node:tls'
 import {
@@ -34,9 +31,7 @@ export type GrpcClientOptions = {
   readonly messageSizeBytesMax?: number | undefined
 }
 
-/**
- * Flow-control window of each stream and of the connection. With the default of 64 KiB, large responses would stall.
- */
+/** Flow-control window of each stream and of the connection. The default of 64 KiB would stall large responses. */
 const windowSizeBytes = 4 * 1024 * 1024
 
 const defaults = { connectTimeoutMs: 5000, keepAliveMs: 10_000, keepAliveTimeoutMs: 5000 }

@@ -8,10 +8,7 @@ import { createErrorResponse, type ErrorResponse } from './parse-head.ts'
 
 /** The allowed values of the `Host` and `Origin` headers. */
 export type AllowedHostsAndOrigins = {
-  /**
-   * The host names that a plain-HTTP listener on loopback accepts, in addition to IP addresses and localhost. `*`
-   * allows all.
-   */
+  /** The host names that a plain-HTTP loopback listener accepts besides IP addresses and localhost. `*` allows all. */
   readonly hosts?: readonly string[]
   /** Checks `Host` on all plain-HTTP listeners, and not only on local ones. */
   readonly hostsEverywhere?: boolean

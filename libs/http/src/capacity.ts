@@ -12,10 +12,7 @@ export type EvictableConnection = {
   evictIfIdle(): boolean
 }
 
-/**
- * The most connections that one eviction scans, so that a full server does not scan all of them for each new
- * connection.
- */
+/** The most connections that one eviction scans, so that a full server does not scan them all for each new one. */
 const scannedMax = 4096
 
 export class ConnectionLimiter {

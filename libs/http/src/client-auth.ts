@@ -19,10 +19,7 @@ import {
 } from './tls-context.ts'
 import { formatRemoteAddress } from './tls-handshakes.ts'
 
-/**
- * How often changed files and expired certificates are checked for. A revoked client must be disconnected within five
- * seconds.
- */
+/** How often to check for changed files and expired certificates. A revoked client must be disconnected within 5 s. */
 const pollIntervalMs = 1000
 /** How often all clients are verified again without a file change, because CAs and CRLs expire too. */
 const reverifyIntervalMs = 60_000

@@ -1,6 +1,4 @@
-/**
- * Timeouts for many connections on one coarse timer. They fire slightly late, but no connection needs its own timer.
- */
+/** Timeouts for many connections on one coarse timer. They fire slightly late, but need no timer per connection. */
 
 export type DeadlineHandler = { onDeadline(): void }
 

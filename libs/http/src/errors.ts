@@ -59,10 +59,7 @@ const notSent: ReadonlySet<string> = new Set<HttpErrorCode>([
 /** Whether an error proves that the request never reached the server, so that it is safe to retry elsewhere. */
 export const isRequestNotSentError = (error: unknown): boolean => isHttpError(error) && notSent.has(error.code)
 
-/**
- * The `code` of a system error (`ECONNREFUSED`), if it has one. TLS alerts that OpenSSL 3.2 renamed are mapped to their
- * old names.
- */
+/** The `code` of a system error (`ECONNREFUSED`), if any. TLS alerts that OpenSSL 3.2 renamed get their old names. */
 export const systemErrorCode = (error: unknown): string | undefined =>
   error instanceof Error && 'code' in error && typeof error.code === 'string'
     ? error.code.replace('SSL/TLS_', 'SSLV3_')

@@ -25,9 +25,7 @@ export interface Exchange {
   headers(): HttpHeaders
   /** The complete body, which may be empty. It is valid until the response starts. */
   readonly body: Uint8Array
-  /**
-   * The body exceeded the listener's limit. `body` holds its beginning, and the connection closes after the response.
-   */
+  /** The body exceeded the listener's limit. `body` holds its start, and the connection closes after the response. */
   readonly isBodyCut: boolean
   readonly peer: HttpPeer
   /**
@@ -65,10 +63,7 @@ export interface ResponseStream {
   onDrain(callback: () => void): void
   /** Ends the response. `last` is sent in the same system call. */
   end(last?: string | Uint8Array): void
-  /**
-   * Closes the connection without the final chunk, so that the client does not mistake a partial response for a
-   * complete one.
-   */
+  /** Closes the connection without the final chunk, so that the client can tell that the response is incomplete. */
   abort(): void
 }
 

@@ -775,10 +775,7 @@ class FastExchange implements Exchange, ResponseStream {
     }
   }
 
-  /**
-   * Handles an exception from the request handler: responds with 500, or closes the connection if the response has
-   * begun.
-   */
+  /** Handles an exception from the request handler: sends 500, or closes the connection if the response has begun. */
   fail(error: unknown): void {
     const { log } = this.#connection.context
     const reason = error instanceof Error ? error.message : String(error)

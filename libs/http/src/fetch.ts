@@ -28,9 +28,7 @@ export type FetchRequest = {
   readonly socketPath?: string | undefined
   /** The source address of the connection. */
   readonly localAddress?: string | undefined
-  /**
-   * The timeout from the call until the response headers arrive, including connecting. Default 10 s; may be `Infinity`.
-   */
+  /** The timeout from the call to the response headers, including connecting. Default 10 s; may be `Infinity`. */
   readonly timeToHeadersMs?: number | undefined
   /** The timeout from the call until the connection is established. Default: none. */
   readonly timeToConnectMs?: number | undefined

@@ -54,10 +54,7 @@ export class FrameReader {
   readonly #frameBytesMax: number
   readonly #length = Buffer.alloc(lengthBytes)
   #lengthAt = 0
-  /**
-   * The buffer of an incomplete frame. It grows with the received data, so a false length prefix cannot allocate much
-   * memory.
-   */
+  /** The buffer of an incomplete frame. It grows as data arrives, so a false length prefix cannot take much memory. */
   #frame: Uint8Array | undefined
   #frameAt = 0
   #frameBytes = 0

@@ -35,10 +35,7 @@ export type HttpRequest = {
   readonly method: string
   /** The request target as sent, query included. */
   readonly target: string
-  /**
-   * The path as sent. Its percent escapes are valid but not decoded, so that a router can decode each segment
-   * separately.
-   */
+  /** The path as sent. Its percent escapes are valid but not decoded, so a router can decode each segment by itself. */
   readonly path: string
   readonly query: URLSearchParams
   readonly headers: HttpHeaders

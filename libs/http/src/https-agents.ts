@@ -1,7 +1,4 @@
-/**
- * The HTTPS connection pool of a client. When the TLS files change, the pool is replaced, so that new requests use the
- * new credentials.
- */
+/** A client's HTTPS connection pool. It is replaced when the TLS files change, so that new requests use them. */
 import { Agent, request } from 'node:https'
 import { TLSSocket } from 'node:tls'
 import type { Logger } from '@cluster/prelude'

@@ -27,14 +27,9 @@ export const defaultExchangeLimits = {
    */
   aheadSizeBytesMax: 64 * 1024,
   aheadTimeoutMs: 10_000,
-  /**
-   * The maximum number of concurrent connections. A further one evicts an idle connection, or gets 503 if there is
-   * none.
-   */
+  /** The limit on concurrent connections. A further one evicts an idle connection, or gets 503 if there is none. */
   connectionsMax: 16_384,
-  /**
-   * The size of the write buffer above which `write` returns false. At least 16 KiB, the socket's own high-water mark.
-   */
+  /** The write buffer size above which `write` returns false. At least 16 KiB, the socket's own high-water mark. */
   writeHighWaterBytes: 64 * 1024,
 } as const
 

@@ -50,9 +50,7 @@ export class MemoryBudget {
     }
   }
 
-  /**
-   * Stops counting a connection's or request's memory. If it buffers data again later, it is the last to be evicted.
-   */
+  /** Stops counting a connection's or request's memory. If it buffers data again, it is the last to be evicted. */
   leave(holder: MemoryBudgetConsumer): void {
     const before = this.#held.get(holder)
     if (before === undefined) return

@@ -17,10 +17,7 @@ export type ErrorResponse = {
 export type RequestLine = {
   readonly kind: 'line'
   readonly method: string
-  /**
-   * The path and query, without the scheme and host of an absolute-form target. The percent escapes of the path are
-   * valid.
-   */
+  /** The path and query, without the scheme and host of an absolute-form target. The path has valid percent escapes. */
   readonly target: string
   readonly minorVersion: 0 | 1
 }
@@ -92,9 +89,7 @@ const isAll = (text: string, from: number, to: number, kind: number): boolean =>
   return true
 }
 
-/**
- * Whether a byte can start a request. This rejects a TLS handshake on a plain port without waiting for a complete line.
- */
+/** Whether a byte can start a request. This rejects a TLS handshake on a plain port without waiting for a full line. */
 export const isTokenByte = (byte: number): boolean => ((kinds[byte] ?? 0) & tokenCharacter) !== 0
 
 /**

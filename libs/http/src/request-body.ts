@@ -1,10 +1,7 @@
 /** Buffers a request body up to a size limit, and decodes chunked encoding. */
 import { badRequest, type ErrorResponse, parseHeaderLines } from './parse-head.ts'
 
-/**
- * A chunk size with its extensions (`;name`, `;name=value` or `;name="value"`). RFC 9112's "bad whitespace" is not
- * accepted.
- */
+/** A chunk size with extensions (`;name`, `;name=value` or `;name="value"`). RFC 9112's "bad whitespace" is refused. */
 const chunkLine =
   /^([0-9a-f]{1,12})((?:;[\w!#$%&'*+.^`|~-]+(?:=(?:[\w!#$%&'*+.^`|~-]+|"(?:[\t !#-[\]-~\x80-\xff]|\\[\t -~\x80-\xff])*"))?)*)$/i
 
@@ -63,10 +60,7 @@ export class GrowableBodyBuffer {
   }
 }
 
-/**
- * The result of decoding some input. With `more`, the caller must pass the bytes after `readTo` again, together with
- * new input.
- */
+/** The result of decoding input. With `more`, the caller must pass the bytes after `readTo` again, with new input. */
 export type ChunkedDecodeResult =
   | { readonly kind: 'more'; readonly readTo: number }
   | { readonly kind: 'done'; readonly readTo: number }

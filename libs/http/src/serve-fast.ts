@@ -15,10 +15,7 @@ import { createRefusedConnectionLog } from './refusal-log.ts'
 import type { HttpListener } from './serve-node.ts'
 import { limitHandshakes } from './tls-handshakes.ts'
 
-/**
- * Up to this many connections above the limit get a 503, but no more than an eighth of the limit. Further ones are
- * dropped.
- */
+/** Up to this many connections above the limit get a 503, but at most an eighth of the limit. The rest are dropped. */
 const rejectedMax = 64
 const tcpKeepAliveMs = 30_000
 /** Connections are checked for activity this many times per idle timeout, and closed if every check finds none. */

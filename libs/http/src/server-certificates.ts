@@ -48,10 +48,7 @@ export async function fetchServerCertificates(
 /** The most certificates that are read from a peer's chain. Verification would refuse a longer chain anyway. */
 const chainLengthMax = 16
 
-/**
- * The chain that the peer sent, as DER, with its own certificate first. On a client socket, Node 20 returns it only
- * once.
- */
+/** The chain the peer sent, as DER, its own certificate first. On a client socket, Node 20 returns it only once. */
 export function peerCertificateChain(socket: TLSSocket): readonly Uint8Array[] {
   const chain: Uint8Array[] = []
   let one = socket.getPeerX509Certificate()

@@ -46,10 +46,7 @@ export type VerifyPeerOptions = {
   readonly opensslError?: string | undefined
 }
 
-/**
- * The minimum interval between checks of the files. It is below one second, so that a caller that polls every second
- * always triggers a check.
- */
+/** The minimum time between file checks. It is below 1 s, so a caller that polls every second always triggers one. */
 const reloadIntervalMs = 900
 
 export class TlsContext {
@@ -185,9 +182,7 @@ const ciphers = [
   'ECDHE-RSA-CHACHA20-POLY1305',
 ].join(':')
 
-/**
- * Certificate problems in the order of reporting, root cause first: a certificate from an unknown CA also has no CRL.
- */
+/** Certificate problems in reporting order, root cause first: a certificate from an unknown CA also has no CRL. */
 const importance: readonly CertificateFindingKind[] = [
   'revoked',
   'unknown-authority',

@@ -8,18 +8,13 @@ import type { ConnectionLimiter, EvictableConnection } from './capacity.ts'
 import { systemErrorCode } from './errors.ts'
 import type { RefusedConnectionLog } from './refusal-log.ts'
 
-/**
- * Limits the concurrent handshakes of a TLS server, and logs why handshakes fail. Returns a function that aborts the
- * pending ones.
- */
+/** Limits a TLS server's concurrent handshakes, and logs why any fail. Returns a function that aborts pending ones. */
 export function limitHandshakes(
   server: Server,
   capacity: ConnectionLimiter,
   refusals: RefusedConnectionLog,
 ): () => void {
-  /**
-   * Pending handshakes by client address and port: `connection` and `secureConnection` get different socket objects.
-   */
+  /** Pending handshakes by client address and port: `connection` and `secureConnection` get distinct socket objects. */
   const pending = new Map<string, { readonly socket: Socket; readonly leave: () => void }>()
 
   server.on('connection', (socket: Socket) => {
@@ -58,10 +53,7 @@ export const formatRemoteAddress = ({ remoteAddress, remotePort }: Socket): stri
 
 type Reason = { readonly reason: string | undefined; readonly hint: string }
 
-/**
- * Explains a handshake error to the operator. There is no reason to log if the client just disconnected, as port probes
- * do.
- */
+/** Explains a handshake error to the operator. Gives no reason if the client just disconnected, as port probes do. */
 function reasonOf(code: string): Reason {
   const reason = code === 'ECONNRESET' ? undefined : `no TLS: ${code}`
   return reasons[code] ?? { reason, hint: 'check what the client speaks' }

@@ -1,9 +1,7 @@
 import { type Key, KvError } from '@cluster/kv'
 import { ClusterError } from '@cluster/prelude'
 
-/**
- * Errors in a client's configuration, and errors of `createV2Api`'s requests. The `Kv` port throws `KvError` instead.
- */
+/** Errors in a client's configuration and of `createV2Api`'s requests. The `Kv` port throws `KvError` instead. */
 export type KvClientErrorCode =
   /** An endpoint that is not `http://HOST:PORT` or `https://HOST:PORT`, or none at all. */
   | 'kv-client/invalid-endpoint'
@@ -27,9 +25,7 @@ export class KvClientError extends ClusterError<KvClientErrorCode> {
 export const abortedError = (cause?: unknown): KvError =>
   new KvError('kv/aborted', 'the caller gave up the request', { cause })
 
-/**
- * The error for a put below a key that holds a value and so is not a directory, such as `/a/b` when `/a` has a value.
- */
+/** The error for a put below a key that is a value and not a directory, such as `/a/b` when `/a` has a value. */
 export const ancestorIsValueError = (key: Key, ancestor: Key): KvError =>
   new KvError('kv/invalid-key', `key ${key} leads through the value ${ancestor}`, {
     hint: 'choose another key, or remove that value',

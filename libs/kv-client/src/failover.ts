@@ -51,10 +51,7 @@ export async function failOver<Value, Failure>(
 
 const codesByImportance: readonly KvErrorCode[] = ['kv/unavailable', 'kv/timeout', 'kv/invalid-answer', 'kv/refused']
 
-/**
- * Picks the most informative error: a rejection, else an invalid response, else a timeout, else an unreachable
- * endpoint.
- */
+/** Prefers a rejection, then an invalid response, then a timeout, then an unreachable endpoint. */
 export const mostInformativeError = (failures: readonly KvError[]): KvError =>
   failures.reduce((best, next) =>
     codesByImportance.indexOf(next.code) > codesByImportance.indexOf(best.code) ? next : best,

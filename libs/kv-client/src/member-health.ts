@@ -1,6 +1,4 @@
-/**
- * Logs a warning when one of several members is down. Failover would otherwise hide it until the cluster loses quorum.
- */
+/** Warns when one of several members is down. Failover would otherwise hide it until the cluster loses quorum. */
 
 import { describeError } from '@cluster/prelude'
 import type { EtcdClientState } from './connect-options.ts'
@@ -16,10 +14,7 @@ const checkIntervalMs = 30_000
 /** Delay before a failed check is repeated, so that a member that is only busy is not reported. */
 const confirmMs = 5000
 
-/**
- * Checks all members periodically until the signal aborts. It does not report an outage of all members; failing
- * requests do.
- */
+/** Checks all members periodically until the signal aborts. It does not report a total outage; failing requests do. */
 export async function monitorMemberHealth(options: ReportMembersOptions, signal: AbortSignal): Promise<void> {
   const { endpoints, ask, clock, random, log } = options
   if (endpoints.length < 2) return

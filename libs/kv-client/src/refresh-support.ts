@@ -4,10 +4,7 @@
  */
 import { fetchText, type V2Connection } from './exchange.ts'
 
-/**
- * Returns a cached check for refresh support. If the version is unknown, the answer is false and the caller does a
- * normal put.
- */
+/** Returns a cached check for refresh support. An unknown version gives false, and the caller does a normal put. */
 export function createTtlRefreshSupportCheck(connection: V2Connection) {
   let answer: boolean | undefined
   return async (signal: AbortSignal | undefined): Promise<boolean> => {

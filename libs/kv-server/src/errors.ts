@@ -56,10 +56,7 @@ const sharedWithReplica = [
   'not-committed',
 ] as const
 
-/**
- * Converts a `replica/…` error to its `kv-server/…` code, with kvctl and kvd commands in the hint. Others pass
- * unchanged.
- */
+/** Maps a `replica/…` error to its `kv-server/…` code, with kvctl and kvd commands in the hint. Others pass through. */
 export function fromReplicaError(
   error: Error,
   {

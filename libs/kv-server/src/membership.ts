@@ -67,10 +67,7 @@ function compareIds(left: string, right: string): number {
   return padded < other ? -1 : padded > other ? 1 : 0
 }
 
-/**
- * Creates a member's record, and advances the store index by one. A new cluster begins with one such command per
- * member.
- */
+/** Creates a member's record and advances the store index by one. A new cluster begins with one of these per member. */
 export const addMemberCommand = (id: string, peerUrls: readonly ByteString[]): StoreCommand =>
   createKeyCommand(`${membersPath}/${id}/raftAttributes`, renderPeerUrls(peerUrls))
 
@@ -157,8 +154,6 @@ function readAttributes(json: ByteString): Partial<Member> {
 export const renderMember = ({ id, name, peerUrls, clientUrls }: Member): ByteString =>
   `{"id":"${id}","name":"${escapeGoJson(name)}","peerURLs":${renderTexts(peerUrls)},"clientURLs":${renderTexts(clientUrls)}}`
 
-/**
- * Renders the member list for the peer port. As in etcd, IDs are JSON numbers there, too large for a JavaScript number.
- */
+/** Renders the member list for the peer port. As in etcd, IDs are JSON numbers too large for a JavaScript number. */
 export const renderMembersForPeers = (members: readonly Member[]): string =>
   `[${members.map((member) => renderMember(member).replace(/^{"id":"[^"]*"/, `{"id":${BigInt(`0x${member.id}`)}`)).join()}]\n`

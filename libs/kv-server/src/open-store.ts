@@ -44,10 +44,7 @@ export interface EmbeddedStore extends Kv, AsyncDisposable {
   readonly resetClock: () => Promise<number>
   /** Writes a snapshot now, and waits until it is durable. */
   readonly snapshot: () => Promise<void>
-  /**
-   * Closes the store, after waiting up to `graceMs` (default 1 s) for pending requests. An open store keeps its process
-   * alive.
-   */
+  /** Waits up to `graceMs` (default 1 s) for pending requests, then closes. An open store keeps its process alive. */
   readonly close: (graceMs?: number) => Promise<void>
 }
 

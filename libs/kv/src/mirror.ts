@@ -1,7 +1,4 @@
-/**
- * An in-memory copy of a prefix, built from a snapshot and later events. Pure: it reports when the caller must read
- * again.
- */
+/** An in-memory copy of a prefix, from a snapshot and later events. Pure: it reports when the caller must reread. */
 import { isKeyUnderPrefix } from './key.ts'
 import type { Key, KvEntry, KvEvent, KvSnapshot, Revision } from './kv.ts'
 
@@ -15,10 +12,7 @@ export type MirrorChange =
       /** The keys that expired and were not recreated in the same batch. */
       readonly expiredKeys: ReadonlySet<Key>
     }
-  /**
-   * The watch events contradict the cached entries, so some were missed. The batch was not applied; list the prefix
-   * again.
-   */
+  /** The watch events contradict the cache, so some were missed. The batch was not applied; list the prefix again. */
   | { readonly kind: 'must-read'; readonly reason: string }
 
 export type Mirror = {

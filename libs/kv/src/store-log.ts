@@ -10,9 +10,7 @@ export type StoreOutageLog = {
   readonly failed: (error: unknown, fields?: LogFields) => boolean
   /** Reports the start of an outage, from an `unavailable` update of `follow`. */
   readonly outageStarted: (error: KvError) => void
-  /**
-   * Logs that the store is reachable again, once the watch has re-listed its keys. Does nothing if there was no outage.
-   */
+  /** Logs that the store is reachable again, once the watch has re-listed its keys. Does nothing without an outage. */
   readonly outageEnded: () => void
 }
 
@@ -57,9 +55,7 @@ export function createStoreOutageLog(log: Logger, clock: Clock, meanwhile: strin
   }
 }
 
-/**
- * The deduplication key: errors with the same remedy share one. `undefined` if the request is at fault, not the store.
- */
+/** The deduplication key, shared by errors with the same remedy. Undefined if the request, not the store, is wrong. */
 function kindOf({ code, hint }: KvError): string | undefined {
   if (code === 'kv/unavailable' || code === 'kv/timeout') return 'away'
   if (code === 'kv/refused') return hint ?? code

@@ -10,9 +10,7 @@ import type { Link } from './state/network-state.ts'
 /** Runs commands through one `ip -batch` and one `bridge -batch` process. Only one `apply` may run at a time. */
 export class IpBatchRunner implements AsyncDisposable {
   readonly #programs: Readonly<Record<'ip' | 'bridge', IpBatchProcess>>
-  /**
-   * The device names used since `ip -batch` and `bridge -batch` started. Both cache the interface index of each name.
-   */
+  /** The device names used since `ip -batch` and `bridge -batch` started. Both cache each name's interface index. */
   readonly #named = new Set<string>()
   /** Maps device names that contain `#`, which starts a comment in a batch, to `if` plus the interface index. */
   #numbered: ReadonlyMap<string, string> = new Map()
@@ -36,9 +34,7 @@ export class IpBatchRunner implements AsyncDisposable {
     await Promise.all([this.#programs.ip[Symbol.asyncDispose](), this.#programs.bridge[Symbol.asyncDispose]()])
   }
 
-  /**
-   * Records the current links. `#` starts a comment in a batch, so a device such as `a#b` must be named by its index.
-   */
+  /** Records the current links. `#` starts a comment in a batch, so a device like `a#b` must be named by its index. */
   know(links: readonly Link[]): void {
     this.#numbered = new Map(
       links.flatMap(({ name, index }) => (name.includes('#') && index !== undefined ? [[name, `if${index}`]] : [])),
@@ -63,10 +59,7 @@ export class IpBatchRunner implements AsyncDisposable {
     this.#programs.bridge.stop()
   }
 
-  /**
-   * Runs the commands in order.
-   * @returns the commands that failed; a command whose device could not be created is skipped
-   */
+  /** Runs the commands in order and returns those that failed. Skips a command whose device could not be created. */
   async apply(commands: readonly NetworkCommand[]): Promise<readonly CommandFailure[]> {
     const failures: CommandFailure[] = []
     const lost = new Set<string>()
@@ -153,9 +146,7 @@ function sharesFate(command: NetworkCommand, { reason, command: failed }: Comman
   )
 }
 
-/**
- * Counts the commands that ran before `ip` died. Each is followed by an invalid marker line, whose error proves it ran.
- */
+/** Counts the commands that ran before `ip` died. An invalid marker line follows each; its error proves that it ran. */
 function countMarks(errors: ReadonlyMap<number, string>, limit: number): number {
   let count = 0
   while (count < limit && errors.has(2 * count + 1)) count += 1

@@ -30,10 +30,7 @@ export class NetworkStateCache {
     this.#model.apply(command)
   }
 
-  /**
-   * Whether an event is relevant: it concerns an owned device, the underlay link, or an address or route inside the
-   * networks.
-   */
+  /** Whether an event concerns an owned device, the underlay link, or an address or route inside the networks. */
   concerns(event: MonitorEvent): boolean {
     const isOnOurs = event.device !== undefined && this.#ours.has(event.device)
     if (event.kind === 'neighbour' || event.kind === 'forwarding') return isOnOurs

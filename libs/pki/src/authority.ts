@@ -222,9 +222,7 @@ async function sign(body: Body, issuerKey: KeyObject): Promise<Certificate> {
   return decodeCertificate(await generateCertificate(template, newSerial(), issuerKey))
 }
 
-/**
- * A serial number of 126 random bits. It is unpredictable, and does not repeat after a CA is restored from a backup.
- */
+/** A serial number of 126 random bits. It is unpredictable, and does not repeat after a CA is restored from backup. */
 function newSerial(): string {
   const bytes = randomBytes(16)
   bytes[0] = ((bytes[0] ?? 0) & 0x3f) | 0x40

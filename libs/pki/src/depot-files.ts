@@ -1,15 +1,11 @@
-/**
- * The directory of a CA's files (etcd-ca's "depot"). Writes are atomic, and a file with unsafe permissions is not read.
- */
+/** The directory of a CA's files (etcd-ca's "depot"). Writes are atomic; files with unsafe permissions are not read. */
 
 import { mkdir, open, readdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { type AtomicWriteOptions, writeFileAtomic } from '@cluster/fs'
 import { PkiError } from './errors.ts'
 
-/**
- * The file modes of etcd-ca, which existing scripts rely on. `secret` is for the CA's key, and `key` for a host's key.
- */
+/** The file modes of etcd-ca, which existing scripts rely on. `secret` is for the CA's key, `key` for a host's key. */
 const modes = { secret: 0o400, key: 0o440, public: 0o444 } as const
 
 /** The kind of a CA file, which selects its permission bits. */

@@ -21,10 +21,7 @@ export type AttributeType = keyof typeof identifiers
 
 export const isAttributeType = (kind: string): kind is AttributeType => Object.hasOwn(identifiers, kind)
 
-/**
- * The attributes in order, e.g. `[['O', 'example'], ['CN', 'core-01']]`. An unknown attribute type is given as its
- * dotted OID.
- */
+/** The attributes in order, e.g. `[['O', 'example'], ['CN', 'core-01']]`. An unknown type appears as its dotted OID. */
 export type DistinguishedName = readonly (readonly [kind: string, value: string])[]
 
 /** The maximum length of an attribute value (RFC 5280, appendix A.1). */

@@ -79,9 +79,7 @@ export function encryptKey(key: KeyObject, passphrase: string | Buffer): asn1.As
   return asn1.sequence(scheme, asn1.octetString(encrypted))
 }
 
-/**
- * Encrypts with PBES2 (RFC 8018): PBKDF2 and AES-256-CBC. `scheme` is the AlgorithmIdentifier with the salt and the IV.
- */
+/** Encrypts with PBES2 (RFC 8018): PBKDF2 and AES-256-CBC. `scheme` is the AlgorithmIdentifier with salt and IV. */
 export function encryptPbes2(passphrase: string | Buffer, plain: Buffer) {
   const [salt, iv] = [randomBytes(16), randomBytes(16)]
   const cipher = createCipheriv('aes-256-cbc', pbkdf2Sync(passphrase, salt, iterations, 32, 'sha256'), iv)

@@ -21,10 +21,7 @@ export class ClusterError<Code extends string = string> extends Error {
   }
 }
 
-/**
- * Whether `error` is a `ClusterError`, of the given code if one is given. Works even if this package is installed
- * twice.
- */
+/** Whether `error` is a `ClusterError`, with `code` if one is given. Works even if this package is installed twice. */
 export function isClusterError<Code extends string>(error: unknown, code?: Code): error is ClusterError<Code> {
   if (!(error instanceof Error) || !('code' in error) || !('hint' in error)) return false
   if (typeof error.code !== 'string' || !error.code.includes('/')) return false

@@ -1,8 +1,6 @@
 import type { Clock } from './ports.ts'
 
-/**
- * Wakes a loop. Several notifications coalesce into one, and a notification with no waiter is kept for the next `wait`.
- */
+/** Wakes a loop. Several notifications coalesce into one, and one that has no waiter is kept for the next `wait`. */
 export type Trigger = {
   readonly notify: () => void
   /** Resolves at the next notification, after `ms`, or when the signal aborts. Supports one waiter at a time. */

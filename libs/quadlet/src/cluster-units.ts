@@ -83,9 +83,7 @@ function inDependencyOrder(all: readonly QuadletService[], only: string | undefi
   return [...ordered]
 }
 
-/**
- * The paths that a service references, relative to the directory `place` on the machine. Spaces are escaped as `\x20`.
- */
+/** The paths that a service references, relative to the machine's directory `place`. Spaces are escaped as `\x20`. */
 const localPathsOf = ({ text }: { readonly text: string }, place: string): readonly string[] =>
   text
     .split(place)

@@ -21,9 +21,7 @@ export type Configuration = {
 }
 
 export type MemberChange = {
-  /**
-   * `update` does not change the configuration; it only delivers `context`, such as a new address, to the application.
-   */
+  /** `update` keeps the configuration; it only delivers `context`, such as a new address, to the application. */
   readonly kind: 'add-voter' | 'add-learner' | 'remove' | 'update'
   readonly member: MemberId
 }

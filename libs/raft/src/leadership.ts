@@ -219,10 +219,7 @@ export class LeaderState {
     this.#log.append({ index: this.#log.lastIndex + 1, term: this.#term, kind, data })
   }
 
-  /**
-   * Subtracts committed entries from the uncommitted size. Clamped at 0, because entries of earlier leaders were never
-   * added.
-   */
+  /** Subtracts committed entries from the uncommitted size. Stops at 0: earlier leaders' entries were never added. */
   reduceUncommittedSize(committed: readonly Entry[]): void {
     let bytes = this.#uncommittedBytes
     for (const { data } of committed) bytes -= data.length
@@ -248,9 +245,7 @@ export class LeaderState {
     this.#orderTransfer(peer)
   }
 
-  /**
-   * After a membership change: aborts a transfer to a removed member, and checks whether the new quorum commits more.
-   */
+  /** After a membership change: aborts a transfer to a removed member, and checks if the new quorum commits more. */
   noteChange(): void {
     if (this.#transferee !== undefined && !this.#members.isVoter(this.#transferee)) this.#transferee = undefined
     this.#commit()

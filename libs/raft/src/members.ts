@@ -123,9 +123,7 @@ export class ProgressTracker {
     return jointVote(majorityVote(this.#voters.map(voteOf)), majorityVote(this.#outgoing.map(voteOf)))
   }
 
-  /**
-   * Whether a majority was active since the last call; resets the activity flags. This member always counts as active.
-   */
+  /** Whether a majority was active since the last call; resets the activity flags. This member counts as active. */
   takeQuorumActive(): boolean {
     const isHeard = (progress: Progress): boolean => progress.isActive || progress.member === this.#self
     const activity = jointVote(majorityVote(this.#voters.map(isHeard)), majorityVote(this.#outgoing.map(isHeard)))

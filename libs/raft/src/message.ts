@@ -46,17 +46,11 @@ export type AppendRejected = InTerm & {
   readonly hintTerm: number
 }
 
-/**
- * `round` numbers the leader's heartbeats. A reply proves that the follower still accepted this leader after the round
- * began.
- */
+/** `round` numbers the heartbeats. A reply proves that the follower still accepted the leader after the round began. */
 export type Heartbeat = InTerm & { readonly type: 'heartbeat'; readonly commit: number; readonly round: number }
 export type HeartbeatReply = InTerm & { readonly type: 'heartbeat-reply'; readonly round: number }
 
-/**
- * The InstallSnapshot RPC (dissertation §5.1). A transport that streams the data delivers this message once all has
- * arrived.
- */
+/** The InstallSnapshot RPC (dissertation §5.1). A streaming transport delivers it once all the data has arrived. */
 export type InstallSnapshot = InTerm & { readonly type: 'install-snapshot'; readonly snapshot: Snapshot }
 
 /** Tells the target of a leadership transfer to start an election at once. Dissertation §3.10 */

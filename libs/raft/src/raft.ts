@@ -41,10 +41,7 @@ export type RaftOptions = PartialRaftSettings & {
   readonly id: MemberId
   /** Randomizes the election timeout: `{ next: Math.random }`, or a seeded source for reproducible runs. */
   readonly random: Random
-  /**
-   * The latest stored snapshot. Founding members use `firstSnapshot`; a joining member has none and waits for the
-   * leader.
-   */
+  /** The latest stored snapshot. Founders use `firstSnapshot`; a joining member has none and waits for the leader. */
   readonly snapshot?: Snapshot | undefined
   readonly hardState?: HardState | undefined
   /** The stored log. It may begin before the snapshot's index: slow followers get entries from there. */
@@ -141,10 +138,7 @@ export class Raft {
     if (isDue) this.campaign()
   }
 
-  /**
-   * A sole voter waits for its own vote to become durable instead of campaigning again, which would only queue more
-   * writes.
-   */
+  /** A sole voter waits for its own vote to become durable, because campaigning again would only queue more writes. */
   get #awaitsOwnVote(): boolean {
     return this.#role.kind === 'candidate' && this.#members.get(this.id)?.vote === undefined
   }
@@ -221,9 +215,7 @@ export class Raft {
     return read
   }
 
-  /**
-   * Transfers leadership to another voter, if it responds in time. Proposals are refused meanwhile. Dissertation §3.10
-   */
+  /** Transfers leadership to a voter, if it responds in time. Proposals are refused meanwhile. Dissertation §3.10 */
   transferLeadership(target: MemberId): void {
     const { leader } = this.#role
     if (this.#leadership !== undefined) this.#leadership.transferTo(target)
@@ -237,9 +229,7 @@ export class Raft {
     if (this.#role.kind === 'follower') this.#become('follower', undefined)
   }
 
-  /**
-   * Starts an election now, as if the election timeout had passed. Does nothing if this member may not become leader.
-   */
+  /** Starts an election now, as if the election timeout had passed. Does nothing if this member may not be leader. */
   campaign(): void {
     if (!this.#canLead) return
     if (this.#settings.preVote && !this.#members.isSoleVoter) this.#askForPreVotes()
@@ -251,19 +241,14 @@ export class Raft {
     this.#leadership?.unreachable(member)
   }
 
-  /**
-   * Reports that a snapshot transfer to `member` has ended, successfully or not. The next heartbeat finds out what the
-   * member has.
-   */
+  /** Reports that a snapshot transfer has succeeded or failed. The next heartbeat finds out what the member has. */
   snapshotEnded(member: MemberId): void {
     this.#leadership?.snapshotEnded(member)
   }
 
   // Handling of messages from other terms
 
-  /**
-   * Handles a message from another term and returns whether to process it. A higher term usually makes us its follower.
-   */
+  /** Handles a message from another term; returns whether to process it. A higher term usually makes us a follower. */
   #takesOtherTerm(message: MessageWithTerm): boolean {
     const { type, term, from } = message
     if (term < this.#term) {

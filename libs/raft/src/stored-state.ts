@@ -1,7 +1,4 @@
-/**
- * Validates the stored snapshot, hard state and entries, and builds the in-memory log from them (docs/rules/raft.md
- * §8.7).
- */
+/** Validates the stored snapshot, hard state and entries, and builds the in-memory log (docs/rules/raft.md §8.7). */
 import type { Entry, HardState } from './entry.ts'
 import { RaftError } from './errors.ts'
 import { RaftLog } from './raft-log.ts'
@@ -31,10 +28,7 @@ export function restoreLog(
   return new RaftLog(snapshot, base, kept, { committed, applied })
 }
 
-/**
- * Keeps the entries before the snapshot's index if the log matches the snapshot; otherwise the snapshot replaced the
- * log.
- */
+/** Keeps the entries before the snapshot's index if the log matches it; otherwise the snapshot replaced the log. */
 function entriesToKeep(
   { index, term }: Snapshot,
   entries: readonly Entry[],

@@ -1,16 +1,11 @@
-/**
- * Validates a member's settings, and derives the cluster ID, the bootstrap log entry and the peer listener from them.
- */
+/** Validates a member's settings, and derives from them the cluster ID, bootstrap log entry and peer listener. */
 import { createHash } from 'node:crypto'
 import { isLocalOnly, type ListenAddress, type PeerTls } from '@cluster/http'
 import { ReplicaError } from './errors.ts'
 import { encodeInitialMembers } from './founding.ts'
 
 export type ClusterSettings = {
-  /**
-   * This member's ID: up to 64 letters, digits, dots, dashes and underscores. The ID of a removed member cannot be
-   * reused.
-   */
+  /** This member's ID: up to 64 letters, digits, dots, dashes and underscores. It cannot be reused after removal. */
   readonly id: string
   /**
    * The URL of each member by its ID, including this one. All founding members need the same list. After the first

@@ -21,15 +21,10 @@ const entryKindNames = ['command', 'empty', 'configuration'] as const
 export const decodeEntryKind = (kind: number): Entry['kind'] | undefined =>
   entryKindNames.find((name) => entryKind[name] === kind)
 
-/**
- * The header before a command: proposer's process ID (4 bytes), sequence number (4), time (8, float). All little
- * endian.
- */
+/** The little-endian header before a command: proposer's process ID (4 bytes), sequence number (4), time (8, float). */
 export const entryHeaderBytes = 16
 
-/**
- * Writes the header of a command entry. `origin` (the proposer's process ID) and `number` are unsigned 32-bit numbers.
- */
+/** Writes a command entry's header. `origin` (the proposer's process ID) and `number` are unsigned 32-bit numbers. */
 export function writeEntryHeader(view: DataView, offset: number, origin: number, number: number, timeMs: number): void {
   view.setUint32(offset, origin, true)
   view.setUint32(offset + 4, number, true)

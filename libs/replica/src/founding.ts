@@ -8,9 +8,7 @@ export type InitialMember = { readonly id: MemberId; readonly peerUrls: readonly
 
 const utf8 = { encode: new TextEncoder(), decode: new TextDecoder() }
 
-/**
- * Encodes the initial members for the bootstrap entry. It is empty for a single member, which registers itself later.
- */
+/** Encodes the initial members for the bootstrap entry. It is empty for a sole member, which registers itself later. */
 export const encodeInitialMembers = (founders: readonly InitialMember[]): Uint8Array =>
   founders.length < 2 ? new Uint8Array(0) : utf8.encode.encode(JSON.stringify({ members: founders }))
 

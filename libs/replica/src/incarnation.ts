@@ -17,9 +17,7 @@ export const formatClusterIncarnation = (origin: number, timeMs: number): string
 /** The cluster's original unique ID, without the suffix that `--force-new-cluster` adds. */
 export const originalIncarnationId = (incarnation: string): string => incarnation.replace(/\+.*/, '')
 
-/**
- * The cluster's unique ID after `--force-new-cluster`: the original ID, a plus, and this process's random ID in hex.
- */
+/** The cluster's unique ID after `--force-new-cluster`: the original ID, `+`, and this process's random ID in hex. */
 export const forkIncarnation = (incarnation: string | undefined, origin: number): string =>
   `${originalIncarnationId(incarnation ?? formatClusterIncarnation(0, 0))}+${origin.toString(16)}`
 

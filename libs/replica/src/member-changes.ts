@@ -17,10 +17,7 @@ export type MembershipChange =
   | { readonly kind: 'update'; readonly id: MemberId; readonly peerUrls: readonly string[] }
   | { readonly kind: 'remove'; readonly id: MemberId }
 
-/**
- * The log entry of `--force-new-cluster`. It is appended before Raft starts, and commits itself and all earlier
- * entries.
- */
+/** The log entry of `--force-new-cluster`, appended before Raft starts. It commits itself and all earlier entries. */
 export type ForceNewClusterChange = {
   readonly kind: 'force'
   /** The only member from now on. */

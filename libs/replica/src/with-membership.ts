@@ -7,9 +7,7 @@ import type { InitialMember } from './founding.ts'
 import type { MembershipStore } from './member-changes.ts'
 import type { StateMachine, ZeroCopyCommandCodec } from './state-machine.ts'
 
-/**
- * Encodes commands as bytes. Every member applies the result of `decode`, including the one that proposed the command.
- */
+/** Encodes commands as bytes. Every member, including the command's proposer, applies the result of `decode`. */
 export type Codec<Command> = {
   readonly encode: (command: Command) => Uint8Array
   readonly decode: (bytes: Uint8Array) => Command
@@ -32,9 +30,7 @@ export const commandEnvelopeKind = {
 
 export type CommandEnvelope = { readonly kind: number; readonly content: Uint8Array }
 
-/**
- * The result of applying a wrapped command. Undefined if it updated the member list instead of the application's state.
- */
+/** The result of applying a wrapped command. Undefined if it updated the member list, not the application's state. */
 export type CommandEnvelopeResult<Outcome> = { readonly outcome: Outcome } | undefined
 
 export type StateMachineWithMembers<Outcome> = ReturnType<typeof wrapWithMemberList<unknown, Outcome>>

@@ -154,9 +154,7 @@ const unknownNamedMax = 5
 
 const settingNames = Object.keys({ ...readers, ...ipv6Readers, ...nftablesReaders })
 
-/**
- * A warning for each field that no flannel release knows. The original ignores such fields, so they cannot be errors.
- */
+/** A warning for each field that no flannel release knows. The original ignores them, so they cannot be errors. */
 export function unknownFieldWarnings(text: string): readonly string[] {
   if (text.length > configLengthMax || !isJsonObject(parseJson(text))) return []
   const unknown = jsonMembers(text).filter(({ name }) => matchFieldName(settingNames, name) === undefined)

@@ -167,9 +167,7 @@ export const findOlderOverlappingLease = <Listed extends ListedLease>(
     (other) => (other.createdRevision ?? 0) <= createdRevision && subnetsOverlap(subnet, other.subnet),
   )
 
-/**
- * Whether the network configuration allows this subnet: its address families, prefix length, SubnetMin and SubnetMax.
- */
+/** Whether the network configuration (address families, prefix length, SubnetMin, SubnetMax) allows this subnet. */
 export function subnetFitsNetworkConfig({ v4, v6 }: Subnet, { enableIpv4, ipv6, ...config }: NetworkConfig): boolean {
   if ((v4 !== undefined) !== enableIpv4 || (v6 === undefined) !== (ipv6 === undefined)) return false
   const fits4 =

@@ -1,6 +1,4 @@
-/**
- * The base environment that systemd gives every process: PATH, and for non-root users HOME, LOGNAME, USER and SHELL.
- */
+/** The environment that systemd gives every process: PATH, and for non-root users HOME, LOGNAME, USER and SHELL. */
 import { userInfo } from 'node:os'
 import { type Environment, mergeEnvironments, parseEnvAssignments } from '@cluster/unit-file'
 import { defaultExecSearchPath } from './service/spawn-command.ts'

@@ -1,6 +1,4 @@
-/**
- * Checks at load time that a unit can run without systemd. An unsupported option is refused with its line and a remedy.
- */
+/** Checks on load that a unit can run without systemd. An unsupported option is refused with its line and a remedy. */
 import { evaluateUnit, readOptions, type SpecifierContext } from '@cluster/unit-file'
 import { type LoadableUnit, SystemdError, unitTypeOf } from '@cluster/unit-manager'
 import { createUserGroupValidator } from './service/accounts.ts'

@@ -1,6 +1,4 @@
-/**
- * Lets callers wait until a predicate is true. It is evaluated again at each call of `wake`, like a condition variable.
- */
+/** Lets callers wait until a predicate is true. Each call of `wake` evaluates it again, like a condition variable. */
 import { timerMsMax } from '@cluster/prelude/system'
 
 export type PredicateWaiter = {

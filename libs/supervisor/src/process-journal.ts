@@ -11,9 +11,7 @@ import { type JournalEntry, requireManageableName, SystemdError } from '@cluster
 import * as v from 'valibot'
 import { tryParseJson } from './best-effort.ts'
 
-/**
- * The size at which a unit's log file is rotated. A unit keeps at least this much of its log and at most twice as much.
- */
+/** The size at which a unit's log file is rotated. A unit keeps at least this much log and at most twice as much. */
 export const journalBytesMax = 1024 * 1024
 
 /** Longest message of one entry, as journald's LineMax=; longer lines become several. */
@@ -154,9 +152,7 @@ function createReader(folder: string) {
   const previous = join(folder, 'previous')
   let at: { readonly inode: bigint; readonly offset: number } | undefined
 
-  /**
-   * Reads the complete lines of a file from the offset that `offsetIn` returns; undefined if the file does not exist.
-   */
+  /** Reads a file's complete lines from the offset that `offsetIn` returns; undefined if the file does not exist. */
   async function readFrom(path: string, offsetIn: (inode: bigint) => number): Promise<Reading | undefined> {
     const handle = await open(path).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== 'ENOENT') throw error

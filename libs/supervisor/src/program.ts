@@ -1,6 +1,4 @@
-/**
- * The supervisor as a file to run: `node program.js DIRECTORY`. It keeps running when the program that started it ends.
- */
+/** The supervisor as a file to run: `node program.js DIRECTORY`. It outlives the program that started it. */
 import { describeError } from '@cluster/prelude'
 import { runProcessSupervisor } from './run-supervisor.ts'
 

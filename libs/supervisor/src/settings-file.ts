@@ -1,6 +1,4 @@
-/**
- * Persists the settings that a client (unit manager) last sent, so that a new supervisor has them before one connects.
- */
+/** Saves the settings that a client (unit manager) last sent, so that a new supervisor has them before one connects. */
 
 import { join } from 'node:path'
 import { writeFileAtomicSync } from '@cluster/fs'

@@ -43,9 +43,7 @@ export type Supervisor = {
   readonly load: (name: string, unit: LoadableUnit) => Promise<readonly string[]>
   readonly unload: (name: string, timeoutMs: number) => Promise<void>
   readonly reload: () => Promise<void>
-  /**
-   * Queues a systemd-style job, such as start or stop, for a unit. Its outcome appears in the unit's state from `list`.
-   */
+  /** Queues a systemd-style job, such as start or stop. Its outcome appears in the unit's state from `list`. */
   readonly ask: (name: string, kind: JobKind) => void
   /** Sets when the unit must be stopped and killed so that it never runs on two machines. Times are ms since boot. */
   readonly setFencingDeadline: (name: string, deadline: FencingDeadline) => void

@@ -1,7 +1,4 @@
-/**
- * Which options of a unit file work without systemd? All others are refused by name, so that no unit silently runs with
- * less than it asks for.
- */
+/** The unit options that work without systemd. All others are refused by name, so that none is silently ignored. */
 import { knownOption, parseBoolean, parseTimeSpan, readSections } from '@cluster/unit-file'
 import { unitTypeOf } from '@cluster/unit-manager'
 

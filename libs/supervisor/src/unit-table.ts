@@ -140,9 +140,7 @@ export function createUnitTable(options: UnitTableOptions): UnitTable {
     return units.get(name)?.run.states().activeState ?? 'inactive'
   }
 
-  /**
-   * Handles a state change: triggers `OnFailure=`, `OnSuccess=` and timers, notifies the managers, and completes jobs.
-   */
+  /** Handles a state change: triggers `OnFailure=`, `OnSuccess=` and timers, notifies managers, and completes jobs. */
   function changed(unit: SupervisedUnit, change: ActiveStateChange, isWholeRun = false): void {
     const { name } = unit
     const { was, is, hasFailed } = change

@@ -4,9 +4,7 @@ import type { UnitRuntimeState } from '@cluster/unit-manager'
 import * as v from 'valibot'
 import { tryParseJson } from './best-effort.ts'
 
-/**
- * The socket protocol's version, which the supervisor and its client must share. Increment it whenever messages change.
- */
+/** The socket protocol's version, which the supervisor and its client must share. Increment it when messages change. */
 export const protocolVersion = 5
 
 /** The length limit of a message, far above that of any real unit file. */

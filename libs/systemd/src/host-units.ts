@@ -71,9 +71,7 @@ const readUnitFile = async (path: string): Promise<HostUnitFile> => ({
   isPrivate: ((await stat(path)).mode & 0o004) === 0,
 })
 
-/**
- * Copies a file or symlink through a temporary name, because `cp` refuses to overwrite a symlink with the same target.
- */
+/** Copies a file or symlink via a temporary name, because `cp` refuses to overwrite a symlink with the same target. */
 async function copy(from: string, to: string): Promise<void> {
   await cp(from, `${to}.new`, { recursive: true, verbatimSymlinks: true })
   await rename(`${to}.new`, to)

@@ -1,7 +1,4 @@
-/**
- * Pulls a unit's container images when it is loaded, so that a later start is fast. Images that are present are not
- * updated.
- */
+/** Pulls a unit's container images when it is loaded, so that it starts fast later. Existing images are not updated. */
 
 import type { Logger } from '@cluster/prelude'
 import { findContainerRunCommands, readOptionsOrEmpty } from '@cluster/unit-file'

@@ -105,10 +105,7 @@ export function createUnitInstaller(options: UnitInstallerOptions) {
     await enable(name, path, before)
   }
 
-  /**
-   * Disables the unit and removes its file. If systemd refuses to disable it, the file is still removed before the
-   * error is thrown.
-   */
+  /** Disables the unit and removes its file. If systemd refuses to disable it, still removes the file, then throws. */
   async function forget(name: string): Promise<void> {
     isStale = true
     let refusal: unknown

@@ -14,14 +14,10 @@ import {
 } from '@cluster/unit-manager'
 import { dbusArrayItems } from './systemd-bus.ts'
 
-/**
- * D-Bus properties by name. The Unit interface and the type's interface share one record; their names do not collide.
- */
+/** D-Bus properties by name. The Unit interface and the type's interface share one record; no names collide. */
 export type Properties = Readonly<Record<string, unknown>>
 
-/**
- * The properties of `org.freedesktop.systemd1.Unit` that we read besides the states. Times are monotonic microseconds.
- */
+/** The `org.freedesktop.systemd1.Unit` properties that we read besides the states. Times are monotonic microseconds. */
 export const unitPropertyNames = [
   'InvocationID',
   'ConditionResult',

@@ -75,9 +75,7 @@ export function createUnitReader(options: UnitReaderOptions) {
     )
   }
 
-  /**
-   * Calls D-Bus `Ref`, so that systemd does not garbage-collect the unit. Returns false if systemd rejects the call.
-   */
+  /** Calls D-Bus `Ref`, so that systemd does not garbage-collect the unit. Returns false if systemd refuses. */
   async function hold(unit: WatchedUnit, bus: BusConnection): Promise<boolean> {
     try {
       await refUnit(bus, unit.name)
@@ -144,9 +142,7 @@ export function createUnitReader(options: UnitReaderOptions) {
     unit.takenBy = loadState === 'masked' ? undefined : await ownerOf(unit.name, propertyAsString(fragment) ?? '')
   }
 
-  /**
-   * Picks up a job that was queued before this process started, or completes one that ended while we were disconnected.
-   */
+  /** Picks up a job queued before this process started, or completes one that ended while we were disconnected. */
   async function findJob(unit: WatchedUnit, found: unknown): Promise<void> {
     const [id, path] = dbusArrayItems(found)
     const isThere = propertyAsNumber(id) > 0 && typeof path === 'string'

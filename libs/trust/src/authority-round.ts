@@ -32,9 +32,7 @@ const importIntervalMs = 60_000
  */
 const settleMs = 5000
 
-/**
- * Returns the function that runs one reconcile pass of the CA, given the updates in the store and this machine's CRLs.
- */
+/** Returns a function that runs one reconcile pass of the CA, given the store's updates and this machine's CRLs. */
 export function createCaReconciler(options: CaReconcilerOptions) {
   const { authority, kv, prefix, isPresent, lifetimeMs, clock, log, signal } = options
   const keys = trustStoreKeyPaths(prefix)

@@ -91,9 +91,7 @@ export type ClusterAuthority = {
   readonly beginRotation: () => Promise<void>
   /** Reloads the CAs, and returns the state of the rotation. Undefined if none is in progress. */
   readonly rotation: () => Promise<CaRotationStatus | undefined>
-  /**
-   * Returns the machines that the next CA rotation step would lock out, and saves the list for `rotation()` to report.
-   */
+  /** Returns the machines that the next CA rotation step would lock out, and saves the list for `rotation()`. */
   readonly recordPendingMachines: (
     reports: ReadonlyMap<string, MachineCertificateReport>,
     now: Date,
@@ -185,9 +183,7 @@ export async function loadClusterAuthority(storage: AuthorityStorage): Promise<C
   }
 }
 
-/**
- * Size limit of the PEM in which a machine reports its certificates: three times the usual size, to bound parsing work.
- */
+/** Size limit of the PEM in which a machine reports its certificates: three times the usual, to bound parsing work. */
 const reportLengthMax = 8192
 
 async function importReports(texts: ReadonlyMap<string, string>, ledger: CertificateLedger, signer: Certificate) {

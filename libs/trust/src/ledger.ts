@@ -14,9 +14,7 @@ export type MachineCertificate = {
 
 export type CertificateLedger = ReturnType<typeof createCertificateLedger>
 
-/**
- * Creates the record of issued certificates and revoked keys. @param authorities returns the current CAs, oldest first
- */
+/** Creates the record of issued certificates and revoked keys. `authorities` returns the current CAs, oldest first. */
 export function createCertificateLedger(storage: AuthorityStorage, authorities: () => readonly Certificate[]) {
   /** By file name. Certificates are immutable, so each file is parsed once. */
   const cache = new Map<string, Certificate>()

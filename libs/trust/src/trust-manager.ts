@@ -17,9 +17,7 @@ import {
 } from './machine-trust.ts'
 import type { MachineCredentialStorage } from './storage.ts'
 
-/**
- * Interval of the CA's reconcile loop, and of retries. Short enough to lock out a revoked machine within five seconds.
- */
+/** Interval of the CA's reconcile loop, and of retries. Short enough to lock out a revoked machine within 5 seconds. */
 const busyIntervalMs = 1000
 /** Loop interval on machines without the CA. It only drives the expiry warning: store updates wake them at once. */
 const idleIntervalMs = 60_000
@@ -141,10 +139,7 @@ export async function createTrustManager(options: TrustManagerOptions): Promise<
   }
 }
 
-/**
- * Writes certificate, CAs and CRLs in an order that keeps them consistent: listeners reload at any time, and power may
- * fail.
- */
+/** Writes certificate, CAs and CRLs in an order that keeps them consistent if listeners reload or power fails. */
 async function writeChanges(
   storage: MachineCredentialStorage,
   held: ParsedMachineCredentials,

@@ -1,6 +1,4 @@
-/**
- * Broadcasts the names of changed units. Names are coalesced per listener: a slow listener gets one set, not a backlog.
- */
+/** Broadcasts the names of changed units, coalesced per listener: a slow listener gets one set, not a backlog. */
 
 export type UnitChangeEmitter = {
   /** Notifies every listener that these units have changed. */

@@ -60,9 +60,7 @@ export function stripLocalUnitEdits(file: Uint8Array): Uint8Array {
   return Buffer.from(bytes.toString('latin1', 0, at).replace(addedLabel, ''), 'latin1')
 }
 
-/**
- * A shell script that clears the restart policy of a unit's containers and stops them. It fails while docker is down.
- */
+/** A shell script that stops a unit's containers after clearing their restart policy. It fails while docker is down. */
 export const containerStopScript = (client: string, label: string): string =>
   `ids=$(${client} ps -aq --filter label=fleet.unit=${label}) || exit; ${client} update --restart=no $ids; ${stopScript(client)}`
 

@@ -21,9 +21,7 @@ export function canPrePull({ image, options }: ContainerRunCommand): boolean {
 /** One hour, because an image may be several gigabytes. */
 const pullTimeoutSeconds = 3600
 
-/**
- * The `[Service]` lines that pull the image. Empty if the unit pulls it itself or `ExecStart=` is not a plain `run`.
- */
+/** The `[Service]` lines that pull the image. Empty if the unit does so itself or `ExecStart=` is not a plain `run`. */
 export function imagePullUnitLines(options: readonly UnitOption[]): readonly string[] {
   const values = (key: RegExp): readonly string[] =>
     options.flatMap(({ section, name, value }) => (section === 'Service' && key.test(name) ? [value] : []))

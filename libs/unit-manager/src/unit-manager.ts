@@ -75,9 +75,7 @@ export type UnitRuntimeState = {
     | undefined
 }
 
-/**
- * When an `AtMostOne=true` unit must stop so that it never runs on two machines, in monotonic ms. Users see "permit".
- */
+/** When an `AtMostOne=true` unit must stop to avoid running on two machines, in monotonic ms. Users see "permit". */
 export type FencingDeadline = {
   /** At this time the unit is stopped, and further starts are refused. */
   readonly stopAtMs: number

@@ -4,9 +4,7 @@ import { ClusterError } from '@cluster/prelude'
 export type WalErrorCode =
   /** The disk is nearly full. Nothing was written; retry when there is space. */
   | 'wal/no-space'
-  /**
-   * A write, fsync or rename failed, so it is unknown what is durable. The error is permanent; the process must exit.
-   */
+  /** A write, fsync or rename failed, so the durable state is unknown. This is permanent; the process must exit. */
   | 'wal/broken'
   /** Data that had been flushed is damaged or missing. Nothing was changed. */
   | 'wal/corrupt'

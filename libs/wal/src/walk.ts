@@ -25,10 +25,7 @@ import {
 
 /** What is wrong with a segment, and where. */
 export type SegmentProblem =
-  /**
-   * The last write, from `offset` to `endOffset`, is incomplete: torn, or damaged before a "synced" record confirmed
-   * it.
-   */
+  /** The last write (`offset` to `endOffset`) is incomplete: torn, or damaged before a "synced" record confirmed it. */
   | { readonly kind: 'torn'; readonly offset: number; readonly endOffset: number }
   | { readonly kind: 'corrupt' | 'newer-version' | 'not-a-log'; readonly offset: number; readonly what: string }
 

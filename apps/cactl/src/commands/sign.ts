@@ -4,9 +4,7 @@ import { PkiError, type Profile, type ProfileName, profiles, readCfsslProfile, r
 import { alreadyExistsError, dayMs, lifetimeFlags, lifetimeFromFlags, nameArgument } from '../arguments.ts'
 import { defineCactlCommand } from '../context.ts'
 
-/**
- * The default lifetime. It is longer than the profiles' own, because cactl does not renew certificates automatically.
- */
+/** The default lifetime. It is longer than the profiles' own, because cactl has no automatic certificate renewal. */
 const yearMs = 365 * dayMs
 
 const signFlags = {

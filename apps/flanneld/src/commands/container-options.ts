@@ -1,7 +1,4 @@
-/**
- * `flanneld docker-opts`, `podman-opts`, `nspawn-opts`: print the settings that connect a container engine to the
- * overlay.
- */
+/** `flanneld docker-opts`, `podman-opts`, `nspawn-opts`: print a container engine's settings for using the overlay. */
 
 import { chmod, lstat, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'

@@ -1,6 +1,4 @@
-/**
- * `fleetctl drain`: previews the moves, asks for confirmation, and moves the units off machines. Not in the original.
- */
+/** `fleetctl drain`: previews the moves, asks for confirmation, and moves units off machines. Not in the original. */
 
 import { exitCodes, type FlagValues, numberFlag, outputFlag, printJson, startProgress } from '@cluster/cli'
 import {

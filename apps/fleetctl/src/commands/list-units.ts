@@ -70,9 +70,7 @@ export const command = defineListCommand({
 /** Print failure reasons for at most this many units. */
 const troubledMax = 10
 
-/**
- * Prints failure reasons to stderr instead of adding a column, because scripts rely on the original fleetctl's columns.
- */
+/** Prints failure reasons to stderr, not in a new column, because scripts rely on the original fleetctl's columns. */
 function printReasons({ io }: FleetContext, states: readonly FleetUnitState[], machines: MachinesById): void {
   const troubled = new Map<string, FleetUnitState[]>()
   for (const state of states) {

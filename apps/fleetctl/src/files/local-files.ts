@@ -1,6 +1,4 @@
-/**
- * Reads local unit files. The calls are synchronous, because loading `fs/promises` takes longer than reading the files.
- */
+/** Reads local unit files. The calls are synchronous, because loading `fs/promises` takes longer than the reads. */
 import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import type { FileReadResult, FoundDropIn, UnitFileReader } from '@cluster/fleet-ops'

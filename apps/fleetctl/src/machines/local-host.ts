@@ -38,9 +38,7 @@ export const readMachineId = (folder = '/etc'): string | undefined =>
 export const createParentDirectory = (path: string): void =>
   tryOrUndefined(() => mkdirSync(dirname(path), { mode: 0o700 }))
 
-/**
- * Maps machine IDs to the state directories of local process supervisors. Skips those without a readable `machine-id`.
- */
+/** Maps machine IDs to local process supervisors' state directories. Skips those without a readable `machine-id`. */
 export function mapSupervisorDirsByMachine(folders: readonly string[]): ReadonlyMap<string, string> {
   const entries = folders.map((folder) => [readMachineId(folder) ?? '', folder] as const)
   return new Map(entries.filter(([id]) => id !== ''))

@@ -62,9 +62,7 @@ function renderFinding(
   )
 }
 
-/**
- * Replaces control characters and invalid UTF-8 by U+FFFD, so that a file cannot send escape sequences to the terminal.
- */
+/** Replaces control characters and invalid UTF-8 by U+FFFD, so a file cannot send escape sequences to the terminal. */
 const printable = (text: string): string =>
   text.replaceAll(/[\0-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufeff]/g, (character, at: number) => {
     const isHalf = /[\ud800-\udfff]/.test(character)

@@ -1,6 +1,4 @@
-/**
- * Output of commands that wait for the cluster: the progress line, machine labels, and the message for an aborted wait.
- */
+/** Output of commands that wait for the cluster: the progress line, machine labels, and the message on an abort. */
 
 import { exitCodes, isInterruption, type Progress, startProgress } from '@cluster/cli'
 import {

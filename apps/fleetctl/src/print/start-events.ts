@@ -36,9 +36,7 @@ export function createStartEventPrinter(
   output: StartOutput,
 ): (event: StartEvent) => Promise<void> {
   const { verb, results, labels } = output
-  /**
-   * Failures on machines that run the original fleetd. Like the original fleetctl, print them together after the wait.
-   */
+  /** Failures on machines with the original fleetd. Like the original fleetctl, print them together after the wait. */
   const originalFailures: FleetUnitState[] = []
   return async (event) => {
     switch (event.kind) {

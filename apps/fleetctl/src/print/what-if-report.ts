@@ -131,9 +131,7 @@ function namesOf(what: string, units: readonly string[], { all, width }: WhatIfR
   return wrapText(text, { width, hanging: '  ' })
 }
 
-/**
- * One tab-separated line for each unit that moves, each unschedulable unit, and each machine whose unit count changes.
- */
+/** One tab-separated line for each moved unit, each unschedulable unit, and each machine whose unit count changes. */
 export function renderWhatIfTsv({ moves, unplaced, loads }: PlacementImpact): string {
   const rows = [
     ...moves.map(({ unit, from, to }) => ['move', unit, from ?? '-', to]),

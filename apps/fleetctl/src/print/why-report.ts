@@ -33,9 +33,7 @@ export function replaceMachineIdsByLabels(
   }
 }
 
-/**
- * Formats the summary, the unit's current states, why each machine can or cannot run it, and changes that would help.
- */
+/** Formats the summary, the unit's current states, why each machine can or cannot run it, and what would help. */
 export function renderUnitExplanation(
   answer: PlacementDiagnosis,
   states: readonly FleetUnitState[],

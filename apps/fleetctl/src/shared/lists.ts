@@ -1,6 +1,4 @@
-/**
- * Code that the `list-…` commands share: `--fields`, `--watch`, and unit filters. Source: docs/rules/fleet.md §10.3.
- */
+/** Shared code of the `list-…` commands: `--fields`, `--watch`, and unit filters. Source: docs/rules/fleet.md §10.3. */
 import {
   type Command,
   type CommandDeclaration,

@@ -13,10 +13,7 @@ import { createEtcdV2Client, totalTimeoutSignal } from '../open-api.ts'
 
 const pauseMs = 10_000
 
-/**
- * Exits with 0 if the cluster is healthy, otherwise with 5. With `--forever`, exits with 0 on an interrupt or a closed
- * pipe.
- */
+/** Exits with 0 if the cluster is healthy, otherwise 5. With `--forever`, an interrupt or a closed pipe gives 0. */
 export const clusterHealth = defineKvctlCommand({
   flags: { forever: booleanFlag({ short: 'f', help: 'Check again every 10 seconds' }) },
   argsMax: 0,

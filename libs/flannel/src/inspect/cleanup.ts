@@ -68,10 +68,7 @@ export async function removeOverlay(options: CleanupOptions, signal?: AbortSigna
   }
 }
 
-/**
- * The overlay's vxlan devices: those with our alias, and those of the original flanneld that have an address in the
- * network.
- */
+/** The overlay's vxlan devices: those with our alias, and the original flanneld's with an address in the network. */
 function ourDevices({ links, addresses }: NetworkState, { mark, networks }: OwnershipRules): readonly OwnedDevice[] {
   const nets = networks.flatMap((network) => parseNet4(network) ?? [])
   const isInside = (address: string): boolean => {

@@ -47,9 +47,7 @@ export type FlannelStatus = {
   readonly lease?: {
     readonly subnet: string
     readonly key: string
-    /**
-     * Seconds until our lease expires; absent if it has no TTL. Negative if it expired while the store is unreachable.
-     */
+    /** Seconds until our lease expires; absent without a TTL. Negative if it expired while the store is unreachable. */
     readonly expiresInSeconds?: number | undefined
     readonly renewsInSeconds?: number | undefined
   }

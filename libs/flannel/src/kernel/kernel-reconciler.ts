@@ -20,9 +20,7 @@ import { filterStateByDiffScope, type IncrementalDiffScope } from './scope.ts'
 
 type KernelReconcilerOptions = OverlayDeps & {
   readonly ownership: () => OwnershipRules
-  /**
-   * The desired state. `scope` limits the diff to what changed since the last call; without it, everything is compared.
-   */
+  /** The desired state. `scope` limits the diff to changes since the last call; without it, everything is compared. */
   readonly desired: () => { readonly state: NetworkState; readonly scope?: IncrementalDiffScope | undefined }
   /** Called with the kernel's network state after each full read of it, before `desired` is called. */
   readonly onObserved: (state: NetworkState) => void

@@ -1,7 +1,4 @@
-/**
- * Creates the vxlan device before the lease is acquired, because the lease contains its MAC address. A matching device
- * is kept.
- */
+/** Creates the vxlan device before acquiring the lease, which contains its MAC address. A matching device is kept. */
 
 import {
   diffNetworkState,

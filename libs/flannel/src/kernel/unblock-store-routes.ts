@@ -11,9 +11,7 @@ import type { OverlayDeps } from '../membership.ts'
 /** The store's addresses are known only after a connection attempt, so wait before each check. */
 const lookApartMs = 3000
 
-/**
- * Periodically deletes overlay routes that cover etcd's address, until etcd has been read once or the signal aborts.
- */
+/** Periodically deletes overlay routes that cover etcd's address, until etcd is first read or the signal aborts. */
 export async function removeRoutesBlockingEtcd(context: OverlayDeps, signal: AbortSignal): Promise<void> {
   const { kernel, view, storeAddresses = () => [], clock, events } = context
   let isTold = false

@@ -83,9 +83,7 @@ export function createLeaseRenewer(options: JoinedNetworkContext, acquired: Held
     return { kind: 'wait', ms: Math.min(renewAtMs - nowMs, clockCheckMs) }
   }
 
-  /**
-   * Decides how to react to an entry at the lease key. If it is this machine's own, adopts it and returns `undefined`.
-   */
+  /** Decides how to react to an entry at the lease key. If it is this machine's, adopts it and returns `undefined`. */
   function handleEntry(entry: KvEntry): Next | undefined {
     const attributes = parseLeaseAttributes(entry.value)
     const owner = attributes?.publicIp ?? unsetIp4

@@ -25,8 +25,6 @@ export function createKeyspace(prefix: Key, name?: string): Keyspace {
   return { root, config: `${below}/config`, subnets, lease: (subnet) => `${subnets}/${subnetKey(subnet)}` }
 }
 
-/**
- * The interface alias (`ip link set alias`) that marks this network's devices, so that other networks leave them alone.
- */
+/** The interface alias (`ip link set alias`) that marks this network's devices, so other networks leave them alone. */
 export const networkDeviceAlias = ({ root }: Keyspace): string =>
   `cluster-overlay:${root.replace(/[^A-Za-z0-9_.:/-]/g, '_')}`

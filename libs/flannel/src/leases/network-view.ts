@@ -62,9 +62,7 @@ export function createNetworkWatchCache(context: ViewContext) {
     },
   }
 
-  /**
-   * After a wipe of the store, drops the cached leases that their machines do not write again within the grace period.
-   */
+  /** After a store wipe, drops the cached leases that their machines do not write again within the grace period. */
   async function dropLost(count: number, signal: AbortSignal): Promise<void> {
     const untilMs = leaseCache.lostUntilMs()
     if (untilMs === undefined) return

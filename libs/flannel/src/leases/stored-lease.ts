@@ -1,7 +1,4 @@
-/**
- * Validates an entry below `subnets` as a lease. Entries are untrusted, because any client of the store can write them.
- * Pure.
- */
+/** Validates an entry below `subnets` as a lease. Entries are untrusted: any store client can write them. Pure. */
 import { isKeyUnderPrefix, type Key, type KvEntry } from '@cluster/kv'
 import { describeSubnet, type ParsedLease, readLease, subnetKey } from '@cluster/subnet'
 

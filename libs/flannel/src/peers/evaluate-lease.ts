@@ -69,9 +69,7 @@ export type LeaseCheckContext = LocalNode & {
 export const acceptedPeers = (decisions: readonly PeerDecision[]): readonly Peer[] =>
   decisions.filter((decision) => decision.kind === 'peer').map(({ peer }) => peer)
 
-/**
- * The local routes and addresses that leases must not conflict with. Computed once for each observation of the kernel.
- */
+/** The local routes and addresses that leases must not conflict with. Computed once per observation of the kernel. */
 export type LocalTopology = {
   /** Connected routes inside the overlay network that belong to other devices. */
   readonly connected: readonly { readonly net: Net4; readonly route: Route }[]

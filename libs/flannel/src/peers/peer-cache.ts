@@ -113,9 +113,7 @@ export function createPeerCache(
       scope = emptyDiffScope()
       return taken
     },
-    /**
-     * Updates the local routes and addresses that leases are validated against. Cached results stay if nothing changed.
-     */
+    /** Updates the local routes and addresses used to validate leases. Cached results stay if nothing changed. */
     look(next: LocalTopology) {
       const isSame = next.fingerprint === topology.fingerprint
       topology = next

@@ -29,9 +29,7 @@ function refusal({ lease, peer }: Claim, { lease: older, peer: owner }: Claim): 
   return { kind: 'refused', lease, cause: 'claimed', reason }
 }
 
-/**
- * An index of the subnets and MAC addresses in use. `add` records a lease, or returns the earlier one that conflicts.
- */
+/** An index of the subnets and MAC addresses in use. `add` records a lease, or returns the earlier conflicting one. */
 function createClaimBook(all: readonly Claim[]): { readonly add: (claim: Claim) => Claim | undefined } {
   // Two prefixes are either nested or disjoint, so one lookup for each prefix length finds all overlaps.
   const lengths = [...new Set(all.flatMap(({ lease }) => lease.subnet.v4?.length ?? []))]

@@ -100,9 +100,7 @@ function drainingBeside(changes: readonly ClusterChange[], { state }: ClusterSna
   return state.machines.flatMap(({ id, isDrained }) => (isDrained === true && !named.has(id) ? [id] : []))
 }
 
-/**
- * Corrects the unit counts of drained machines: the scheduler treats them as empty, but units that cannot move stay.
- */
+/** Corrects the unit counts of drained machines: the scheduler treats them as empty, but unmovable units stay. */
 function loadsWithDrained(planner: Planner, { moves, loads }: DryRun, drained: readonly string[]): DryRun['loads'] {
   const leaving = new Map<string, number>()
   for (const { from } of moves) if (from !== undefined) leaving.set(from, (leaving.get(from) ?? 0) + 1)

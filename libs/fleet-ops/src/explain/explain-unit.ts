@@ -1,6 +1,4 @@
-/**
- * Answers `why` for a unit name. Explains the stored unit or, if there is none, the local file as if it were started.
- */
+/** Answers `why` for a unit name. Explains the stored unit or, if there is none, the local file as if started. */
 
 import { catchUnsupportedRoute } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'

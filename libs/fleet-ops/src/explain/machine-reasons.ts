@@ -33,9 +33,7 @@ export function listPlacementReasons(
   }))
 }
 
-/**
- * If one scheduling rule yields more distinct messages than this, all machines that it applies to form a single group.
- */
+/** If a scheduling rule yields more distinct messages than this, all machines that it applies to form one group. */
 const wordingsMax = 3
 
 /** Groups machines by placement reason, keeping their order: those that fit the unit first, then larger groups. */

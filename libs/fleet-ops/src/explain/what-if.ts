@@ -136,10 +136,7 @@ function planUnits(
   return ok({ kind: 'changes', changes: unitChanges(planner, snapshot, put), sources, notices })
 }
 
-/**
- * The changes for new, edited and removed units, plus those for sockets and timers whose implicit `MachineOf=` changes
- * as a result.
- */
+/** The changes for new, edited and removed units, and for sockets and timers whose implicit `MachineOf=` they alter. */
 function unitChanges(
   planner: Planner,
   snapshot: ClusterSnapshot,

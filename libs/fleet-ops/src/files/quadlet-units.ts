@@ -124,10 +124,7 @@ const nameOf = (unit: string, instance: string | undefined): string =>
 
 type ReadQuadlet = { readonly folder: string; readonly draft: TranslatedQuadletSet; readonly instance?: string }
 
-/**
- * Reads a Quadlet file or folder and makes a first translation into units; `undefined` for a folder without Quadlet
- * files.
- */
+/** Reads a Quadlet file or folder and makes a first translation into units; `undefined` if it has no Quadlet files. */
 async function readQuadlet(arg: string, files: UnitFileReader): Promise<ReadQuadlet | undefined> {
   const folder = arg.slice(0, arg.lastIndexOf('/') + 1)
   const name = arg.slice(folder.length)

@@ -54,10 +54,7 @@ function candidateOf(own: HostUnit, machineId: string): AdoptionCandidate | stri
   return checked.ok ? { own, options: checked.value.options } : renderUnitProblem(checked.error)
 }
 
-/**
- * Describes how the host's files differ from the stored unit, as text that follows the unit name; `undefined` if they
- * are equal.
- */
+/** Describes how the host's files differ from the stored unit, as text to follow its name; `undefined` if equal. */
 export function describeUnitFileDrift({ name, files }: HostUnit, options: readonly UnitOption[]): string | undefined {
   if (files.length === 0) return `is in the cluster, but not on this machine; see "fleetctl status ${name}"`
   const heading = `differs here, by ${files.map(({ path }) => path).join(' ')}:`

@@ -156,9 +156,7 @@ export async function findUnitsToDestroy(
   return found
 }
 
-/**
- * IDs of the machines that publish a state for the unit. Unless the unit is global, only its assigned machine counts.
- */
+/** IDs of the machines that publish a state for the unit. For a non-global unit, only its assigned machine counts. */
 export async function machinesWithUnit(
   fleet: FleetClient,
   { name, options, machineId }: FleetUnit,

@@ -98,9 +98,7 @@ const replaceable: Readonly<Record<SubmitCommandName, readonly TargetState[]>> =
   start: ['inactive', 'loaded', 'launched'],
 }
 
-/**
- * Names of the templates to fetch from the cluster: those of instances that need a text and have no file of their own.
- */
+/** The templates to fetch from the cluster: those of instances that need a text and have no file of their own. */
 export function templatesToFetch({ units, remote, files, replace }: Omit<SubmissionInput, 'verb'>): readonly string[] {
   const templates = units
     .filter(({ name }) => replace || !remote.has(name))

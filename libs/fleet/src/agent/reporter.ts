@@ -119,9 +119,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
 
 type Diagnosis = { readonly reason?: UnitFailureReason }
 
-/**
- * Adds whether the latest start succeeded. Its failure reason is omitted if the state has one, to keep the value small.
- */
+/** Adds whether the latest start succeeded. To keep the value small, omits its failure reason if the state has one. */
 const withStart = (state: UnitState, start: UnitStartResult): UnitState => ({
   ...state,
   report: { ...state.report, start: state.report?.reason === undefined ? start : { ...start, reason: undefined } },

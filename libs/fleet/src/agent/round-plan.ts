@@ -14,9 +14,7 @@ import { installWantedBy, pulledInUnits } from './unit-dependencies.ts'
 
 type UnitTask = Exclude<MachineTask, { readonly kind: 'reload' }>
 
-/**
- * A task of the agent. `order` is the ID of the operator's start, stop or restart command that it carries out, if any.
- */
+/** An agent's task. `order` is the ID of the operator's start, stop or restart command that it carries out, if any. */
 export type AgentStep = UnitTask & { readonly order?: string }
 
 export type PendingUnitCommand = Pick<OneTimeUnitCommand, 'kind'> & { readonly id: string; readonly unit: string }

@@ -37,9 +37,7 @@ export type StartOutcomeInput = {
 
 /** A service without readiness notification must stay active this long: many exit right after they are forked. */
 const minUptimeMs = 1000
-/**
- * Required uptime after a restart. One restart is normal: the agent restarts a service whose socket is loaded later.
- */
+/** Required uptime after a restart. One restart is normal: the agent restarts a service whose socket loads later. */
 const minUptimeAfterRestartMs = 3000
 /** A service that keeps restarting for this long has failed, even if systemd gives no reason. */
 const restartLoopMs = 8000

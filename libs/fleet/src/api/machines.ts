@@ -1,6 +1,4 @@
-/**
- * `machines`: the list of machines, and changes of dynamic metadata. Source: docs/rules/fleet.md §8 "PATCH machines".
- */
+/** `machines`: the machine list, and changes of dynamic metadata. Source: docs/rules/fleet.md §8 "PATCH machines". */
 
 import type { FleetMachine } from '@cluster/fleet-api'
 import { readText } from '@cluster/http/portable'

@@ -62,9 +62,7 @@ async function whyUndeliverable(
   return `no machine has ${name}: "fleetctl why ${name}" shows the reason`
 }
 
-/**
- * The ID for a new start, stop or restart command: the current time, or higher if an earlier ID is ahead of the clock.
- */
+/** The ID for a new start, stop or restart command: the current time, or higher if an earlier ID is in the future. */
 function nextOrderId(unit: string, { states, orders }: ClusterView, nowMs: number): string {
   const given = (orders.get(unit) ?? []).map(({ id }) => id)
   const taken = [...(states.get(unit)?.values() ?? [])].map(({ report }) => report?.order ?? '')

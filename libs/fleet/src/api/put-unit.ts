@@ -89,9 +89,7 @@ async function writeUnit(
   })
 }
 
-/**
- * Warns of `MachineOf=` cycles, whose units can never be placed. The request is not refused: each unit is valid alone.
- */
+/** Warns of `MachineOf=` cycles, whose units can never be placed. The request is accepted: each unit is valid alone. */
 async function cycleWarnings(
   { readView }: ApiContext,
   { name, signal }: RouteRequest,

@@ -8,9 +8,7 @@ import type { ControllerContext } from '../controller.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { engineVersion } from '../registry/codec.ts'
 
-/**
- * A lease with a longer TTL, or none, was not written by an engine. It is replaced, because it would block scheduling.
- */
+/** A lease with a longer TTL, or none, is not from an engine. It is replaced, because it would block scheduling. */
 const leaseSecondsMax = 3600
 const isOfAnEngine = ({ ttlSeconds }: { readonly ttlSeconds?: number | undefined }): boolean =>
   ttlSeconds !== undefined && ttlSeconds <= leaseSecondsMax
@@ -21,9 +19,7 @@ export function createLeaderElection({ config, here: { machine }, observed, cloc
   const renewEveryMs = config.engineIntervalMs
   const ttlSeconds = Math.max(1, Math.ceil((5 * renewEveryMs) / 1000))
   let held: { readonly revision: Revision; readonly renewedMs: number; readonly untilMs: number } | undefined
-  /**
-   * After taking the lease from an engine of a lower version, do not act before this time: that engine may still act.
-   */
+  /** After taking the lease from a lower-version engine, do not act before this time: that engine may still act. */
   let actsFromMs = 0
 
   const replace = async (revision: Revision | undefined, seconds: number, signal: AbortSignal): Promise<void> => {

@@ -46,10 +46,7 @@ export type MachineObject = {
   readonly metadata: Readonly<Record<string, string>>
   /** The machine never becomes the leader. */
   readonly engineDisabled: boolean
-  /**
-   * The machine has an agent's certificate, so it cannot be a store member. Informational only: the machine reports
-   * this itself.
-   */
+  /** The machine has an agent's certificate, so it cannot be a store member. Self-reported, so only informational. */
   readonly isAgent?: boolean | undefined
   readonly version: string
   /** Absent if the original fleetd wrote the value. */
@@ -106,9 +103,7 @@ export const encodeAccessRules = ({ isOn, users }: AccessRules): string =>
     ),
   })
 
-/**
- * Decodes the access rules. A missing value means unrestricted access. An invalid one fails closed: no user has a role.
- */
+/** Decodes the access rules. A missing value allows all access. An invalid one fails closed: no user has a role. */
 export function decodeAccessRules(value: string | undefined): AccessRules {
   if (value === undefined) return { isOn: false, users: new Map() }
   const rules = parseStoredJson(accessSchema, value)
@@ -217,17 +212,13 @@ export const decodeUnitCommand = (value: string): Decoded<StoredUnitCommand> => 
 /** Records that a unit has exited by itself, so that it does not run again when it moves. Not in fleet. */
 export type UnitCompletionRecord = {
   readonly machine: string
-  /**
-   * The boot in which it ran. After a reboot it runs again, as with systemd alone. Empty if it ran on another machine.
-   */
+  /** The boot in which it ran; empty if on another machine. After a reboot it runs again, as with systemd alone. */
   readonly bootId: string
   /** Hash of the unit file that ran, 40 hex digits. The record no longer applies once the unit file changes. */
   readonly hash: string
   /** The diagnosis, if the exit was a problem. */
   readonly reason?: UnitFailureReason | undefined
-  /**
-   * ID of the last start, stop or restart command that the machine took, so that the next machine does not repeat it.
-   */
+  /** ID of the last start, stop or restart command that the machine took, so the next machine does not repeat it. */
   readonly order?: string | undefined
 }
 

@@ -62,9 +62,7 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace) {
       const byMachine = entries.map((entry) => [entry.key.split('/').at(-2) ?? '', entry] as const)
       return new Map(byMachine.filter(([machine, { key }]) => key === keyspace.assignment(machine)))
     },
-    /**
-     * Compare-and-swap of the list of units that a machine must read. An `undefined` revision or value means no key.
-     */
+    /** Compares and swaps the list of units that a machine must read. An `undefined` revision or value means no key. */
     swapAssignment: (machine: string, before: Revision | undefined, after: string | undefined, signal: AbortSignal) =>
       keys.assignment(machine).set(after, { onlyIf: atRevision(before), signal }),
 

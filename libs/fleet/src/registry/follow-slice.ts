@@ -36,9 +36,7 @@ export type FollowMachineKeysOptions = FollowOptions & {
 const readAllEveryMs = 600_000
 const retryMs = 1000
 
-/**
- * Like `follow` of `@cluster/kv`, for only the keys of one machine. Units are read separately, so revisions may mix.
- */
+/** Like `follow` of `@cluster/kv`, but only for one machine's keys. Units are read separately, so revisions may mix. */
 export async function* followMachineKeys(
   kv: Kv,
   keyspace: Keyspace,

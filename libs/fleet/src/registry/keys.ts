@@ -219,9 +219,7 @@ export const registryKeys = {
     writers: ['api'],
     wakes: ['assignments'],
   },
-  /**
-   * The reply to a request for log lines. It is outside the registry's prefix, so that no machine's watch receives it.
-   */
+  /** The reply to a request for log lines. It is outside the registry's prefix, so no machine's watch receives it. */
   logAnswer: {
     kind: 'log-answer',
     path: '-answers/{id}',

@@ -18,9 +18,7 @@ export type Registry = ReturnType<typeof createRegistry>
 
 const machineReadsMax = 8
 
-/**
- * Creates the registry on any store. `hasLegacyStates`: also write the `state/N` keys, which old fleet clients read.
- */
+/** Creates the registry on any store. `hasLegacyStates` also writes the `state/N` keys that old fleet clients read. */
 export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = true } = {}) {
   const reader = createClusterViewReader(keyspace)
   const api = createApiWrites(kv, keyspace)

@@ -35,10 +35,7 @@ type Group = {
 /** Below etcd's limit of 128 operations in one transaction. */
 const operationsMax = 100
 
-/**
- * Limits concurrent LeaseTimeToLive calls. If 1,000 machines each queried 1,000 leases at once, all calls would time
- * out.
- */
+/** Limits concurrent LeaseTimeToLive calls. If 1,000 machines each queried 1,000 leases at once, all would time out. */
 const concurrentQueriesMax = 4
 
 /**
@@ -164,10 +161,7 @@ export function createLeaseManager(members: Pick<ClusterClient, 'call'>, clock: 
       forget(key)
       groupOf(ttlSeconds).members.set(key, written)
     },
-    /**
-     * Renews the TTL of a key. `undefined` if the key has changed since this client wrote it; the caller must then put
-     * it.
-     */
+    /** Renews a key's TTL. `undefined` if the key changed since this client wrote it; the caller must then put it. */
     async refresh(key: Key, value: string, ttlSeconds: number): Promise<Revision | undefined> {
       const group = groupOf(ttlSeconds)
       const member = group.members.get(key)
@@ -179,9 +173,7 @@ export function createLeaseManager(members: Pick<ClusterClient, 'call'>, clock: 
     },
     /** The remaining TTL of each lease. Expired leases and the ID 0 (no lease) are left out. */
     secondsLeft,
-    /**
-     * The TTL of each lease. A short lease has its full TTL encoded in its ID, which saves the LeaseTimeToLive request.
-     */
+    /** The TTL of each lease. A short lease encodes its full TTL in its ID, which saves the LeaseTimeToLive request. */
     async lifetimes(leases: readonly LeaseId[]): Promise<TtlByLease> {
       const lifetimes = await secondsLeft(leases.filter((lease) => shortTtlOf(lease) === undefined))
       for (const lease of leases) {
@@ -193,9 +185,7 @@ export function createLeaseManager(members: Pick<ClusterClient, 'call'>, clock: 
   }
 }
 
-/**
- * Coalesces concurrent calls into one run. A call during a run waits for the next run, so it never gets a stale result.
- */
+/** Coalesces concurrent calls into one run. A call during a run waits for the next run, so no result is stale. */
 function coalesced<T>(act: () => Promise<T>): () => Promise<T> {
   let running: Promise<unknown> = Promise.resolve()
   let next: Promise<T> | undefined

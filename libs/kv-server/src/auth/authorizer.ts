@@ -1,6 +1,4 @@
-/**
- * Authorizes requests: checks their credentials against the users and roles in the store (docs/rules/etcd-v2.md §4.2).
- */
+/** Authorizes requests: checks their credentials against the store's users and roles (docs/rules/etcd-v2.md §4.2). */
 import {
   decideAccess,
   etcdV2Rules,

@@ -103,9 +103,7 @@ export function createPasswordChecker(options: PasswordCheckerOptions): Password
     }
   }
 
-  /**
-   * A refusal takes the same time whether or not a hash was computed, so it does not reveal whether the user exists.
-   */
+  /** A refusal takes the same time whether or not a hash was computed, so it does not reveal if the user exists. */
   const refuse = (beganMs: number, settle: () => void): void =>
     answerLater(beganMs + Math.min(refusalMs.max, Math.max(refusalMs.min, 2 * lastHashMs)), settle)
 

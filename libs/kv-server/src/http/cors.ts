@@ -4,9 +4,7 @@
  */
 import type { Exchange, HttpHeaders, HttpPeer, ResponseStream } from '@cluster/http'
 
-/**
- * Returns a wrapper that adds the CORS headers to the answers for allowed origins. Without origins it changes nothing.
- */
+/** Returns a wrapper that adds CORS headers to the answers for allowed origins. Without origins it changes nothing. */
 export function createCors(origins: readonly string[]): (exchange: Exchange) => Exchange {
   if (origins.length === 0) return (exchange) => exchange
   const listed = new Set(origins)

@@ -12,10 +12,7 @@ export function createProxyEndpointPool(failureWaitMs: number, clock: Pick<Clock
   return {
     /** The URLs that have not failed recently. */
     available: () => [...fromMs].filter(([, timeMs]) => timeMs <= clock.monotonicMs()).map(([url]) => url),
-    /**
-     * Replaces the URLs, and returns whether they changed. A changed list is shuffled, so that proxies spread over the
-     * members.
-     */
+    /** Replaces the URLs and returns whether they changed. If so, shuffles them to spread proxies over the members. */
     replace: (urls: readonly string[]): boolean => {
       if (new Set(urls).size === fromMs.size && urls.every((url) => fromMs.has(url))) return false
       const drawn = urls.map((url) => ({ url, lot: random.next() })).sort((left, right) => left.lot - right.lot)

@@ -60,9 +60,7 @@ function commandsOf(change: LoggedMembershipChange): readonly StoreCommand[] {
 
 type StoredEntry = { readonly index: number; readonly kind: number; readonly data: Uint8Array }
 
-/**
- * The store commands that update the member list for the bootstrap entry (index 1) or a membership change; else empty.
- */
+/** The commands that update the member list for the bootstrap entry (index 1) or a membership change; else empty. */
 export function entryToMemberCommands({ index, kind, data }: StoredEntry): readonly StoreCommand[] {
   if (kind === entryKind.configuration) {
     const asked = decodeMembershipChange(data)

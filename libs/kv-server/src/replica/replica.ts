@@ -8,9 +8,7 @@ import type { ReplicaPort, SettledProposal as SettledWith } from '@cluster/repli
 /** The result of a proposal. One that timed out may still be applied, which is also what etcd's error 300 means. */
 export type ProposalResult = SettledWith<StoreCommandResult>
 
-/**
- * The Raft-replicated store as the API handlers see it. IDs are hex without leading zeros; errors are `KvServerError`s.
- */
+/** The Raft-replicated store as API handlers see it. IDs are hex without leading zeros; errors are `KvServerError`s. */
 export interface Replica extends ReplicaPort<StoreCommand, StoreCommandResult> {
   readonly store: Store
 }

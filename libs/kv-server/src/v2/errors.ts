@@ -5,10 +5,7 @@ import type { StoreErrorCode } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 import type { ProposalFailure } from '@cluster/replica/parts'
 
-/**
- * The error codes that come from the API layer instead of the store: invalid fields, missing permission, failed
- * proposals.
- */
+/** The error codes of the API layer rather than the store: invalid fields, missing permission, failed proposals. */
 export type ApiErrorCode = 110 | 201 | 202 | 203 | 209 | 210 | 211 | 212 | 300
 
 /** Why a request is refused before it reaches the store. */

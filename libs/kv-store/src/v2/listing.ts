@@ -1,23 +1,16 @@
-/**
- * Reads directories and large values incrementally, so that listing a million nodes or a 10 MB value does not block the
- * event loop.
- */
+/** Reads directories and large values in chunks, so that a million nodes or 10 MB do not block the event loop. */
 import type { ByteString } from '@cluster/prelude'
 import type { StorePath } from './command.ts'
 import type { NodeSlot } from './slot-table.ts'
 import type { ListedNode, ListedValueChunk, Listing, ReadOptions } from './store-port.ts'
 import { latestMvccEpoch, readNodeFromSlot, type Tree } from './tree.ts'
 
-/**
- * The MVCC version of the tree that a listing reads: the latest at first, then a pinned one if it needs several chunks.
- */
+/** The tree's MVCC version that a listing reads: the latest at first, then a pinned one if it needs several chunks. */
 type ReadView = { epoch: number }
 
 type Slice = readonly (ListedNode | ListedValueChunk)[]
 
-/**
- * The size limit for the values and paths in one chunk of a listing. Full paths count, because responses contain them.
- */
+/** The size limit for the values and paths in one listing chunk. Full paths count, because responses contain them. */
 const bytesPerSlice = 262_144
 const comparisonsPerSlice = 8192
 /** Larger values are returned in pieces of this size, which take about 4 ms to escape in the worst case. */

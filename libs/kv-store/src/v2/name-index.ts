@@ -38,9 +38,7 @@ export class ChildNameHashTable {
     this.#seed = seed | 0
   }
 
-  /**
-   * Pre-sizes the table for `nodeCount` nodes. Splitting empty buckets is cheap; full ones cost a cache miss per node.
-   */
+  /** Pre-sizes the table. Splitting empty buckets is cheap; splitting full ones costs a cache miss per node. */
   expect(nodeCount: number): void {
     const wanted = Math.min(nodeCount * 2, expectedBucketsMax)
     while (this.#bucketCount < wanted) this.#split()

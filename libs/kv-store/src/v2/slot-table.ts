@@ -31,9 +31,7 @@ export const slotFieldOffset = {
   descendantCount: 10,
   /** Bits 32 to 47 of createdIndex and of modifiedIndex. */
   indexHigh: 11,
-  /**
-   * The MVCC epoch in which the node was added. In an old version: the last epoch in which that version was current.
-   */
+  /** The MVCC epoch in which the node was added. In an old version: the last epoch in which it was current. */
   createdEpoch: 12,
   /** The head of the node's list of old MVCC versions. In an old version: the next older one. */
   version: 13,

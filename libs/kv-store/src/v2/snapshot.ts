@@ -71,9 +71,7 @@ export function encodeSnapshot(state: StoreState, epoch: number): Generator<Uint
 export const encodeContentForHash = (state: StoreState, epoch: number): Generator<Uint8Array, void, void> =>
   encodeParts(state.tree, epoch, [state.index], [], new PartWriter(contentPartBytes))
 
-/**
- * The chunk size for state hashing. It is the same on all members, because chunk boundaries affect the hashed bytes.
- */
+/** The chunk size for state hashing. All members use the same, because chunk boundaries affect the hashed bytes. */
 const contentPartBytes = 2 ** 17
 
 function* encodeParts(

@@ -26,9 +26,7 @@ export type ListedNode = StoreNode & {
 /** The next chunk of the preceding node's large value. */
 export type ListedValueChunk = { readonly more: ByteString; readonly bytesLeft: number }
 
-/**
- * An incremental read of a directory or a large value. It shows the tree as of `index`, regardless of later commands.
- */
+/** An incremental read of a directory or a large value. It shows the tree as of `index`, despite later commands. */
 export interface Listing {
   readonly kind: 'listing'
   readonly index: number

@@ -149,9 +149,7 @@ const notUnicast = [
   ...parsePrefixes(['::/127', 'fe80::/10', 'ff00::/8']),
 ]
 
-/**
- * Go's patterns may start with inline flags, such as `(?i)eth`. JavaScript takes them as flags of the whole expression.
- */
+/** Go's patterns may start with inline flags, as in `(?i)eth`. JavaScript takes them as flags of the whole pattern. */
 function expressionOf(pattern: string): RegExp {
   const flags = /^\(\?([ims]+)\)/.exec(pattern)
   return new RegExp(pattern.slice(flags?.[0].length ?? 0), flags?.[1] ?? '')

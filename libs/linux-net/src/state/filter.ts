@@ -13,9 +13,7 @@ export type OverlayFirewallConfig = {
   readonly network: string
   /** This machine's subnet of the overlay network: `10.5.34.0/24`. */
   readonly subnet: string
-  /**
-   * Masquerade packets that leave the overlay (except multicast), and packets from outside to other machines' subnets.
-   */
+  /** Masquerade packets leaving the overlay (except multicast), and packets from outside to other machines' subnets. */
   readonly masquerade: boolean
   /** Accept forwarded packets from and to the overlay. */
   readonly forward: boolean

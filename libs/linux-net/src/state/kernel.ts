@@ -56,9 +56,7 @@ export type KernelChange = {
   readonly text: string
 }
 
-/**
- * The part of the `Kernel` interface that manages firewall rules (nftables or iptables). All methods are idempotent.
- */
+/** The part of `Kernel` that manages firewall rules (nftables or iptables). All methods are idempotent. */
 export interface KernelPacketFilter {
   /** Which packet filter the rules go into; decided once, at the first use. */
   mode(signal?: AbortSignal): Promise<FirewallBackend>

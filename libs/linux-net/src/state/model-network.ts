@@ -1,6 +1,4 @@
-/**
- * A model of how the kernel applies `ip` commands. The fake kernel uses it, and the real adapter for its cached state.
- */
+/** A model of how the kernel applies `ip` commands, used by the fake kernel and for the real adapter's cached state. */
 
 import type { NetworkCommand } from './command.ts'
 import type { CommandFailureReason } from './kernel.ts'

@@ -89,9 +89,7 @@ export function isOurRoute(
   return isInsideAnyPrefix(networks, route.destination)
 }
 
-/**
- * Whether a route looks like one of the original flanneld: a gateway on the underlay link, without metric or source.
- */
+/** Whether a route looks like the original flanneld's: a gateway on the underlay link, without metric or source. */
 const isPlainWay = ({ gateway, device, metric, source }: Route, underlay: string | undefined): boolean =>
   gateway !== undefined && metric === undefined && source === undefined && [undefined, device].includes(underlay)
 

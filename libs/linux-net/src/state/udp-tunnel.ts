@@ -79,7 +79,5 @@ export type UdpTunnelOptions = {
   readonly isBundling?: boolean
 }
 
-/**
- * Opens the UDP tunnel. The application supplies this function, because only it knows the worker thread's file path.
- */
+/** Opens the UDP tunnel. The application supplies this function, because only it knows the worker thread's file. */
 export type OpenUdpTunnel = (options: UdpTunnelOptions) => Promise<UdpTunnel>

@@ -37,9 +37,7 @@ export class GroCoalescer {
   #lastFlags = 0
   packets = 0
 
-  /**
-   * @param isUdpTaken whether the kernel accepts merged (GSO) UDP packets on a TUN device, as Linux 6.2 and later do
-   */
+  /** @param isUdpTaken whether the kernel accepts merged (GSO) UDP packets on a TUN device (Linux 6.2 and later) */
   constructor(view: DataView, isUdpTaken: boolean) {
     this.#view = view
     this.#isUdpTaken = isUdpTaken
@@ -102,10 +100,7 @@ export class GroCoalescer {
     return this.#lastPayloadBytes
   }
 
-  /**
-   * Writes the headers of a GRO packet of two or more segments: the virtio-net header, then the IP and TCP or UDP
-   * headers.
-   */
+  /** Writes the headers of a GRO packet of two or more segments: first virtio-net, then IP, then TCP or UDP. */
   writeHeader(target: DataView, targetAt: number): void {
     const view = this.#view
     const headerBytes = this.#headerBytes

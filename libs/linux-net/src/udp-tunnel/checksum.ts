@@ -46,10 +46,7 @@ export function pseudoHeaderSum(view: DataView, at: number, protocol: number, le
   return view.getUint32(at + 12) + view.getUint32(at + 16) + protocol + length
 }
 
-/**
- * Decrements the TTL of an IPv4 header, and updates its checksum.
- * @returns false, without a change, if the TTL has expired
- */
+/** Decrements an IPv4 header's TTL and updates its checksum. If the TTL has expired, only returns false. */
 export function decrementTimeToLive(view: DataView, at: number): boolean {
   const timeToLive = view.getUint8(at + 8)
   if (timeToLive <= 1) return false

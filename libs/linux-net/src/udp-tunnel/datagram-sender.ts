@@ -97,10 +97,7 @@ export class DatagramSender {
     return slot
   }
 
-  /**
-   * Queues a packet given as two buffer ranges, header and payload (which may be empty). Both must be kept until
-   * `flush`.
-   */
+  /** Queues a packet given as two buffer ranges, header and payload (possibly empty). Keep both until `flush`. */
   add(peer: number, headerAt: number, headerBytes: number, payloadAt: number, payloadBytes: number): void {
     const size = headerBytes + payloadBytes
     const last = this.#messages - 1
@@ -183,9 +180,7 @@ export class DatagramSender {
     arena.view.setUint16(this.#controlsAt + index * cmsgSpaceBytes + 16, size, true)
   }
 
-  /**
-   * Sends the queued packets but keeps their header buffers allocated: the newest belongs to the packet being added.
-   */
+  /** Sends the queued packets but does not free their header buffers: the newest belongs to the packet being added. */
   #flushKeepingSlots(): void {
     const slots = this.#slots
     this.flush()

@@ -58,9 +58,7 @@ export class TunDeviceWriter {
     this.#packets[0] = at
   }
 
-  /**
-   * Writes the pending merged (GRO) packet to the TUN device, and resets the number of waits allowed for a full queue.
-   */
+  /** Writes the pending merged (GRO) packet to the TUN device, and resets the allowance of waits for a full queue. */
   flush(): void {
     if (this.#bundle.packets > 0) this.#write()
     this.#waits = 0

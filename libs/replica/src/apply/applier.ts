@@ -58,10 +58,7 @@ export class Applier<Command, Outcome> {
     return bytes
   }
 
-  /**
-   * Applies a range of committed proposals that this process made. Hot path: they are still in memory, so nothing is
-   * decoded.
-   */
+  /** Applies a range of this process's committed proposals. Hot path: they are still in memory and need no decoding. */
   applyOwnRun({ view, offset }: Received): void {
     const { machine, proposals, membership, origin, onCommand } = this.#options
     const firstIndex = view.getFloat64(offset, true)

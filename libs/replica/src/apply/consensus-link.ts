@@ -15,9 +15,7 @@ export class ConsensusThreadSender {
     this.#timers = timers
   }
 
-  /**
-   * Sends a message to the consensus thread, retrying while the ring buffer is full. Later messages may overtake it.
-   */
+  /** Sends a message to the consensus thread, retrying while the ring buffer is full. Later ones may overtake it. */
   send(message: ApplyToConsensusMessage): void {
     if (!this.#isClosed && !this.trySend(message)) this.#timers.after(retryMs, () => this.send(message))
   }

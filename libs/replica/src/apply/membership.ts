@@ -132,9 +132,7 @@ export class AppliedMembership {
     this.#incarnation = head?.incarnation
   }
 
-  /**
-   * Sends the first member list to the consensus thread. That starts Raft, so it waits until the log has been replayed.
-   */
+  /** Sends the first member list to the consensus thread. That starts Raft, so it waits until the log is replayed. */
   finishRecovery(): void {
     this.#isRecovered = true
     this.publish()
@@ -175,9 +173,7 @@ export class AppliedMembership {
     for (const settle of this.#waiting.values()) settle(notCommitted('stopped'))
   }
 
-  /**
-   * Validates and proposes a membership change repeatedly, because the leader may be dead, or busy with another change.
-   */
+  /** Validates and proposes a membership change repeatedly, because the leader may be dead or busy with another one. */
   #propose(request: ChangeRequest, options: MembershipChangeOptions): void {
     const { link, timers, membershipPolicy, appliedIndex } = this.#context
     const { ticket, change } = request

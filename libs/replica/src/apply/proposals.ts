@@ -22,9 +22,7 @@ export type ProposalQueueOptions<Command> = ApplyThreadDeps & {
 
 export const slowProposalSeconds = 1
 const sweepMs = 100
-/**
- * After the event loop was blocked, proposals wait this long, so that clients that hung up meanwhile are noticed first.
- */
+/** After the event loop was blocked, proposals wait this long, so that clients that hung up are noticed first. */
 const holdMs = 20
 
 export class ProposalQueue<Command, Outcome> {

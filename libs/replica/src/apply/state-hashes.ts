@@ -39,10 +39,7 @@ export class StateHashChecker {
     return this.#comparedIndex
   }
 
-  /**
-   * Whether the state is to be hashed after this command. Call it for every command, with the number and time of its
-   * proposal.
-   */
+  /** Whether to hash the state after this command. Call it for every command, with its proposal's number and time. */
   isDue(number: number, timeMs: number): boolean {
     if (timeMs < this.#nextPeriodMs) return number === 0
     this.#nextPeriodMs = (Math.floor(timeMs / periodMs) + 1) * periodMs

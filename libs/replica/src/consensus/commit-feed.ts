@@ -49,9 +49,7 @@ export class CommittedEntryFeed {
     this.#recent.countMax = count === 1 ? Math.min(recentMax, recentAloneMax) : recentMax
   }
 
-  /**
-   * Passes committed entries to the state machine's thread. For proposals made there, only sequence numbers are sent.
-   */
+  /** Passes committed entries to the state machine's thread. For its own proposals, it gets only sequence numbers. */
   deliver(entries: readonly Entry[]): void {
     const { raft, ticks } = this.#context
     const { toApply, forwarding, retained } = this.#options

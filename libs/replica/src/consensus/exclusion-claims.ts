@@ -29,9 +29,7 @@ export class PeerRejectionTracker {
   }
 }
 
-/**
- * The warning of a leaderless member that a peer rejects as removed, when its log does not list that peer as a voter.
- */
+/** The warning of a leaderless member that a peer rejects as removed, if its log does not list that peer as a voter. */
 export const unconfirmedRemovalWarning = (from: MemberId): ProblemsByTopic => ({
   removed: `this member may have been removed: member ${from} says so, but is no voter in this member's log; look at the member list there, and stop this member if it is missing`,
 })

@@ -104,9 +104,7 @@ export class ProposalForwarder {
     )
   }
 
-  /**
-   * Records a finished disk flush. @param appendedBytes the value of `appendedBytes` when the flushed write was queued
-   */
+  /** Records a finished disk flush. The argument is the value of `appendedBytes` when the flushed write was queued. */
   noteFlushed(appendedBytes: number): void {
     this.#flushedBytes = appendedBytes
   }

@@ -1,10 +1,7 @@
 /** How quickly and how often each follower answers the heartbeats of this leader. */
 import type { MemberId } from '@cluster/raft'
 
-/**
- * One follower's heartbeat statistics since this member became leader. Times are round trips, and 0 before the first
- * answer.
- */
+/** One follower's heartbeat statistics under this leadership. Times are round trips, and 0 before the first answer. */
 export type FollowerMetrics = Readonly<typeof emptyFollowerMetrics>
 
 type Follower = { metrics: FollowerMetrics; waiting: { readonly round: number; readonly sentMs: number }[] }

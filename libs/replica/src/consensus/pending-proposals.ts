@@ -82,9 +82,7 @@ export class PendingProposals {
     return true
   }
 
-  /**
-   * Marks all proposals as never sent. Call it when a new term commits an entry: older sends are then lost for good.
-   */
+  /** Marks all proposals as never sent. Call it when a new term commits an entry: older sends are then lost forever. */
   startTerm(): void {
     this.rewind()
     this.#neverSent = this.oldest

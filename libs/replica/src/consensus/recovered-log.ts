@@ -16,10 +16,7 @@ export type RaftInitialState = {
 export class RecoveredLog {
   readonly self: string
   readonly #hardState: HardState
-  /**
-   * Entries up to this index are applied during recovery. Entry 1 always is, because all founding members write the
-   * same one.
-   */
+  /** Recovery applies the entries up to this index, and always entry 1, which is the same on all founding members. */
   readonly #committed: number
   readonly #recent: RecentEntryWindow
   #entries: Entry[] = []

@@ -15,10 +15,7 @@ export type LogRecoveryOptions = {
   readonly fromLog: MessageReceiver<LogToConsensusMessage>
   readonly toApply: RingOutbox<ConsensusToApplyMessage>
   readonly log: Pick<LogWriter, 'append'>
-  /**
-   * The bootstrap entry (the initial members), written if the log is empty. Null for a member that joins an existing
-   * cluster.
-   */
+  /** The bootstrap entry (the initial members), written if the log is empty. Null when joining an existing cluster. */
   readonly founding: Uint8Array | null
   readonly recentMax: number
 }

@@ -1,7 +1,4 @@
-/**
- * Errors as plain values, so that they can be sent to another thread. Sending an error itself would lose its code, hint
- * and cause.
- */
+/** Errors as plain values to send to another thread. Sending an error itself would lose its code, hint and cause. */
 import { isClusterError } from '@cluster/prelude'
 
 /** The message that a worker posts when it fails. */

@@ -67,9 +67,7 @@ export type ConsensusToApplyMessage =
   | ({ readonly type: 'snapshot-part' } & SnapshotPart)
   /** Fails this member's proposals up to this sequence number. Any that still commit are applied like a peer's. */
   | { readonly type: 'abandoned'; readonly number: number }
-  /**
-   * One local proposal was dropped because its caller has gone. If it still commits, it arrives as an ordinary entry.
-   */
+  /** A local proposal was dropped because its caller has gone. If it still commits, it arrives as an ordinary entry. */
   | { readonly type: 'withdrawn'; readonly number: number }
   /** Tells the apply thread to restore the state machine from the snapshot that it received from the leader. */
   | { readonly type: 'install'; readonly snapshot: LogPosition }

@@ -108,10 +108,7 @@ export class MessageSender<Message extends InterThreadMessage = never> {
     return true
   }
 
-  /**
-   * Reserves space in the ring buffer. If it is full, pending records are published, so that the consumer can free
-   * space.
-   */
+  /** Reserves space in the ring buffer. If it is full, publishes pending records so that the consumer can free some. */
   #reserve(sizeBytes: number): number {
     const offset = this.#writer.reserve(sizeBytes)
     if (offset === -1) this.#writer.publish()

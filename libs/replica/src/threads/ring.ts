@@ -15,10 +15,7 @@ const freedWord = 16
 const producerWaitsWord = 32
 const controlBytes = 256
 
-/**
- * Each record begins with its length (4 bytes), kind (1), flags (1) and two unused bytes. Records are padded to 8
- * bytes.
- */
+/** A record begins with its length (4 bytes), kind (1), flags (1) and two unused bytes. It is padded to 8 bytes. */
 const headBytes = 8
 /** A padding record, which fills the end of the ring when the next record does not fit there. */
 const skipKind = 0
@@ -143,9 +140,7 @@ export class RingReader {
     this.#producer = producer
   }
 
-  /**
-   * Advances to the next record, or returns false if there is none yet. A record stays readable until it is released.
-   */
+  /** Advances to the next record, or returns false if there is none yet. A record stays readable until released. */
   next(): boolean {
     for (;;) {
       if (this.#position === this.#published) {

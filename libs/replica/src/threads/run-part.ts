@@ -37,9 +37,7 @@ export function runStageOnEventLoop(
   return new Promise((resolve, reject) => {
     let hasEnded = false
     let isScheduled = false
-    /**
-     * `Atomics.waitAsync` cannot be cancelled, so one wait stays pending while sockets and timers trigger other steps.
-     */
+    /** `Atomics.waitAsync` cannot be cancelled, so one wait stays pending while sockets and timers run other steps. */
     let isWaiting = false
     let timer: { readonly handle: NodeJS.Timeout; readonly dueMs: number } | undefined
 

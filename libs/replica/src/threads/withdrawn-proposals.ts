@@ -13,10 +13,7 @@ export class CancelledProposalFlags {
     this.#flags = new Uint8Array(memory)
   }
 
-  /**
-   * Clears the cancellation flag for a new proposal. Publishing the proposal also makes this write visible to the other
-   * thread.
-   */
+  /** Clears a new proposal's cancellation flag. Publishing the proposal makes this visible to the other thread. */
   clear(number: number): void {
     this.#flags[number & (cancelledProposalFlagsMax - 1)] = 0
   }

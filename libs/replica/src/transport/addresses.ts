@@ -23,10 +23,7 @@ export function hasOwnPeerUrlChanged(list: MemberList, { own }: PeerUrlSettings)
   return listed.length > 0 && own.length > 0 && !own.some((url) => listed.includes(url))
 }
 
-/**
- * The peers' URLs from the settings. Empty unless this member's own URL has changed, because settings are often
- * outdated.
- */
+/** The peers' URLs from the settings. Empty unless this member's URL has changed, because settings are often stale. */
 export const configuredPeerUrls = (list: MemberList, configured: PeerUrlSettings): readonly string[] =>
   hasOwnPeerUrlChanged(list, configured) ? configured.all.filter((url) => !configured.own.includes(url)) : []
 

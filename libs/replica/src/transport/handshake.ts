@@ -39,9 +39,7 @@ const exclusion = (why: Refused, member: string, clusterId: string): HandshakeRe
       : `member ${member} of cluster ${clusterId} has lost its log`,
 })
 
-/**
- * The handshake headers with the sender's log ID, term, last index and process ID, from which a peer detects data loss.
- */
+/** The handshake headers from which a peer detects data loss: the sender's log ID, term, last index and process ID. */
 export const encodeRaftLogStateHeaders = ({ incarnation, term, index, origin }: ReportedLogPosition) => ({
   'X-Log-State': `${incarnation} ${term} ${index}`,
   'X-Origin': origin,
@@ -125,9 +123,7 @@ export function compareIncarnations(
   return isOlderIncarnation(theirs, incarnation) ? 'earlier' : 'later'
 }
 
-/**
- * Parses why a peer rejected this member's handshake. `lost-log` is believed only if this member's own log confirms it.
- */
+/** Parses why a peer rejected this member's handshake. `lost-log` is believed only if the local log confirms it. */
 export function parseRejectionReason(
   { status, reason }: HandshakeRejection,
   sender: {

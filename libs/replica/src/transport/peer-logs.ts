@@ -15,10 +15,7 @@ export type PeerLogPosition = {
 /** The sender's current term and last index in a handshake. `origin` identifies its process. */
 export type ReportedLogPosition = PeerLogPosition & { readonly origin: string }
 
-/**
- * Whether a peer has lost data: the log that it reports now cannot be a continuation of the one that it reported
- * earlier.
- */
+/** Whether a peer has lost data: the log that it reports now cannot be a continuation of the one reported earlier. */
 export const hasLogRegressed = (log: PeerLogPosition, earlier: PeerLogPosition): boolean =>
   log.incarnation !== earlier.incarnation || log.term < earlier.term || log.index < earlier.index
 
@@ -39,10 +36,7 @@ export class PeerLogLossDetector {
     return Object.fromEntries(this.#known)
   }
 
-  /**
-   * Returns the peer's earlier log position if the one in its handshake is behind it, which means that it has lost
-   * data.
-   */
+  /** Returns the peer's earlier log position if the one in its handshake is behind it: the peer has then lost data. */
   findLoss(member: MemberId, claimed: ReportedLogPosition): PeerLogPosition | undefined {
     const known = this.#known.get(member)
     // Check for data loss only after a peer's restart: on a running peer, newer messages can overtake a handshake.

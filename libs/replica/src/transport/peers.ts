@@ -42,10 +42,7 @@ export type StateHashAndSkewReport = {
 export type StateHash = { readonly version: number; readonly index: number; readonly value: number }
 
 export type SnapshotRequest = {
-  /**
-   * The other end of the transfer: the requesting follower as seen by the leader, or the leader as seen by that
-   * follower.
-   */
+  /** The other end of the transfer: for the leader, the requesting follower; for that follower, the leader. */
   readonly member: MemberId
   /** The number of the part. 0 starts a new transfer. */
   readonly number: number
@@ -54,10 +51,7 @@ export type SnapshotRequest = {
 }
 
 export type SnapshotPart = {
-  /**
-   * The other end of the transfer: the receiving follower as seen by the leader, or the leader as seen by that
-   * follower.
-   */
+  /** The other end of the transfer: for the leader, the receiving follower; for that follower, the leader. */
   readonly member: MemberId
   readonly number: number
   /** The index and term of the last entry in the snapshot. */
@@ -84,10 +78,7 @@ export interface PeerTransport {
   readonly hasMessage: () => boolean
   /** Calls back whenever a message comes in. */
   readonly onMessage: (callback: () => void) => void
-  /**
-   * Sets this member's identity, the member list, and the source of its status. No peer is contacted before the first
-   * call.
-   */
+  /** Sets this member's identity, the member list and the status source. No peer is contacted before the first call. */
   readonly know: (news: MembershipView, status: () => MemberStatus) => void
   /** Health problems of the transport: unreachable members (keyed `member <id>`), and refused handshakes. */
   readonly problems?: () => ProblemsByTopic

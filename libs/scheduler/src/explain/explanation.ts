@@ -19,9 +19,7 @@ export type PlacementStatus =
       readonly isConfirmed: boolean
       readonly isDrained?: boolean | undefined
     }
-  /**
-   * The next plan schedules the unit on `machine`. `from` is its current machine, and `reason` the reason of the task.
-   */
+  /** The next plan schedules the unit on `machine`. `from` is its current machine, and `reason` the task's reason. */
   | {
       readonly kind: 'about-to-move'
       readonly machine: string

@@ -8,9 +8,7 @@ import type { InternedRequirements } from './shape.ts'
 
 export type UnitEntry = {
   readonly unit: Unit
-  /**
-   * Sort key in name order. A unit added later shares its predecessor's rank; `compareByName` breaks the tie by name.
-   */
+  /** Sort key in name order. A unit added later shares its predecessor's rank; `compareByName` breaks the tie. */
   readonly rank: number
   readonly isWanted: boolean
   readonly isGlobal: boolean

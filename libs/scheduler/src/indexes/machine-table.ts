@@ -1,7 +1,4 @@
-/**
- * The live machines, indexed by ID and by load. Each metadata requirement has its own load index of the machines that
- * meet it.
- */
+/** The live machines, indexed by ID and load. Each metadata requirement has a load index of its matching machines. */
 
 import { SchedulerError } from '../errors.ts'
 import type { Machine } from '../model.ts'

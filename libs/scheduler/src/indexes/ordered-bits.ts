@@ -1,7 +1,4 @@
-/**
- * An ordered set of small integers, as a hierarchical bitmap: each level has one bit per non-empty word of the level
- * below.
- */
+/** An ordered set of small integers, as a hierarchical bitmap: each level has one bit per non-empty word below it. */
 
 export type OrderedBitSet = ReturnType<typeof createOrderedBitSet>
 

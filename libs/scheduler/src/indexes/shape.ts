@@ -64,9 +64,7 @@ export function createRequirementsInterner() {
       shapes.set(key, { shape, metadataKey, uses: 1 })
       return shape
     },
-    /**
-     * Drops one reference to interned requirements. Returns their metadata requirement if no unit uses that any more.
-     */
+    /** Drops one reference to interned requirements. Returns their metadata requirement if no unit still uses that. */
     release(shape: InternedRequirements): MetadataRequirement | undefined {
       const known = shapes.get(shape.key)
       if (known === undefined || --known.uses > 0) return undefined

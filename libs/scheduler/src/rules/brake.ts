@@ -15,9 +15,7 @@ export type RescheduleBrakePolicy = {
   readonly freeLosses: number
 }
 
-/**
- * At most a third of the units may leave lost machines within a minute. The loss of a single machine is never limited.
- */
+/** At most a third of the units may leave lost machines within a minute. The loss of one machine is never limited. */
 export const defaultBrakePolicy: RescheduleBrakePolicy = { movedShareMax: 1 / 3, windowMs: 60_000, freeLosses: 1 }
 
 /** Earlier losses and moves. The caller keeps this between plans. */

@@ -1,6 +1,4 @@
-/**
- * `Conflicts=` and `Replaces=` between two units, matched without an index. For occasional checks outside the planner.
- */
+/** Matches `Conflicts=` and `Replaces=` of two units without an index, for occasional checks outside the planner. */
 import { matchGlob } from '@cluster/unit-file'
 import type { Unit } from '../model.ts'
 

@@ -36,9 +36,7 @@ export const unscheduleInactiveReason = 'target state inactive'
 
 const launchedReason = 'target state launched and unit not scheduled'
 
-/**
- * The reason for scheduling a pending unit. The common text is a constant, because there may be a million such tasks.
- */
+/** The reason for scheduling a pending unit. The common text is a constant, because a million tasks may use it. */
 export const scheduleReason = (targetState: string): string =>
   targetState === 'launched' ? launchedReason : `target state ${targetState} and unit not scheduled`
 

@@ -46,9 +46,7 @@ function accountProblem(key: 'User' | 'Group', nameOrId: string): string | undef
   return `only root may start processes as another ${key.toLowerCase()}: take it out, or run the agent as root`
 }
 
-/**
- * Creates a check of whether processes can run as a `User=` or `Group=` value, which may contain specifiers like `%i`.
- */
+/** Creates a check of whether processes can run as a `User=` or `Group=` value, which may have specifiers like `%i`. */
 export const createUserGroupValidator =
   (unitName: string, context: SpecifierContext) =>
   (key: 'User' | 'Group', value: string): string | undefined => {

@@ -1,7 +1,4 @@
-/**
- * Reads the scheduling requirements in the [X-Fleet] section exactly as fleet 1.0 does. Rules: docs/rules/fleet.md §2.5
- * to §2.8.
- */
+/** Reads the scheduling requirements in [X-Fleet] exactly as fleet 1.0 does (docs/rules/fleet.md §2.5 to §2.8). */
 
 import { goQuote } from '@cluster/go-text'
 import { err, getOrCreate, ok, type Result } from '@cluster/prelude'

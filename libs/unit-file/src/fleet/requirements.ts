@@ -103,9 +103,7 @@ const listKeys: ReadonlySet<string> = new Set([
   ...fleetKeys.replaces,
 ])
 
-/**
- * Splits a value into words; undefined if a quote is not closed. Backslashes are kept for globs and escaped unit names.
- */
+/** Splits a value into words; undefined if a quote is unclosed. Keeps backslashes for globs and escaped unit names. */
 function wordsOf({ name, value: written }: UnitOption): readonly string[] | undefined {
   const value = joined(written)
   if (!listKeys.has(name) && !/["']/.test(value)) return [value]

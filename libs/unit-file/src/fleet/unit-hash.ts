@@ -1,7 +1,4 @@
-/**
- * The identity of a unit's content in a fleet cluster: SHA-1 over its rendered options. Rules:
- * docs/rules/fleet.md §2.4.
- */
+/** The identity of a unit's content in a fleet cluster: SHA-1 over its rendered options (docs/rules/fleet.md §2.4). */
 import { sha1 } from '@noble/hashes/legacy.js'
 import { bytesToHex } from '@noble/hashes/utils.js'
 import { encodeText } from '../syntax/byte-text.ts'

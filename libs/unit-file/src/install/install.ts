@@ -327,9 +327,7 @@ const isInDirectories = ({ searchPath: { directories } }: Run, path: string): bo
 /** The number of symlinks that a unit requests, or a failure. */
 type Applied = Result<number, 'failed'>
 
-/**
- * Creates one unit's symlinks: to the file itself if it is outside the search path, then aliases, wants and requires.
- */
+/** Creates a unit's symlinks: to the file itself if it is outside the search path, then aliases, wants and requires. */
 function apply(run: Run, info: InstallInfo): Applied {
   const path = info.path ?? ''
   if (!isInDirectories(run, path) && !link(run, `${run.directory}/${info.name}`, path, 'kept').ok) return err('failed')

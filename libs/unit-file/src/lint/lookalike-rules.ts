@@ -98,9 +98,7 @@ const complaint = (range: LintRange, character: string, word: string): RuleFindi
 const looksLike = (character: string): string =>
   isQuote(character) ? 'a quote' : /[\u2010-\u2015\u2212]/.test(character) ? 'a hyphen, or two' : 'a blank'
 
-/**
- * Fixes paired quotes and spaces between words. Dashes are not fixed, because a dash may stand for one hyphen or two.
- */
+/** Fixes paired quotes and spaces between words, but not dashes, because a dash may stand for one hyphen or two. */
 function repairOf(block: AssignmentBlock, pasted: readonly Pasted[]): LintFix | undefined {
   const type = knownOption(block.section ?? '', block.key)?.type
   if (type !== 'command' && type !== 'unit names' && block.section !== 'X-Fleet') return undefined

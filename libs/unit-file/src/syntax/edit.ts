@@ -191,9 +191,7 @@ function insertSection(file: UnitFile, { section, key, value }: Assignment): Uni
   return insertText(file, at, `${blankBefore}[${section}]${end}${line}${end}${blankAfter}`)
 }
 
-/**
- * Where a new section goes: before a trailing [Install] or X- sections, and before the comments directly above them.
- */
+/** Where a new section goes: before a trailing [Install] or X- sections, and before the comments right above them. */
 function newSectionIndex(blocks: readonly UnitFileBlock[], section: string): number {
   if (section.startsWith('X-')) return blocks.length
   const isLater = (block: UnitFileBlock): boolean =>

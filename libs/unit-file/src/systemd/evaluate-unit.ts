@@ -198,9 +198,7 @@ class EvaluationState {
     this.#expand = expand
   }
 
-  /**
-   * Merges the unit's aliases and makes `main` its primary name. Dependencies on those names become self-dependencies.
-   */
+  /** Merges the unit's aliases and makes `main` its primary name. Dependencies on them become self-dependencies. */
   merge(main: string, aliases: readonly string[]): void {
     const asked = this.#unitName
     for (const other of new Set([main, ...aliases])) {

@@ -38,9 +38,7 @@ const aliasHopsMax = 8
 /** The types of units that can have aliases. */
 export const aliasableTypes: ReadonlySet<string> = new Set(['service', 'socket', 'target', 'device', 'timer', 'path'])
 
-/**
- * Lists the unit files on the search path. If several directories have a name, the one with the highest priority wins.
- */
+/** Lists the unit files on the search path. If several directories have a name, the highest-priority one wins. */
 export function indexUnitFiles(tree: UnitTree, { directories }: UnitSearchPath): UnitFileIndex {
   const targets = new Map<string, string>()
   const messages: UnitMessage[] = []

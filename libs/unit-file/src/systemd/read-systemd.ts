@@ -47,9 +47,7 @@ export const typeSpecificSectionName = (type: UnitType): string => `${type.charA
 export const sectionsForUnitType = (type: UnitType): ReadonlySet<string> =>
   new Set(['Unit', typeSpecificSectionName(type), 'Install'])
 
-/**
- * Parses the assignments of one file, with a message for each invalid line. Every file starts outside of any section.
- */
+/** Parses the assignments of one file, with a message for each invalid line. Every file starts outside any section. */
 export function readSections(file: SystemdFile, type: UnitType): ParsedSections {
   const known = sectionsForUnitType(type)
   const events: AssignmentOrMessage[] = []

@@ -1,7 +1,4 @@
-/**
- * Variable expansion in command arguments, and environment files, as systemd does them. Rules: docs/rules/unit-files.md
- * §4.2.
- */
+/** Variable expansion in command arguments, and environment files, as in systemd (docs/rules/unit-files.md §4.2). */
 import { decodeBytes, isValidUtf8 } from '../syntax/byte-text.ts'
 import { stripWhitespace } from '../syntax/source.ts'
 import { splitWords, variableSplitSyntax } from '../syntax/words.ts'

@@ -1,7 +1,4 @@
-/**
- * Parsers for the cgroup options about devices, ports, interfaces and BPF programs, as in systemd 252 and with its
- * messages.
- */
+/** Parses cgroup options for devices, ports, interfaces and BPF programs as systemd 252 does, with its messages. */
 import {
   colonSeparatedSyntax,
   extractFirstWord,

@@ -7,10 +7,7 @@ import type { UnitFailureReasonKind } from './unit-reason.ts'
 
 export type SetupFailure = {
   readonly kind: UnitFailureReasonKind
-  /**
-   * The options that can cause this status, likeliest first. If the unit has none of them, the program itself exited
-   * with it.
-   */
+  /** The options that can cause this status, likeliest first. If the unit has none, the status is the program's own. */
   readonly keys: readonly string[]
   readonly text: (key: string, value: string) => string
   readonly hint: string

@@ -166,9 +166,7 @@ function findCycle(graph: UnitGraph, units: ReadonlySet<string>): readonly strin
 export const startsAfter = (graph: UnitGraph, unit: string, other: string): boolean =>
   graph.get(unit)?.after.includes(other) === true || graph.get(other)?.before.includes(unit) === true
 
-/**
- * The unit itself, then all running units that a stop propagates to: `Requires=`, `Requisite=`, `BindsTo=`, `PartOf=`.
- */
+/** The unit, then all running units that a stop propagates to: `Requires=`, `Requisite=`, `BindsTo=`, `PartOf=`. */
 export function planStop(graph: UnitGraph, name: string, isUp: (name: string) => boolean): readonly string[] {
   const stops = new Set([name])
   for (const unit of stops) {
