@@ -87,7 +87,7 @@ export function createHttpClient({ tls = {}, log }: HttpClientOptions = {}): Htt
       let sent = await send(transport, url, request)
       // The server closed an idle connection just as it was reused. Only idempotent reads are retried.
       const isStale = sent.kind === 'failed' && sent.wasReused && sent.error.code === 'http/connection-reset'
-      if (isStale && ['GET', 'HEAD'].includes(request.method ?? 'GET')) sent = await send(transport, url, request)
+      if (isStale && isRead(request.method)) sent = await send(transport, url, request)
       if (sent.kind === 'failed') throw sent.error
       return sent.response
     },
@@ -98,6 +98,8 @@ export function createHttpClient({ tls = {}, log }: HttpClientOptions = {}): Htt
     },
   }
 }
+
+const isRead = (method = 'GET'): boolean => method === 'GET' || method === 'HEAD'
 
 /** The request function and the connection pool for one URL scheme. */
 type Transport = {
@@ -157,11 +159,17 @@ function send(transport: Transport, url: URL, request: FetchRequest): Promise<Se
       }
     })
 
+    const abandon = (error: HttpError): void => {
+      fail(error)
+      // After a normal close the kernel retransmits for minutes, and could deliver a write long after it has failed.
+      if (isConnected && socketPath === undefined && !isRead(method)) outgoing.socket?.resetAndDestroy()
+      outgoing.destroy()
+    }
     const giveUp = (afterMs: number): void => {
       const code = isConnected ? 'http/timeout' : 'http/connect-timeout'
       const what = isConnected ? 'did not answer' : 'could not be connected to'
       const hint = 'check that the server is not overloaded or stopped, and the network between'
-      outgoing.destroy(new HttpError(code, `${place} ${what} within ${afterMs} ms`, { hint }))
+      abandon(new HttpError(code, `${place} ${what} within ${afterMs} ms`, { hint }))
     }
     const limit = (ms: number | undefined, isDone: () => boolean) =>
       ms === undefined ? undefined : afterReading(ms, () => isDone() || giveUp(ms))
@@ -170,19 +178,20 @@ function send(transport: Transport, url: URL, request: FetchRequest): Promise<Se
       limit(request.timeToSendMs, () => outgoing.writableFinished),
       limit(timeToHeadersMs, () => false),
     ]
-    const onAbort = (): void => void outgoing.destroy(abortedError(place))
+    const onAbort = (): void => abandon(abortedError(place))
     signal?.addEventListener('abort', onAbort, { once: true })
     const settleHead = (): void => {
       for (const cancel of cancels) cancel?.()
       signal?.removeEventListener('abort', onAbort)
     }
 
-    outgoing.on('error', (cause) => {
+    const fail = (cause: Error): void => {
       settleHead()
       const error = isTls ? overTls(toHttpError(cause, place)) : toHttpError(cause, place)
       const wasReused = outgoing.reusedSocket
       resolve({ kind: 'failed', error: isConnected ? error : beforeConnected(error, place), wasReused })
-    })
+    }
+    outgoing.on('error', fail)
     outgoing.on('response', (incoming) => {
       settleHead()
       // The signal also aborts the body, whether or not the caller has started to read it.

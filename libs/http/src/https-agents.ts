@@ -1,5 +1,7 @@
 /** A client's HTTPS connection pool. It is replaced when the TLS files change, so that new requests use them. */
+import type { ClientRequestArgs } from 'node:http'
 import { Agent, request } from 'node:https'
+import { connect, isIP, type Socket, type TcpNetConnectOpts } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import type { Logger } from '@cluster/prelude'
 import { avoidNode20PeerCertCrash, toDerCertificateChain } from './server-certificates.ts'
@@ -9,10 +11,15 @@ import { TlsContext, tlsConnectOptions } from './tls-context.ts'
 export type HttpsAgents = ReturnType<typeof openHttpsAgents>
 
 class HardenedAgent extends Agent {
-  override createConnection(...given: Parameters<Agent['createConnection']>): ReturnType<Agent['createConnection']> {
-    const socket = super.createConnection(...given)
-    if (socket) avoidNode20PeerCertCrash(socket)
-    return socket
+  override createConnection(options: ClientRequestArgs & { socket?: Socket }): ReturnType<Agent['createConnection']> {
+    // Node can reset only a TCP socket of our own. It replaces a socket's handle while it tries the addresses of a host
+    // name, so TLS cannot be put on top of one for a name.
+    const isAddress = isIP(options.host ?? '') !== 0
+    const tcp = options.socket ?? (isAddress ? connect(options as TcpNetConnectOpts) : undefined)
+    const socket = super.createConnection({ ...options, ...(tcp && { socket: tcp }) })
+    if (!socket) return socket
+    avoidNode20PeerCertCrash(socket)
+    return Object.assign(socket, { resetAndDestroy: () => tcp?.resetAndDestroy() ?? socket.destroy() })
   }
 }
 
