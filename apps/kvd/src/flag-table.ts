@@ -3,16 +3,17 @@
  * ours. `dataDir` is `--data-dir` and ETCD_DATA_DIR.
  */
 import type { Flag } from '@cluster/cli'
+import { applySnapshotLimitDefaults, defaultMember, defaultTiming } from '@cluster/kv-server'
 import { countFlag, listenUrlsFlag, nameListFlag, textFlag, toggleFlag, urlListFlag } from './flag-types.ts'
 
 const defaultClientUrls = ['http://localhost:2379', 'http://localhost:4001']
-const defaultPeerUrls = ['http://localhost:2380', 'http://localhost:7001']
+const defaultPeerUrls = defaultMember.peerUrls
 
 const member = {
-  name: textFlag('default', 'name of this member'),
+  name: textFlag(defaultMember.name, 'name of this member'),
   dataDir: textFlag('', 'data directory; default: NAME.etcd in the working directory'),
   walDir: textFlag('', 'refused: the log belongs to the data directory'),
-  snapshotCount: countFlag(10_000, 'number of entries between two snapshots'),
+  snapshotCount: countFlag(applySnapshotLimitDefaults({}).entryCount, 'number of entries between two snapshots'),
   listenClientUrls: listenUrlsFlag(
     defaultClientUrls,
     'addresses for clients; unix:///ABSOLUTE/PATH is a socket on this machine',
@@ -21,9 +22,9 @@ const member = {
     defaultPeerUrls,
     'addresses for other members; opened when there are others, or when this flag is set',
   ),
-  heartbeatInterval: countFlag(100, 'milliseconds between heartbeats of the leader'),
+  heartbeatInterval: countFlag(defaultTiming.heartbeatMs, 'milliseconds between heartbeats of the leader'),
   electionTimeout: countFlag(
-    1000,
+    defaultTiming.electionMs,
     'milliseconds without a heartbeat before an election; a request fails after 5 s + 2 × this',
   ),
   maxSnapshots: countFlag(5, 'number of snapshots to keep; 0: all'),
@@ -41,14 +42,14 @@ const clustering = {
     'peer URLs shown in the member list; with the token, they determine the IDs',
   ),
   initialCluster: textFlag(
-    'default=http://localhost:2380,default=http://localhost:7001',
+    defaultPeerUrls.map((url) => `${defaultMember.name}=${url}`).join(),
     'members of a new cluster, NAME=URL[,NAME=URL]',
   ),
   initialClusterState: textFlag(
     'new',
     'new: founds a cluster; existing: joins a running one, to which this member was added',
   ),
-  initialClusterToken: textFlag('etcd-cluster', 'distinguishes clusters with the same URLs'),
+  initialClusterToken: textFlag(defaultMember.clusterToken, 'distinguishes clusters with the same URLs'),
   strictReconfigCheck: toggleFlag(
     'refuse a membership change if the members that have started would be no majority after it',
   ),

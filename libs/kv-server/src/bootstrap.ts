@@ -96,8 +96,12 @@ export async function bootstrap(
   }
   const clientUrls = settings.clientUrls.map(byteStringOf)
   // Retried after a timeout, because the other members may be down just now. The write is idempotent.
-  const isPatient = (): boolean => replica.members.length > 1 && signal?.aborted !== true
-  await write(replica, publishMemberCommand(memberId, { name: byteStringOf(settings.name), clientUrls }), isPatient)
+  const retriesTimeouts = (): boolean => replica.members.length > 1 && signal?.aborted !== true
+  await write(
+    replica,
+    publishMemberCommand(memberId, { name: byteStringOf(settings.name), clientUrls }),
+    retriesTimeouts,
+  )
   if (readClusterVersion(store) !== undefined) return
   // Every founding member tries to set the cluster version, and the first write wins. Leaving it to the first leader is
   // not enough, because that member may fail before it gets here.
@@ -119,7 +123,7 @@ async function publishPeerUrls(replica: Replica, peerUrls: readonly ByteString[]
   }
 }
 
-function write(replica: Replica, command: StoreCommand, isPatient = () => false): Promise<void> {
+function write(replica: Replica, command: StoreCommand, retriesTimeouts = () => false): Promise<void> {
   return new Promise((resolve, reject) => {
     replica.propose(command, (settled) => {
       const fail = (why: string, hint?: string): void =>
@@ -128,9 +132,9 @@ function write(replica: Replica, command: StoreCommand, isPatient = () => false)
         return settled.outcome.kind === 'refused' ? fail(`error ${settled.outcome.code}`) : resolve()
       }
       const { failure } = settled
-      if (failure.startsWith('timeout') && isPatient())
+      if (failure.startsWith('timeout') && retriesTimeouts())
         // The retry is deferred, because the replica is still iterating over its timed-out proposals.
-        return resolve(Promise.resolve().then(() => write(replica, command, isPatient)))
+        return resolve(Promise.resolve().then(() => write(replica, command, retriesTimeouts)))
       const isDiskSuspect = failure === 'no-space' || failure === 'timeout'
       fail(failure, isDiskSuspect ? 'check whether the disk is full or does not respond' : undefined)
     })

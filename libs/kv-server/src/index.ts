@@ -4,9 +4,15 @@
  * @packageDocumentation
  */
 
-export type { ReplicaStatus, SnapshotLimits } from '@cluster/replica/parts'
+export {
+  applySnapshotLimitDefaults,
+  defaultTiming,
+  type ReplicaStatus,
+  type SnapshotLimits,
+} from '@cluster/replica/parts'
 export type { ClientAccessFilter } from './auth/gate.ts'
 export { deriveMemberAndClusterId, type MemberSettings } from './bootstrap.ts'
+export { defaultMember } from './defaults.ts'
 export { hasRaftLog } from './discovery/cluster-files.ts'
 export {
   decideMemberOrProxy,

@@ -1,6 +1,7 @@
 /** Asks a running cluster for this member's ID before it joins. Rules: docs/rules/etcd-v2.md §5.1, §5.2, §8.2. */
 import { getHeader, type HttpClient, readText } from '@cluster/http'
 import { describeError } from '@cluster/prelude'
+import * as v from 'valibot'
 import { KvServerError } from './errors.ts'
 
 /** The identity and member list that a joining member needs before it has a log. */
@@ -58,12 +59,10 @@ const startedBefore = (id: string, peerUrls: readonly string[]): KvServerError =
     },
   )
 
-type PeersMember = {
-  readonly name?: string
-  readonly id: string
-  readonly peerURLs: readonly string[]
-  readonly clientURLs?: readonly string[]
-}
+const urlsSchema = v.nullish(v.array(v.string()), [])
+const membersSchema = v.array(
+  v.object({ id: v.string(), name: v.optional(v.string(), ''), peerURLs: urlsSchema, clientURLs: urlsSchema }),
+)
 
 /** Gets the member list from a peer URL. Rejects if the answer is not one. */
 export async function fetchMembersFromPeer(url: string, client: JoinOptions['client'], signal?: AbortSignal) {
@@ -73,12 +72,12 @@ export async function fetchMembersFromPeer(url: string, client: JoinOptions['cli
   if (response.status !== 200 || clusterId === undefined)
     throw new Error(`status ${response.status} for ${url}/members`)
   // etcd sends IDs as 64-bit numbers, which `JSON.parse` would round.
-  const listed: readonly PeersMember[] = JSON.parse(text.replace(/"id":(\d+)/g, '"id":"$1"'))
-  const members = listed.map(({ id, name = '', peerURLs, clientURLs }) => ({
+  const listed = v.parse(membersSchema, JSON.parse(text.replace(/"id":(\d+)/g, '"id":"$1"')))
+  const members = listed.map(({ id, name, peerURLs, clientURLs }) => ({
     id: BigInt(id).toString(16),
     name,
     peerUrls: peerURLs,
-    clientUrls: clientURLs ?? [],
+    clientUrls: clientURLs,
   }))
   return { clusterId, members }
 }

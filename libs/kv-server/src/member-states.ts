@@ -1,6 +1,6 @@
 /** Reads the state of each member from its peer port (docs/formats/peer.md). */
 import { type HttpClient, readText } from '@cluster/http'
-import type { MemberStatus } from '@cluster/replica/parts'
+import { type MemberStatus, parseMemberStatus } from '@cluster/replica/parts'
 
 export type ListedMember = {
   /** Hex, shortest form. */
@@ -50,7 +50,7 @@ async function askOne(
     try {
       const response = await client.fetch({ url: `${url}/status`, timeToHeadersMs: answerMs })
       const text = await readText(response.body)
-      if (response.status === 200) return JSON.parse(text)
+      if (response.status === 200) return parseMemberStatus(text)
     } catch {
       // Try the member's next URL.
     }

@@ -53,6 +53,7 @@ import { createWorkerHasher } from './auth/passwords-thread.ts'
 import { createAuthRecords } from './auth/records.ts'
 import { bootstrap, deriveInitialMembers, deriveMemberAndClusterId, type MemberSettings } from './bootstrap.ts'
 import { createBufferLatin1Codec } from './buffer-latin1.ts'
+import { defaultMember } from './defaults.ts'
 import { createEmbeddedKv } from './embedded.ts'
 import { KvServerError } from './errors.ts'
 import { createClientApiHandler } from './http/handler.ts'
@@ -131,13 +132,6 @@ export interface Server extends AsyncDisposable {
   readonly close: (graceMs: number) => Promise<void>
 }
 
-const defaultMember = {
-  name: 'default',
-  peerUrls: ['http://localhost:2380', 'http://localhost:7001'],
-  clusterToken: 'etcd-cluster',
-  clusterVersion: '2.3.0',
-}
-
 /** The password thread starts after this delay, so that it does not slow down the server's start. */
 const prepareAfterMs = 1000
 
@@ -187,8 +181,8 @@ export async function openServer(given: ServerOptions): Promise<Server> {
       configured: { ...defaultMember, ...options.member },
       isForcedNewCluster: options.member?.isForcedNewCluster,
       forceMarker: createForceNewClusterMarker(options.directory),
-      beforeForcing: (view) =>
-        assertQuorumIsLost(view, options.peerPort?.listen.find(({ tls }) => tls !== undefined)?.tls),
+      beforeForcing: (view, lastIndex) =>
+        assertQuorumIsLost(view, lastIndex, options.peerPort?.listen.find(({ tls }) => tls !== undefined)?.tls),
       membershipPolicy: { isStrict: options.isStrictReconfiguration, isStandalone: options.peerPort === undefined },
       proposalTimeoutMs: options.proposalTimeoutMs ?? 7000,
       signal: options.signal,

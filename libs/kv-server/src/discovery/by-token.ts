@@ -3,7 +3,8 @@
  * The first ones to register become the initial cluster. Rules: docs/rules/etcd-v2.md §5.4.
  */
 import { getHeader, type HttpClient, readText } from '@cluster/http'
-import { byteStringOf, type Clock, describeError, excerpt, type Logger } from '@cluster/prelude'
+import { backoffMs, byteStringOf, type Clock, describeError, excerpt, type Logger } from '@cluster/prelude'
+import * as v from 'valibot'
 import { KvServerError } from '../errors.ts'
 import { deriveMemberId } from '../membership.ts'
 
@@ -36,14 +37,20 @@ export type TokenDiscoveryResult = {
 /** `value` is `NAME=URL[,NAME=URL]`. */
 type Registration = { readonly id: string; readonly value: string }
 type Answer = { readonly status: number; readonly index: number; readonly text: string }
-type KeyNode = {
-  readonly key: unknown
-  readonly value: unknown
-  readonly createdIndex: number
-  readonly nodes: unknown
-}
 
-const pauseMsMax = 16_000
+const nodeFields = { key: v.optional(v.string(), ''), value: v.optional(v.string(), '') }
+const childSchema = v.object({ ...nodeFields, createdIndex: v.optional(v.number(), 0) })
+const answerSchema = v.union([
+  v.object({
+    errorCode: v.number(),
+    message: v.string(),
+    cause: v.optional(v.string()),
+    index: v.optional(v.number()),
+  }),
+  v.object({ node: v.object({ ...nodeFields, nodes: v.optional(v.array(childSchema), []) }) }),
+])
+
+const backoff = { initialMs: 2000, maxMs: 16_000 }
 /** A watch is renewed after this long, in case its connection has died silently. */
 const watchMs = 30_000
 const plainRead = '?quorum=false&recursive=false&sorted=false'
@@ -87,15 +94,14 @@ const registrationOf = ({ name, peerUrls }: Candidate, clusterToken: string): Re
 
 /** Reads the first N registrations, where N is the cluster size. A stale read returns a prefix of that list. */
 async function readPlaces(options: TokenDiscoveryOptions) {
-  const size = String(nodeOf(await insist(options, `/_config/size${plainRead}`)).value)
+  const size = nodeOf(await insist(options, `/_config/size${plainRead}`)).value
   if (!/^[1-9]\d*$/.test(size))
     throw discoveryFailedError('discovery: size key is bad', 'set _config/size to the number of members')
   const answer = await insist(options, plainRead)
   const { nodes } = nodeOf(answer)
-  const children: KeyNode[] = Array.isArray(nodes) ? nodes : []
-  const places = children
+  const places = nodes
     .sort((left, right) => left.createdIndex - right.createdIndex)
-    .map(({ key, value }) => ({ id: String(key).replace(/.*\//, ''), value: String(value ?? '') }))
+    .map(({ key, value }) => ({ id: key.replace(/.*\//, ''), value }))
     .filter(({ id }) => id !== '_config')
     .slice(0, Number(size))
   return { size: Number(size), places, index: answer.index }
@@ -128,7 +134,8 @@ async function changeAfter(options: TokenDiscoveryOptions, index: number): Promi
 
 async function insist(options: TokenDiscoveryOptions, rest: string, value?: string): Promise<Answer> {
   const { clock, log, signal } = options
-  for (let pauseMs = 2000; ; pauseMs = Math.min(2 * pauseMs, pauseMsMax)) {
+  for (let retry = 0; ; retry += 1) {
+    const pauseMs = backoffMs(backoff, retry)
     const answer = await ask(options, rest, value).catch((error: unknown) => describeError(error).join('; '))
     signal.throwIfAborted()
     if (typeof answer !== 'string' && answer.status < 500) return answer
@@ -150,23 +157,15 @@ async function ask({ url, client, signal }: TokenDiscoveryOptions, rest: string,
   return { status, index: Number(getHeader(headers, 'x-etcd-index') ?? 0), text: await readText(body) }
 }
 
-function nodeOf({ status, text }: Answer): KeyNode {
+function nodeOf({ status, text }: Answer) {
   const hint = 'check --discovery; a running kvd makes a new URL: curl "http://HOST:2379/new?size=3"'
-  const { node, errorCode, message, cause, index } = parseOrEmpty(text)
-  if (errorCode !== undefined) throw discoveryFailedError(`${errorCode}: ${message} (${cause}) [${index}]`, hint)
-  if (node instanceof Object) return node
-  throw discoveryFailedError(
-    'discovery: bad discovery endpoint',
-    `the answer (status ${status}) is not one of a store: ${hint}`,
-  )
-}
-
-function parseOrEmpty(text: string) {
-  try {
-    return JSON.parse(text) ?? {}
-  } catch {
-    return {}
+  const { success, output } = v.safeParse(v.pipe(v.string(), v.parseJson(), answerSchema), text)
+  if (!success) {
+    const reason = `the answer (status ${status}) is not one of a store: ${hint}`
+    throw discoveryFailedError('discovery: bad discovery endpoint', reason)
   }
+  if ('node' in output) return output.node
+  throw discoveryFailedError(`${output.errorCode}: ${output.message} (${output.cause}) [${output.index}]`, hint)
 }
 
 const registeredBefore = ({ url, candidate }: TokenDiscoveryOptions): KvServerError =>

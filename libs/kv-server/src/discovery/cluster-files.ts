@@ -3,17 +3,20 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { writeFileAtomicSync } from '@cluster/fs'
+import * as v from 'valibot'
 import { KvServerError } from '../errors.ts'
 
-type Notes = {
+const urlsSchema = v.pipe(v.array(v.string()), v.readonly())
+const schemas = {
   /** The peer URLs that a proxy has saved, with the same file name and format as in etcd. */
-  readonly 'proxy/cluster': { readonly PeerURLs?: readonly string[] }
+  'proxy/cluster': v.object({ PeerURLs: v.nullish(urlsSchema) }),
   /** Discovery state. The name starts with a dot, because the WAL is created only in a directory that looks empty. */
-  readonly '.discovery': {
-    readonly registeredAs?: string | undefined
-    readonly founders?: readonly (readonly string[])[]
-  }
+  '.discovery': v.object({
+    registeredAs: v.optional(v.string()),
+    founders: v.optional(v.pipe(v.array(urlsSchema), v.readonly())),
+  }),
 }
+type Notes = { readonly [Name in keyof typeof schemas]: v.InferOutput<(typeof schemas)[Name]> }
 
 /** Whether a member has run on this data directory. */
 export const hasRaftLog = (directory: string): boolean => existsSync(join(directory, 'log'))
@@ -24,7 +27,7 @@ export const hasProxyDirectory = (directory: string): boolean => existsSync(join
 export function readClusterFile<Name extends keyof Notes>(directory: string, name: Name): Notes[Name] | undefined {
   const path = join(directory, name)
   try {
-    return existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : undefined
+    return existsSync(path) ? v.parse(schemas[name], JSON.parse(readFileSync(path, 'utf8'))) : undefined
   } catch (cause) {
     const hint = 'check its permissions; if it is damaged, delete it'
     throw new KvServerError('kv-server/data-directory', `cannot read ${path}`, { hint, cause })

@@ -4,6 +4,7 @@ import type { Store, StoreCommand } from '@cluster/kv-store/v2'
 import { byteStringOf } from '@cluster/prelude'
 import { decodeInitialMembers, decodeMembershipChange, entryKind } from '@cluster/replica/formats'
 import type { InitialMember, LoggedMembershipChange, MembershipStore } from '@cluster/replica/parts'
+import { defaultMember } from '../defaults.ts'
 import {
   addMemberCommand,
   deleteTombstoneCommand,
@@ -34,7 +35,7 @@ const foundingCommand = ({ id, peerUrls }: InitialMember): StoreCommand =>
   addMemberCommand(id, peerUrls.map(byteStringOf))
 
 /** As in etcd, a restored backup gets these peer URLs (docs/rules/etcd-v2.md §5.6). */
-const restoredPeerUrls = ['http://localhost:2380', 'http://localhost:7001']
+const restoredPeerUrls = defaultMember.peerUrls
 
 /** The store commands that apply a change to the member list. */
 function commandsOf(change: LoggedMembershipChange): readonly StoreCommand[] {
