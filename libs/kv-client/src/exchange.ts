@@ -95,7 +95,8 @@ async function tryEndpoint(
     const remedy = remedies.get(answer.cause)
     const isRefused = remedy !== undefined
     const error = isRefused ? v2ErrorToKvError(endpoint, answer, remedy) : cannotServe(endpoint, wordsOf(answer))
-    return { kind: 'failed', failure: error, mayHaveExecuted: !isRefused, isHealthy: isRefused }
+    const mayHaveExecuted = !isRefused && answer.cause !== 'etcdserver: two clusters have the same ID'
+    return { kind: 'failed', failure: error, mayHaveExecuted, isHealthy: isRefused }
   }
   return { kind: 'answered', value: { endpoint, answer, clusterId: readClusterIdHeader(response.headers) } }
 }

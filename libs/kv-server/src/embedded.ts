@@ -442,6 +442,10 @@ function failedWith(failure: ProposalFailure): KvError {
       })
     case 'too-many':
       return new KvError('kv/unavailable', 'too many writes wait for the disk already', { hint: 'write fewer at once' })
+    case 'refounded':
+      return new KvError('kv/unavailable', 'two clusters have the same ID', {
+        hint: 'stop the one with the wrong data',
+      })
     case 'too-large':
       return new KvError('kv/refused', 'the value is larger than an entry of the log may be', {
         hint: 'store less in one key',

@@ -47,6 +47,7 @@ const hints: Readonly<Record<ProposalFailure, string>> = {
   aborted: 'it is not sent again, but may still be applied if a leader had it already',
   stopped: 'this member has ended; ask another one whether it was applied',
   'no-space': 'nothing was written: make room on the disk',
+  refounded: 'nothing was written: two clusters have the same ID; stop the one that has the wrong data',
   'too-many': 'nothing was written: wait for earlier commands, then try again',
   'too-large': 'nothing was written: split the command, or raise segmentSizeBytes on all members',
   'not-encodable': 'nothing was written: check the command and its codec',
@@ -72,7 +73,7 @@ export const foreignDataDirectoryError = (self: string, others: readonly string[
 
 export const memberRemovedError = (): ReplicaError =>
   new ReplicaError('replica/removed', 'this member has been removed from its cluster', {
-    hint: 'delete its data directory; it can join again as a new member',
+    hint: 'when all remaining members are healthy, delete its data directory; it can join again as a new member',
   })
 
 const lostLog = (memberId: string, directory: string): ReplicaError =>

@@ -176,7 +176,7 @@ async function start<Command, Outcome>(
     proposalTimeoutMs: options.proposalTimeoutMs ?? 7000,
     isForcedNewCluster: options.isForcedNewCluster,
     forceMarker: createForceNewClusterMarker(directory),
-    beforeForcing: (view) => assertQuorumIsLost(view, options.tls),
+    beforeForcing: (view, lastIndex) => assertQuorumIsLost(view, lastIndex, options.tls),
     signal: options.signal,
     clock: systemClock,
     timers: systemTimers,

@@ -8,7 +8,7 @@ export { startReplica } from './apply/replica-loop.ts'
 export type { ReplicaOptions, RunningReplica } from './apply/replica-options.ts'
 export { applySnapshotLimitDefaults, type SnapshotLimits } from './apply/replica-options.ts'
 export { emptyFollowerMetrics, type FollowerMetrics } from './consensus/heartbeat-metrics.ts'
-export type { ElectionTiming } from './consensus/timing.ts'
+export { defaultTiming, type ElectionTiming } from './consensus/timing.ts'
 export { foreignDataDirectoryError } from './errors.ts'
 export { createForceNewClusterMarker } from './force-marker.ts'
 export { encodeInitialMembers, type InitialMember } from './founding.ts'
@@ -35,7 +35,7 @@ export { PeerLogLossDetector } from './transport/peer-logs.ts'
 export type { PeerNetwork } from './transport/peer-network.ts'
 export { decodePeerMessage, encodePeerMessage } from './transport/peer-wire.ts'
 export type { MemberStatus, MembershipView, PeerMessage, PeerTransport } from './transport/peers.ts'
-export { assertQuorumIsLost, probeOtherMembers } from './transport/probe-cluster.ts'
+export { assertQuorumIsLost, parseMemberStatus, probeOtherMembers } from './transport/probe-cluster.ts'
 export {
   createStreamTransport,
   openSocketTransport,

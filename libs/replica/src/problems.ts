@@ -21,6 +21,10 @@ export class HealthProblemTracker {
     return [...this.#open.values()].map(({ text }) => text)
   }
 
+  has(topic: string): boolean {
+    return this.#open.has(topic)
+  }
+
   note(findings: ProblemsByTopic): void {
     for (const [topic, text] of Object.entries(findings)) {
       const logged = this.#open.get(topic)?.logged ?? new Set()
@@ -44,6 +48,10 @@ export class HealthProblemTracker {
 export const slowDiskProblem: ProblemsByTopic = { disk: 'slow disk: flushes of the log take more than 0.1 s' }
 export const tooManyWritesProblem: ProblemsByTopic = {
   queue: 'too many writes wait: new ones are refused until those are committed',
+}
+export const refoundedProblem: ProblemsByTopic = {
+  refounded:
+    'writes are refused: another cluster counts this member as its own; stop the group that has the wrong data',
 }
 export const noClusterTimeProblem: ProblemsByTopic = {
   time: "this member waits for the cluster's time: the others answer too slowly, or not at all",

@@ -18,6 +18,8 @@ export type ProposalFailure =
   | 'aborted'
   /** The disk has no room left: nothing was written. */
   | 'no-space'
+  /** This member seems to have founded a second cluster with the IDs of one that still runs: nothing was written. */
+  | 'refounded'
   /** Too many proposals are pending already. */
   | 'too-many'
   /** The encoded command is larger than an entry may be. */
@@ -56,6 +58,8 @@ export type ProposalCancellation = AbortSignal | { readonly isGone: boolean }
 export type MembershipChangeOptions = {
   /** Removes a member even if the remaining members that answer are no majority. */
   readonly isForced?: boolean | undefined
+  /** Once the caller has gone, the change is not proposed again. */
+  readonly caller?: { readonly isGone: boolean } | undefined
 }
 
 export interface ReplicaPort<Command, Outcome> {

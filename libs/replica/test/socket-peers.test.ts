@@ -64,7 +64,7 @@ it('opens streams anew on which nothing comes back, as after a cut', async () =>
   }
 })
 
-it('speaks version 1 to a member that knows no other, and leaves out what is newer', async () => {
+it('offers the previous format version to a member that refuses the latest', async () => {
   const heard: string[] = []
   const old = await serveFrameStreams({
     ...{ listen, protocol: 'cluster-peer', frameBytesMax: 1000, answer: () => undefined },
@@ -77,7 +77,6 @@ it('speaks version 1 to a member that knows no other, and leaves out what is new
   const peers = await open()
   peers.know(newsOf('a1', { b2: old.url }), () => status)
   const talk = (): number => {
-    peers.send({ type: 'alive', from: 'a1', to: 'b2' })
     peers.send(ping('a1', 'b2'))
     return heard.length
   }

@@ -2,6 +2,7 @@
 import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { freePort } from '@cluster/testing/support/free-port'
 import { expect, it, onTestFinished } from 'vitest'
 import { openPrograms, type Program } from './programs.ts'
@@ -53,9 +54,10 @@ async function createMembers(founderCount: number) {
       status: async (): Promise<{ lastIndex: number; voters: string[] }> =>
         JSON.parse(await ask(`${member.peerUrl}/status`)),
       memberCount: async () => (await ask(`${url}/v2/members`)).match(/"id"/g)?.length,
-      add: (peerUrl: string, query = '') =>
+      add: (peerUrl: string, query = '', signal: AbortSignal | null = null) =>
         ask(`${url}/v2/members${query}`, {
           method: 'POST',
+          signal,
           headers: { 'Content-Type': 'application/json' },
           body: JSON.stringify({ peerURLs: [peerUrl] }),
         }),
@@ -105,6 +107,58 @@ it('the first member of a grown cluster ends when it comes back with an empty di
   expect(emptied.said()).toMatch(/came back with an empty data directory|data directory is empty/)
   await b.put('new')
   await expect.poll(c.keys).toEqual(['new', 'old'])
+})
+
+it('an emptied first member refuses writes while its only old peer calls, also if its clock is behind', async () => {
+  const [a, b] = await createMembers(1)
+  await a.start()
+  await a.put('old')
+  const peer = await grow(a, b)
+  await a.stop()
+  a.wipe()
+  const hourBehind = { NODE_OPTIONS: '--import=data:text/javascript,{const{now}=Date;Date.now=()=>now()-36e5}' }
+  await expect.poll(a.spawn('', hourBehind).said).toContain('another cluster counts this member as its own')
+  await expect.poll(() => ask(`${a.url}/v2/keys/new?value=1`, { method: 'PUT' })).toContain('have the same ID')
+  expect(await ask(`${a.url}/health`)).not.toContain('true')
+  await expect.poll(peer.said).toContain('keep both directories')
+  await b.stop()
+  await a.put('new')
+})
+
+it('a member that was forced while the others did not answer ends none of them, also when they restart', async () => {
+  const [a, b, c] = await createMembers(3)
+  await startAll(a, b, c)
+  await stopAll(a, b, c)
+  await a.start(forced)
+  const first = b.spawn()
+  await expect.poll(first.said).toContain('this member may have been removed')
+  await c.start()
+  await b.put('kept')
+  expect(first.hasEnded()).toBe(false)
+})
+
+it('--force-new-cluster is refused while a member with a longer log answers', async () => {
+  const [a, b, c] = await createMembers(3)
+  await startAll(a, b, c)
+  await a.stop()
+  await b.put('meanwhile')
+  await c.stop()
+  await expect.poll(async () => (await ask(`${b.peerUrl}/status`)).includes('"leader"')).toBe(false)
+  const refused = a.spawn(forced)
+  expect([await refused.ended, refused.said()]).toEqual([1, expect.stringContaining('has a longer log')])
+})
+
+it('an addition whose client hung up while there was no leader is not made when there is one again', async () => {
+  const [a, b, c] = await createMembers(2)
+  const [first] = await startAll(a, b)
+  await b.stop()
+  await expect.poll(first?.said ?? String).toContain('no leader')
+  await a.add(c.peerUrl, '?learner=true', AbortSignal.timeout(500))
+  await b.start()
+  await a.put('after')
+  // Longer than the interval at which a pending change is proposed again.
+  await delay(1000)
+  expect(await a.memberCount()).toBe(2)
 })
 
 it('two emptied members that found the cluster anew do not touch the data of the third', async () => {

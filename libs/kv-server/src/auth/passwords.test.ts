@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { createImpatientClock, createStandingClock } from '../../test/test-clocks.ts'
+import { createAutoAdvancingClock, createStandingClock } from '../../test/test-clocks.ts'
 import {
   createPasswordChecker,
   type PasswordChecker,
@@ -43,7 +43,7 @@ function createCase(options: Partial<PasswordCheckerOptions> = {}) {
   const checker = createPasswordChecker({
     hasher: slow.hasher,
     digestKey: Uint8Array.of(1, 2, 3),
-    ...createImpatientClock(),
+    ...createAutoAdvancingClock(),
     onFailure,
     ...options,
   })

@@ -40,6 +40,6 @@ const methods = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'] as const
 export function respondMetrics(exchange: Exchange, render: () => Promise<MetricsText>): void {
   render().then(
     ({ contentType, text }) => exchange.respond(200, `Content-Type: ${contentType}\r\n`, Buffer.from(text)),
-    () => exchange.respond(500, 'Content-Type: text/plain; charset=utf-8\r\n', 'the figures cannot be shown\n'),
+    () => exchange.respond(500, 'Content-Type: text/plain; charset=utf-8\r\n', 'the metrics cannot be shown\n'),
   )
 }

@@ -1,8 +1,8 @@
 /** Writes of the server itself (users, roles, members): sends one command and waits for its result. */
 import type { StoreCommand, StoreCommandResult } from '@cluster/kv-store/v2'
-import type { ProposalFailure } from '@cluster/replica/parts'
+import type { ProposalCancellation, ProposalFailure } from '@cluster/replica/parts'
 import { KvServerError } from '../errors.ts'
-import type { Replica } from './replica.ts'
+import type { ProposalResult, Replica } from './replica.ts'
 
 /** An internal write (users, roles, members) was not committed in time; it may still be applied. */
 export class NotCommittedError extends KvServerError {
@@ -21,11 +21,16 @@ export class NotCommittedError extends KvServerError {
  *
  * @throws NotCommittedError
  */
-export function proposeAndWait(replica: Replica, command: StoreCommand): Promise<StoreCommandResult> {
+export function proposeAndWait(
+  replica: Replica,
+  command: StoreCommand,
+  caller?: ProposalCancellation,
+): Promise<StoreCommandResult> {
   return new Promise((resolve, reject) => {
-    replica.propose(command, (settled) => {
-      if (settled.kind === 'applied') return resolve(settled.outcome)
-      reject(new NotCommittedError(`a ${command.kind}`, settled.failure))
-    })
+    const settle = (settled: ProposalResult): void =>
+      settled.kind === 'applied'
+        ? resolve(settled.outcome)
+        : reject(new NotCommittedError(`a ${command.kind}`, settled.failure))
+    replica.propose(command, settle, caller)
   })
 }

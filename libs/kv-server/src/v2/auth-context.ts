@@ -1,6 +1,7 @@
 /** Shared by the handlers of the auth API: reading records, and writing to the store below `/2`. */
 import type { StoreCommand, StoreCommandResult, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
+import type { ProposalCancellation } from '@cluster/replica/parts'
 import type { PasswordHasher } from '../auth/passwords.ts'
 import {
   type AuthRecords,
@@ -27,17 +28,23 @@ export type AuthResource = Readonly<
   Record<string, (context: AuthHandlerDeps, request: AuthRequest) => Promise<AuthApiResponse>>
 >
 
-export function createAuthHandlerDeps(replica: Replica, records: AuthRecords, hasher: PasswordHasher) {
+/** @param caller the client of one request, whose proposals are withdrawn when it hangs up */
+export function createAuthHandlerDeps(
+  replica: Replica,
+  records: AuthRecords,
+  hasher: PasswordHasher,
+  caller?: ProposalCancellation,
+) {
   /**
    * Waits until all previously committed entries are applied on this member. etcd does so by reading the record through
    * the log, which counts in `/v2/stats/store`.
    */
   const awaitLinearizableRead = (path: StorePath) =>
-    proposeAndWait(replica, { kind: 'get', path, isRecursive: false, isSorted: false })
+    proposeAndWait(replica, { kind: 'get', path, isRecursive: false, isSorted: false }, caller)
 
   const write = async (command: StoreCommand): Promise<StoreCommandResult> => {
     await ensureDirectories(replica)
-    return proposeAndWait(replica, command)
+    return proposeAndWait(replica, command, caller)
   }
 
   return {

@@ -31,10 +31,12 @@ export type AuthHandlerOptions = {
   readonly onFailure?: (error: unknown) => void
 }
 
+/** A client that has half-closed its connection looks gone, but is still served if its request has not waited long. */
+const halfCloseGraceMs = 200
+
 /** Serves `/v2/auth/enable`, `/v2/auth/users…` and `/v2/auth/roles…`; 404 for other paths. */
 export function createAuthHandler(options: AuthHandlerOptions): RouteHandler {
   const { replica, authorizer, records, hasher, onFailure = () => {} } = options
-  const context = createAuthHandlerDeps(replica, records, hasher)
   const inTurn = createTurns()
 
   return (exchange, path, query) => {
@@ -48,7 +50,12 @@ export function createAuthHandler(options: AuthHandlerOptions): RouteHandler {
     const run = (): void => {
       const body = readBodyText(exchange)
       if (body === undefined) return
-      const answer = () => serve(context, { name, query, body })
+      const queuedMs = replica.nowMs()
+      const answer = async () => {
+        if (exchange.isGone && replica.nowMs() - queuedMs > halfCloseGraceMs)
+          throw new NotCommittedError('a request', 'aborted')
+        return serve(createAuthHandlerDeps(replica, records, hasher, exchange), { name, query, body })
+      }
       void (method === 'GET' ? answer() : inTurn(answer))
         .catch((error: unknown) => {
           onFailure(error)

@@ -54,6 +54,7 @@ const proposalFailures: Readonly<Record<ProposalFailure, string>> = {
   'no-space': 'etcdserver: no space',
   'too-many': 'etcdserver: too many requests',
   'too-large': 'etcdserver: request is too large',
+  refounded: 'etcdserver: two clusters have the same ID',
   'not-encodable': 'etcdserver: request cannot be written to the log',
 }
 

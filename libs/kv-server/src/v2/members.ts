@@ -83,7 +83,7 @@ export function createMembersHandler(options: MembersHandlerOptions): RouteHandl
     respond = () => exchange.respond(204, head(''), ''),
   ): void => {
     addMemberReadsToStats(store)
-    replica.changeMembers(requested, changeOptions).then(respond, (error: unknown) => {
+    replica.changeMembers(requested, { ...changeOptions, caller: exchange }).then(respond, (error: unknown) => {
       if (error instanceof MemberChangeError) return respondAnswer(exchange, refusals[error.reason](requested, error))
       onFailure(error)
       respondAnswer(exchange, internalError)

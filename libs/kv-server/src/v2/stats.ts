@@ -47,15 +47,15 @@ function renderSelf(status: ReplicaStatus, name: string, nowMs: number, local: (
 }
 
 /** Renders a follower's latency and counts. They measure heartbeats, not appends: docs/compatibility/etcd-v2.md. */
-function renderFollower(figures: FollowerMetrics): string {
+function renderFollower(metrics: FollowerMetrics): string {
   return JSON.stringify({
     latency: {
-      current: figures.latestMs,
-      average: figures.averageMs,
-      standardDeviation: figures.deviationMs,
-      minimum: figures.minimumMs,
-      maximum: figures.maximumMs,
+      current: metrics.latestMs,
+      average: metrics.averageMs,
+      standardDeviation: metrics.deviationMs,
+      minimum: metrics.minimumMs,
+      maximum: metrics.maximumMs,
     },
-    counts: { fail: figures.missed, success: figures.answered },
+    counts: { fail: metrics.missed, success: metrics.answered },
   })
 }

@@ -15,7 +15,7 @@ export type ForceNewClusterOptions = {
   /** The file that makes `isForcedNewCluster` act only once. Without it, the option acts at every start. */
   readonly forceMarker?: ((owner: string) => ForceNewClusterMarker) | undefined
   /** Called with the recovered members before a new cluster is forced. If it rejects, the start fails. */
-  readonly beforeForcing?: ((view: MembershipView) => Promise<void>) | undefined
+  readonly beforeForcing?: ((view: MembershipView, lastIndex: number) => Promise<void>) | undefined
   readonly log: Logger
 }
 
@@ -45,6 +45,8 @@ export function shouldForceNewCluster(
 export type ForceNewClusterHooks = {
   readonly membership: { readonly view: MembershipView; readonly members: readonly string[] }
   readonly origin: number
+  /** The last entry in this member's log. */
+  readonly lastIndex: number
   /** Sends a recovery step to the consensus thread, and resolves when the entries that it commits are applied. */
   readonly request: (message: ForceNewClusterRequest) => Promise<void>
 }
@@ -52,9 +54,9 @@ export type ForceNewClusterHooks = {
 /** Commits the whole log, then makes this member the only one (`--force-new-cluster`). Call it before Raft starts. */
 export async function forceNewCluster(
   { beforeForcing, log }: ForceNewClusterOptions,
-  { membership, origin, request }: ForceNewClusterHooks,
+  { membership, origin, lastIndex, request }: ForceNewClusterHooks,
 ): Promise<void> {
-  await beforeForcing?.(membership.view)
+  await beforeForcing?.(membership.view, lastIndex)
   await request({ type: 'commit-tail' })
   const { self, members, removed, incarnation } = membership.view
   const listed = members.map(({ id }) => id)

@@ -192,6 +192,7 @@ export class AppliedMembership {
       const isAdded = change.kind === 'add' && this.#lists(change)
       const isRemoved = change.kind === 'remove' && this.view.removed.includes(change.id)
       if (isAdded || isRemoved) settle(undefined)
+      else if (options.caller?.isGone) settle(notCommitted('aborted'))
       else this.#propose(request, options)
     })
   }

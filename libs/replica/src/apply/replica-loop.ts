@@ -4,7 +4,7 @@
  */
 import { assert, describeError } from '@cluster/prelude'
 import type { MemberId, Role } from '@cluster/raft'
-import { rejectedByPeersError } from '../errors.ts'
+import { NotCommitted, rejectedByPeersError } from '../errors.ts'
 import type { ForceNewClusterMarker } from '../force-marker.ts'
 import type { MembershipChange } from '../member-changes.ts'
 import { findClockSkewProblems } from '../problems.ts'
@@ -168,24 +168,27 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   propose(command: Command, settle: (settled: SettledProposal<Outcome>) => void, caller?: ProposalCancellation): void {
     const { proposals, health } = this.#parts
     if (this.#state !== 'serving') proposals.refuse(settle, 'stopped')
+    else if (health.problems.has('refounded')) proposals.refuse(settle, 'refounded')
     else if (!health.hasRoom() && this.#options.machine.takesRoom?.(command) !== false)
       proposals.refuse(settle, 'no-space')
     else this.#submit(command, settle, caller)
   }
 
   readIndex(settle: ReadIndexCallback): void {
-    if (this.#state !== 'serving') {
-      settle('stopped')
-      return
+    if (this.#state !== 'serving') settle('stopped')
+    else if (this.#parts.health.problems.has('refounded')) settle('refounded')
+    else {
+      this.#parts.reads.add(settle)
+      this.#scheduleTurn()
     }
-    this.#parts.reads.add(settle)
-    this.#scheduleTurn()
   }
 
   changeMembers(change: MembershipChange, options?: MembershipChangeOptions): Promise<void> {
-    return this.#parts.membership
-      .request(change, options)
-      .catch((error: Error) => Promise.reject(this.#explained(error)))
+    const { health, membership } = this.#parts
+    const request = health.problems.has('refounded')
+      ? Promise.reject(new NotCommitted('a membership change', 'refounded'))
+      : membership.request(change, options)
+    return request.catch((error: Error) => Promise.reject(this.#explained(error)))
   }
 
   snapshot(): Promise<void> {
@@ -369,7 +372,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   #onRecovered(lastIndex: number): void {
     const { membership } = this.#parts
     if (shouldForceNewCluster(this.#options, this.#forceMarker, lastIndex)) {
-      this.#forceNewCluster().catch((error: unknown) => this.#fail(toError(error)))
+      this.#forceNewCluster(lastIndex).catch((error: unknown) => this.#fail(toError(error)))
       return
     }
     checkRecoveredMembership(membership.view, membership.members, this.#options)
@@ -377,14 +380,14 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   }
 
   /** Carries out `--force-new-cluster`, then lets Raft start by calling `finishRecovery`. */
-  async #forceNewCluster(): Promise<void> {
+  async #forceNewCluster(lastIndex: number): Promise<void> {
     const { link, membership } = this.#parts
     const request = (message: ForceNewClusterRequest): Promise<void> =>
       new Promise((resolve) => {
         this.#onRecoveredAgain = resolve
         link.send(message)
       })
-    await forceNewCluster(this.#options, { membership, origin: this.#options.pipeline.origin, request })
+    await forceNewCluster(this.#options, { membership, lastIndex, origin: this.#options.pipeline.origin, request })
     membership.finishRecovery()
   }
 

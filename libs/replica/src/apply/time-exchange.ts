@@ -93,8 +93,9 @@ export class ClusterClockSync {
     const { time, clock } = this.#context
     if (origin !== this.#context.pipeline.origin || this.#isSource) return
     if (timeMs === undefined) {
-      // Older releases send no wall clock reading. Network delay makes a reading too low, so the highest one is kept.
-      const readingMs = (wallMs ?? clock.nowMs()) - clock.monotonicMs()
+      if (wallMs === undefined) return
+      // Network delay makes a reading too low, so the highest one is kept.
+      const readingMs = wallMs - clock.monotonicMs()
       this.#wallClocks.set(member, Math.max(readingMs, this.#wallClocks.get(member) ?? readingMs))
       return
     }

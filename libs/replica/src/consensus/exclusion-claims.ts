@@ -6,30 +6,23 @@
 import type { MemberId } from '@cluster/raft'
 import type { ProblemsByTopic } from '../problems.ts'
 
-export type VotersAndLeaderStatus = {
-  /** Empty for a member that is joining and has no configuration yet. */
-  readonly voters: readonly MemberId[]
-  /** False if this member has had no leader since its start, or none for several election timeouts. */
-  readonly isInWorkingCluster: boolean
-}
-
 export class PeerRejectionTracker {
   readonly #claimants = new Set<MemberId>()
 
   /**
-   * Records that peer `from` rejects this member, as it does at each connection attempt. Returns true if this member
-   * should shut down.
+   * Records that peer `from` rejects this member, as it does at each connection attempt. Returns true if the voters that
+   * have not rejected it are no majority, or if it is joining and has no `voters` yet.
    */
-  add(from: MemberId, { voters, isInWorkingCluster }: VotersAndLeaderStatus): boolean {
+  add(from: MemberId, voters: readonly MemberId[]): boolean {
     if (voters.length === 0) return true
     if (!voters.includes(from)) return false
     this.#claimants.add(from)
     const remaining = voters.filter((voter) => !this.#claimants.has(voter))
-    return !isInWorkingCluster || 2 * remaining.length <= voters.length
+    return 2 * remaining.length <= voters.length
   }
 }
 
-/** The warning of a leaderless member that a peer rejects as removed, if its log does not list that peer as a voter. */
+/** The warning of a leaderless member that too few voters reject as removed for it to shut down. */
 export const unconfirmedRemovalWarning = (from: MemberId): ProblemsByTopic => ({
-  removed: `this member may have been removed: member ${from} says so, but is no voter in this member's log; look at the member list there, and stop this member if it is missing`,
+  removed: `this member may have been removed: member ${from} says so, but too few voters confirm it; look at the member list there, and stop this member if it is missing`,
 })

@@ -29,14 +29,14 @@ export class ElectionRetryTicker {
 
   /** Ticks Raft. If that makes this leader step down, returns the `timeout-now` message for its successor. */
   tick(raft: Raft): Message | undefined {
-    const heir = pickTransferee(raft)
+    const successor = pickTransferee(raft)
     raft.tick()
     const { kind, leader, term } = raft.role
     if (leader !== undefined) {
       this.#ticksAsking = 0
       this.#ticksSplit = 0
-    } else if (heir !== undefined) {
-      return { type: 'timeout-now', from: raft.id, to: heir, term }
+    } else if (successor !== undefined) {
+      return { type: 'timeout-now', from: raft.id, to: successor, term }
     } else if (kind === 'pre-candidate') {
       if (this.#ticksAsking++ === ticksPerTry) raft.campaign()
     } else if (kind === 'candidate' && term === this.#splitTerm) {

@@ -199,11 +199,7 @@ export class RaftDriver {
         raft.step(message)
         return
       case 'heartbeat':
-        // A heartbeat's commit index never exceeds what this member has acknowledged. If it is beyond the end of the
-        // local log, this member has lost entries.
-        if (message.commit > raft.status.lastIndex && message.term >= raft.role.term)
-          toApply.send({ type: 'excluded', why: 'lost-log' })
-        else raft.step(message)
+        this.#onHeartbeat(message)
         return
       case 'heartbeat-reply':
         this.#retained.noteHeard(from, this.#ticks)
@@ -216,13 +212,21 @@ export class RaftDriver {
     }
   }
 
+  /** A heartbeat's commit index never exceeds what this member has acknowledged, unless it has lost entries. */
+  #onHeartbeat(message: Extract<PeerMessage, { type: 'heartbeat' }>): void {
+    const { role, lastIndex, configuration } = this.#raft.status
+    const isFromVoter = configuration.voters.length === 0 || configuration.voters.includes(message.from)
+    if (message.commit <= lastIndex || message.term < role.term) this.#raft.step(message)
+    else if (isFromVoter && role.kind !== 'leader') this.#options.toApply.send({ type: 'excluded', why: 'lost-log' })
+  }
+
   #onExclusion(from: MemberId, why: MemberRejectionReason): void {
     const { toApply } = this.#options
     const { configuration, lastIndex } = this.#raft.status
     const { isInWorkingCluster } = this.#health
-    // Shut down at once if peers report that this member founded a duplicate cluster, or if its whole log is lost.
-    const isCertain = why === 'refounded' || (why === 'lost-log' && lastIndex <= 1)
-    if (isCertain || this.#claims[why].add(from, { voters: configuration.voters, isInWorkingCluster }))
+    // The transport has checked a claim of data loss against this member's own log, so one voter is enough for it.
+    const isLogLost = lastIndex <= 1 || (!isInWorkingCluster && configuration.voters.includes(from))
+    if (why === 'refounded' || (why === 'lost-log' && isLogLost) || this.#claims[why].add(from, configuration.voters))
       toApply.send({ type: 'excluded', why })
     else if (why === 'removed' && !isInWorkingCluster)
       toApply.send({ type: 'findings', findings: unconfirmedRemovalWarning(from) })

@@ -78,9 +78,16 @@ export function checkHandshake(
   }
   const founded = compareIncarnations(headers, view)
   const [peer, own] = [`member ${printable(from)}`, `member ${self}`]
+  // A named member has stored entries before (it publishes its name through the log), so an empty log means data loss.
+  const hasStarted = view.members.some(({ id, name = '' }) => id === from && name !== '')
   if (founded === 'earlier' || founded === 'later') {
     const [newer, older] = founded === 'earlier' ? [own, peer] : [peer, own]
-    const reason = `two clusters have the same ID: that of ${newer} was founded anew, on empty data directories; ${older} has the older data, keep its directory`
+    // Wall clocks give the order, and may be wrong. A peer that has run in this history before confirms that it is newer.
+    const advice =
+      hasStarted === (founded === 'later')
+        ? `that of ${newer} was founded anew, on empty data directories; ${older} has the older data, keep its directory`
+        : `that of ${own} or of ${peer} was founded anew, on empty data directories; keep both directories, and compare their keys`
+    const reason = `two clusters have the same ID: ${advice}`
     return { status: handshakeMismatchHttpStatus, reason, problem: reason }
   }
   if (view.removed.includes(from)) return exclusion('removed', from, clusterId)
@@ -88,8 +95,6 @@ export function checkHandshake(
     const reason = `two clusters have the same ID: a forced new cluster has separated ${own} from ${peer}; keep both directories`
     return { status: handshakeMismatchHttpStatus, reason, problem: reason }
   }
-  // A named member has stored entries before (it publishes its name through the log), so an empty log means data loss.
-  const hasStarted = view.members.some(({ id, name = '' }) => id === from && name !== '')
   const lostLog = exclusion('lost-log', from, clusterId)
   const cameBack = (directory: string): string => `${peer} came back with ${directory}: replace it by a new member`
   const emptied = cameBack('an empty data directory')

@@ -2,6 +2,7 @@
 import type { FrameHeaders, FrameStreamAdmission } from '@cluster/http'
 import { describeError } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
+import { type ProblemsByTopic, refoundedProblem } from '../problems.ts'
 import { checkHandshake, compareIncarnations, decodeRaftLogStateHeaders, type HandshakeRejection } from './handshake.ts'
 import type { OutgoingStreams, OutgoingStreamsOptions } from './outgoing-streams.ts'
 import type { PeerLogLossDetector, ReportedLogPosition } from './peer-logs.ts'
@@ -25,7 +26,7 @@ type Stream = {
 const refusalShownMs = 5000
 /**
  * A member that lost its data and founded a new cluster shuts down once this many of its former peers contact it. A
- * single peer could be a forgotten machine.
+ * single peer could be a forgotten machine, so the member then only refuses writes until that peer is stopped.
  */
 const witnessCount = 2
 
@@ -33,20 +34,23 @@ export class IncomingStreams {
   readonly #options: IncomingStreamsOptions
   /** The latest stream of each peer and channel. */
   readonly #streams = new Map<string, Stream>()
-  /** Peers from an older cluster with the same ID that still contact this member, and are not in its member list. */
+  /** Peers from another cluster with the same ID that still contact this member, and are not in its member list. */
   readonly #formerPeers = new Set<MemberId>()
   #lastProblem: { readonly atMs: number; readonly text: string } | undefined
+  #formerPeerMs = Number.NEGATIVE_INFINITY
 
   constructor(options: IncomingStreamsOptions) {
     this.#options = options
   }
 
-  /** Describes a peer that was refused recently. */
-  get problem(): string | undefined {
+  /** Describes the peers that were refused recently. */
+  get problems(): ProblemsByTopic {
+    const sinceMs = this.#options.network.monotonicMs() - refusalShownMs
     const last = this.#lastProblem
-    return last !== undefined && this.#options.network.monotonicMs() - last.atMs < refusalShownMs
-      ? last.text
-      : undefined
+    return {
+      ...(last !== undefined && last.atMs > sinceMs && { stranger: last.text }),
+      ...(this.#formerPeerMs > sinceMs && refoundedProblem),
+    }
   }
 
   /** The URLs that a peer advertised when it connected. */
@@ -98,7 +102,11 @@ export class IncomingStreams {
     outgoing.reset(from, 0)
     // If a cluster's first member loses its disk, it bootstraps a new cluster of one. It must then stop serving
     // clients.
-    if (founded !== 'earlier' || view.removed.includes(from) || view.members.some(({ id }) => id === from)) return
+    // With a wrong clock, the cluster of one may seem to be the older one.
+    const isSuspect = founded === 'earlier' || (founded === 'later' && view.members.length === 1)
+    if (!isSuspect || view.removed.includes(from) || view.members.some(({ id }) => id === from)) return
+    this.#formerPeerMs = this.#options.network.monotonicMs()
+    if (founded === 'later') return
     if (this.#formerPeers.size < witnessCount) this.#formerPeers.add(from)
     if (this.#formerPeers.size === witnessCount) deliver({ type: 'excluded', from, to: view.self, why: 'refounded' })
   }

@@ -12,7 +12,7 @@ import {
   peerProtocolName,
 } from './handshake.ts'
 import type { PeerNetwork } from './peer-network.ts'
-import { encodePeerMessage, minWireVersionForMessage, supportedWireVersions } from './peer-wire.ts'
+import { encodePeerMessage, supportedWireVersions } from './peer-wire.ts'
 import type { MemberStatus, MembershipView, PeerMessage } from './peers.ts'
 
 export type OutgoingStreamsOptions = {
@@ -34,7 +34,7 @@ type Channel = 'control' | 'entries' | 'snapshot'
 type Stream = {
   readonly to: MemberId
   readonly channel: Channel
-  open?: { readonly sender: FrameSender; readonly version: number; readonly sinceMs: number } | undefined
+  open?: { readonly sender: FrameSender; readonly sinceMs: number } | undefined
   isOpening: boolean
   /** Messages that wait for the stream to open. */
   queue: PeerMessage[]
@@ -66,7 +66,6 @@ export class OutgoingStreams {
   /** Sends a message to a peer, opening the stream if needed. It may be dropped, which Raft tolerates. */
   send(message: PeerMessage): void {
     const stream = this.#streamTo(message.to, channelOf(message))
-    if (stream.open !== undefined && minWireVersionForMessage(message) > stream.open.version) return
     this.#noteSent(message.to)
     if (stream.open !== undefined) stream.open.sender.send(encodePeerMessage(message))
     else {
@@ -178,6 +177,7 @@ export class OutgoingStreams {
       }
     const log = ownLog()
     let sender: FrameSender | undefined
+    let hasClosed = false
     const opened = await openInCommonVersion(this.#options.network, {
       url,
       tls,
@@ -195,6 +195,7 @@ export class OutgoingStreams {
       },
       timeoutMs: openTimeoutMs,
       onClose: () => {
+        hasClosed = true
         // A newer connection may have replaced this one.
         if (stream.open?.sender === sender) stream.open = undefined
       },
@@ -204,11 +205,11 @@ export class OutgoingStreams {
       if (why !== undefined) deliver({ type: 'excluded', from: to, to: self, why })
       throw new Error(`${url} answers: ${opened.reason}`)
     }
+    if (hasClosed) throw new Error(`${url} has closed the connection`)
     sender = opened.sender
-    stream.open = { sender, version: opened.version, sinceMs: this.#options.network.monotonicMs() }
+    stream.open = { sender, sinceMs: this.#options.network.monotonicMs() }
     if (this.#isClosed) sender.close()
-    for (const message of stream.queue)
-      if (minWireVersionForMessage(message) <= opened.version) sender.send(encodePeerMessage(message))
+    for (const message of stream.queue) sender.send(encodePeerMessage(message))
   }
 }
 
@@ -221,10 +222,8 @@ function channelOf(message: PeerMessage): Channel {
 
 /** Offers the latest format version first, and the previous one if that is refused. */
 async function openInCommonVersion({ openFrames }: PeerNetwork, options: FrameClientOptions) {
-  const offer = async (version = 0) => ({
-    version,
-    ...(await openFrames({ ...options, headers: { ...options.headers, 'X-Format': String(version) } })),
-  })
+  const offer = (version = 0) =>
+    openFrames({ ...options, headers: { ...options.headers, 'X-Format': String(version) } })
   const [latest, previous] = supportedWireVersions
   const first = await offer(latest)
   return first.kind === 'refused' && first.status === handshakeMismatchHttpStatus ? offer(previous) : first

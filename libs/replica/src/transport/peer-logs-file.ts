@@ -5,12 +5,16 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { writeFileAtomic } from '@cluster/fs'
+import * as v from 'valibot'
 import { PeerLogLossDetector, type ReportedLogPosition } from './peer-logs.ts'
 
 export type PeerLogPositionsFile = ReturnType<typeof openPeerLogPositionsFile>
 
 /** The delay before changed terms and indexes are saved, as they change constantly. A new peer is saved at once. */
 const saveDelayMs = 5000
+
+const positionSchema = v.object({ incarnation: v.string(), origin: v.string(), term: v.number(), index: v.number() })
+const fileSchema = v.object({ owner: v.string(), peers: v.record(v.string(), positionSchema) })
 
 /**
  * Opens the file with the peers' last known log positions. Call it while the log is open, which locks the directory.
@@ -46,14 +50,9 @@ export function openPeerLogPositionsFile(directory: string, owner: string) {
 /** A missing or damaged file counts as empty, because peers report their log positions again when they connect. */
 function readPeers(path: string, owner: string): Record<string, ReportedLogPosition> | undefined {
   try {
-    const stored = JSON.parse(readFileSync(path, 'utf8'))
-    return stored.owner === owner && Object.values(stored.peers).every(isClaimedLog) ? stored.peers : undefined
+    const stored = v.parse(fileSchema, JSON.parse(readFileSync(path, 'utf8')))
+    return stored.owner === owner ? stored.peers : undefined
   } catch {
     return undefined
   }
-}
-
-function isClaimedLog(value: unknown): boolean {
-  const { incarnation, origin, term, index } = Object(value)
-  return [incarnation, origin].every((text) => typeof text === 'string') && [term, index].every(Number.isSafeInteger)
 }

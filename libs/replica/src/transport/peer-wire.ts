@@ -7,9 +7,6 @@ const formatVersion = 2
 /** The wire format versions that this member speaks, latest first. The previous one allows rolling upgrades. */
 export const supportedWireVersions: readonly number[] = [formatVersion, formatVersion - 1]
 
-/** The first format version that has this message. It is not sent on streams of an older version. */
-export const minWireVersionForMessage = ({ type }: PeerMessage): number => (type === 'alive' ? 2 : 1)
-
 const utf8 = new TextDecoder()
 
 /** The size of an entry's header on the wire: term (8-byte float), kind (1 byte), data length (4 bytes). */

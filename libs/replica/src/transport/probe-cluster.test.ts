@@ -10,7 +10,10 @@ async function serveStatus(id: string, leader: string | undefined, clusterId: st
     protocol: 'cluster-peer',
     frameBytesMax: 1000,
     receive: () => ({ kind: 'refuse', status: 503, reason: 'only the status is served' }),
-    answer: () => ({ headers: { 'X-Cluster': clusterId }, body: JSON.stringify({ leader }) }),
+    answer: () => ({
+      headers: { 'X-Cluster': clusterId },
+      body: JSON.stringify({ leader, term: 2, commit: 9, lastIndex: 10, voters: [] }),
+    }),
   })
   onTestFinished(() => listener.close(0))
   return { id, peerUrls: [listener.url] }
@@ -27,5 +30,5 @@ it.each([
   const members = await Promise.all(Object.entries(leaders).map(([id, leader]) => serveStatus(id, leader, clusterId)))
   const configuration = { ...emptyConfiguration, voters: ['a', 'b', 'c'], learners: ['learner'] }
   const view = { self: 'a', clusterId: 'c1', configuration, members, removed: [], rendered: '[]' }
-  expect(await assertQuorumIsLost(view, undefined).catch((error) => error.code)).toBe(code)
+  expect(await assertQuorumIsLost(view, 10).catch((error) => error.code)).toBe(code)
 })

@@ -122,9 +122,7 @@ export function createStreamTransport(options: StreamTransportOptions): StreamTr
 
   const problems = (): ProblemsByTopic => {
     const ofMembers = (view()?.members ?? []).map(({ id }) => [`member ${id}`, outgoing.problemWith(id)])
-    const found = Object.fromEntries(
-      [['stranger', incoming.problem], ...ofMembers].filter(([, text]) => text !== undefined),
-    )
+    const found = { ...incoming.problems, ...Object.fromEntries(ofMembers.filter(([, text]) => text !== undefined)) }
     if (known === undefined || known.status().leader !== undefined || Object.keys(found).length === 0) return found
     return hasOwnPeerUrlChanged(known.view, configured)
       ? { ...found, ...changedPeerUrlProblem(known.view, configured) }
