@@ -575,8 +575,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'one-claim-suffices',
     about: 'a healthy majority exits when one forced member refuses it',
     file: 'libs/replica/src/consensus/exclusion-claims.ts',
-    find: 'return !isInWorkingCluster ||',
-    replace: 'return true ||',
+    find: '2 * remaining.length <= voters.length',
+    replace: 'true',
   },
   {
     name: 'swapped-disk-starts',
@@ -589,8 +589,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'force-unprobed',
     about: 'a new cluster is forced although the old one works',
     file: 'libs/replica/src/transport/probe-cluster.ts',
-    find: 'if (!hasLeader && !hasQuorum) return',
-    replace: 'return',
+    find: '  if (!hasLeader && !hasQuorum) {',
+    replace: '  return\n  {',
   },
   {
     name: 'force-acts-twice',

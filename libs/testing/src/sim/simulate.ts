@@ -231,13 +231,12 @@ class RaftRun {
     for (let left = recoveryPhaseMs; left > 0; left -= 500) {
       const leader = this.#leader
       const [voter] = this.#votersOf(leader)
+      const isVoter = this.#votersOf(leader).includes(leader?.id ?? '')
       // If removed leaders do not step down by themselves, an operator has to transfer leadership.
-      if (voter !== undefined && !this.#votersOf(leader).includes(leader?.id ?? '')) {
-        leader?.tell((raft) => raft.transferLeadership(voter))
-      }
+      if (voter !== undefined && !isVoter) leader?.tell((raft) => raft.transferLeadership(voter))
       this.#startMembers()
       this.#stopRemoved(leader)
-      if (left <= recoveryPhaseMs / 2 && leader !== undefined) terms ??= this.checker.terms
+      if (left <= recoveryPhaseMs / 2 && isVoter) terms ??= this.checker.terms
       if (left > 1_000) {
         leader?.write(this.#nextValue++, () => {
           hasWritten = true

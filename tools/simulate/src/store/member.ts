@@ -131,7 +131,7 @@ export class Member {
       configured: settings,
       isForcedNewCluster: settings.isForcedNewCluster,
       forceMarker: createForceNewClusterMarker(directory, this.#volume.disk),
-      beforeForcing: (view) => this.#beforeForcing(view),
+      beforeForcing: (view, lastIndex) => this.#beforeForcing(view, lastIndex),
       snapshotLimits: applySnapshotLimitDefaults({ entryCount: drawn.snapshotEvery, entriesKept: faults.entriesKept }),
       // Frequent snapshots are small, and should still have several parts.
       storeOptions: { partBytesMax: 128 * drawn.snapshotEvery },
@@ -167,10 +167,10 @@ export class Member {
     }
   }
 
-  async #beforeForcing(view: MembershipView): Promise<void> {
+  async #beforeForcing(view: MembershipView, lastIndex: number): Promise<void> {
     const machine = this.#machine
     const { network, onForcing, check } = machine.environment
-    await probeOtherMembers(view, network.clientOf(machine.name))
+    await probeOtherMembers(view, lastIndex, network.clientOf(machine.name))
     if (!this.process.isAlive) return
     check(() => {
       this.#history = onForcing(machine, view)

@@ -311,7 +311,10 @@ async function forceByMistake(operator: Operator): Promise<void> {
   const machine = world.pick(members.filter((one) => one !== cluster.leader))
   if (world.chance(0.5)) world.isolate([machine.name], cluster.names, 1_000)
   if (await operator.force(machine)) {
-    await operator.sleep(4_000)
+    // A member that starts has no leader yet, and must still not exit on the word of the forced one.
+    await operator.sleep(1_500)
+    world.pick(cluster.members).crash(0)
+    await operator.sleep(2_500)
     await operator.replace(machine)
   } else {
     machine.settings = { ...machine.settings, isForcedNewCluster: false }
@@ -365,6 +368,13 @@ async function removeHealthyMember(operator: Operator): Promise<void> {
   world.pick(healthy).crash(0)
   await operator.sleep(1_000)
   for (const machine of down) await operator.replace(machine)
+  // Even at the addresses of all other voters, web servers end no member.
+  await operator.settle()
+  const others = operator.cluster.members.slice(1)
+  for (const machine of others) machine.stop()
+  for (const { name } of others) startWebServer(operator, name)
+  await operator.sleep(2_000)
+  for (const machine of others) machine.start()
   await operator.withFaults(3_000)
 }
 
@@ -404,8 +414,13 @@ async function reuseAddress(operator: Operator): Promise<void> {
   // The leader would bring its member list up to date before it has opened its streams.
   world.mute(cluster.leader?.name ?? '', [absent.name], 500)
   absent.start()
-  await operator.sleep(500)
-  await operator.withFaults(6_000)
+  await operator.settle()
+  // The next address is asked for twice, and must be listed once.
+  const added = cluster.install({})
+  operator.join(added)
+  requestAdditionTwice(operator, world.pick(members.filter((machine) => machine !== cluster.leader)), added)
+  await operator.sleep(3_000)
+  await operator.withFaults(3_000)
 }
 
 /** An isolated leader appends more entries than its successor, whose snapshot then falls within that uncommitted tail. */
