@@ -31,6 +31,8 @@ Global=true
 beforeEach(async () => {
   await freshCluster()
   await theLab().keys.remove(prefix)
+  // As the guide says: a container that an earlier scenario has left running would keep podman's bridge in its old subnet.
+  if (engine === 'podman') for (const name of machineNames) await theLab().run(name, ['podman', 'rm', '-af', '-t', '0'])
 })
 
 it.each(['vxlan', 'host-gw'])(
