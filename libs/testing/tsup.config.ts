@@ -7,6 +7,7 @@ export default defineConfig({
     'src/index.ts',
     'src/sim.ts',
     'src/fakes/memory-disk.ts',
+    'src/fakes/model-kernel.ts',
     'src/contracts/kv.ts',
     'src/contracts/unit-manager.ts',
   ],

@@ -114,7 +114,7 @@ module.exports = {
           '^libs/(kv-client|fs|wal|grpc|linux-net|daemon|cli|systemd|supervisor)/',
           '^libs/pki/src/files\\.ts$',
         ],
-        // values and the port to the kernel, with its fake: no I/O
+        // values and the port to the kernel: no I/O
         pathNot: '^libs/linux-net/src/state/',
       },
     },
@@ -202,7 +202,11 @@ module.exports = {
       name: 'tests-are-not-imported',
       severity: 'error',
       from: { path: sources(...layers), pathNot: tests },
-      to: { path: '(\\.test\\.ts$|^(libs|apps|tools)/[^/]+/(test|e2e)/)', pathNot: '/test/test-support\\.ts$' },
+      // tools/vectors replays recorded dialogues against fleetctl in its own process.
+      to: {
+        path: '(\\.test\\.ts$|^(libs|apps|tools)/[^/]+/(test|e2e)/)',
+        pathNot: '^apps/fleetctl/test/in-process\\.ts$',
+      },
     },
     { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
     {

@@ -6,7 +6,7 @@
 import { booleanFlag, defineFlag, type Flag, integerFlag, repeatedFlag, stringFlag } from '@cluster/cli'
 import { secretFlag } from '@cluster/daemon/flags'
 import { err, ok } from '@cluster/prelude'
-import { defaultNetworkPrefix, defaultSubnetFile } from '@cluster/subnet'
+import { defaultNetworkPrefix, defaultSubnetFile, flannelDefaults } from '@cluster/subnet'
 
 const text = (initial: string, help: string): Flag<string> => stringFlag({ default: initial, help })
 
@@ -55,17 +55,20 @@ const thisMachine = {
   subnetFile: text(defaultSubnetFile, 'file that tells docker and others the subnet'),
   subnetDir: text('/run/flannel/networks', 'directory for these files (NAME.env) with --networks'),
   networks: list([], 'run several networks: their names below the prefix, comma separated'),
-  ipMasq: toggle(false, 'masquerade packets that leave the overlay'),
+  ipMasq: toggle(flannelDefaults.masquerade, 'masquerade packets that leave the overlay'),
   filter: text(
     'auto',
     'where filter rules go: nft, iptables, or auto (iptables if this machine already uses it, otherwise nft)',
   ),
-  iptablesForwardRules: toggle(true, 'add rules that allow forwarding for the overlay'),
-  iptablesResync: whole(5, 'seconds between two checks of the filter rules'),
+  iptablesForwardRules: toggle(flannelDefaults.forward, 'add rules that allow forwarding for the overlay'),
+  iptablesResync: whole(flannelDefaults.filterIntervalMs / 1000, 'seconds between two checks of the filter rules'),
 }
 
 const lease = {
-  subnetLeaseRenewMargin: whole(60, 'renew the lease this many minutes before it ends (1 to 1439)'),
+  subnetLeaseRenewMargin: whole(
+    flannelDefaults.renewMarginMinutes,
+    'renew the lease this many minutes before it ends (1 to 1439)',
+  ),
   leaseLost: text(
     'exit',
     'what to do if another machine has taken this subnet: exit, or reallocate (take another one; containers must then restart)',

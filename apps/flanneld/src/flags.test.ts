@@ -1,10 +1,11 @@
 import { flagName } from '@cluster/cli'
 import { expect, it } from 'vitest'
+import { commandTable } from './command-table.ts'
 import { daemonFlags } from './flag-table.ts'
 import { daemonHelpText, type FlagParseResult, readFlags } from './flags.ts'
 
 const read = (argv: readonly string[], environment: Record<string, string> = {}): FlagParseResult =>
-  readFlags(argv, environment, ['status', 'check'], 'the version\n')
+  readFlags(argv, environment, commandTable, 'the version\n')
 
 const given = (argv: readonly string[], environment?: Record<string, string>): Record<string, unknown> => {
   const outcome = read(argv, environment)
@@ -76,9 +77,9 @@ it('refuses a variable that cannot be right, and names one that is nearly known'
 
 it('prints version and help wherever they stand', () => {
   expect(read(['--iface=eth0', '-version'])).toEqual({ kind: 'print', text: 'the version\n' })
-  expect(read(['-h'])).toEqual({ kind: 'print', text: daemonHelpText })
+  expect(read(['-h'])).toEqual({ kind: 'print', text: daemonHelpText(commandTable) })
 })
 
 it('helps with every flag', () => {
-  for (const name of Object.keys(daemonFlags)) expect(daemonHelpText).toContain(`--${flagName(name)}`)
+  for (const name of Object.keys(daemonFlags)) expect(daemonHelpText([])).toContain(`--${flagName(name)}`)
 })

@@ -1,5 +1,5 @@
 /** Reads flanneld's flags and environment, with flannel's error messages. Pure. */
-import { type Flag, type FlagSetting, flagName, type ParsedFlags } from '@cluster/cli'
+import { type CommandSummary, type Flag, type FlagSetting, flagName, type ParsedFlags } from '@cluster/cli'
 import { type ConfigInput, type GoFlagNotice, type GoFlagsResult, readGoStyleFlags } from '@cluster/daemon/flags'
 import { nearestWord } from '@cluster/prelude'
 import { daemonFlags, environmentPrefix, flagGroups, ignoredFlags, unsupportedFlags } from './flag-table.ts'
@@ -17,6 +17,14 @@ export type FlagParseResult =
   /** A rejected setting: the caller prints it to standard error and exits with code 1. */
   | { readonly kind: 'refused'; readonly message: string; readonly remedy: string }
 
+/** A command as the daemon lists it. An argument, since commands import this file. */
+export type ListedCommand = CommandSummary & {
+  /** The word after the name. */
+  readonly operand?: string
+  /** Replaces `summary`. */
+  readonly daemonSummary?: string
+}
+
 const seeHelp = 'flanneld --help lists every flag'
 
 const declaration = {
@@ -26,15 +34,11 @@ const declaration = {
   isRefused: (flag: string) => refusalOf(flag) !== undefined,
 }
 
-/**
- * Parses the arguments and the environment. A flag wins over its variable; an empty variable counts as unset.
- *
- * @param commands the names of the commands
- */
+/** Parses the arguments and the environment. A flag wins over its variable; an empty variable counts as unset. */
 export function readFlags(
   argv: readonly string[],
   environment: ConfigInput['environment'],
-  commands: readonly string[],
+  commands: readonly ListedCommand[],
   version: string,
 ): FlagParseResult {
   return outcomeOf(readGoStyleFlags(declaration, { argv, environment }), commands, version)
@@ -48,22 +52,24 @@ export const readFlagsWithEnvironment = (
 
 function outcomeOf(
   read: GoFlagsResult<typeof daemonFlags>,
-  commands: readonly string[],
+  commands: readonly ListedCommand[],
   version: string,
 ): FlagParseResult {
   switch (read.kind) {
     case 'run':
       return applyRemarks(read, read.remarks)
     case 'help':
-      return { kind: 'print', text: daemonHelpText }
+      return { kind: 'print', text: daemonHelpText(commands) }
     case 'version':
       return { kind: 'print', text: version }
     case 'malformed':
       return { kind: 'usage', message: `bad flag syntax: ${read.text}`, remedy: seeHelp }
-    case 'operand':
-      return !read.followsTerminator && commands.includes(read.text)
+    case 'operand': {
+      const names = [...commands.map(({ name }) => name), 'help']
+      return !read.followsTerminator && names.includes(read.text)
         ? { kind: 'command' }
-        : unknownOperand(read.text, commands)
+        : unknownOperand(read.text, names)
+    }
     case 'refused-flag':
       return { kind: 'usage', message: `flag --${read.flag} is refused`, remedy: refusalOf(read.flag) ?? seeHelp }
     case 'no-value':
@@ -113,7 +119,7 @@ function unknownOperand(word: string, commands: readonly string[]): FlagParseRes
 }
 
 /** The whole help text. */
-export const daemonHelpText = `usage: flanneld [flags]
+export const daemonHelpText = (commands: readonly ListedCommand[]): string => `usage: flanneld [flags]
        flanneld COMMAND [flags]
 
 Gives this machine a subnet of the overlay, and sets the routes to all others.
@@ -125,21 +131,16 @@ Gives this machine a subnet of the overlay, and sets the routes to all others.
 
 commands:
 
-  status        show the lease of this machine, its peers and their state
-  check PEER    find the first broken hop on the way to a peer
-  plan          show what would change in the kernel, without changing it
-  cleanup       remove everything that flanneld made in the kernel
-  docker-opts   print the options for dockerd
-  podman-opts   print the command that makes a podman network
-  nspawn-opts   print the files that connect systemd-nspawn containers
-  completion    print a completion script for bash, zsh or fish
-
+${commands.map(commandRow).join('')}
 You can also set each flag --some-flag as the environment variable FLANNELD_SOME_FLAG; the flag wins.
 ${Object.entries(flagGroups)
   .map(([title, group]) => `\n${title}:\n\n${Object.entries(group).map(flagLines).join('')}`)
   .join('')}
 exit codes: 0 stopped by a signal; 1 failed, or another machine has taken the subnet; 2 wrong usage
 `
+
+const commandRow = ({ name, operand = '', summary, daemonSummary }: ListedCommand): string =>
+  `  ${`${name} ${operand}`.padEnd(13)} ${daemonSummary ?? summary.charAt(0).toLowerCase() + summary.slice(1)}\n`
 
 function flagLines([name, { default: initial, defaultText, help }]: [string, Flag<unknown>]): string {
   const shown = typeof initial === 'boolean' ? `=${defaultText}` : ` ${defaultText === '' ? "''" : defaultText}`

@@ -1,6 +1,5 @@
-/** The table of flanneld's commands. Each command's flags and help are in its own file. */
+/** Runs the commands of flanneld, which command-table.ts lists. */
 import {
-  type CommandEntry,
   type CommandLine,
   createProcessIo,
   type Io,
@@ -9,53 +8,11 @@ import {
   withFlagDefaults,
 } from '@cluster/cli'
 import type { FlanneldCommandContext } from './command.ts'
+import { commandTable } from './command-table.ts'
 import { buildStoreConfig, listNetworkSubnetFiles } from './config.ts'
 import { daemonFlags, environmentPrefix, subcommandFlags } from './flag-table.ts'
 import { hostAdapters } from './machine-ports.ts'
 import { version } from './version.ts'
-
-const commands: readonly CommandEntry<FlanneldCommandContext>[] = [
-  {
-    name: 'status',
-    summary: 'Show the lease of this machine, its peers and their state',
-    load: async () => (await import('./commands/status.ts')).statusCommand,
-  },
-  {
-    name: 'check',
-    summary: 'Find the first broken hop on the way to a peer',
-    load: async () => (await import('./commands/check.ts')).checkCommand,
-  },
-  {
-    name: 'plan',
-    summary: 'Show what would change in the kernel, without changing it',
-    load: async () => (await import('./commands/plan.ts')).planCommand,
-  },
-  {
-    name: 'cleanup',
-    summary: 'Remove everything that flanneld made in the kernel',
-    load: async () => (await import('./commands/cleanup.ts')).cleanupCommand,
-  },
-  {
-    name: 'docker-opts',
-    summary: 'Print the options for dockerd',
-    load: async () => (await import('./commands/container-options.ts')).dockerOptionsCommand,
-  },
-  {
-    name: 'podman-opts',
-    summary: 'Print the command that makes a podman network',
-    load: async () => (await import('./commands/container-options.ts')).podmanOptionsCommand,
-  },
-  {
-    name: 'nspawn-opts',
-    summary: 'Print the files that connect systemd-nspawn containers',
-    load: async () => (await import('./commands/container-options.ts')).nspawnOptionsCommand,
-  },
-  {
-    name: 'completion',
-    summary: 'Print a script that completes commands in your shell',
-    load: async () => (await import('./commands/completion.ts')).completionCommand(commandLine),
-  },
-]
 
 /** The definition of flanneld's command line: its subcommands and global flags. */
 export const commandLine: CommandLine<FlanneldCommandContext, typeof subcommandFlags> = {
@@ -69,7 +26,7 @@ export const commandLine: CommandLine<FlanneldCommandContext, typeof subcommandF
     { line: 'flanneld check 10.5.34.2', about: 'Why can a container not be reached?' },
   ],
   environmentPrefix,
-  commands,
+  commands: commandTable.map((row) => ({ ...row, load: () => row.load(commandLine) })),
 }
 
 /** Runs one command and gives its exit code. */

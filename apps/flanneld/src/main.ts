@@ -1,6 +1,6 @@
 /** Entry point of flanneld: starts the daemon or runs a command, and loads only the code for that. */
 import { describeError } from '@cluster/prelude'
-import { commandNames } from './command-names.ts'
+import { commandTable } from './command-table.ts'
 import { readFlags } from './flags.ts'
 import { versionText } from './version.ts'
 
@@ -16,7 +16,7 @@ const complain = ({ message, remedy }: { readonly message: string; readonly reme
 
 async function main(): Promise<void> {
   const argv = process.argv.slice(2)
-  const outcome = readFlags(argv, process.env, commandNames, versionText(process))
+  const outcome = readFlags(argv, process.env, commandTable, versionText(process))
   switch (outcome.kind) {
     case 'print':
       process.stdout.write(outcome.text)

@@ -3,10 +3,10 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { memoryIo, runCommandLine } from '@cluster/cli'
-import { createModelKernel, emptyNetworkState, type ModelKernel } from '@cluster/linux-net/state'
+import { emptyNetworkState } from '@cluster/linux-net/state'
 import { createManualClock, createModelKv, type ModelKv } from '@cluster/testing'
+import { createModelKernel, type ModelKernel } from '@cluster/testing/model-kernel'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { commandNames } from '../src/command-names.ts'
 import { commandLine, createCommandContext } from '../src/flanneld.ts'
 import type { HostAdapters } from '../src/machine-ports.ts'
 
@@ -254,8 +254,4 @@ it('wants one peer, and an address for the lease to give back', async () => {
 it('completes in a shell', async () => {
   expect((await run('completion', 'bash')).stdout).toContain('docker-opts')
   expect(await run('completion', 'csh')).toMatchObject({ code: 2 })
-})
-
-it('knows the same commands as the daemon that hands over to it', () => {
-  expect([...commandLine.commands.map(({ name }) => name), 'help'].sort()).toEqual([...commandNames].sort())
 })

@@ -1,6 +1,6 @@
 /** Creates the client of fleetd from the global flags. Source: docs/rules/fleet.md §10.1. */
 
-import type { FleetClient } from '@cluster/fleet-api'
+import { defaultStoreEndpoint, type FleetClient } from '@cluster/fleet-api'
 import { withMachineLabels } from '@cluster/fleet-ops'
 import type { ClientTls } from '@cluster/http'
 import type { CommandContext } from './context.ts'
@@ -52,13 +52,10 @@ async function readLogin({ settings, askPassword }: OpenContext, endpoint: strin
   return { user, password: text?.replace(/\r?\n$/, '') ?? (await askPassword(`Password of ${user}: `)) }
 }
 
-/** The store's address for `--driver=etcd` if `--endpoint` is a Unix socket, as it is by default. */
-const storeHere = 'http://127.0.0.1:2379'
-
 async function openThroughStore(context: OpenContext): Promise<Client> {
   const { settings } = context
   const given = settings.endpoint
-  const endpoints = given.startsWith('unix:') ? [storeHere] : given.split(',')
+  const endpoints = given.startsWith('unix:') ? [defaultStoreEndpoint] : given.split(',')
   const tls = await readClientTlsFiles(settings)
   const { createEtcdDriverClient: createStoreClient } = await import('./machines/store-client.ts')
   if (settings.tunnel === '') return createStoreClient(context, { endpoints, tls })

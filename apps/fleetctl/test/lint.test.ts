@@ -225,7 +225,7 @@ describe('lint --fix', () => {
 })
 
 describe('lint of stdin', () => {
-  it('judges the text under the name that is given', async () => {
+  it('checks the text under the name that is given', async () => {
     const { exit, stdout } = await fleetctlIn(await readOnlyEmptyWorld(), ['lint', '--name', 'x.timer', '-'], {
       stdin: '[Timer]\n',
     })

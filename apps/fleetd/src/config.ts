@@ -20,8 +20,8 @@ import {
   quotedListFlag,
   secretFlag,
 } from '@cluster/daemon'
-import { defaultPrefix } from '@cluster/fleet'
-import { defaultConfigFile, defaultSupervisorDirectory } from '@cluster/fleet-api'
+import { defaultPrefix, fleetDefaults } from '@cluster/fleet'
+import { defaultConfigFile, defaultStoreEndpoint, defaultSupervisorDirectory } from '@cluster/fleet-api'
 import { defaultBrakePolicy, metadataWarnings, type RescheduleBrakePolicy } from '@cluster/scheduler'
 import { parseNet4 } from '@cluster/subnet'
 import { defaultUnitsDirectory } from '@cluster/unit-manager'
@@ -36,7 +36,7 @@ const options = {
   verbosity: numberFlag({ help: 'above 0: debug messages', default: 0 }),
   etcdServers: quotedListFlag({
     help: 'addresses of the store, tried in turn',
-    default: ['http://127.0.0.1:2379', 'http://127.0.0.1:4001'],
+    default: [defaultStoreEndpoint, 'http://127.0.0.1:4001'],
     validate: (servers) => (servers.length === 0 ? 'expected at least one endpoint' : undefined),
   }),
   etcdUsername: stringFlag({ help: 'user of the store' }),
@@ -70,7 +70,7 @@ const options = {
   }),
   engineReconcileInterval: numberFlag({
     help: 'seconds between renewals of the lease of the engine, which lasts five times as long',
-    default: 2,
+    default: fleetDefaults.engineIntervalMs / 1000,
     min: 0.2,
     max: 3600,
   }),
@@ -89,12 +89,17 @@ const options = {
   metadata: mapFlag({ help: 'properties that units can require, such as disk=ssd', warnings: metadataWarnings }),
   agentTtl: durationFlag({
     help: 'time without a heartbeat after which this machine counts as lost',
-    default: 5000,
+    default: fleetDefaults.agentTtlSeconds * 1000,
     min: 1000,
     max: 3_600_000,
     validate: (ms) => (ms % 1000 === 0 ? undefined : 'expected whole seconds'),
   }),
-  tokenLimit: integerFlag({ help: 'entries per page of the API', default: 100, min: 1, max: 65_535 }),
+  tokenLimit: integerFlag({
+    help: 'entries per page of the API',
+    default: fleetDefaults.tokenLimit,
+    min: 1,
+    max: 65_535,
+  }),
   disableEngine: booleanFlag({ help: 'this machine never places units' }),
   agentView: choiceFlag({
     help: 'what this machine follows: cluster, or slice (only its own units; it never places units; for large clusters)',

@@ -3,12 +3,11 @@
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { FleetError } from '@cluster/fleet'
+import { defaultStateDirectory } from '@cluster/fleet-api'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import { isClusterError } from '@cluster/prelude'
 import { readMachineId } from '@cluster/systemd'
 import type { FleetdConfig } from './config.ts'
-
-const defaultStateDirectory = '/var/lib/fleet'
 
 /**
  * Returns the first that applies: `machine_id`; the ID in `state_dir`, generated at the first start; /etc/machine-id.

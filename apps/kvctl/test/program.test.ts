@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { version } from '../src/version.ts'
 import { startFakeStore } from './fake-store.ts'
-import { patience } from './run-kvctl.ts'
+import { timeoutFlags } from './run-kvctl.ts'
 
 const packageFolder = fileURLToPath(new URL('..', import.meta.url))
 const root = fileURLToPath(new URL('../../..', import.meta.url))
@@ -25,7 +25,7 @@ type Ended = { readonly exit: number | null; readonly stdout: string; readonly s
 
 function start(program: string, words: readonly string[], url = '') {
   const env = { PATH: process.env['PATH'] ?? '', ETCDCTL_ENDPOINTS: url }
-  const child = spawn(process.execPath, [join(folder, program), ...patience, ...words], { cwd: folder, env })
+  const child = spawn(process.execPath, [join(folder, program), ...timeoutFlags, ...words], { cwd: folder, env })
   const written = { stdout: '', stderr: '' }
   child.stdout.on('data', (text) => {
     written.stdout += text
@@ -95,7 +95,7 @@ it('starts programs with the change in their environment, and ends when one cann
 
 it('a watch ends when its reader has gone, though nothing more is written', async () => {
   await using store = await startFakeStore()
-  const script = `"$0" "$1" ${patience.join(' ')} watch --forever /a | head -1; exit "\${PIPESTATUS[0]}"`
+  const script = `"$0" "$1" ${timeoutFlags.join(' ')} watch --forever /a | head -1; exit "\${PIPESTATUS[0]}"`
   const env = { PATH: process.env['PATH'] ?? '', ETCDCTL_ENDPOINTS: store.url }
   const watching = spawn('bash', ['--norc', '-c', script, process.execPath, join(folder, 'kvctl.cjs')], { env })
   const ended = new Promise((resolve) => watching.on('close', resolve))

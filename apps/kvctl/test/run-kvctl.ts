@@ -23,13 +23,13 @@ export type RunOptions = {
 }
 
 /** On a busy machine an answer takes longer than the second that it waits by itself. A later flag counts more. */
-export const patience = ['--timeout', '60s', '--total-timeout', '120s']
+export const timeoutFlags = ['--timeout', '60s', '--total-timeout', '120s']
 
 /** Runs it with these words; as etcdctl unless asked otherwise. */
 export async function run(argv: readonly string[], options: RunOptions = {}): Promise<Ran> {
   const { program = 'etcdctl', url, env = {}, stdin = '', password } = options
   const io = memoryIo({ stdin, env: { ...(url === undefined ? {} : { ETCDCTL_ENDPOINTS: url }), ...env } })
-  const exit = await runKvctl(url === undefined ? argv : [...patience, ...argv], {
+  const exit = await runKvctl(url === undefined ? argv : [...timeoutFlags, ...argv], {
     program,
     io,
     clock: options.nowMs === undefined ? systemClock : { ...systemClock, nowMs: () => options.nowMs ?? 0 },

@@ -1,12 +1,12 @@
 import { silentLogger } from '@cluster/prelude'
+import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
-import { createVirtualClock } from '../test/virtual-clock.ts'
 import { createSystemdNotifier } from './notify.ts'
 
 function notifier(environment: Readonly<Record<string, string>>, fails = false) {
   const sent: string[][] = []
   const warnings: string[] = []
-  const clock = createVirtualClock()
+  const clock = createManualClock()
   const notify = createSystemdNotifier({
     environment,
     pid: 42,
@@ -39,10 +39,10 @@ it('pings the watchdog at half its interval, until the signal fires', async () =
   const { notify, sent, clock } = notifier({ NOTIFY_SOCKET: '@abstract', WATCHDOG_USEC: '4000000', WATCHDOG_PID: '42' })
   const stop = new AbortController()
   const alive = notify.keepAlive(stop.signal)
-  await clock.pass(0)
-  await clock.pass(1999)
+  await clock.advance(0)
+  await clock.advance(1999)
   expect(sent).toHaveLength(1)
-  await clock.pass(1)
+  await clock.advance(1)
   expect(sent).toHaveLength(2)
   stop.abort()
   await alive

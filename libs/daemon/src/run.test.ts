@@ -1,6 +1,6 @@
 import { assert, ClusterError, silentLogger } from '@cluster/prelude'
+import { createManualClock } from '@cluster/testing'
 import { describe, expect, it } from 'vitest'
-import { createVirtualClock } from '../test/virtual-clock.ts'
 import { DaemonError } from './errors.ts'
 import type { ProcessControl } from './process-host.ts'
 import { type DaemonLifecycle, runDaemon } from './run.ts'
@@ -8,7 +8,7 @@ import { type DaemonLifecycle, runDaemon } from './run.ts'
 function processOf(main: (context: DaemonLifecycle) => Promise<void>, shutdownTimeoutMs = 1000) {
   const printed: string[] = []
   const ends: string[] = []
-  const clock = createVirtualClock()
+  const clock = createManualClock()
   let handlers: Parameters<ProcessControl['listen']>[0] | undefined
   const host: ProcessControl = {
     listen: (given) => {
@@ -95,9 +95,9 @@ describe('runDaemon', () => {
   it('ends hard at the deadline, and says so', async () => {
     const { ends, printed, clock, signal } = processOf(() => new Promise(() => undefined), 500)
     signal().terminate('SIGTERM')
-    await clock.pass(499)
+    await clock.advance(499)
     expect(ends).toEqual([])
-    await clock.pass(1)
+    await clock.advance(1)
     expect(ends).toEqual(['exit 1'])
     expect(printed[0]).toBe('fleetd: not stopped 500 ms after SIGTERM\n')
   })

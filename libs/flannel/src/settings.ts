@@ -1,15 +1,13 @@
 /** `FlannelConfig` with all defaults. */
+import { flannelDefaults } from '@cluster/subnet'
 import { FlannelError } from './errors.ts'
 import type { FlannelConfig } from './options.ts'
 
 export type ResolvedFlannelConfig = Required<FlannelConfig>
 
 const defaults: ResolvedFlannelConfig = {
-  masquerade: false,
-  forward: true,
-  renewMarginMinutes: 60,
+  ...flannelDefaults,
   lookIntervalMs: 10_000,
-  filterIntervalMs: 5000,
   onLeaseTaken: 'stop',
   externalDeadlineMs: 60_000,
   acquireDeadlineMs: 120_000,

@@ -1,6 +1,6 @@
 /** What each backend puts into lease, kernel and subnet file; docs/rules/flannel.md §7. */
-import { createModelKernel } from '@cluster/linux-net/state'
 import { isClusterError } from '@cluster/prelude'
+import { createModelKernel } from '@cluster/testing/model-kernel'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { createMemorySubnetFile } from '../src/index.ts'
 import {

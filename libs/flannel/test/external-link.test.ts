@@ -1,5 +1,5 @@
 /** The link to the other machines comes late, changes, vanishes and returns. */
-import { createModelKernel, type ModelKernel } from '@cluster/linux-net/state'
+import { createModelKernel, type ModelKernel } from '@cluster/testing/model-kernel'
 import { beforeEach, expect, it } from 'vitest'
 import {
   bareMachine,

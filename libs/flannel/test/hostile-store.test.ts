@@ -1,5 +1,5 @@
 /** What anybody who reaches the store may write below the network's prefix, and what must not come of it. */
-import { createModelKernel } from '@cluster/linux-net/state'
+import { createModelKernel } from '@cluster/testing/model-kernel'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { createMemorySubnetFile } from '../src/index.ts'
 import {

@@ -1,6 +1,6 @@
 /** docs/rules/flannel.md §12: scenarios 7, 8, 17, 18 and 19. */
-import { createModelKernel } from '@cluster/linux-net/state'
 import type { Clock } from '@cluster/prelude'
+import { createModelKernel } from '@cluster/testing/model-kernel'
 import { describe, expect, it } from 'vitest'
 import { createMemorySubnetFile, type FlannelConfig } from '../src/index.ts'
 import { bareMachine, networkPerTest, prefix, subnetOf, type TestMachine, vxlanConfig } from './test-overlay.ts'

@@ -1,6 +1,7 @@
 import { createFlannel } from '@cluster/flannel'
-import { createModelKernel, emptyNetworkState } from '@cluster/linux-net/state'
+import { emptyNetworkState } from '@cluster/linux-net/state'
 import { createModelKv } from '@cluster/testing'
+import { createModelKernel } from '@cluster/testing/model-kernel'
 
 // Store and kernel in memory, so that this runs anywhere.
 const kv = createModelKv()

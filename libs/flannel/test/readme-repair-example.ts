@@ -1,7 +1,8 @@
 import { createFlannel, createMemorySubnetFile } from '@cluster/flannel'
-import { createModelKernel, emptyNetworkState } from '@cluster/linux-net/state'
+import { emptyNetworkState } from '@cluster/linux-net/state'
 import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
+import { createModelKernel } from '@cluster/testing/model-kernel'
 
 // Store, kernel and clock in memory. In a daemon: connectEtcd of @cluster/kv-client, openIprouteAdapter of @cluster/linux-net.
 const clock = createManualClock()

@@ -1,7 +1,7 @@
 /** Many machines, a store that is cut off, slow or loses keys, machines that restart: one seed reproduces everything. */
-import { createModelKernel } from '@cluster/linux-net/state'
 import { seededRandom } from '@cluster/prelude'
 import { nets4Overlap, parseNet4 } from '@cluster/subnet'
+import { createModelKernel } from '@cluster/testing/model-kernel'
 import { expect, it } from 'vitest'
 import { createMemorySubnetFile } from '../src/index.ts'
 import { bareMachine, createTestNetwork, overlayRoutes, prefix, type TestMachine } from './test-overlay.ts'

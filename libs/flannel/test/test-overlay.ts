@@ -1,9 +1,7 @@
 /** A network of machines in memory: one store, a kernel each, and time that moves when it is told to. */
 
 import {
-  createModelKernel,
   emptyNetworkState,
-  type ModelKernel,
   type NetworkState,
   type OpenUdpTunnel,
   type UdpTunnelCounters,
@@ -19,6 +17,7 @@ import {
   silentMeter,
 } from '@cluster/prelude'
 import { createManualClock, createModelKv, type ManualClock, type ModelKv } from '@cluster/testing'
+import { createModelKernel, type ModelKernel } from '@cluster/testing/model-kernel'
 import { afterEach, beforeEach } from 'vitest'
 import {
   createFlannel,

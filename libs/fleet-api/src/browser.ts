@@ -7,7 +7,7 @@ import { FleetApiError } from './errors.ts'
 import { decodeWarningHeader } from './warning.ts'
 
 export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts'
-export { defaultConfigFile } from './defaults.ts'
+export { defaultConfigFile, defaultStoreEndpoint } from './defaults.ts'
 export {
   catchUnsupportedRoute,
   FleetApiError,

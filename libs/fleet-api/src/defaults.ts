@@ -3,6 +3,12 @@
 /** fleetd's API socket. */
 export const defaultEndpoint = 'unix:///var/run/fleet.sock'
 
+/** The store on this machine: the first address that fleetd tries without `etcd_servers`. */
+export const defaultStoreEndpoint = 'http://127.0.0.1:2379'
+
+/** The directory for what must survive a reboot: the machine ID, certificates and the store. */
+export const defaultStateDirectory = '/var/lib/fleet'
+
 /** fleetd's configuration file. */
 export const defaultConfigFile = '/etc/fleet/fleet.conf'
 

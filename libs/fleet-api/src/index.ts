@@ -6,7 +6,13 @@
 
 export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts'
 export { type ConnectFleetOptions, connectFleet } from './connect.ts'
-export { defaultConfigFile, defaultEndpoint, defaultSupervisorDirectory } from './defaults.ts'
+export {
+  defaultConfigFile,
+  defaultEndpoint,
+  defaultStateDirectory,
+  defaultStoreEndpoint,
+  defaultSupervisorDirectory,
+} from './defaults.ts'
 export { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
 export {
   catchUnsupportedRoute,

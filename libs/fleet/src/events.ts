@@ -75,7 +75,7 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
       const warn = (all: LogFields) => log.warn('the claim on a unit with AtMostOne=true cannot be renewed', all)
       tell('claim', warn, { ...fields, ...errorFields(error) })
     },
-    permitEnded: (fields: { unit: string }): void =>
+    fencingDeadlinePassed: (fields: { unit: string }): void =>
       log.warn('a unit with AtMostOne=true may not run here until its claim is renewed', fields),
     /** `units`: the names of the units that run here and that the store has lost. */
     storeLostData(fields: { revision: number; before: number; units: string }): void {

@@ -69,6 +69,9 @@ export type Fleet = {
   readonly reconfigure: (change: Partial<Pick<FleetMachine, 'publicIp' | 'metadata'>>) => void
 }
 
+/** The numeric defaults of `FleetConfig`, which are also those of fleetd's options. */
+export const fleetDefaults = { agentTtlSeconds: 5, engineIntervalMs: 2000, tokenLimit: 100 } as const
+
 /** Everything that runs in a fleetd besides the registration, the registry watch and the API. */
 const controllerFactories: readonly ControllerFactory[] = [agentControllers, engineControllers]
 
@@ -118,7 +121,8 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
 }
 
 function withDefaults(config: FleetConfig = {}): ControllerConfig {
-  const { prefix = defaultPrefix, agentTtlSeconds = 5, engineIntervalMs = 2000, tokenLimit = 100 } = config
+  const { prefix = defaultPrefix, agentTtlSeconds = fleetDefaults.agentTtlSeconds } = config
+  const { engineIntervalMs = fleetDefaults.engineIntervalMs, tokenLimit = fleetDefaults.tokenLimit } = config
   const { isAgent = false, brake = defaultBrakePolicy, drainOnStop = false } = config
   const seesSlice = config.agentView === 'slice'
   const role = { isAgent, seesSlice, engineDisabled: isAgent || seesSlice || config.engineDisabled === true }

@@ -7,9 +7,9 @@ import { expect, it } from 'vitest'
 import { agentRights, defaultPrefix as fleet } from '../src/index.ts'
 
 /** A connection to the store that notes what the table refuses. */
-function judged(store: ModelKv, machine: string, refused: string[]): ModelKv {
+function withAccessCheck(store: ModelKv, machine: string, refused: string[]): ModelKv {
   const kv = store.connect()
-  const judge = (request: StoreRequest, valueAt: (key: string) => string | undefined = () => undefined): void => {
+  const checkAccess = (request: StoreRequest, valueAt: (key: string) => string | undefined = () => undefined): void => {
     const { kind, rule } = authorizeAgentRequest(agentRights, request, {
       machine,
       fleet,
@@ -19,8 +19,8 @@ function judged(store: ModelKv, machine: string, refused: string[]): ModelKv {
     })
     if (kind === 'deny') refused.push(`${JSON.stringify(request)}: ${rule}`)
   }
-  const judgedAs = (kind: 'read' | 'directory', key: string): string => {
-    judge({ kind, key })
+  const checkedAs = (kind: 'read' | 'directory', key: string): string => {
+    checkAccess({ kind, key })
     return key
   }
   const lookAt = async (key: string, onlyIf: Precondition | undefined) => {
@@ -31,18 +31,18 @@ function judged(store: ModelKv, machine: string, refused: string[]): ModelKv {
   return {
     ...kv,
     setUnavailable: (isAway) => kv.setUnavailable(isAway),
-    get: (key, signal) => kv.get(judgedAs('read', key), signal),
-    range: (key, signal) => kv.range(judgedAs('read', key), signal),
-    watch: (key, after, signal) => kv.watch(judgedAs('read', key), after, signal),
-    deletePrefix: (key, signal) => kv.deletePrefix(judgedAs('directory', key), signal),
+    get: (key, signal) => kv.get(checkedAs('read', key), signal),
+    range: (key, signal) => kv.range(checkedAs('read', key), signal),
+    watch: (key, after, signal) => kv.watch(checkedAs('read', key), after, signal),
+    deletePrefix: (key, signal) => kv.deletePrefix(checkedAs('directory', key), signal),
     async put(key, value, options) {
       const { valueAt, replaces } = await lookAt(key, options?.onlyIf)
-      judge({ kind: 'put', key, value, replaces, ttlSeconds: options?.ttlSeconds, isConditional: false }, valueAt)
+      checkAccess({ kind: 'put', key, value, replaces, ttlSeconds: options?.ttlSeconds, isConditional: false }, valueAt)
       return await kv.put(key, value, options)
     },
     async delete(key, options) {
       const { valueAt, replaces } = await lookAt(key, options?.onlyIf)
-      judge({ kind: 'delete', key, replaces }, valueAt)
+      checkAccess({ kind: 'delete', key, replaces }, valueAt)
       return await kv.delete(key, options)
     },
   }
@@ -54,7 +54,7 @@ it('an agent runs, ends, loses and leaves units without one refusal', async () =
   const [member, agent] = [cluster.machine(0), cluster.machine(1)]
   const refused: string[] = []
   await agent.stop()
-  agent.use({ connect: () => judged(cluster.store, agent.id, refused) })
+  agent.use({ connect: () => withAccessCheck(cluster.store, agent.id, refused) })
   await agent.start({ isAgent: true, drainOnStop: true })
   await cluster.ask('PUT', `/fleet/v1/cordons/${member.id}`, {})
   await cluster.put('all.service', sleepServiceText('Global=true'))

@@ -6,7 +6,7 @@ import { createKeyspace, createRegistry } from '../src/index.ts'
 
 const db = 'db.service'
 const only = sleepServiceText('AtMostOne=true')
-const patient = only.replace('[Service]', '[Service]\nTimeoutStopSec=30')
+const withLongStopTimeout = only.replace('[Service]', '[Service]\nTimeoutStopSec=30')
 
 /** A cluster whose first machine runs the unit. No machine can stop it without a kill. */
 async function running(text = only, size = 3): Promise<TestCluster> {
@@ -52,7 +52,7 @@ it.each<[string, (cluster: TestCluster) => unknown]>([
 })
 
 it('the unit gets its TimeoutStopSec=, and why says what the next machine waits for', async () => {
-  await using cluster = await running(patient)
+  await using cluster = await running(withLongStopTimeout)
   cluster.machine(0).kv.setUnavailable(true)
   expect(await places(cluster, 30_000)).toEqual(['0'])
   const { text } = await cluster.ask('GET', `/fleet/v1/units/${db}/why`, undefined, cluster.machine(1))

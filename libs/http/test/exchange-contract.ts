@@ -487,11 +487,11 @@ export function describeExchangeListener(name: string, serveExchanges: ServeExch
       const { handler, next } = keep()
       const client = open(await start(handler)).send(get('/1') + get('/2'))
       const first = await next(0)
-      first.onGone(() => first.respond(200, '', 'last words'))
+      first.onGone(() => first.respond(200, '', 'final reply'))
       client.socket.end()
       const second = await next(1)
       second.onGone(() => undefined)
-      expect(await client.over()).toMatchObject([{ body: 'last words' }])
+      expect(await client.over()).toMatchObject([{ body: 'final reply' }])
     })
 
     it('in the middle of a body never reaches the handler', async () => {

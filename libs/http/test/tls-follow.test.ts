@@ -88,7 +88,7 @@ async function start(files: TlsFiles, only?: 'peers' | 'machines'): Promise<Http
   return listener
 }
 
-const patient = { timeout: 30_000, interval: 50 }
+const longTimeout = { timeout: 30_000, interval: 50 }
 
 it('a listener and a client go on with new certificates, without a broken connection', async () => {
   const [served, own] = [await place('server', 'server'), await place('client', 'ann')]
@@ -104,14 +104,14 @@ it('a listener and a client go on with new certificates, without a broken connec
   const [next, other] = [await issue('server', 'server'), await issue('client', 'bob')]
   // The key alone fits nothing: until its certificate has come too, the old pair stays.
   write('server.key', next.key)
-  await expect.poll(() => said, patient).toContain('changed certificates not used, the old ones stay')
+  await expect.poll(() => said, longTimeout).toContain('changed certificates not used, the old ones stay')
   expect([await shown(), await ask()]).toEqual([before, 'ann\n'])
   write('server.crt', next.certificate.pem)
-  await expect.poll(shown, patient).not.toBe(before)
+  await expect.poll(shown, longTimeout).not.toBe(before)
 
   write('ann.key', other.key)
   write('ann.crt', other.certificate.pem)
-  await expect.poll(ask, patient).toBe('bob\n')
+  await expect.poll(ask, longTimeout).toBe('bob\n')
 })
 
 it('a revoked client is disconnected, and other clients stay connected', async () => {
@@ -239,12 +239,12 @@ it('a stream outlives the certificates and the authority with which it was made'
   }
   const [stream] = [await open('renewed'), await open('forgotten')]
   await renew('renewed')
-  await expect.poll(() => greetings, patient).toBe(1)
+  await expect.poll(() => greetings, longTimeout).toBe(1)
   await renew('server')
   const issuer = async () => readCertificate((await fetchServerCertificates(server.url))[0] ?? '').issuer
-  await expect.poll(issuer, patient).toEqual(next.certificate.subject)
+  await expect.poll(issuer, longTimeout).toEqual(next.certificate.subject)
   write('ca.crt', next.certificate.pem)
-  await expect.poll(() => greetings > 1 && closed, patient).toEqual(['forgotten'])
+  await expect.poll(() => greetings > 1 && closed, longTimeout).toEqual(['forgotten'])
   expect(stream.kind === 'open' && stream.sender.send([Uint8Array.of(1)])).toBe(true)
-  await expect.poll(() => frames, patient).toBe(1)
+  await expect.poll(() => frames, longTimeout).toBe(1)
 })

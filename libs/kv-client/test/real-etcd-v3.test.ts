@@ -18,7 +18,7 @@ import { connectEtcd2, type EtcdStore as Store } from '../src/index.ts'
 import { connectEtcd3, type Etcd3ConnectOptions } from '../src/v3.ts'
 
 const reason = etcdSkipReason()
-if (reason !== undefined) console.warn(`left out: bad days of a real etcd by its v3 API, ${reason}`)
+if (reason !== undefined) console.warn(`left out: failure scenarios of a real etcd by its v3 API, ${reason}`)
 
 const toStop: (() => unknown)[] = []
 afterEach(async () => {

@@ -83,8 +83,8 @@ describe.skipIf(reason !== undefined)('a real etcd', () => {
   })
 
   it('that freezes is an outage, and is followed on when it thaws', async () => {
-    const { etcd, kv: patient } = await start()
-    await put(patient, '/p/a', '1')
+    const { etcd, kv: longTimeoutKv } = await start()
+    await put(longTimeoutKv, '/p/a', '1')
     const kv = connect(etcd, 2000)
     const next = followed(kv)
     // A busy etcd may look frozen before it is.

@@ -348,7 +348,7 @@ describe('/metrics', () => {
     ])
   })
 
-  it('says so when the figures cannot be shown', async () => {
+  it('says so when the metrics cannot be shown', async () => {
     const api = createTestApi({ renderMetrics: () => Promise.reject(new Error('no')) })
     const exchange = api.send('GET /metrics')
     await new Promise(setImmediate)

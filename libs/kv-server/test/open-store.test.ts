@@ -26,7 +26,7 @@ it('needs no worker file where there is none, and says how to have threads', asy
   await store.close()
 })
 
-it('library 4: a watch ends when its store is closed', async () => {
+it('a watch ends when its store is closed', async () => {
   const store = await openStore({ dir: join(folder, 'closed') })
   const changes = store.watch('/settings')
   const watching = (async () => {
@@ -40,7 +40,7 @@ it('library 4: a watch ends when its store is closed', async () => {
   await expect(store.get('/settings/port')).rejects.toMatchObject({ code: 'kv/unavailable' })
 })
 
-it('library 6: who finds the directory in use is told how to share the store', async () => {
+it('the error for a directory in use says how to share the store', async () => {
   const dir = join(folder, 'shared')
   const store = await openStore({ dir })
   const hint = expect.stringMatching(/serve.*@cluster\/kv-client/)
@@ -48,7 +48,7 @@ it('library 6: who finds the directory in use is told how to share the store', a
   await store.close()
 })
 
-it('library 9: a watch tells of what happens from its call on', async () => {
+it('a watch reports every change after its call', async () => {
   const store = await openStore({ dir: join(folder, 'watched') })
   await store.put('/settings/old', 'x')
   const changes = store.watch('/settings')
@@ -66,7 +66,7 @@ it('library 9: a watch tells of what happens from its call on', async () => {
 it.each([
   ['small', {}],
   ['unset', { segmentSizeBytes: undefined }],
-])('library 10: an empty store takes no more than 32 MiB of the disk: %s', async (name, options) => {
+])('an empty store takes no more than 32 MiB of the disk: %s', async (name, options) => {
   const dir = join(folder, name)
   const store = await openStore({ dir, ...options })
   await store.close()

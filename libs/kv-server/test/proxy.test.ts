@@ -125,11 +125,11 @@ it('a write that may have arrived is not sent again; a read is', async () => {
 })
 
 it('a member that lets a client wait in vain is asked last from then on', async () => {
-  const patience = new AbortController()
-  const hang = (): void => patience.abort()
+  const clientTimeout = new AbortController()
+  const hang = (): void => clientTimeout.abort()
   const { send, endpoints } = await start([(await serve(hang)).url, (await serve(hang)).url])
   const before = await endpoints()
-  await expect(send('/a', { signal: patience.signal })).rejects.toThrow()
+  await expect(send('/a', { signal: clientTimeout.signal })).rejects.toThrow()
   await expect.poll(endpoints).toEqual(before.reverse())
 })
 

@@ -1,5 +1,5 @@
 /** A clock that jumps: whatever is put off happens at once. */
-export function createImpatientClock() {
+export function createAutoAdvancingClock() {
   let nowMs = 0
   return {
     monotonicMs: () => nowMs,

@@ -5,7 +5,7 @@ import type { Clock } from '@cluster/prelude'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { IpBatchProcess } from './batch-process.ts'
 
-/** Says what `ip -force -batch -` says: nothing, a complaint with the number of the line, or its last words. */
+/** Says what `ip -force -batch -` says: nothing, a complaint with the number of the line, or a fatal error. */
 const program = `#!/bin/sh
 line=0
 while read -r word rest; do

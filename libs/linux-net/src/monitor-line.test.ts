@@ -88,7 +88,7 @@ describe('news', () => {
     networks: ['10.5.0.0/16'],
     routeProtocol: '156',
   })
-  const judge = (line: string): readonly boolean[] => {
+  const classify = (line: string): readonly boolean[] => {
     const event = parseMonitorLine(line)
     return event === undefined ? [] : [known.concerns(event), known.isOutsideChange(event)]
   }
@@ -110,5 +110,5 @@ describe('news', () => {
     ['the entry gone', `Deleted ${lines.forwarding}`, [true, true]],
     ['an address as it is', lines.address, [true, false]],
     ['a device that comes', lines.pairGone.replace('Deleted ', ''), [false, true]],
-  ])('%s', (_, line, verdict) => expect(judge(line)).toEqual(verdict))
+  ])('%s', (_, line, verdict) => expect(classify(line)).toEqual(verdict))
 })

@@ -1,9 +1,10 @@
 /** What whoever is written against the port may rely on: the kernel in memory and the real one keep to it alike. */
+
+import { createModelKernel } from '@cluster/testing/model-kernel'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { openIprouteAdapter } from '../src/index.ts'
 import { iprouteProgramFor, renderIpBatchLine } from '../src/state/command.ts'
 import {
-  createModelKernel,
   diffNetworkState,
   emptyNetworkState,
   type Kernel,

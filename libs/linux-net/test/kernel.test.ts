@@ -241,7 +241,7 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
     const clock = { ...testClock, sleep: async () => void machine.run('ip route add default via 10.78.0.1') }
     // the second look comes right after the first: the clock's pause is when the route appears
     let pauses = 0
-    const patient = {
+    const countingClock = {
       ...clock,
       sleep: (ms: number, signal?: AbortSignal): Promise<void> => {
         if (ms !== 1000) return testClock.sleep(ms, signal)
@@ -249,7 +249,7 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
         return clock.sleep()
       },
     }
-    expect(await findExternalInterface({ ...host, clock: patient, waitMs: 60_000 })).toMatchObject(found)
+    expect(await findExternalInterface({ ...host, clock: countingClock, waitMs: 60_000 })).toMatchObject(found)
     expect(pauses).toBe(1)
     expect(await findExternalInterface({ ...host, canReach: ['10.78.0.77'] })).toMatchObject(found)
   })

@@ -1,4 +1,5 @@
-import { commandText, createModelKernel, diffNetworkState, emptyNetworkState } from '@cluster/linux-net/state'
+import { commandText, diffNetworkState, emptyNetworkState } from '@cluster/linux-net/state'
+import { createModelKernel } from '@cluster/testing/model-kernel'
 
 const ownership = {
   devices: [Object.freeze({ name: 'flannel.1', kind: 'vxlan' })],

@@ -16,7 +16,7 @@ export type MachineOptions = Omit<RaftOptions, 'hardState' | 'entries' | 'applie
 }
 
 /** Always draws the longest election timeout, so that tests control which member is elected. */
-const patient: Random = { next: () => 0.99 }
+const longestTimeout: Random = { next: () => 0.99 }
 
 export class Machine {
   readonly id: string
@@ -117,7 +117,7 @@ export class Machine {
     const { snapshot, hardState, entries } = this
     this.boots += 1
     this.commands = snapshot === undefined ? [] : commandsIn(snapshot.data)
-    this.#raft = new Raft({ random: patient, ...this.#options, snapshot, hardState, entries })
+    this.#raft = new Raft({ random: longestTimeout, ...this.#options, snapshot, hardState, entries })
   }
 }
 

@@ -47,11 +47,11 @@ it.each([
 
 it('never gives an address to two hosts', () =>
   fc.assert(
-    fc.property(fc.array(fc.tuple(fc.integer({ min: 24, max: 30 }), fc.string()), { maxLength: 12 }), (wishes) => {
+    fc.property(fc.array(fc.tuple(fc.integer({ min: 24, max: 30 }), fc.string()), { maxLength: 12 }), (requests) => {
       let subnets: Record<string, string> = {}
-      for (const [length, name] of wishes) subnets = allocateSubnets('10.8.0.0/20', length, [name], subnets)
+      for (const [length, name] of requests) subnets = allocateSubnets('10.8.0.0/20', length, [name], subnets)
       const nets = Object.values(subnets).flatMap((text) => parseNet4(text) ?? [])
-      expect(nets).toHaveLength(new Set(wishes.map(([, name]) => name)).size)
+      expect(nets).toHaveLength(new Set(requests.map(([, name]) => name)).size)
       for (const [at, one] of nets.entries())
         expect(nets.slice(at + 1).some((other) => nets4Overlap(one, other))).toBe(false)
     }),

@@ -266,7 +266,7 @@ describe('policies', () => {
     expect(play({}, [listed(), { kind: 'no-answer', text: 'timeout' }, listed(mine('10.5.1.0-24'))]).at(-1)).toBe(
       'adopt 10.5.1.0-24 ttl=86400',
     ))
-  it('of ours pause longer and longer, by chance, up to two seconds', () => {
+  it('of ours pause longer and longer, with jitter, up to two seconds', () => {
     const random = seededRandom(2)
     let allocation: AllocationState = beginAllocation({ config: small, publicIp })
     const pauses: number[] = []

@@ -21,7 +21,7 @@ export {
   renderNspawnFiles,
   renderPodmanDefaultNetwork,
 } from './container-options.ts'
-export { defaultNetworkPrefix, defaultSubnetFile } from './defaults.ts'
+export { defaultNetworkPrefix, defaultSubnetFile, flannelDefaults } from './defaults.ts'
 export { type AllocationErrorCode, SubnetError, type SubnetErrorCode } from './errors.ts'
 export {
   formatIp4,

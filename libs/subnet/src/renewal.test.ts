@@ -6,7 +6,7 @@ const hourMs = 3_600_000
 const none = { next: () => 0 }
 
 describe('renewal', () => {
-  it('is due an hour before the end, without chance', () =>
+  it('is due an hour before the end, without jitter', () =>
     expect(renewalDelayMs({ nowMs: 5, endMs: leaseExpiryMs(5), random: none })).toBe(23 * hourMs))
   it('is spread: machines that start together part company', () => {
     const random = seededRandom(1)

@@ -173,7 +173,8 @@ export async function createProcessUnitManager(options: ProcessUnitManagerOption
     setFencingDeadline: async (name, { stopAtMs, killAtMs }) => {
       // Convert to ms since boot. Read that clock first, so a pause between the readings makes the deadline earlier.
       const offsetMs = msSinceBoot() - clock.monotonicMs()
-      await ask({ method: 'permit', name, permit: { stopAtMs: stopAtMs + offsetMs, killAtMs: killAtMs + offsetMs } })
+      const deadline = { stopAtMs: stopAtMs + offsetMs, killAtMs: killAtMs + offsetMs }
+      await ask({ method: 'set-fencing-deadline', name, deadline })
     },
     lastLines: async (name, invocationId) => {
       const said: JournalEntry[] = []

@@ -99,8 +99,8 @@ export async function runProcessSupervisor(directory: string): Promise<void> {
       case 'reload-unit':
         supervisor.reloadUnit(body.name)
         return {}
-      case 'permit':
-        supervisor.setFencingDeadline(body.name, body.permit)
+      case 'set-fencing-deadline':
+        supervisor.setFencingDeadline(body.name, body.deadline)
         return {}
       case 'end':
         await supervisor.stopAll(body.timeoutMs)

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { checkUnitOptionSupport } from './supported-options.ts'
 
 const anybody = (): undefined => undefined
-const judge = (text: string, name = 'a.service') => checkUnitOptionSupport(name, text, anybody)
+const check = (text: string, name = 'a.service') => checkUnitOptionSupport(name, text, anybody)
 
 describe('a unit', () => {
   it.each([
@@ -13,7 +13,7 @@ describe('a unit', () => {
     ['[Service]\nMemoryMax=\nExecStart=/bin/true\n'],
     ['[Service]\nType=idle\nPrivateTmp\nExecStart=/bin/true\n'],
     ['[Service]\nNotifyAccess=none\nWatchdogSec=0\nDynamicUser=no\nStandardInput=null\nExecStart=/bin/true\n'],
-  ])('is taken: %j', (text) => expect(judge(text)).toEqual({ refusals: [], warnings: [] }))
+  ])('is taken: %j', (text) => expect(check(text)).toEqual({ refusals: [], warnings: [] }))
 
   it.each([
     ['[Service]\nExecStart=/bin/true\nPrivateTmp=yes\n', 'PrivateTmp= in line 3'],
@@ -24,7 +24,7 @@ describe('a unit', () => {
     ['[Service]\nRestart=on-watchdog\n', 'on-failure'],
     ['[Unit]\nConditionHost=x\n', 'ConditionHost= in line 2'],
     ['[Unit]\n\nJobTimeoutSec=5\n', 'JobTimeoutSec= in line 3'],
-  ])('is refused, by name: %j', (text, expected) => expect(judge(text).refusals.join()).toContain(expected))
+  ])('is refused, by name: %j', (text, expected) => expect(check(text).refusals.join()).toContain(expected))
 
   it('is refused for a user that cannot be had', () => {
     const { refusals } = checkUnitOptionSupport('a.service', '[Service]\nUser=other\n', (key) => `${key} no`)
@@ -41,7 +41,7 @@ it('every option that systemd knows for a service, timer, target or slice has an
     ['Slice', 'slice'],
   ] as const) {
     for (const key of knownOptions.get(section)?.keys() ?? []) {
-      const { refusals, warnings } = judge(`[${section}]\n${key}=1\n`, `a.${type}`)
+      const { refusals, warnings } = check(`[${section}]\n${key}=1\n`, `a.${type}`)
       expect(refusals.length + warnings.length).toBeLessThanOrEqual(1)
       for (const said of [...refusals, ...warnings]) expect(said).toContain(`${key}= in line 2`)
       answers[refusals.length > 0 ? 'refused' : warnings.length > 0 ? 'warned' : 'taken'] += 1

@@ -5,7 +5,7 @@ import * as v from 'valibot'
 import { tryParseJson } from './best-effort.ts'
 
 /** The socket protocol's version, which the supervisor and its client must share. Increment it when messages change. */
-export const protocolVersion = 5
+export const protocolVersion = 6
 
 /** The length limit of a message, far above that of any real unit file. */
 export const messageLengthMax = 16 * 1024 * 1024
@@ -31,9 +31,9 @@ const requestSchema = v.object({
     v.object({ method: v.picklist(['start', 'stop', 'restart', 'reload-unit']), name: v.string() }),
     // Sets when a unit must be stopped and killed so that it never runs on two machines. Times are ms since boot.
     v.object({
-      method: v.literal('permit'),
+      method: v.literal('set-fencing-deadline'),
       name: v.string(),
-      permit: v.object({ stopAtMs: v.number(), killAtMs: v.number() }),
+      deadline: v.object({ stopAtMs: v.number(), killAtMs: v.number() }),
     }),
     // Stops all units, then exits.
     v.object({ method: v.literal('end'), timeoutMs: v.number() }),

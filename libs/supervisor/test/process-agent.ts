@@ -21,7 +21,7 @@ async function main(): Promise<void> {
   for await (const _names of changes) {
     const pid = (await units.list()).get('survivor.service')?.mainPid
     if (pid !== undefined) {
-      console.log(pid)
+      console.log(String(pid))
       break
     }
   }

@@ -364,14 +364,14 @@ it('a start stops what conflicts, and what it requires must exist', async () => 
     'one.service': `[Unit]\nConflicts=other.service\n${sleeper}`,
     'other.service': sleeper,
     'lonely.service': `[Unit]\nRequires=missing.service\n${sleeper}`,
-    'wishful.service': `[Unit]\nWants=missing.service\n${sleeper}`,
+    'wanting.service': `[Unit]\nWants=missing.service\n${sleeper}`,
   })
   await startAnd(units, 'other.service')
   await units.start('one.service')
   await until(units, 'other.service', subState('dead'))
   await until(units, 'one.service', subState('running'))
   expect(await refusal(units.start('lonely.service'))).toContain('Unit missing.service not found.')
-  await startAnd(units, 'wishful.service')
+  await startAnd(units, 'wanting.service')
   await units[Symbol.asyncDispose]()
 })
 

@@ -1,6 +1,6 @@
 /**
  * Makes systemd stop an `AtMostOne=true` unit at its fencing deadline, even if this process has died. The deadline is
- * stored in a file, the permit. The unit has `BindsTo=` on a guard: a small service that starts only before the
+ * stored in a file. The unit has `BindsTo=` on a guard: a small service that starts only before the
  * deadline and exits when it passes.
  *
  * @see docs/decisions/020-at-most-one.md
@@ -107,8 +107,8 @@ ExecStopPost=/bin/sh guard.sh finish %i
 `
 
 /** Enforces a fencing deadline, in centiseconds of /proc/uptime: that clock cannot be set and runs during suspend. */
-const guardScript = `permit=./$2
-read_permit() { [ -e "$permit" ] && read -r stop_at kill_at unit containers < "$permit"; }
+const guardScript = `deadline_file=./$2
+read_deadline() { [ -e "$deadline_file" ] && read -r stop_at kill_at unit containers < "$deadline_file"; }
 # Sets "left", and succeeds if the time has not come yet.
 is_before() {
   read -r up _ < /proc/uptime
@@ -118,25 +118,25 @@ is_before() {
 manager() { systemctl \${MANAGERPID:+--user} "$@" -- "$unit"; }
 interrupt() {
   echo "<4>$1"
-  true > "$permit.interrupted"
+  true > "$deadline_file.interrupted"
   exit 1
 }
 
 case $1 in
 admit)
-  read_permit && is_before "$stop_at" || interrupt "The unit has no permit to run on this machine."
-  rm -f "$permit.interrupted"
+  read_deadline && is_before "$stop_at" || interrupt "The unit has no permit to run on this machine."
+  rm -f "$deadline_file.interrupted"
   ;;
 watch)
-  while read_permit; do
+  while read_deadline; do
     is_before "$stop_at" || interrupt "Stopping $unit: fleetd has not renewed its permit."
     if [ "$left" -ge 100 ]; then sleep 1; else sleep "0.$((left / 10))$((left % 10))"; fi
   done
   ;;
 finish)
   # systemd stops the unit now. That may take too long, or wait for other units.
-  read_permit || exit 0
-  [ "$SERVICE_RESULT" != signal ] || true > "$permit.interrupted"
+  read_deadline || exit 0
+  [ "$SERVICE_RESULT" != signal ] || true > "$deadline_file.interrupted"
   while :; do
     case $(manager show --value --property=SubState) in dead* | failed* | auto-restart*) break ;; esac
     if ! is_before "$kill_at"; then

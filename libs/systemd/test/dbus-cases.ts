@@ -158,23 +158,23 @@ export const dbusCases: readonly DbusCase[] = [
   {
     name: 'D-Bus: a unit that will not end in time keeps its file, and can be unloaded later',
     run: async (unitsDirectory) => {
-      await using hasty = await openManager({ unitsDirectory, stopTimeoutMs: 300 })
+      await using withShortTimeout = await openManager({ unitsDirectory, stopTimeoutMs: 300 })
       const hold = join(unitsDirectory, '..', 'contract-hold')
       const stop = `/bin/sh -c 'while [ -e ${hold} ]; do sleep 0.1; done'`
-      await hasty.load(
+      await withShortTimeout.load(
         'contract-late.service',
         loadableUnit(`[Service]\nExecStart=/bin/sleep infinity\nExecStop=${stop}\n`),
       )
       await writeFile(hold, '')
-      await hasty.reload()
-      await hasty.start('contract-late.service')
-      await waitForUnitState(hasty, 'contract-late.service', 'running', isRunning)
-      await rejects(hasty.unload('contract-late.service'), hasCode('systemd/timeout'))
-      strictEqual((await hasty.list()).has('contract-late.service'), true)
+      await withShortTimeout.reload()
+      await withShortTimeout.start('contract-late.service')
+      await waitForUnitState(withShortTimeout, 'contract-late.service', 'running', isRunning)
+      await rejects(withShortTimeout.unload('contract-late.service'), hasCode('systemd/timeout'))
+      strictEqual((await withShortTimeout.list()).has('contract-late.service'), true)
       await rm(hold)
-      await using patient = await openManager({ unitsDirectory })
-      await patient.unload('contract-late.service')
-      strictEqual((await patient.list()).has('contract-late.service'), false)
+      await using withDefaultTimeout = await openManager({ unitsDirectory })
+      await withDefaultTimeout.unload('contract-late.service')
+      strictEqual((await withDefaultTimeout.list()).has('contract-late.service'), false)
     },
   },
   {

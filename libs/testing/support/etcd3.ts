@@ -41,14 +41,14 @@ export async function startEtcd3(options: Etcd3Options = {}): Promise<Etcd3Clust
   }
   const cluster = peers.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join()
   // Long election timeouts, so that a busy host causes no leader change.
-  const patience = count === 1 ? [] : ['--heartbeat-interval', '300', '--election-timeout', '8000']
+  const timeoutFlags = count === 1 ? [] : ['--heartbeat-interval', '300', '--election-timeout', '8000']
 
   const [first, ...others] = peers.map((peer) =>
     createEtcdMember({
       ...peer,
       cluster,
       folder,
-      flags: [...patience, ...flags],
+      flags: [...timeoutFlags, ...flags],
       untilItServes: () => untilItServes(peer.url, tls),
     }),
   )

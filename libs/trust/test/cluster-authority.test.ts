@@ -162,16 +162,16 @@ describe('a cluster authority', () => {
     const neighbour = await requestOf(`beside-${machine}`)
     for (const asked of [await requestOf(machine), neighbour]) await join1(asked)
     if (machine === 'revoked') await authority.revoke(machine)
-    const [heir, secret] = [await requestOf(machine), await secretFor(machine, date)]
-    await expect(join1(heir, readJoinToken(tokenAt(date)).secret, date)).rejects.toMatchObject({
+    const [replacement, secret] = [await requestOf(machine), await secretFor(machine, date)]
+    await expect(join1(replacement, readJoinToken(tokenAt(date)).secret, date)).rejects.toMatchObject({
       message: `the ID ${machine} belongs to a machine that was revoked or has expired`,
       hint: expect.stringContaining(`token create --replace ${machine}`),
     })
     for (const other of [neighbour, await requestOf('unknown')])
       await expect(join1(other, secret, date)).rejects.toThrow('the token is for another machine')
-    await expect(join1(heir, secret, after(50))).rejects.toThrow('the token has expired')
+    await expect(join1(replacement, secret, after(50))).rejects.toThrow('the token has expired')
     // The first answer may get lost.
-    for (const _ of [1, 2]) expect(readCertificateRole(await join1(heir, secret, date))?.holder).toBe(machine)
+    for (const _ of [1, 2]) expect(readCertificateRole(await join1(replacement, secret, date))?.holder).toBe(machine)
     await authority.revoke(machine)
     await expect(join1(await requestOf(machine), secret, date)).rejects.toThrow('or has been used')
   })

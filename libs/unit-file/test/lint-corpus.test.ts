@@ -7,14 +7,20 @@ const files = realUnits()
 const findings = lintUnits(files, { unitExists: () => true }).filter(({ severity }) => severity !== 'info')
 const placed = findings.map(({ id, path }) => ({ id, unit: path.replace(/^.*\/system\//, '') }))
 const textOf = ({ id, unit }: { readonly id: string; readonly unit: string }): string => `${id} ${unit}`
+const found = placed.map(textOf)
 const known = new Set(knownFindings.map(textOf))
 
 describe(isRecorded ? 'the corpus of real units' : 'the units of this machine', () => {
   it('has no error', () => expect(findings.filter(({ severity }) => severity === 'error')).toEqual([]))
 
-  it(isRecorded ? 'has the listed warnings, each of them, and no others' : 'has few warnings', () => {
-    const found = placed.map(textOf)
-    if (isRecorded) expect([...new Set(found)].sort()).toEqual([...known].sort())
-    else expect(found.filter((text) => !known.has(text)).length).toBeLessThan(Math.max(5, files.length / 5))
-  })
+  it('has few unlisted warnings', () =>
+    expect(found.filter((text) => !known.has(text)).length).toBeLessThan(Math.max(5, files.length / 5)))
 })
+
+describe.skipIf(!isRecorded)(
+  'the recorded corpus (needs ../shared/vectors/corpus, which is not in the repository; without it, all tests of real units read those of this machine)',
+  () => {
+    it('has the listed warnings, each of them, and no others', () =>
+      expect([...new Set(found)].sort()).toEqual([...known].sort()))
+  },
+)

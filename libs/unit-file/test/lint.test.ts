@@ -62,7 +62,7 @@ describe('places', () => {
   })
 })
 
-describe('a value is judged by the kind of its fault', () => {
+describe('a value is classified by the kind of its fault', () => {
   it.each([
     // Regression: words such as “path” and “invalid syntax” in a value once changed the finding.
     ['Service', 'KillMode=foopath', 'UF025', 10],
@@ -91,7 +91,7 @@ describe('a value is judged by the kind of its fault', () => {
 describe('units of several files', () => {
   const unit = { path: 'units/x.service', text: '[Service]\nExecStart=/bin/a\n' }
 
-  it('are judged with their drop-ins applied', () => {
+  it('are checked with their drop-ins applied', () => {
     const dropIn = { path: 'units/x.service.d/10.conf', text: '[Service]\nType=oneshot\nExecStart=/bin/b\n' }
     expect(idsOf([unit, dropIn], {})).not.toContain('UF041')
     const second = { path: 'units/x.service.d/10.conf', text: '[Service]\nExecStart=/bin/b\n' }

@@ -85,7 +85,11 @@ const usedOf = (disk: MemoryDisk): number => inspectLog(disk.fork(), '/data').se
 const endOf = (content: Uint8Array): number => content.findLastIndex((byte) => byte !== 0) + 1
 
 /** Undefined when nothing was lost in silence. */
-function judge(story: Story, damage: (content: Uint8Array) => Uint8Array, path = story.path): string | undefined {
+function checkRecovery(
+  story: Story,
+  damage: (content: Uint8Array) => Uint8Array,
+  path = story.path,
+): string | undefined {
   const damaged = (): MemoryDisk => {
     const disk = story.disk.fork()
     disk.damage(path, damage)
@@ -136,7 +140,7 @@ describe.each(stories.map((story) => [story.name, story] as const))('a log that 
     const complaints: string[] = []
     let number = 0
     for (const damage of damages) {
-      const complaint = judge(story, damage, path)
+      const complaint = checkRecovery(story, damage, path)
       if (complaint !== undefined) complaints.push(`${number}: ${complaint}`)
       number++
     }

@@ -48,7 +48,7 @@ describe('the load', () => {
 const isAddress = (address: string | AddressInfo | null): address is AddressInfo =>
   typeof address === 'object' && address !== null
 
-describe('figures', () => {
+describe('key paths and statistics', () => {
   it('puts keys into directories', () =>
     expect([0, 7, 17].map((n) => keyPath(n, space))).toEqual([
       '/bench/d00000/k00000000',

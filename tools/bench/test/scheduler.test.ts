@@ -2,8 +2,8 @@ import { tmpdir } from 'node:os'
 import { defaultPolicy, planCluster } from '@cluster/scheduler'
 import { expect, it } from 'vitest'
 import { mixedCluster } from '../src/scheduler/clusters.ts'
+import { placeNaively } from '../src/scheduler/naive-planner.ts'
 import { benchScheduler, schedulerBenchCases } from '../src/scheduler/scheduler.ts'
-import { placeNaively } from '../src/scheduler/straightforward.ts'
 
 it('measures every part', () => {
   const context = { root: '/', folder: tmpdir(), say: () => {} }

@@ -3,7 +3,7 @@ import { parseArgs } from 'node:util'
 import { percentile } from '@cluster/bench/load'
 import { missingForOverlay } from '@cluster/lab/overlay'
 import { describeError } from '@cluster/prelude'
-import { failureScenarios, runFailureScenarios } from './bad-days.ts'
+import { failureScenarios, runFailureScenarios } from './failure-scenarios.ts'
 import { memberElectionTimeoutMs } from './member.ts'
 import { runUnderLoad } from './run.ts'
 import { runLeaderFaults } from './storm.ts'
@@ -59,8 +59,8 @@ async function main(): Promise<number> {
     pausesMs = await runLeaderFaults(scene, minutes)
   })
   const at = (share: number): number => percentile(pausesMs, share) / memberElectionTimeoutMs
-  const figures = `median ${at(0.5).toFixed(2)}, p99 ${at(0.99).toFixed(2)}, longest ${at(1).toFixed(2)}`
-  say(`${pausesMs.length} blows; election timeouts without a write: ${figures} (p99 must be below ${pauseMax})`)
+  const percentiles = `median ${at(0.5).toFixed(2)}, p99 ${at(0.99).toFixed(2)}, longest ${at(1).toFixed(2)}`
+  say(`${pausesMs.length} blows; election timeouts without a write: ${percentiles} (p99 must be below ${pauseMax})`)
   return at(0.99) < pauseMax ? 0 : 1
 }
 

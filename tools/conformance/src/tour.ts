@@ -159,10 +159,10 @@ async function walk(server: ServerProcess, folder: string): Promise<readonly str
 }
 
 /** On a busy machine, an answer can take longer than etcdctl's default timeouts. */
-const patience = ['--timeout', '60s', '--total-timeout', '60s']
+const timeoutFlags = ['--timeout', '60s', '--total-timeout', '60s']
 
 function run(server: ServerProcess, folder: string, { argv, stdin = '' }: EtcdctlStep): Promise<string> {
-  const child = spawn('etcdctl', ['--endpoints', server.clientUrl, ...patience, ...argv], {
+  const child = spawn('etcdctl', ['--endpoints', server.clientUrl, ...timeoutFlags, ...argv], {
     cwd: folder,
     env: { PATH: process.env['PATH'] ?? '', HOME: folder, ETCDCTL_API: '2' },
     timeout: 120_000,

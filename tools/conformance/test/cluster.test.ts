@@ -18,7 +18,7 @@ const [program = '', script = ''] = kvdCommand(root)
 const hasEtcdctl = spawnSync('etcdctl', ['--version']).status === 0
 const control = hasEtcdctl ? ['etcdctl'] : [process.execPath, join(root, 'apps/kvctl/dist/etcdctl.cjs')]
 // A busy machine takes its time.
-const patient = ['--timeout', '60s', '--total-timeout', '120s']
+const timeoutFlags = ['--timeout', '60s', '--total-timeout', '120s']
 
 let folder = ''
 let servers: readonly ServerProcess[] = []
@@ -37,7 +37,7 @@ const ctl = (...words: string[]): string => {
   // Always the same member: another one may not have heard of the last change yet.
   const endpoints = servers[0]?.clientUrl
   const env = { PATH: process.env['PATH'], ETCDCTL_API: '2', ETCDCTL_ENDPOINTS: endpoints }
-  const { status, stdout, stderr } = spawnSync(command, [...first, ...patient, '--no-sync', ...words], {
+  const { status, stdout, stderr } = spawnSync(command, [...first, ...timeoutFlags, '--no-sync', ...words], {
     env,
     encoding: 'utf8',
   })

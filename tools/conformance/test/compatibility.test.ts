@@ -218,8 +218,8 @@ describe('kvctl', () => {
     const etcdctlFile = join(folder, 'etcdctl')
     symlinkSync(kvctlFile, etcdctlFile)
     const endpoint = `127.0.0.1:${kvd.port}`
-    const patient = ['--timeout', '60s', '--total-timeout', '120s']
-    expect(kvctl(kvctlFile, ...patient, '--endpoints', endpoint, 'set', '/by', 'kvctl')).toMatchObject({
+    const timeoutFlags = ['--timeout', '60s', '--total-timeout', '120s']
+    expect(kvctl(kvctlFile, ...timeoutFlags, '--endpoints', endpoint, 'set', '/by', 'kvctl')).toMatchObject({
       status: 0,
       stdout: 'kvctl\n',
     })

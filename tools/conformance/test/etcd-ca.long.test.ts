@@ -61,7 +61,7 @@ const secured = (folder: string): readonly string[] => [
   `ETCD_KEY_FILE=${folder}/core-01.key.insecure`,
 ]
 // A busy machine takes its time.
-const patient = '--timeout 60s --total-timeout 120s'
+const timeoutFlags = '--timeout 60s --total-timeout 120s'
 const pair = '--cert-file core-01.crt --key-file core-01.key.insecure --ca-file ca.crt'
 const curlPair = '--cert core-01.crt --key core-01.key.insecure --cacert ca.crt'
 
@@ -76,9 +76,9 @@ describe('the way of etcd-ca', () => {
     expect(readFileSync(join(host.folder, 'chain.pem'), 'utf8').match(/BEGIN CERTIFICATE/g)).toHaveLength(2)
     await startWith(secured('.').filter((line) => /CERT_FILE|KEY_FILE|NAME/.test(line)))
     expect(await done('curl -sf --cacert ca.crt "$TLS_URL/v2/keys/foo" -XPUT -d value=bar')).toContain('"value":"bar"')
-    expect(await done(`kvctl ${patient} --endpoints "$TLS_URL" --ca-file ca.crt get /foo`)).toBe('bar\n')
+    expect(await done(`kvctl ${timeoutFlags} --endpoints "$TLS_URL" --ca-file ca.crt get /foo`)).toBe('bar\n')
     if (hasEtcdctl)
-      expect(await done(`ETCDCTL_API=2 etcdctl ${patient} --endpoints "$TLS_URL" --ca-file ca.crt get /foo`)).toBe(
+      expect(await done(`ETCDCTL_API=2 etcdctl ${timeoutFlags} --endpoints "$TLS_URL" --ca-file ca.crt get /foo`)).toBe(
         'bar\n',
       )
     // Whoever does not trust the authority does not talk to the store.
@@ -88,14 +88,14 @@ describe('the way of etcd-ca', () => {
   it('leads to a store that takes only clients with a certificate, with users and roles', async () => {
     await done(certificates)
     await startWith(secured(host.folder))
-    const kvctl = `kvctl ${patient} --endpoints "$TLS_URL" ${pair}`
+    const kvctl = `kvctl ${timeoutFlags} --endpoints "$TLS_URL" ${pair}`
     expect(await done(`curl -sf ${curlPair} "$TLS_URL/v2/keys/foo" -XPUT -d value=bar`)).toContain('"value":"bar"')
     expect(await done(`${kvctl} get /foo`)).toBe('bar\n')
     if (hasEtcdctl)
-      expect(await done(`ETCDCTL_API=2 etcdctl ${patient} --endpoints "$TLS_URL" ${pair} get /foo`)).toBe('bar\n')
+      expect(await done(`ETCDCTL_API=2 etcdctl ${timeoutFlags} --endpoints "$TLS_URL" ${pair} get /foo`)).toBe('bar\n')
     await refused('curl -sf --cacert ca.crt "$TLS_URL/v2/keys/foo"')
     const remedy = 'the server may want another client certificate, or one at all (--cert-file, --key-file)'
-    expect(await refused(`kvctl ${patient} --endpoints "$TLS_URL" --ca-file ca.crt get /foo`)).toContain(remedy)
+    expect(await refused(`kvctl ${timeoutFlags} --endpoints "$TLS_URL" --ca-file ca.crt get /foo`)).toContain(remedy)
     expect(host.journal()).toContain('no client certificate')
 
     await done(`
@@ -125,7 +125,7 @@ it('kvd takes certificates that OpenSSL made', async () => {
   const files = ['TRUSTED_CA_FILE=ca.crt', 'CERT_FILE=server.crt', 'KEY_FILE=server.key', 'CLIENT_CERT_AUTH=true']
   await startWith(files.map((setting) => `ETCD_${setting}`))
   const as = (use: string): string =>
-    `kvctl ${patient} --endpoints "$TLS_URL" --cert-file ${use}.crt --key-file ${use}.key --ca-file ca.crt`
+    `kvctl ${timeoutFlags} --endpoints "$TLS_URL" --cert-file ${use}.crt --key-file ${use}.key --ca-file ca.crt`
   expect(await done(`${as('client')} set /a b`)).toBe('b\n')
   // A server's certificate lets nobody in as a client.
   await refused(`${as('server')} get /a`)
@@ -156,7 +156,7 @@ it('members of kvd talk to each other over TLS, with our certificates and with t
       started=
       trap 'kill $started; wait' EXIT
       ${start.join('\n')}
-      ask() { kvctl ${patient} --no-sync --endpoints "$1" --ca-file "c${at}-$2-tls/client/cert.pem" "\${@:3}"; }
+      ask() { kvctl ${timeoutFlags} --no-sync --endpoints "$1" --ca-file "c${at}-$2-tls/client/cert.pem" "\${@:3}"; }
       until ask ${clients[0]} 0 set /over tls > /dev/null 2>&1; do kill -0 $started; sleep 0.1; done
       # The two others are a majority: this one may not listen yet.
       until ask ${clients[1]} 1 ls --quorum > /dev/null 2>&1; do kill -0 $started; sleep 0.1; done

@@ -28,7 +28,7 @@ import {
   md5,
   negativeKey,
   sha1,
-} from '@cluster/pki/test-support'
+} from '@cluster/pki/support/any-certificate'
 import { onTestFinished } from 'vitest'
 
 const now = new Date()

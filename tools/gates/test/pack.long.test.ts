@@ -136,7 +136,7 @@ describe.each(libraries.map((library) => [library.name, library] as const))('%s'
 
   it('resolves, with types, for everybody who uses ESM', async () => {
     const packed = createPackageFromTarballData(new Uint8Array(readFileSync(tarball(library))))
-    const checked = await checkPackage(packed, { excludeEntrypoints: [/\/(contracts\/|support\/|test-support$)/] })
+    const checked = await checkPackage(packed, { excludeEntrypoints: [/\/(contracts|support)\//] })
     if (!checked.types) throw new Error(`${name} has no types`)
     const kinds = ['node16-esm', 'bundler'] as const
     const problems = checked.problems.filter((problem) =>

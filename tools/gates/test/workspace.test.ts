@@ -46,7 +46,7 @@ describe('the repository', () => {
   })
 })
 
-it('biome keeps clocks and chance out of every pure library', () => {
+it('biome keeps clocks and randomness out of every pure library', () => {
   const pure = packages.filter(({ folder }) => read(`${folder}/package.json`).includes('"layer:pure"'))
   const lists = read('biome.json').match(/libs\/\{[^}]*\bscheduler\b[^}]*\}/g) ?? []
   expect(lists).toHaveLength(2)

@@ -6,7 +6,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { type OverlayHost, type OverlayLab, ping, startPings, transfer } from '../src/overlay/index.ts'
 import { until } from '../src/until.ts'
-import { describeOverlay, networkOf, openLab, patiently, prefix } from './open-lab.ts'
+import { describeOverlay, longTimeout, networkOf, openLab, prefix } from './open-lab.ts'
 
 export type BackendCase = {
   readonly name: string
@@ -47,14 +47,17 @@ export function testDataPlane({ name, backend, mtu, ttl, outlivesDaemon }: Backe
 
     it('carries packets between all containers, and from every machine', async () => {
       for (const [one, other] of [...pairs, ...pairs.map(([from, to]) => [to, from] as const)]) {
-        expect(await host(one).ping(host(other).containerAddress(), patiently)).toEqual({ ok: true, ttl })
-        expect(await ping(host(one).network, host(other).containerAddress(), patiently)).toMatchObject({ ok: true })
+        expect(await host(one).ping(host(other).containerAddress(), longTimeout)).toEqual({ ok: true, ttl })
+        expect(await ping(host(one).network, host(other).containerAddress(), longTimeout)).toMatchObject({ ok: true })
       }
     })
 
     it('carries a packet of the MTU that must not be fragmented, and refuses a longer one where it starts', async () => {
       expect(host(1).variable('FLANNEL_MTU')).toBe(String(mtu))
-      expect(await host(1).ping(host(2).containerAddress(), { ...patiently, ipLength: mtu })).toEqual({ ok: true, ttl })
+      expect(await host(1).ping(host(2).containerAddress(), { ...longTimeout, ipLength: mtu })).toEqual({
+        ok: true,
+        ttl,
+      })
       expect(await host(1).ping(host(2).containerAddress(), { ipLength: mtu + 1 })).toMatchObject({ ok: false })
     })
 

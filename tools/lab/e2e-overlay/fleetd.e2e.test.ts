@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import { type OverlayHost, type OverlayLab, type RunningProgram, startProgram } from '../src/overlay/index.ts'
 import { programs } from '../src/repository.ts'
 import { until } from '../src/until.ts'
-import { describeOverlay, openLab, patiently } from './open-lab.ts'
+import { describeOverlay, longTimeout, openLab } from './open-lab.ts'
 
 const ownStore = 'http://10.78.0.11:2379'
 
@@ -53,7 +53,7 @@ describeOverlay('fleetd --overlay', () => {
         what: 'packets pass',
         is: ({ ok }) => ok,
       })
-      expect(await two.ping(one.containerAddress(), patiently)).toEqual({ ok: true, ttl })
+      expect(await two.ping(one.containerAddress(), longTimeout)).toEqual({ ok: true, ttl })
       await Promise.all([first.stop(), second.stop()])
       // What was made stays when fleetd ends, but for the tunnel that is inside it.
       expect(await two.ping(one.containerAddress())).toMatchObject({ ok: overlay !== 'udp' })

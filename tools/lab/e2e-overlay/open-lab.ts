@@ -11,7 +11,7 @@ export const store = storeProgram(storeKind(process.env), programs)
 export const prefix = '/coreos.com/network'
 
 /** For a single packet that must be answered: the udp tunnel is a program, and may have to wait for a processor. */
-export const patiently = { timeoutSeconds: 60 }
+export const longTimeout = { timeoutSeconds: 60 }
 
 const obstacles = [
   ...missingForOverlay(store.kind),

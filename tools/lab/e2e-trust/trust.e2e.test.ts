@@ -157,7 +157,7 @@ it('takes back machines that were off until their certificates had expired', asy
   await waitForFleet(lab)
 })
 
-it('shuts a stolen machine out, and moves its units', async () => {
+it('revokes a stolen machine, and moves its units', async () => {
   const others = all.filter((machine) => machine !== 'm3').map(addressOf)
   await type('m1', `for m in ${others.join(' ')}; do fleetctl cordon $m; done`)
   await type('m1', `fleetctl start /opt/cluster/examples/hello.service; fleetctl uncordon ${addressOf('m4')}`)

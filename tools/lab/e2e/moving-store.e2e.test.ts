@@ -39,13 +39,13 @@ async function configure(machine: string, ...store: readonly string[]): Promise<
 const inside = 'http://172.30.0.11:2379'
 
 /** By itself kvctl waits a second for an answer. */
-const patient = 'kvctl() { command kvctl --timeout 20s "$@"; }'
+const kvctlWithTimeout = 'kvctl() { command kvctl --timeout 20s "$@"; }'
 
 /** A step of the guide, typed on the second machine. */
 function follow(step: string): Promise<string> {
   const block = readMarkedBlocks('choosing-a-store.md').get(`procedure:${step}`)
   if (block === undefined) throw new Error(`docs/choosing-a-store.md has no block procedure:${step}`)
-  return run('m2', 'env', `OLD=${inside}`, `NEW=${storeUrl}`, 'sh', '-ec', `${patient}\n${block}`)
+  return run('m2', 'env', `OLD=${inside}`, `NEW=${storeUrl}`, 'sh', '-ec', `${kvctlWithTimeout}\n${block}`)
 }
 
 beforeAll(async () => {

@@ -46,7 +46,7 @@ afterAll(async () => {
   await sh('m1', `${back}; systemctl start fleetd`)
 })
 
-/** As root, as whom the keys are; and with patience for a busy host. */
+/** Logs in as root, who owns the keys, with a long timeout for a busy host. */
 const flags = '--ssh-username=root --ssh-timeout=50 --request-timeout=50'
 const asked = (words: string, options?: Parameters<typeof fleetctl>[1]) => fleetctl(`${flags} ${words}`, options)
 const anyHost = '--strict-host-key-checking=false'

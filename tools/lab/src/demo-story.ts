@@ -44,7 +44,7 @@ export type DemoCluster<Machine extends DemoMachine> = {
     /** The heading for the loss of a machine, such as `Power cut on node1`. */
     readonly lost: (name: string) => string
     /** The label of the loss in the table of timings, such as `power cut`. */
-    readonly figure: string
+    readonly timingLabel: string
     /** The words that complete "4.8 s after …", such as `the power cut`. */
     readonly event: string
   }
@@ -110,7 +110,7 @@ export async function runDemoSteps<Machine extends DemoMachine>(
   await stopOne(telling)
 
   const moveMs = losesMachine ? await loseOne(telling) : undefined
-  sayFigures(telling, startMs, moveMs)
+  sayTimings(telling, startMs, moveMs)
   if (moveMs !== undefined && moveMs > aims.moveMs) {
     throw new LabError(
       'lab/timeout',
@@ -185,13 +185,13 @@ async function loseOne<M extends DemoMachine>(telling: Telling<M>): Promise<numb
   return moveMs
 }
 
-function sayFigures<M extends DemoMachine>(
+function sayTimings<M extends DemoMachine>(
   { stage, paint, say, heading }: Telling<M>,
   startMs: number,
   moveMs: number | undefined,
 ): void {
   const start = 'start requested → unit active'
-  const move = `${stage.words.figure} → active elsewhere`
+  const move = `${stage.words.timingLabel} → active elsewhere`
   const width = Math.max(start.length, move.length) + 4
   heading('Figures')
   say()

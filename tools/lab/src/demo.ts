@@ -84,7 +84,7 @@ function labStage(lab: Lab, store: StoreKind | undefined, signal: AbortSignal): 
         signal,
       })
     },
-    words: { lost: (name) => `Power cut on ${name}`, figure: 'power cut', event: 'the power cut' },
+    words: { lost: (name) => `Power cut on ${name}`, timingLabel: 'power cut', event: 'the power cut' },
   }
 }
 

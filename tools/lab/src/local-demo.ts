@@ -91,7 +91,7 @@ function localStage(cluster: LocalCluster, programs: LocalPrograms, signal: Abor
     },
     words: {
       lost: (name) => `kill -9 of ${name}, its fleetd and every process of its units`,
-      figure: 'machine lost',
+      timingLabel: 'machine lost',
       event: 'the loss',
     },
   }

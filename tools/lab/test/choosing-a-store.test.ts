@@ -61,7 +61,7 @@ const fleetdOf = ({ folder }: LocalMachine): string => {
   return String(markedProcesses(['CLUSTER_DEMO_MACHINE', folder]).find(isFleetd))
 }
 
-const patient = { timeoutMs: 200_000, everyMs: 200 }
+const longTimeout = { timeoutMs: 200_000, everyMs: 200 }
 
 async function launch({ socket }: LocalMachine, unit: string): Promise<void> {
   const options = [{ section: 'Service', name: 'ExecStart', value: '/bin/sleep infinity' }]
@@ -89,7 +89,7 @@ it.skipIf(reason !== undefined)(
     const [first] = machines
     if (first === undefined) throw new Error('no machine')
     const isUp = (unit: string) =>
-      until(() => machinesRunning(first, unit), { ...patient, what: unit, is: (found) => found.length === 1 })
+      until(() => machinesRunning(first, unit), { ...longTimeout, what: unit, is: (found) => found.length === 1 })
     await launch(first, 'a.service')
     const place = await isUp('a.service')
     const starts = () => machines.map((machine) => startedAtMs(machine, 'a.service'))
@@ -108,7 +108,7 @@ it.skipIf(reason !== undefined)(
       })
     }
     const all = {
-      ...patient,
+      ...longTimeout,
       what: 'all machines in the new store',
       is: (found: readonly string[]) => found.length === 3,
     }

@@ -6,7 +6,7 @@ import { threeFreePorts } from '@cluster/testing/support/free-port'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { makeLocalFolder, takeDownLocal } from '../src/local-cluster.ts'
 import { until } from '../src/until.ts'
-import { idOf, machineIn, patient } from './token-machine.ts'
+import { idOf, longTimeout, machineIn } from './token-machine.ts'
 
 let folder = ''
 beforeAll(() => {
@@ -16,7 +16,7 @@ afterAll(() => takeDownLocal(folder))
 
 const machine = (number: number) => machineIn(folder, number)
 
-it('machines join by a token, get new certificates and a new authority while they run, and are shut out', async () => {
+it('machines join by a token, get new certificates and a new authority while they run, and are revoked', async () => {
   const [first, second, third] = [machine(1), machine(2), machine(3)]
   const port = await threeFreePorts()
   const elsewhere = await first.fleetctl(['cluster', 'init', '192.0.2.77', ...first.machineId])
@@ -65,7 +65,7 @@ it('machines join by a token, get new certificates and a new authority while the
   appendFileSync(third.config, 'certificate_life = "24h"\n')
   third.start()
   await until(async () => certificates(), {
-    ...patient,
+    ...longTimeout,
     what: 'new certificates',
     is: (now) => now.every((text, index) => text !== before[index]),
   })

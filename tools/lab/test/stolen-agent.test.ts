@@ -12,8 +12,8 @@ import { idOf, machineIn } from './token-machine.ts'
 const folder = makeLocalFolder()
 const [member, worker] = [machineIn(folder, 1), machineIn(folder, 2)]
 const [storePort, apiPort] = [await threeFreePorts(), await freePort()]
-const patientDaemon = ['--agent-ttl', '60s', '--etcd-request-timeout', '60']
-const startWorker = () => worker.start(...patientDaemon, '--public-ip', '127.0.0.2')
+const timeoutFlags = ['--agent-ttl', '60s', '--etcd-request-timeout', '60']
+const startWorker = () => worker.start(...timeoutFlags, '--public-ip', '127.0.0.2')
 let stopWorker: () => Promise<void>
 
 /** Asks with the certificate of a machine. The path is sent as it is. */
@@ -57,7 +57,7 @@ const refusals = (): readonly object[] =>
 beforeAll(async () => {
   await member.fleetctl(['cluster', 'init', '127.0.0.1', '--port', String(storePort), ...member.machineId])
   member.start(
-    ...patientDaemon,
+    ...timeoutFlags,
     '--public-ip',
     '127.0.0.1',
     '--listen',

@@ -7,7 +7,7 @@ import { unixRequest } from '../src/unix-http.ts'
 import { until } from '../src/until.ts'
 
 const programs = resolve(import.meta.dirname, '../../../apps')
-export const patient = { timeoutMs: 120_000, everyMs: 100 }
+export const longTimeout = { timeoutMs: 120_000, everyMs: 100 }
 export const idOf = (number: number): string => String(number).padStart(32, '0')
 
 type Run = { readonly exit: number | null; readonly stdout: string; readonly stderr: string }
@@ -48,9 +48,9 @@ export function machineIn(folder: string, number: number) {
       const own = ['--config', config, '--machine-id', idOf(number), '--listen', `unix://${socket}`]
       const units = ['--unit-manager', 'process', '--process-dir', join(home, 'process')]
       // A handshake on a busy computer takes longer than the second that fleetd waits by itself.
-      const patience = ['--agent-ttl', '8s', '--etcd-request-timeout', '20']
+      const timeoutFlags = ['--agent-ttl', '8s', '--etcd-request-timeout', '20']
       const program = join(programs, 'fleetd/dist/fleetd.cjs')
-      const child = spawn(process.execPath, [program, ...own, ...units, ...patience, ...more], {
+      const child = spawn(process.execPath, [program, ...own, ...units, ...timeoutFlags, ...more], {
         stdio: ['ignore', log, log],
         env: environment,
       })
@@ -61,6 +61,10 @@ export function machineIn(folder: string, number: number) {
       }
     },
     lists: (count: number) =>
-      until(() => machines().catch(() => 0), { ...patient, what: `${count} machines`, is: (found) => found === count }),
+      until(() => machines().catch(() => 0), {
+        ...longTimeout,
+        what: `${count} machines`,
+        is: (found) => found === count,
+      }),
   }
 }

@@ -1,4 +1,4 @@
-/** Runs the cases of a set and judges each, deviations included. */
+/** Runs the cases of a set and checks each, deviations included. */
 import { describeError } from '@cluster/prelude'
 import { differences } from './differences.ts'
 import type { Deviation, Difference, VectorCase } from './vector-set.ts'

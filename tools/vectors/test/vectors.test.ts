@@ -8,6 +8,7 @@ import { builtPrograms } from '../src/programs.ts'
 import { resultLines } from '../src/report.ts'
 import { runCases } from '../src/run-set.ts'
 import { installedUnits } from '../src/sets/installed-units.ts'
+import { unitSyntax } from '../src/sets/unit-syntax.ts'
 import { vectorSets } from '../src/sets.ts'
 import type { VectorFolder, VectorSet } from '../src/vector-set.ts'
 
@@ -22,16 +23,19 @@ const recordedBeside = (name: string): string => path(`../../../../shared/vector
 
 type Opened = { readonly name: string; readonly set: VectorSet; readonly folder: VectorFolder }
 
+const hasCorpus = existsSync(recordedBeside('corpus'))
+
 /** As the command opens them without DIR. */
 function openSet(set: VectorSet): Opened {
   const { name } = set
-  if (name !== 'corpus') return { name, set, folder: openFolder(path(`../sets/${name}`), [recordedBeside(name)]) }
-  if (existsSync(recordedBeside(name))) return { name, set, folder: openFolder(recordedBeside(name)) }
-  return { name, set: installedUnits, folder: openInstalledUnits() }
+  if (name === 'corpus') return { name, set, folder: openFolder(recordedBeside(name)) }
+  return { name, set, folder: openFolder(path(`../sets/${name}`), [recordedBeside(name)]) }
 }
 
 // Sets with a lab of their own are run by `npm run vectors -- SET`, and as a part of the end-to-end tests.
-const plainSets = vectorSets.filter(({ obstacles }) => obstacles === undefined)
+const plainSets = vectorSets.filter(
+  ({ name, obstacles }) => obstacles === undefined && (hasCorpus || name !== 'corpus'),
+)
 
 describe.each(plainSets.map(openSet))('$name', ({ set, folder }) => {
   const known = deviations.filter((deviation) => deviation.set === set.name)
@@ -40,6 +44,14 @@ describe.each(plainSets.map(openSet))('$name', ({ set, folder }) => {
     expect(results.flatMap(resultLines)).toEqual([])
   })
 })
+
+it.skipIf(!hasCorpus)(
+  'the set corpus and the real units of unit-syntax are checked (needs ../shared/vectors/corpus, which is not in the repository)',
+  () => {
+    const { set, folder } = openSet(unitSyntax)
+    expect(set.notes?.(folder)).toEqual([])
+  },
+)
 
 describe('installed units', () => {
   const folder = openInstalledUnits()

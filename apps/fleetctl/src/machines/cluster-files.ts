@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { type CommandDeclaration, type CommandSummary, defineCommand, type Flags, stringFlag } from '@cluster/cli'
-import { defaultConfigFile } from '@cluster/fleet-api'
+import { defaultConfigFile, defaultStateDirectory } from '@cluster/fleet-api'
 import type { ClusterAuthority } from '@cluster/trust'
 import { openClusterAuthority, resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import type { CommandContext } from '../context.ts'
@@ -12,7 +12,11 @@ import { printFailure, settingsError } from '../print/messages.ts'
 /** Where a machine keeps its configuration, its certificates and its store. */
 export const machineDirectoryFlags = {
   config: stringFlag({ placeholder: 'FILE', default: defaultConfigFile, help: 'Configuration of fleetd' }),
-  dir: stringFlag({ placeholder: 'DIR', default: '/var/lib/fleet', help: 'Folder for certificates and the store' }),
+  dir: stringFlag({
+    placeholder: 'DIR',
+    default: defaultStateDirectory,
+    help: 'Folder for certificates and the store',
+  }),
 }
 
 /** Declares a subcommand that needs root. Errors are printed after `errorPrefix`; EACCES adds a hint to run as root. */

@@ -1,5 +1,5 @@
 /** The host checks that depend on fleet.conf: port conflicts, connections to the store's members, and clock skew. */
-import { defaultConfigFile } from '@cluster/fleet-api/browser'
+import { defaultConfigFile, defaultStoreEndpoint } from '@cluster/fleet-api/browser'
 import { isClusterError } from '@cluster/prelude'
 import type { HostCheckResult, HostProbe, ProbeTlsOptions } from './host-probe.ts'
 
@@ -50,7 +50,7 @@ async function checkPorts({ run }: HostProbe, setting: Setting): Promise<readonl
 async function checkStore(probe: HostProbe, setting: Setting): Promise<readonly HostCheckResult[]> {
   if (setting('store_dir') === '') {
     const tls = await readTls(probe, setting, 'etcd')
-    const urls = urlsIn(setting('etcd_servers') || 'http://127.0.0.1:2379')
+    const urls = urlsIn(setting('etcd_servers') || defaultStoreEndpoint)
     const parts = (await Promise.all(urls.map((url) => dial(probe, url, '/health', tls)))).flat()
     if (setting('etcd_servers') !== '') return parts
     const hint =

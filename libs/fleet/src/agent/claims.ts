@@ -1,7 +1,7 @@
 /**
  * Keeps a claim (a lock key with a TTL) in the store for each `AtMostOne=true` unit that is loaded here. Each
- * renewal extends the unit's permit: the deadline at which the unit manager stops it. The claim lives longer than
- * the permit, so the unit has ended before another machine can claim it.
+ * renewal extends the unit's fencing deadline, at which the unit manager stops it. The claim expires after
+ * the deadline, so the unit has ended before another machine can claim it.
  *
  * @see docs/decisions/020-at-most-one.md
  */
@@ -32,12 +32,12 @@ export function createAtMostOneClaims(context: ControllerContext, onChange: () =
   const { config, here, units, observed, events, clock, random } = context
   const registry = context.registry.claims
   /** How long an `AtMostOne=true` unit may keep running after the last renewal of its lock key. */
-  const permitMs = config.agentTtlSeconds * 1000
+  const fencingTimeoutMs = config.agentTtlSeconds * 1000
   const all = new Map<string, Kept>()
   const loops = new Set<Promise<void>>()
   const [closing, givingUp] = [new AbortController(), new AbortController()]
   allowManyListeners(closing.signal, givingUp.signal)
-  const isPermitted = ({ stopAtMs }: Kept): boolean => stopAtMs !== undefined && clock.monotonicMs() < stopAtMs
+  const isBeforeDeadline = ({ stopAtMs }: Kept): boolean => stopAtMs !== undefined && clock.monotonicMs() < stopAtMs
 
   observed.onChange(({ keys }) => {
     for (const meaning of keys) {
@@ -49,9 +49,9 @@ export function createAtMostOneClaims(context: ControllerContext, onChange: () =
 
   async function renew(unit: string, kept: Kept, signal: AbortSignal): Promise<void> {
     // The deadline counts from before the request, because the store cannot have started the TTL earlier.
-    const stopAtMs = clock.monotonicMs() + permitMs
+    const stopAtMs = clock.monotonicMs() + fencingTimeoutMs
     const { graceMs } = kept
-    const ttlSeconds = Math.ceil((permitMs + graceMs + marginMs) / 1000)
+    const ttlSeconds = Math.ceil((fencingTimeoutMs + graceMs + marginMs) / 1000)
     if (kept.claim === undefined || !(await registry.renew(kept.claim, ttlSeconds, signal))) {
       kept.claim = undefined
       const claim = { ...here, unit, token: random.next().toString(36).slice(2) }
@@ -70,9 +70,9 @@ export function createAtMostOneClaims(context: ControllerContext, onChange: () =
   }
 
   function noteEnd(unit: string, kept: Kept): void {
-    if (kept.stopAtMs === undefined || isPermitted(kept)) return
+    if (kept.stopAtMs === undefined || isBeforeDeadline(kept)) return
     kept.stopAtMs = undefined
-    events.permitEnded({ unit })
+    events.fencingDeadlinePassed({ unit })
   }
 
   async function hold(unit: string, kept: Kept): Promise<void> {
@@ -81,7 +81,7 @@ export function createAtMostOneClaims(context: ControllerContext, onChange: () =
       let waitMs = retryMs * (0.5 + random.next() / 2)
       try {
         await renew(unit, kept, signal)
-        if (kept.claim !== undefined) waitMs = permitMs / 5
+        if (kept.claim !== undefined) waitMs = fencingTimeoutMs / 5
       } catch (error) {
         if (!signal.aborted) events.claimFailed(error, { unit })
       }
@@ -121,7 +121,7 @@ export function createAtMostOneClaims(context: ControllerContext, onChange: () =
     of(unit: string): AtMostOneClaimOutcome {
       const kept = all.get(unit)
       if (kept?.rival !== undefined) return { kind: 'taken', machine: kept.rival }
-      return { kind: kept?.isLoaded === true && isPermitted(kept) ? 'held' : 'taken' }
+      return { kind: kept?.isLoaded === true && isBeforeDeadline(kept) ? 'held' : 'taken' }
     },
     /** Stops renewing `AtMostOne` locks. Those of loaded units stay until expiry, for a restarted fleetd. */
     async close(signal: AbortSignal): Promise<void> {

@@ -87,7 +87,7 @@ export function markFencedUnits(
     if (isInterrupted) interrupt(unit)
     const wasResumed = managed.get(unit).isResumed
     const isResumed = isInterrupted && claimOf(unit).kind === 'held'
-    managed.dispatch(unit, { type: 'permit-checked', isResumed })
+    managed.dispatch(unit, { type: 'fencing-checked', isResumed })
     // Restart the dependents of a stopped `AtMostOne` unit only once: they may be down for other reasons.
     if (wasResumed || !isResumed) continue
     const down = new Set([unit])

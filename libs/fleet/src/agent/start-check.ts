@@ -78,7 +78,7 @@ const pending: UnitStartResult = { status: 'pending' }
 const failed: UnitStartResult = { status: 'failed' }
 const succeeded = (outcome: UnitStartResult['outcome']): UnitStartResult => ({ status: 'succeeded', outcome })
 
-/** Judges a start that systemd has not accepted yet. The unit's systemd states still describe an earlier run. */
+/** Checks a start that systemd has not accepted yet. The unit's systemd states still describe an earlier run. */
 function checkRequest(key: string, { state, hasStepFailed }: StartOutcomeInput): StartOutcomeCheck | undefined {
   const job = state.report?.job
   if (job?.result === 'running') return job.kind === 'stop' ? undefined : { key, start: pending }
@@ -86,7 +86,7 @@ function checkRequest(key: string, { state, hasStepFailed }: StartOutcomeInput):
   return hasStepFailed ? { key, start: failed } : undefined
 }
 
-/** Judges whether a start has succeeded, after systemd has accepted its job. */
+/** Checks whether a start has succeeded, after systemd has accepted its job. */
 function checkJob(before: StartOutcomeCheck, input: StartOutcomeInput): StartOutcomeCheck | undefined {
   const { loadState, activeState, report: { job, reason, hasEnded: hasRunToEnd } = {} } = input.state
   const result = (start: UnitStartResult): StartOutcomeCheck => ({ ...before, start, recheckAtMs: undefined })

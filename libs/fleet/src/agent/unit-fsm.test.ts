@@ -119,7 +119,7 @@ it('whatever happened to a unit, it is forgotten once it is destroyed and unload
     ],
     ...[failed({}), failed({ kind: 'load' }), failed({ kind: 'stop', order: '3' })],
     { type: 'interrupted' },
-    { type: 'permit-checked', isResumed: true },
+    { type: 'fencing-checked', isResumed: true },
     { type: 'stopped', isTargetLaunched: true, order: '2' },
     { type: 'unloaded' },
   )

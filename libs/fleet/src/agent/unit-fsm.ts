@@ -86,7 +86,7 @@ export type UnitEvent =
   | { readonly type: 'start-job-ended' }
   | (Retry & { readonly type: 'start-job-refused' })
   | { readonly type: 'interrupted' }
-  | { readonly type: 'permit-checked'; readonly isResumed: boolean }
+  | { readonly type: 'fencing-checked'; readonly isResumed: boolean }
   | { readonly type: 'order-inherited'; readonly order: string }
   // Events from the planning phase of a reconcile round.
   | { readonly type: 'order-due'; readonly order: PendingUnitCommand | undefined }
@@ -138,7 +138,7 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
         ? { ...unit, lifecycle: { kind: 'loaded', hash: unit.lifecycle.hash } }
         : unit,
     )
-    .with({ type: 'permit-checked' }, ({ isResumed }) => ({ ...unit, isResumed: isResumed || undefined }))
+    .with({ type: 'fencing-checked' }, ({ isResumed }) => ({ ...unit, isResumed: isResumed || undefined }))
     .with({ type: 'order-inherited' }, ({ order }) =>
       order > (unit.takenOrder ?? '') ? { ...unit, takenOrder: order } : unit,
     )

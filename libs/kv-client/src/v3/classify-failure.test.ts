@@ -26,6 +26,6 @@ it.each([
   ['grpc/cancelled', '', 'final', 'kv/aborted', false],
   ['grpc/unimplemented', 'unknown service etcdserverpb.KV', 'failed', 'kv/invalid-answer', true],
 ] as const)('%s "%s" is %s, %s, and a write may have happened: %s', (code, details, kind, kvCode, mayHaveExecuted) => {
-  const judged = classifyFailure(new GrpcError(code, 'it failed', { details }), 'http://m1:2379')
-  expect(judged).toMatchObject({ kind, mayHaveExecuted, error: { code: kvCode } })
+  const classified = classifyFailure(new GrpcError(code, 'it failed', { details }), 'http://m1:2379')
+  expect(classified).toMatchObject({ kind, mayHaveExecuted, error: { code: kvCode } })
 })

@@ -10,7 +10,7 @@ import { createAuthHandler } from '../../src/v2/auth.ts'
 import { createMembersHandler } from '../../src/v2/members.ts'
 import { type FakeAnswer, FakeExchange } from '../fake-exchange.ts'
 import { createMemoryReplica, type MemoryReplica } from '../memory-replica.ts'
-import { createImpatientClock } from '../test-clocks.ts'
+import { createAutoAdvancingClock } from '../test-clocks.ts'
 
 export type AuthCase = {
   readonly replica: MemoryReplica
@@ -50,7 +50,12 @@ export function createAuthCase({
   const failures: unknown[] = []
   const onFailure = (error: unknown): void => void failures.push(error)
   const records = createAuthRecords(replica.store)
-  const passwords = createPasswordChecker({ hasher, digestKey: Uint8Array.of(7), onFailure, ...createImpatientClock() })
+  const passwords = createPasswordChecker({
+    hasher,
+    digestKey: Uint8Array.of(7),
+    onFailure,
+    ...createAutoAdvancingClock(),
+  })
   const authorizer = createAuthorizer({ replica, records, passwords, onRefusal: (refusal) => refusals.push(refusal) })
   const handler = createClientApiHandler({
     replica,

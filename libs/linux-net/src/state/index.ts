@@ -12,7 +12,6 @@ export {
   planFirewallChanges,
 } from './filter.ts'
 export type { CommandFailure, Kernel, KernelChange, KernelPacketFilter, PacketDrops, RouteLookup } from './kernel.ts'
-export { createModelKernel, type ModelKernel, type ModelKernelOptions } from './model-kernel.ts'
 export {
   type Address,
   emptyNetworkState,
@@ -34,3 +33,10 @@ export type {
   UdpTunnelOptions,
   UdpTunnelPeer,
 } from './udp-tunnel.ts'
+
+// For the fake kernel of @cluster/testing: the parts that it shares with the real adapter.
+
+export { renderIpBatchLine } from './command.ts'
+export { desiredFirewallRules, type FirewallBackend } from './filter.ts'
+export { SimulatedNetworkStack } from './model-network.ts'
+export { KernelChangeCoalescer } from './pending-change.ts'

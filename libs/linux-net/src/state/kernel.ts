@@ -1,6 +1,6 @@
 /**
  * The interface to a machine's kernel networking: read its state, apply commands, and watch for changes.
- * `openIprouteAdapter` is the real implementation and `createModelKernel` the fake.
+ * `openIprouteAdapter` is the real implementation and `createModelKernel` of `@cluster/testing` the fake.
  */
 import type { NetworkCommand } from './command.ts'
 import type { FirewallBackend, ObservedFirewallRules, OverlayFirewallConfig } from './filter.ts'

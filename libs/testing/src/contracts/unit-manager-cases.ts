@@ -109,7 +109,7 @@ export const contractCases: readonly ContractCase[] = [
       }),
   },
   {
-    name: 'a unit with AtMostOne=true runs only while it has a permit, and is killed if it does not stop',
+    name: 'a unit with AtMostOne=true runs only until its fencing deadline, and is killed if it does not stop',
     run: (open) =>
       withUnits(open, ['contract-one@a.service'], async (units) => {
         const name = 'contract-one@a.service'

@@ -63,9 +63,9 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
     start: unitCall('start', (_machine, name) => run(machine, name, 'start')),
     restart: unitCall('restart', (_machine, name) => run(machine, name, 'restart')),
     stop: unitCall('stop', stop),
-    setFencingDeadline: async (name, permit) => {
+    setFencingDeadline: async (name, deadline) => {
       requireOpen()
-      fencer.setDeadline(name, permit)
+      fencer.setDeadline(name, deadline)
     },
     lastLines: async (name, invocationId) => {
       requireOpen()

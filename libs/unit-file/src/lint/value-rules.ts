@@ -4,6 +4,7 @@ import type { OptionType } from '../syntax/known-options.ts'
 import { cEscapedWordSyntax, quotedWordSyntax } from '../syntax/words.ts'
 import { parseSize, parseTimeSpan } from '../values/scalars.ts'
 import { uncapitalize, type ValueErrorKind, type ValueFinding } from '../values/unit-message.ts'
+import { allowedValuesForKey, capabilityNames } from './allowed-values.ts'
 import type { LintId } from './catalogue.ts'
 import type { LintTargetFacts, RuleFinding } from './finding.ts'
 import { isKeyInSystemdVersion } from './keys-since.ts'
@@ -13,7 +14,6 @@ import type { LintRules } from './rule.ts'
 import { findSpecifiers, knownSpecifiers, specifierMinVersions } from './specifiers.ts'
 import { suggestWord } from './suggest-word.ts'
 import { tokenizeValue, wordRange } from './tokens.ts'
-import { allowedValuesForKey, capabilityNames } from './value-words.ts'
 
 /** The lint IDs of value errors that are reported the same way for every type of value. */
 const idOfKind: Readonly<Partial<Record<ValueErrorKind, LintId>>> = { 'bad-syntax': 'UF030', 'bad-path': 'UF028' }

@@ -27,7 +27,7 @@ export function diagnose(unitName: string, text: string, runtime: UnitRuntimeSta
 function fencingReason({ atMostOne, job }: UnitRuntimeState): UnitFailureReason | undefined {
   if (atMostOne?.wasInterrupted !== true || job?.result === 'running') return undefined
   const text = 'AtMostOne=true kept it from running: its machine had lost touch with the cluster'
-  return reason('no-permit', text, undefined, 'see why fleetd or the store was away: journalctl -u fleetd')
+  return reason('fenced', text, undefined, 'see why fleetd or the store was away: journalctl -u fleetd')
 }
 
 /**

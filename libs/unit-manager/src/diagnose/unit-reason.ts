@@ -31,7 +31,7 @@ export type UnitFailureReasonKind =
   | 'given-up'
   | 'ended'
   | 'stopped'
-  | 'no-permit'
+  | 'fenced'
   // The job was skipped or rejected.
   | 'condition'
   | 'assertion'

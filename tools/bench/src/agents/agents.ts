@@ -16,7 +16,7 @@ import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { createFakeSystemd, type FakeSystemd, startTestDaemon } from '@cluster/testing'
 import { loadableUnit, type UnitManager } from '@cluster/unit-manager'
 import type { BenchContext } from '../bench.ts'
-import { readProcessUsage } from '../process-figures.ts'
+import { readProcessUsage } from '../process-usage.ts'
 import { table } from '../table.ts'
 
 export const agentBenchCases = ['refresh', 'aloud', 'etcd-v2', 'etcd-v3'] as const

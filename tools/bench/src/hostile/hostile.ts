@@ -11,7 +11,7 @@ import { kvdCommand, startServer } from '@cluster/conformance/server-process'
 import { freePort } from '@cluster/testing/support/free-port'
 import type { BenchContext } from '../bench.ts'
 import { type LoadTarget, openConnection, percentile } from '../kv/load.ts'
-import { readProcessUsage } from '../process-figures.ts'
+import { readProcessUsage } from '../process-usage.ts'
 import { table } from '../table.ts'
 import { type AttackName, attacks } from './attacks.ts'
 

@@ -2,7 +2,7 @@
  * Claim: a million keys cost no more memory than in etcd, a restart takes no longer, and no request waits for 100 ms
  * while snapshots are taken. A probe asks for one small key all the time; its longest wait is the longest stall.
  */
-import { readProcessUsage } from '../process-figures.ts'
+import { readProcessUsage } from '../process-usage.ts'
 import { openConnection, percentile, runLoad } from './load.ts'
 import { type BenchServer, probeKey, type ServerCommand, startBenchServer } from './peer.ts'
 import { fillRequests, getRequests, type KeySpace } from './requests.ts'

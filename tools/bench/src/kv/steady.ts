@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { kvdCommand } from '@cluster/conformance/server-process'
 import type { BenchContext } from '../bench.ts'
-import { readProcessUsage } from '../process-figures.ts'
+import { readProcessUsage } from '../process-usage.ts'
 import { table } from '../table.ts'
 import { type LoadOptions, percentile, runLoad } from './load.ts'
 import { type BenchServer, probeKey, startBenchServer } from './peer.ts'
@@ -39,8 +39,8 @@ async function measure(
     const termBefore = await readTerm()
     const { requests, seconds, failures, latenciesMs } = await runLoad({ target, connections, ...load })
     const waits = [percentile(latenciesMs, 0.99), percentile(latenciesMs, 1)]
-    const figures = [seconds, requests / seconds, ...waits, readProcessUsage(pid).rssBytes / 1e6, failures]
-    rows.push([name, ...[...figures, (await readTerm()) - termBefore].map((figure) => figure.toFixed(0))])
+    const values = [seconds, requests / seconds, ...waits, readProcessUsage(pid).rssBytes / 1e6, failures]
+    rows.push([name, ...[...values, (await readTerm()) - termBefore].map((value) => value.toFixed(0))])
     return requests / seconds
   }
   const make = putRequests(target, space)

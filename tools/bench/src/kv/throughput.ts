@@ -8,7 +8,7 @@
  * Rounds are interleaved, so that background load affects both servers equally. Medians are compared.
  */
 
-import { readProcessUsage } from '../process-figures.ts'
+import { readProcessUsage } from '../process-usage.ts'
 import { median } from '../statistics.ts'
 import { type LoadResult, percentile, type RequestMaker, runLoad } from './load.ts'
 import type { BenchServer, ServerName } from './peer.ts'

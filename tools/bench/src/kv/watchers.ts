@@ -3,7 +3,7 @@
  * etcd.
  */
 import { connect, type Socket } from 'node:net'
-import { readProcessUsage } from '../process-figures.ts'
+import { readProcessUsage } from '../process-usage.ts'
 import { openConnection } from './load.ts'
 import type { BenchServer } from './peer.ts'
 

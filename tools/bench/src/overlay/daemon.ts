@@ -4,7 +4,7 @@ import { closeSync, openSync, readFileSync, statSync, watch } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { type OverlayHost, overlayStoreUrl } from '@cluster/lab/overlay'
 import { BenchError } from '../errors.ts'
-import { type ProcessUsage, readProcessUsage } from '../process-figures.ts'
+import { type ProcessUsage, readProcessUsage } from '../process-usage.ts'
 
 /** A network in the lab's store and the host that takes part in it. */
 export type FlanneldSetup = {
@@ -22,7 +22,7 @@ export type RunningFlanneld = {
   readonly startedMs: number
   /** The value of `performance.now()` when the subnet file appeared. */
   readonly subnetFileMs: number
-  readonly figures: () => ProcessUsage
+  readonly readUsage: () => ProcessUsage
   /** Sends SIGTERM and waits for the exit. Devices, routes and the lease remain. */
   readonly stop: () => Promise<void>
 }
@@ -50,7 +50,7 @@ export async function startFlanneld(seat: FlanneldSetup): Promise<RunningFlannel
     const lastLines = readFileSync(logFile, 'utf8').trimEnd().split('\n').slice(-5).join('\n')
     throw new BenchError('bench/machine-ended', `flanneld wrote no subnet file:\n${lastLines}`)
   }
-  return { startedMs, subnetFileMs, figures: () => readProcessUsage(pid), stop }
+  return { startedMs, subnetFileMs, readUsage: () => readProcessUsage(pid), stop }
 }
 
 /** The baseline: milliseconds to start and run an empty Node program in the host's namespace. */

@@ -61,9 +61,9 @@ const listen = (address: string): Promise<number> =>
   new Promise((resolve, reject) => {
     const started = createServer({ noDelay: true }, (socket) => {
       socket.on('error', () => socket.destroy())
-      socket.once('data', (wish) => {
-        if (wish[0] !== wantsStream) {
-          socket.write(wish)
+      socket.once('data', (request) => {
+        if (request[0] !== wantsStream) {
+          socket.write(request)
           socket.on('data', (bytes) => socket.write(bytes))
           return
         }

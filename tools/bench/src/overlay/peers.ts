@@ -43,7 +43,7 @@ export async function benchPeers(rounds: number, { root, say }: BenchContext): P
       const daemon = await startFlanneld(seat)
       const { startedMs, subnetFileMs } = daemon
       const lastMs = await programmed
-      const { cpuSeconds, rssBytes } = daemon.figures()
+      const { cpuSeconds, rssBytes } = daemon.readUsage()
       await daemon.stop()
       await cleanUp(seat)
       const [startToFileMs, fileToLastMs] = [subnetFileMs - startedMs, lastMs - subnetFileMs]

@@ -70,7 +70,7 @@ export function startReport(results: ReadonlyMap<string, readonly StartupSample[
   ].join('\n')
 }
 
-function startOf({ startedMs, subnetFileMs, figures }: RunningFlanneld): StartupSample {
-  const { cpuSeconds, rssBytes } = figures()
+function startOf({ startedMs, subnetFileMs, readUsage }: RunningFlanneld): StartupSample {
+  const { cpuSeconds, rssBytes } = readUsage()
   return { totalMs: subnetFileMs - startedMs, cpuMs: cpuSeconds * 1000, rssBytes }
 }

@@ -5,7 +5,7 @@
 import { createKeyspace, createRegistry } from '@cluster/fleet'
 import { loadableUnit } from '@cluster/unit-manager'
 import type { BenchContext } from '../bench.ts'
-import { readProcessUsage } from '../process-figures.ts'
+import { readProcessUsage } from '../process-usage.ts'
 import { table } from '../table.ts'
 import type { GroupStatus, MachineGroup, OperationCounts } from './machines.ts'
 import { openRealTestbed, openVirtualTestbed, type Testbed } from './sites.ts'

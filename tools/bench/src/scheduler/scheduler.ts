@@ -14,7 +14,7 @@ import { table } from '../table.ts'
 import { type ChangeKind, changeKinds, nthChange } from './changes.ts'
 import { mixedCluster } from './clusters.ts'
 import { measureEngineRounds } from './engine-round.ts'
-import { placeNaively } from './straightforward.ts'
+import { placeNaively } from './naive-planner.ts'
 
 export const schedulerBenchCases = ['placements', 'replan', 'explain', 'lose-two', 'engine'] as const
 

@@ -179,7 +179,7 @@ class Stage {
     this.#story.push(curlLine(asked))
     const [ours, theirs] = await this.#both(asked)
     this.#learn(theirs)
-    this.#judge(asked, ours, theirs)
+    this.#checkAnswers(asked, ours, theirs)
     return theirs
   }
 
@@ -216,7 +216,7 @@ class Stage {
     return compareAnswers(ours, theirs, 1 + Math.floor((2 * this.#slowestMs) / 1000))
   }
 
-  #judge(request: DifferentialRequest, ours: Answer, theirs: Answer): void {
+  #checkAnswers(request: DifferentialRequest, ours: Answer, theirs: Answer): void {
     const differences = this.#differences(ours, theirs)
     if (differences.length === 0) return
     const entry = this.#allowed.find(({ applies }) => applies({ request, ours, theirs, differences }))
@@ -268,7 +268,7 @@ class Stage {
     for (const { request, pair } of this.#watches) {
       const [ours, theirs] = pair
       await giveTime(() => this.#differences(seenOf(ours), seenOf(theirs)).length === 0)
-      this.#judge(request, seenOf(ours), seenOf(theirs))
+      this.#checkAnswers(request, seenOf(ours), seenOf(theirs))
     }
   }
 

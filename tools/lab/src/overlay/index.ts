@@ -20,6 +20,6 @@ export {
 } from './overlay-lab.ts'
 export { type PingAnswer, type PingCount, ping, startPings } from './ping.ts'
 export { type RunningProgram, startProgram } from './running-program.ts'
-export { type Datagram, probeSourceAddress } from './seen-source.ts'
+export { type Datagram, probeSourceAddress } from './source-address.ts'
 export { type OverlayStore, overlayStoreUrl } from './store.ts'
 export { type Transfer, transfer } from './transfer.ts'

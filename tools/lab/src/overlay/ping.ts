@@ -68,7 +68,7 @@ export async function startPings(from: Namespace, to: string): Promise<{ readonl
         // On SIGQUIT, ping prints its statistics and continues.
         child.kill('SIGQUIT')
         const count = (): number => Number(/\d+\/(\d+) packets/.exec(said.stderr)?.[1])
-        const sent = await until(count, { what: 'the figures of ping', is: (found) => found > 0 })
+        const sent = await until(count, { what: 'the statistics of ping', is: (found) => found > 0 })
         // Replies handled on different CPUs can be reordered slightly, so wait for ten more.
         await untilAnswered(sent + 10)
         return { sent, received: new Set(answered().filter((request) => request <= sent)).size }

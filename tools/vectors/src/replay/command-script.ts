@@ -35,7 +35,7 @@ export async function playCommandScript(
   const running = new Map<string, Running>()
   const beganMs = performance.now()
   const found: Difference[] = []
-  const judge = (step: RecordedCase, index: number, seen: Seen): void => {
+  const checkStep = (step: RecordedCase, index: number, seen: Seen): void => {
     for (const [name, pattern] of Object.entries(objectIn(step, 'capture'))) {
       const [, group] = new RegExp(String(pattern)).exec(seen.stdout) ?? []
       if (group !== undefined) variables.set(name, group)
@@ -73,7 +73,7 @@ export async function playCommandScript(
           await pause(Number(step['settleMs'] ?? 700))
           process.kill(one.child.pid ?? 0, step['signal'])
         }
-        judge(step, index, await one.ended)
+        checkStep(step, index, await one.ended)
       } else {
         const one = [...running.values()].find(({ child }) => child.exitCode === null)
         beside = one && { one, printed: one.stdout() }
@@ -83,7 +83,7 @@ export async function playCommandScript(
         const isAwaited = String(step['argv']).startsWith('get,') && steps[index - 1]?.['sleepMs'] !== undefined
         let seen = await run()
         for (let left = isAwaited ? 50 : 0; left > 0 && seen.exit !== step['exit']; left -= 1) seen = await run()
-        judge(step, index, seen)
+        checkStep(step, index, seen)
       }
     }
     return found
@@ -121,7 +121,7 @@ async function watchersOf(members: readonly Member[]): Promise<number> {
  * On a busy machine, an answer can take longer than the client's default of one second. A step's own flags override
  * these.
  */
-const patience = ['--timeout', '60s', '--total-timeout', '60s']
+const timeoutFlags = ['--timeout', '60s', '--total-timeout', '60s']
 
 function launch(command: readonly string[], step: RecordedCase, variables: Variables, member: Member): Running {
   const environment: Record<string, string> = { ETCDCTL_ENDPOINTS: String(variables.get('endpoints')) }
@@ -135,7 +135,7 @@ function launch(command: readonly string[], step: RecordedCase, variables: Varia
   }
   const words: readonly unknown[] = Array.isArray(step['argv']) ? step['argv'] : []
   const [program = '', ...first] = command
-  const child = spawn(program, [...first, ...patience, ...words.map((word) => expand(String(word), variables))], {
+  const child = spawn(program, [...first, ...timeoutFlags, ...words.map((word) => expand(String(word), variables))], {
     env: environment,
     cwd: member.folder,
   })
@@ -147,7 +147,7 @@ function launch(command: readonly string[], step: RecordedCase, variables: Varia
   child.stderr.setEncoding('utf8').on('data', (chunk: string) => {
     stderr += chunk
   })
-  // A command that ends before it has read everything is judged by what it printed.
+  // A command that ends before it has read everything is checked by what it printed.
   child.stdin.on('error', () => undefined)
   child.stdin.end(step['stdin'] === undefined ? '' : expand(String(step['stdin']), variables))
   const ended = new Promise<Seen>((resolve) => {

@@ -1,6 +1,6 @@
 /** Replays a recorded fleet script against a test cluster: API requests, store changes, and store dumps. */
 
-import { type AnyWorld, createComputer, fleetctlWith } from '@cluster/fleetctl/test-support'
+import { type AnyWorld, createComputer, fleetctlWith } from '@cluster/fleetctl/in-process'
 import type { KvEntry } from '@cluster/kv'
 import { differences } from '../differences.ts'
 import { isJsonObject, objectIn, objectsIn, type RecordedCase } from '../recorded-cases.ts'
@@ -69,7 +69,9 @@ async function playStep(stage: Stage, step: RecordedCase): Promise<Played> {
     const answer = await fleet.ask(request)
     // For a global unit, the state of any machine is accepted.
     const isAnyState = /^first|several states/.test(String(step['note']))
-    const found = judge(objectIn(step, 'response'), answer).filter(({ at }) => !isAnyState || at !== 'body.machineID')
+    const found = checkResponse(objectIn(step, 'response'), answer).filter(
+      ({ at }) => !isAnyState || at !== 'body.machineID',
+    )
     return [`${request['method']} ${String(request['path']).slice(0, 60)}`, found]
   }
   const [, shut] = /^(first 503 seen|API answered again)/.exec(String(step['note'])) ?? []
@@ -142,7 +144,7 @@ const shownText = (text: string): string =>
     .replace(/^fleetctl version \S+$/m, 'fleetctl version 1.0.0')
 
 /** Compares a response. Where fleet dropped the connection, ours must answer 404: docs/rules/fleet.md trap 14. */
-function judge(expected: RecordedCase, { status, headers, text }: FleetAnswer): readonly Difference[] {
+function checkResponse(expected: RecordedCase, { status, headers, text }: FleetAnswer): readonly Difference[] {
   if (expected['connectionClosed'] === true) return differences({ status: 404 }, { status })
   // `Content-Length` is compared only if the bodies are equal.
   const names = Object.keys(objectIn(expected, 'headers')).filter(
@@ -163,7 +165,7 @@ const addedFields: ReadonlySet<string> = new Set(['report', 'cameFrom', 'hostnam
 const withoutAdditions = (name: string, value: unknown): unknown => (addedFields.has(name) ? undefined : value)
 
 /** The timeout of a condition in simulated time: a machine's TTL plus a margin. */
-const patienceMs = 40_000
+const waitTimeoutMs = 40_000
 const stepMs = 250
 
 /** Waits for a condition. Returns `undefined` once it holds, or the last answer after the timeout. */
@@ -178,7 +180,7 @@ async function awaitCondition(fleet: FleetCluster, condition: RecordedCase): Pro
   for (let waitedMs = 0; ; waitedMs += stepMs) {
     const { status, text } = await fleet.ask({ on, method: 'GET', path: `/fleet/v1/${path}` })
     if (wanted === undefined ? holds(text) : status === wanted) return undefined
-    if (waitedMs >= patienceMs) return text
+    if (waitedMs >= waitTimeoutMs) return text
     await clock.advance(stepMs)
   }
 }

@@ -103,7 +103,7 @@ async function playStep(stage: Stage, step: RecordedCase): Promise<readonly Diff
       objectIn(step, 'request'),
       Number(step['timeoutMs'] ?? stepLimitMs),
     )
-    if (judge(stage, step, seen).length === 0 || performance.now() >= endMs) return capture(stage, step, seen)
+    if (checkResponse(stage, step, seen).length === 0 || performance.now() >= endMs) return capture(stage, step, seen)
     await pause(100)
   }
 }
@@ -163,7 +163,7 @@ async function repeat(stage: Stage, step: RecordedCase): Promise<readonly Differ
   for (let i = 0; i < times; i += 1) {
     stage.variables.set('i', i)
     const seen = await exchange(stage, stage.urlOf(step), objectIn(step, 'request'))
-    const found = judge(stage, step, seen)
+    const found = checkResponse(stage, step, seen)
     if (found.length > 0) return found.map(({ at, ...rest }) => ({ ...rest, at: `repetition ${i}: ${at}` }))
   }
   stage.variables.set('i', 0)
@@ -199,7 +199,7 @@ function capture(stage: Stage, step: RecordedCase, seen: Seen): readonly Differe
     const value = pick(parsed, String(path))
     if (typeof value === 'string' || typeof value === 'number') stage.variables.set(name, value)
   }
-  return judge(stage, step, seen)
+  return checkResponse(stage, step, seen)
 }
 
 const pick = (value: unknown, path: string): unknown =>
@@ -208,7 +208,7 @@ const pick = (value: unknown, path: string): unknown =>
     return isJsonObject(within) ? within[name] : undefined
   }, value)
 
-function judge({ variables }: Stage, step: RecordedCase, seen: Seen): readonly Difference[] {
+function checkResponse({ variables }: Stage, step: RecordedCase, seen: Seen): readonly Difference[] {
   const { response } = step
   if (!isJsonObject(response)) return []
   const found = compare(response, seen, variables)

@@ -25,7 +25,7 @@ import {
 import { differences } from '../differences.ts'
 import { objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
 import type { Difference, VectorSet } from '../vector-set.ts'
-import { outcomeOverrides } from './flannel-advice.ts'
+import { outcomeOverrides } from './flannel-overrides.ts'
 
 /** Each case runs with this many random seeds, because the allocator picks a subnet at random. */
 const seedsPerCase = 400

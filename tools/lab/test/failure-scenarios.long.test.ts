@@ -1,4 +1,4 @@
-/** Whole fleetds on three members of a real etcd by its v3 API, on its bad days: no unit stops, and the log says each once. */
+/** Whole fleetds on three members of a real etcd by its v3 API, while it fails: no unit stops, and the log says each once. */
 import { spawn } from 'node:child_process'
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -23,7 +23,7 @@ afterEach(async () => {
   for (const stop of toStop.splice(0).reverse()) await stop()
 })
 
-const patient = { timeoutMs: 200_000, everyMs: 100 }
+const longTimeout = { timeoutMs: 200_000, everyMs: 100 }
 
 type Daemon = LocalMachine & { readonly log: () => string }
 
@@ -76,7 +76,7 @@ async function launch({ socket }: LocalMachine, unit: string): Promise<void> {
   await until(
     () => unixRequest(socket, { method: 'PUT', path: `/fleet/v1/units/${unit}`, body, type: 'application/json' }),
     {
-      ...patient,
+      ...longTimeout,
       what: `${unit} is taken`,
       is: ({ status }) => status < 300,
     },
@@ -89,7 +89,7 @@ async function failedBeats({ socket }: LocalMachine): Promise<number> {
 }
 
 const reason = process.platform === 'linux' ? etcdSkipReason() : 'units run as processes only on Linux'
-if (reason !== undefined) console.warn(`left out: fleetd on the bad days of a real etcd, ${reason}`)
+if (reason !== undefined) console.warn(`left out: fleetd on the failure scenarios of a real etcd, ${reason}`)
 
 it.skipIf(reason !== undefined)(
   'a member dies, then the whole etcd, then its quota is used up: units run on, and each is said once',
@@ -102,15 +102,19 @@ it.skipIf(reason !== undefined)(
     const [first] = daemons
     if (first === undefined) throw new Error('no daemon')
     const isUp = (unit: string) =>
-      until(() => machinesRunning(first, unit), { ...patient, what: unit, is: (found) => found.length === 1 })
+      until(() => machinesRunning(first, unit), { ...longTimeout, what: unit, is: (found) => found.length === 1 })
     const areListed = () =>
-      until(() => listedMachines(first), { ...patient, what: 'both machines', is: (found) => found.length === 2 })
+      until(() => listedMachines(first), { ...longTimeout, what: 'both machines', is: (found) => found.length === 2 })
     const saidBy = (words: string) => daemons.map(({ log }) => log().split(words).length - 1)
     const untilSaid = (words: string) =>
-      until(() => saidBy(words), { ...patient, what: words, is: (counts) => counts.every((count) => count > 0) })
+      until(() => saidBy(words), { ...longTimeout, what: words, is: (counts) => counts.every((count) => count > 0) })
     const starts = () => daemons.map((daemon) => startedAtMs(daemon, 'a.service'))
 
-    await until(() => listedMachines(first), { ...patient, what: 'the first machine', is: (found) => found.length > 0 })
+    await until(() => listedMachines(first), {
+      ...longTimeout,
+      what: 'the first machine',
+      is: (found) => found.length > 0,
+    })
     await areListed()
     await launch(first, 'a.service')
     await isUp('a.service')
@@ -131,13 +135,13 @@ it.skipIf(reason !== undefined)(
       )
     await Promise.all(others.map((member) => member.kill()))
     const during = await until(outages, {
-      ...patient,
+      ...longTimeout,
       what: trouble,
       is: (all) => all.every((own) => own.at(-1) !== 0),
     })
     await Promise.all(etcd.members.map((member) => member.start('kept')))
     await until(outages, {
-      ...patient,
+      ...longTimeout,
       what: back,
       is: (all) => all.every(({ length }, at) => length > (during[at]?.length ?? 0)),
     })
@@ -153,7 +157,7 @@ it.skipIf(reason !== undefined)(
     await untilSaid('etcdctl alarm disarm')
     // Three heartbeats are a machine's time to live.
     await until(() => Promise.all(daemons.map(failedBeats)), {
-      ...patient,
+      ...longTimeout,
       what: 'more heartbeats than a machine can miss',
       is: (counts) => counts.every((count) => count >= 5),
     })

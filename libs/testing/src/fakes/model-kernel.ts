@@ -1,18 +1,24 @@
 /** The fake {@link Kernel}: an in-memory model of a machine's network, for tests of code that uses that interface. */
-import { type NetworkCommand, renderIpBatchLine } from './command.ts'
-import { planOwnedObjectRemoval } from './diff.ts'
 import {
+  type CommandFailure,
   desiredFirewallRules,
+  emptyNetworkState,
   type FirewallBackend,
+  type Kernel,
+  type KernelChange,
+  KernelChangeCoalescer,
+  type KernelPacketFilter,
+  type NetworkCommand,
+  type NetworkState,
   type ObservedFirewallRules,
   type OverlayFirewallConfig,
+  type OwnershipRules,
+  type PacketDrops,
   planFirewallChanges,
-} from './filter.ts'
-import type { CommandFailure, Kernel, KernelChange, KernelPacketFilter, PacketDrops } from './kernel.ts'
-import { SimulatedNetworkStack } from './model-network.ts'
-import { emptyNetworkState, type NetworkState } from './network-state.ts'
-import type { OwnershipRules } from './ownership.ts'
-import { KernelChangeCoalescer } from './pending-change.ts'
+  planOwnedObjectRemoval,
+  renderIpBatchLine,
+  SimulatedNetworkStack,
+} from '@cluster/linux-net/state'
 
 /** The fake kernel, with extra methods for tests. */
 export interface ModelKernel extends Kernel {

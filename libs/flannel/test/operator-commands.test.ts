@@ -1,6 +1,7 @@
 /** What people ask: status, plan, check, with a daemon and without; and how a machine leaves. */
-import { createModelKernel, type NetworkCommand } from '@cluster/linux-net/state'
+import type { NetworkCommand } from '@cluster/linux-net/state'
 import { seededRandom } from '@cluster/prelude'
+import { createModelKernel } from '@cluster/testing/model-kernel'
 import { beforeEach, describe, expect, it } from 'vitest'
 import {
   checkPeer,
@@ -398,14 +399,14 @@ describe('several networks on one machine', () => {
       ...network.start('10.78.0.11').flannel,
       run: work,
     })
-    const patient = fake(
+    const longRunning = fake(
       (signal) => new Promise((resolve) => signal.addEventListener('abort', () => resolve('stopped'))),
     )
     const loser = fake(async () => 'lease-lost')
-    expect(await runNetworks([patient, loser], stop.signal)).toBe('lease-lost')
+    expect(await runNetworks([longRunning, loser], stop.signal)).toBe('lease-lost')
     const failing = fake(async () => Promise.reject(new Error('no rights')))
-    await expect(runNetworks([patient, failing], stop.signal)).rejects.toThrow('no rights')
-    const both = runNetworks([patient, patient], stop.signal)
+    await expect(runNetworks([longRunning, failing], stop.signal)).rejects.toThrow('no rights')
+    const both = runNetworks([longRunning, longRunning], stop.signal)
     stop.abort()
     expect(await both).toBe('stopped')
   })

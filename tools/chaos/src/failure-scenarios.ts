@@ -8,21 +8,21 @@ import { runLoad } from '@cluster/bench/load'
 import { until } from '@cluster/lab/overlay'
 import { assert } from '@cluster/prelude'
 import { kvdBuildFolder, type Member, projectFile } from './member.ts'
-import { bumpFormatVersion, createPatchedBuild } from './other-build.ts'
+import { bumpFormatVersion, createPatchedBuild } from './patched-build.ts'
 import type { ChaosContext } from './run.ts'
 
-type BadScene = ChaosContext & {
+type ScenarioContext = ChaosContext & {
   /** The number of log entries that a member misses in the scenario `behind`. */
   readonly entries: number
 }
 
 /** One failure scenario. Its expectations must hold even if a busy machine causes an extra election. */
-type BadDay = (scene: BadScene, leader: Member, follower: Member, other: Member) => Promise<void>
+type FailureScenario = (scene: ScenarioContext, leader: Member, follower: Member, other: Member) => Promise<void>
 
 const hourMs = 3_600_000
 const floodedBytesMax = 1.1e9
 
-export const failureScenarios: Readonly<Record<string, BadDay>> = {
+export const failureScenarios: Readonly<Record<string, FailureScenario>> = {
   'empty-directory': async ({ say }, leader, follower) => {
     await follower.kill()
     follower.start({ directory: join(follower.folder, 'empty') })
@@ -208,7 +208,7 @@ export const failureScenarios: Readonly<Record<string, BadDay>> = {
 }
 
 /** Runs the named scenarios in table order. After each one, all reported problems must clear. */
-export async function runFailureScenarios(names: readonly string[], scene: BadScene): Promise<void> {
+export async function runFailureScenarios(names: readonly string[], scene: ScenarioContext): Promise<void> {
   const { cluster, clients, say } = scene
   for (const [name, day] of Object.entries(failureScenarios)) {
     if (!names.includes(name)) continue

@@ -112,9 +112,9 @@ it('a command knows how the job ended', async () => {
   const late = await fleetctl('start late.service')
   expect(late.code).not.toBe(0)
   expect(late.stderr).toMatch(/late\.service failed.*\b9\b/s)
-  // A busy machine tells why it failed first, and its last words when it has read them.
+  // A busy machine tells why it failed first, and its log tail when it has read it.
   await until(() => fleetctl('why late.service'), {
-    what: 'its last words',
+    what: 'its log tail',
     is: ({ stdout }) => stdout.includes('no such table'),
   })
   expect((await fleetctl('start cond.service')).code).toBe(0)
