@@ -47,7 +47,7 @@ export { suggestArgumentFix } from './units/suggest-argument.ts'
 export { systemdStates } from './units/systemd-states.ts'
 export { runOperation } from './wait/poll.ts'
 export { type AwaitedUnit, pollUnits, type WaitGoal, type WaitProgressEvent } from './wait/poll-units.ts'
-export { isRestartRefused, type StartOutcome } from './wait/start-outcome.ts'
+export { hasRestartJobFailed, type StartOutcome } from './wait/start-outcome.ts'
 export {
   deriveUnitFailureReason,
   isActiveOrChanging,

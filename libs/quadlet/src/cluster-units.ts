@@ -135,8 +135,8 @@ export function buildClusterUnits(
 const isError = ({ severity }: QuadletProblem): boolean => severity === 'error'
 
 /**
- * Adds the unit that writes the referenced local files on the machine, and makes their users depend on it. That unit
- * is left out only if a single Quadlet file was selected and it references no local files.
+ * Adds the unit that writes the referenced local files on the machine, and makes their users depend on it. A folder of
+ * Quadlet files always gets that unit; a single Quadlet file only if it references local files.
  */
 function withFiles(
   set: QuadletFileSet,

@@ -7,7 +7,7 @@ import type { FleetUnitState } from '@cluster/fleet-api'
 import {
   type AwaitedUnit,
   deriveUnitFailureReason,
-  isRestartRefused,
+  hasRestartJobFailed,
   primaryUnitState,
   renderFailureReasons,
   type StartEvent,
@@ -107,10 +107,10 @@ async function printResults(
   if (failed[0] !== undefined)
     output.results.note(unit, { action: 'failed', reason: deriveUnitFailureReason(failed[0]).text })
   const hasReason = ({ report }: FleetUnitState): boolean => report?.reason !== undefined
-  const notRunning = failed.filter((state) => !isRestartRefused(state))
+  const notRunning = failed.filter((state) => !hasRestartJobFailed(state))
   printStderr(
     context,
-    ...renderFailureReasons(`${unit} runs as before`, failed.filter(isRestartRefused), style),
+    ...renderFailureReasons(`${unit} runs as before`, failed.filter(hasRestartJobFailed), style),
     ...renderFailureReasons(`${unit} failed`, notRunning, style),
     ...renderFailureReasons(unit, [...statesWith('skipped'), ...ended.filter(hasReason)], style),
     ...ended

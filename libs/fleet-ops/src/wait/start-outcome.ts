@@ -75,7 +75,7 @@ function reportedOutcome(state: FleetUnitState): StartOutcome | undefined {
 }
 
 /** Whether systemd refused to restart the unit, for example for an invalid new text, so the old process still runs. */
-export function isRestartRefused(state: FleetUnitState): boolean {
+export function hasRestartJobFailed(state: FleetUnitState): boolean {
   const { job, reason } = state.report ?? {}
   const hasJobFailed = job !== undefined && !['running', 'done', 'skipped'].includes(job.result)
   return isUnitRunning(state) && reason !== undefined && hasJobFailed

@@ -41,7 +41,7 @@ export type InstallInfo = {
   defaultInstance?: string
 }
 
-export type InstallRunState = {
+export type InstallContext = {
   readonly tree: UnitTree
   readonly machine: SpecifierContext
   readonly searchPath: UnitSearchPath
@@ -63,7 +63,7 @@ const linkHopsMax = 64
 
 /** Registers a unit by name or by absolute path. Returns the existing entry if there is one. */
 function addInfo(
-  context: InstallRunState,
+  context: InstallContext,
   nameOrPath: string,
   kind: 'named' | 'auxiliary',
 ): Result<InstallInfo, InstallFailure> {
@@ -92,7 +92,7 @@ const newInfo = (name: string, isAuxiliary: boolean): InstallInfo => ({
 
 /** Registers a requested unit, then resolves it. */
 export function resolveNamedUnit(
-  context: InstallRunState,
+  context: InstallContext,
   nameOrPath: string,
   policy: SymlinkFollowPolicy,
 ): Result<InstallInfo, InstallFailure> {
@@ -102,7 +102,7 @@ export function resolveNamedUnit(
 
 /** Finds and reads a unit, following symlinks. Returns the final target, which may have another name. */
 export function resolveInstallInfo(
-  context: InstallRunState,
+  context: InstallContext,
   start: InstallInfo,
   policy: SymlinkFollowPolicy,
 ): Result<InstallInfo, InstallFailure> {
@@ -135,7 +135,7 @@ export function resolveInstallInfo(
 }
 
 /** Finds a unit's file and, if it is a regular file, reads it with the drop-ins of its name and its template. */
-function search(context: InstallRunState, info: InstallInfo): Outcome {
+function search(context: InstallContext, info: InstallInfo): Outcome {
   if (info.mode !== undefined) return done
   if (info.path !== undefined) return readFile(context, info, info.path)
   const place = findPlace(context, info)
@@ -151,7 +151,7 @@ function search(context: InstallRunState, info: InstallInfo): Outcome {
 }
 
 /** Finds a unit's file in the search path, and records its path in `info`. */
-function findPlace(context: InstallRunState, info: InstallInfo): Outcome {
+function findPlace(context: InstallContext, info: InstallInfo): Outcome {
   for (const candidate of ownAndTemplate(info.name)) {
     for (const directory of context.searchPath.directories) {
       const tried = readFile(context, info, `${directory}/${candidate}`)
@@ -165,11 +165,11 @@ function findPlace(context: InstallRunState, info: InstallInfo): Outcome {
 const ownAndTemplate = (name: string): readonly string[] => [...new Set([name, templateOf(name) ?? name])]
 
 /** Whether `enable` would find a unit of this name, a masked one included. */
-export const hasUnitFile = ({ tree, searchPath: { directories } }: InstallRunState, name: string): boolean =>
+export const hasUnitFile = ({ tree, searchPath: { directories } }: InstallContext, name: string): boolean =>
   ownAndTemplate(name).some((candidate) => directories.some((directory) => tree.look(`${directory}/${candidate}`)))
 
 /** A fresh copy of the install state, in which unit files are only located, not read. */
-export const lookupOnlyState = (context: InstallRunState): InstallRunState => ({
+export const lookupOnlyState = (context: InstallContext): InstallContext => ({
   ...context,
   depth: 'places',
   remarks: [],
@@ -177,13 +177,13 @@ export const lookupOnlyState = (context: InstallRunState): InstallRunState => ({
 })
 
 /** Locates a unit without following its symlinks. */
-export function locateUnit(context: InstallRunState, name: string): Result<InstallInfo, InstallFailure> {
+export function locateUnit(context: InstallContext, name: string): Result<InstallInfo, InstallFailure> {
   const info = newInfo(name, false)
   return map(findPlace(lookupOnlyState(context), info), () => info)
 }
 
 /** Classifies a path as a regular file, a mask, an alias or a linked unit. */
-function classify({ tree, searchPath, remarks }: InstallRunState, info: InstallInfo, path: string): Outcome {
+function classify({ tree, searchPath, remarks }: InstallContext, info: InstallInfo, path: string): Outcome {
   const unit = parseUnitName(info.name)
   if (!unit.ok || (unit.value.kind !== 'plain' && !isLoadableName({ ...unit.value, kind: 'instance' }))) {
     return err('invalid')
@@ -207,7 +207,7 @@ function classify({ tree, searchPath, remarks }: InstallRunState, info: InstallI
 
 const refusals = { circle: 'alias-or-link', 'bad-name': 'invalid', mismatch: 'bad-reference' } as const
 
-function readFile(context: InstallRunState, info: InstallInfo, path: string): Outcome {
+function readFile(context: InstallContext, info: InstallInfo, path: string): Outcome {
   const classified = classify(context, info, path)
   if (!classified.ok || info.mode !== 'regular' || context.depth === 'places') return classified
   delete info.mode
@@ -216,7 +216,7 @@ function readFile(context: InstallRunState, info: InstallInfo, path: string): Ou
   return read
 }
 
-function readDropIn(context: InstallRunState, info: InstallInfo, path: string): Outcome {
+function readDropIn(context: InstallContext, info: InstallInfo, path: string): Outcome {
   const node = context.tree.follow(path)
   if (node === undefined) return err(context.tree.realPath(path) === undefined ? 'alias-or-link' : 'missing')
   if (node.kind === 'directory') return err('directory')
@@ -230,7 +230,7 @@ const stops: Readonly<Record<ParseAbortErrno, InstallFailure>> = {
 }
 
 /** Reads a file's `[Install]` section. The other sections are only checked for syntax. */
-function readInstall(context: InstallRunState, info: InstallInfo, path: string): Outcome {
+function readInstall(context: InstallContext, info: InstallInfo, path: string): Outcome {
   const node = context.tree.follow(path)
   if (node?.kind !== 'file') return err('missing')
   const { events, stop } = readSections({ text: node.content }, 'target')
@@ -242,7 +242,7 @@ function readInstall(context: InstallRunState, info: InstallInfo, path: string):
   return stop === undefined ? done : err(stops[stop])
 }
 
-function assign(context: InstallRunState, info: InstallInfo, key: string, value: string): Outcome {
+function assign(context: InstallContext, info: InstallInfo, key: string, value: string): Outcome {
   const added = (list: readonly string[]): string[] =>
     value === '' ? [] : [...list, ...wordsUntilError(value, quotedKeepEscapesSyntax).words]
   if (key === 'WantedBy') info.wantedBy = added(info.wantedBy)
@@ -254,7 +254,7 @@ function assign(context: InstallRunState, info: InstallInfo, key: string, value:
   return done
 }
 
-function assignAlso(context: InstallRunState, info: InstallInfo, value: string): Outcome {
+function assignAlso(context: InstallContext, info: InstallInfo, value: string): Outcome {
   const { words, error } = wordsUntilError(value, unquotedWordSyntax)
   for (const word of words) {
     const name = expandInstallWord(context, info, word)
@@ -266,7 +266,7 @@ function assignAlso(context: InstallRunState, info: InstallInfo, value: string):
   return error === undefined ? done : err('invalid')
 }
 
-function assignDefaultInstance(context: InstallRunState, info: InstallInfo, value: string): Outcome {
+function assignDefaultInstance(context: InstallContext, info: InstallInfo, value: string): Outcome {
   if (unitNameParts(info.name)?.kind !== 'template') return done
   const instance = expandInstallWord(context, info, value)
   if (!instance.ok) return instance
@@ -282,7 +282,7 @@ export const nameWithDefaultInstance = ({ name, defaultInstance }: InstallInfo):
 
 /** Expands the specifiers in a word of `[Install]`, using the `DefaultInstance=` read so far. */
 export function expandInstallWord(
-  { machine }: InstallRunState,
+  { machine }: InstallContext,
   info: InstallInfo,
   word: string,
 ): Result<string, InstallFailure> {

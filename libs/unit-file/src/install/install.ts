@@ -27,8 +27,8 @@ import { errnoText, type InstallFailure, installFailureMessage } from './install
 import {
   expandInstallWord,
   hasUnitFile,
+  type InstallContext,
   type InstallInfo,
-  type InstallRunState,
   locateUnit,
   lookupOnlyState,
   nameWithDefaultInstance,
@@ -221,7 +221,7 @@ const onStates = wordSet('enabled enabled-runtime static alias indirect generate
 const nothingToInstall =
   'The unit files have no installation config (WantedBy=, RequiredBy=, Also= or Alias= in [Install], DefaultInstance= in a template), so there is nothing to enable.'
 
-type Run = InstallRunState & {
+type Run = InstallContext & {
   /** The directory in which symlinks are created. */
   readonly directory: string
   readonly links: Map<string, string>
