@@ -121,8 +121,10 @@ it('two of three are lost: the third goes on, turns an old member away, and take
   await Promise.all([on(a, kill), on(b, kill)])
   await on(c, step('alone'))
   await expectCluster(c)
-  await a.run('systemctl start kvd')
-  expect(a.journal()).toContain('permanently removed')
+  // The word of one member does not end it, so the start waits until the operator stops it.
+  const starting = a.run('systemctl start kvd')
+  await expect.poll(a.journal).toContain('this member may have been removed')
+  await Promise.all([on(a, 'systemctl stop kvd'), starting])
   await on(a, wipe + step('add'), asking(c))
   await expectCluster(c, a)
 })
