@@ -50,7 +50,7 @@ export type MemberOrProxyRole =
 export async function decideMemberOrProxy(options: MemberOrProxyOptions): Promise<MemberOrProxyRole> {
   const { directory, source, intent, log = silentLogger } = options
   if (hasRaftLog(directory)) return memberAgain(options)
-  const remembered = readClusterFile(directory, 'proxy/cluster')?.PeerURLs ?? undefined
+  const remembered = readClusterFile(directory, 'proxy/cluster')?.PeerURLs
   if (Array.isArray(remembered) && remembered.length > 0) {
     log.info(`proxy: using peer urls from cluster file ${join(directory, 'proxy/cluster')}`)
     if (intent !== 'proxy') log.warn('this data directory belongs to a proxy; to start a member, empty it')
