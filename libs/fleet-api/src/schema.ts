@@ -281,6 +281,9 @@ export const machineCertificate = wireObject({
   machineId: withWireName('machineID', v.string()),
   notAfter: withOpenApiDescription('RFC 3339, UTC', v.string()),
   isOverdue: withWireName('overdue', v.boolean(), 'It should have been renewed by now'),
+  role: v.optional(v.picklist(['member', 'agent'])),
+  address: withOpenApiDescription('The IP address in the certificate', v.optional(v.string())),
+  hostName: withOpenApiDescription('The host name with which the machine joined', v.optional(v.string())),
 })
 
 /** Extension: the certificate that the cluster issued to a machine. */

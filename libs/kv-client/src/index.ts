@@ -34,6 +34,6 @@ export { canonicalKey, type TextOrBytes } from './v2-api/target.ts'
 export { createV2Api, type V2Api, type V2Health } from './v2-api/v2-api.ts'
 export type { V2Node } from './v2-response.ts'
 
-// For the test that compares docs/operating.md with the limits.
+// For the test that compares docs/store.md with the limits.
 
 export { responseSizeBytesMax } from './limits.ts'

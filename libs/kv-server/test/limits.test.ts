@@ -1,11 +1,11 @@
-/** The limits that docs/operating.md tells operators are those that the programs run with. */
+/** The limits that docs/store.md tells operators are those that the programs run with. */
 import { readFileSync } from 'node:fs'
 import { defaultExchangeLimits, defaultServeLimits, processWideListenerLimits } from '@cluster/http'
 import { storeLimits } from '@cluster/kv-store/v2'
 import { describe, expect, it } from 'vitest'
 import { serverLimits } from '../src/limits.ts'
 
-const guide = readFileSync(new URL('../../../docs/operating.md', import.meta.url), 'utf8')
+const guide = readFileSync(new URL('../../../docs/store.md', import.meta.url), 'utf8')
 const [, section = ''] = /^## Limits\n(.*?)^## /ms.exec(guide) ?? []
 
 const size = (bytes: number): string => (bytes >= 2 ** 20 ? `${bytes / 2 ** 20} MiB` : `${bytes / 1024} KiB`)

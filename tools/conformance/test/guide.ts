@@ -10,12 +10,12 @@ const root = resolve(import.meta.dirname, '../../..')
 export const kvdDist = join(root, 'apps/kvd/dist')
 
 /** Marked blocks of the guide. */
-export const guideBlocks = (): ReadonlyMap<string, string> => readMarkedBlocks('operating.md')
+export const guideBlocks = (): ReadonlyMap<string, string> => readMarkedBlocks('store.md')
 
 /** The block of that name. */
 export function procedure(name: string): string {
   const block = guideBlocks().get(`procedure:${name}`)
-  if (block === undefined) throw new Error(`docs/operating.md has no block procedure:${name}`)
+  if (block === undefined) throw new Error(`docs/store.md has no block procedure:${name}`)
   return block
 }
 

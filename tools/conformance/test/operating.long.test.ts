@@ -48,7 +48,7 @@ describe('the guide', () => {
   })
 
   it('links to documents that are there', () => {
-    const guide = readFileSync(join(import.meta.dirname, '../../../docs/operating.md'), 'utf8')
+    const guide = readFileSync(join(import.meta.dirname, '../../../docs/store.md'), 'utf8')
     const links = [...guide.matchAll(/\]\(([^)#]+)\)/g)].map(([, link = '']) => link)
     expect(links.filter((link) => !existsSync(join(import.meta.dirname, '../../../docs', link)))).toEqual([])
   })

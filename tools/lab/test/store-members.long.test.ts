@@ -1,4 +1,4 @@
-/** The machines that keep the store together: whole fleetds come and go, by the procedures of docs/operating.md. */
+/** The machines that keep the store together: whole fleetds come and go, by the procedures of docs/store.md. */
 import { execFile } from 'node:child_process'
 import { readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -57,7 +57,7 @@ function type(machine: LocalMachine, line: string, other = machine): Promise<str
   )
 }
 
-const guide = readMarkedBlocks('operating.md')
+const guide = readMarkedBlocks('store.md')
 const unused = new Set([...guide.keys()].filter((mark) => mark.startsWith('procedure:fleetd-')))
 
 /** Runs a procedure line by line, and plays systemctl in it. */

@@ -56,7 +56,7 @@ describe('manual pages', () => {
 describe('units', () => {
   it('kvd.service is the one of the operating guide', () => {
     expect(readFileSync(join(files, 'kvd.service'), 'utf8')).toBe(
-      readMarkedBlocks('operating.md').get('unit:kvd.service'),
+      readMarkedBlocks('store.md').get('unit:kvd.service'),
     )
   })
 
