@@ -93,6 +93,7 @@ export async function composeFleetd(
   // Require client certificates only with an explicit `api_cafile`: users without one send a token or a password.
   const clientAuth = given.apiCafile === '' ? 'optional' : 'required'
   await serveApi(fleet.api, listeners, { ...config, clientAuth }, wiring)
+  trust?.serveApi(fleet.api)
   const overlayOptions = { kv, isAgent, storeAddresses: store.addresses, programFolder, log, meter: metrics.meter }
   const overlay =
     config.overlay !== 'none' &&

@@ -2,7 +2,7 @@
 
 import { DaemonError } from '@cluster/daemon'
 import { createKeyspace } from '@cluster/fleet'
-import { serve } from '@cluster/http'
+import { type Handler, jsonResponse, serve } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { systemClock as clock, systemRandom as random } from '@cluster/prelude/system'
 import { createJoinHandler, listCertificateExpiries, TrustError, type TrustManager } from '@cluster/trust'
@@ -40,11 +40,16 @@ export async function openMachineCertificates(config: FleetdConfig, machine: str
   const manager = await openTrustManager(config.trustDir, options).catch((error: unknown) => {
     throw error instanceof TrustError ? badConfigError(error.message, error.hint) : error
   })
-  if (config.joinListen !== '') await serveJoins(config, manager, wiring)
+  let api = notStartedApi
+  if (config.joinListen !== '') await serveJoins(config, manager, (request) => api(request), wiring)
   const keyspace = createKeyspace(config.etcdKeyPrefix)
   const prefix = keyspace.trust
   return {
     renewUntil: manager.renewUntil,
+    /** Serves fleet's API on the join port from now on. */
+    serveApi(handler: Handler): void {
+      api = handler
+    },
     run(kv: Kv, signal: AbortSignal): Promise<void> {
       const isPresent = async (id: string) => (await kv.get(keyspace.machine(id), signal)) !== undefined
       return manager.run({ kv, prefix, isPresent }, signal)
@@ -54,9 +59,16 @@ export async function openMachineCertificates(config: FleetdConfig, machine: str
   }
 }
 
+const notStartedApi: Handler = () => jsonResponse(503, { error: { code: 503, message: 'fleetd is starting' } })
+
+/**
+ * Serves `/join` and the paths below it, and passes all other requests to the API. The port asks for no client
+ * certificate, so the API requires a token or a password there, also while access control is off.
+ */
 async function serveJoins(
   config: FleetdConfig,
   { authority, storage }: TrustManager,
+  api: Handler,
   wiring: LifecycleAndLoggers,
 ): Promise<void> {
   const { audit, onClose, log } = wiring
@@ -64,7 +76,8 @@ async function serveJoins(
   if (isSecure !== true) throw unusableJoinListen('it does not begin with https://')
   if (authority === undefined) throw unusableJoinListen(`the authority is not in ${config.trustDir}`)
   const [url = config.storeListen] = (await advertisedClientUrls(chooseStoreListener(config), config)) ?? []
-  const handler = createJoinHandler({ authority, storage, store: [url], lifetimeMs: config.certificateLife, audit })
+  const join = createJoinHandler({ authority, storage, store: [url], lifetimeMs: config.certificateLife, audit })
+  const handler: Handler = (request) => (/^\/join(\/|$)/.test(request.path) ? join(request) : api(request))
   const tls = await loadListenerTlsOptions(config, { clientAuth: 'none' })
   const listener = await serve(handler, { listen, tls, access: allowedHostHeaders(config), log })
   onClose('join port', () => listener.close(1000))
