@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import type { Lab } from '../src/lab.ts'
 import { machinesRunning, readUnitState } from '../src/unit-on-machine.ts'
 import { until } from '../src/until.ts'
-import { guide, openGuideLab } from './guide.ts'
+import { guide, lastLine, openGuideLab } from './guide.ts'
 
 const machines = ['m1', 'm2', 'm3'] as const
 const units = ['hello@1.service', 'hello@2.service', 'hello@3.service']
@@ -18,9 +18,6 @@ const livesOf = (lab: Lab): Promise<Readonly<Record<string, unknown>>> =>
     }),
   ).then((entries) => Object.fromEntries(entries.map(([unit, ...life]) => [unit, life])))
 
-/** What is to be pasted on the next machine. */
-const lineOf = (printed: string): string => printed.trim().split('\n').at(-1) ?? ''
-
 const eachOnce = (lab: Lab) =>
   until(() => Promise.all(units.map((unit) => machinesRunning(lab, unit))), {
     what: 'each unit on one machine',
@@ -34,7 +31,7 @@ it('three machines: install, make a cluster, lose a machine, upgrade under load,
   await Promise.all(machines.map((machine) => type(machine, 'each:install')))
   const states = await lab.exec('m1', ['systemctl', 'is-active', 'kvd', 'fleetd', 'fleetd.socket', 'flanneld'])
   expect(states.stdout).toBe('inactive\n'.repeat(4))
-  const line = lineOf(await type('m1', 'first:init'))
+  const line = lastLine(await type('m1', 'first:init'))
   for (const machine of ['m2', 'm3']) await lab.run(machine, ['bash', '-c', line], { timeoutMs: 120_000 })
   await until(() => lab.run('m2', ['fleetctl', 'list-machines', '--no-legend']), {
     what: 'three machines in the cluster',
@@ -88,7 +85,7 @@ it('three machines: install, make a cluster, lose a machine, upgrade under load,
   ])
   const id = (await lab.run('m3', ['cat', '/etc/machine-id'])).trim()
   const again = await lab.run('m1', ['fleetctl', 'token', 'create', '--store', '--replace', id])
-  await lab.run('m3', ['bash', '-c', lineOf(again)], { timeoutMs: 120_000 })
+  await lab.run('m3', ['bash', '-c', lastLine(again)], { timeoutMs: 120_000 })
   await lab.run('m3', ['/usr/lib/cluster/setup', 'purge'])
   expect((await lab.exec('m3', ['systemctl', 'is-active', 'fleetd', 'fleetd.socket'])).stdout).toBe(
     'inactive\ninactive\n',

@@ -39,6 +39,8 @@ export async function bringUpPlain(
           from: write('lab-network.service', `${networkUnit(identity.address)}${defaultRoute}`),
           to: '/usr/local/lib/systemd/system/lab-network.service',
         },
+        // The lab's power cuts lose no cached writes, so dpkg need not wait for the disk.
+        { from: write('dpkg.cfg', 'force-unsafe-io\n'), to: '/etc/dpkg/dpkg.cfg.d/lab' },
         { from: downloads, to: '/root/download' },
       ],
       diskFolder: `${names.runtimeFolder}/${identity.name}/disk`,

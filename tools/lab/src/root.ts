@@ -56,8 +56,19 @@ export type RootfsRecipe = {
 
 /** The recipe of the root file system, with a cache key derived from it. */
 export function rootfsRecipe(suite: string, kind: RootfsKind = 'plain'): RootfsRecipe {
-  const packages = [...basePackages, ...(kind === 'plain' ? sshPackages : containerPackages)]
-  const maskedUnits = [...baseMaskedUnits, ...(kind === 'plain' ? sshMaskedUnits : containerMaskedUnits)]
+  const isNewer = suite !== 'bookworm'
+  const packages = [
+    ...basePackages,
+    ...(kind === 'plain' ? sshPackages : containerPackages),
+    // Since Debian 13, the docker command is a package of its own.
+    ...(isNewer && kind === 'containers' ? ['docker-cli'] : []),
+  ]
+  const maskedUnits = [
+    ...baseMaskedUnits,
+    ...(kind === 'plain' ? sshMaskedUnits : containerMaskedUnits),
+    // Since Debian 13, systemd itself lists modules to load, which a container cannot do.
+    ...(isNewer ? ['systemd-modules-load.service'] : []),
+  ]
   const contents = JSON.stringify({ suite, packages, maskedUnits, files, arch: process.arch })
   const key = `root-${suite}-${createHash('sha256').update(contents).digest('hex').slice(0, 12)}`
   return { suite, packages, maskedUnits, key }
@@ -78,7 +89,7 @@ export async function ensureRootfs(
   signal?: AbortSignal,
   kind?: RootfsKind,
 ): Promise<string> {
-  const recipe = rootfsRecipe(await debianSuite(), kind)
+  const recipe = rootfsRecipe(environment['CLUSTER_LAB_SUITE'] || hostSuite(), kind)
   const cache = cacheFolder(environment)
   const root = `${cache}/${recipe.key}`
   if (existsSync(root)) return root
@@ -88,7 +99,7 @@ export async function ensureRootfs(
   const startMs = performance.now()
   const seconds = (): string => `${Math.round((performance.now() - startMs) / 1000)} s`
   try {
-    const mirror = environment['CLUSTER_LAB_MIRROR'] || (await hostMirror(recipe.suite))
+    const mirror = environment['CLUSTER_LAB_MIRROR'] || (await hostMirror(hostSuite()))
     const stepOf = readDebootstrap()
     const result = await runCommand(
       'debootstrap',
@@ -176,7 +187,7 @@ function readDebootstrap(): (line: string) => string {
 }
 
 /** The host's own release, so that the host's node finds the libraries it was linked with; else Debian 12. */
-async function debianSuite(): Promise<string> {
+function hostSuite(): string {
   const release = existsSync('/etc/os-release') ? readFileSync('/etc/os-release', 'utf8') : ''
   const field = (name: string): string | undefined => new RegExp(`^${name}="?([^"\\n]*)"?$`, 'm').exec(release)?.[1]
   return (field('ID') === 'debian' ? field('VERSION_CODENAME') : undefined) ?? 'bookworm'
