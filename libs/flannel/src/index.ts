@@ -10,6 +10,7 @@ export { createFlannel, type Flannel, type FlannelExitReason } from './flannel.t
 export type { PathCheckStep, PeerCheckReport } from './inspect/check.ts'
 
 export type { FlannelStatus, PeerStatus } from './inspect/status.ts'
+export { removeMachineLeases } from './leases/remove-machine-leases.ts'
 export type { FlannelConfig, FlannelOptions } from './options.ts'
 export { createMemorySubnetFile, type SubnetFile } from './subnet-file.ts'
 

@@ -15,6 +15,7 @@ export type { ClusterView, RegistryMachine, RegistryUnit } from './registry/clus
 export { defaultPrefix } from './registry/default-prefix.ts'
 export { createKeyspace, type Keyspace } from './registry/keyspace.ts'
 export { createRegistry, type Registry } from './registry/registry.ts'
+export { type RemainingClaim, type RemoveMachineOptions, removeMachineRecords } from './registry/remove-machine.ts'
 
 // For fleetd, fleetctl, kvctl and the benches.
 

@@ -52,6 +52,7 @@ export {
   type Subnet,
   subnetKey,
 } from './lease.ts'
+export { encodeOwnedLease, readLeaseOwner } from './lease-owner.ts'
 export { type NetworkConfig, parseNetworkConfig } from './network-config.ts'
 export {
   type AllocationPlan,

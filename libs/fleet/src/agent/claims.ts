@@ -10,12 +10,10 @@ import { createTrigger, type Trigger } from '@cluster/prelude'
 import { allowManyListeners } from '@cluster/prelude/system'
 import type { UnitRuntimeState } from '@cluster/unit-manager'
 import type { ControllerContext } from '../controller.ts'
-import type { AtMostOneClaim, AtMostOneClaimOutcome } from '../registry/claim-writes.ts'
+import { type AtMostOneClaim, type AtMostOneClaimOutcome, claimTtlSeconds } from '../registry/claim-writes.ts'
 
 export type AtMostOneClaims = ReturnType<typeof createAtMostOneClaims>
 
-/** Safety margin between killing an `AtMostOne=true` unit and the expiry of its lock, against load and clock drift. */
-const marginMs = 2000
 const retryMs = 500
 
 type Kept = {
@@ -51,7 +49,7 @@ export function createAtMostOneClaims(context: ControllerContext, onChange: () =
     // The deadline counts from before the request, because the store cannot have started the TTL earlier.
     const stopAtMs = clock.monotonicMs() + fencingTimeoutMs
     const { graceMs } = kept
-    const ttlSeconds = Math.ceil((fencingTimeoutMs + graceMs + marginMs) / 1000)
+    const ttlSeconds = claimTtlSeconds(fencingTimeoutMs, graceMs)
     if (kept.claim === undefined || !(await registry.renew(kept.claim, ttlSeconds, signal))) {
       kept.claim = undefined
       const claim = { ...here, unit, token: random.next().toString(36).slice(2) }

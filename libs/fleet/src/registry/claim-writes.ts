@@ -20,6 +20,13 @@ export type AtMostOneClaimOutcome =
   /** `machine` is the holder. It is absent if the attempt failed and no holder is known. */
   | { readonly kind: 'taken'; readonly machine?: string }
 
+/** Safety margin between killing an `AtMostOne=true` unit and the expiry of its lock, against load and clock drift. */
+const marginMs = 2000
+
+/** The TTL of a claim: until the unit's fencing deadline, plus the time that the unit may take to stop. */
+export const claimTtlSeconds = (fencingTimeoutMs: number, graceMs: number): number =>
+  Math.ceil((fencingTimeoutMs + graceMs + marginMs) / 1000)
+
 const textOf = ({ bootId, token }: AtMostOneClaim): string => `${bootId} ${token}`
 
 export function createAtMostOneClaimWrites(kv: Kv, keyspace: Keyspace) {

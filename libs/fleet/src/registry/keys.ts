@@ -48,15 +48,15 @@ const plainText: Codec<string> = { encode: (text) => text, decode: ok }
 const unitState = { encode: codec.encodeUnitState, decode: codec.decodeUnitState }
 
 /** Longest TTL that an agent may set on its keys, so that the keys of a revoked machine soon expire. */
-const ttlSecondsMax = 300
+export const agentTtlSecondsMax = 300
 /** Longest TTL of the lock key of an `AtMostOne=true` unit. The TTL must cover the unit's stop timeout. */
-const claimSecondsMax = 3600
+export const claimSecondsMax = 3600
 
 type Put = Parameters<NonNullable<AgentStorePermission['put']>>[0]
 const always = (): boolean => true
 const expiresWithin = ({ ttlSeconds = 0 }: Put, seconds: number): boolean => ttlSeconds > 0 && ttlSeconds <= seconds
-const expires = (put: Put): boolean => expiresWithin(put, ttlSecondsMax)
-const expiring = `with a TTL of at most ${ttlSecondsMax} s`
+const expires = (put: Put): boolean => expiresWithin(put, agentTtlSecondsMax)
+const expiring = `with a TTL of at most ${agentTtlSecondsMax} s`
 
 /** All kinds of keys, by the name of their function in `Keyspace`. */
 export const registryKeys = {
@@ -236,6 +236,10 @@ export const registryKeys = {
 
 /** Directories that are read, watched or deleted as a whole. Agents can read everything below the prefix anyway. */
 export const registryDirectories = {
+  jobs: { path: '/job' },
+  states: { path: '/states' },
+  legacyUnitStates: { path: '/state' },
+  allClaims: { path: '/claims' },
   /** All keys of a unit except its unit file, published states and `AtMostOne` locks. */
   job: { path: '/job/{unit}' },
   unitStates: { path: '/states/{unit}' },

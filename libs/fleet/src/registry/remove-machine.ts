@@ -1,0 +1,110 @@
+/** Removes what a machine has left in the registry, after it was revoked or before a successor takes its ID. */
+import { trustStoreKeyPaths } from '@cluster/auth'
+import type { Kv, KvEntry } from '@cluster/kv'
+import { assert } from '@cluster/prelude'
+import { readAtMostOneFromText } from '@cluster/unit-file'
+import { forEachLimited } from '../for-each-limited.ts'
+import { claimTtlSeconds } from './claim-writes.ts'
+import { decodeCompletionRecord, decodeUnitState } from './codec.ts'
+import { createKeyClient } from './key-client.ts'
+import { agentTtlSecondsMax, claimSecondsMax } from './keys.ts'
+import type { Keyspace } from './keyspace.ts'
+
+export type RemoveMachineOptions = {
+  /** `identity` keeps the machine's labels and the placements of its units, for a successor with the same ID. */
+  readonly keep: 'nothing' | 'identity'
+  /** The cluster's `agent_ttl`. It matters only if it is longer than the 300 s that the store allows an agent. */
+  readonly agentTtlSeconds?: number | undefined
+}
+
+/** A claim that stays, because the machine may still run its `AtMostOne=true` unit. It expires by itself. */
+export type RemainingClaim = { readonly unit: string; readonly ttlSeconds: number }
+
+const writesAtOnce = 16
+
+/**
+ * Removes a machine's presence, unit states, heartbeats, completion records, log requests and replies, assignment, cordon
+ * and trust report. A unit that had ended on the machine therefore runs again. Claims are never deleted, only shortened to
+ * the longest time that the machine's fencing can need. Call it when the machine can no longer write; it is idempotent.
+ *
+ * @throws KvError if the store fails: call it again
+ */
+export async function removeMachineRecords(
+  kv: Kv,
+  keyspace: Keyspace,
+  machine: string,
+  { keep, agentTtlSeconds = 0 }: RemoveMachineOptions,
+  signal?: AbortSignal,
+): Promise<{ readonly claims: readonly RemainingClaim[] }> {
+  assert(/^[^/]+$/.test(machine), 'a machine ID is one segment of a key')
+  const list = async (directory: string) => (await kv.range(directory, signal)).entries
+  // Conditional, because another machine may have taken over the key since it was listed.
+  const remove = (entries: readonly KvEntry[]) =>
+    forEachLimited(entries, writesAtOnce, async ({ key, revision }) => {
+      await kv.delete(key, { onlyIf: { kind: 'revision', revision }, signal })
+    })
+
+  // Completion records go before the presence, so that the next machine of a unit does not inherit them.
+  const jobs = await list(keyspace.jobs)
+  await remove(jobs.filter((entry) => isReportOf(machine, keyspace, entry)))
+  await kv.deletePrefix(keep === 'nothing' ? keyspace.machineKeys(machine) : keyspace.machine(machine), signal)
+  if (keep === 'nothing') {
+    await remove(jobs.filter(({ key, value }) => value === machine && keyspace.parse(key).kind === 'target'))
+  }
+
+  const existing = new Set(jobs.map(({ key }) => key))
+  const states = (await list(keyspace.states)).filter(({ key }) => key.endsWith(`/${machine}`))
+  await forEachLimited(states, writesAtOnce, async ({ key }) => {
+    const unit = key.slice(keyspace.states.length + 1, -machine.length - 1)
+    await kv.delete(key, { signal })
+    if (unit === '' || existing.has(keyspace.jobObject(unit))) return
+    if ((await list(keyspace.unitStates(unit))).length === 0) await kv.deletePrefix(keyspace.unitStates(unit), signal)
+  })
+  await remove((await list(keyspace.legacyUnitStates)).filter((entry) => isReportOf(machine, keyspace, entry)))
+
+  // A reply whose request has expired cannot be attributed to a machine. It expires within seconds, too.
+  const questions = keyspace.logQuestions(machine)
+  await forEachLimited(await list(questions), writesAtOnce, async ({ key }) => {
+    await kv.delete(keyspace.logAnswer(key.slice(questions.length + 1)), { signal })
+  })
+  const report = trustStoreKeyPaths(keyspace.trust).report(machine)
+  for (const key of [questions, keyspace.slice(machine), keyspace.cordon(machine), report]) {
+    await kv.deletePrefix(key, signal)
+  }
+  const fencingTimeoutMs = Math.max(agentTtlSeconds, agentTtlSecondsMax) * 1000
+  return { claims: await shortenClaims(kv, keyspace, machine, fencingTimeoutMs, signal) }
+}
+
+/** Whether the entry is a heartbeat, a completion record or a legacy state that names the machine. */
+function isReportOf(machine: string, keyspace: Keyspace, { key, value }: KvEntry): boolean {
+  const { kind } = keyspace.parse(key)
+  if (kind === 'heartbeat') return value === machine
+  if (kind !== 'ended' && kind !== 'legacy-unit-state') return false
+  const record = kind === 'ended' ? decodeCompletionRecord(value) : decodeUnitState(value)
+  // Readers ignore a record that cannot be decoded, so deleting it changes nothing, whichever machine wrote it.
+  return !record.ok || record.value.machine === machine
+}
+
+/** `fencingTimeoutMs` must be an upper bound, because each machine has its own `agent_ttl`. */
+async function shortenClaims(
+  kv: Kv,
+  keyspace: Keyspace,
+  machine: string,
+  fencingTimeoutMs: number,
+  signal: AbortSignal | undefined,
+): Promise<readonly RemainingClaim[]> {
+  const keys = createKeyClient(kv, keyspace, 'api')
+  const remaining: RemainingClaim[] = []
+  for (const { key, value, ttlSeconds = Infinity } of (await kv.range(keyspace.allClaims, signal)).entries) {
+    const claim = keyspace.parse(key)
+    if (claim.kind !== 'claim' || claim.machine !== machine) continue
+    const object = await keys.jobObject(claim.unit).get(signal)
+    const text = object && (await keys.unitText(object.hash).get(signal))
+    const rules = text === undefined ? undefined : readAtMostOneFromText(claim.unit, text)
+    // The stop timeout of a destroyed unit is unknown, and its old copy may still run.
+    const limit = rules === undefined ? claimSecondsMax : claimTtlSeconds(fencingTimeoutMs, rules.graceMs)
+    if (ttlSeconds > limit) await kv.put(key, value, { onlyIf: { kind: 'value', value }, ttlSeconds: limit, signal })
+    remaining.push({ unit: claim.unit, ttlSeconds: Math.min(ttlSeconds, limit) })
+  }
+  return remaining
+}
