@@ -3,7 +3,14 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
-import { deadCitations, deadLinks, type Repository, targetsOf } from './references.ts'
+import {
+  deadCitations,
+  deadLinks,
+  deadTestCitations,
+  type Repository,
+  targetsOf,
+  unmatchedFootnotes,
+} from './references.ts'
 import { projectRoot } from './workspace-copy.ts'
 
 const files = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard'], {
@@ -42,6 +49,33 @@ it('every document, section and trap that is cited is there', () => {
   })
   expect(dead).toEqual([])
 })
+
+it('every test that a document cites exists under that title', () => {
+  const dead = documents.flatMap(([path, text]) => deadTestCitations(path, text, texts).map((one) => `${path}: ${one}`))
+  expect(dead).toEqual([])
+})
+
+it('every footnote is both used and defined', () => {
+  expect(documents.flatMap(([path, text]) => unmatchedFootnotes(text).map((name) => `${path}: ${name}`))).toEqual([])
+})
+
+const plantedTests = `
+  it('holds', () => expect(said).toBe('a value'))
+  it.each([1])(
+    "keeps a user's %s",
+    () => {})
+  it.skip('is skipped', () => {})`
+
+it.each([
+  ['["holds"](../a.test.ts), ["keeps a user\'s %s"](../a.test.ts)', []],
+  ['["hold"](../a.test.ts) ["holds"](../b.test.ts)', ['../a.test.ts: hold', '../b.test.ts: holds']],
+  ['["a value"](../a.test.ts) ["is skipped"](../a.test.ts)', ['../a.test.ts: a value', '../a.test.ts: is skipped']],
+])('tests cited in %j that do not exist: %j', (text, dead) =>
+  expect(deadTestCitations('docs/a.md', text, new Map([['a.test.ts', plantedTests]]))).toEqual(dead),
+)
+
+it('finds footnotes without a definition or a use', () =>
+  expect(unmatchedFootnotes('One[^a] and two[^b].\n\n[^a]: x\n[^c]: y')).toEqual(['b', 'c']))
 
 const planted: Repository = {
   paths: new Set(['docs', 'docs/a.md', 'docs/rules/x.md']),

@@ -47,6 +47,34 @@ export function deadLinks(path: string, markdown: string, { paths, documents }: 
 }
 
 /**
+ * Tests that a document cites, and that do not exist. A citation is a link to a source file whose text is the title of
+ * a test in double quotes, as the source spells it: `["refuses %s"](../libs/http/test/tls.test.ts)`.
+ *
+ * @param sources the text of each source file, by its path from the root
+ */
+export function deadTestCitations(path: string, markdown: string, sources: ReadonlyMap<string, string>): string[] {
+  const cited = [...markdown.replaceAll(/`\[["^].*?`/g, '').matchAll(/\["(.+?)"\]\(([^)\s]+)\)/g)]
+  return cited.flatMap(([, title = '', link = '']) => {
+    const source = sources.get(posix.join(posix.dirname(path), link)) ?? ''
+    return testTitlesOf(source).includes(title) ? [] : [`${link}: ${title}`]
+  })
+}
+
+/** The first argument of `it(`, `test(` and `describe(`, also after a table or a condition: `it.each(…)(`. */
+const testTitlesOf = (source: string): readonly string[] =>
+  [...source.matchAll(/(?:\b(?:it|test|describe)(?:\.concurrent)?|\))\(\s*(['"`])((?:\\.|(?!\1).)+)\1,/g)].map(
+    ([, , title = '']) => title.replaceAll(/\\(.)/g, '$1'),
+  )
+
+/** Footnotes of a document that are used but not defined, or defined but not used. */
+export function unmatchedFootnotes(markdown: string): readonly string[] {
+  const marks = [...withoutCode(markdown).matchAll(/^\[\^(?<defined>[\w-]+)\]:|\[\^(?<used>[\w-]+)\]/gm)]
+  const namesOf = (group: string) => new Set(marks.flatMap(({ groups }) => groups?.[group] ?? []))
+  const [defined, used] = [namesOf('defined'), namesOf('used')]
+  return [...used, ...defined].filter((name) => used.has(name) !== defined.has(name))
+}
+
+/**
  * What a text can cite: a document or a recorded case by its path from the root; sections of other people's documents,
  * which are passed over; sections and traps, `docs/rules/fleet.md §6.3, traps 15 and 31`, of the page named last. A path
  * in quotes is the program's own affair.
