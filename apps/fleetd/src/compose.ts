@@ -8,12 +8,14 @@ import { createFleet, type Fleet, type StoreMembers } from '@cluster/fleet'
 import { defaultCrlFileForCa, readReloadableTlsFiles } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'
+import type { StoreMembersApi } from '@cluster/kv-server'
 import { describeError, type Logger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { readProcessJournal } from '@cluster/supervisor'
 import { openDbusUnitManager, readBootId, readJournal, stopOrphanedContainers } from '@cluster/systemd'
 import type { UnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'
+import { createClusterInfoReader } from './cluster-info.ts'
 import { type FleetdConfig, rescheduleBrakePolicy, watchProbeIntervalMs } from './config.ts'
 import type { EmbeddedStoreOptions } from './embedded-store.ts'
 import { chooseListeners, serveApi } from './listeners.ts'
@@ -79,6 +81,7 @@ export async function composeFleetd(
     records: createCheckpointFile(recordPath(config)),
     store: store.members,
     certificates: trust?.certificates(kv),
+    clusterInfo: createClusterInfoReader(config, store.listPeers),
     readLog: (query) =>
       config.unitManager === 'process'
         ? readProcessJournal({ ...query, directory: config.processDir })
@@ -140,6 +143,8 @@ type OpenedKv = {
   readonly failed: Promise<never>
   /** The membership API of the store. Absent unless the store is embedded and has peers. */
   readonly members?: StoreMembers | undefined
+  /** Lists the same members from the local replica, without asking them for their state. */
+  readonly listPeers?: StoreMembersApi['list'] | undefined
 }
 
 /** Opens the embedded store if `store_dir` is set, and otherwise connects to `etcd_servers`. */

@@ -91,7 +91,12 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
   // `fleetctl status`.
   const client = createHttpClient({ tls: peers?.tls })
   onClose('questions to members', async () => await client[Symbol.asyncDispose]())
-  return { kv: store, failed, members: peers && createStoreMembers(store.members, client) }
+  return {
+    kv: store,
+    failed,
+    members: peers && createStoreMembers(store.members, client),
+    listPeers: peers && store.members.list,
+  }
 }
 
 /**

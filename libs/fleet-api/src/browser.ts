@@ -21,6 +21,7 @@ export type {
   AgentUnitReport,
   FleetAccessRules,
   FleetCertificate,
+  FleetClusterInfo,
   FleetCordon,
   FleetEngineLeader,
   FleetLog,

@@ -27,6 +27,7 @@ export type {
   AgentUnitReport,
   FleetAccessRules,
   FleetCertificate,
+  FleetClusterInfo,
   FleetCordon,
   FleetEngineLeader,
   FleetLog,

@@ -3,9 +3,9 @@ import type { DecodedValue, Schema } from './wire.ts'
 
 /**
  * What the caller must be allowed to do. `run` is checked for the unit in the path, `manage-machine` for the machine in
- * the path; `none` needs no authentication.
+ * the path; `own-session` is open to every role, and audited; `none` needs no authentication.
  */
-export type RoutePermission = 'none' | 'read' | 'run' | 'manage' | 'manage-machine'
+export type RoutePermission = 'none' | 'read' | 'own-session' | 'run' | 'manage' | 'manage-machine'
 
 export type Route = {
   /** `ANY` is served for every method; the client sends `GET`. */
@@ -25,6 +25,12 @@ export type Route = {
   readonly reply?: Schema | `${string}/${string}`
   /** The reply is one page of a list. The client reads all pages and returns the items. */
   readonly isPaged?: true
+  /**
+   * Applying this change twice has the same effect as applying it once, so the client may resend it to another member
+   * if the reply is lost. Reads are always resent. Every request is resent after a 503, so a handler may answer 503 only
+   * if it has changed nothing.
+   */
+  readonly isIdempotent?: true
   /** Further success statuses, with their descriptions. */
   readonly statuses?: Readonly<Record<number, string>>
   /** Error statuses that the client returns as these values instead of throwing. */

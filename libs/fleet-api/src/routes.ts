@@ -28,6 +28,7 @@ const originalRoutes = {
   /** Changes the metadata that overrides machines' configured metadata. All changes are validated before the first. */
   changeMetadata: route('PATCH', '/fleet/v1/machines', 'manage', {
     summary: 'Change the metadata of machines',
+    isIdempotent: true,
     body: v.array(schema.metadataChange),
     isOriginal: true,
   }),
@@ -63,6 +64,7 @@ const originalRoutes = {
   // Sending a new unit file also needs the `submit` permission; the handler checks that.
   putUnit: route('PUT', '/fleet/v1/units/{name}', 'run', {
     summary: 'Create a unit, replace its content, or set its target state',
+    isIdempotent: true,
     body: wireObject({
       targetState: withWireName('desiredState', v.optional(schema.targetState)),
       name: v.optional(v.string()),
@@ -81,6 +83,7 @@ const originalRoutes = {
   }),
   deleteUnit: route('DELETE', '/fleet/v1/units/{name}', 'run', {
     summary: 'Stop a unit and remove it',
+    isIdempotent: true,
     outcomes: { 404: 'no-such-unit' },
     isOriginal: true,
   }),
@@ -104,6 +107,16 @@ const invalidPassword = 'a password has 8 to 256 characters, and no control char
 const invalidRoles = 'expect an object with a list of texts under "roles"'
 const invalidSwitch = 'expect an object with true or false under "on"'
 const invalidDrain = 'expect an object with true or false under "drain"'
+const invalidMinutes = '"minutes" is a whole number from 1 to 10080 (a week)'
+
+const userName = v.pipe(
+  v.string(),
+  v.check(
+    matchesUnicode('^[^\\p{C}\\s:]{1,64}$'),
+    'a user has a name of up to 64 characters, without blanks and colons',
+  ),
+)
+const roleList = v.optional(v.array(v.string(invalidRoles), invalidRoles))
 
 export const routes = {
   ...originalRoutes,
@@ -123,6 +136,7 @@ export const routes = {
   /** `putUnit` with the text of a unit file, which the daemon parses. */
   putUnitText: route('PUT', '/fleet/v1/units/{name}/text', 'run', {
     summary: 'Create a unit or replace its content, from the text of a unit file',
+    isIdempotent: true,
     body: wireObject({ targetState: withWireName('desiredState', v.optional(schema.targetState)), text: v.string() }),
     bodyBytesMax: unitBodyBytesMax,
     reply: schema.putUnitResultSchema,
@@ -167,6 +181,7 @@ export const routes = {
   }),
   whatIf: route('POST', '/fleet/v1/what-if', 'read', {
     summary: 'What the engine would do after a change; changes nothing',
+    isIdempotent: true,
     body: schema.whatIfQuestion,
     reply: schema.whatIfResult,
   }),
@@ -177,12 +192,14 @@ export const routes = {
   }),
   cordon: route('PUT', '/fleet/v1/cordons/{name}', 'manage-machine', {
     summary: 'Place no new units on a machine; with drain, move its units away',
+    isIdempotent: true,
     name: schema.machineIdSchema(),
     body: wireObject({ drain: v.optional(v.boolean(invalidDrain)) }, invalidDrain),
   }),
   /** Removes a cordon and ends a drain. Succeeds if there was none. */
   uncordon: route('DELETE', '/fleet/v1/cordons/{name}', 'manage-machine', {
     summary: 'Place units on a machine again',
+    isIdempotent: true,
     name: schema.machineIdSchema(),
   }),
   /** Whether the engine has paused rescheduling because many machines were lost at once (the "brake"). */
@@ -234,24 +251,16 @@ export const routes = {
   /** Turns access control on or off. */
   switchAccess: route('PUT', '/fleet/v1/access', 'manage', {
     summary: 'Turn access control on or off',
+    isIdempotent: true,
     body: singleFieldObject('on', v.boolean(invalidSwitch), invalidSwitch),
   }),
   /** Creates or changes a user. Returns the token if `token` asks for a new one. */
   putUser: route('PUT', '/fleet/v1/access/{name}', 'manage', {
     summary: 'Give a user roles, a password, or a new token',
-    name: v.pipe(
-      v.string(),
-      v.check(
-        matchesUnicode('^[^\\p{C}\\s:]{1,64}$'),
-        'a user has a name of up to 64 characters, without blanks and colons',
-      ),
-    ),
+    name: userName,
     body: wireObject(
       {
-        roles: withOpenApiDescription(
-          'All roles of the user, such as viewer or operator:web@*',
-          v.optional(v.array(v.string(invalidRoles), invalidRoles)),
-        ),
+        roles: withOpenApiDescription('All roles of the user, such as viewer or operator:web@*', roleList),
         password: withOpenApiDescription(
           'A new password of 8 to 256 characters',
           v.optional(v.pipe(v.string(invalidPassword), v.check(matchesUnicode('^\\P{Cc}{8,256}$'), invalidPassword))),
@@ -266,6 +275,49 @@ export const routes = {
   /** Removes a user with all roles, token and password. */
   deleteUser: route('DELETE', '/fleet/v1/access/{name}', 'manage', {
     summary: 'Remove a user with all roles, token and password',
+  }),
+  /** The addresses of all members, and the CAs and CRLs that verify them. Only a member answers. */
+  clusterInfo: route('GET', '/fleet/v1/cluster-info', 'read', {
+    summary: 'The addresses of the members, and the current CAs and CRLs',
+    reply: schema.clusterInfo,
+  }),
+  /** Creates a login code for a user, and the user too if necessary. Returns the code and all roles of the user. */
+  createLoginCode: route('POST', '/fleet/v1/access/{name}/login-code', 'manage', {
+    summary: 'Create a code with which a user can log in once',
+    name: userName,
+    body: wireObject({
+      minutes: withOpenApiDescription(
+        'How long the code is valid',
+        v.pipe(
+          v.number(invalidMinutes),
+          v.integer(invalidMinutes),
+          v.minValue(1, invalidMinutes),
+          v.maxValue(10_080, invalidMinutes),
+        ),
+      ),
+      roles: withOpenApiDescription('All roles of the user; absent: the present ones, or else viewer', roleList),
+    }),
+    reply: wireObject({ code: withOpenApiDescription('Shown only this once', v.string()), roles: schema.stringArray }),
+  }),
+  /** Spends a login code, and makes the client's token valid. The code is the authentication. */
+  createSession: route('PUT', '/fleet/v1/sessions', 'none', {
+    summary: 'Exchange a login code for a session',
+    isIdempotent: true,
+    body: wireObject({
+      code: v.string(),
+      token: withOpenApiDescription(
+        '256 random bits in base64url, generated by the client',
+        v.pipe(v.string(), v.regex(/^[\w-]{43}$/, 'a token has 43 characters of base64url')),
+      ),
+    }),
+    bodyBytesMax: 1024,
+    reply: wireObject({ user: v.string(), roles: schema.stringArray }),
+  }),
+  /** Invalidates one of the caller's own session tokens. Succeeds if there was none with this hash. */
+  deleteSession: route('DELETE', '/fleet/v1/sessions/{name}', 'own-session', {
+    summary: 'End a session of the caller, by the SHA-256 of its token',
+    isIdempotent: true,
+    name: v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/, 'the hash of a token has 64 hex digits')),
   }),
 }
 

@@ -318,6 +318,7 @@ const user = wireObject({
   roles: withOpenApiDescription('Such as viewer or operator:web@*', stringArray),
   hasToken: withWireName('token', v.boolean(), 'Whether the user has a token'),
   hasPassword: withWireName('password', v.boolean(), 'Whether the user has a password'),
+  sessionCount: withWireName('sessions', v.optional(v.number()), 'How many computers are logged in; absent if none'),
 })
 
 /** Extension: a user of the API, with roles such as `viewer` or `operator:web@*`. */
@@ -330,6 +331,20 @@ export const accessRules = wireObject({
 
 /** Extension: the users of the API, and whether access control is on. */
 export type FleetAccessRules = DecodedValue<typeof accessRules>
+
+export const clusterInfo = wireObject({
+  members: v.array(
+    wireObject({
+      machineId: withWireName('machineID', v.string(), 'Empty until the member has started'),
+      url: withOpenApiDescription('Where it serves this API to callers with a token or a password', v.string()),
+    }),
+  ),
+  authorities: withOpenApiDescription('The CA in PEM; during a rotation the old one, then the new one', v.string()),
+  revocationLists: withOpenApiDescription('One CRL for each CA, in PEM', v.string()),
+})
+
+/** Extension: what a remote client needs to reach the members of the cluster, and to verify them. */
+export type FleetClusterInfo = DecodedValue<typeof clusterInfo>
 
 const logLine = wireObject({
   message: v.string(),

@@ -12,14 +12,16 @@ import { type CheckpointStorage, createMemoryCheckpointStorage, openCheckpointer
 import { agentControllers } from './agent/controllers.ts'
 import { createRegistration } from './agent/registration.ts'
 import { createSystemdStateCache } from './agent/runtime-cache.ts'
-import { createRegistryLoginLimiter } from './api/access.ts'
+import { createAccessReader, createRegistryLoginLimiter } from './api/access.ts'
 import { createChangeFeed } from './api/change-feed.ts'
-import { type ApiOptions, createApi, pathsServedWithoutStore } from './api/router.ts'
+import type { ApiContext } from './api/context.ts'
+import { createApi, pathsServedWithoutStore } from './api/router.ts'
 import { type ControllerConfig, type ControllerFactory, type FleetConfig, runControllers } from './controller.ts'
 import { engineControllers } from './engine/controllers.ts'
 import { createFleetEvents } from './events.ts'
 import { createObservedCluster } from './observed-cluster.ts'
 import type { ClusterView } from './registry/cluster-view.ts'
+import type { AccessRules } from './registry/codec.ts'
 import { defaultPrefix } from './registry/default-prefix.ts'
 import { createKeyspace } from './registry/keyspace.ts'
 import { createRegistry } from './registry/registry.ts'
@@ -38,7 +40,7 @@ export type FleetMachine = {
   readonly metadata: Readonly<Record<string, string>>
 }
 
-export type FleetOptions = Pick<ApiOptions, 'certificates' | 'store' | 'audit' | 'metricsText'> & {
+export type FleetOptions = Pick<ApiContext, 'certificates' | 'clusterInfo' | 'store' | 'audit' | 'metricsText'> & {
   readonly kv: Kv
   readonly units: UnitManager
   readonly machine: FleetMachine
@@ -176,8 +178,10 @@ function createHandler(options: FleetOptions, context: Awaited<ReturnType<typeof
   const { config, here, registry, observed, registration, clock } = context
   const { readLog } = options
   let pageView: { readonly view: ClusterView; readonly readMs: number } | undefined
+  let lastSeenAccess: AccessRules | undefined
   observed.onChange(() => {
     pageView = undefined
+    lastSeenAccess = observed.view()?.records.access.get('')
   })
   const readView = async (page: number, signal: AbortSignal): Promise<ClusterView> => {
     if (page > 1 && pageView !== undefined && clock.monotonicMs() - pageView.readMs < pageViewMs) return pageView.view
@@ -194,6 +198,8 @@ function createHandler(options: FleetOptions, context: Awaited<ReturnType<typeof
     feed: config.seesSlice ? undefined : createChangeFeed(observed, clock),
     logs: readLog && createRemoteLogs(context, readLog),
     logins: createRegistryLoginLimiter(registry, clock),
+    readAccess: createAccessReader(registry),
+    lastSeenAccess: () => lastSeenAccess,
     agent: config.isAgent ? here.machine : undefined,
     isServing: registration.isCurrent,
     trouble: registration.lastError,

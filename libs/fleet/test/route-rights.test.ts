@@ -34,11 +34,12 @@ const documented = new Map(
 
 /** The naive model. It knows routes only by their method and path, so a new row with too weak a right is found. */
 function mayNaively(roles: readonly string[], route: string, name: string, isNewContent = false): boolean {
-  if (['GET /health', 'GET /fleet/v1/discovery'].includes(route)) return true
+  if (['GET /health', 'GET /fleet/v1/discovery', 'PUT /fleet/v1/sessions'].includes(route)) return true
   return roles.some((role) => {
     const [kind = '', scope = '*'] = role.split(':')
     const { sees, runs, submits, manages } = documented.get(kind) ?? {}
-    if (route.startsWith('GET') || route.endsWith('/what-if')) return sees || kind === 'agent'
+    if (route.startsWith('GET') || route.endsWith('/what-if') || route.includes('/sessions/'))
+      return sees || kind === 'agent'
     if (kind === 'agent') return route.includes('/cordons/') && name === scope
     if (!route.includes('/units/')) return manages
     return (

@@ -28,9 +28,14 @@ export async function checkAccess(
 ): Promise<{ readonly isAllowed: boolean; readonly rule?: string } | undefined> {
   const access = accessOf(verb, subject)
   if (access === undefined) return undefined
-  const { roles = [], hasToken = false, hasPassword = false } = users.find(({ name }) => name === user) ?? {}
+  const {
+    roles = [],
+    hasToken = false,
+    hasPassword = false,
+    sessionCount = 0,
+  } = users.find(({ name }) => name === user) ?? {}
   // While enforcement is off, only users with a client certificate may do everything.
-  if (!isOn && !hasToken && !hasPassword) return { isAllowed: true }
+  if (!isOn && !hasToken && !hasPassword && sessionCount === 0) return { isAllowed: true }
   const isRun = access.action === 'submit' && verb !== 'replace' && (await followsTemplate(context, access.unit))
   const needed: FleetAccess = isRun ? { ...access, action: 'run' } : access
   const { kind, rule } = decideAccess({ kind: 'user', name: user, roles }, needed, fleetAccessRules)

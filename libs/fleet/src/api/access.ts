@@ -44,15 +44,18 @@ export const agentOnlyDenialMessage = 'this machine is only an agent: run the co
 
 /** Identifies the caller from the kind of listener, the client certificate and the `Authorization` header. */
 export async function authenticate(context: ApiContext, request: HttpRequest): Promise<Caller> {
-  const { peer, headers, signal } = request
+  const { peer, headers, method } = request
   if (peer.kind === 'unix') return admin('local')
   const { certificate, isSecure = false } = peer
   const { role, commonName = '' } = certificate ?? {}
   if (role !== undefined && role.role !== 'operator') return agentPrincipal(role.holder)
   const name = role?.holder ?? commonName
-  const rules = await context.registry.readAccess(signal)
-  if (!rules.isOn && (certificate !== undefined || !isSecure)) return admin(name === '' ? 'anybody' : name)
   const given = getHeader(headers, 'Authorization') ?? ''
+  if (isSecure && certificate === undefined && given === '') return { kind: 'guest' }
+  // The routes that diagnose an outage of the store must work for remote users too. They change nothing.
+  const duringOutage = method === 'GET' && !context.isServing() ? context.lastSeenAccess?.() : undefined
+  const rules = duringOutage ?? (await context.readAccess())
+  if (!rules.isOn && (certificate !== undefined || !isSecure)) return admin(name === '' ? 'anybody' : name)
   if (given !== '') return await authenticateByHeader(context, given, peer.address, rules)
   return name === '' ? { kind: 'guest' } : { kind: 'user', name, roles: rules.users.get(name)?.roles ?? [] }
 }
@@ -67,7 +70,10 @@ async function authenticateByHeader(
   const basic = parseAuthorization(header)
   if (basic.kind !== 'basic') {
     const hash = hashOf(/^Bearer +(\S+)$/i.exec(header)?.[1] ?? '')
-    const [name, user] = [...users].find(([, { tokenHash }]) => tokenHash === hash) ?? []
+    const [name, user] =
+      [...users].find(
+        ([, { tokenHash, sessions }]) => tokenHash === hash || sessions?.some((one) => one.tokenHash === hash),
+      ) ?? []
     if (name !== undefined && user !== undefined) return { kind: 'user', name, roles: user.roles }
     return stranger(logins.refuseToken(address), 'the token is not valid')
   }
@@ -81,7 +87,8 @@ async function authenticateByHeader(
   return login === 'right' ? { kind: 'user', name, roles } : stranger(login, 'the user or the password is wrong')
 }
 
-const stranger = (login: Exclude<LoginResult, 'right'>, why: string): Caller =>
+/** The caller whose credentials were refused. */
+export const stranger = (login: Exclude<LoginResult, 'right'>, why: string): Caller =>
   login === 'wrong' ? { kind: 'stranger', why } : { kind: 'stranger', why: 'too many failed logins', ...login }
 
 export const createRegistryLoginLimiter = (registry: Registry, { monotonicMs }: Clock): LoginLimiter =>
@@ -91,7 +98,29 @@ export const createRegistryLoginLimiter = (registry: Registry, { monotonicMs }: 
     monotonicMs,
   })
 
-const hashOf = (token: string): string => nodeCrypto().createHash('sha256').update(token).digest('hex')
+/**
+ * Reads the access rules with at most one request to the store at a time, so that callers with wrong credentials cannot
+ * load the store. Calls that arrive during a read share the next one, and so see every change that preceded them.
+ */
+export function createAccessReader(registry: Pick<Registry, 'readAccess'>): () => Promise<AccessRules> {
+  let previous: Promise<unknown> = Promise.resolve()
+  let next: Promise<AccessRules> | undefined
+  return () => {
+    if (next !== undefined) return next
+    next = previous.then(() => {
+      next = undefined
+      return registry.readAccess()
+    })
+    previous = next.catch(() => undefined)
+    return next
+  }
+}
+
+/** A new token or login code: 256 random bits. */
+export const createSecret = (): string => nodeCrypto().randomBytes(32).toString('base64url')
+
+/** The form in which the registry keeps a token or a login code. */
+export const hashOf = (token: string): string => nodeCrypto().createHash('sha256').update(token).digest('hex')
 
 /** The reply to a denied request: 429 if rate-limited, 401 if not authenticated, otherwise 403. */
 export function denialReply(caller: Caller, access: FleetAccess, rule: string): ErrorReply {
@@ -119,11 +148,12 @@ export const getAccessRules: RouteHandler<'accessRules'> = async ({ registry }, 
   const listed = [...users].sort(([one], [other]) => (one < other ? -1 : 1))
   return {
     isOn,
-    users: listed.map(([name, { roles, tokenHash, passwordId }]) => ({
+    users: listed.map(([name, { roles, tokenHash, passwordId, sessions = [] }]) => ({
       name,
       roles,
       hasToken: tokenHash !== undefined,
       hasPassword: passwordId !== undefined,
+      sessionCount: sessions.filter((session) => session.tokenHash !== undefined).length || undefined,
     })),
   }
 }
@@ -145,7 +175,7 @@ export const putUser: RouteHandler<'putUser'> = async ({ registry }, { name, inp
   }
   const problem = roles?.map(validateFleetRole).find((each) => each !== undefined)
   if (problem !== undefined) return errorReply(400, problem)
-  const token = wantsToken ? nodeCrypto().randomBytes(32).toString('base64url') : undefined
+  const token = wantsToken ? createSecret() : undefined
   const changes = [roles && `roles [${roles.join(', ')}]`, token && 'new token', password && 'new password']
   noteChange(changes.filter(Boolean).join('; '))
   const passwordId = nodeCrypto().randomBytes(16).toString('hex')
@@ -154,6 +184,7 @@ export const putUser: RouteHandler<'putUser'> = async ({ registry }, { name, inp
   await registry.api.changeAccess(({ isOn, users }) => {
     const before: AccessUser = users.get(name) ?? { roles: [] }
     const after = {
+      ...before,
       roles: roles ?? before.roles,
       tokenHash: token === undefined ? before.tokenHash : hashOf(token),
       passwordId: password === undefined ? before.passwordId : passwordId,

@@ -1,12 +1,14 @@
 import type { FleetAccess } from '@cluster/auth'
-import type { FleetCertificate, FleetStoreMember } from '@cluster/fleet-api'
+import type { FleetCertificate, FleetClusterInfo, FleetStoreMember } from '@cluster/fleet-api'
 import type { RouteInput, RouteName, RouteResponseBody, Routes } from '@cluster/fleet-api/internal'
 import type { HttpBody, HttpRequest } from '@cluster/http/portable'
 import type { Policy } from '@cluster/scheduler'
 import type { FleetEvents } from '../events.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
+import type { AccessRules } from '../registry/codec.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { RemoteLogs } from '../remote-logs.ts'
+import type { AuditEntry } from './access.ts'
 import type { ChangeFeed } from './change-feed.ts'
 import type { LoginLimiter } from './logins.ts'
 import type { CustomReply, ErrorReply } from './reply.ts'
@@ -33,6 +35,14 @@ export type ApiContext = {
   readonly nowMs: () => number
   readonly events: FleetEvents
   readonly logins: LoginLimiter
+  /** Reads the users and roles from the store. The result is never older than the call. */
+  readonly readAccess: () => Promise<AccessRules>
+  /** The users and roles when this machine last followed the store; `undefined` if it never has. */
+  readonly lastSeenAccess?: (() => AccessRules | undefined) | undefined
+  /** Called for each change, and for each request that is denied. */
+  readonly audit?: ((entry: AuditEntry) => void) | undefined
+  /** Reads the members' addresses, the CAs and the CRLs. Absent unless this is a member of a cluster with its own CA. */
+  readonly clusterInfo?: (() => Promise<FleetClusterInfo>) | undefined
   /** For the `Server` header: `fleetd/VERSION`. */
   readonly version: string
   /** Whether the machine is registered and the store answers. If not, all routes but `pathsServedWithoutStore` give 503. */

@@ -10,6 +10,7 @@ import { listMachines, patchMachines } from './machines.ts'
 import { postUnitCommand } from './orders.ts'
 import { putUnit, putUnitText } from './put-unit.ts'
 import { customReply, errorReply } from './reply.ts'
+import { createLoginCode, createSession, deleteSession, getClusterInfo } from './sessions.ts'
 import { getUnitState, listStates } from './states.ts'
 import { addStoreMember, getStoreStatus, removeStoreMember } from './store.ts'
 import { deleteUnit, getUnit, listUnits } from './units.ts'
@@ -61,4 +62,8 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   switchAccess: setAccessControlEnabled,
   putUser,
   deleteUser,
+  clusterInfo: getClusterInfo,
+  createLoginCode,
+  createSession,
+  deleteSession,
 }

@@ -16,7 +16,6 @@ import {
 } from '@cluster/http/portable'
 import { describeError, err, isClusterError, ok, type Result } from '@cluster/prelude'
 import {
-  type AuditEntry,
   agentOnlyDenialMessage,
   agentPrincipal,
   authenticate,
@@ -30,11 +29,6 @@ import { routeHandlers } from './handlers.ts'
 import { parseFirstJsonValue } from './read-json.ts'
 import { encodeRouteResponse, errorReply, errorResponse } from './reply.ts'
 
-export type ApiOptions = ApiContext & {
-  /** Called for each change, and for each request that is denied. */
-  readonly audit?: ((entry: AuditEntry) => void) | undefined
-}
-
 /** These routes diagnose a store that is down, so they must not wait for it. */
 export const pathsServedWithoutStore: readonly string[] = [routes.health.path, routes.store.path]
 
@@ -42,6 +36,7 @@ export const pathsServedWithoutStore: readonly string[] = [routes.health.path, r
 const accessOf: Readonly<Record<RoutePermission, (name: string) => FleetAccess | undefined>> = {
   none: () => undefined,
   read: () => ({ action: 'read' }),
+  'own-session': () => ({ action: 'read' }),
   run: (unit) => ({ action: 'run', unit }),
   manage: () => ({ action: 'manage' }),
   'manage-machine': (machine) => ({ action: 'manage', machine }),
@@ -63,7 +58,7 @@ const table = Object.entries<Route>(routes).map(
 )
 
 /** The API as an HTTP handler. */
-export function createApi(options: ApiOptions): Handler {
+export function createApi(options: ApiContext): Handler {
   const { version, isServing, trouble, events } = options
   const server = ['Server', `fleetd/${version}`] as const
   return async (request) => {
@@ -75,7 +70,7 @@ export function createApi(options: ApiOptions): Handler {
   }
 }
 
-async function dispatch(options: ApiOptions, request: HttpRequest): Promise<HttpResponse> {
+async function dispatch(options: ApiContext, request: HttpRequest): Promise<HttpResponse> {
   const sentPath = decodePath(request.path)
   const clean = cleanGoPath(sentPath)
   if (clean !== sentPath) return redirect(request, clean)
@@ -93,7 +88,7 @@ async function dispatch(options: ApiOptions, request: HttpRequest): Promise<Http
 }
 
 /** Runs the handler if the caller has the route's right. Changes and denials go to the audit log. */
-async function authorizeAndHandle(options: ApiOptions, request: HttpRequest, entry: Entry, name: string) {
+async function authorizeAndHandle(options: ApiContext, request: HttpRequest, entry: Entry, name: string) {
   let change: string | undefined
   const noteChange = (text: string): void => {
     change = text
@@ -120,7 +115,7 @@ async function authorizeAndHandle(options: ApiOptions, request: HttpRequest, ent
   const response = denial === undefined ? await handle(options, entry, { ...call, guard }) : errorResponse(denial)
   const { status } = response
   // A request that failed with 5xx, or whose client hung up, may have changed the store all the same.
-  const mayHaveChanged = needed.action !== 'read' && (status < 400 || status >= 500)
+  const mayHaveChanged = entry.route.right !== 'read' && (status < 400 || status >= 500)
   if (isAccessDenied(status) || mayHaveChanged) {
     const { method, path, peer } = request
     const address = peer.kind === 'tcp' ? peer.address : undefined

@@ -7,7 +7,7 @@ import { defaultPolicy } from '@cluster/scheduler'
 import { createFleetEvents } from '../events.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
 import { createRegistry } from '../registry/registry.ts'
-import { createRegistryLoginLimiter } from './access.ts'
+import { createAccessReader, createRegistryLoginLimiter } from './access.ts'
 import { createApi } from './router.ts'
 
 export type StoreApiOptions = {
@@ -32,6 +32,7 @@ export function createStoreApi({ kv, prefix, version, clock, onFailure }: StoreA
     nowMs: clock.nowMs,
     events: { ...createFleetEvents(silentLogger, silentMeter, clock), apiFailed: onFailure },
     logins: createRegistryLoginLimiter(registry, clock),
+    readAccess: createAccessReader(registry),
     version,
     isServing: () => true,
     trouble: () => undefined,

@@ -5,10 +5,19 @@
 
 import type { Kv } from '@cluster/kv'
 import type { TargetState } from '@cluster/scheduler'
+import { FleetError } from '../errors.ts'
 import type { RegistryUnitCommand } from './cluster-view.ts'
-import { type AccessRules, type Cordon, decodeAccessRules, type JobObject, type StoredUnitCommand } from './codec.ts'
+import {
+  type AccessRules,
+  type Cordon,
+  decodeAccessRules,
+  encodeAccessRules,
+  type JobObject,
+  type StoredUnitCommand,
+} from './codec.ts'
 import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
+import { registryLimits } from './stored-value.ts'
 
 /** A unit's name, the text of its unit file, and the hash of that text. */
 export type UnitContent = JobObject & { readonly text: string }
@@ -90,6 +99,11 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace) {
         const onlyIf = value === undefined ? ({ kind: 'absent' } as const) : ({ kind: 'value', value } as const)
         const before = decodeAccessRules(value)
         const after = change(before)
+        // Readers treat a longer value as "nobody has a role".
+        if (encodeAccessRules(after).length > registryLimits.valueLengthMax) {
+          const hint = 'nothing was changed; remove users with "fleetctl auth revoke USER"'
+          throw new FleetError('fleet/too-many-users', 'there is no room for more users or logins', { hint })
+        }
         if (!(await keys.access().put(after, { onlyIf, signal })).ok) continue
         for (const [name, { passwordId: id }] of before.users) {
           if (id !== undefined && after.users.get(name)?.passwordId !== id) await keys.password(id).delete({ signal })

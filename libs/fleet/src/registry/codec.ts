@@ -79,6 +79,17 @@ export type AccessRules = {
   readonly users: ReadonlyMap<string, AccessUser>
 }
 
+const sessionSchema = v.object({
+  /** SHA-256 of the login code, in hex digits. */
+  codeHash: v.string(),
+  codeExpiresAtMs: v.number(),
+  /** SHA-256 of the session's token. Absent until the code is used. */
+  tokenHash: v.optional(v.string()),
+})
+
+/** A login code, and the session that it was exchanged for: see `api/sessions.ts`. */
+export type UserSession = v.InferOutput<typeof sessionSchema>
+
 const userSchema = v.object({
   /** Role names, as `fleetAccessRules` of `@cluster/auth` defines them. */
   roles: v.fallback(sanitizedLinesSchema(), []),
@@ -86,6 +97,7 @@ const userSchema = v.object({
   tokenHash: absentIfInvalid(v.string()),
   /** ID of the key that holds the user's password hash. Each new password gets a new ID. */
   passwordId: absentIfInvalid(v.pipe(v.string(), v.regex(/^[0-9a-f]{32}$/))),
+  sessions: absentIfInvalid(v.array(sessionSchema)),
 })
 const accessSchema = caseInsensitiveObjectSchema({
   on: v.fallback(v.boolean(), true),
@@ -99,7 +111,10 @@ export const encodeAccessRules = ({ isOn, users }: AccessRules): string =>
   renderGoJson({
     on: isOn,
     users: Object.fromEntries(
-      [...users].map(([name, { passwordId, roles, tokenHash }]) => [name, { passwordId, roles, tokenHash }]),
+      [...users].map(([name, { passwordId, roles, sessions, tokenHash }]) => [
+        name,
+        { passwordId, roles, sessions, tokenHash },
+      ]),
     ),
   })
 

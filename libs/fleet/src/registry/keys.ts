@@ -208,6 +208,7 @@ export const registryKeys = {
     path: '/access/rules',
     codec: { encode: codec.encodeAccessRules, decode: (text) => ok(codec.decodeAccessRules(text)) },
     writers: ['api'],
+    isRecord: true,
   },
   /** A password hash. It is outside the registry's prefix, because agents can read everything below that. */
   password: { kind: 'password', path: '-passwords/{id}', codec: plainText, writers: ['api'] },

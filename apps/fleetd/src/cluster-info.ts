@@ -1,0 +1,24 @@
+/** What a remote client needs to reach the cluster: the API address of each member, the CAs and the CRLs. */
+
+import { readFile } from 'node:fs/promises'
+import type { FleetOptions } from '@cluster/fleet'
+import type { StoreMembersApi } from '@cluster/kv-server'
+import type { FleetdConfig } from './config.ts'
+
+/** Returns undefined unless this machine is a member of a cluster that has its own CA. It asks no other machine. */
+export function createClusterInfoReader(
+  { trustDir, apiCafile, apiCrlfile }: Pick<FleetdConfig, 'trustDir' | 'apiCafile' | 'apiCrlfile'>,
+  listPeers: StoreMembersApi['list'] | undefined,
+): FleetOptions['clusterInfo'] {
+  if (listPeers === undefined || [trustDir, apiCafile, apiCrlfile].includes('')) return undefined
+  return async () => ({
+    members: (await listPeers()).flatMap(({ name, peerUrls }) =>
+      peerUrls.slice(0, 1).map((peerUrl) => ({ machineId: name, url: joinUrlOf(peerUrl) })),
+    ),
+    authorities: await readFile(apiCafile, 'utf8'),
+    revocationLists: await readFile(apiCrlfile, 'utf8'),
+  })
+}
+
+/** `fleetctl cluster` puts the join port, which also serves the API, directly after the peer port. */
+const joinUrlOf = (peerUrl: string): string => peerUrl.replace(/\d+$/, (port) => String(Number(port) + 1))

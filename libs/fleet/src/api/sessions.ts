@@ -1,0 +1,95 @@
+/**
+ * The routes behind `fleetctl login`, an extension of fleet's API. An admin creates a login code, which expires and
+ * works once. The client generates a token, and presents it with the code. The token then authenticates
+ * the user until the session is deleted. The registry keeps only the hashes of codes and tokens.
+ */
+
+import { validateFleetRole } from '@cluster/auth'
+import type { AccessRules, UserSession } from '../registry/codec.ts'
+import { agentOnlyDenialMessage, authenticate, createSecret, denialReply, hashOf, stranger } from './access.ts'
+import type { RouteHandler } from './context.ts'
+import { errorReply } from './reply.ts'
+
+/** The most sessions of one user, and the most unused codes. One more removes the oldest. */
+const sessionsMax = 16
+
+/** The roles of a new user for whom the request names none. */
+const defaultRoles = ['viewer']
+
+export const getClusterInfo: RouteHandler<'clusterInfo'> = async ({ clusterInfo, agent }) => {
+  if (agent !== undefined) return errorReply(404, agentOnlyDenialMessage)
+  const message = 'this cluster has no certificates of its own: it was not made by "fleetctl cluster init"'
+  return (await clusterInfo?.()) ?? errorReply(404, message)
+}
+
+export const createLoginCode: RouteHandler<'createLoginCode'> = async (
+  { registry, nowMs },
+  { name, input, noteChange },
+) => {
+  const problem = input.roles?.map(validateFleetRole).find((each) => each !== undefined)
+  if (problem !== undefined) return errorReply(400, problem)
+  noteChange(`${input.roles === undefined ? '' : `roles [${input.roles.join(', ')}]; `}new login code`)
+  const code = createSecret()
+  const created = { codeHash: hashOf(code), codeExpiresAtMs: nowMs() + input.minutes * 60_000 }
+  let roles: readonly string[] = []
+  await registry.api.changeAccess(({ isOn, users }) => {
+    const before = users.get(name)
+    roles = input.roles ?? (before === undefined || before.roles.length === 0 ? defaultRoles : before.roles)
+    const sessions = prune([...(before?.sessions ?? []), created], nowMs())
+    return { isOn, users: new Map(users).set(name, { ...before, roles: [...roles], sessions }) }
+  })
+  return { code, roles }
+}
+
+/** Repeating the request with the same token succeeds, so a client whose reply was lost can ask another member. */
+export const createSession: RouteHandler<'createSession'> = async (context, { input, request }) => {
+  const { registry, readAccess, logins, agent, audit, nowMs } = context
+  if (agent !== undefined) return errorReply(403, agentOnlyDenialMessage)
+  const { method, path, peer } = request
+  const address = peer.kind === 'tcp' ? peer.address : undefined
+  const tokenHash = hashOf(input.token)
+  const codeHash = hashOf(input.code)
+  const isUsable = (session: UserSession): boolean =>
+    session.codeHash === codeHash &&
+    (session.tokenHash === undefined ? session.codeExpiresAtMs > nowMs() : session.tokenHash === tokenHash)
+  const ownerIn = ({ users }: AccessRules) => [...users].find(([, { sessions }]) => sessions?.some(isUsable))
+
+  let owner = ownerIn(await readAccess())
+  if (owner !== undefined) {
+    await registry.api.changeAccess((rules) => {
+      // Another client may have used the code since it was read.
+      owner = ownerIn(rules)
+      if (owner === undefined) return rules
+      const [name, user] = owner
+      const redeemed = (user.sessions ?? []).map((one) => (isUsable(one) ? { ...one, tokenHash } : one))
+      return { ...rules, users: new Map(rules.users).set(name, { ...user, sessions: prune(redeemed, nowMs()) }) }
+    })
+  }
+  if (owner === undefined) {
+    const rule = 'the login line has expired, or was used already'
+    const denial = denialReply(stranger(logins.refuseToken(address ?? ''), rule), { action: 'read' }, rule)
+    audit?.({ user: 'stranger', address, method, path, status: denial.status, rule })
+    return denial
+  }
+  const [user, { roles }] = owner
+  audit?.({ user, address, method, path, change: 'new session', status: 200, rule: 'a login code' })
+  return { user, roles }
+}
+
+/** Deletes a session of the caller. The sessions of other users are left alone. */
+export const deleteSession: RouteHandler<'deleteSession'> = async (context, { name: tokenHash, request }) => {
+  const caller = await authenticate(context, request)
+  await context.registry.api.changeAccess((rules) => {
+    const user = caller.kind === 'user' ? rules.users.get(caller.name) : undefined
+    if (caller.kind !== 'user' || user === undefined) return rules
+    const sessions = user.sessions?.filter((session) => session.tokenHash !== tokenHash)
+    return { ...rules, users: new Map(rules.users).set(caller.name, { ...user, sessions }) }
+  })
+  return undefined
+}
+
+/** Drops expired codes and applies `sessionsMax`. Unused codes never displace a session. */
+const prune = (sessions: readonly UserSession[], nowMs: number): UserSession[] => [
+  ...sessions.filter(({ tokenHash }) => tokenHash !== undefined).slice(-sessionsMax),
+  ...sessions.filter((one) => one.tokenHash === undefined && one.codeExpiresAtMs > nowMs).slice(-sessionsMax),
+]

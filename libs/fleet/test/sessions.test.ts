@@ -1,0 +1,147 @@
+/** Login codes and sessions, as a caller on a TLS port without client certificates sees them. Access control is off. */
+import { createHash } from 'node:crypto'
+import { createApiRequest, readApiResponse, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { createAccessReader } from '../src/api/access.ts'
+
+let cluster: TestCluster
+beforeEach(async () => {
+  cluster = await startCluster({ size: 2 })
+})
+afterEach(() => cluster[Symbol.asyncDispose]())
+
+/** The tests abbreviate tokens. */
+const padded = (token: string): string => token.padEnd(43, '_')
+const hashOf = (token: string): string => createHash('sha256').update(padded(token)).digest('hex')
+
+async function ask(method: string, path: string, { token = '', body = undefined as unknown, machine = 0 } = {}) {
+  const request = createApiRequest(method, path.startsWith('/') ? path : `/fleet/v1/${path}`, body)
+  const headers =
+    token === '' ? request.headers : [...request.headers, ['Authorization', `Bearer ${padded(token)}`] as const]
+  const peer = { kind: 'tcp', address: '10.0.0.9', port: 1, isSecure: true } as const
+  const { api } = cluster.machine(machine).fleet()
+  return readApiResponse(await cluster.wait(Promise.resolve(api({ ...request, headers, peer }))))
+}
+
+const invite = async (user: string, roles?: readonly string[]): Promise<string> =>
+  JSON.parse((await cluster.ask('POST', `/fleet/v1/access/${user}/login-code`, { minutes: 1, roles })).text).code
+
+const redeem = async (code: string, token: string, machine = 0): Promise<number> =>
+  (await ask('PUT', 'sessions', { body: { code, token: padded(token) }, machine })).status
+
+const read = async (token: string): Promise<number> => (await ask('GET', 'units', { token })).status
+
+it('a caller without credentials gets nothing while access control is off', async () => {
+  for (const path of ['units', 'machines', 'access', 'cluster-info', 'store', 'certificates', 'watch', '/metrics'])
+    expect((await ask('GET', path)).status, path).toBe(401)
+  expect((await ask('POST', 'access/eve/login-code', { body: { minutes: 1 } })).status).toBe(401)
+})
+
+it('a session has only the roles of its user while access control is off', async () => {
+  expect(await redeem(await invite('ann'), 'a')).toBe(200)
+  const cordon = async () => (await ask('PUT', `cordons/${cluster.machine(0).id}`, { token: 'a', body: {} })).status
+  expect([await read('a'), await cordon()]).toEqual([200, 403])
+  await invite('ann', ['admin'])
+  await invite('ann')
+  expect(await cordon()).toBe(204)
+})
+
+it('a login code works once, also when two clients race on different members', async () => {
+  const code = await invite('ann')
+  expect(await read(code)).toBe(401)
+  const statuses = await Promise.all([redeem(code, 'a', 0), redeem(code, 'b', 1)])
+  expect(statuses.toSorted()).toEqual([200, 401])
+  expect([await read('a'), await read('b')]).toEqual(statuses)
+})
+
+it('a login can be repeated with the same token, but not after the session has ended', async () => {
+  const code = await invite('ann')
+  expect([await redeem(code, 'a', 0), await redeem(code, 'a', 1)]).toEqual([200, 200])
+  await ask('DELETE', `sessions/${hashOf('a')}`, { token: 'a' })
+  expect([await redeem(code, 'a'), await read('a')]).toEqual([401, 401])
+})
+
+it('a login code expires, and its session does not', async () => {
+  const [early, late] = [await invite('ann'), await invite('ann')]
+  await redeem(early, 'a')
+  await cluster.clock.advance(61_000)
+  expect([await redeem(late, 'b'), await read('b'), await read('a')]).toEqual([401, 401, 200])
+})
+
+it('removing a user ends the sessions and the unused codes', async () => {
+  await redeem(await invite('ann'), 'a')
+  const code = await invite('ann')
+  await cluster.ask('DELETE', '/fleet/v1/access/ann')
+  expect([await read('a'), await redeem(code, 'b')]).toEqual([401, 401])
+})
+
+it('a user can end own sessions only, and keeps the others through changes of roles and token', async () => {
+  for (const [user, token] of Object.entries({ ann: 'a', bob: 'b' })) await redeem(await invite(user), token)
+  await redeem(await invite('ann'), 'c')
+  await cluster.ask('PUT', '/fleet/v1/access/ann', { roles: ['operator'], token: true })
+  for (const other of ['b', 'c']) await ask('DELETE', `sessions/${hashOf(other)}`, { token: 'a' })
+  expect([await read('a'), await read('b'), await read('c')]).toEqual([200, 200, 401])
+})
+
+it('the seventeenth session of a user ends the oldest, and unused codes end none', async () => {
+  for (let count = 0; count < 17; count++) await redeem(await invite('ann'), `token-${count}`)
+  for (let count = 0; count < 17; count++) await invite('ann')
+  expect([await read('token-0'), await read('token-1'), await read('token-16')]).toEqual([401, 200, 200])
+})
+
+it('logins are audited, and neither the store nor the audit log has a code', async () => {
+  const code = await invite('ann')
+  await redeem(code, 'a')
+  await redeem(code, 'b')
+  await ask('DELETE', `sessions/${hashOf('a')}`, { token: 'a' })
+  const { audited } = cluster.machine(0)
+  expect(audited.map(({ user, status }) => `${user} ${status}`)).toEqual([
+    'local 200',
+    'ann 200',
+    'stranger 401',
+    'ann 204',
+  ])
+  const unused = await invite('ann')
+  const kept = JSON.stringify([audited, await cluster.store.get('/_coreos.com/fleet/access/rules')])
+  expect([kept.includes(code), kept.includes(unused), kept.includes(hashOf(unused))]).toEqual([false, false, true])
+})
+
+it('wrong login codes are rate-limited', async () => {
+  for (let count = 0; count < 12; count++) await redeem('wrong', 'a')
+  expect(await redeem('wrong', 'a')).toBe(429)
+})
+
+it('a change that would make the users unreadable is refused', async () => {
+  await redeem(await invite('ann'), 'a')
+  const roles = Array.from({ length: 600 }, (_, at) => `operator:${'x'.repeat(500)}${at}`)
+  expect((await cluster.ask('PUT', '/fleet/v1/access/bob', { roles })).status).toBe(500)
+  expect(await read('a')).toBe(200)
+})
+
+it('a session can read the members, and change none, while the store is unreachable', async () => {
+  await redeem(await invite('ann', ['admin']), 'a')
+  await cluster.clock.advance(100)
+  cluster.cut(0)
+  await cluster.clock.advance(20_000)
+  expect((await ask('GET', 'store', { token: 'a' })).status).toBe(200)
+  expect((await ask('GET', 'store', { token: 'b' })).status).toBe(401)
+  expect((await ask('POST', 'store', { token: 'a', body: { peerURL: 'http://10.0.0.4:2380' } })).status).toBe(500)
+})
+
+it('a flood of callers causes one read of the store at a time, and none gets a result older than its call', async () => {
+  const finishers: (() => void)[] = []
+  const readAccess = createAccessReader({
+    readAccess: () => {
+      const rules = { isOn: finishers.length > 0, users: new Map() }
+      return new Promise((resolve) => finishers.push(() => resolve(rules)))
+    },
+  })
+  const first = readAccess()
+  await expect.poll(() => finishers.length).toBe(1)
+  const later = Array.from({ length: 1000 }, readAccess)
+  finishers[0]?.()
+  await expect.poll(() => finishers.length).toBe(2)
+  finishers[1]?.()
+  expect([(await first).isOn, (await Promise.all(later)).every(({ isOn }) => isOn)]).toEqual([false, true])
+  expect(finishers).toHaveLength(2)
+})
