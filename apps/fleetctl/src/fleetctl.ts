@@ -63,7 +63,7 @@ const commands: readonly CommandEntry<CommandContext>[] = [
     ['destroy', 'Stop units and remove them from the cluster', () => import('./commands/destroy.ts')],
   ]),
   ...listed({ section: 'Machines' }, [
-    ['list-machines', 'List the machines that are up', () => import('./commands/list-machines.ts')],
+    ['list-machines', 'List the machines, with role, state and version', () => import('./commands/list-machines.ts')],
     ['ssh', 'Open a shell or run a command on a machine', () => import('./commands/ssh.ts')],
     ['cordon', 'Send no new units to machines; running units stay', () => import('./commands/cordon.ts')],
     ['uncordon', 'Send units to machines again; ends a drain', () => import('./commands/uncordon.ts')],

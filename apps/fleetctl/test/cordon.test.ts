@@ -34,7 +34,7 @@ describe('cordon and uncordon', () => {
     expect(before.stdout).not.toContain('CORDON')
     expect(await fleetctlIn(world, ['cordon', '1a', '10.77.0.12'])).toMatchObject({
       exit: 0,
-      stdout: 'Machine 1a000000.../10.77.0.11 cordoned\nMachine 2b000000.../10.77.0.12 cordoned\n',
+      stdout: 'Machine m1 cordoned\nMachine m2 cordoned\n',
     })
     expect(changes(world)).toEqual([`CORDON ${first} false`, `CORDON ${second} false`])
     expect((await fleetctlIn(world, ['list-machines'])).stdout).toMatchSnapshot()
@@ -72,8 +72,8 @@ describe('cordon and uncordon', () => {
       request.startsWith(`CORDON ${second}`) ? new FleetApiError('fleet-api/timeout', 'no answer') : undefined
     const { exit, stdout, stderr } = await fleetctlIn(world, ['cordon', '1a', '2b', '3c'])
     expect(exit).toBe(1)
-    expect(stdout).toBe('Machine 1a000000.../10.77.0.11 cordoned\n')
-    expect(stderr).toBe('Error, not cordoned: 2b000000.../10.77.0.12, 3c000000.../10.77.0.13: no answer\n')
+    expect(stdout).toBe('Machine m1 cordoned\n')
+    expect(stderr).toBe('Error, not cordoned: m2, m3: no answer\n')
   })
 
   it.each(['cordon', 'uncordon', 'drain'])('%s without a machine is wrong usage', async (name) => {
@@ -102,7 +102,7 @@ describe('drain', () => {
     expect(stdout).toMatchSnapshot()
     expect(changes(world)).toEqual([`CORDON ${first} true`])
     expect(Object.values(await placesIn(world))).not.toContain(first)
-    expect((await fleetctlIn(world, ['list-machines'])).stdout).toContain('draining')
+    expect((await fleetctlIn(world, ['list-machines'])).stdout).toContain('drained')
   })
 
   it('names the units that fit nowhere else, and exits with 1', async () => {
@@ -125,7 +125,7 @@ describe('drain', () => {
     const world = await (exit === 0 ? runningWorld() : readOnlyRunningWorld())
     const outcome = await fleetctlIn(world, ['drain', '1a'], { isTerminal: true, stdin, env: { NO_COLOR: '1' } })
     expect(outcome.exit).toBe(exit)
-    expect(outcome.stderr).toContain('Drain 1a000000.../10.77.0.11? 2 units move [y/N] ')
+    expect(outcome.stderr).toContain('Drain m1? 2 units move [y/N] ')
     expect(changes(world)).toHaveLength(exit === 0 ? 1 : 0)
   })
 
@@ -147,7 +147,7 @@ describe('drain', () => {
     expect(late.stderr).toContain('after 5 s: a.service, db.service\n')
     const stopped = await fleetctlIn(world, ['drain', '--yes', '1a'], { interruptAfterMs: 3000 })
     expect(stopped.exit).toBe(130)
-    expect(stopped.stderr).toContain('"fleetctl uncordon 1a000000..." ends that')
+    expect(stopped.stderr).toContain('"fleetctl uncordon m1" ends that')
     await allowEngineOn(world, second)
     expect((await fleetctlIn(world, ['drain', '--yes', '1a'])).exit).toBe(0)
   })
@@ -230,7 +230,7 @@ describe('brake', () => {
     world.api.overrides = { brake: async () => held, releaseBrake: async () => 'done' }
     expect(await fleetctlIn(world, ['brake', 'release'])).toMatchObject({
       exit: 0,
-      stdout: `Released: 20 units may leave 2b000000..., 3c000000...\n`,
+      stdout: `Released: 20 units may leave m2, m3\n`,
     })
     world.api.overrides = {}
     expect(await fleetctlIn(world, ['brake', 'release'])).toMatchObject({
@@ -249,7 +249,7 @@ describe('engine', () => {
   it('shows the machine that places units', async () => {
     const world = await runningWorld()
     await allowEngineOn(world, second)
-    expect(await fleetctlIn(world, ['engine'])).toMatchObject({ exit: 0, stdout: '2b000000.../10.77.0.12\n' })
+    expect(await fleetctlIn(world, ['engine'])).toMatchObject({ exit: 0, stdout: 'm2\n' })
     const { stdout } = await fleetctlIn(world, ['engine', '--output', 'json'])
     expect(JSON.parse(stdout)).toEqual({ machine: second })
   })

@@ -110,7 +110,7 @@ const deviations: Readonly<Record<string, Deviation>> = {
     stderr:
       "Warning: can not replace Unit(s.service) in state 'launched', use the appropriate command: " +
       'fleetctl start --replace s.service\n' +
-      's.service is launched on {{m2.short}}.../{{m2.ip}} and keeps running; to stop it: fleetctl stop s.service\n',
+      's.service is launched on m2 and keeps running; to stop it: fleetctl stop s.service\n',
     exit: 1,
   },
   'load-replace 6': {
@@ -124,7 +124,7 @@ const deviations: Readonly<Record<string, Deviation>> = {
     because: 'load stops nothing',
     stderr:
       'WARNING: Unit s.service in registry differs from local unit file s.service. Add --replace to override.\n' +
-      's.service is launched on {{m2.short}}.../{{m2.ip}} and keeps running; to stop it: fleetctl stop s.service\n',
+      's.service is launched on m2 and keeps running; to stop it: fleetctl stop s.service\n',
   },
   'load-replace 8': {
     because: 's.service was not stopped above',

@@ -73,7 +73,7 @@ it('tells why a unit runs nowhere', async () => {
   expect(stdout).toContain('p.service: waits, 0 of 3 machines can run it')
   expect(stdout).toContain('2 machines: metadata disk=tape is required, the machine has disk=ssd')
   expect(stdout).toContain('p.service:4: MachineMetadata=disk=tape')
-  expect(stdout).toContain('1. relabel ')
+  expect(stdout).toContain('1. fleetctl machine label ')
 })
 
 it.each([

@@ -123,9 +123,7 @@ describe('list-units tells why a unit is in trouble', () => {
         'a.service\t1a000000.../10.77.0.11\tactive\trunning\n' +
         'b.service\t2b000000.../10.77.0.12\tactive\trunning\n',
     )
-    expect(stderr).toBe(
-      '\na.service on 1a000000.../10.77.0.11: it ended with code 7\n  line 2: ExecStart=/bin/web\n  read its log\n',
-    )
+    expect(stderr).toBe('\na.service on m1: it ended with code 7\n  line 2: ExecStart=/bin/web\n  read its log\n')
   })
 
   it('once for all machines of a global unit', async () => {
@@ -133,8 +131,7 @@ describe('list-units tells why a unit is in trouble', () => {
     world.files.set('g.service', '[Service]\nExecStart=/bin/dies\n[X-Fleet]\nGlobal=true\n')
     await fleetctlIn(world, ['start', 'g'])
     expect((await fleetctlIn(world, ['list-units', 'g'])).stderr).toBe(
-      '\ng.service on 1a000000.../10.77.0.11 and 2 more machines: /bin/dies exited with status 7\n' +
-        '  line 2: ExecStart=/bin/dies\n',
+      '\ng.service on m1 and 2 more machines: /bin/dies exited with status 7\n' + '  line 2: ExecStart=/bin/dies\n',
     )
   })
 
@@ -206,14 +203,6 @@ describe('list-machines shows what is asked for', () => {
       lines: ['10.77.0.11'],
       stderr: expect.stringContaining('there is no machine xx'),
     }))
-
-  it('with host names on a terminal, and the original three columns otherwise', async () => {
-    const running = await readOnlyRunningWorld()
-    const heading = async (isTerminal: boolean) =>
-      (await fleetctlIn(running, ['list-machines'], { isTerminal })).stdout.split('\n')[0]?.split(/\t+/)
-    expect(await heading(true)).toEqual(['MACHINE', 'IP', 'HOST', 'METADATA'])
-    expect(await heading(false)).toEqual(['MACHINE', 'IP', 'METADATA'])
-  })
 })
 
 it.each([first, '1a', '1a000000', '1a000000...', '1a000000.../10.77.0.11', '10.77.0.11', 'm1', 'M1.example.org'])(
@@ -221,7 +210,7 @@ it.each([first, '1a', '1a000000', '1a000000...', '1a000000.../10.77.0.11', '10.7
   async (name) => {
     const running = await worldWith({ 'a.service': service() })
     await fleetctlIn(running, ['load', 'a'])
-    const shown = '1a000000.../10.77.0.11'
+    const shown = 'm1'
     expect((await fleetctlIn(running, ['cordon', name])).stdout).toBe(`Machine ${shown} cordoned\n`)
     expect((await fleetctlIn(running, ['why', 'a', '--machine', name])).stdout).toContain(shown)
     expect((await fleetctlIn(running, ['what-if', 'drain', name])).stdout).toContain(`What if ${shown} is drained?`)
@@ -245,7 +234,7 @@ it.each([['why', 'a'], ['what-if', 'lose', 'm1'], ['drain', '--yes', 'm1'], ['li
       released: [],
     })
     const { stdout, stderr } = await fleetctlIn(running, argv)
-    expect(stdout + stderr).toContain('1a000000...')
+    expect(stdout + stderr).toMatch(argv[0] === 'list-units' ? '1a000000...' : /\bm1\b/)
     expect(stdout + stderr).not.toMatch(/[\da-f]{32}/)
   },
 )

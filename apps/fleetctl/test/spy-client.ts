@@ -19,6 +19,7 @@ export type ClientSpy = {
 const labels: { readonly [Name in keyof Methods]?: (...args: Parameters<Methods[Name]>) => string } = {
   listUnits: () => 'LIST units',
   listMachines: () => 'LIST machines',
+  listKnownMachines: () => 'LIST machines',
   listStates: (query) => `STATES ${query?.unit ?? 'all'}`,
   getUnit: (name) => `GET ${name}`,
   putUnit: (name, { options, targetState }) => `PUT ${name} ${options ? 'options' : '-'} ${targetState ?? '-'}`,

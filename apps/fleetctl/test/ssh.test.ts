@@ -118,14 +118,14 @@ it('suggests machines and units on a terminal', async () => {
   const world = await readOnlyRunningWorld()
   const told = async (name: string) => (await fleetctlIn(world, ['ssh', name, 'x'], { isTerminal: true })).stderr
   expect(await told('m2.exmaple.org')).toContain('did you mean m2.example.org')
-  expect(await told('db2')).toContain('up are 1a000000.../10.77.0.11, 2b000000.../10.77.0.12')
+  expect(await told('db2')).toContain('up are m1, m2')
 })
 
 it.each(["x'$(reboot)'", 'root@10.77.0.11'])('does not give ssh the published address %s', async (ip) => {
   const world = await readOnlyRunningWorld()
-  world.api.overrides.listMachines = async () => [
-    ...(await world.cluster.client.listMachines()),
-    { id: '4d'.repeat(16), primaryIp: ip, metadata: {} },
+  world.api.overrides.listKnownMachines = async () => [
+    ...(await world.cluster.client.listKnownMachines()),
+    { id: '4d'.repeat(16), primaryIp: ip, metadata: {}, state: 'up', units: 0 },
   ]
   const { exit, stderr } = await fleetctlIn(world, ['ssh', '-m', '4d', 'true'])
   expect([exit, stderr, world.programs]).toEqual([1, expect.stringContaining('publishes no address'), []])

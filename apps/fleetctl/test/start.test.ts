@@ -14,24 +14,19 @@ const seconds = (count: number): number => count * 1000
 describe('start ends when the job has ended, with what systemd says', () => {
   it.each([
     ['a service that runs', service('/bin/sleep 1'), 0, ''],
-    [
-      'a oneshot',
-      service('/bin/true', 'Type=oneshot'),
-      0,
-      'a.service is done: it ran on 1a000000.../10.77.0.11 and ended with success\n',
-    ],
+    ['a oneshot', service('/bin/true', 'Type=oneshot'), 0, 'a.service is done: it ran on m1 and ended with success\n'],
     [
       'a condition that is not met',
       `[Unit]\nConditionPathExists=/nonexistent\n${service('/bin/sleep 1')}`,
       0,
-      'a.service on 1a000000.../10.77.0.11: it was skipped: its condition is not met on this machine: ' +
+      'a.service on m1: it was skipped: its condition is not met on this machine: ' +
         'ConditionPathExists=/nonexistent\n  a.service:2: ConditionPathExists=/nonexistent\n',
     ],
     [
       'a service that dies in its first moments fails the start, with its exit code',
       `# comments count here\n${service('/bin/dies')}`,
       1,
-      'a.service failed on 1a000000.../10.77.0.11: /bin/dies exited with status 7\n' +
+      'a.service failed on m1: /bin/dies exited with status 7\n' +
         '  a.service:3: ExecStart=/bin/dies\n' +
         '  last lines of its log:\n' +
         '    no configuration\n',
@@ -40,7 +35,7 @@ describe('start ends when the job has ended, with what systemd says', () => {
       'a unit that its machine cannot load',
       '[Unit]\nDescription=x\n',
       1,
-      'a.service failed on 1a000000.../10.77.0.11: systemd refuses the unit file: ' +
+      'a.service failed on m1: systemd refuses the unit file: ' +
         'Service has no ExecStart=, ExecStop=, or SuccessAction=\n' +
         '  give [Service] an ExecStart= with the path of the program\n',
     ],
@@ -79,7 +74,7 @@ describe('start ends when the job has ended, with what systemd says', () => {
     const world = await worldWith({ 'g.service': service('/bin/dies', '[X-Fleet]', 'Global=true') })
     const { exit, stdout, stderr } = await fleetctlIn(world, ['start', 'g'])
     expect([exit, stdout]).toEqual([1, 'Unit g.service \nTriggered global unit g.service start\n'])
-    expect(stderr).toContain('g.service failed on 1a000000.../10.77.0.11 and 2 more machines: /bin/dies exited')
+    expect(stderr).toContain('g.service failed on m1 and 2 more machines: /bin/dies exited')
     expect(stderr.match(/status 7/g)).toHaveLength(1)
   })
 
@@ -164,7 +159,7 @@ describe('a unit whose target state is launched already', () => {
     const { exit, stderr } = await fleetctlIn(world, ['start', '--replace', 'a'])
     expect([exit, stderr]).toEqual([
       1,
-      'a.service runs as before on 1a000000.../10.77.0.11: systemd refuses the unit file: Unbalanced quoting: ' +
+      'a.service runs as before on m1: systemd refuses the unit file: Unbalanced quoting: ' +
         `"/bin/sh -c 'v2"\n  a.service:2: ExecStart=/bin/sh -c 'v2\n  close the quotes\n`,
     ])
   })
@@ -195,7 +190,7 @@ describe('a unit whose target state is launched already', () => {
     expect(await fleetctlIn(world, ['start', 'a'])).toMatchObject({
       exit: 0,
       stdout: '',
-      stderr: 'a.service runs already on 1a000000.../10.77.0.11\n',
+      stderr: 'a.service runs already on m1\n',
     })
     expect(changes(world)).toEqual([])
   })

@@ -69,9 +69,7 @@ describe('through fleetd, without ssh', () => {
     const world = await cluster(log)
     const { exit, stdout } = await fleetctlIn(world, ['status', 'b'])
     expect([exit, world.programs]).toEqual([0, []])
-    expect(stdout).toContain(
-      '● b.service\n     Loaded: loaded\n     Active: active (running)\n    Machine: 2b000000.../10.77.0.12\n',
-    )
+    expect(stdout).toContain('● b.service\n     Loaded: loaded\n     Active: active (running)\n    Machine: m2\n')
     expect(stdout).toContain('b[7]: hello\n')
     await fleetctlIn(world, ['stop', 'b'])
     expect((await fleetctlIn(world, ['status', 'b'])).exit).toBe(3)
@@ -129,8 +127,8 @@ describe('status', () => {
 
   it('says when the machine is not up', async () => {
     const world = await readOnlyCluster()
-    world.api.overrides.listMachines = async () =>
-      (await world.cluster.client.listMachines()).filter(({ id }) => id !== second)
+    world.api.overrides.listKnownMachines = async () =>
+      (await world.cluster.client.listKnownMachines()).filter(({ id }) => id !== second)
     const { exit, stderr } = await fleetctlIn(world, ['status', 'b'])
     expect([exit, stderr]).toEqual([1, expect.stringContaining('is not among the machines that are up')])
   })
@@ -149,9 +147,7 @@ describe('status', () => {
     world.runProgram = ([program]) => (program === 'ssh' ? 0 : 3)
     const { exit, stdout } = await fleetctlIn(world, ['status', 'g'])
     expect([exit, world.programs.map(([program]) => program)]).toEqual([3, ['systemctl', 'ssh', 'ssh']])
-    expect(stdout).toBe(
-      'g.service on 1a000000.../10.77.0.11:\n\ng.service on 2b000000.../10.77.0.12:\n\ng.service on 3c000000.../10.77.0.13:\n',
-    )
+    expect(stdout).toBe('g.service on m1:\n\ng.service on m2:\n\ng.service on m3:\n')
   })
 
   it('tells what fleetd knows when systemd has nothing to say, and of a unit without a machine why', async () => {
@@ -196,7 +192,7 @@ describe('journal', () => {
     const world = await readOnlyCluster()
     const { stdout, stderr } = await fleetctlIn(world, ['journal', 'g'])
     expect([world.programs.length, stdout]).toEqual([3, ''])
-    expect(stderr).toContain('g.service on 2b000000.../10.77.0.12:\n')
+    expect(stderr).toContain('g.service on m2:\n')
   })
 
   it('of a unit that has moved says where older lines are, and prints them with --machine', async () => {
@@ -204,14 +200,12 @@ describe('journal', () => {
     await fleetctlIn(world, ['drain', '--yes', first])
     world.programs.length = 0
     const { stderr } = await fleetctlIn(world, ['journal', 'a'])
-    expect(stderr).toBe(
-      'Older lines of a.service are on 1a000000.../10.77.0.11: fleetctl journal --machine 1a000000.../10.77.0.11 a.service\n',
-    )
+    expect(stderr).toBe('Older lines of a.service are on m1: fleetctl journal --machine m1 a.service\n')
     await fleetctlIn(world, ['journal', '--machine', '1a000000.../10.77.0.11', 'a'])
     expect(world.programs.map(([program]) => program)).toEqual(['ssh', 'journalctl'])
     await loseMachine(world, first)
     expect((await fleetctlIn(world, ['journal', 'a'])).stderr).toBe(
-      'Older lines of a.service are on 1a000000..., which is not up\n',
+      'Older lines of a.service are on m1, which is not up\n',
     )
   })
 
@@ -234,7 +228,7 @@ describe('journal', () => {
       expect(exit).toBe(130)
       expect(whereTo(world)).toEqual(['here', '10.77.0.13'])
       expect(world.programs[1]?.at(-1)).toMatch(/^journalctl --unit a\.service --no-pager -n all .* --since @\d+ -f$/)
-      expect(stderr).toBe('1a000000.../10.77.0.11 is lost\na.service runs on 3c000000.../10.77.0.13 from here on\n')
+      expect(stderr).toBe('m1 is lost\na.service runs on m3 from here on\n')
     })
 
     it('follows a unit that is moved', async () => {
@@ -244,7 +238,7 @@ describe('journal', () => {
         world.programs.length === 1 && world.cluster.client.cordon({ machineId: first, drain: true })
       const { stderr } = await fleetctlIn(world, ['journal', '--follow', 'a'], { interruptAfterMs: 20_000 })
       expect(whereTo(world)).toEqual(['here', '10.77.0.13'])
-      expect(stderr).toBe('a.service runs on 3c000000.../10.77.0.13 from here on\n')
+      expect(stderr).toBe('a.service runs on m3 from here on\n')
     })
 
     it('prints the lines of all machines of a global unit as they come', async () => {
@@ -345,22 +339,22 @@ describe('where fleetd runs units as processes', () => {
       "● a.service
            Loaded: loaded
            Active: active (running)
-          Machine: 1a000000.../10.77.0.11
+          Machine: m1
           Manager: processes of fleetd, in /tmp/m1
 
       Nov 21 06:30:01 m1.example.org sh[7]: one
       Nov 21 06:30:02 m1.example.org sh[7]: two
 
-      g.service on 1a000000.../10.77.0.11:
+      g.service on m1:
       ● g.service
            Loaded: loaded
            Active: active (running)
-          Machine: 1a000000.../10.77.0.11
+          Machine: m1
           Manager: processes of fleetd, in /tmp/m1
 
-      g.service on 2b000000.../10.77.0.12:
+      g.service on m2:
 
-      g.service on 3c000000.../10.77.0.13:
+      g.service on m3:
       "
     `)
   })
@@ -376,7 +370,7 @@ describe('where fleetd runs units as processes', () => {
     const world = await processes()
     expect(await fleetctlIn(world, ['--process-dir=/tmp/m1', 'ssh', 'm1', 'uptime'])).toMatchObject({
       exit: 1,
-      stderr: '1a000000.../10.77.0.11 is this computer: no ssh is needed\n',
+      stderr: 'm1 is this computer: no ssh is needed\n',
     })
     expect(world.programs).toEqual([])
   })

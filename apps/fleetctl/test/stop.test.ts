@@ -28,7 +28,7 @@ describe('stop', () => {
       exit: 1,
       stdout: '',
       stderr:
-        'a.service was not stopped on 1a000000.../10.77.0.11: the unit forbids to stop it by itself\n' +
+        'a.service was not stopped on m1: the unit forbids to stop it by itself\n' +
         '  line 2: RefuseManualStop=yes\n  take out RefuseManualStop=, or stop the unit that it belongs to\n',
       elapsedMs: expect.any(Number),
     })
@@ -43,7 +43,7 @@ describe('stop', () => {
       exit: 1,
       elapsedMs: 4000,
       stderr:
-        'a.service is still not stopped on 1a000000.../10.77.0.11 after 4 s; fleet keeps trying: systemd says deactivating (stop-sigterm)\n',
+        'a.service is still not stopped on m1 after 4 s; fleet keeps trying: systemd says deactivating (stop-sigterm)\n',
     })
   })
 
@@ -72,7 +72,7 @@ describe('stop', () => {
     expect(await fleetctlIn(world, ['stop', 'echo'])).toMatchObject({
       exit: 1,
       stderr:
-        'echo.service was not stopped on 1a000000.../10.77.0.11: it has ended, and something has started it again\n' +
+        'echo.service was not stopped on m1: it has ended, and something has started it again\n' +
         'echo.service can be started again by echo.socket\n',
     })
   })
@@ -106,12 +106,11 @@ describe('stop', () => {
     await loseMachine(world, first)
     expect(await fleetctlIn(world, ['stop', 'a'], { interruptAfterMs: 60_000 })).toMatchObject({
       exit: 1,
-      stderr:
-        'a.service cannot be stopped on 1a000000...: that machine is lost. It will be stopped if the machine returns\n',
+      stderr: 'a.service cannot be stopped on m1: that machine is lost. It will be stopped if the machine returns\n',
     })
     expect(await fleetctlIn(world, ['start', 'a'], { interruptAfterMs: 60_000 })).toMatchObject({
       exit: 1,
-      stderr: expect.stringContaining('it stays assigned to 1a000000..., which is gone'),
+      stderr: expect.stringContaining('it stays assigned to m1, which is gone'),
     })
   })
 
@@ -211,7 +210,7 @@ describe('destroy', () => {
     const { exit, stdout, stderr } = await fleetctlIn(world, ['destroy', 'a'])
     expect([exit, stdout]).toEqual([1, 'Destroyed a.service\n'])
     expect(stderr).toContain(
-      'a.service is destroyed, but still runs on 1a000000.../10.77.0.11: the unit forbids to stop it by itself\n  take out RefuseManualStop=',
+      'a.service is destroyed, but still runs on m1: the unit forbids to stop it by itself\n  take out RefuseManualStop=',
     )
   })
 })

@@ -163,8 +163,8 @@ describe('store remove', () => {
   })
 
   it("finds the member of a lost machine by the member's name", async () => {
-    world.api.overrides.listMachines = async () =>
-      (await world.cluster.client.listMachines()).filter(({ id }) => id !== third)
+    world.api.overrides.listKnownMachines = async () =>
+      (await world.cluster.client.listKnownMachines()).filter(({ id }) => id !== third)
     world.api.overrides.store = async () => ({
       mayFail: 0,
       members: [member(1), member(2), member(3, { name: third, behind: undefined })],

@@ -65,7 +65,7 @@ describe('what-if', () => {
 
   it('as JSON has question, moves, units without a machine with their reasons, loads', async () => {
     expect(await json('lose', '1a', '2b')).toEqual({
-      question: { kind: 'lose', text: 'What if 1a000000.../10.77.0.11, 2b000000.../10.77.0.12 are lost?' },
+      question: { kind: 'lose', text: 'What if m1, m2 are lost?' },
       consequences: {
         moves: [
           { unit: 'a.service', from: first, to: third },
@@ -153,7 +153,7 @@ describe('what-if', () => {
   })
 
   it.each([
-    [['lose', 'nosuch'], 'there is no machine nosuch; up are 1a000000.../10.77.0.11'],
+    [['lose', 'nosuch'], 'there is no machine nosuch; up are m1'],
     [['lose', '--by', 'az=us-west-1c'], 'There is us-west-1a, us-west-1b.'],
     [['los', '1a'], 'Example: fleetctl what-if lose --any 2'],
     [['remove', 'd'], 'Unit d.service is not in the cluster. Did you mean'],
@@ -200,7 +200,7 @@ describe('a long what-if', () => {
     const { exit, stdout, stderr } = await fleetctlIn(world, argv, { interruptAfterMs: 0, lookMs: 21 })
     expect(exit).toBe(130)
     expect(stdout).toContain('1 of 3 sets looked at')
-    expect(stdout).toContain('The worst so far: 1a000000.../10.77.0.11')
+    expect(stdout).toContain('The worst so far: m1')
     expect(stderr).toBe('Interrupted after 1 of 3 sets: this is the worst so far.\n')
   })
 

@@ -51,7 +51,12 @@ describe('why of a unit that no machine can run', () => {
         { machine: second },
         { machine: third },
       ],
-      remedies: [{ kind: 'relabel', text: `relabel ${first} disk=hdd`, moves: 0, unplaced: [] }, {}, {}, {}],
+      remedies: [
+        { kind: 'relabel', text: `fleetctl machine label ${first} disk=hdd`, moves: 0, unplaced: [] },
+        {},
+        {},
+        {},
+      ],
     })
   })
 
@@ -78,7 +83,7 @@ describe('why of a unit that is placed', () => {
   it('tells of one machine alone, named by a part of its ID or its address', async () => {
     const world = await worldWith({ 'a.service': service() }, 'a.service')
     const byId = await fleetctlIn(world, ['why', 'a', '--machine', '2b0'])
-    expect(byId.stdout).toContain('1 machine can run it\n  2b000000.../10.77.0.12\n')
+    expect(byId.stdout).toContain('1 machine can run it\n  m2\n')
     expect(byId.stdout).not.toContain('3c000000')
     expect(await fleetctlIn(world, ['why', 'a', '--machine', '10.77.0.12'])).toEqual(byId)
     expect(await fleetctlIn(world, ['why', 'a', '--machine', '2b000000.../10.77.0.12'])).toEqual(byId)
@@ -87,10 +92,7 @@ describe('why of a unit that is placed', () => {
   it('refuses an unknown machine, and lists the known ones', async () => {
     const world = await worldWith({ 'a.service': service() }, 'a.service')
     const { exit, stderr } = await fleetctlIn(world, ['why', 'a', '--machine', '4d'])
-    expect([exit, stderr]).toEqual([
-      1,
-      'Nothing shown: there is no machine 4d; up are 1a000000.../10.77.0.11, 2b000000.../10.77.0.12, 3c000000.../10.77.0.13\n',
-    ])
+    expect([exit, stderr]).toEqual([1, 'Nothing shown: there is no machine 4d; up are m1, m2, m3\n'])
   })
 })
 
@@ -99,7 +101,7 @@ describe('why of a file that the cluster does not have', () => {
     const world = await worldWith({ 'units/a.service': service() })
     const { exit, stdout } = await fleetctlIn(world, ['why', 'units/a.service'])
     expect(exit).toBe(0)
-    expect(stdout).toContain(`a.service is not in the cluster; if started, it would run on 1a000000.../10.77.0.11`)
+    expect(stdout).toContain(`a.service is not in the cluster; if started, it would run on m1`)
     expect(world.api.requests.some((request) => request.startsWith('PUT'))).toBe(false)
   })
 

@@ -24,6 +24,7 @@ export type {
   FleetClusterInfo,
   FleetCordon,
   FleetEngineLeader,
+  FleetKnownMachine,
   FleetLog,
   FleetLogLine,
   FleetMachine,

@@ -30,6 +30,7 @@ export type {
   FleetClusterInfo,
   FleetCordon,
   FleetEngineLeader,
+  FleetKnownMachine,
   FleetLog,
   FleetLogLine,
   FleetMachine,

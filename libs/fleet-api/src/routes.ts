@@ -185,6 +185,17 @@ export const routes = {
     body: schema.whatIfQuestion,
     reply: schema.whatIfResult,
   }),
+  /** The machines by ID, also those that are lost or shut down. */
+  listKnownMachines: route('GET', '/fleet/v1/inventory', 'read', {
+    summary: 'List all machines, also those that are down',
+    reply: schema.listPageSchema('machines', schema.knownMachine),
+    isPaged: true,
+  }),
+  /** Removes a machine that is down for good. Refused if it is up, or has a certificate that must be revoked. */
+  forgetMachine: route('DELETE', '/fleet/v1/inventory/{name}', 'manage', {
+    summary: 'Forget a machine that is down, and let its units move',
+    name: schema.machineIdSchema(),
+  }),
   /** The cordoned machines by ID, also those that are down. */
   listCordons: route('GET', '/fleet/v1/cordons', 'read', {
     summary: 'List the cordoned machines',

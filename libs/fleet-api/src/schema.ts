@@ -185,7 +185,7 @@ const metadata = withWireConversion(v.record(v.string(), v.string()), identity, 
   Object.fromEntries(Object.entries(value).sort(([one], [other]) => (one < other ? -1 : 1))),
 )
 
-export const machine = wireObject({
+const machineFields = {
   cordon: withOpenApiDescription(
     'Extension: cordoned (gets no new scheduled units) or draining (its units move away, too)',
     v.optional(
@@ -201,10 +201,24 @@ export const machine = wireObject({
   id: v.string(),
   metadata: v.optional(metadata, {}),
   primaryIp: withWireName('primaryIP', stringOrEmpty),
-})
+}
+
+export const machine = wireObject(machineFields)
 
 /** A machine that is up. `primaryIp` is `''` if the machine published none. */
 export type FleetMachine = DecodedValue<typeof machine>
+
+export const knownMachine = wireObject({
+  ...machineFields,
+  downSinceMs: withOpenApiDescription('When it was found missing, in milliseconds since 1970', v.optional(v.number())),
+  role: withOpenApiDescription('As the machine reports it', v.optional(v.picklist(['member', 'agent']))),
+  state: v.picklist(['up', 'cordoned', 'draining', 'drained', 'shutting-down', 'shut-down', 'lost']),
+  units: withOpenApiDescription('Units that are placed on it, and global units that it has loaded', v.number()),
+  version: withOpenApiDescription('Of its fleetd', optionalString),
+})
+
+/** Extension: a machine that is up, or that was up once and has been neither revoked nor forgotten. */
+export type FleetKnownMachine = DecodedValue<typeof knownMachine>
 
 /** A change of one metadata key through the API. `remove` also masks a value that the machine's fleet.conf sets. */
 export type MetadataChange =

@@ -9,7 +9,7 @@ export { type CallOptions, createFleetOps, type FleetOps, type FleetOpsEvent, ty
 
 // Operations on units, as events.
 
-export { emptyOnError, type OpsContext } from './context.ts'
+export type { OpsContext } from './context.ts'
 export type { MachineStartResult, OperationEvents, RestartEvent, StartEvent, StopEvent, SubmitEvent } from './events.ts'
 export { type AdoptionCandidate, describeUnitFileDrift, planAdoption } from './units/adoption.ts'
 export {
@@ -70,16 +70,29 @@ export {
 } from './cluster/cluster-snapshot.ts'
 export { type DrainEvent, type DrainOptions, type DrainResult, drain, previewDrain } from './cluster/drain.ts'
 export { type DrainProgress, drainProgress } from './cluster/drain-progress.ts'
-export { filterMachines, findMachine, findMachines } from './cluster/find-machine.ts'
+export { filterMachines, findMachine, findMachines, findUpMachine } from './cluster/find-machine.ts'
+export { type InventoryMachine, readInventory } from './cluster/inventory.ts'
+export { type LabelImpact, parseLabelChanges, previewLabelChanges } from './cluster/label-changes.ts'
 export {
+  isMachineUp,
+  type MachineDetails,
   type MachinesById,
+  machineArgument,
+  machineIdAndAddress,
   machineLabel,
   machinesById,
   shortMachineId,
   withMachineLabels,
 } from './cluster/machine-label.ts'
 export { resolveSshTarget, type SshTarget, type SshTargetError } from './cluster/machine-target.ts'
-export { type FleetSnapshot, readMachines, readSnapshot, statesForUnit } from './cluster/read-snapshot.ts'
+export {
+  type FleetSnapshot,
+  readKnownMachines,
+  readKnownMachinesOrNone,
+  readMachines,
+  readSnapshot,
+  statesForUnit,
+} from './cluster/read-snapshot.ts'
 export {
   type ClusterProblem,
   type ClusterStatus,
@@ -153,4 +166,4 @@ export { checkHost } from './doctor/check-host.ts'
 export type { HostCheckResult, HostProbe } from './doctor/host-probe.ts'
 export { findLogHost, formatJournalShort, journalFormats, type UnitLogLine } from './logs/journal-formats.ts'
 export { type LogLocation, type LogLocations, locateLogs } from './logs/locate-logs.ts'
-export { joinTruncated, pluralize } from './text.ts'
+export { joinTruncated, pluralize, shellQuoted } from './text.ts'

@@ -9,6 +9,7 @@ const object =
 const state = (active: string, sub: string) =>
   `{"loadState":"loaded","activeState":"${active}","subState":"${sub}","machineState":{"ID":"${machineIdAt(0)}","PublicIP":"","Metadata":null,"Capabilities":null,"Version":""},"unitHash":"${hash}"}`
 const quiet = {
+  [`machines/${machineIdAt(0)}/record`]: '{"metadata":{"az":"a","disk":"ssd"},"publicIp":"10.0.0.1","version":"1.0.0"}',
   'engine/version': '1',
   'lease/engine-leader': `{"MachineID":"${machineIdAt(0)}","Version":1}`,
   [`machines/${machineIdAt(0)}/object`]: `{"ID":"${machineIdAt(0)}","PublicIP":"10.0.0.1","Metadata":{"az":"a","disk":"ssd"},"Capabilities":{"DISABLE_ENGINE":false,"GRPC":false},"Version":"1.0.0"}`,
@@ -39,6 +40,7 @@ it('an empty cluster holds the engine version, a lease and its machines', async 
     'engine/version': undefined,
     'lease/engine-leader': 10,
     [`machines/${machineIdAt(0)}/object`]: 5,
+    [`machines/${machineIdAt(0)}/record`]: undefined,
   })
 })
 

@@ -37,7 +37,7 @@ it('a machine is cordoned, drained and taken back; two that vanish together keep
   expect(await fleetctlDone(`drain --yes ${idOf(leaves)}`)).toContain('2 units moved off')
   const drained = await untilPlaces(units, 'six units up on two machines', eachOnOne)
   expect(Object.values(drained).flat()).not.toContain(leaves)
-  expect(await fleetctlDone('list-machines')).toMatch(/CORDON[\s\S]*draining/)
+  expect(await fleetctlDone('list-machines')).toMatch(/STATE[\s\S]*drained/)
   await fleetctlDone(`uncordon ${idOf(leaves)}`)
   await fleetctlDone(`destroy ${units.slice(0, 4).join(' ')}`)
   await fleetctlDone(`start ${units.slice(0, 4).join(' ')}`, { files })

@@ -2,7 +2,7 @@
 
 import { exitCodes, printJson, wrapText } from '@cluster/cli'
 import type { RescheduleBrakeStatus } from '@cluster/fleet-api'
-import { pluralize, shortMachineId, withMachineLabels } from '@cluster/fleet-ops'
+import { machineLabel, pluralize, readKnownMachines, withMachineLabels } from '@cluster/fleet-ops'
 import { outputFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printUsage, requireSupportedRoute } from '../print/messages.ts'
@@ -25,26 +25,29 @@ export const command = defineFleetCommand({
     if (others.length > 0 || (word !== 'status' && word !== 'release'))
       return printUsage(context, 'Say nothing, or release', 'brake release')
     const brake = await requireSupportedRoute('show the brake', fleet.brake(signal))
+    const machines = brake.kind === 'held' ? await readKnownMachines(context) : new Map()
     if (word === 'status') {
       if (flags.output === 'json') printJson(io, brakeJson(brake))
-      else io.stdout.write(renderBrake(brake, detectTextStyle(context, 'stdout')))
+      else io.stdout.write(renderBrake(brake, detectTextStyle(context, 'stdout', machines)))
       return exitCodes.done
     }
     const isReleased = (await fleet.releaseBrake(signal)) === 'done' && brake.kind === 'held'
     if (flags.output === 'json') printJson(io, { released: isReleased ? brake.lostMachines : [] })
     else if (isReleased) {
       const units = pluralize(brake.wouldMove, 'unit')
-      io.stdout.write(`Released: ${units} may leave ${brake.lostMachines.map((id) => shortMachineId(id)).join(', ')}\n`)
+      io.stdout.write(
+        `Released: ${units} may leave ${brake.lostMachines.map((id) => machineLabel(id, machines)).join(', ')}\n`,
+      )
     } else io.stdout.write('The brake does not hold: there is nothing to release\n')
     return exitCodes.done
   },
 })
 
-function renderBrake(brake: RescheduleBrakeStatus, { paint, width }: TextStyle): string {
+function renderBrake(brake: RescheduleBrakeStatus, { machines, paint, width }: TextStyle): string {
   if (brake.kind === 'idle') return 'The brake does not hold.\n'
   return [
     `${paint.bad(`The brake holds since ${new Date(brake.sinceMs).toISOString()}.`)}\n`,
-    wrapText(`${withMachineLabels(brake.text)}.`, { width }),
+    wrapText(`${withMachineLabels(brake.text, machines)}.`, { width }),
     'Look at these machines. If they are lost: fleetctl brake release\n',
   ].join('')
 }

@@ -6,14 +6,15 @@ import {
   drain as drainAndWait,
   type FleetSnapshot,
   findMachines,
+  findUpMachine,
   joinTruncated,
+  machineArgument,
   machineLabel,
   type PlacementImpact,
   pluralize,
   previewDrain,
   readSnapshot,
   runOperation,
-  shortMachineId,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, machineCompletionArgs, showAllFlag, yesFlag } from '../flags.ts'
@@ -63,11 +64,13 @@ export const command = defineFleetCommand({
       readSnapshot(fleet, signal),
       requireSupportedRoute('drain', fleet.listCordons(signal)),
     ])
-    const ids = unwrapOrThrow('Nothing done: ', findMachines(args, snapshot.machines)).map(({ id }) => id)
-    const named = ids.map((id) => machineLabel(id, snapshot.machines, flags)).join(', ')
+    const ids = unwrapOrThrow('Nothing done: ', findMachines(args, snapshot.knownMachines, findUpMachine)).map(
+      ({ id }) => id,
+    )
+    const named = ids.map((id) => machineLabel(id, snapshot.knownMachines, flags)).join(', ')
     const drain = { context, flags, snapshot, ids, named, expected: previewDrain(snapshot, ids) }
     if (flags.output === 'table') {
-      const style = { ...detectTextStyle(context, 'stdout', snapshot.machines, flags), isDrain: true }
+      const style = { ...detectTextStyle(context, 'stdout', snapshot.knownMachines, flags), isDrain: true }
       io.stdout.write(`Draining ${named}\n\n${renderWhatIfReport(drain.expected, style)}\n`)
     }
     return flags.yes || (await confirm(drain)) ? await carryOut(drain) : exitCodes.failed
@@ -103,7 +106,7 @@ async function carryOut(drain: Drain): Promise<number> {
     }).finally(progress.clear)
     return report(drain, result)
   } catch (error) {
-    const intent = `${named} gets no more units, and those that it has move; "${uncordonOf(ids)}" ends that`
+    const intent = `${named} gets no more units, and those that it has move; "${uncordonOf(ids, snapshot)}" ends that`
     if (cordoned.length === ids.length) return printAbortedWait(context, intent, error)
     const done = cordoned.length === 0 ? 'nothing was done' : `only ${cordoned.join(', ')} is being drained`
     return printFailure(context, `Error, ${done}: `, error)
@@ -129,11 +132,11 @@ function report({ context, flags, snapshot, ids, named, expected }: Drain, resul
   if (staying.length > 0) {
     const [fit, stay] = staying.length === 1 ? ['One unit fits', 'stays'] : [`${staying.length} units fit`, 'stay']
     printStderr(context, `${fit} nowhere else and ${stay}: ${list(staying)}`)
-    printStderr(context, `"fleetctl why UNIT" shows the reason; "${uncordonOf(ids)}" ends the drain`)
+    printStderr(context, `"fleetctl why UNIT" shows the reason; "${uncordonOf(ids, snapshot)}" ends the drain`)
   }
   return isEmpty ? exitCodes.done : exitCodes.failed
 }
 
 /** The command that ends the drain. */
-const uncordonOf = (ids: readonly string[]): string =>
-  `fleetctl uncordon ${ids.map((id) => shortMachineId(id)).join(' ')}`
+const uncordonOf = (ids: readonly string[], { knownMachines }: FleetSnapshot): string =>
+  `fleetctl uncordon ${ids.map((id) => machineArgument(id, knownMachines)).join(' ')}`

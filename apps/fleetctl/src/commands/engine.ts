@@ -1,7 +1,7 @@
 /** `fleetctl engine`: shows which machine's engine is the leader. Not in the original. */
 
 import { exitCodes, outputFlag, printJson } from '@cluster/cli'
-import { machineLabel, readMachines } from '@cluster/fleet-ops'
+import { machineLabel, readKnownMachines } from '@cluster/fleet-ops'
 import { fullIdsFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printStderr, requireSupportedRoute } from '../print/messages.ts'
@@ -15,7 +15,7 @@ export const command = defineFleetCommand({
   run: async (context, { flags }) => {
     const { io, fleet, signal } = context
     const engine = requireSupportedRoute('show the engine', fleet.engine(signal))
-    const [{ machineId }, machines] = await Promise.all([engine, readMachines(context)])
+    const [{ machineId }, machines] = await Promise.all([engine, readKnownMachines(context)])
     if (flags.output === 'json') printJson(io, { machine: machineId ?? null })
     else if (machineId !== undefined) io.stdout.write(`${machineLabel(machineId, machines, flags)}\n`)
     else printStderr(context, 'No machine places units now. Another one takes over within seconds.')

@@ -2,14 +2,15 @@
 import { booleanFlag, exitCodes, type Invocation, integerFlag, stringFlag } from '@cluster/cli'
 import type { FleetUnit } from '@cluster/fleet-api'
 import {
-  findMachine,
   findUnits,
+  findUpMachine,
+  isMachineUp,
   type LogLocation,
   type MachinesById,
   machineLabel,
   machinesWithUnit,
   parseUnitArguments,
-  readMachines,
+  readKnownMachines,
   resolveUnits,
   suggestUnitNames,
 } from '@cluster/fleet-ops'
@@ -73,7 +74,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof jou
     return exitCode
   }
   if (machine !== '') {
-    const { id } = unwrapOrThrow('Cannot read there: ', findMachine(machine, await readMachines(context)))
+    const { id } = unwrapOrThrow('Cannot read there: ', findUpMachine(machine, await readKnownMachines(context)))
     return await printAll(names.map((unit) => ({ unit, machineId: id })))
   }
   const placesOf = async (unit: FleetUnit): Promise<readonly LogLocation[]> =>
@@ -81,7 +82,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof jou
   const places = (await Promise.all(units.map(placesOf))).flat()
   if (places.length === 0) return printErrorLines(context, `Unit ${names.join(' ')} does not appear to be running.`)
   const hasMoved = units.some(({ cameFrom }) => cameFrom !== undefined)
-  const machines = places.length === 1 && !hasMoved ? new Map() : await readMachines(context)
+  const machines = places.length === 1 && !hasMoved ? new Map() : await readKnownMachines(context)
   for (const { name, cameFrom } of units)
     if (cameFrom !== undefined) printPreviousMachine(context, name, cameFrom, machines)
   if (request.follow) return await followLogs(context, names, request)
@@ -91,6 +92,8 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof jou
 /** Points to the machine that a rescheduled unit came from, which has its older log lines. */
 function printPreviousMachine({ io }: FleetContext, unit: string, machineId: string, machines: MachinesById): void {
   const cell = machineLabel(machineId, machines)
-  const where = machines.has(machineId) ? `: fleetctl journal --machine ${cell} ${unit}` : ', which is not up'
+  const machine = machines.get(machineId)
+  const where =
+    machine !== undefined && isMachineUp(machine) ? `: fleetctl journal --machine ${cell} ${unit}` : ', which is not up'
   io.stderr.write(`Older lines of ${unit} are on ${cell}${where}\n`)
 }

@@ -1,16 +1,25 @@
-/** `fleetctl list-machines`: lists the machines that are up. */
+/** `fleetctl list-machines`: lists the machines, also those that are down. */
 
-import { exitCodes, listFlag, outputFlag, printTable, stringFlag } from '@cluster/cli'
-import type { FleetMachine } from '@cluster/fleet-api'
-import { filterMachines, shortMachineId } from '@cluster/fleet-ops'
+import { booleanFlag, exitCodes, listFlag, outputFlag, printTable, renderLines, stringFlag } from '@cluster/cli'
+import { filterMachines, type InventoryMachine, isMachineUp, readInventory, shortMachineId } from '@cluster/fleet-ops'
 import { fullIdsFlag, machineCompletionArgs, noLegendFlag, watchFlag } from '../flags.ts'
 import { describeFailure, printErrorLines } from '../print/messages.ts'
 import { buildListTable, defineListCommand, type ListColumns } from '../shared/lists.ts'
 
-const columnsFor = (full: boolean): ListColumns<FleetMachine> => ({
+/** One word, because a machine chooses its name and version, and scripts split columns at blanks. */
+const word = (text: string | undefined): string => text?.replaceAll(/\s/g, '_') || '-'
+
+const columnsFor = (full: boolean): ListColumns<InventoryMachine> => ({
+  name: ({ hostName }) => word(hostName),
+  address: ({ address }) => word(address),
+  role: ({ role }) => role ?? '-',
+  state: ({ state = 'up', mismatches }) => (mismatches.length === 0 ? state : `${state},mismatch`),
+  version: ({ version }) => word(version),
+  units: ({ units }) => String(units ?? '-'),
+  since: (machine) => downSince(machine) ?? '-',
   machine: ({ id }) => shortMachineId(id, { full }),
-  ip: ({ primaryIp }) => primaryIp || '-',
-  host: ({ hostName }) => hostName ?? '-',
+  ip: ({ primaryIp }) => word(primaryIp),
+  host: ({ hostName }) => word(hostName),
   metadata: ({ metadata }) =>
     Object.keys(metadata)
       .sort()
@@ -19,19 +28,29 @@ const columnsFor = (full: boolean): ListColumns<FleetMachine> => ({
   cordon: ({ cordon }) => cordon ?? '-',
 })
 
+const downSince = ({ downSinceMs }: InventoryMachine): string | undefined =>
+  downSinceMs === undefined ? undefined : `${new Date(downSinceMs).toISOString().slice(0, 19)}Z`
+
+const originalFields = ['machine', 'ip', 'metadata']
+const terminalFields = ['name', 'address', 'role', 'state', 'version', 'units', 'machine', 'metadata']
+
 export const command = defineListCommand({
   usage: '[--metadata KEY[=VALUE]] [MACHINE|PATTERN]...',
-  description: 'Machines that are away are not listed.',
+  description:
+    'STATE is up, cordoned, draining, drained, shutting-down, shut-down or lost.\n' +
+    'Machines that are down are listed if STATE is shown, in JSON, and with --all.\n' +
+    'In a pipe, the first columns are MACHINE, IP and METADATA, and --no-legend or --full shows only these.',
   examples: [
     { line: 'fleetctl list-machines', about: 'All of them' },
     { line: 'fleetctl list-machines --metadata disk=ssd', about: 'Only those with an SSD' },
     { line: 'fleetctl list-machines --output json', about: 'For a script' },
   ],
   flags: {
+    all: booleanFlag({ help: 'Show machines that are down, whatever the columns' }),
     fields: stringFlag({
       placeholder: 'LIST',
-      default: 'machine,ip,metadata',
-      help: 'Columns: machine, ip, host, metadata, cordon',
+      default: terminalFields.join(),
+      help: `Columns: ${Object.keys(columnsFor(false)).join(', ')}`,
     }),
     full: fullIdsFlag,
     metadata: listFlag({ placeholder: 'KEY[=VALUE]', help: 'Show only machines with this metadata' }),
@@ -45,19 +64,40 @@ export const command = defineListCommand({
     const { message, more } = describeFailure(error)
     return printErrorLines(context, `Error retrieving list of active machines from fleet API (${message})`, ...more)
   },
-  run: async ({ io, fleet, signal }, { args, flags, given }) => {
-    const { machines, complaints } = filterMachines(await fleet.listMachines(signal), args, flags.metadata)
-    // Default to the original fleetctl's columns, plus host names on a terminal and cordons if there are any.
-    const host = io.stdout.isTerminal && machines.some(({ hostName }) => hostName !== undefined) ? ['host'] : []
-    const cordon = machines.some(({ cordon }) => cordon !== undefined) ? ['cordon'] : []
-    const fields = given.fields ? flags.fields.split(',') : ['machine', 'ip', ...host, 'metadata', ...cordon]
+  run: async (context, { args, flags, given }) => {
+    const { io } = context
+    const all = await readInventory(context)
+    const { machines: selected, complaints } = filterMachines(all, args, flags.metadata)
+    const isScript = flags.noLegend || flags.full || flags.output === 'plain'
+    const reader = io.stdout.isTerminal && flags.output !== 'plain' ? 'terminal' : isScript ? 'script' : 'pipe'
+    const fields = given.fields ? flags.fields.split(',') : defaultFields(all, reader)
+    // Scripts for the original fleetctl take every row for a machine that is up.
+    const showsDown = flags.all || flags.output === 'json' || fields.includes('state')
+    const machines = showsDown ? selected : selected.filter(isMachineUp)
     printTable(io, flags.output, {
       ...buildListTable(columnsFor(flags.full), fields, machines),
       withoutHeading: flags.noLegend,
-      json: machines.map(({ id, primaryIp, hostName = null, metadata, cordon = null }) => {
-        return { machine: id, ip: primaryIp || null, host: hostName, metadata, cordon }
-      }),
+      json: machines.map(jsonOf),
     })
+    const warnings = machines.flatMap(({ id, mismatches }) => mismatches.map((text) => `Warning: ${id} ${text}`))
+    if (warnings.length > 0) io.stderr.write(renderLines(warnings))
     return complaints.length > 0 ? printErrorLines({ io }, ...complaints) : exitCodes.done
   },
 })
+
+/** The original's three columns keep their positions in a pipe. They are all that an original fleetd can fill. */
+function defaultFields(machines: readonly InventoryMachine[], reader: 'terminal' | 'pipe' | 'script') {
+  const hasDetails = machines.some(({ hostName, state }) => hostName !== undefined && state !== undefined)
+  if (hasDetails && reader === 'terminal') return terminalFields
+  if (hasDetails && reader === 'pipe') return [...originalFields, 'name', 'role', 'state', 'version', 'units']
+  const hasCordon = machines.some((machine) => machine.cordon !== undefined && isMachineUp(machine))
+  return hasCordon ? [...originalFields, 'cordon'] : originalFields
+}
+
+/** A machine for `--output json`. Scripts rely on these keys. */
+function jsonOf(machine: InventoryMachine): unknown {
+  const { id, primaryIp, hostName = null, metadata, cordon = null, address, mismatches } = machine
+  const { role = null, state = 'up', version = null, units = null } = machine
+  const details = { address: address || null, role, state, version, units, since: downSince(machine) ?? null }
+  return { machine: id, ip: primaryIp || null, host: hostName, metadata, cordon, ...details, mismatches }
+}

@@ -2,11 +2,12 @@
 
 import { printTable } from '@cluster/cli'
 import type { FleetUnit } from '@cluster/fleet-api'
-import { isGlobalUnit, type MachinesById, machineLabel, readMachines } from '@cluster/fleet-ops'
+import { isGlobalUnit, type MachinesById, machineLabel, readKnownMachines } from '@cluster/fleet-ops'
 import { targetStates } from '@cluster/scheduler'
 import { hashOptions, shortHash } from '@cluster/unit-file'
 import { unitCompletionArgs } from '../flags.ts'
 import { printStderr } from '../print/messages.ts'
+import { machineFormatFor } from '../print/text-style.ts'
 import { buildListTable, defineListCommand, filterUnitRows, type ListColumns, unitListFlags } from '../shared/lists.ts'
 
 const rowOf = (unit: FleetUnit) => ({
@@ -18,8 +19,8 @@ const rowOf = (unit: FleetUnit) => ({
 
 type Row = ReturnType<typeof rowOf>
 
-function columnsFor(machines: MachinesById, full: boolean): ListColumns<Row> {
-  const target = (row: Row): string => (row.isGlobal ? 'global' : machineLabel(row.machineId, machines, { full }))
+function columnsFor(machines: MachinesById, full: boolean, format = machineLabel): ListColumns<Row> {
+  const target = (row: Row): string => (row.isGlobal ? 'global' : format(row.machineId, machines, { full }))
   return {
     unit: ({ name }) => name,
     hash: ({ hash }) => (full ? hash : shortHash(hash)),
@@ -52,7 +53,7 @@ export const command = defineListCommand({
     const fields = flags.fields.split(',')
     if (fields.includes('tmachine'))
       printStderr(context, 'WARNING: The "tmachine" field is deprecated. Use "target" instead')
-    const [units, machines] = await Promise.all([fleet.listUnits(signal), readMachines(context)])
+    const [units, machines] = await Promise.all([fleet.listUnits(signal), readKnownMachines(context)])
     const { rows, exitCode } = filterUnitRows(context, invocation, units.map(rowOf), {
       command: 'list-unit-files',
       machines,
@@ -62,7 +63,7 @@ export const command = defineListCommand({
     })
     if (rows === undefined) return exitCode
     printTable(io, flags.output, {
-      ...buildListTable(columnsFor(machines, flags.full), fields, rows),
+      ...buildListTable(columnsFor(machines, flags.full, machineFormatFor(context)), fields, rows),
       withoutHeading: flags.noLegend,
       json: rows.map((row) => ({
         unit: row.name,

@@ -2,15 +2,23 @@
 
 import { printTable, renderLines } from '@cluster/cli'
 import type { FleetUnitState } from '@cluster/fleet-api'
-import { type MachinesById, machineLabel, readMachines, renderFailureReasons, systemdStates } from '@cluster/fleet-ops'
+import {
+  type MachinesById,
+  machineLabel,
+  readKnownMachines,
+  renderFailureReasons,
+  systemdStates,
+} from '@cluster/fleet-ops'
 import { shortHash } from '@cluster/unit-file'
 import type { FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'
+import { machineFormatFor } from '../print/text-style.ts'
 import { buildListTable, defineListCommand, filterUnitRows, type ListColumns, unitListFlags } from '../shared/lists.ts'
 
-const columnsFor = (machines: MachinesById, full: boolean): ListColumns<FleetUnitState> => ({
+const columnsFor = (machines: MachinesById, full: boolean, format = machineLabel): ListColumns<FleetUnitState> => ({
   unit: ({ name }) => name,
-  machine: ({ machineId }) => machineLabel(machineId, machines, { full }),
+  machine: ({ machineId }) => format(machineId, machines, { full }),
+  host: ({ machineId }) => machines.get(machineId)?.hostName ?? '-',
   load: ({ loadState }) => loadState || '-',
   active: ({ activeState }) => activeState || '-',
   sub: ({ subState }) => subState || '-',
@@ -30,7 +38,7 @@ export const command = defineListCommand({
   ],
   flags: unitListFlags(
     'unit,machine,active,sub',
-    'Columns: unit, machine, load, active, sub, hash, reason',
+    'Columns: unit, machine, host, load, active, sub, hash, reason',
     'Show only this state: active, failed, running, ...',
   ),
   completionsFrom: unitCompletionArgs,
@@ -39,7 +47,7 @@ export const command = defineListCommand({
     const { io, fleet, signal } = context
     const { flags } = invocation
     const fields = flags.fields.split(',')
-    const [all, machines] = await Promise.all([fleet.listStates({}, signal), readMachines(context)])
+    const [all, machines] = await Promise.all([fleet.listStates({}, signal), readKnownMachines(context)])
     const { rows, exitCode } = filterUnitRows(context, invocation, all, {
       command: 'list-units',
       machines,
@@ -49,12 +57,13 @@ export const command = defineListCommand({
     })
     if (rows === undefined) return exitCode
     printTable(io, flags.output, {
-      ...buildListTable(columnsFor(machines, flags.full), fields, rows),
+      ...buildListTable(columnsFor(machines, flags.full, machineFormatFor(context)), fields, rows),
       withoutHeading: flags.noLegend,
       json: rows.map((state) => ({
         unit: state.name,
         machine: state.machineId,
         ip: machines.get(state.machineId)?.primaryIp || null,
+        host: machines.get(state.machineId)?.hostName ?? null,
         load: state.loadState,
         active: state.activeState,
         sub: state.subState,

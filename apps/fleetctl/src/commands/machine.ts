@@ -22,6 +22,9 @@ import { printErrorLines, printFailure, printUsage } from '../print/messages.ts'
  */
 const timeoutMs = 30_000
 
+import { forget } from './machine-forget.ts'
+import { label } from './machine-label.ts'
+
 const examples = [{ line: 'fleetctl machine revoke 10.0.0.13', about: 'The machine with this address' }]
 
 const revoke = defineRootOnlySubcommand({
@@ -73,7 +76,7 @@ const revoke = defineRootOnlySubcommand({
   },
 })
 
-export const command: CommandGroup<CommandContext> = { examples, subcommands: [revoke] }
+export const command: CommandGroup<CommandContext> = { examples, subcommands: [label, forget, revoke] }
 
 const isMeant = ({ machine, certificate }: MachineCertificate, wanted: string): boolean =>
   machine.startsWith(wanted) ||

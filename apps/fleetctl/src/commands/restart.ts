@@ -92,7 +92,7 @@ function createRestartPrinter(context: FleetContext, results: UnitResultCollecto
         return printStderr(context, `${event.unit} is on no machine`)
       case 'machine-restarted':
         results.note(event.unit, { action: 'restarted', targetState: 'launched' })
-        return results.line(`Unit ${event.unit} launched${await labels.on([event.machineId])}`)
+        return results.line(`Unit ${event.unit} launched${await labels.onInResult(event.machineId)}`)
       case 'machines-skipped':
         return printStderr(context, `${event.unit} was not restarted${await labels.on(event.machineIds)}.`)
       case 'restart-finished':

@@ -8,7 +8,7 @@ import { catchUnsupportedRoute, type FleetUnit } from '@cluster/fleet-api'
 import {
   machineLabel,
   machinesWithUnit,
-  readMachines,
+  readKnownMachines,
   resolveUnits,
   suggestUnitNames,
   type UnitArgument,
@@ -70,7 +70,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof sta
       if (!byPattern.has(argument.name)) exits.push(await printNotLoaded(context, argument, unit))
       return
     }
-    const machines = ids.length > 1 ? await readMachines(context) : undefined
+    const machines = ids.length > 1 ? await readKnownMachines(context) : undefined
     for (const id of ids) {
       const heading = machines === undefined ? '' : `${unit.name} on ${machineLabel(id, machines)}:\n`
       context.io.stdout.write(`${isFirst ? '' : '\n'}${heading}`)
@@ -92,7 +92,7 @@ async function printNotLoaded(context: FleetContext, argument: UnitArgument, uni
   else {
     const explanation = await catchUnsupportedRoute(context.fleet.why(name, context.signal))
     const [line] = typeof explanation === 'string' ? [] : explanation.lines
-    if (line !== undefined) printStderr(context, withMachineLabels(line, await readMachines(context)))
+    if (line !== undefined) printStderr(context, withMachineLabels(line, await readKnownMachines(context)))
   }
   return exitCodes.failed
 }

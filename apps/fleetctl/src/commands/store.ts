@@ -13,13 +13,12 @@ import {
 import { type FleetStoreMember, type FleetStoreMembership, isFleetApiError } from '@cluster/fleet-api'
 import {
   derivePeerUrl,
-  emptyOnError,
   findStoreMembers,
   type MachinesById,
-  machinesById,
   pluralize,
   pollStoreMembership,
-  shortMachineId,
+  readKnownMachinesOrNone,
+  withMachineLabels,
 } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from '../context.ts'
@@ -47,8 +46,7 @@ async function runChange(
   if (wanted === '') return printUsage(context, 'Name a machine', `store ${name} 10.0.0.12`)
   return await withStore(context, name, async (store) => {
     // Without a quorum fleetd cannot list machines, but members can still be named by address.
-    const listed = await emptyOnError(context.fleet.listMachines(context.signal))
-    return await change(store, machinesById(listed))
+    return await change(store, await readKnownMachinesOrNone(context))
   })
 }
 
@@ -115,9 +113,12 @@ async function withStore(
   }
 }
 
-function printStore({ io }: FleetContext, store: FleetStoreMembership, form: OutputFormat): number {
+async function printStore(context: FleetContext, store: FleetStoreMembership, form: OutputFormat): Promise<number> {
+  const { io } = context
+  // Without a quorum the request for names would only time out.
+  const machines: MachinesById = store.mayFail < 0 ? new Map() : await readKnownMachinesOrNone(context)
   const columns: ListColumns<FleetStoreMember> = {
-    member: ({ name }) => (/^[\da-f]{32}$/.test(name) ? shortMachineId(name) : name || '-'),
+    member: ({ name }) => withMachineLabels(name, machines) || '-',
     address: ({ peerUrls }) => peerUrls[0] ?? '-',
     state: stateOf,
   }

@@ -13,6 +13,7 @@ import {
   expandFileGlobs,
   type FleetSnapshot,
   findMachines,
+  findUpMachine,
   machineLabel,
   type PlacementImpact,
   parseUnitArguments,
@@ -103,9 +104,13 @@ export const command = defineFleetCommand({
         context,
         ...whatIfErrorLines(plan.error, (unit) => nearestWords(unit, snapshot.units.keys())),
       )
-    const title = renderWhatIfQuestion(question, (id) => machineLabel(id, snapshot.machines), planner.machines().length)
+    const title = renderWhatIfQuestion(
+      question,
+      (id) => machineLabel(id, snapshot.knownMachines),
+      planner.machines().length,
+    )
     const style = {
-      ...detectTextStyle(context, 'stdout', snapshot.machines, flags),
+      ...detectTextStyle(context, 'stdout', snapshot.knownMachines, flags),
       isDrain: question.kind === 'drain',
     }
     const asking = { context, planner, snapshot, question, title, flags, style }
@@ -125,9 +130,9 @@ async function withUnits(context: FleetContext, question: UnresolvedWhatIfArgs):
   return { kind: question.kind, units, files: await readUnitFiles(context.files, units) }
 }
 
-function withMachineIds(question: WhatIfQuestion, { machines }: FleetSnapshot): WhatIfQuestion {
+function withMachineIds(question: WhatIfQuestion, { knownMachines }: FleetSnapshot): WhatIfQuestion {
   if (!('machines' in question)) return question
-  const found = unwrapOrThrow('No answer: ', findMachines(question.machines, machines))
+  const found = unwrapOrThrow('No answer: ', findMachines(question.machines, knownMachines, findUpMachine))
   return { ...question, machines: found.map(({ id }) => id) }
 }
 

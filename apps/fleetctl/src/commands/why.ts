@@ -7,9 +7,9 @@ import { booleanFlag, exitCodes, outputFlag, printJson, stringFlag } from '@clus
 import {
   explainUnit,
   type FleetSnapshot,
-  findMachine,
+  findUpMachine,
   formatFileLine,
-  machineLabel,
+  machineIdAndAddress,
   type PlacementDiagnosis,
   parseUnitArguments,
   statesForUnit,
@@ -53,8 +53,8 @@ export const command = defineFleetCommand({
       return printErrorLines(context, message, await suggestUnitNames(context, unit), 'See "fleetctl list-unit-files".')
     }
     const { answer, snapshot } = explained.value
-    const { machines } = snapshot
-    const id = flags.machine && unwrapOrThrow('Nothing shown: ', findMachine(flags.machine, machines)).id
+    const machines = snapshot.knownMachines
+    const id = flags.machine && unwrapOrThrow('Nothing shown: ', findUpMachine(flags.machine, machines)).id
     const reasons = answer.reasons.filter(({ machineId }) => machineId === id)
     const shown = id === '' ? answer : { ...answer, lines: answer.summary, reasons }
     const style = detectTextStyle(context, 'stdout', machines, flags)
@@ -69,7 +69,7 @@ export const command = defineFleetCommand({
 function printPlain({ io }: FleetContext, { reasons }: PlacementDiagnosis, { machines, full }: TextStyle): void {
   for (const { machineId, fits, rule, text, line } of reasons) {
     const place = line === undefined ? '-' : formatFileLine(line)
-    const cells = [machineLabel(machineId, machines, { full }), fits ? 'yes' : 'no', rule, text, place]
+    const cells = [machineIdAndAddress(machineId, machines, { full }), fits ? 'yes' : 'no', rule, text, place]
     io.stdout.write(`${cells.join('\t')}\n`)
   }
 }

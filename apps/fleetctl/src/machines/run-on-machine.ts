@@ -5,10 +5,17 @@
 
 import { exitCodes } from '@cluster/cli'
 import type { FleetMachine } from '@cluster/fleet-api'
-import { machineLabel, machinesById, readMachines, shortMachineId } from '@cluster/fleet-ops'
+import {
+  isMachineUp,
+  machineIdAndAddress,
+  machineLabel,
+  machinesById,
+  readKnownMachines,
+  shellQuoted,
+} from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { printErrorLines } from '../print/messages.ts'
-import { knownHostsFile, shellQuoted, sshCommandLine } from './ssh.ts'
+import { knownHostsFile, sshCommandLine } from './ssh.ts'
 
 type Argv = readonly [string, ...string[]]
 
@@ -21,11 +28,12 @@ export async function runOnMachine(context: FleetContext, id: string, argv: Argv
     const exitCode = await context.runProgram(argv, context.signal)
     return exitCode ?? printErrorLines(context, `There is no ${argv[0]} on this computer. Is it a systemd machine?`)
   }
-  const machine = (await readMachines(context)).get(id)
-  if (machine === undefined) {
+  const machines = await readKnownMachines(context)
+  const machine = machines.get(id)
+  if (machine === undefined || !isMachineUp(machine)) {
     return printErrorLines(
       context,
-      `Error getting machine IP: machine ${shortMachineId(id)} is not among the machines that are up`,
+      `Error getting machine IP: machine ${machineLabel(id, machines)} is not among the machines that are up`,
       'See "fleetctl list-machines"; a unit of a lost machine moves when that machine is declared dead.',
     )
   }
@@ -38,7 +46,7 @@ export async function runOnMachine(context: FleetContext, id: string, argv: Argv
 
 /** Whether the machine's address is usable for ssh. If not, prints the reason. */
 export function checkSshAddress({ io }: FleetContext, machine: FleetMachine): boolean {
-  const cell = machineLabel(machine.id, machinesById([machine]))
+  const cell = machineIdAndAddress(machine.id, machinesById([machine]))
   // Prevent shell injection: a machine can publish any text as its address, and ssh inserts it into `ProxyCommand`.
   if (!/^[\w.:%-]+$/.test(machine.primaryIp)) {
     io.stderr.write(

@@ -1,4 +1,5 @@
 /** Builds ssh command lines for remote commands, shells and `--tunnel`. Source: docs/rules/fleet.md §10.4. */
+import { shellQuoted } from '@cluster/fleet-ops'
 import type { CommandContext } from '../context.ts'
 
 type SshOptions = {
@@ -60,7 +61,3 @@ function proxyCommand(context: Pick<CommandContext, 'settings' | 'host'>, mayAsk
   const [program, ...words] = sshCommandLine(context, address, { user, port, mayAsk, isDirect: true })
   return [program, '-W', '[%h]:%p', ...words].map(shellQuoted).join(' ')
 }
-
-/** Quotes an argument for a POSIX shell, if necessary. */
-export const shellQuoted = (word: string): string =>
-  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`

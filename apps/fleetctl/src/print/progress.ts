@@ -2,12 +2,11 @@
 
 import { exitCodes, isInterruption, type Progress, startProgress } from '@cluster/cli'
 import {
-  emptyOnError,
   type MachinesById,
   machineLabel,
-  machinesById,
   pluralize,
   primaryUnitState,
+  readKnownMachinesOrNone,
   runOperation,
   type UnitStatus,
   type WaitGoal,
@@ -15,6 +14,7 @@ import {
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { describeFailure, printErrorLines, printStderr } from './messages.ts'
+import { machineFormatFor } from './text-style.ts'
 
 /** The length of one attempt of `--block-attempts`. */
 export const blockAttemptMs = 2000
@@ -74,19 +74,20 @@ export function printAbortedWait(context: FleetContext, intent: string, error: u
 }
 
 export type MachineLabelCache = {
-  /** Returns a function that formats each of these machine IDs as `ID/IP`. */
+  /** Returns a function that gives the label of each of these machine IDs. */
   readonly of: (machineIds: readonly string[]) => Promise<(machineId: string) => string>
   /** ` on MACHINE`, ` on 3 machines`, or the empty string for none. */
   readonly on: (machineIds: readonly string[]) => Promise<string>
+  /** ` on MACHINE` in a line that the original fleetctl prints too: see `machineFormatFor`. */
+  readonly onInResult: (machineId: string) => Promise<string>
 }
 
 /** Caches the list of machines, and reads it again when a machine is missing from it (docs/rules/fleet.md trap 57). */
-export function createMachineLabelCache({ fleet, signal }: FleetContext): MachineLabelCache {
+export function createMachineLabelCache(context: FleetContext): MachineLabelCache {
   let machines: MachinesById = new Map()
-  const of: MachineLabelCache['of'] = async (machineIds) => {
-    if (machineIds.some((id) => !machines.has(id)))
-      machines = machinesById(await emptyOnError(fleet.listMachines(signal)))
-    return (machineId) => machineLabel(machineId, machines)
+  const of = async (machineIds: readonly string[], format = machineLabel) => {
+    if (machineIds.some((id) => !machines.has(id))) machines = await readKnownMachinesOrNone(context)
+    return (machineId: string) => format(machineId, machines)
   }
   return {
     of,
@@ -95,5 +96,6 @@ export function createMachineLabelCache({ fleet, signal }: FleetContext): Machin
       if (first === undefined) return ''
       return ` on ${others.length === 0 ? (await of([first]))(first) : pluralize(machineIds.length, 'machine')}`
     },
+    onInResult: async (machineId) => ` on ${(await of([machineId], machineFormatFor(context)))(machineId)}`,
   }
 }

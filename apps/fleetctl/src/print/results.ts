@@ -67,5 +67,5 @@ export async function printUnitState(
 ): Promise<void> {
   results.note(unit, { currentState, machine: machineId ?? null })
   const isNowhere = machineId === undefined || currentState === 'inactive'
-  results.line(`Unit ${unit} ${currentState}${isNowhere ? '' : await labels.on([machineId])}`)
+  results.line(`Unit ${unit} ${currentState}${isNowhere ? '' : await labels.onInResult(machineId)}`)
 }

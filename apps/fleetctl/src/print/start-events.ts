@@ -89,7 +89,11 @@ function printUnschedulable(
   { unit, isGlobal, answer, snapshot }: EventOf<'unschedulable'>,
 ): void {
   context.io.stderr.write(
-    renderUnitExplanation(answer, statesForUnit(snapshot, unit), detectTextStyle(context, 'stderr', snapshot.machines)),
+    renderUnitExplanation(
+      answer,
+      statesForUnit(snapshot, unit),
+      detectTextStyle(context, 'stderr', snapshot.knownMachines),
+    ),
   )
   if (!isGlobal)
     printStderr(context, `It starts as soon as a machine can run it; to withdraw it: fleetctl unload ${unit}`)

@@ -1,7 +1,7 @@
 /** How reports are laid out on one stream: colours, machine labels, width and truncation. */
 
 import { createTerminalColors, renderTable, type TerminalColors } from '@cluster/cli'
-import type { MachinesById } from '@cluster/fleet-ops'
+import { type MachinesById, machineIdAndAddress, machineLabel } from '@cluster/fleet-ops'
 import type { CommandContext } from '../context.ts'
 
 export type TextStyle = {
@@ -26,6 +26,13 @@ export function detectTextStyle(
   const paint = createTerminalColors(sink, io.env, { noColor: settings.noColor })
   return { machines, paint, full, all, width: sink.isTerminal ? (sink.columns ?? 80) : undefined }
 }
+
+/**
+ * How to show a machine in output that the original fleetctl has too: by host name on a terminal, and as `ID/IP`
+ * elsewhere, because scripts parse that form.
+ */
+export const machineFormatFor = ({ io }: Pick<CommandContext, 'io'>): typeof machineLabel =>
+  io.stdout.isTerminal ? machineLabel : machineIdAndAddress
 
 /** At most this many rows of a table are shown without `--all`. */
 const rowsMax = 20

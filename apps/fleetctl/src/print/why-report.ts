@@ -17,7 +17,7 @@ import {
 import { renderPlacementReasons } from './machine-reasons.ts'
 import type { TextStyle } from './text-style.ts'
 
-/** Replaces the full machine IDs in the texts of a `fleetctl why` result by `ID/IP` labels. */
+/** Replaces the full machine IDs in the texts of a `fleetctl why` result by their labels. */
 export function replaceMachineIdsByLabels(
   answer: PlacementDiagnosis,
   machines: MachinesById,

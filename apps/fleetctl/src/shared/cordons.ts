@@ -1,8 +1,7 @@
 /** `fleetctl cordon` and `uncordon`. Each machine's change is reported, even if a later one fails. */
 
 import { exitCodes, printJson } from '@cluster/cli'
-import type { FleetCordon } from '@cluster/fleet-api'
-import { findMachines, type MachinesById, machineLabel, readMachines } from '@cluster/fleet-ops'
+import { findMachines, machineLabel, readKnownMachines } from '@cluster/fleet-ops'
 import { machineCompletionArgs, outputFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printFailure, printUsage, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
@@ -19,11 +18,10 @@ export const defineCordonCommand = (verb: 'cordon' | 'uncordon', remark: string,
     run: async (context, { args, flags }) => {
       const { io, fleet, signal } = context
       if (args.length === 0) return printUsage(context, 'Name one machine or more', `${verb} 1a000000`)
-      const [up, cordons] = await Promise.all([
-        readMachines(context),
+      const [known] = await Promise.all([
+        readKnownMachines(context),
         requireSupportedRoute(verb, fleet.listCordons(signal)),
       ])
-      const known = withAway(up, cordons)
       const ids = unwrapOrThrow('Nothing done: ', findMachines(args, known)).map(({ id }) => id)
       const changed: { readonly machine: string; readonly cordon: 'cordoned' | null }[] = []
       let exitCode: number = exitCodes.done
@@ -41,10 +39,3 @@ export const defineCordonCommand = (verb: 'cordon' | 'uncordon', remark: string,
       return exitCode
     },
   })
-
-/** Adds cordoned machines that are down, so that they can be uncordoned. */
-const withAway = (up: MachinesById, cordons: readonly FleetCordon[]): MachinesById =>
-  new Map([
-    ...cordons.map(({ machineId }) => [machineId, { id: machineId, metadata: {}, primaryIp: '' }] as const),
-    ...up,
-  ])

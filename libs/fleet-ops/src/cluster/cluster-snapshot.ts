@@ -1,10 +1,12 @@
 /** Converts the lists of the fleet API into the scheduler's input. */
-import type { FleetMachine, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
+
+import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
 import { type ClusterState, isTargetState, type Machine, type Unit, withTriggerAffinity } from '@cluster/scheduler'
 import { hashOptions, readRequirements, type UnitOption, type UnitParserDialect } from '@cluster/unit-file'
+import type { MachineDetails } from './machine-label.ts'
 
 /** The fields of a machine that are needed to explain the placement of units. */
-export type ListedMachine = Pick<FleetMachine, 'id' | 'metadata' | 'cordon'>
+export type ListedMachine = Pick<MachineDetails, 'id' | 'metadata' | 'cordon' | 'state'>
 
 /** The fields of a published unit state that are needed to explain the placement of units. */
 export type ListedUnitState = Pick<FleetUnitState, 'name' | 'machineId' | 'report'>
@@ -28,11 +30,11 @@ export const toClusterSnapshot = (
   state: { machines: machines.map(plannedMachine), units: toSchedulerUnits(units) },
 })
 
-const plannedMachine = ({ id, metadata, cordon }: ListedMachine): Machine => ({
+const plannedMachine = ({ id, metadata, cordon, state }: ListedMachine): Machine => ({
   id,
   metadata,
-  isCordoned: cordon !== undefined,
-  isDrained: cordon === 'draining',
+  isCordoned: cordon !== undefined || state === 'shutting-down',
+  isDrained: cordon === 'draining' || state === 'shutting-down',
 })
 
 /** The scheduler's input with `[X-Fleet]` options parsed by the original fleetd's rules. */

@@ -8,70 +8,78 @@ import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import { matchGlob } from '@cluster/unit-file'
 import { isGlobPattern } from '../files/unit-argument.ts'
 import { joinTruncated } from '../text.ts'
-import { type MachinesById, machineLabel, machinesById } from './machine-label.ts'
+import {
+  hostNames,
+  isMachineUp,
+  type MachineDetails,
+  type MachinesById,
+  machineIdAndAddress,
+  machineLabel,
+  machinesById,
+} from './machine-label.ts'
 
-/** Finds the one machine that `text` names. The error is a one-line message with suggestions. */
-export function findMachine(text: string, machines: MachinesById): Result<FleetMachine, string> {
+/** Finds the one machine that `text` names, up or not. The error is a one-line message with suggestions. */
+export function findMachine(text: string, machines: MachinesById): Result<MachineDetails, string> {
   const exact = machines.get(text)
   if (exact !== undefined) return ok(exact)
   const all = [...machines.values()]
   // Accept the forms that lists print: `1a000000...` and `1a000000.../10.77.0.11`.
   const beginning = text.replace(/\.\.\.(\/.*)?$/, '')
-  // A host name such as `beef` takes precedence over an ID with that prefix.
   const called = all.filter((machine) => machine.primaryIp === text || hostNames(machine).includes(text.toLowerCase()))
-  const meant = called.length > 0 ? called : all.filter(({ id }) => beginning !== '' && id.startsWith(beginning))
+  const begun = all.filter(({ id }) => beginning !== '' && id.startsWith(beginning))
+  // A host name such as `beef` takes precedence over an ID with that prefix. It does not over a short ID as lists print
+  // it, because a machine could then pose as another.
+  const meant = called.length > 0 && beginning.length < 8 ? called : [...new Set([...called, ...begun])]
   const [first, ...others] = meant
   if (first !== undefined && others.length === 0) return ok(first)
   if (first !== undefined) {
-    return err(`${text} may be any of ${meant.length} machines: ${named(meant, machines)}; write more of the ID`)
+    const each = meant.map(({ id, state = 'up' }) => `${machineIdAndAddress(id, machines, { full: true })} (${state})`)
+    return err(`${text} may be any of ${meant.length} machines: ${joinTruncated(each, namedMax)}; use the ID`)
   }
-  if (all.length === 0) return err(`there is no machine ${text}, and no other is up`)
-  const known = all.flatMap((machine) => [machine.id, ...hostNames(machine)])
-  const near = nearestWords(text, known)
-  const words = near.slice(0, namedMax).map((word) => (machines.has(word) ? machineLabel(word, machines) : word))
-  const advice = near.length > 0 ? `did you mean ${words.join(', ')}?` : `up are ${named(all, machines)}`
-  return err(`there is no machine ${text}; ${advice}`)
+  const near = nearestWords(
+    text,
+    all.flatMap((machine) => [machine.id, ...hostNames(machine)]),
+  )
+  const words = near.slice(0, namedMax).map((word) => (machines.has(word) ? machineIdAndAddress(word, machines) : word))
+  if (words.length > 0) return err(`there is no machine ${text}; did you mean ${words.join(', ')}?`)
+  const up = all.filter(isMachineUp).map(({ id }) => machineLabel(id, machines))
+  if (up.length === 0) return err(`there is no machine ${text}, and no other is up`)
+  return err(`there is no machine ${text}; up are ${joinTruncated(up, namedMax)}`)
 }
 
-/** Resolves several arguments and removes duplicates. Fails on the first that names no single machine. */
+/** Like {@link findMachine}, but a machine that is down is an error that says so. */
+export function findUpMachine(text: string, machines: MachinesById): Result<MachineDetails, string> {
+  const found = findMachine(text, machines)
+  if (!found.ok || isMachineUp(found.value)) return found
+  return err(`${text} is ${found.value.state === 'lost' ? 'lost' : 'shut down'}; see "fleetctl list-machines"`)
+}
+
+/** Resolves several arguments with `find`, and removes duplicates. Fails on the first that names no single machine. */
 export function findMachines(
   texts: readonly string[],
   machines: MachinesById,
-): Result<readonly FleetMachine[], string> {
-  const found = new Map<string, FleetMachine>()
+  find = findMachine,
+): Result<readonly MachineDetails[], string> {
+  const found = new Map<string, MachineDetails>()
   for (const text of texts) {
-    const machine = findMachine(text, machines)
+    const machine = find(text, machines)
     if (!machine.ok) return machine
     found.set(machine.value.id, machine.value)
   }
   return ok([...found.values()])
 }
 
-/** The machine's host name in lower case, with and without its domain: `m1.example.org` and `m1`. */
-export function hostNames({ hostName }: FleetMachine): readonly string[] {
-  if (hostName === undefined) return []
-  const whole = hostName.toLowerCase()
-  const short = whole.replace(/\..*$/s, '')
-  return short === whole ? [whole] : [whole, short]
-}
-
 const namedMax = 5
-
-const named = (some: readonly FleetMachine[], machines: MachinesById): string =>
-  joinTruncated(
-    some.map(({ id }) => machineLabel(id, machines)),
-    namedMax,
-  )
 
 /**
  * Selects machines by name or pattern, and by metadata (`KEY` or `KEY=VALUE`). `complaints` has a line for each name
  * that matches no single machine.
  */
-export function filterMachines(
-  all: readonly FleetMachine[],
+export function filterMachines<Machine extends MachineDetails>(
+  all: readonly Machine[],
   args: readonly string[],
   pairs: readonly string[],
-): { readonly machines: readonly FleetMachine[]; readonly complaints: readonly string[] } {
+): { readonly machines: readonly Machine[]; readonly complaints: readonly string[] } {
   const byId = machinesById(all)
   const wanted = new Set<string>()
   const complaints: string[] = []

@@ -5,8 +5,9 @@ import { err, ok, type Result } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { parseUnitArguments } from '../files/unit-argument.ts'
 import { isGlobalUnit } from './cluster-snapshot.ts'
-import { findMachine } from './find-machine.ts'
-import { machinesById } from './machine-label.ts'
+import { findUpMachine } from './find-machine.ts'
+import { isMachineUp } from './machine-label.ts'
+import { readKnownMachines } from './read-snapshot.ts'
 
 /** `message` is the original fleetctl's text; `more` is an additional hint. */
 export type SshTargetError = { readonly message: string; readonly more?: string | undefined }
@@ -28,14 +29,15 @@ export async function resolveSshTarget(
     return refuse('Both machine and unit flags provided, please specify only one.')
   if (machineName === '' && unitName === '' && either === undefined)
     return refuse('Unable to proceed: one machine or unit must be provided', 'Example: fleetctl ssh m1')
-  const machines = machinesById(await fleet.listMachines(signal))
+  const machines = await readKnownMachines({ fleet, signal })
   if (machineName !== '') {
-    const machine = findMachine(machineName, machines)
+    const machine = findUpMachine(machineName, machines)
     return machine.ok ? machine : refuse('Unable to proceed: machine does not exist', machine.error)
   }
   const name = parseUnitArguments([either ?? unitName])[0]?.name ?? ''
   const unit = await fleet.getUnit(name, signal)
-  const ofUnit = machines.get(unit?.machineId ?? '')
+  const placedOn = machines.get(unit?.machineId ?? '')
+  const ofUnit = placedOn !== undefined && isMachineUp(placedOn) ? placedOn : undefined
   if (either === undefined) {
     if (unit === undefined) return refuse('Unable to proceed: unit does not exist')
     if (isGlobalUnit(name, unit.options)) {
@@ -45,7 +47,7 @@ export async function resolveSshTarget(
       ? refuse('Could not determine address of machine.', `"fleetctl why ${name}" tells where it is`)
       : ok(ofUnit)
   }
-  const machine = findMachine(either, machines)
+  const machine = findUpMachine(either, machines)
   if (machine.ok && ofUnit !== undefined) {
     return refuse(
       `Unable to proceed: ambiguous argument, both machine and unit found for \`${either}\`.\n` +

@@ -1,24 +1,46 @@
 /** Reads all units, unit states and machines from the API, as input for `why` and `what-if`. */
 
-import type { FleetClient, FleetUnitState } from '@cluster/fleet-api/browser'
-import type { OpsContext } from '../context.ts'
+import { catchUnsupportedRoute, type FleetClient, type FleetUnitState } from '@cluster/fleet-api/browser'
+import { emptyOnError, type OpsContext } from '../context.ts'
 import { type ClusterSnapshot, toClusterSnapshot } from './cluster-snapshot.ts'
-import { type MachinesById, machinesById } from './machine-label.ts'
+import { isMachineUp, type MachineDetails, type MachinesById, machinesById } from './machine-label.ts'
 
 /** A {@link ClusterSnapshot} with the API's full records of machines and unit states. */
 export type FleetSnapshot = Omit<ClusterSnapshot, 'states'> & {
+  /** The machines that are up. */
   readonly machines: MachinesById
+  /** All machines, also those that are down. Use these to find and to label machines. */
+  readonly knownMachines: MachinesById
   readonly states: readonly FleetUnitState[]
 }
 
 /** Lists all units, unit states and machines, in three parallel requests. @throws FleetApiError */
 export async function readSnapshot(fleet: FleetClient, signal?: AbortSignal): Promise<FleetSnapshot> {
-  const [units, states, machines] = await Promise.all([
+  const [units, states, known] = await Promise.all([
     fleet.listUnits(signal),
     fleet.listStates({}, signal),
-    fleet.listMachines(signal),
+    listKnownMachines(fleet, signal),
   ])
-  return { ...toClusterSnapshot(units, machines, states), states, machines: machinesById(machines) }
+  const up = known.filter(isMachineUp)
+  return {
+    ...toClusterSnapshot(units, up, states),
+    states,
+    machines: machinesById(up),
+    knownMachines: machinesById(known),
+  }
+}
+
+/** Lists all machines, also those that are down. An original fleetd knows only those that are up. @throws FleetApiError */
+export const readKnownMachines = async ({ fleet, signal }: OpsContext): Promise<MachinesById> =>
+  machinesById(await listKnownMachines(fleet, signal))
+
+/** {@link readKnownMachines} for output that can do without names: it is empty if the request fails. */
+export const readKnownMachinesOrNone = async ({ fleet, signal }: OpsContext): Promise<MachinesById> =>
+  machinesById(await emptyOnError(listKnownMachines(fleet, signal)))
+
+async function listKnownMachines(fleet: FleetClient, signal?: AbortSignal): Promise<readonly MachineDetails[]> {
+  const known = await catchUnsupportedRoute(fleet.listKnownMachines(signal))
+  return known === 'unsupported' ? await fleet.listMachines(signal) : known
 }
 
 /** Lists the machines that are up, by ID. @throws FleetApiError */

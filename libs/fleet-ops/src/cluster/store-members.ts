@@ -3,8 +3,8 @@ import { catchUnsupportedRoute, type FleetStoreMember, type FleetStoreMembership
 import { err, isClusterError, ok, type Result } from '@cluster/prelude'
 import type { OpsContext } from '../context.ts'
 import { poll } from '../wait/poll.ts'
-import { findMachine, hostNames } from './find-machine.ts'
-import type { MachinesById } from './machine-label.ts'
+import { findMachine } from './find-machine.ts'
+import { hostNames, type MachinesById } from './machine-label.ts'
 
 /**
  * Yields the store's membership twice a second, until the caller stops iterating.

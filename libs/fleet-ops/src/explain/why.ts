@@ -17,7 +17,7 @@ import {
 import type { UnitOption } from '@cluster/unit-file'
 import { type ClusterSnapshot, toFleet1SchedulerState, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
 import { createUnitSourceLookup, createVerdictLineLookup, type UnitSource } from '../files/unit-source.ts'
-import { pluralize } from '../text.ts'
+import { pluralize, shellQuoted } from '../text.ts'
 import { listPlacementReasons, type MachinePlacementReason } from './machine-reasons.ts'
 
 /** A change that makes the unit schedulable, as verified by simulation. */
@@ -121,6 +121,14 @@ function testedRemedies(planner: Planner, unit: string): readonly VerifiedPlacem
     counts.set(kind, count)
     if (count > ofOneKindMax) return []
     const moves = outcome.moves.filter((move) => move.unit !== unit && move.from !== undefined).length
-    return [{ kind, text: remedyText(remedy), moves, unplaced: outcome.newlyUnplaced }]
+    return [{ kind, text: commandOrText(remedy), moves, unplaced: outcome.newlyUnplaced }]
   })
+}
+
+/** A remedy that one command carries out is shown as that command. */
+function commandOrText(remedy: Remedy): string {
+  if (remedy.kind === 'uncordon') return `fleetctl uncordon ${remedy.machine}`
+  if (remedy.kind !== 'relabel') return remedyText(remedy)
+  const labels = Object.entries(remedy.metadata).map(([key, value]) => shellQuoted(`${key}=${value}`))
+  return `fleetctl machine label ${remedy.machine} ${labels.join(' ')}`
 }

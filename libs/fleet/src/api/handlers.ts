@@ -5,6 +5,7 @@ import { deleteUser, getAccessRules, putUser, setAccessControlEnabled } from './
 import { getRescheduleBrake, releaseBrake } from './brake.ts'
 import type { RouteHandler } from './context.ts'
 import { getDiscoveryDocument } from './discovery.ts'
+import { forgetMachine, listKnownMachines } from './inventory.ts'
 import { readLog } from './log.ts'
 import { listMachines, patchMachines } from './machines.ts'
 import { postUnitCommand } from './orders.ts'
@@ -40,6 +41,8 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   readLog,
   watch: watchCluster,
   whatIf,
+  listKnownMachines,
+  forgetMachine,
   async listCordons({ readView }, { signal }) {
     const { cordons } = await readView(1, signal)
     const byId = [...cordons].sort(([one], [other]) => (one < other ? -1 : 1))

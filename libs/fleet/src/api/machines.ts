@@ -14,9 +14,11 @@ export const listMachines: RouteHandler<'listMachines'> = (context, call) =>
   pagedReply(context, call, ({ machines }) => valuesByKeyOrder(machines), toFleetMachine)
 
 export function toFleetMachine({ id, effectiveMetadata, publicIp, hostName, cordon }: RegistryMachine): FleetMachine {
-  const state = cordon && (cordon.drain ? 'draining' : 'cordoned')
-  return { id, metadata: effectiveMetadata, primaryIp: publicIp, hostName, cordon: state }
+  return { id, metadata: effectiveMetadata, primaryIp: publicIp, hostName, cordon: toCordonState(cordon) }
 }
+
+export const toCordonState = (cordon: RegistryMachine['cordon']): FleetMachine['cordon'] =>
+  cordon && (cordon.drain ? 'draining' : 'cordoned')
 
 /**
  * Validates all changes before it makes the first, and makes all of them even if the client hangs up. If the store

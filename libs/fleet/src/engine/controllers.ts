@@ -2,9 +2,14 @@
 import type { ControllerFactory } from '../controller.ts'
 import { runAssignmentWriter } from './assignments.ts'
 import { createEngine } from './engine.ts'
+import { runMachineRecorder } from './machine-records.ts'
 
-/** The engine, and the loop that tells each machine with `agent_view = slice` which units to read. */
+/** The engine, the writer of machine records, and the loop that tells machines with `agent_view = slice` what to read. */
 export const engineControllers: ControllerFactory = (context) =>
   context.config.engineDisabled
     ? []
-    : [createEngine(context), { run: (signal) => runAssignmentWriter(context, signal) }]
+    : [
+        createEngine(context),
+        { run: (signal) => runMachineRecorder(context, signal) },
+        { run: (signal) => runAssignmentWriter(context, signal) },
+      ]

@@ -111,12 +111,12 @@ export function toSchedulerState(view: ClusterView, unconfirmedMachines: readonl
   }
 }
 
-/** Converts a machine into the scheduler's form. A drained machine is also cordoned. */
-export const toSchedulerMachine = ({ id, effectiveMetadata, cordon }: RegistryMachine): Machine => ({
+/** Converts a machine into the scheduler's form. A machine that is drained or shuts down is also cordoned. */
+export const toSchedulerMachine = ({ id, effectiveMetadata, cordon, shutdown }: RegistryMachine): Machine => ({
   id,
   metadata: effectiveMetadata,
-  isCordoned: cordon !== undefined,
-  isDrained: cordon?.drain === true,
+  isCordoned: cordon !== undefined || shutdown !== undefined,
+  isDrained: cordon?.drain === true || shutdown === 'draining',
 })
 
 /** The states of a unit on all registered machines. States from lost machines are ignored. */

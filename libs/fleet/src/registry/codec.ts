@@ -53,6 +53,16 @@ export type MachineObject = {
   readonly hostName?: string | undefined
   /** The machine has `agent_view = slice`: it reads only its own units, which the leader must list for it. */
   readonly seesSlice?: true | undefined
+  /** The machine is shutting down. `announced`: it gets no new units. `draining`: its units move away, too. */
+  readonly shutdown?: 'announced' | 'draining' | undefined
+}
+
+/** What the cluster remembers of a machine, also while it is down. The leader writes it. Not in fleet. */
+export type MachineRecord = Pick<MachineObject, 'publicIp' | 'metadata' | 'version' | 'hostName' | 'isAgent'> & {
+  /** The machine has announced an orderly shutdown, and has not registered again since. */
+  readonly isShutDown?: true | undefined
+  /** When the leader found the machine's key missing, in milliseconds since 1970. */
+  readonly downSinceMs?: number | undefined
 }
 
 /** systemd's state of a unit on one machine, as the agent publishes it. */
@@ -151,17 +161,21 @@ export const decodeJobObject = (value: string): Decoded<JobObject> =>
     hash: unitHash.map((byte) => hexBytes[byte]).join(''),
   }))
 
+const sortedByKey = (metadata: MachineObject['metadata']) =>
+  Object.fromEntries(Object.entries(metadata).sort(([a], [b]) => (a < b ? -1 : 1)))
+
 /** Encodes the value of `machines/ID/object`, with sorted metadata keys. fleet 1.0 ignores our extra fields. */
 export const encodeMachine = (machine: MachineObject): string =>
   renderGoJson({
     ID: machine.id,
     PublicIP: machine.publicIp,
-    Metadata: Object.fromEntries(Object.entries(machine.metadata).sort(([a], [b]) => (a < b ? -1 : 1))),
+    Metadata: sortedByKey(machine.metadata),
     Capabilities: { DISABLE_ENGINE: machine.engineDisabled, GRPC: false },
     Version: machine.version,
     HostName: machine.hostName,
     Agent: machine.isAgent || undefined,
     SeesSlice: machine.seesSlice,
+    Shutdown: machine.shutdown,
   })
 
 const machineSchema = caseInsensitiveObjectSchema({
@@ -173,15 +187,46 @@ const machineSchema = caseInsensitiveObjectSchema({
   hostName: sanitizedLineSchema,
   agent: absentIfInvalid(v.literal(true)),
   seesSlice: absentIfInvalid(v.literal(true)),
+  shutdown: absentIfInvalid(v.picklist(['announced', 'draining'])),
 })
 
 export function decodeMachine(value: string): Decoded<MachineObject> {
   const machine = parseStoredJson(machineSchema, value)
   if (!machine.ok) return machine
-  const { id, publicIp, metadata, capabilities, version, hostName, agent: isAgent, seesSlice } = machine.value
+  const { capabilities, hostName, agent: isAgent, ...fields } = machine.value
   const engineDisabled = capabilities?.DISABLE_ENGINE === true
-  return ok({ id, publicIp, metadata, engineDisabled, version, hostName: hostName || undefined, isAgent, seesSlice })
+  return ok({ ...fields, engineDisabled, hostName: hostName || undefined, isAgent })
 }
+
+/** Encodes the value of `machines/ID/record`. */
+export const encodeMachineRecord = (record: MachineRecord): string =>
+  renderGoJson({
+    agent: record.isAgent || undefined,
+    downSinceMs: record.downSinceMs,
+    hostName: record.hostName,
+    metadata: sortedByKey(record.metadata),
+    publicIp: record.publicIp,
+    shutDown: record.isShutDown,
+    version: record.version,
+  })
+
+const machineRecordSchema = caseInsensitiveObjectSchema({
+  agent: absentIfInvalid(v.literal(true)),
+  downSinceMs: v.optional(epochMsSchema),
+  hostName: sanitizedLineSchema,
+  metadata: metadataSchema,
+  publicIp: sanitizedLineSchema,
+  shutDown: absentIfInvalid(v.literal(true)),
+  version: sanitizedLineSchema,
+})
+
+export const decodeMachineRecord = (value: string): Decoded<MachineRecord> =>
+  map(parseStoredJson(machineRecordSchema, value), ({ agent, shutDown, hostName, ...fields }) => ({
+    ...fields,
+    hostName: hostName || undefined,
+    isAgent: agent,
+    isShutDown: shutDown,
+  }))
 
 /** Encodes the value of `states/N/ID` and, without a report, of `state/N`. The original fleet ignores the report. */
 export const encodeUnitState = ({ loadState, activeState, subState, machine, hash, report }: UnitState): string =>

@@ -68,6 +68,15 @@ export const registryKeys = {
     agentMay: { put: expires, delete: always, only: expiring },
     wakes: ['engine', 'agent', 'waiting-agent', 'assignments'],
   },
+  /** Outlives the machine's key, until an operator revokes or forgets the machine. */
+  machineRecord: {
+    kind: 'machine-record',
+    path: '/machines/{machine}/record',
+    codec: { encode: codec.encodeMachineRecord, decode: codec.decodeMachineRecord },
+    writers: ['engine'],
+    wakes: ['engine'],
+    isRecord: true,
+  },
   machineMetadata: {
     kind: 'machine-metadata',
     path: '/machines/{machine}/metadata/{name}',
@@ -245,7 +254,7 @@ export const registryDirectories = {
   job: { path: '/job/{unit}' },
   unitStates: { path: '/states/{unit}' },
   claims: { path: '/claims/{unit}' },
-  /** A machine's object and its dynamic metadata. */
+  /** A machine's object, its record and its dynamic metadata. */
   machineKeys: { path: '/machines/{machine}' },
   logQuestions: { path: '/log/{machine}' },
   passwords: { path: '-passwords' },

@@ -11,6 +11,7 @@ import type { ClusterView } from './cluster-view.ts'
 import { type AccessRules, decodeAccessRules, decodeJobObject } from './codec.ts'
 import { createEngineWrites } from './engine-writes.ts'
 import type { Keyspace } from './keyspace.ts'
+import { removeMachineRecords } from './remove-machine.ts'
 import { createClusterViewReader } from './view-reader.ts'
 
 /** All methods throw the KvErrors of the store. */
@@ -79,6 +80,8 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
       decodeAccessRules((await kv.get(keyspace.access, signal))?.value),
     /** Returns `''` if there is no such hash. */
     readPasswordHash: async (id: string): Promise<string> => (await api.keys.password(id).get()) ?? '',
+    /** Removes all keys of a machine that is gone for good, and the placements of its units. */
+    forgetMachine: (machine: string) => removeMachineRecords(kv, keyspace, machine, { keep: 'nothing' }),
 
     api,
     engine: createEngineWrites(kv, keyspace),

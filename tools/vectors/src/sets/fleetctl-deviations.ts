@@ -320,11 +320,11 @@ const byReason: ByReason = {
   'trap 40: why a unit waits is told at once, and a unit that runs nowhere is a failure': {
     'load 8': {
       stderr:
-        'stuck.service: waits, 0 of 3 machines can run it\n\n3 machines: metadata no=such is required, the machine has no no\n  stuck.service:8: MachineMetadata=no=such\n  1abcdef0.../10.0.0.1, 2abcdef0.../10.0.0.2, 3abcdef0.../10.0.0.3\n\nChanges that would help (each one tested):\n  1. relabel 1abcdef0.../10.0.0.1 no=such\n  2. relabel 2abcdef0.../10.0.0.2 no=such\n  3. one more machine with no=such\n  and 1 more of these kinds (--all names them)\nIt starts as soon as a machine can run it; to withdraw it: fleetctl unload stuck.service\n',
+        'stuck.service: waits, 0 of 3 machines can run it\n\n3 machines: metadata no=such is required, the machine has no no\n  stuck.service:8: MachineMetadata=no=such\n  1abcdef0.../10.0.0.1, 2abcdef0.../10.0.0.2, 3abcdef0.../10.0.0.3\n\nChanges that would help (each one tested):\n  1. fleetctl machine label 1abcdef0.../10.0.0.1 no=such\n  2. fleetctl machine label 2abcdef0.../10.0.0.2 no=such\n  3. one more machine with no=such\n  and 1 more of these kinds (--all names them)\nIt starts as soon as a machine can run it; to withdraw it: fleetctl unload stuck.service\n',
     },
     'load 9': {
       stderr:
-        'stuck.service: waits, 0 of 3 machines can run it\n\n3 machines: metadata no=such is required, the machine has no no\n  stuck.service:8: MachineMetadata=no=such\n  1abcdef0.../10.0.0.1, 2abcdef0.../10.0.0.2, 3abcdef0.../10.0.0.3\n\nChanges that would help (each one tested):\n  1. relabel 1abcdef0.../10.0.0.1 no=such\n  2. relabel 2abcdef0.../10.0.0.2 no=such\n  3. one more machine with no=such\n  and 1 more of these kinds (--all names them)\nIt starts as soon as a machine can run it; to withdraw it: fleetctl unload stuck.service\n',
+        'stuck.service: waits, 0 of 3 machines can run it\n\n3 machines: metadata no=such is required, the machine has no no\n  stuck.service:8: MachineMetadata=no=such\n  1abcdef0.../10.0.0.1, 2abcdef0.../10.0.0.2, 3abcdef0.../10.0.0.3\n\nChanges that would help (each one tested):\n  1. fleetctl machine label 1abcdef0.../10.0.0.1 no=such\n  2. fleetctl machine label 2abcdef0.../10.0.0.2 no=such\n  3. one more machine with no=such\n  and 1 more of these kinds (--all names them)\nIt starts as soon as a machine can run it; to withdraw it: fleetctl unload stuck.service\n',
       exit: 1,
     },
     'load 10': { exit: 1 },

@@ -1,7 +1,7 @@
 /** Deviations from fleetctl 1.0 in the scripts that run on lab machines. Placeholders: replay/machine-script.ts. */
 import { indexDeviationsByStep } from './fleetctl-deviations.ts'
 
-const cell = (machine: number): string => `{{m${machine}.short}}.../{{m${machine}.ip}}`
+const cell = (machine: number): string => `node${machine}`
 
 /** What systemctl says on the first machine. */
 const statusHere = (unit: string, description: string, program: string): string => `● ${unit} - ${description}

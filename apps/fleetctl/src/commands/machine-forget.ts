@@ -1,0 +1,35 @@
+/** `fleetctl machine forget`: removes a lost machine from a cluster without certificates. Not in the original. */
+
+import { exitCodes } from '@cluster/cli'
+import { isFleetApiError } from '@cluster/fleet-api'
+import { findMachine, machineLabel, readKnownMachines } from '@cluster/fleet-ops'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { printErrorLines, printUsage, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
+
+export const forget = {
+  name: 'forget',
+  summary: 'Remove a lost machine from a cluster without certificates',
+  ...defineFleetCommand({
+    usage: 'MACHINE',
+    description:
+      'Removes its name, labels and cordon, and lets its units move at once. If it starts again, it is a new machine.\n' +
+      'For a machine with a certificate, use "fleetctl machine revoke".',
+    examples: [{ line: 'fleetctl machine forget m3', about: 'This machine is gone for good' }],
+    flags: {},
+    argsMax: 1,
+    errorPrefix: 'Error forgetting the machine: ',
+    run: async (context, { args: [wanted] }) => {
+      if (wanted === undefined) return printUsage(context, 'Name a machine', 'machine forget m3')
+      const machines = await readKnownMachines(context)
+      const { id } = unwrapOrThrow('Nothing done: ', findMachine(wanted, machines))
+      try {
+        await requireSupportedRoute('forget a machine', context.fleet.forgetMachine(id, context.signal))
+      } catch (error) {
+        if (!isFleetApiError(error) || error.answer?.status !== 409) throw error
+        return printErrorLines(context, `Nothing done: ${error.answer.message}`)
+      }
+      context.io.stdout.write(`Machine ${machineLabel(id, machines)} forgotten\n`)
+      return exitCodes.done
+    },
+  }),
+}

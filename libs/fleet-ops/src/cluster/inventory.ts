@@ -1,0 +1,51 @@
+/**
+ * All machines of a cluster, with the role and address that their certificates prove. A machine reports its own name,
+ * address and role, so an agent can report those of another machine.
+ */
+import { catchUnsupportedRoute, type FleetCertificate } from '@cluster/fleet-api/browser'
+import type { OpsContext } from '../context.ts'
+import { hostNames, type MachineDetails, type MachinesById } from './machine-label.ts'
+import { readKnownMachines } from './read-snapshot.ts'
+
+export type InventoryMachine = MachineDetails & {
+  /** The address in the machine's certificate, or else the one that it reports. `''` if there is neither. */
+  readonly address: string
+  /** What the machine reports against its certificate, each as a predicate: `reports the address …`. */
+  readonly mismatches: readonly string[]
+}
+
+/** Lists all machines by ID, also those that are down, or have a certificate but never registered. @throws FleetApiError */
+export async function readInventory(context: OpsContext): Promise<readonly InventoryMachine[]> {
+  const [known, certificates] = await Promise.all([
+    readKnownMachines(context),
+    catchUnsupportedRoute(context.fleet.certificates(context.signal)),
+  ])
+  return mergeCertificates(known, certificates === 'unsupported' ? [] : certificates)
+}
+
+/** Corrects the machines by their certificates, and notes the differences. */
+function mergeCertificates(
+  known: MachinesById,
+  certificates: readonly FleetCertificate[],
+): readonly InventoryMachine[] {
+  const certified = new Map(certificates.map((certificate) => [certificate.machineId, certificate]))
+  const memberNames = new Set(
+    certificates
+      .filter(({ role }) => role === 'member')
+      .flatMap((member) => [...hostNames(member), ...hostNames(known.get(member.machineId) ?? {})]),
+  )
+  return [...new Set([...known.keys(), ...certified.keys()])].sort().map((id) => {
+    const machine: MachineDetails = known.get(id) ?? { id, primaryIp: '', metadata: {}, state: 'lost', units: 0 }
+    const { role = machine.role, address = machine.primaryIp, hostName } = certified.get(id) ?? {}
+    const isAgent = certified.get(id)?.role === 'agent'
+    const mismatches = [
+      ...(machine.primaryIp !== '' && machine.primaryIp !== address
+        ? [`reports the address ${machine.primaryIp}, but its certificate has ${address}`]
+        : []),
+      ...(isAgent && memberNames.has(machine.hostName?.toLowerCase() ?? '')
+        ? [`is an agent, but reports the name of a member: ${machine.hostName}`]
+        : []),
+    ]
+    return { ...machine, hostName: machine.hostName ?? hostName, role, address, mismatches }
+  })
+}

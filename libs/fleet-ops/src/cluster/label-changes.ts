@@ -1,0 +1,62 @@
+/** Changes of a machine's labels (its metadata): their syntax, and their effect on units. */
+import type { MetadataChange } from '@cluster/fleet-api/browser'
+import { err, ok, type Result } from '@cluster/prelude'
+import { createPlanner, explain, type Planner, plannerAfterChanges } from '@cluster/scheduler'
+import { type PlacementImpact, predictPlacementImpact } from '../explain/consequences.ts'
+import type { ClusterSnapshot } from './cluster-snapshot.ts'
+
+export type LabelImpact = PlacementImpact & {
+  /** Global units that the machine would start, and those that it would stop. */
+  readonly globalsStarted: readonly string[]
+  readonly globalsStopped: readonly string[]
+}
+
+/** Parses arguments as kubectl does: `KEY=VALUE` sets a label, and `KEY-` removes it. The error is a one-line message. */
+export function parseLabelChanges(
+  machineId: string,
+  args: readonly string[],
+): Result<readonly MetadataChange[], string> {
+  const changes = new Map<string, MetadataChange>()
+  for (const arg of args) {
+    const [, key, value] = /^(?!\.+[=-]?(?:=|$))([\w.-]{1,256})(?:=(.*)|-)$/s.exec(arg) ?? []
+    if (key === undefined)
+      return err(`${JSON.stringify(arg)} is neither KEY=VALUE nor KEY-; a key has letters, digits, ".", "-" and "_"`)
+    if (value === '') return err(`${arg} has no value; to remove the label, write ${key}-`)
+    // `MachineMetadata=` splits at `=`, and the registry cuts longer values, so no unit could ask for these.
+    if (value !== undefined && !/^[^=\p{Cc}]{1,1000}$/u.test(value))
+      return err(`the value of ${key} must have at most 1000 characters, without "=" and control characters`)
+    if (changes.has(key)) return err(`${key} is named twice`)
+    changes.set(key, value === undefined ? { kind: 'remove', machineId, key } : { kind: 'set', machineId, key, value })
+  }
+  return ok([...changes.values()])
+}
+
+/** Predicts what the engine and the machine would do after these changes. Nothing happens on a machine that is down. */
+export function previewLabelChanges(
+  snapshot: ClusterSnapshot,
+  machineId: string,
+  labels: readonly MetadataChange[],
+): LabelImpact {
+  const changes = snapshot.state.machines
+    .filter(({ id }) => id === machineId)
+    .map((machine) => {
+      const metadata = new Map(Object.entries(machine.metadata))
+      for (const label of labels) {
+        if (label.kind === 'set') metadata.set(label.key, label.value)
+        else metadata.delete(label.key)
+      }
+      return { kind: 'put-machine', machine: { ...machine, metadata: Object.fromEntries(metadata) } } as const
+    })
+  const planner = createPlanner(snapshot.state)
+  const globalsOn = (of: Planner): readonly string[] =>
+    snapshot.state.units.flatMap(({ name, requirements }) => {
+      const situation = requirements.global ? explain(of, name).situation : undefined
+      return situation?.kind === 'global' && situation.machines.includes(machineId) ? [name] : []
+    })
+  const [before, after] = [globalsOn(planner), globalsOn(plannerAfterChanges(planner, changes))]
+  return {
+    ...predictPlacementImpact(planner, { changes }, snapshot),
+    globalsStarted: after.filter((unit) => !before.includes(unit)),
+    globalsStopped: before.filter((unit) => !after.includes(unit)),
+  }
+}

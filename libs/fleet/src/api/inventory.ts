@@ -1,0 +1,62 @@
+/** The `inventory` routes, an extension of fleet's API: all machines that the cluster knows, also those that are down. */
+import type { FleetKnownMachine } from '@cluster/fleet-api'
+import { type ClusterView, mergeMetadata } from '../registry/cluster-view.ts'
+import type { RouteHandler } from './context.ts'
+import { toCordonState } from './machines.ts'
+import { pagedReply } from './pages.ts'
+import { errorReply } from './reply.ts'
+
+export const listKnownMachines: RouteHandler<'listKnownMachines'> = (context, call) =>
+  pagedReply(context, call, knownMachines, (machine) => machine)
+
+/** Refuses a machine that is up or has a certificate, because it could register again at any time. */
+export const forgetMachine: RouteHandler<'forgetMachine'> = async ({ registry, certificates }, { name, signal }) => {
+  if ((await certificates?.(signal))?.some(({ machineId }) => machineId === name))
+    return errorReply(409, `the machine has a certificate; use: fleetctl machine revoke ${name}`)
+  if ((await registry.readMachine(name, signal)) !== undefined)
+    return errorReply(409, 'the machine is up; shut it down or stop its fleetd first')
+  await registry.forgetMachine(name)
+  return undefined
+}
+
+/**
+ * The machines that are registered, recorded or cordoned, or on which a unit is placed, by ID. The last two may have no
+ * record, if they left while an older engine was the leader.
+ */
+function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
+  const { machines, cordons, dynamicMetadata, records } = view
+  const { placed, global } = countUnits(view)
+  const ids = new Set([...machines.keys(), ...records.machineRecord.keys(), ...cordons.keys(), ...placed.keys()])
+  return [...ids].sort().map((id) => {
+    const [live, record, cordon] = [machines.get(id), records.machineRecord.get(id), toCordonState(cordons.get(id))]
+    const { publicIp = '', metadata = {}, version, hostName, isAgent } = live ?? record ?? {}
+    const stateOf = (): FleetKnownMachine['state'] => {
+      if (live === undefined) return record?.isShutDown ? 'shut-down' : 'lost'
+      if (live.shutdown !== undefined) return 'shutting-down'
+      return cordon === 'draining' && !placed.has(id) ? 'drained' : (cordon ?? 'up')
+    }
+    return {
+      id,
+      primaryIp: publicIp,
+      hostName,
+      metadata: mergeMetadata(metadata, dynamicMetadata.get(id)),
+      cordon,
+      role: (live ?? record) && (isAgent ? 'agent' : 'member'),
+      state: stateOf(),
+      version,
+      units: (placed.get(id) ?? 0) + (live === undefined ? 0 : (global.get(id) ?? 0)),
+      downSinceMs: live === undefined ? record?.downSinceMs : undefined,
+    }
+  })
+}
+
+/** For each machine, the number of units that are placed on it, and of global units that it has loaded. */
+function countUnits({ units, states }: ClusterView) {
+  const [placed, global] = [new Map<string, number>(), new Map<string, number>()]
+  const count = (counts: Map<string, number>, id: string) => counts.set(id, (counts.get(id) ?? 0) + 1)
+  for (const { name, machine, requirements } of units.values()) {
+    if (requirements.global) for (const id of states.get(name)?.keys() ?? []) count(global, id)
+    else if (machine !== undefined) count(placed, machine)
+  }
+  return { placed, global }
+}
