@@ -107,7 +107,7 @@ export function buildStoreConfig(settings: FlanneldFlagValues) {
     throw usageError('a password is set for the store, but no user', 'set the user with --etcd-username')
   }
   const endpoints = values.etcdEndpoints
-  const wrong = endpoints.find((endpoint) => !/^https?:\/\/[^/\s]+\/*$/.test(endpoint))
+  const wrong = endpoints.find((endpoint) => !/^(v[23]\+)?(https?:\/\/[^/\s]+\/*|unix:\/\/\/\S+)$/.test(endpoint))
   if (wrong !== undefined) {
     const hint = 'expected http://HOST:PORT or https://HOST:PORT, comma separated, without spaces'
     throw usageError(`${placeOf(settings, 'etcdEndpoints')}: ${JSON.stringify(wrong)} is not a valid address`, hint)
@@ -120,14 +120,15 @@ export function buildStoreConfig(settings: FlanneldFlagValues) {
     caFile: unlessEmpty(values.etcdCafile),
     crlFile: unlessEmpty(values.etcdCrlfile),
   }
-  return { endpoints, prefix, tls, username, password, passwordFile }
+  const usesLocalStore = settings.sources.etcdEndpoints.kind === 'default'
+  return { endpoints, usesLocalStore, prefix, tls, username, password, passwordFile }
 }
 
 function warningsOf(settings: FlanneldFlagValues): readonly string[] {
   const publicIp = publicIpOf(settings)
   const { values } = settings
   const isTlsGiven = `${values.etcdKeyfile}${values.etcdCertfile}${values.etcdCafile}` !== ''
-  const isPlain = values.etcdEndpoints.every((endpoint) => endpoint.startsWith('http:'))
+  const isPlain = values.etcdEndpoints.every((endpoint) => !endpoint.includes('https:'))
   return [
     !values.etcdPassword.isEmpty &&
       placeOf(settings, 'etcdPassword').startsWith('--') &&

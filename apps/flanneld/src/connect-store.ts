@@ -16,8 +16,18 @@ import { FlanneldError } from './errors.ts'
 export async function connectStore(config: StoreConfig, log: Logger, memory?: EtcdApiVersionFile): Promise<EtcdStore> {
   const files = { ...config.tls, crlFile: config.tls.crlFile ?? defaultCrlFileForCa(config.tls.caFile) }
   const [tls, password] = await Promise.all([readReloadableTlsFiles(files), passwordOf(config)])
-  const { endpoints, username } = config
-  return connectEtcd({ endpoints, memory, username, password, tls, clock: systemClock, random: systemRandom, log })
+  const { endpoints, usesLocalStore, username } = config
+  return connectEtcd({
+    endpoints,
+    usesLocalStore,
+    memory,
+    username,
+    password,
+    tls,
+    clock: systemClock,
+    random: systemRandom,
+    log,
+  })
 }
 
 async function passwordOf({ password, passwordFile }: StoreConfig): Promise<string> {

@@ -55,10 +55,11 @@ async function readLogin({ settings, askPassword }: OpenContext, endpoint: strin
 async function openThroughStore(context: OpenContext): Promise<Client> {
   const { settings } = context
   const given = settings.endpoint
-  const endpoints = given.startsWith('unix:') ? [defaultStoreEndpoint] : given.split(',')
+  const usesLocalStore = given.startsWith('unix:')
+  const endpoints = usesLocalStore ? [defaultStoreEndpoint] : given.split(',')
   const tls = await readClientTlsFiles(settings)
   const { createEtcdDriverClient: createStoreClient } = await import('./machines/store-client.ts')
-  if (settings.tunnel === '') return createStoreClient(context, { endpoints, tls })
+  if (settings.tunnel === '') return createStoreClient(context, { endpoints, tls, usesLocalStore })
   const [first = ''] = endpoints
   const { connectThroughTunnel } = await import('./machines/tunnel.ts')
   return await connectThroughTunnel(context, first, (socketPath) =>

@@ -19,6 +19,7 @@ const well: HostProbe = {
   freeBytes: async () => 1e10,
   ask: async () => ({ status: 200, aheadMs: -900 }),
   isRoot: true,
+  askLocalStore: async () => undefined,
   peerUrls: async () => undefined,
   askFleetd: async () => 3,
   parseConfig: parseFleetConf,

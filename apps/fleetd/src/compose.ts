@@ -16,7 +16,7 @@ import { openDbusUnitManager, readBootId, readJournal, stopOrphanedContainers } 
 import type { UnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'
 import { createClusterInfoReader } from './cluster-info.ts'
-import { type FleetdConfig, rescheduleBrakePolicy, watchProbeIntervalMs } from './config.ts'
+import { type FleetdConfig, rescheduleBrakePolicy, usesLocalStore, watchProbeIntervalMs } from './config.ts'
 import type { EmbeddedStoreOptions } from './embedded-store.ts'
 import { chooseListeners, serveApi } from './listeners.ts'
 import { chooseMachineId } from './machine-id.ts'
@@ -169,6 +169,7 @@ async function openKv(config: FleetdConfig, options: EmbeddedStoreOptions): Prom
   const known = config.trustDir === '' ? undefined : createCheckpointFile(join(config.trustDir, 'store-members'))
   const kv = connectEtcd({
     endpoints: config.etcdServers,
+    usesLocalStore: usesLocalStore(config),
     members: known && { before: await known.read(), keep: known.write },
     memory: { path: apiPath, ...createCheckpointFile(apiPath) },
     username: config.etcdUsername || undefined,

@@ -35,7 +35,7 @@ const overlays = ['none', 'vxlan', 'host-gw', 'udp'] as const
 const options = {
   verbosity: numberFlag({ help: 'above 0: debug messages', default: 0 }),
   etcdServers: quotedListFlag({
-    help: 'addresses of the store, tried in turn',
+    help: 'addresses of the store, tried in turn; if not set, the socket of the local store comes first',
     default: [defaultStoreEndpoint, 'http://127.0.0.1:4001'],
     validate: (servers) => (servers.length === 0 ? 'expected at least one endpoint' : undefined),
   }),
@@ -233,6 +233,10 @@ export function checkConfig({ values, sources }: Pick<Configuration<typeof optio
     throw badConfigError(`${at('storeListen')}: store_listen needs store_dir`, 'set store_dir, or remove store_listen')
   }
 }
+
+/** Whether `etcd_servers` is not set, so that fleetd uses the store of its own machine. */
+export const usesLocalStore = ({ etcdServers }: Pick<FleetdConfig, 'etcdServers'>): boolean =>
+  etcdServers === options.etcdServers.default
 
 /** A `daemon/bad-config` error. */
 export const badConfigError = (message: string, hint?: string) =>

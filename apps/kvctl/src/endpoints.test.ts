@@ -5,11 +5,11 @@ import { globalFlags } from './flags.ts'
 
 const wordsFor = (flags: readonly string[], env: Readonly<Record<string, string>>): string => {
   const parsed = parseFlags(globalFlags, flags, goSyntax)
-  return parsed.ok ? configuredEndpoints(parsed.value.values, env).join(' ') : ''
+  return parsed.ok ? (configuredEndpoints(parsed.value.values, env)?.join(' ') ?? 'the local store') : ''
 }
 
 it.each([
-  [[], {}, 'http://127.0.0.1:2379 http://127.0.0.1:4001'],
+  [[], {}, 'the local store'],
   [['--endpoints', 'a,b'], {}, 'a b'],
   [['--endpoints', 'a'], { ETCDCTL_ENDPOINTS: 'b' }, 'a'],
   [['--peers', 'a'], { ETCDCTL_ENDPOINTS: 'b' }, 'b'],

@@ -4,7 +4,7 @@
  * @see docs/rules/etcd-v2.md §7.1
  */
 import { err, ok, type Result } from '@cluster/prelude'
-import { defaultEndpoints, type GlobalFlags } from './flags.ts'
+import type { GlobalFlags } from './flags.ts'
 
 /**
  * The flags and variables that name endpoints, highest precedence first. A flag wins over the variable in its row, but
@@ -18,20 +18,21 @@ const rows = [
 
 type Environment = Readonly<Record<string, string | undefined>>
 
-/** Returns the configured endpoints, unparsed. */
-export function configuredEndpoints(globals: GlobalFlags, env: Environment): readonly string[] {
+/** Returns the configured endpoints, unparsed; undefined if none is configured. */
+export function configuredEndpoints(globals: GlobalFlags, env: Environment): readonly string[] | undefined {
   for (const [flag, variable] of rows) {
     const words = globals[flag] || (env[variable] ?? '')
     if (words !== '') return words.split(',')
   }
-  return defaultEndpoints.split(',')
+  return undefined
 }
 
 /** `message` is the complete line to print; `exit` is etcdctl's exit code. */
 export type InvalidEndpoint = { readonly message: string; readonly exit: 1 | 4 }
 
-/** Parses an endpoint as etcdctl does: a URL, in which `http:` may be omitted before `//`. */
+/** Parses an endpoint as etcdctl does: a URL, in which `http:` may be omitted before `//`; or `unix:///PATH`. */
 export function parseEndpoint(word: string): Result<string, InvalidEndpoint> {
+  if (word.startsWith('unix:///')) return ok(word)
   const unparsable = (why: string) => err({ message: `parse ${JSON.stringify(word)}: ${why}`, exit: 1 } as const)
   const [, scheme] = /^([A-Za-z][A-Za-z0-9+.-]*):/.exec(word) ?? []
   if (word.startsWith(':')) return unparsable('missing protocol scheme')

@@ -5,12 +5,14 @@
  * @see docs/rules/etcd-v2.md §7.1, §7.2
  */
 
+import { existsSync } from 'node:fs'
 import { statusText } from '@cluster/http'
-import { isV2ApiError, type V2ApiError, type V2EndpointFailure } from '@cluster/kv-client'
+import { isV2ApiError, localStoreDirectory, type V2ApiError, type V2EndpointFailure } from '@cluster/kv-client'
 import { ClusterError, type ClusterErrorOptions, describeError, isClusterError } from '@cluster/prelude'
 import { match } from 'ts-pattern'
 import { exitCode, type SystemAdapters } from './command.ts'
 import { errnoTexts } from './file-errors.ts'
+import { defaultEndpoints } from './flags.ts'
 
 type KvctlErrorCode =
   /** A command's arguments are unusable, or it cannot read a file. */
@@ -71,8 +73,10 @@ export function printBareErrorMessage(told: Told, error: unknown): number {
   return exitCode.badArgument
 }
 
-/** Prints a hint on how to fix the error, but only under the name `kvctl`: etcdctl has no such line. */
+/** Prints a hint on how to fix the error, but under the name `etcdctl` only for errors that etcdctl cannot have. */
 function printRemedy({ io, program }: Told, { failure, message }: V2ApiError): void {
+  const local = failure.kind === 'unavailable' ? localStoreRemedy(failure.attempts) : undefined
+  if (local !== undefined) return void io.stderr.write(`${local}\n`)
   if (program !== 'kvctl') return
   const remedy = match(failure)
     .with(
@@ -86,6 +90,18 @@ function printRemedy({ io, program }: Told, { failure, message }: V2ApiError): v
     .with({ kind: 'other' }, () => rootRemedy(message))
     .exhaustive()
   if (remedy !== undefined) io.stderr.write(`${remedy}\n`)
+}
+
+/** The hint for a server that belongs to another user, or for a user who may not use the socket of the local store. */
+function localStoreRemedy(attempts: readonly V2EndpointFailure[]): string | undefined {
+  for (const attempt of attempts) {
+    if (attempt.kind === 'unreachable' && isClusterError(attempt.error, 'http/permission-denied'))
+      return attempt.error.hint
+  }
+  // Only a user who may enter a directory finds its entry ".".
+  const isClosed = existsSync(localStoreDirectory) && !existsSync(`${localStoreDirectory}/.`)
+  if (!isClosed || attempts.map(({ endpoint }) => endpoint).join() !== defaultEndpoints) return undefined
+  return 'the store of this machine is open to root and the group fleet: use sudo, or "adduser NAME fleet" and log in again'
 }
 
 /** The hint of a TLS error or a reset HTTPS connection; both usually mean a certificate problem. */
@@ -133,6 +149,7 @@ export const isConnectionFailure = (error: V2ApiError): boolean =>
 
 const connectionCodes: ReadonlySet<string> = new Set([
   'http/connection-refused',
+  'http/no-such-socket',
   'http/name-not-found',
   'http/unreachable',
   'http/connect-timeout',
@@ -152,6 +169,7 @@ function describeAttempt(attempt: V2EndpointFailure): string {
 
 /** Describes a connection failure with the operating system's error text. */
 export function describeUnreachable(endpoint: string, error: unknown): string {
+  if (endpoint.startsWith('unix:')) return describeError(error)[0] ?? endpoint
   const { host, hostname } = new URL(endpoint)
   const cause = systemCause(error)
   const errno = cause === undefined ? '' : String(cause.code)

@@ -34,7 +34,7 @@ const goDurationFlag = (options: FlagOptions<number>): Flag<number> =>
     },
   )
 
-/** Used if neither a flag nor a variable names an endpoint. */
+/** Used if neither a flag nor a variable names an endpoint, and the local store has no socket. */
 export const defaultEndpoints = 'http://127.0.0.1:2379,http://127.0.0.1:4001'
 
 /** The global flags. etcdctl accepts them only before the command; kvctl accepts them anywhere. */
@@ -54,7 +54,10 @@ export const globalFlags = {
   }),
   peers: stringFlag({ short: 'C', placeholder: 'URL', help: 'DEPRECATED: use --endpoints', hidden: true }),
   endpoint: stringFlag({ placeholder: 'URL', help: 'DEPRECATED: use --endpoints', hidden: true }),
-  endpoints: stringFlag({ placeholder: 'URL,...', help: `Ask these members (default: ${defaultEndpoints})` }),
+  endpoints: stringFlag({
+    placeholder: 'URL,...',
+    help: `Ask these members (default: the local socket, else ${defaultEndpoints})`,
+  }),
   certFile: stringFlag({ placeholder: 'FILE', help: 'Client certificate' }),
   keyFile: stringFlag({ placeholder: 'FILE', help: 'Private key for --cert-file' }),
   caFile: stringFlag({ placeholder: 'FILE', help: 'Trust servers certified by this authority' }),

@@ -9,6 +9,7 @@ import { exitCode, type KvctlContext } from './command.ts'
 import { configuredEndpoints, parseEndpoint, parseLenientEndpoint } from './endpoints.ts'
 import { isConnectionFailure, KvctlError, kvctlError, printFailure } from './failure.ts'
 import { describeFileError } from './file-errors.ts'
+import { defaultEndpoints } from './flags.ts'
 
 /** A signal that fires after `--total-timeout`, or on an interrupt. */
 export const totalTimeoutSignal = ({ globals, signal }: KvctlContext): AbortSignal =>
@@ -34,8 +35,10 @@ export const requestTimeoutMsFromFlags = ({ globals }: KvctlContext): number => 
 /** Creates a v2 API client for the configured endpoints, without syncing them with the member list. */
 export async function createEtcdV2Client(context: KvctlContext): Promise<V2Api> {
   const { globals, random } = context
+  const endpoints = await endpointsOf(context)
   return createV2Api({
-    endpoints: await endpointsOf(context),
+    endpoints: endpoints ?? defaultEndpoints.split(','),
+    usesLocalStore: endpoints === undefined,
     tls: await readClientTls(context),
     ...(await readCredentials(context)),
     requestTimeoutMs: requestTimeoutMsFromFlags(context),
@@ -45,19 +48,19 @@ export async function createEtcdV2Client(context: KvctlContext): Promise<V2Api> 
   })
 }
 
-const curlLine = ({ method, url, body }: V2LoggedRequest): string =>
-  `curl -X ${method} ${url}${body === undefined ? '' : ` -d ${goQuote(body)}`}`
+const curlLine = ({ method, url, socketPath, body }: V2LoggedRequest): string =>
+  `curl ${socketPath === undefined ? '' : `--unix-socket ${socketPath} `}-X ${method} ${url}${body === undefined ? '' : ` -d ${goQuote(body)}`}`
 
 function debug({ globals, io }: KvctlContext, line: string): void {
   if (globals.debug) io.stderr.write(`${line}\n`)
 }
 
-async function endpointsOf(context: KvctlContext): Promise<readonly string[]> {
+async function endpointsOf(context: KvctlContext): Promise<readonly string[] | undefined> {
   const { program, globals, io } = context
   const domain = globals.discoverySrv || (io.env['ETCDCTL_DISCOVERY_SRV'] ?? '')
   const discovered = domain === '' ? [] : await discover(context, domain)
   if (discovered.length > 0) return discovered
-  return configuredEndpoints(globals, io.env).map((word) => {
+  return configuredEndpoints(globals, io.env)?.map((word) => {
     const endpoint = program === 'kvctl' ? parseLenientEndpoint(word) : parseEndpoint(word)
     if (!endpoint.ok) throw new KvctlError('kvctl/failed', endpoint.error.message, { exit: endpoint.error.exit })
     return endpoint.value

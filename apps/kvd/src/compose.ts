@@ -52,7 +52,7 @@ export async function composeKvd(config: KvdConfig, surroundings: KvdDependencie
   const role = await decideMemberOrProxy({ directory, name, peerUrls, source, intent, peerTls, log, signal })
   const common = {
     directory,
-    listen: listenOn(config.listenClientUrls, tls),
+    listen: clientListeners(config, tls),
     corsOrigins: config.corsOrigins,
     access: {
       hosts: config.hostWhitelist,
@@ -125,6 +125,15 @@ const readPeerTls = async (files: KvdConfig['tls']): Promise<PeerTls> => ({
 const httpsNames = ({ advertiseClientUrls, listenClientUrls }: KvdConfig): readonly string[] => {
   const urls = [...advertiseClientUrls, ...listenClientUrls].filter((url) => url.startsWith('https:'))
   return [...new Set(urls.map(urlHostname))].filter((name) => name !== '0.0.0.0' && name !== '::')
+}
+
+function clientListeners({ listenClientUrls, localSocket: path }: KvdConfig, tls: ServerTls | undefined) {
+  const others = listenOn(
+    listenClientUrls.filter((url) => url !== `unix://${path}`),
+    tls,
+  )
+  // The socket opens first, so that a local program that waits for the store finds it before a port.
+  return path === undefined ? others : [{ address: { kind: 'unix', path, mode: 'as-directory' } as const }, ...others]
 }
 
 const listenOn = (urls: readonly string[], tls: ServerTls | undefined) =>

@@ -40,6 +40,8 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
     return err('-advertise-client-urls is required when -listen-client-urls is set explicitly')
   }
   if (listenClientUrls.length === 0) return err('-listen-client-urls names no URL')
+  if (values.localSocket !== '' && !values.localSocket.startsWith('/'))
+    return err('-local-socket must be an absolute path')
   const peerUrls = [...values.initialAdvertisePeerUrls].sort()
   if (values.walDir !== '') {
     return err('-wal-dir cannot be used: the log is part of the data directory; leave the flag out, or move -data-dir')
@@ -115,6 +117,7 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
     heartbeatMs: heartbeatInterval || 100,
     electionTimeoutMs: electionTimeout,
     listenClientUrls,
+    localSocket: isBesideOtherStore(listenClientUrls, values.localSocket) ? undefined : unlessEmpty(values.localSocket),
     advertiseClientUrls: values.advertiseClientUrls,
     peerUrls,
     clusterToken: values.initialClusterToken,
@@ -144,6 +147,13 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
     warnings,
   })
 }
+
+/**
+ * Local programs prefer the local socket to ports 2379 and 4001. A kvd on other ports may run beside the store that they
+ * use, as during a migration, and must not draw them away from it.
+ */
+const isBesideOtherStore = (urls: readonly string[], localSocket: string): boolean =>
+  !urls.some((url) => /:(2379|4001)$/.test(url) || url === `unix://${localSocket}`)
 
 /** Detects a listener reachable from the network without client certificates. Like etcd, kvd allows it, but warns. */
 const isOpenToAll = (urls: readonly string[], isClientCertRequired: boolean): boolean =>

@@ -18,6 +18,10 @@ const member = {
     defaultClientUrls,
     'addresses for clients; unix:///ABSOLUTE/PATH is a socket on this machine',
   ),
+  localSocket: textFlag(
+    '',
+    'also serve clients at this unix socket; whoever can enter its directory may use it, unless all users can',
+  ),
   listenPeerUrls: urlListFlag(
     defaultPeerUrls,
     'addresses for other members; opened when there are others, or when this flag is set',
@@ -36,7 +40,7 @@ const member = {
 }
 
 const clustering = {
-  advertiseClientUrls: urlListFlag(defaultClientUrls, 'client URLs shown in the member list'),
+  advertiseClientUrls: listenUrlsFlag(defaultClientUrls, 'client URLs shown in the member list'),
   initialAdvertisePeerUrls: urlListFlag(
     defaultPeerUrls,
     'peer URLs shown in the member list; with the token, they determine the IDs',

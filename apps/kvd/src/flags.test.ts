@@ -59,8 +59,8 @@ describe('flags', () => {
       'invalid value "unix://run/kvd.sock" for flag -listen-client-urls: the path of a unix socket is absolute: unix:///run/NAME.sock: unix://run/kvd.sock',
     ],
     [
-      ['--advertise-client-urls', 'unix:///run/kvd.sock'],
-      'invalid value "unix:///run/kvd.sock" for flag -advertise-client-urls: URL scheme must be http or https: unix:///run/kvd.sock',
+      ['--initial-advertise-peer-urls', 'unix:///run/kvd.sock'],
+      'invalid value "unix:///run/kvd.sock" for flag -initial-advertise-peer-urls: URL scheme must be http or https: unix:///run/kvd.sock',
     ],
     [['---x'], 'bad flag syntax: ---x'],
     [['--peers', 'x'], 'flag -peers is from etcd 0.4; use --initial-cluster'],

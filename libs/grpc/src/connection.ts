@@ -7,8 +7,10 @@ import {
   createTlsOptionsProvider,
   HttpError,
   isRequestNotSentError,
+  type ServerOwnerPolicy,
   systemErrorCode,
   toHttpError,
+  verifyServerOwner,
 } from '@cluster/http'
 import type { Logger } from '@cluster/prelude'
 import { GrpcError } from './errors.ts'
@@ -19,6 +21,8 @@ export type GrpcClientOptions = {
   /** Connect to this unix socket; `url` then only names the server. */
   readonly socketPath?: string | undefined
   readonly tls?: ClientTls | undefined
+  /** For `http://` on a loopback address: no call is made to a server of another user than these. */
+  readonly serverOwners?: ServerOwnerPolicy | undefined
   /** Logs reloads of the TLS files. */
   readonly log?: Logger | undefined
   /** The timeout for establishing the connection. Default 5000. */
@@ -114,6 +118,7 @@ export class Connection {
     const {
       url,
       socketPath,
+      serverOwners,
       connectTimeoutMs = defaults.connectTimeoutMs,
       keepAliveMs = defaults.keepAliveMs,
     } = this.#options
@@ -147,11 +152,15 @@ export class Connection {
       session.on('close', onEnd)
       // After GOAWAY the server finishes open streams but accepts no new ones.
       session.on('goaway', forget)
-      session.on('connect', () => {
+      const onVerified = (): void => {
         clearTimeout(timer)
+        resolve(session)
+      }
+      session.on('connect', (_, socket) => {
         session.setLocalWindowSize(windowSizeBytes)
         this.#address = session.socket.remoteAddress
-        resolve(session)
+        if (serverOwners === undefined || socketPath !== undefined || url.startsWith('https:')) onVerified()
+        else verifyServerOwner(socket, serverOwners).then(onVerified, (error: Error) => session.destroy(error))
       })
     })
   }

@@ -4,8 +4,11 @@ import { err, ok, type Result } from '@cluster/prelude'
 export type ListenAddress =
   /** Port 0 picks a free port. An IPv6 `host` has no brackets. */
   | { readonly kind: 'tcp'; readonly host: string; readonly port: number }
-  /** `mode` of the socket file; default 0o660. */
-  | { readonly kind: 'unix'; readonly path: string; readonly mode?: number }
+  /**
+   * `mode` of the socket file; default 0o660. `as-directory` admits whoever can enter the socket's directory, if that is
+   * closed to other users, and is the default mode otherwise.
+   */
+  | { readonly kind: 'unix'; readonly path: string; readonly mode?: number | 'as-directory' }
   /** The file descriptor of a socket that is already listening. */
   | { readonly kind: 'fd'; readonly fd: number }
 

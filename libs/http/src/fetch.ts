@@ -11,6 +11,7 @@ import { urlHostname } from './address.ts'
 import { HttpError, systemErrorCode, toHttpError } from './errors.ts'
 import { type HttpHeaders, rawHeadersToPairs } from './handler.ts'
 import type { HttpsAgents } from './https-agents.ts'
+import { type ServerOwnerPolicy, verifyServerOwner } from './server-owner.ts'
 import type { ClientTls } from './tls.ts'
 
 export type FetchRequest = {
@@ -64,15 +65,17 @@ export type HttpClientOptions = {
   readonly tls?: ClientTls | undefined
   /** Receives a message when the files of `tls` are reloaded. */
   readonly log?: Logger | undefined
+  /** For `http://` on a loopback address: nothing is sent to a server of another user than these. */
+  readonly serverOwners?: ServerOwnerPolicy | undefined
 }
 
 /** Creates a client. Dispose of it to close its keep-alive connections. */
-export function createHttpClient({ tls = {}, log }: HttpClientOptions = {}): HttpClient {
+export function createHttpClient({ tls = {}, log, serverOwners }: HttpClientOptions = {}): HttpClient {
   // Without `servername`, Node derives one even for plain HTTP, and spends 5 ms compiling a regular expression for
   // that.
   const plain = { keepAlive: true, servername: '' }
   const lookedUp = new Map<string, readonly string[]>()
-  const http: Transport = { request: httpRequest, agent: new HttpAgent(plain), lookedUp }
+  const http: Transport = { request: httpRequest, agent: new HttpAgent(plain), lookedUp, serverOwners }
   // Imported lazily: the TLS code adds a few milliseconds to start-up.
   let https: Promise<HttpsAgents> | undefined
   const httpsTransport = async (): Promise<Transport> => {
@@ -107,6 +110,7 @@ type Transport = {
   readonly agent: HttpAgent | HttpsAgent
   /** The IP addresses that each host name last resolved to. */
   readonly lookedUp: Map<string, readonly string[]>
+  readonly serverOwners?: ServerOwnerPolicy | undefined
 }
 
 /** The number of hosts whose addresses are remembered. Redirects can add new ones without limit. */
@@ -210,7 +214,14 @@ function send(transport: Transport, url: URL, request: FetchRequest): Promise<Se
         },
       })
     })
-    outgoing.end(body)
+    const { serverOwners } = transport
+    const write = (): void => void outgoing.end(body)
+    if (serverOwners === undefined || socketPath !== undefined) return write()
+    // Node sends nothing before `end`, not even the headers.
+    outgoing.once('socket', (socket) => {
+      if (outgoing.reusedSocket) write()
+      else socket.once('connect', () => verifyServerOwner(socket, serverOwners).then(write, abandon))
+    })
   })
 }
 

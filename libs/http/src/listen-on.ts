@@ -1,7 +1,8 @@
 /** Binds a server to a TCP port, a unix socket or a socket from systemd. */
 
-import { chmod, lstat, unlink } from 'node:fs/promises'
+import { chmod, lstat, stat, unlink } from 'node:fs/promises'
 import { connect, type Server } from 'node:net'
+import { dirname } from 'node:path'
 import { isMainThread } from 'node:worker_threads'
 import type { Logger } from '@cluster/prelude'
 import { type ListenAddress, renderListenAddress } from './address.ts'
@@ -23,7 +24,12 @@ export async function listenOn(server: Server, listen: ListenAddress): Promise<v
       throw toHttpError(again, place)
     })
   }
-  if (listen.kind === 'unix') await chmod(listen.path, listen.mode ?? 0o660)
+  if (listen.kind === 'unix') await chmod(listen.path, await socketMode(listen))
+}
+
+async function socketMode({ path, mode = 0o660 }: Extract<ListenAddress, { kind: 'unix' }>): Promise<number> {
+  if (mode !== 'as-directory') return mode
+  return ((await stat(dirname(path))).mode & 0o007) === 0 ? 0o666 : 0o660
 }
 
 /** Like `listenOn`, and returns the bound address. From then on, errors of the server are logged. */

@@ -5,6 +5,7 @@ import { describeError, isClusterError } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { connectEtcd2 } from './connect.ts'
 import type { EtcdConnectOptions, EtcdStore } from './connect-options.ts'
+import { parseEndpoint, splitApiPrefix } from './endpoints.ts'
 import { monitorMemberHealth } from './member-health.ts'
 import { unlessAborted } from './unless-aborted.ts'
 
@@ -27,11 +28,14 @@ export type EtcdApiVersionFile = {
 
 /**
  * Connects to an etcd or a kvd, by the v2 API if it has one, else by the v3 API. The first successful request decides,
- * and the choice is final, because etcd's two APIs have separate keyspaces.
+ * and the choice is final, because etcd's two APIs have separate keyspaces. An endpoint that begins with `v2+` or `v3+`
+ * chooses the API instead.
  * @throws KvClientError `kv-client/invalid-endpoint`
  * @throws KvError `kv/invalid-key` for an invalid prefix
  */
-export function connectEtcd({ memory, ...options }: ConnectEtcdOptions): EtcdStore {
+export function connectEtcd({ memory, ...given }: ConnectEtcdOptions): EtcdStore {
+  const { api, endpoints: urls } = splitApiPrefix(given.endpoints)
+  const options = { ...given, endpoints: urls }
   const v2 = connectEtcd2(options)
   let v3: EtcdStore | undefined
   let found: EtcdStore | undefined
@@ -50,16 +54,16 @@ export function connectEtcd({ memory, ...options }: ConnectEtcdOptions): EtcdSto
       if (text !== before) await memory?.write(text).catch(warn)
       const { log, clock = systemClock, random = systemRandom } = options
       if (log !== undefined) {
-        const urls = [...new Set(options.endpoints.map((url) => new URL(url).origin))]
-        void monitorMemberHealth({ endpoints: urls, ask: store.check, clock, random, log }, closing.signal)
+        const members = [...new Set(urls.map(parseEndpoint))]
+        void monitorMemberHealth({ endpoints: members, ask: store.check, clock, random, log }, closing.signal)
       }
       // Cache the client for the detected API, even if every caller that waited for the detection has aborted.
       found = store
       return store
     }
     const [oldApi, newApi] = [`v2 ${endpoints}`, `v3 ${endpoints}`]
-    if (before !== newApi && (await hasApi(v2))) return use(v2, oldApi)
-    if (before === oldApi) {
+    if (api === 'v2' || (api === undefined && before !== newApi && (await hasApi(v2)))) return use(v2, oldApi)
+    if (api === undefined && before === oldApi) {
       throw new KvError('kv/invalid-answer', `${endpoints} has lost its v2 API, and with it the keys of this cluster`, {
         hint: `start an etcd up to 3.5 with --enable-v2; to begin anew in the v3 API, remove ${memory?.path}`,
       })
@@ -68,7 +72,7 @@ export function connectEtcd({ memory, ...options }: ConnectEtcdOptions): EtcdSto
     const { connectEtcd3 } = await import('./v3/connect.ts')
     if (closing.signal.aborted) throw new KvError('kv/aborted', 'the store was closed')
     v3 ??= connectEtcd3(options)
-    if (await hasApi(v3)) return use(v3, newApi)
+    if (api === 'v3' || (await hasApi(v3))) return use(v3, newApi)
     const hint = 'check that the endpoints are client addresses of an etcd or a kvd'
     if (before === newApi) {
       throw new KvError('kv/invalid-answer', `${endpoints} has no v3 API, by which it was used before`, {

@@ -4,6 +4,7 @@ import { checkPrefix, type Key, type Kv } from '@cluster/kv'
 import { type Clock, type Logger, type Random, silentLogger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { createEndpointPool } from './endpoints.ts'
+import { chooseServerOwnerPolicy, findLocalStoreEndpoint } from './local-store.ts'
 
 export type SavedMemberList = {
   /** The member list that the previous run saved through `keep`; `undefined` if there is none. */
@@ -13,8 +14,15 @@ export type SavedMemberList = {
 }
 
 export type EtcdConnectOptions = {
-  /** One or more members or proxies of one cluster: `http://10.0.0.1:2379`. */
+  /** One or more members or proxies of one cluster: `http://10.0.0.1:2379`, `unix:///run/cluster/kvd.sock`. */
   readonly endpoints: readonly string[]
+  /**
+   * `endpoints` are only the program's defaults. The socket of the local store is used instead if there is one, and a
+   * server at a loopback address must belong to root, etcd, kvd or this user. The first store that answers is final.
+   */
+  readonly usesLocalStore?: boolean | undefined
+  /** The current endpoints, if the caller tracks them. Called before each request; must not return an empty list. */
+  readonly currentEndpoints?: (() => readonly string[] | undefined) | undefined
   /** Also use the client URLs that the store lists for its members, refreshed every few seconds. v2 API only. */
   readonly members?: SavedMemberList | undefined
   /** A namespace that is prepended to every key and hidden from the caller. Default `/`: the whole store. */
@@ -62,6 +70,13 @@ export function createEtcdClientState(options: EtcdConnectOptions) {
   const { prefix = '/', password = '', requestTimeoutMs = 1000, probeMs = 1000 } = options
   const { clock = systemClock, random = systemRandom, log = silentLogger } = options
   checkPrefix(prefix)
-  const endpoints = createEndpointPool(options.endpoints, clock, random)
-  return { ...options, endpoints, root: prefix, password, requestTimeoutMs, probeMs, clock, random, log }
+  // The local store may start after this program, so the search goes on until a store has answered.
+  const findLocal = (hasAnswered: boolean): readonly string[] | undefined => {
+    const socket = hasAnswered ? undefined : findLocalStoreEndpoint()
+    return socket === undefined ? undefined : [socket]
+  }
+  const discover = options.usesLocalStore === true ? findLocal : options.currentEndpoints
+  const endpoints = createEndpointPool(options.endpoints, clock, random, discover)
+  const serverOwners = chooseServerOwnerPolicy(options)
+  return { ...options, endpoints, serverOwners, root: prefix, password, requestTimeoutMs, probeMs, clock, random, log }
 }

@@ -2,10 +2,11 @@
  * Orders the endpoints for failover. The last one that answered comes first. A failed endpoint moves to the end for a
  * backoff period, but is never left out.
  */
+import { parseListenAddress } from '@cluster/http'
 import { type Clock, jitteredBackoffMs, type Random } from '@cluster/prelude'
 import { KvClientError } from './errors.ts'
 
-/** The origin of a server: `http://10.0.0.1:2379`, without a trailing slash. */
+/** The origin of a server: `http://10.0.0.1:2379`, without a trailing slash; or its socket: `unix:///run/a.sock`. */
 export type Endpoint = string
 
 export type EndpointPool = ReturnType<typeof createEndpointPool>
@@ -14,9 +15,15 @@ const backoff = { initialMs: 200, maxMs: 10_000 }
 
 /**
  * Tracks the health of the endpoints. The first one is chosen at random, to spread clients over the members.
+ * @param discover called before each request; the endpoints that it returns replace the list
  * @throws KvClientError `kv-client/invalid-endpoint`
  */
-export function createEndpointPool(urls: readonly string[], clock: Clock, random: Random) {
+export function createEndpointPool(
+  urls: readonly string[],
+  clock: Clock,
+  random: Random,
+  discover?: (hasAnswered: boolean) => readonly Endpoint[] | undefined,
+) {
   let all = [...new Set(urls.map(parseEndpoint))]
   if (all.length === 0) throw invalidEndpoint('no endpoint of the store was given')
   const resting = new Map<Endpoint, { readonly failures: number; readonly untilMs: number }>()
@@ -34,6 +41,7 @@ export function createEndpointPool(urls: readonly string[], clock: Clock, random
     },
     /** All endpoints, in the order in which to try them. */
     inOrder: (): readonly Endpoint[] => {
+      all = [...(discover?.(answered.size > 0) ?? all)]
       const nowMs = clock.monotonicMs()
       const turned = [...all.slice(first), ...all.slice(0, first)]
       const restOf = (endpoint: Endpoint): number => Math.max(0, (resting.get(endpoint)?.untilMs ?? 0) - nowMs)
@@ -56,7 +64,30 @@ export function createEndpointPool(urls: readonly string[], clock: Clock, random
 }
 
 /** The hint of every `kv-client/invalid-endpoint` error about the form of a URL. */
-export const invalidEndpointHint = 'expected http://HOST:PORT or https://HOST:PORT, such as http://127.0.0.1:2379'
+export const invalidEndpointHint = 'expected http://HOST:PORT, https://HOST:PORT or unix:///PATH'
+
+/** Whether an endpoint is a valid `unix:///PATH`. */
+export const isSocketEndpoint = (endpoint: string): boolean =>
+  endpoint.startsWith('unix://') && parseListenAddress(endpoint).ok
+
+/** The `url` and `socketPath` with which an HTTP client reaches `target`, a path and query, at an endpoint. */
+export const resolveEndpoint = (
+  endpoint: Endpoint,
+  target = '',
+): { readonly url: string; readonly socketPath?: string } =>
+  endpoint.startsWith('unix://')
+    ? { url: `http://localhost${target}`, socketPath: endpoint.slice('unix://'.length) }
+    : { url: endpoint + target }
+
+/**
+ * Removes the prefixes `v2+` and `v3+`, which choose one of etcd's APIs. A prefix on one endpoint applies to all.
+ * @throws KvClientError `kv-client/invalid-endpoint` if both are used
+ */
+export function splitApiPrefix(texts: readonly string[]) {
+  const [api, other] = (['v2', 'v3'] as const).filter((one) => texts.some((text) => text.startsWith(`${one}+`)))
+  if (other !== undefined) throw invalidEndpoint('the endpoints name both APIs, v2+ and v3+', 'use one of them')
+  return { api, endpoints: texts.map((text) => text.replace(/^v[23]\+/, '')) }
+}
 
 const invalidEndpoint = (message: string, hint = invalidEndpointHint): KvClientError =>
   new KvClientError('kv-client/invalid-endpoint', message, { hint })
@@ -74,7 +105,9 @@ export function parseEndpointUrl(text: string, invalid: (message: string, hint?:
   )
 }
 
-function parseEndpoint(text: string): Endpoint {
+/** Validates and normalizes an endpoint. @throws KvClientError `kv-client/invalid-endpoint` */
+export function parseEndpoint(text: string): Endpoint {
+  if (isSocketEndpoint(text)) return text
   const { origin, pathname, search, hash } = parseEndpointUrl(text, invalidEndpoint)
   if (pathname === '/' && search === '' && hash === '') return origin
   throw invalidEndpoint(`the endpoint ${JSON.stringify(text)} has more than host and port`)

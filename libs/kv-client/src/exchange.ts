@@ -15,7 +15,7 @@ import {
 import { KvError, type KvErrorCode } from '@cluster/kv'
 import { isClusterError } from '@cluster/prelude'
 import type { EtcdClientState } from './connect-options.ts'
-import type { Endpoint } from './endpoints.ts'
+import { type Endpoint, resolveEndpoint } from './endpoints.ts'
 import { abortedError } from './errors.ts'
 import { allEndpointsFailedError, type EndpointAttempt, failOver } from './failover.ts'
 import { responseSizeBytesMax } from './limits.ts'
@@ -131,7 +131,7 @@ export function fetchFromEndpoint(
   const body = form === undefined ? undefined : ({ type: 'form', text: form } as const)
   return fetchWithRedirects(
     { client, authorization, endpoints: endpoints.all, refuse: (found) => invalidResponseError(endpoint, found) },
-    { url: endpoint + target, method, body, socketPath, timeToHeadersMs, idleTimeoutMs, signal },
+    { socketPath, ...resolveEndpoint(endpoint, target), method, body, timeToHeadersMs, idleTimeoutMs, signal },
   )
 }
 

@@ -6,7 +6,9 @@
 export { connectEtcd2 } from './connect.ts'
 export { type ConnectEtcdOptions, connectEtcd, type EtcdApiVersionFile } from './connect-etcd.ts'
 export type { EtcdConnectOptions, EtcdStore, SavedMemberList } from './connect-options.ts'
+export { resolveEndpoint } from './endpoints.ts'
 export { KvClientError, type KvClientErrorCode } from './errors.ts'
+export { findLocalStoreEndpoint, localStoreDirectory, localStoreSockets } from './local-store.ts'
 
 // The full v2 API, with members, users and roles, for administration tools.
 

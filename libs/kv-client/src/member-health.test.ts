@@ -31,6 +31,19 @@ it('logs once, with a hint, when one of three members is down, and once when it 
   await ended
 })
 
+it.each([
+  [['http://127.0.0.1:2379', 'http://127.0.0.1:4001'], 'http://127.0.0.1:4001'],
+  [['http://127.0.0.1:4001', 'http://localhost:2379'], 'http://localhost:2379'],
+  [['http://a:2379', 'http://a:4001', 'http://b:2379'], 'http://a:4001'],
+])('takes the two client ports of one host for one member: %j', async (endpoints, closed) => {
+  const { clock, lines, down, stop, ended } = start(endpoints)
+  down.add(closed)
+  await clock.advance(300_000)
+  expect(lines).toEqual([])
+  stop.abort()
+  await ended
+})
+
 it('logs neither an outage of all members nor a short pause', async () => {
   const { clock, lines, down, stop, ended } = start(['m1', 'm2'])
   for (const member of ['m1', 'm2']) down.add(member)

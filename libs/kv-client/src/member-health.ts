@@ -1,6 +1,6 @@
 /** Warns when one of several members is down. Failover would otherwise hide it until the cluster loses quorum. */
 
-import { describeError } from '@cluster/prelude'
+import { describeError, groupBy } from '@cluster/prelude'
 import type { EtcdClientState } from './connect-options.ts'
 
 type ReportMembersOptions = Pick<EtcdClientState, 'clock' | 'random' | 'log'> & {
@@ -14,23 +14,29 @@ const checkIntervalMs = 30_000
 /** Delay before a failed check is repeated, so that a member that is only busy is not reported. */
 const confirmMs = 5000
 
+/** etcd 2 serves clients on two ports, 2379 and the older 4001, and configurations often list both. */
+const serverOf = (endpoint: string): string =>
+  endpoint.replace(/:4001$/, ':2379').replace('//localhost:', '//127.0.0.1:')
+
 /** Checks all members periodically until the signal aborts. It does not report a total outage; failing requests do. */
 export async function monitorMemberHealth(options: ReportMembersOptions, signal: AbortSignal): Promise<void> {
-  const { endpoints, ask, clock, random, log } = options
-  if (endpoints.length < 2) return
+  const { ask, clock, random, log } = options
+  const servers = [...groupBy(options.endpoints, serverOf).values()]
+  if (servers.length < 2) return
+  const endpoints = servers.map((addresses) => addresses.join())
   const away = new Set<string>()
-  const failureOf = (endpoint: string): Promise<unknown> =>
-    ask(endpoint).then(
+  const failureOf = (addresses: readonly string[]): Promise<unknown> =>
+    Promise.any(addresses.map((address) => ask(address))).then(
       () => undefined,
-      (error: unknown) => error,
+      ({ errors }: AggregateError) => errors[0],
     )
   for (;;) {
     await clock.sleep(checkIntervalMs * (0.5 + random.next() / 2), signal)
     if (signal.aborted) return
-    const before = await Promise.all(endpoints.map(failureOf))
+    const before = await Promise.all(servers.map(failureOf))
     const isNews = before.some((failure, at) => failure !== undefined && !away.has(endpoints[at] ?? ''))
     if (isNews) await clock.sleep(confirmMs, signal)
-    const failures = isNews ? await Promise.all(endpoints.map(failureOf)) : before
+    const failures = isNews ? await Promise.all(servers.map(failureOf)) : before
     if (signal.aborted) return
     if (!failures.includes(undefined)) continue
     for (const [at, endpoint] of endpoints.entries()) {

@@ -5,6 +5,7 @@
 
 import { type FetchRequest, type FetchResponse, getHeader, type HttpClient } from '@cluster/http'
 import type { EtcdConnectOptions } from './connect-options.ts'
+import { resolveEndpoint } from './endpoints.ts'
 
 export type RedirectableRequest = Omit<FetchRequest, 'headers' | 'body'> & {
   readonly body?: { readonly type: keyof typeof contentTypes; readonly text: string } | undefined
@@ -33,7 +34,11 @@ export async function fetchWithRedirects(
   { client, authorization, endpoints, onRequest, refuse }: RedirectOptions,
   { url: first, body, ...request }: RedirectableRequest,
 ): Promise<FetchResponse> {
-  const isEndpoint = (origin: string): boolean => endpoints.some((endpoint) => new URL(endpoint).origin === origin)
+  const isEndpoint = (origin: string): boolean =>
+    endpoints.some((endpoint) => {
+      const { url, socketPath = request.socketPath } = resolveEndpoint(endpoint)
+      return new URL(url).origin === origin && socketPath === request.socketPath
+    })
   let url = first
   for (let redirects = 0; redirects <= redirectsMax; redirects++) {
     const headers: [string, string][] = []

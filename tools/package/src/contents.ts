@@ -60,6 +60,7 @@ export function collectPackageFiles(
   // An alias, because existing cloud-config documents start `fleet.service`. They do not enable it.
   contents.set('usr/lib/systemd/system/fleet.service', { kind: 'link', to: 'fleetd.service' })
   add('usr/lib/sysusers.d/cluster.conf', readFileSync(join(own, 'sysusers.conf')))
+  add('usr/lib/tmpfiles.d/cluster.conf', readFileSync(join(own, 'tmpfiles.conf')))
   add(`${home}/setup`, readFileSync(join(own, 'setup')), true)
   add(`${home}/etc/fleet/fleet.conf`, renderFleetConf(fleetd.options))
   add(`${home}/etc/kvd/kvd.env`, readFileSync(join(own, 'kvd.env')))

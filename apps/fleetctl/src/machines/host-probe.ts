@@ -6,7 +6,8 @@ import { readFile, statfs } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import type { FleetClient } from '@cluster/fleet-api'
 import type { HostProbe } from '@cluster/fleet-ops'
-import { createHttpClient, getHeader } from '@cluster/http'
+import { type ClientTls, createHttpClient, type FetchRequest, getHeader } from '@cluster/http'
+import { findLocalStoreEndpoint, resolveEndpoint } from '@cluster/kv-client'
 import { resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import type { CommandContext } from '../context.ts'
 import { parseFleetConf } from '../files/fleet-conf.ts'
@@ -37,16 +38,12 @@ export const createLocalHostProbe = (context: CommandContext): HostProbe => ({
     const found = await orUndefined(statfs(path))
     return found && found.bavail * found.bsize
   },
-  ask: async (url, tls) => {
-    await using client = createHttpClient({ tls })
-    try {
-      const response = await client.fetch({ url, timeToHeadersMs: 3000 })
-      response.discard()
-      const aheadMs = Date.parse(getHeader(response.headers, 'date') ?? '') - Date.now() || 0
-      return { status: response.status, aheadMs }
-    } catch (error) {
-      return asError(error)
-    }
+  ask: (url, tls) => sendGet({ url }, tls),
+  askLocalStore: async () => {
+    const endpoint = findLocalStoreEndpoint()
+    return endpoint === undefined
+      ? undefined
+      : { endpoint, answer: await sendGet(resolveEndpoint(endpoint, '/health')) }
   },
   parseConfig: parseFleetConf,
   trustFilesIn: resolveTrustDirectoryPaths,
@@ -57,3 +54,15 @@ export const createLocalHostProbe = (context: CommandContext): HostProbe => ({
     return store?.members.flatMap((member) => member.peerUrls)
   },
 })
+
+async function sendGet(request: FetchRequest, tls?: ClientTls): ReturnType<HostProbe['ask']> {
+  await using client = createHttpClient({ tls })
+  try {
+    const response = await client.fetch({ ...request, timeToHeadersMs: 3000 })
+    response.discard()
+    const aheadMs = Date.parse(getHeader(response.headers, 'date') ?? '') - Date.now() || 0
+    return { status: response.status, aheadMs }
+  } catch (error) {
+    return asError(error)
+  }
+}

@@ -15,6 +15,7 @@ import { version } from '../version.ts'
 
 type StoreAddress = {
   readonly endpoints: readonly string[]
+  readonly usesLocalStore?: boolean
   /** The local socket of an SSH tunnel to the first endpoint. */
   readonly socketPath?: string | undefined
   readonly tls?: ClientTls | undefined
@@ -23,9 +24,9 @@ type StoreAddress = {
 /** Creates the client without connecting. @throws KvClientError `kv-client/invalid-endpoint` */
 export function createEtcdDriverClient(
   { settings, clock }: Pick<CommandContext, 'settings' | 'clock'>,
-  { endpoints, socketPath, tls }: StoreAddress,
+  { endpoints, ...access }: StoreAddress,
 ): FleetClient & AsyncDisposable {
-  const options = { endpoints, socketPath, tls, requestTimeoutMs: settings.requestTimeout * 1000, clock }
+  const options = { endpoints, ...access, requestTimeoutMs: settings.requestTimeout * 1000, clock }
   const kv = connectEtcd(options)
   const client = createStoreBackedClient(kv, { prefix: settings.etcdKeyPrefix, clock, endpoint: endpoints.join(',') })
   return { ...client, [Symbol.asyncDispose]: () => kv[Symbol.asyncDispose]() }

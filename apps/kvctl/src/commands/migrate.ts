@@ -10,8 +10,7 @@ import {
   switchStore,
 } from '@cluster/fleet'
 import type { ClientTls } from '@cluster/http'
-import { connectEtcd, connectEtcd2, type EtcdStore } from '@cluster/kv-client'
-import { connectEtcd3 } from '@cluster/kv-client/v3'
+import { connectEtcd, type EtcdStore } from '@cluster/kv-client'
 import { defaultNetworkPrefix } from '@cluster/subnet'
 import { exitCode, type KvctlContext } from '../command.ts'
 import { defineKvctlCommand } from '../define-command.ts'
@@ -56,7 +55,7 @@ export const migrate = defineKvctlCommand({
   argsMax: 2,
   run: async (context, { flags, given, args }) => {
     const { io, clock, signal } = context
-    const [from, to] = args
+    const [from, to] = args.map(normalizeStore)
     if (from === undefined || to === undefined) throw badArgumentError('two stores required: kvctl migrate FROM TO')
     if (from === to) throw badArgumentError('FROM and TO are the same store')
     if (flags.switch && flags.finish) throw badArgumentError('--switch and --finish are two steps: use one')
@@ -135,8 +134,9 @@ function contextOfTarget(context: KvctlContext, flags: FlagValues<typeof migrate
 
 type Access = Credentials & { readonly tls: ClientTls }
 
-function connect(context: KvctlContext, words: string, access: Access): EtcdStore {
-  const [, api, list = ''] = /^(?:(v[23])\+)?(.*)$/s.exec(words) ?? []
+/** Writes the address of a store as fleetd and flanneld take it, because the output tells the user to give it to them. */
+function normalizeStore(words: string): string {
+  const [, api = '', list = ''] = /^(v[23]\+)?(.*)$/s.exec(words) ?? []
   const endpoints = list.split(',').map((word) => {
     // Refuse credentials in a URL, because the URL is printed as part of the next command.
     if (/^[^/]*\/\/[^/]*@/.test(word)) throw badArgumentError('no user in the address of a store: set ETCDCTL_USERNAME')
@@ -144,7 +144,16 @@ function connect(context: KvctlContext, words: string, access: Access): EtcdStor
     if (!endpoint.ok) throw badArgumentError(endpoint.error.message)
     return endpoint.value
   })
-  const open = api === 'v3' ? connectEtcd3 : api === 'v2' ? connectEtcd2 : connectEtcd
+  return api + endpoints.join()
+}
+
+function connect(context: KvctlContext, store: string, access: Access): EtcdStore {
   const { random, clock } = context
-  return open({ endpoints, ...access, requestTimeoutMs: requestTimeoutMsFromFlags(context), random, clock })
+  return connectEtcd({
+    endpoints: store.split(','),
+    ...access,
+    requestTimeoutMs: requestTimeoutMsFromFlags(context),
+    random,
+    clock,
+  })
 }

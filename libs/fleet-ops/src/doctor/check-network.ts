@@ -49,6 +49,8 @@ async function checkPorts({ run }: HostProbe, setting: Setting): Promise<readonl
 
 async function checkStore(probe: HostProbe, setting: Setting): Promise<readonly HostCheckResult[]> {
   if (setting('store_dir') === '') {
+    const local = setting('etcd_servers') === '' ? await probe.askLocalStore() : undefined
+    if (local !== undefined) return [checkLocalStore(local.endpoint, local.answer)]
     const tls = await readTls(probe, setting, 'etcd')
     const urls = urlsIn(setting('etcd_servers') || defaultStoreEndpoint)
     const parts = (await Promise.all(urls.map((url) => dial(probe, url, '/health', tls)))).flat()
@@ -62,6 +64,17 @@ async function checkStore(probe: HostProbe, setting: Setting): Promise<readonly 
   if (urls.length === 0) return [{ about: 'store', state: 'good', message: 'the store runs inside fleetd' }]
   const tls = await readTls(probe, setting, 'api')
   return (await Promise.all(urls.map((url) => dial(probe, url, '/members', tls)))).flat()
+}
+
+function checkLocalStore(endpoint: string, answer: Awaited<ReturnType<HostProbe['ask']>>): HostCheckResult {
+  const fault =
+    answer instanceof Error
+      ? answer.message
+      : answer.status === 200
+        ? undefined
+        : `${endpoint} is not healthy (HTTP ${answer.status})`
+  if (fault === undefined) return { about: 'store', state: 'good', message: `${endpoint} answers` }
+  return { about: 'store', state: 'error', message: fault, hint: 'look into its log: journalctl -u kvd -u etcd2' }
 }
 
 /** Reads the client certificate as fleetd does: explicit settings first, then the files in `trust_dir`. */

@@ -38,6 +38,10 @@ export type HostProbe = {
     url: string,
     tls: ProbeTlsOptions,
   ) => Promise<{ readonly status: number; readonly aheadMs: number } | Error>
+  /** Sends the same GET for `/health` to the socket of the local store. Undefined if there is no such socket. */
+  readonly askLocalStore: () => Promise<
+    { readonly endpoint: string; readonly answer: Awaited<ReturnType<HostProbe['ask']>> } | undefined
+  >
   /** Peer URLs of the store's members, from the local fleetd. */
   readonly peerUrls: () => Promise<readonly string[] | undefined>
   /** The number of machines that the local fleetd lists, or the error of that request. */

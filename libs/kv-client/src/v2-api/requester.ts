@@ -6,14 +6,18 @@
 import { type HttpClient, isRequestNotSentError, readText } from '@cluster/http'
 import { isClusterError, type Random } from '@cluster/prelude'
 import type { EtcdConnectOptions } from '../connect-options.ts'
+import { resolveEndpoint } from '../endpoints.ts'
 import { failOver } from '../failover.ts'
 import { responseSizeBytesMax } from '../limits.ts'
 import { basicAuthorization, fetchWithRedirects } from '../redirects.ts'
 import { notEtcdError, V2ApiError, type V2EndpointFailure } from './failure.ts'
 import { parseErrorMessage, type V2RequestOptions, type V2Response } from './json.ts'
 
-export type V2ApiOptions = Pick<EtcdConnectOptions, 'username' | 'password' | 'tls' | 'requestTimeoutMs'> & {
-  /** `http://HOST:PORT` or `https://HOST:PORT`, at least one; asked in this order until one has answered. */
+export type V2ApiOptions = Pick<
+  EtcdConnectOptions,
+  'username' | 'password' | 'tls' | 'requestTimeoutMs' | 'usesLocalStore'
+> & {
+  /** `http://HOST:PORT`, `https://HOST:PORT` or `unix:///PATH`, at least one; asked in this order until one answers. */
   readonly endpoints: readonly string[]
   /** Shuffles the endpoints that `sync` finds, to spread clients over the members. */
   readonly random: Random
@@ -22,7 +26,12 @@ export type V2ApiOptions = Pick<EtcdConnectOptions, 'username' | 'password' | 't
 }
 
 /** A request as shown to `onRequest`. Passwords in the body are masked, and credentials are left out. */
-export type V2LoggedRequest = { readonly method: string; readonly url: string; readonly body?: string | undefined }
+export type V2LoggedRequest = {
+  readonly method: string
+  readonly url: string
+  readonly socketPath?: string | undefined
+  readonly body?: string | undefined
+}
 
 export type V2RequestSender = ReturnType<typeof createV2RequestSender>
 
@@ -37,18 +46,15 @@ export function createV2RequestSender(client: HttpClient, options: V2ApiOptions)
   let first = 0
 
   /** @param trusted the endpoints that may see the credentials */
-  async function fetchWhole(
-    url: string,
-    trusted: readonly string[],
-    call: Omit<V2RequestOptions, 'target'>,
-  ): Promise<V2Response> {
+  async function fetchWhole(endpoint: string, trusted: readonly string[], call: V2RequestOptions): Promise<V2Response> {
     const { method, body, isLongPoll = false, signal } = call
-    const report = (url: string) => onRequest?.({ method, url, body: body?.shown ?? body?.text })
+    const place = resolveEndpoint(endpoint, call.target)
+    const report = (url: string) => onRequest?.({ ...place, method, url, body: body?.shown ?? body?.text })
     const timeToHeadersMs = isLongPoll ? Math.max(requestTimeoutMs, longPollToHeadersMs) : requestTimeoutMs
     const idleTimeoutMs = isLongPoll ? Number.POSITIVE_INFINITY : requestTimeoutMs
     const response = await fetchWithRedirects(
       { client, authorization, endpoints: trusted, onRequest: report, refuse: notEtcdError },
-      { url, method, body, timeToHeadersMs, idleTimeoutMs, signal },
+      { ...place, method, body, timeToHeadersMs, idleTimeoutMs, signal },
     )
     const text = await readText(response.body, { sizeBytesMax: responseSizeBytesMax })
     return { status: response.status, headers: response.headers, text }
@@ -73,7 +79,7 @@ export function createV2RequestSender(client: HttpClient, options: V2ApiOptions)
       { isIdempotent: !call.isOnce },
       async (endpoint) => {
         try {
-          const answer = await fetchWhole(endpoint + call.target, asked, call)
+          const answer = await fetchWhole(endpoint, asked, call)
           const { status, text } = answer
           if (status < 500) return { kind: 'answered', value: answer }
           if (parseErrorMessage(text) !== undefined) explained ??= answer
@@ -105,8 +111,9 @@ export function createV2RequestSender(client: HttpClient, options: V2ApiOptions)
   return {
     endpoints: () => endpoints,
     send,
-    /** Sends a GET to one URL, without failover and without credentials. @throws HttpError */
-    getUrl: (url: string, signal?: AbortSignal) => fetchWhole(url, [], { method: 'GET', signal }),
+    /** Sends a GET to one endpoint, without failover and without credentials. @throws HttpError */
+    getFrom: (endpoint: string, target: string, signal?: AbortSignal) =>
+      fetchWhole(endpoint, [], { method: 'GET', target, signal }),
     replaceEndpoints: (replacement: readonly string[]) => {
       if (replacement.toSorted().join() === endpoints.toSorted().join()) return
       endpoints = shuffled(replacement, random)

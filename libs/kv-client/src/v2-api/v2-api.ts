@@ -2,7 +2,8 @@
 
 import { createHttpClient } from '@cluster/http'
 import * as v from 'valibot'
-import { invalidEndpointHint, parseEndpointUrl } from '../endpoints.ts'
+import { invalidEndpointHint, isSocketEndpoint, parseEndpointUrl } from '../endpoints.ts'
+import { chooseServerOwnerPolicy, findLocalStoreEndpoint } from '../local-store.ts'
 import { createV2Auth, type V2Auth } from './auth.ts'
 import { V2ApiError } from './failure.ts'
 import { parseBody, responseToV2ApiError, tryParseBody } from './json.ts'
@@ -21,7 +22,7 @@ export type V2Api = AsyncDisposable & {
   /** The endpoints in use. */
   readonly endpoints: () => readonly string[]
   /**
-   * Replaces the endpoints with the client URLs that the members advertise.
+   * Replaces the endpoints with the client URLs that the members advertise. A client of a unix socket keeps it.
    * @throws V2ApiError `kv-client/no-published-endpoints`, or any error of a request
    */
   readonly sync: (options?: V2AbortOptions) => Promise<void>
@@ -45,22 +46,30 @@ export type V2Api = AsyncDisposable & {
  * @throws V2ApiError `kv-client/invalid-endpoint`
  */
 export function createV2Api(options: V2ApiOptions): V2Api {
-  const endpoints = options.endpoints.map(normalizeEndpoint)
+  const local = options.usesLocalStore === true ? findLocalStoreEndpoint() : undefined
+  const endpoints =
+    local === undefined
+      ? options.endpoints.map((one) => (isSocketEndpoint(one) ? one : normalizeEndpoint(one)))
+      : [local]
   if (endpoints.length === 0) throw invalidEndpoint('no endpoint of the store was given')
-  const client = createHttpClient(options)
+  const client = createHttpClient({ ...options, serverOwners: chooseServerOwnerPolicy(options) })
   const requester = createV2RequestSender(client, { ...options, endpoints })
   const members = createV2Members(requester)
+  // A server must not direct this client to other sockets of its machine.
+  const memberAt = (clientUrl: string) => (endpoints.includes(clientUrl) ? clientUrl : normalizeEndpoint(clientUrl))
   return {
     endpoints: requester.endpoints,
     sync: async (options) => {
-      const published = (await members.list(options)).flatMap(({ clientUrls }) => clientUrls)
-      if (published.length === 0) {
+      if (endpoints.some(isSocketEndpoint)) return
+      const advertised = (await members.list(options)).flatMap(({ clientUrls }) => clientUrls)
+      const published = advertised.filter((url) => !isSocketEndpoint(url))
+      if (advertised.length === 0) {
         throw new V2ApiError('kv-client/no-published-endpoints', 'no member publishes an address for clients', {
           hint: 'start the members with --advertise-client-urls, or do not ask for the members (kvctl --no-sync)',
         })
       }
 
-      requester.replaceEndpoints([...new Set(published.map(normalizeEndpoint))])
+      if (published.length > 0) requester.replaceEndpoints([...new Set(published.map(normalizeEndpoint))])
     },
     keys: createV2Keys(requester),
     members,
@@ -71,14 +80,14 @@ export function createV2Api(options: V2ApiOptions): V2Api {
       return parseBody(v.object({ movedMs: v.number() }), answer.text).movedMs
     },
     health: async (clientUrl, { signal } = {}) => {
-      const { text } = await requester.getUrl(`${normalizeEndpoint(clientUrl)}/health`, signal)
+      const { text } = await requester.getFrom(memberAt(clientUrl), '/health', signal)
       const { health, reason } = tryParseBody(healthSchema, text) ?? {}
       if (health === 'true' || health === true) return { kind: 'healthy' }
       if (health === undefined) return { kind: 'unclear' }
       return { kind: 'unhealthy', ...(reason ? { reason } : {}) }
     },
     status: async (clientUrl, { signal } = {}) => {
-      const { text } = await requester.getUrl(`${normalizeEndpoint(clientUrl)}/status`, signal)
+      const { text } = await requester.getFrom(memberAt(clientUrl), '/status', signal)
       const { member, problems = [] } = tryParseBody(statusSchema, text) ?? {}
       return { memberId: member, problems }
     },

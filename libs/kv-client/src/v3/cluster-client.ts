@@ -6,7 +6,7 @@
 import { createGrpcClient, type GrpcClient, GrpcError, type Metadata, type Method } from '@cluster/grpc'
 import { getOrCreate, isClusterError } from '@cluster/prelude'
 import type { EtcdClientState } from '../connect-options.ts'
-import type { Endpoint } from '../endpoints.ts'
+import { type Endpoint, resolveEndpoint } from '../endpoints.ts'
 import { abortedError } from '../errors.ts'
 import { allEndpointsFailedError, type EndpointAttempt, failOver } from '../failover.ts'
 import { responseSizeBytesMax } from '../limits.ts'
@@ -42,7 +42,8 @@ export function createClusterClient(context: EtcdClientState) {
     keepAliveTimeoutMs: requestTimeoutMs,
     messageSizeBytesMax: responseSizeBytesMax,
   }
-  const clientOf = (url: Endpoint) => getOrCreate(clients, url, () => createGrpcClient({ ...grpcOptions, url }))
+  const clientOf = (endpoint: Endpoint) =>
+    getOrCreate(clients, endpoint, () => createGrpcClient({ ...grpcOptions, ...resolveEndpoint(endpoint) }))
 
   /** Returns an auth token; `undefined` if authentication is disabled. */
   const logIn = async (client: GrpcClient, name: string): Promise<string | undefined> => {
