@@ -40,7 +40,7 @@ const files: Readonly<Record<string, string>> = {
   'usr/local/lib/systemd/system/.keep': '',
 }
 
-/** An sshd, which a scenario starts when it needs it; machines with containers do without. */
+/** An sshd, which a scenario starts when it needs it. */
 const sshPackages = ['openssh-server']
 const sshMaskedUnits = ['ssh.service']
 
@@ -59,13 +59,15 @@ export function rootfsRecipe(suite: string, kind: RootfsKind = 'plain'): RootfsR
   const isNewer = suite !== 'bookworm'
   const packages = [
     ...basePackages,
-    ...(kind === 'plain' ? sshPackages : containerPackages),
+    ...sshPackages,
+    ...(kind === 'plain' ? [] : containerPackages),
     // Since Debian 13, the docker command is a package of its own.
     ...(isNewer && kind === 'containers' ? ['docker-cli'] : []),
   ]
   const maskedUnits = [
     ...baseMaskedUnits,
-    ...(kind === 'plain' ? sshMaskedUnits : containerMaskedUnits),
+    ...sshMaskedUnits,
+    ...(kind === 'plain' ? [] : containerMaskedUnits),
     // Since Debian 13, systemd itself lists modules to load, which a container cannot do.
     ...(isNewer ? ['systemd-modules-load.service'] : []),
   ]

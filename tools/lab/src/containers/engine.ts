@@ -19,6 +19,7 @@ export const containerPackages = [
   'catatonit',
   'curl',
   'busybox-static',
+  'sudo',
 ]
 
 /** podman's own units are masked, because only its binary is used. */
