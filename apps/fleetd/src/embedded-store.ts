@@ -62,18 +62,19 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
   failed.catch(() => undefined)
   const waiting = { log, clock, signal }
   const { member, peerPort } = peers === undefined ? {} : await resolveMembership(directory, name, peers, waiting)
+  const agents = createAgentAuthorizer({
+    rights: agentRights,
+    fleetPrefix,
+    overlayPrefix: defaultNetworkPrefix,
+    clock,
+    audit,
+  })
   const store = await openStore({
     dir: directory,
     serve: listen,
     tls,
     access: allowedHostHeaders(config),
-    gate: createAgentAuthorizer({
-      rights: agentRights,
-      fleetPrefix,
-      overlayPrefix: defaultNetworkPrefix,
-      clock,
-      audit,
-    }),
+    gate: agents.gate,
     member: { ...member, ...(clientUrls && { clientUrls }), isForcedNewCluster },
     peerPort,
     signal,
@@ -85,6 +86,15 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
     onFatal: (error) => fail(withFleetdHint(error, directory, peers?.own)),
   }).catch((error: Error) => Promise.reject(withFleetdHint(error, directory, peers?.own)))
   onClose('store', () => store.close(200))
+  // Agents are known by their certificates, so a store without TLS has none.
+  if (tls) {
+    const tracking = new AbortController()
+    const tracked = agents.trackUsage(store, tracking.signal).catch(fail)
+    onClose('quota of agents', async () => {
+      tracking.abort()
+      await tracked
+    })
+  }
   if (peers !== undefined) void persistPeerUrls(directory, store.members, waiting)
   log.info('the store is open in this process', { directory, url: store.url })
   // The client is reused with its connections. Otherwise TLS handshakes with the members would dominate the time of

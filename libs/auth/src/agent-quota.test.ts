@@ -1,56 +1,102 @@
 import { expect, it } from 'vitest'
-import { createAgentStorageQuota } from './agent-quota.ts'
+import { agentQuotaLimits, createAgentStorageQuota } from './agent-quota.ts'
 
-const hourMs = 3_600_000
-const large = 'x'.repeat(2 ** 20)
+const put = () => true
+const rights = [
+  { key: 'FLEET/states/*/ID', put },
+  { key: 'FLEET-answers/*', put },
+  { key: 'OVERLAY/subnets/*', put, keysMax: 4, ownerOf: (value: string) => value },
+]
+const large = '<'.repeat(16_384)
+const mebibyte = 2 ** 20
 
-function openRoom() {
-  const [room, stored] = [createAgentStorageQuota(), new Map<string, string>()]
-  const put = (key: string, value: string, { nowMs = 0, machine = 'me', replaces = stored.get(key) } = {}): boolean => {
-    const facts = {
-      machine,
-      fleet: '/f',
-      overlay: '/net',
-      valueAt: (at: string) => stored.get(at),
-      isOwnLease: () => true,
+function openQuota() {
+  const quota = createAgentStorageQuota(rights, { fleet: '/f', overlay: '/net', readLeaseOwner: () => undefined })
+  const admit = (machine: string, key: string, value: string, nowMs = 0): boolean =>
+    quota.admit(machine, key, value, nowMs).kind === 'allow'
+  /** Writes states until one is refused, and returns how many were stored. */
+  const fill = (machine: string, value: string, name = 'u', nowMs = 0): number => {
+    let count = 0
+    for (; admit(machine, `/f/states/${name}${count}/${machine}`, value, nowMs); count++) {
+      quota.observe(`/f/states/${name}${count}/${machine}`, value)
     }
-    const request = { kind: 'put', key, value, replaces, ttlSeconds: 300, isConditional: false } as const
-    const isAllowed = room(request, facts, nowMs).kind === 'allow'
-    if (isAllowed) stored.set(key, value)
-    return isAllowed
+    return count
   }
-  return { put, stored }
+  return { ...quota, admit, fill }
 }
-/** How often it works, of at most 100,000 times. */
-function countOf(attempt: (count: number) => boolean): number {
+
+it.each([
+  ['x', 1],
+  ['"', 2],
+  ['<', 6],
+  ['\u0001', 6],
+  ['\u2029', 6],
+])('counts %j as it is sent', (character, bytes) => {
+  const sent = openQuota().fill('me', character.repeat(16_384)) * 16_384 * bytes
+  expect(sent / agentQuotaLimits.burstBytes).toBeCloseTo(1, 1)
+})
+
+it('1,000 honest agents fit after 300 hostile ones have taken all that they can', () => {
+  const quota = openQuota()
+  for (let id = 0; id < 300; id++) {
+    quota.fill(`hostile${id}`, large)
+    quota.fill(`hostile${id}`, 'x'.repeat(2000), 'small')
+  }
+  let refused = 0
+  for (let id = 0; id < 1000; id++) {
+    for (let unit = 0; unit < 20; unit++) quota.observe(`/f/job/${id}-${unit}/target`, `m${id}`)
+    for (let unit = 0; unit < 35; unit++) {
+      if (!quota.admit(`m${id}`, `/f/states/${id}-${unit}/m${id}`, 'x'.repeat(1000))) refused++
+    }
+  }
+  expect(refused).toBe(0)
+})
+
+it('any number of agents together stays within the total, and each can still renew its keys', () => {
+  const quota = openQuota()
+  const value = '<'.repeat(5000)
+  let stored = 0
+  for (let id = 0; id < 4000; id++) stored += quota.fill(`m${id}`, value) * 30_000
+  expect(stored / mebibyte).toBeCloseTo(95, -1)
+  expect(stored).toBeLessThan(agentQuotaLimits.totalBytes)
+  expect(quota.admit('m0', '/f/states/u0/m0', value, 60_000)).toBe(true)
+})
+
+it('counts what was written through another member, or before a restart', () => {
+  const quota = openQuota()
+  for (let unit = 0; unit < 50; unit++) quota.observe(`/f/states/old${unit}/me`, large)
+  expect([quota.fill('me', large), quota.fill('you', large)]).toEqual([0, 42])
+})
+
+it('counts the copy that the leader keeps of what a machine has said about itself', () => {
+  const quota = openQuota()
+  quota.observe('/f/machines/me/record', large.repeat(2))
+  expect(quota.fill('me', large)).toBe(quota.fill('you', large) - 2)
+})
+
+it('an agent cannot escape the count with an ID that hides its keys', () => {
+  expect(openQuota().fill('_me', large)).toBe(0)
+})
+
+it('a write counts before the store has applied it, even if its key is deleted meanwhile', () => {
+  const quota = openQuota()
+  const count = quota.fill('me', large)
+  for (let unit = 0; unit < count; unit++) quota.observe(`/f/states/u${unit}/me`, undefined)
+  expect([quota.fill('me', large, 'v', 9999), quota.fill('me', large, 'v', 10_000)]).toEqual([0, count])
+})
+
+it('replies to log requests count toward the agent that wrote them', () => {
+  const quota = openQuota()
   let count = 0
-  while (count < 100_000 && attempt(count)) count++
-  return count
-}
-
-it.each<[string, number, (put: ReturnType<typeof openRoom>['put'], count: number) => boolean]>([
-  ['large values', 63, (put, count) => put(`/f/states/${count}/me`, large)],
-  ['empty values', 64_000, (put, count) => put(`/f/states/${count}/me`, '')],
-  ['one key, again and again', 32, (put) => put('/f/cordon/me', large)],
-  ['one answer, again and again', 33, (put) => put('/f-answers/1', large)],
-  ['values to compare with', 65, (put) => put('/f/cordon/me', '', { replaces: large })],
-])('an agent cannot fill the store with %s', (_, about, attempt) => {
-  const { put } = openRoom()
-  expect(countOf((count) => attempt(put, count)) / about).toBeCloseTo(1, 1)
+  for (; count < 100 && quota.admit('me', `/f-answers/${count}`, large, count * 60_000); count++) {
+    quota.observe(`/f-answers/${count}`, large)
+  }
+  expect(count).toBe(42)
 })
 
-it('an agent over its quota can still refresh its keys and answer log requests, and other agents are unaffected', () => {
-  const { put } = openRoom()
-  put('/f/machines/me/object', 'here')
-  countOf((count) => put(`/f/states/${count}/me`, ''))
-  expect(countOf(() => put('/f/machines/me/object', 'here'))).toBe(100_000)
-  expect([put('/f-answers/1', large), put('/f/cordon/you', large, { machine: 'you' })]).toEqual([true, true])
-})
-
-it('the quota of deleted keys is released within an hour', () => {
-  const { put, stored } = openRoom()
-  const fill = (nowMs: number): number => countOf((count) => put(`/net/subnets/${nowMs}-${count}`, large, { nowMs }))
-  expect([fill(0), fill(hourMs)]).toEqual([63, 0])
-  stored.clear()
-  expect([fill(2 * hourMs - 1), fill(2 * hourMs)]).toEqual([0, 63])
+it('an agent has a few leases, and its failed writes do not take over those of others', () => {
+  const quota = openQuota()
+  for (const at of [1, 2, 3, 4]) quota.observe(`/net/subnets/${at}`, 'me')
+  expect(quota.admit('you', '/net/subnets/1', 'you')).toBe(true)
+  expect([1, 5].map((at) => quota.admit('me', `/net/subnets/${at}`, 'me'))).toEqual([true, false])
 })

@@ -4,7 +4,7 @@
  * machine may do in the store.
  * @packageDocumentation
  */
-export { createAgentStorageQuota } from './agent-quota.ts'
+export { type AgentStorageQuota, createAgentStorageQuota } from './agent-quota.ts'
 export { type Credentials, parseAuthorization } from './credentials.ts'
 export { type AccessDecision, type AuthorizationRules, decideAccess, type Principal } from './decide.ts'
 export { type EtcdV2Access, etcdV2Rules, userToPrincipal } from './etcd-v2.ts'
@@ -14,8 +14,10 @@ export type { KeyAccess, KeyPatterns, Permissions } from './permission.ts'
 export { type Role, type RoleChange, type RoleUpdateError, updateRole } from './role.ts'
 export {
   type AgentAuthContext,
+  type AgentKeyContext,
   type AgentStorePermission,
   agentNonRegistryPermissions,
+  agentValueBytesMax,
   authorizeAgentRequest,
   type StoreRequest,
 } from './store.ts'

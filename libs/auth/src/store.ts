@@ -23,6 +23,8 @@ type StorePut = Omit<StoreDelete, 'kind'> & {
   readonly ttlSeconds: number | undefined
   /** Whether the write has a condition, so that it fails if another client changes the key first. */
   readonly isConditional: boolean
+  /** Whether the key exists and has no TTL. */
+  readonly isPermanent: boolean
 }
 
 type StoreDelete = {
@@ -30,6 +32,8 @@ type StoreDelete = {
   readonly key: string
   /** The current value that the request would overwrite or delete, if there is one. */
   readonly replaces: string | undefined
+  /** The length of the value in the request's condition, which is written to the Raft log; 0 if there is none. */
+  readonly comparedBytes: number
 }
 
 /** The identity of the agent, and the cluster state that the rules depend on. */
@@ -41,8 +45,19 @@ export type AgentAuthContext = {
   readonly overlay: string
   /** Reads the current value of a key. */
   readonly valueAt: (key: string) => string | undefined
-  /** Whether a value is an overlay lease for one of the addresses in the agent's certificate. */
-  readonly isOwnLease: (value: string) => boolean
+  readonly leases: {
+    /** Whether a stored overlay lease belongs to the agent. */
+    readonly isOwn: (value: string) => boolean
+    /** Whether a value is a lease for one of the addresses in the agent's certificate. */
+    readonly hasOwnAddress: (value: string) => boolean
+    /** Whether the last segment of a key names a subnet that a machine may lease. */
+    readonly isSubnet: (name: string) => boolean
+  }
+}
+
+/** What is needed to tell which machine a stored key belongs to. */
+export type AgentKeyContext = Pick<AgentAuthContext, 'fleet' | 'overlay'> & {
+  readonly readLeaseOwner: (value: string) => string | undefined
 }
 
 /** A condition that an agent's write must meet. `name` is the key segment that matched the pattern's `*`. */
@@ -56,10 +71,19 @@ export type AgentStorePermission = {
   readonly delete?: Condition<StoreDelete>
   /** The conditions as text, for the denial message and the documentation. */
   readonly only?: string
+  /** The size limit of a value. Default: 256 bytes. */
+  readonly valueBytesMax?: number
+  /** How many keys of this pattern one agent may have. Default: as many as its quota allows. */
+  readonly keysMax?: number
+  /** For a pattern without `ID`: the machine whose quota a stored value counts toward. */
+  readonly ownerOf?: (value: string, context: AgentKeyContext) => string | undefined
 }
 
-/** Size limit in bytes of a value that an agent writes. The longest reply to a request for unit logs fits in it. */
-const valueLengthMax = 1024 * 1024
+/** The size limit in bytes of the values that a permission lets an agent put. */
+export const agentValueBytesMax = ({ valueBytesMax = 256 }: AgentStorePermission): number => valueBytesMax
+/** flannel's TTL of a lease. */
+const leaseSecondsMax = 86_400
+const leasesMax = 4
 /** Length limit of a key. It also applies to reads, because a read with `quorum=true` is written to the Raft log. */
 const keyLengthMax = 1024
 
@@ -68,10 +92,18 @@ export const agentNonRegistryPermissions: readonly AgentStorePermission[] = [
   { key: 'OVERLAY/**', read: true },
   {
     key: 'OVERLAY/subnets/*',
-    put: ({ value, replaces = value, isConditional }, { isOwnLease }) =>
-      isConditional && isOwnLease(value) && isOwnLease(replaces),
-    delete: ({ replaces }, { isOwnLease }) => replaces !== undefined && isOwnLease(replaces),
-    only: 'for a lease of the address with which it has joined',
+    put: ({ value, replaces, isConditional, isPermanent, ttlSeconds }, { leases }, name) =>
+      isConditional &&
+      leases.hasOwnAddress(value) &&
+      (replaces === undefined ? leases.isSubnet(name) : leases.isOwn(replaces)) &&
+      (ttlSeconds === undefined
+        ? isPermanent && replaces !== undefined
+        : ttlSeconds > 0 && ttlSeconds <= leaseSecondsMax),
+    delete: ({ replaces }, { leases }) => replaces !== undefined && leases.isOwn(replaces),
+    only: `for at most ${leasesMax} leases of its own, each for one subnet and the address in its certificate, with a TTL of at most ${leaseSecondsMax} s unless an operator has reserved it`,
+    valueBytesMax: 1024,
+    keysMax: leasesMax,
+    ownerOf: (value, { readLeaseOwner }) => readLeaseOwner(value),
   },
   // Our clients read this key to probe whether a store is reachable.
   { key: '/any/**', read: true },
@@ -91,15 +123,18 @@ export function authorizeAgentRequest(
     return { kind: isOpen ? 'allow' : 'deny', rule: `beside keys, an agent may only ${openRoutes.join(', ')}` }
   }
   if (request.kind === 'directory') return { kind: 'deny', rule: 'an agent may not change directories' }
-  if (request.kind === 'put' && request.value.length > valueLengthMax)
-    return { kind: 'deny', rule: `an agent may put at most ${valueLengthMax} bytes` }
   if (request.key.length > keyLengthMax)
     return { kind: 'deny', rule: `an agent may use keys of at most ${keyLengthMax} bytes` }
   const parts = request.key.split('/')
   for (const right of rights) {
-    const name = right[request.kind] === undefined ? undefined : nameIn(parts, right.key, facts)
-    if (name === undefined) continue
+    const found = right[request.kind] === undefined ? undefined : matchPattern(parts, right.key, facts)
+    if (found === undefined || (found.machine ?? facts.machine) !== facts.machine) continue
+    const { name } = found
     const rule = `an agent may ${request.kind} ${right.key}`
+    const bytes =
+      request.kind === 'read' ? 0 : Math.max(request.comparedBytes, 'value' in request ? request.value.length : 0)
+    if (bytes > agentValueBytesMax(right))
+      return { kind: 'deny', rule: `${rule} only with values of at most ${agentValueBytesMax(right)} bytes` }
     const holds =
       request.kind === 'read' ||
       (request.kind === 'put' ? right.put?.(request, facts, name) : right.delete?.(request, facts, name))
@@ -108,21 +143,36 @@ export function authorizeAgentRequest(
   return { kind: 'deny', rule: `an agent may not ${request.kind} this key` }
 }
 
-/**
- * Matches a key against a pattern. Returns the segment that matched `*` (empty without one), or undefined if the key
- * does not match. `FLEET` and `OVERLAY` in the pattern stand for those prefixes, and `ID` for the agent's machine ID.
- */
-function nameIn(parts: readonly string[], pattern: string, facts: AgentAuthContext): string | undefined {
-  const { fleet, overlay, machine } = facts
+/** Finds the permission whose pattern matches a key of any machine, and that machine if the key names it. */
+export function findAgentKey(rights: readonly AgentStorePermission[], key: string, prefixes: Prefixes) {
+  const parts = key.split('/')
+  for (const right of rights) {
+    const found = matchPattern(parts, right.key, prefixes)
+    if (found !== undefined) return { right, machine: found.machine }
+  }
+  return undefined
+}
+
+type Prefixes = Pick<AgentAuthContext, 'fleet' | 'overlay'>
+
+/** Replaces `FLEET` or `OVERLAY` at the start of a pattern with that prefix. */
+export const spellAgentKey = (pattern: string, { fleet, overlay }: Prefixes): string =>
+  pattern.replace(/^FLEET|^OVERLAY/, (word) => (word === 'FLEET' ? fleet : overlay))
+
+/** Matches a key against a pattern. Returns the texts that matched `*` (empty without one) and `ID`. */
+function matchPattern(parts: readonly string[], pattern: string, prefixes: Prefixes) {
   const [top = '', ...below] = pattern.split('/')
-  const root = top.replace(/^FLEET|^OVERLAY/, (word) => (word === 'FLEET' ? fleet : overlay)).split('/')
+  const root = spellAgentKey(top, prefixes).split('/')
   if (!root.every((part, at) => parts[at] === part)) return undefined
-  let name = ''
+  const found: { name: string; machine?: string } = { name: '' }
   for (const [at, wanted] of below.entries()) {
     const part = parts[root.length + at]
-    if (wanted === '**') return name
-    if (wanted === '*' && part !== undefined) name = part
-    else if (part !== wanted.replace(/ID$/, () => machine)) return undefined
+    if (wanted === '**') return found
+    if (part === undefined) return undefined
+    if (wanted === '*') found.name = part
+    else if (wanted.endsWith('ID') && part.startsWith(wanted.slice(0, -2)))
+      found.machine = part.slice(wanted.length - 2)
+    else if (part !== wanted) return undefined
   }
-  return parts.length === root.length + below.length ? name : undefined
+  return parts.length === root.length + below.length ? found : undefined
 }

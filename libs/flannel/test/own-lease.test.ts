@@ -1,5 +1,7 @@
 /** docs/rules/flannel.md §12: scenarios 7, 8, 17, 18 and 19. */
+import { KvError } from '@cluster/kv'
 import type { Clock } from '@cluster/prelude'
+import { foreignLeaseMessage } from '@cluster/subnet'
 import { createModelKernel } from '@cluster/testing/model-kernel'
 import { describe, expect, it } from 'vitest'
 import { createMemorySubnetFile, type FlannelConfig } from '../src/index.ts'
@@ -12,6 +14,24 @@ const calm: FlannelConfig = { lookIntervalMs: 3_600_000, filterIntervalMs: 3_600
 const keyOf = (machine: TestMachine): string => `${prefix}/subnets/${subnetOf(machine).replace('/', '-')}`
 const levels = (machine: TestMachine, level: string): readonly string[] =>
   machine.log.filter((line) => line.level === level).map(({ message }) => message)
+
+it.each([
+  ['leaves a lease with its address that belongs to another machine', foreignLeaseMessage, false],
+  ['keeps its lease although the store has refused it for a while', 'Insufficient credentials', true],
+])('a machine %s', async (_, refusal, isAdopted) => {
+  const key = `${prefix}/subnets/10.5.7.0-24`
+  await network.kv.put(key, '{"PublicIP":"10.78.0.11","MachineID":"predecessor"}', { ttlSeconds: 3600 })
+  const machine = network.start('10.78.0.11', { config: calm })
+  const put = machine.kv.put.bind(machine.kv)
+  const untilMs = network.clock.monotonicMs() + 10_000
+  machine.kv.put = (at, ...rest) =>
+    at === key && network.clock.monotonicMs() < untilMs
+      ? Promise.reject(new KvError('kv/refused', `refused: ${refusal}`))
+      : put(at, ...rest)
+  await network.clock.advance(30_000)
+  expect([machine.flannel.status().ready, keyOf(machine) === key]).toEqual([true, isAdopted])
+  expect(Object.keys(await network.leases())).toHaveLength(isAdopted ? 1 : 2)
+})
 
 describe('renewal', () => {
   it('comes an hour before the end, or a little earlier', async () => {

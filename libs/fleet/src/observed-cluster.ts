@@ -11,6 +11,7 @@ import type { FleetEvents } from './events.ts'
 import type { ClusterView } from './registry/cluster-view.ts'
 import { followMachineKeys } from './registry/follow-slice.ts'
 import type { Keyspace, ParsedKey } from './registry/keyspace.ts'
+import { registryRangeOptions } from './registry/stored-value.ts'
 import { type ChangedUnitsAndMachines, createClusterViewReader } from './registry/view-reader.ts'
 import type { StoreHealth } from './store-health.ts'
 import { runSync, runYielding } from './yielding.ts'
@@ -151,7 +152,7 @@ export function createObservedCluster(options: ObservedClusterOptions) {
       const following = { signal: both, clock, random, log, backoff: { initialMs: 100, maxMs: 1000 }, needsExpiry }
       const updates =
         loadedUnits === undefined
-          ? follow(kv, keyspace.prefix, following)
+          ? follow(kv, keyspace.prefix, { ...following, ...registryRangeOptions })
           : followMachineKeys(kv, keyspace, { ...following, machine, loadedUnits: () => loadedUnits(both) })
       for await (const update of updates) await handle(update)
     } finally {

@@ -5,17 +5,21 @@
  */
 
 import type { FleetLogLine } from '@cluster/fleet-api'
-import { describeError } from '@cluster/prelude'
+import { describeError, isClusterError } from '@cluster/prelude'
 import type { JournalEntry } from '@cluster/unit-manager'
 import * as v from 'valibot'
 import type { ControllerContext } from './controller.ts'
 import { FleetError } from './errors.ts'
+import { logTtlSeconds } from './registry/keys.ts'
 import {
   absentIfInvalid,
+  agentValueLimits,
   caseInsensitiveObjectSchema,
   nonNegativeIntegerSchema,
   parseStoredJson,
   sanitizedLineSchema,
+  sanitizeLine,
+  utf8Length,
 } from './registry/stored-value.ts'
 
 export type LogQuery = {
@@ -36,11 +40,12 @@ export type ReadLog = (query: {
 export type RemoteLogs = ReturnType<typeof createRemoteLogs>
 
 export const logLinesMax = 1000
-/** Longer messages are truncated. If the reply would exceed `answerLengthMax`, the oldest lines are dropped. */
+/** Longer messages are truncated. If the reply would exceed `linesBytesMax`, the oldest lines are dropped. */
 const messageLengthMax = 4096
-const answerLengthMax = 200_000
+const linesBytesMax = agentValueLimits.logAnswerBytesMax - '{"lines":[]}'.length
 
-const answerTtlSeconds = 30
+/** Limit of open requests to one machine. Each is a key in the registry, and an agent may ask for its own log. */
+const questionsAtOnceMax = 64
 /** Limit of concurrent journal reads. Further requests get no reply. */
 const answersAtOnceMax = 8
 /** Shorter than the timeout of API clients, so that they get an error with the reason. */
@@ -80,8 +85,8 @@ export function createRemoteLogs(context: ControllerContext, readLog: ReadLog) {
     }
     let length = 0
     const kept = found.toReversed().findIndex((line) => {
-      length += JSON.stringify(line).length
-      return length > answerLengthMax
+      length += utf8Length(JSON.stringify(line)) + 1
+      return length > linesBytesMax
     })
     return kept < 0 ? found : found.slice(-kept)
   }
@@ -93,9 +98,13 @@ export function createRemoteLogs(context: ControllerContext, readLog: ReadLog) {
     if (!query.ok) return
     const value = await readHere({ ...query.value, lines: Math.min(query.value.lines, logLinesMax) }).then(
       (found) => JSON.stringify({ lines: found }),
-      (error: unknown) => JSON.stringify({ problem: describeError(error).join(': ') }),
+      encodeProblem,
     )
-    await kv.put(keyspace.logAnswer(id), value, { ttlSeconds: answerTtlSeconds })
+    const reply = (text: string) => kv.put(keyspace.logAnswer(id), text, { ttlSeconds: logTtlSeconds })
+    await reply(value).catch(async (error: unknown) => {
+      // An agent's quota may have no room for the lines, but for the reason.
+      if (isClusterError(error, 'kv/refused')) await reply(encodeProblem(error))
+    })
   }
 
   let atWork = 0
@@ -112,6 +121,30 @@ export function createRemoteLogs(context: ControllerContext, readLog: ReadLog) {
     }
   })
 
+  const openQuestions = new Map<string, number>()
+
+  const ask = async (from: string, { unit, lines, afterMs }: LogQuery, signal: AbortSignal): Promise<string> => {
+    const id = `${Math.floor(random.next() * 1e15).toString(36)}${clock.nowMs().toString(36)}`
+    const question = JSON.stringify({ unit, lines, afterMs })
+    try {
+      // Not aborted by the signal, so that the key cannot appear after its deletion below.
+      await kv.put(keyspace.logQuestion(from, id), question, { ttlSeconds: logTtlSeconds })
+      const untilMs = clock.monotonicMs() + answerTimeoutMs
+      while (clock.monotonicMs() < untilMs && !signal.aborted) {
+        await clock.sleep(pollIntervalMs, signal)
+        const found = await kv.get(keyspace.logAnswer(id), signal)
+        if (found !== undefined) return found.value
+      }
+    } finally {
+      // Deleting the reply frees the agent's quota. If a deletion fails, the key expires.
+      const keys = [keyspace.logQuestion(from, id), keyspace.logAnswer(id)]
+      await Promise.allSettled(keys.map((key) => kv.delete(key)))
+    }
+    throw new FleetError('fleet/no-log', `machine ${from} does not answer`, {
+      hint: 'it is lost, or runs a fleetd that cannot be asked for logs: use ssh',
+    })
+  }
+
   return {
     /** @throws FleetError `fleet/no-log` when the machine does not answer, or cannot read its log */
     async read(from: string, query: LogQuery, signal: AbortSignal): Promise<readonly FleetLogLine[]> {
@@ -120,22 +153,26 @@ export function createRemoteLogs(context: ControllerContext, readLog: ReadLog) {
           throw cannotRead(query.unit, machine, describeError(error).join(': '))
         })
       }
-      const id = `${Math.floor(random.next() * 1e15).toString(36)}${clock.nowMs().toString(36)}`
-      const { unit, lines, afterMs } = query
-      const question = JSON.stringify({ unit, lines, afterMs })
-      await kv.put(keyspace.logQuestion(from, id), question, { ttlSeconds: answerTtlSeconds, signal })
-      const untilMs = clock.monotonicMs() + answerTimeoutMs
-      while (clock.monotonicMs() < untilMs && !signal.aborted) {
-        await clock.sleep(pollIntervalMs, signal)
-        const found = await kv.get(keyspace.logAnswer(id), signal)
-        if (found !== undefined) return readAnswer(found.value, unit, from)
+      const open = openQuestions.get(from) ?? 0
+      if (open >= questionsAtOnceMax) {
+        throw new FleetError('fleet/no-log', `machine ${from} has ${open} open requests for logs`, {
+          hint: 'try again',
+        })
       }
-      throw new FleetError('fleet/no-log', `machine ${from} does not answer`, {
-        hint: 'it is lost, or runs a fleetd that cannot be asked for logs: use ssh',
-      })
+      openQuestions.set(from, open + 1)
+      try {
+        return readAnswer(await ask(from, query, signal), query.unit, from)
+      } finally {
+        const left = (openQuestions.get(from) ?? 1) - 1
+        if (left === 0) openQuestions.delete(from)
+        else openQuestions.set(from, left)
+      }
     },
   }
 }
+
+const encodeProblem = (error: unknown): string =>
+  JSON.stringify({ problem: sanitizeLine(describeError(error).join(': ')) })
 
 function readAnswer(value: string, unit: string, machine: string): readonly FleetLogLine[] {
   const answer = parseStoredJson(answerSchema, value)

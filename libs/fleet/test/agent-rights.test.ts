@@ -15,7 +15,7 @@ function withAccessCheck(store: ModelKv, machine: string, refused: string[]): Mo
       fleet,
       overlay: '/net',
       valueAt,
-      isOwnLease: () => false,
+      leases: { isOwn: () => false, hasOwnAddress: () => false, isSubnet: () => false },
     })
     if (kind === 'deny') refused.push(`${JSON.stringify(request)}: ${rule}`)
   }
@@ -37,12 +37,13 @@ function withAccessCheck(store: ModelKv, machine: string, refused: string[]): Mo
     deletePrefix: (key, signal) => kv.deletePrefix(checkedAs('directory', key), signal),
     async put(key, value, options) {
       const { valueAt, replaces } = await lookAt(key, options?.onlyIf)
-      checkAccess({ kind: 'put', key, value, replaces, ttlSeconds: options?.ttlSeconds, isConditional: false }, valueAt)
+      const rest = { ttlSeconds: options?.ttlSeconds, isConditional: options?.onlyIf !== undefined, isPermanent: false }
+      checkAccess({ kind: 'put', key, value, replaces, comparedBytes: 0, ...rest }, valueAt)
       return await kv.put(key, value, options)
     },
     async delete(key, options) {
       const { valueAt, replaces } = await lookAt(key, options?.onlyIf)
-      checkAccess({ kind: 'delete', key, replaces }, valueAt)
+      checkAccess({ kind: 'delete', key, replaces, comparedBytes: 0 }, valueAt)
       return await kv.delete(key, options)
     },
   }

@@ -46,8 +46,14 @@ describe('the log of a unit', () => {
     expect((await cluster.ask('GET', `/fleet/v1/units/${path}`)).json['error']).toEqual({ code: status, message })
   })
 
+  it('is refused while a machine has 64 open requests', async () => {
+    const ask = () => cluster.ask('GET', '/fleet/v1/units/far.service/log')
+    const answers = await Promise.all(Array.from({ length: 70 }, ask))
+    expect(answers.filter(({ text }) => text.includes('has 64 open requests'))).toHaveLength(6)
+    expect((await ask()).status).toBe(200)
+  })
+
   it('leaves nothing in the store', async () => {
-    await cluster.clock.advance(31_000)
     expect((await cluster.store.range('/')).entries.filter(({ key }) => /log|answers/.test(key))).toEqual([])
   })
 })

@@ -92,7 +92,7 @@ export function connectEtcd({ memory, ...given }: ConnectEtcdOptions): EtcdStore
   }
 
   return {
-    range: async (prefix, signal) => (await store(signal)).range(prefix, signal),
+    range: async (prefix, signal, options) => (await store(signal)).range(prefix, signal, options),
     get: async (key, signal) => (await store(signal)).get(key, signal),
     put: async (key, value, options) => (await store(options?.signal)).put(key, value, options),
     delete: async (key, options) => (await store(options?.signal)).delete(key, options),

@@ -29,6 +29,7 @@ import { ancestorIsValueError } from './errors.ts'
 import { flattenV2NodeToEntries, v2NodeToKvEntry } from './etcd2-codec.ts'
 import {
   invalidResponseError,
+  isTooLarge,
   type KeysRequest,
   sendWithFailover,
   type V2Connection,
@@ -127,10 +128,15 @@ export function createEtcd2Kv(connection: V2Connection): Kv {
   }
 
   return {
-    range: async (prefix, signal): Promise<KvSnapshot> => {
+    range: async (prefix, signal, { omitValuesAboveBytes: valueBytesMax } = {}): Promise<KvSnapshot> => {
       checkPrefix(prefix)
       validateAbortSignal(signal)
-      const { answer, endpoint } = await ask('GET', `${pathOf(prefix)}?recursive=true&quorum=true`, signal)
+      const target = `${pathOf(prefix)}?recursive=true&quorum=true`
+      const { answer, endpoint } = await ask('GET', target, signal).catch((error: unknown) => {
+        if (valueBytesMax === undefined || !isTooLarge(error)) throw error
+        connection.log.warn('the listing is too large, reading it without long values', { prefix, valueBytesMax })
+        return sendWithFailover(connection, { method: 'GET', target, signal, valueBytesMax })
+      })
       if (answer.kind === 'refused' && !isNothingThere(answer)) throw refused(answer, endpoint)
       const entries = answer.kind === 'done' ? flattenV2NodeToEntries(answer.node, fromWire) : []
       return { revision: toRevision(answer.index), entries: entries.toSorted(compareEntries) }

@@ -19,6 +19,7 @@ import { type Endpoint, resolveEndpoint } from './endpoints.ts'
 import { abortedError } from './errors.ts'
 import { allEndpointsFailedError, type EndpointAttempt, failOver } from './failover.ts'
 import { responseSizeBytesMax } from './limits.ts'
+import { omitLongValues } from './omit-long-values.ts'
 import { fetchWithRedirects } from './redirects.ts'
 import { decodeKeysResponse, type KeysError, type KeysResponse } from './v2-response.ts'
 
@@ -33,6 +34,8 @@ export type KeysRequest = {
   readonly form?: string | undefined
   /** The longest pause within the response body. Default: the request timeout. */
   readonly idleTimeoutMs?: number
+  /** Leaves longer values out of the response. */
+  readonly valueBytesMax?: number
   readonly signal?: AbortSignal | undefined
 }
 
@@ -55,13 +58,17 @@ export async function sendWithFailover(connection: V2Connection, request: KeysRe
     if (attempt.kind === 'answered') return attempt
     const { failure } = attempt
     // Do not fail over after an abort or an oversized response: every member would send the same data.
-    if (failure.code === 'kv/aborted' || isClusterError(failure.cause, 'http/body-too-large')) throw failure
+    if (failure.code === 'kv/aborted' || isTooLarge(failure)) throw failure
     log.debug('endpoint failed', { endpoint, code: failure.code, reason: failure.message })
     return attempt
   })
   if (result.ok) return result.value
   throw result.error.ambiguous ?? allEndpointsFailedError(result.error.failures, connection)
 }
+
+/** Whether a request has failed because its response exceeds `responseSizeBytesMax`. */
+export const isTooLarge = (error: unknown): boolean =>
+  error instanceof KvError && isClusterError(error.cause, 'http/body-too-large')
 
 /** Checks the health of one endpoint with a local read, which puts no load on the other members. */
 export async function checkEndpointHealth(connection: V2Connection, endpoint: Endpoint): Promise<void> {
@@ -78,7 +85,9 @@ async function tryEndpoint(
   let text: string
   try {
     response = await fetchFromEndpoint(connection, endpoint, request)
-    text = await readText(response.body, { sizeBytesMax: responseSizeBytesMax })
+    const { valueBytesMax } = request
+    const body = valueBytesMax === undefined ? response.body : omitLongValues(response.body, valueBytesMax)
+    text = await readText(body, { sizeBytesMax: responseSizeBytesMax })
   } catch (error) {
     return { kind: 'failed', failure: toKvError(error, endpoint), mayHaveExecuted: !isRequestNotSentError(error) }
   }

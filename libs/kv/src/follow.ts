@@ -5,7 +5,7 @@
 import { type Backoff, type Clock, jitteredBackoffMs, type Logger, type Random, silentLogger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { isKvError, type KvError } from './errors.ts'
-import type { Key, Kv, KvEntry, KvEvent, Revision, WatchOptions } from './kv.ts'
+import type { Key, Kv, KvEntry, KvEvent, RangeOptions, Revision, WatchOptions } from './kv.ts'
 import { createMirror, type Mirror } from './mirror.ts'
 
 /** The current entries below the prefix, and the changes since the previous view. */
@@ -30,16 +30,17 @@ export type FollowUpdate =
   /** The store is unreachable. Reported once for each outage; the next update is a view with `resync: true`. */
   | { readonly kind: 'unavailable'; readonly sinceMonotonicMs: number; readonly error: KvError }
 
-export type FollowOptions = WatchOptions & {
-  /** Without a signal, `follow` ends when the caller leaves the loop. */
-  readonly signal?: AbortSignal | undefined
-  /** The clock and the random source for retry delays. Default: the system's. */
-  readonly clock?: Clock | undefined
-  readonly random?: Random | undefined
-  readonly log?: Logger | undefined
-  /** The delay between retries during an outage, before jitter. */
-  readonly backoff?: Backoff
-}
+export type FollowOptions = WatchOptions &
+  RangeOptions & {
+    /** Without a signal, `follow` ends when the caller leaves the loop. */
+    readonly signal?: AbortSignal | undefined
+    /** The clock and the random source for retry delays. Default: the system's. */
+    readonly clock?: Clock | undefined
+    readonly random?: Random | undefined
+    readonly log?: Logger | undefined
+    /** The delay between retries during an outage, before jitter. */
+    readonly backoff?: Backoff
+  }
 
 /**
  * Lists and watches `prefix`: yields its current entries after each batch of events, until the signal aborts. A closed
@@ -56,6 +57,7 @@ export async function* follow(
     log = silentLogger,
     backoff = { initialMs: 100, maxMs: 2000 },
     needsExpiry,
+    omitValuesAboveBytes,
   }: FollowOptions = {},
 ): AsyncGenerator<FollowUpdate, void, undefined> {
   let mirror: Mirror | undefined
@@ -71,7 +73,7 @@ export async function* follow(
       const early = hasCompacted
         ? await watchFromNow(kv, prefix, AbortSignal.any([signal, attempt.signal]), { needsExpiry })
         : undefined
-      const snapshot = await kv.range(prefix, signal)
+      const snapshot = await kv.range(prefix, signal, { omitValuesAboveBytes })
       mirror ??= createMirror(prefix, { revision: snapshot.revision, entries: [] })
       const change = mirror.applySnapshot(snapshot)
       outageSinceMs = undefined

@@ -16,9 +16,11 @@ export type {
   KvSnapshot,
   Precondition,
   PutOptions,
+  RangeOptions,
   Revision,
   WatchOptions,
 } from './kv.ts'
+export { omittedValue } from './kv.ts'
 export { createMirror } from './mirror.ts'
 export { toRevision } from './revision.ts'
 export { createStoreOutageLog, type StoreOutageLog } from './store-log.ts'

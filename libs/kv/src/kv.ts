@@ -75,6 +75,17 @@ export type DeleteOptions = {
   readonly signal?: AbortSignal | undefined
 }
 
+export type RangeOptions = {
+  /**
+   * If the listing is too large to be read whole, read it with `omittedValue` in place of each value that takes more than
+   * this many bytes as sent. Only for readers that ignore invalid values. A store without a size limit omits nothing.
+   */
+  readonly omitValuesAboveBytes?: number | undefined
+}
+
+/** Stands for a value that was left out of a listing: see `RangeOptions`. */
+export const omittedValue = '(left out: too large)'
+
 export type WatchOptions = {
   /**
    * Selects the keys for which a delete event must report `expired` accurately. etcd v3 needs an extra request for each
@@ -93,7 +104,7 @@ export interface Kv {
    *
    * @throws KvError `kv/unavailable`, `kv/timeout`, `kv/invalid-answer`, `kv/refused`, `kv/aborted`
    */
-  range(prefix: Key, signal?: AbortSignal): Promise<KvSnapshot>
+  range(prefix: Key, signal?: AbortSignal, options?: RangeOptions): Promise<KvSnapshot>
 
   /** One entry; `undefined` when the key does not exist. Throws the same errors as `range`. */
   get(key: Key, signal?: AbortSignal): Promise<KvEntry | undefined>

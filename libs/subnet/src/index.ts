@@ -52,7 +52,7 @@ export {
   type Subnet,
   subnetKey,
 } from './lease.ts'
-export { encodeOwnedLease, readLeaseOwner } from './lease-owner.ts'
+export { encodeOwnedLease, foreignLeaseMessage, isLeasableSubnetKey, readLeaseOwner } from './lease-owner.ts'
 export { type NetworkConfig, parseNetworkConfig } from './network-config.ts'
 export {
   type AllocationPlan,

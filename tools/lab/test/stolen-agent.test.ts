@@ -146,19 +146,21 @@ it('refusals are in the audit log', () => {
 })
 
 it.each([
-  ['FLEET/states/x/ID?ttl=300', 201],
-  ['FLEET/states/x/ID', 401],
-  ['FLEET/states/x/ID?ttl=301', 401],
-  ['FLEET/states/x/ID?ttl=&prevExist=true', 401],
-  ['FLEET/states/x/ID?ttl=301&refresh=true', 401],
-  ['FLEET/states/x/ID?ttl=9223372036', 401],
-  ['FLEET/states/x/ID?ttl=18446744073709551615', 401],
-  ['FLEET/states/y/ID?ttl=5&dir=T', 401],
-  ['FLEET/states/y/ID/below?ttl=5', 401],
+  ['FLEET/states/db.service/ID?ttl=300', 201],
+  ['FLEET/states/no-such.service/ID?ttl=300', 401],
+  ['FLEET/states/no-such.service/ID?ttl=300&prevIndex=99999999', 401],
+  ['FLEET/states/db.service/ID', 401],
+  ['FLEET/states/db.service/ID?ttl=301', 401],
+  ['FLEET/states/db.service/ID?ttl=&prevExist=true', 401],
+  ['FLEET/states/db.service/ID?ttl=301&refresh=true', 401],
+  ['FLEET/states/db.service/ID?ttl=9223372036', 401],
+  ['FLEET/states/db.service/ID?ttl=18446744073709551615', 401],
+  ['FLEET/states/web.service/ID?ttl=5&dir=T', 401],
+  ['FLEET/states/web.service/ID/below?ttl=5', 401],
   ['FLEET/states/y%2fOTHER/ID?ttl=5', 401],
-  ['FLEET/states/y/ID%00?ttl=5', 401],
+  ['FLEET/states/web.service/ID%00?ttl=5', 401],
   ['FLEET/%6aob/*/target?ttl=5', 401],
-  ['FLEET/states/y/ID/../../../job/*/target?ttl=5', 301],
+  ['FLEET/states/web.service/ID/../../../job/*/target?ttl=5', 301],
   ['FLEET/states/%2e%2e/ID?ttl=5', 301],
   ['FLEET/states//ID?ttl=5', 301],
 ])('its own keys lead nowhere else: PUT %s is %d', async (path, status) => {
@@ -166,8 +168,8 @@ it.each([
 })
 
 it('it cannot write large values, or a field twice to have the harmless one checked', async () => {
-  expect(await statusOf('PUT', 'FLEET/states/x/ID?ttl=5', `value=${'x'.repeat(2 ** 20 + 1)}`)).toBe(401)
-  expect(await statusOf('PUT', 'FLEET/states/x/ID?ttl=5', 'ttl=9999')).toBe(401)
+  expect(await statusOf('PUT', 'FLEET/states/db.service/ID?ttl=5', `value=${'x'.repeat(16 * 1024 + 1)}`)).toBe(401)
+  expect(await statusOf('PUT', 'FLEET/states/db.service/ID?ttl=5', 'ttl=9999')).toBe(401)
 })
 
 it('it cannot use long keys', async () => {
@@ -181,8 +183,37 @@ it('a watch of the registry tells nothing about the keys beside it', async () =>
   expect(told).toEqual({ status: 200, body: expect.not.stringContaining('canary') })
 })
 
+it('its trust report has at most 8 KiB', async () => {
+  const { value } = JSON.parse((await owner('GET', 'FLEET-trust/machines/ID')).body).node
+  const put = (text: string) => statusOf('PUT', 'FLEET-trust/machines/ID', `value=${encodeURIComponent(text)}`)
+  expect([await put('x'.repeat(8193)), await put('x'.repeat(8192)), await put(value)]).toEqual([401, 200, 200])
+})
+
+it('it cannot report the end of its own unit in the name of another machine', async () => {
+  const report = (id: string) => statusOf('PUT', 'FLEET/job/web.service/ended', `value={"machine":"${id}","hash":"ab"}`)
+  expect([await report(idOf(1)), await report(''), await report(idOf(2))]).toEqual([401, 401, 201])
+  await thief('DELETE', 'FLEET/job/web.service/ended')
+})
+
+it('it cannot read the keys of the certificate authority, not even from above or by a watch', async () => {
+  const { node } = JSON.parse((await owner('PUT', 'FLEET-authority/probe', 'value=canary')).body)
+  await owner('PUT', 'FLEET/states/z/OTHER', 'ttl=1')
+  await owner('PUT', 'FLEET-trust/probe', 'ttl=1')
+  for (const query of ['?recursive=true', `?recursive=true&wait=true&waitIndex=${node.modifiedIndex}`]) {
+    for (const key of ['FLEET-authority', 'FLEET%2dauthority', '/v2/keys/_coreos.com', '/v2/keys/', '/v2/keys']) {
+      expect(await statusOf('GET', key + query), key).toBe(401)
+    }
+    for (const key of ['FLEET', 'FLEET-trust', 'FLEET/../fleet-authority', 'FLEET/%2e%2e%2ffleet-authority']) {
+      expect((await thief('GET', key + query)).body, key).not.toContain('canary')
+    }
+  }
+  await owner('DELETE', 'FLEET-authority/probe')
+})
+
+const leaseOf = (address: string, more = ''): string => `value={"PublicIP":"${address}"${more}}&ttl=86400`
+
 it('it has leases of the overlay only for its own address', async () => {
-  const [own, other] = ['value={"PublicIP":"127.0.0.2"}', 'value={"PublicIP":"127.0.0.1"}']
+  const [own, other] = [leaseOf('127.0.0.2'), leaseOf('127.0.0.1')]
   const [taken, free] = ['OVERLAY/subnets/10.1.1.0-24', 'OVERLAY/subnets/10.1.2.0-24']
   const index = JSON.parse((await owner('PUT', taken, other)).body).node.modifiedIndex
   for (const query of ['', '?prevExist=true', `?prevIndex=${index}`, `?prevIndex=${index + 10_000}`]) {
@@ -191,11 +222,110 @@ it('it has leases of the overlay only for its own address', async () => {
   // An honest machine that has lost a race.
   for (const query of ['?prevExist=false', `?prevIndex=${index - 1}`])
     expect(await statusOf('PUT', taken + query, own)).toBe(412)
-  for (const value of [other, 'value={"PublicIP":"127.0.0.2","publicip":"127.0.0.1"}'])
+  for (const value of [other, leaseOf('127.0.0.2', ',"publicip":"127.0.0.1"')])
     expect(await statusOf('PUT', `${free}?prevExist=false`, value)).toBe(401)
   const { node } = JSON.parse((await thief('PUT', `${free}?prevExist=false`, own)).body)
   expect(await statusOf('PUT', `${free}?prevIndex=${node.modifiedIndex}`, own)).toBe(200)
   expect(await statusOf('DELETE', free)).toBe(200)
+})
+
+/** Joins as a new agent from this address, and runs no fleetd. */
+async function joinFrom(address: string, number: number) {
+  const machine = machineIn(folder, number)
+  const joined = await machine.fleetctl(['cluster', 'join', address, ...machine.machineId], await tokenOf())
+  expect(joined).toMatchObject({ exit: 0 })
+  return clientOf(machine)
+}
+
+it('a lease belongs to its machine, also against another one that has joined from the same address', async () => {
+  const [twin, besideMember] = [await joinFrom('127.0.0.2', 3), await joinFrom('127.0.0.1', 4)]
+  const [agents, members] = ['OVERLAY/subnets/10.1.2.0-24', 'OVERLAY/subnets/10.1.1.0-24']
+  // The store records the owner, whatever the value says.
+  await thief('PUT', `${agents}?prevExist=false`, leaseOf('127.0.0.2', `,"MachineID":"${idOf(3)}"`))
+  for (const [attacker, key, address] of [
+    [twin, agents, '127.0.0.2'],
+    [besideMember, members, '127.0.0.1'],
+  ] as const) {
+    const { node } = JSON.parse((await owner('GET', key)).body)
+    const conditions = [`?prevIndex=${node.modifiedIndex}`, `?prevValue=${encodeURIComponent(node.value)}`]
+    for (const query of ['', ...conditions]) {
+      const answers = [
+        await attacker('DELETE', key + query),
+        await attacker('PUT', key + query, leaseOf(address)),
+        await attacker('PUT', key + query, 'refresh=true&ttl=1'),
+      ]
+      for (const { body } of answers) expect(body, key + query).toContain('the lease belongs to another machine')
+    }
+    expect(JSON.parse((await owner('GET', key)).body).node.modifiedIndex).toBe(node.modifiedIndex)
+  }
+  expect(await statusOf('DELETE', agents)).toBe(200)
+})
+
+it('it has four leases at most, each small, with a TTL and the name of one subnet', async () => {
+  await owner('PUT', 'OVERLAY/config', 'value={"Network":"10.1.0.0/16"}')
+  const agent = await joinFrom('127.0.0.5', 5)
+  const lease = leaseOf('127.0.0.5')
+  const create = async (name: string, form = lease) =>
+    (await agent('PUT', `OVERLAY/subnets/${name}?prevExist=false`, form)).status
+  for (const name of ['x', '10.1.0.0-17', '10.1.3.1-24', '10.1.03.0-24']) expect(await create(name), name).toBe(401)
+  const large = leaseOf('127.0.0.5', `,"BackendData":"${'x'.repeat(1024)}"`)
+  for (const form of [large, lease.replace('86400', '86401'), lease.replace('86400', '')])
+    expect(await create('10.1.3.0-24', form), form).toBe(401)
+
+  // A reservation keeps having no TTL, and a lease does not become one.
+  const rewrite = async (name: string) => {
+    const { modifiedIndex } = JSON.parse((await owner('GET', `OVERLAY/subnets/${name}`)).body).node
+    return (await agent('PUT', `OVERLAY/subnets/${name}?prevIndex=${modifiedIndex}`, lease.replace('86400', ''))).status
+  }
+  await owner('PUT', 'OVERLAY/subnets/10.1.9.0-24', lease.replace('86400', ''))
+  expect([await rewrite('10.1.9.0-24'), await create('10.1.3.0-24'), await rewrite('10.1.3.0-24')]).toEqual([
+    200, 201, 401,
+  ])
+  const atOnce = await Promise.all([4, 5, 6, 7, 8].map((third) => create(`10.1.${third}.0-24`)))
+  expect(atOnce.filter((status) => status === 201)).toHaveLength(2)
+})
+
+it.each([
+  ['"<"', 6, '%3C'],
+  ['invalid UTF-8', 7, '%FF'],
+])('states full of %s add at most its quota to a listing, whichever member has taken them', async (_, number, byte) => {
+  const agent = await joinFrom(`127.0.0.${number}`, number)
+  const units = Array.from({ length: 60 }, (_, at) => `u${at}.service`)
+  await Promise.all(units.map((unit) => owner('PUT', `FLEET/job/${unit}/object`, 'value={}')))
+  const size = async () => Buffer.byteLength((await owner('GET', 'FLEET?recursive=true')).body)
+  const before = await size()
+  const fill = (client: typeof agent, unit: string) =>
+    client('PUT', `FLEET/states/${unit}/${idOf(number)}?ttl=300`, `value=${byte.repeat(16 * 1024)}`)
+  // These writes do not pass this member's check of agents.
+  for (const unit of units.slice(0, 10)) await fill(owner, unit)
+  const answers = await Promise.all(units.slice(10).map((unit) => fill(agent, unit)))
+  expect(answers.map(({ body }) => body)).toContainEqual(expect.stringContaining('may exceed its share of the store'))
+  expect((await size()) - before).toBeLessThan(4.1 * 2 ** 20)
+  expect(await statusOf('PUT', 'FLEET/states/u0.service/ID?ttl=5')).toBeLessThan(300)
+  expect(await worker.fleetctl(['list-machines'])).toMatchObject({ exit: 0 })
+  // Clients refuse a listing with invalid UTF-8, which `text` would show as this character.
+  expect((await thief('GET', 'FLEET?recursive=true')).body).not.toContain('\ufffd')
+  for (const unit of units) {
+    await Promise.all(['job', 'states'].map((top) => owner('DELETE', `FLEET/${top}/${unit}?recursive=true`)))
+  }
+})
+
+it('its replies to requests for logs are as small and as short-lived as honest ones, and count', async () => {
+  const agent = await joinFrom('127.0.0.8', 8)
+  const ids = Array.from({ length: 30 }, (_, at) => `q${at}`)
+  await Promise.all(ids.map((id) => owner('PUT', `FLEET/log/${idOf(8)}/${id}?ttl=120`)))
+  const reply = async (id: string, bytes: number, query = 'ttl=30') =>
+    (await agent('PUT', `FLEET-answers/${id}?${query}`, `value=${'x'.repeat(bytes)}`)).status
+  const full = 200 * 1024
+  const refused = [
+    await reply('q0', full + 1),
+    await reply('q0', 1, 'ttl=31'),
+    await reply('q0', 1, 'ttl=30&prevIndex=1'),
+  ]
+  expect(refused).toEqual([401, 401, 401])
+  const statuses = await Promise.all(ids.map((id) => reply(id, full)))
+  expect(statuses.filter((status) => status === 201)).toHaveLength(20)
+  expect(await reply(ids[statuses.indexOf(201)] ?? '', 1)).toBe(401)
 })
 
 it.each([
@@ -250,9 +380,8 @@ it('a password opens the keys of its user, and only while auth is enabled', asyn
 })
 
 it('it cannot fill the log of the store, not even with writes that fail', async () => {
-  const fail = () => thief('PUT', 'FLEET/cordon/ID', `value=x&prevValue=${'x'.repeat(8 * 2 ** 20)}`)
-  for (let count = 0; count < 8; count++) expect((await fail()).status).toBe(404)
-  expect(await fail()).toEqual({ status: 401, body: expect.stringContaining('may take 64 MiB of the store') })
+  const fail = (bytes: number) => statusOf('PUT', 'FLEET/cordon/ID', `value=x&prevValue=${'x'.repeat(bytes)}`)
+  expect([await fail(256), await fail(257), await fail(8 * 2 ** 20)]).toEqual([404, 401, 401])
 })
 
 it('an agent becomes a member only by a token that was made for that', async () => {

@@ -12,7 +12,7 @@ import {
 import { defaultNetworkPrefix, formatNet4, net4Contains, parseIp4, parseNet4 } from '@cluster/subnet'
 import { parseStoredConfig } from '../await-start.ts'
 import { FlannelError } from '../errors.ts'
-import { createKeyspace, type Keyspace, networkDeviceAlias } from '../leases/keyspace.ts'
+import { createKeyspace, type Keyspace, networkDeviceAlias, networkRangeOptions } from '../leases/keyspace.ts'
 import { releaseLease } from '../leases/release-lease.ts'
 import { readStoredLease } from '../leases/stored-lease.ts'
 import type { FlannelDependencies } from '../options.ts'
@@ -100,7 +100,7 @@ async function releaseLeases({ kv, publicIp }: CleanupOptions, keyspace: Keyspac
     throw new FlannelError('flannel/bad-option', message, { hint: 'set it with --public-ip' })
   }
   const released: string[] = []
-  for (const entry of (await kv.range(keyspace.subnets, signal)).entries) {
+  for (const entry of (await kv.range(keyspace.subnets, signal, networkRangeOptions)).entries) {
     const reading = readStoredLease(keyspace.subnets, entry)
     if (reading?.kind !== 'lease' || reading.lease.attributes.publicIp !== ip) continue
     if ((await releaseLease(kv, entry, signal)).ok) released.push(`lease ${entry.key}`)

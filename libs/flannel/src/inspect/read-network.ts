@@ -5,7 +5,7 @@ import { defaultNetworkPrefix, type NetworkConfig, parseIp4 } from '@cluster/sub
 import { parseStoredConfig } from '../await-start.ts'
 import { FlannelError } from '../errors.ts'
 import type { ExternalInterface } from '../external.ts'
-import { createKeyspace } from '../leases/keyspace.ts'
+import { createKeyspace, networkRangeOptions } from '../leases/keyspace.ts'
 import { createLeaseCache } from '../leases/lease-cache.ts'
 import type { FlannelOptions } from '../options.ts'
 import { readPreviousSubnetEnv } from '../previous-run.ts'
@@ -28,7 +28,7 @@ export async function readNetworkFromStore(options: ReadOverlayOptions, signal: 
   const keyspace = createKeyspace(options.prefix ?? defaultNetworkPrefix, options.name)
   const { subnetFile = createMemorySubnetFile() } = options
   const [{ entries }, previous] = await Promise.all([
-    options.kv.range(keyspace.root, signal),
+    options.kv.range(keyspace.root, signal, networkRangeOptions),
     readPreviousSubnetEnv(subnetFile, signal),
   ])
   const atMs = (options.clock ?? systemClock).monotonicMs()

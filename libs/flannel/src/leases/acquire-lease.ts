@@ -10,6 +10,7 @@ import {
   continueAllocation,
   describeSubnet,
   encodeLeaseAttributes,
+  foreignLeaseMessage,
   formatIp4,
   type LeaseAttributes,
   type LeaseListing,
@@ -19,7 +20,7 @@ import {
 } from '@cluster/subnet'
 import { FlannelError, type FlannelErrorCode, throwIfProblem } from '../errors.ts'
 import type { OverlayDeps } from '../membership.ts'
-import type { Keyspace } from './keyspace.ts'
+import { type Keyspace, networkRangeOptions } from './keyspace.ts'
 import { releaseLease } from './release-lease.ts'
 import { readStoredLease } from './stored-lease.ts'
 
@@ -72,6 +73,8 @@ export async function acquireLease(options: AcquireLeaseOptions, signal: AbortSi
   let sent = readMonotonicAndWallTime(clock)
   let failures = 0
   let awayMs = 0
+  /** Keys of leases that have this machine's address, but that the store says belong to another machine. */
+  const foreign = new Set<string>()
 
   while (!signal.aborted) {
     const { step } = allocation
@@ -89,13 +92,14 @@ export async function acquireLease(options: AcquireLeaseOptions, signal: AbortSi
     if ('reason' in step && step.kind !== 'pause') events.allocation({ step: step.kind, reason: step.reason })
     try {
       if (step.kind === 'adopt' || step.kind === 'create') sent = readMonotonicAndWallTime(clock)
-      const done = await doStep(options, step, signal)
+      const done = await doStep(options, step, foreign, signal)
       revision = done.revision ?? revision
       allocation = continueAllocation(allocation, done.answer, random)
       failures = 0
     } catch (error) {
       if (signal.aborted) return undefined
       if (!isKvError(error)) throw error
+      if ('lease' in step && error.message.includes(foreignLeaseMessage)) foreign.add(step.lease.key)
       const delayMs = jitteredBackoffMs(backoff, failures, random)
       failures += 1
       events.storeWriteFailed(error)
@@ -110,13 +114,21 @@ export async function acquireLease(options: AcquireLeaseOptions, signal: AbortSi
   return undefined
 }
 
-async function doStep(options: AcquireLeaseOptions, step: Step, signal: AbortSignal): Promise<Done> {
+async function doStep(
+  options: AcquireLeaseOptions,
+  step: Step,
+  foreign: ReadonlySet<string>,
+  signal: AbortSignal,
+): Promise<Done> {
   const { kv, keyspace, attributes, clock } = options
   const pathOf = (key: string): Key => `${keyspace.subnets}/${key}`
   switch (step.kind) {
     case 'list': {
-      const { entries } = await kv.range(keyspace.subnets, signal)
-      return { answer: { kind: 'listed', listing: toLeaseListing(entries, keyspace) } }
+      const { entries } = await kv.range(keyspace.subnets, signal, networkRangeOptions)
+      const { leases, blocked = [] } = toLeaseListing(entries, keyspace)
+      const taken = leases.filter(({ key }) => foreign.has(key)).map(({ subnet }) => subnet)
+      const listing = { leases: leases.filter(({ key }) => !foreign.has(key)), blocked: [...blocked, ...taken] }
+      return { answer: { kind: 'listed', listing } }
     }
     case 'pause':
       await clock.sleep(step.delayMs, signal)

@@ -25,6 +25,9 @@ export function createKeyspace(prefix: Key, name?: string): Keyspace {
   return { root, config: `${below}/config`, subnets, lease: (subnet) => `${subnets}/${subnetKey(subnet)}` }
 }
 
+/** How to read a network that is too large as a whole. A lease that is left out only keeps its subnet from being used. */
+export const networkRangeOptions = { omitValuesAboveBytes: 4096 } as const
+
 /** The interface alias (`ip link set alias`) that marks this network's devices, so other networks leave them alone. */
 export const networkDeviceAlias = ({ root }: Keyspace): string =>
   `cluster-overlay:${root.replace(/[^A-Za-z0-9_.:/-]/g, '_')}`

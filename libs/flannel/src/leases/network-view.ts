@@ -7,7 +7,7 @@ import { follow, type Key, type KvEntry } from '@cluster/kv'
 import type { FlannelEvents } from '../events.ts'
 import { Listeners } from '../listeners.ts'
 import type { FlannelDependencies } from '../options.ts'
-import type { Keyspace } from './keyspace.ts'
+import { type Keyspace, networkRangeOptions } from './keyspace.ts'
 import { createLeaseCache } from './lease-cache.ts'
 
 /** Which parts of the cached network configuration and leases a watch update changed. */
@@ -74,7 +74,7 @@ export function createNetworkWatchCache(context: ViewContext) {
   }
 
   async function followUntil(signal: AbortSignal, whole: AbortSignal): Promise<void> {
-    const options = { signal, clock, random, log, needsExpiry: () => false }
+    const options = { signal, clock, random, log, needsExpiry: () => false, ...networkRangeOptions }
     for await (const update of follow(kv, keyspace.root, options)) {
       if (update.kind === 'unavailable') {
         unreachableSinceMs ??= update.sinceMonotonicMs

@@ -1,12 +1,13 @@
 /** Removes the leases of a machine that was revoked or replaced. */
 import type { Key, Kv, KvEntry } from '@cluster/kv'
-import { formatIp4, parseLeaseAttributes, readLeaseOwner } from '@cluster/subnet'
-import { createKeyspace } from './keyspace.ts'
+import { encodeLeaseAttributes, formatIp4, parseLeaseAttributes, readLeaseOwner } from '@cluster/subnet'
+import { createKeyspace, networkRangeOptions } from './keyspace.ts'
 import { releaseLease } from './release-lease.ts'
 
 /**
  * Deletes the leases that belong to a machine. A lease that names no owner, as that of a store member, counts if it has
- * one of the machine's addresses and a TTL; an operator's reservation stays. Idempotent.
+ * one of the machine's addresses and a TTL. An operator's reservation stays, free for the next machine with its address.
+ * Idempotent.
  *
  * @param prefix the key prefix of the overlay network
  * @returns the keys that were deleted
@@ -24,10 +25,14 @@ export async function removeMachineLeases(
     const lease = parseLeaseAttributes(value)
     return lease !== undefined && ttlSeconds !== undefined && machine.addresses.includes(formatIp4(lease.publicIp))
   }
-  const { entries } = await kv.range(createKeyspace(prefix).subnets, signal)
+  const { entries } = await kv.range(createKeyspace(prefix).subnets, signal, networkRangeOptions)
   const removed: Key[] = []
   for (const entry of entries.filter(isOfMachine)) {
-    if ((await releaseLease(kv, entry, signal)).ok) removed.push(entry.key)
+    const reserved = entry.ttlSeconds === undefined ? parseLeaseAttributes(entry.value) : undefined
+    if (reserved !== undefined) {
+      const value = encodeLeaseAttributes({ publicIp: reserved.publicIp, backendType: '' })
+      await kv.put(entry.key, value, { onlyIf: { kind: 'revision', revision: entry.revision }, signal })
+    } else if ((await releaseLease(kv, entry, signal)).ok) removed.push(entry.key)
   }
   return removed
 }

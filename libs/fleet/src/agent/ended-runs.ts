@@ -12,7 +12,10 @@ import type { UnitCompletionRecord } from '../registry/codec.ts'
 
 export type MachineAndBootId = { readonly machine: string; readonly bootId: string }
 
-/** Placeholder boot ID for a unit that completed on another machine, so that a reboot here does not run it again. */
+/**
+ * Placeholder boot ID for a unit that has moved since it completed, so that no reboot runs it again. The record keeps the
+ * ID of the machine that ran the unit, and is removed if that machine is revoked.
+ */
 const ranElsewhere = ''
 
 /** Whether the agent must not start a launched unit, because the unit has already run to its end. */
@@ -47,7 +50,7 @@ export function nextCompletionRecord(input: CompletionRecordInput): UnitCompleti
     .with({ wasStopped: true }, () => undefined)
     .with({ hasRun: true }, () => ({ ...here, hash: unit.hash, reason, order }))
     .with({ before: { machine: here.machine, bootId: here.bootId } }, ({ before }) => before)
-    .with({ before: P.nonNullable }, ({ before }) => ({ ...before, machine: here.machine, bootId: ranElsewhere }))
+    .with({ before: P.nonNullable }, ({ before }) => ({ ...before, bootId: ranElsewhere }))
     .otherwise(() => 'as-is')
 }
 

@@ -4,7 +4,7 @@ import type { Random } from '@cluster/prelude'
 import type { TargetUnit } from '@cluster/scheduler'
 import { isActiveOrActivating, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { isCommandTimePlausible } from '../registry/stored-value.ts'
+import { isCommandTimePlausible, isTakenCommandPlausible } from '../registry/stored-value.ts'
 import type { Checkpoint } from './checkpoint.ts'
 import type { AtMostOneClaims } from './claims.ts'
 import { hasRunToCompletion, type MachineAndBootId } from './ended-runs.ts'
@@ -55,6 +55,10 @@ export function observeUnits(managed: ManagedUnits, input: ObserveUnitsInput): b
         stored === undefined ? 'destroyed' : isScheduledHereOrGlobal(stored, here.machine) ? 'here' : 'elsewhere',
       hasOrders: view.orders.has(name),
     })
+    // The machine that reported the unit's end was revoked, which removed the record, so the unit must run.
+    if (after.hasEndedElsewhere && stored?.targetState === 'launched' && stored.ended === undefined) {
+      managed.dispatch(name, { type: 'interrupted' })
+    }
     if (before.failure !== after.failure) wasFailureCleared = true
   }
   return wasFailureCleared
@@ -115,9 +119,19 @@ export function pendingUnitCommands(
 ): readonly PendingUnitCommand[] {
   const due = new Map<string, PendingUnitCommand>()
   for (const { name, targetState } of wanted) {
-    // A unit that has moved here must not repeat a start, stop or restart that its previous machine carried out.
+    const isStored = (order: string): boolean =>
+      view.orders.get(name)?.some(({ id }) => id === order && isCommandTimePlausible(id, nowMs)) === true
+    // An ID from the future, taken while a clock was wrong, would block all later orders.
+    const taken = managed.get(name).takenOrder
+    if (taken !== undefined && !isTakenCommandPlausible(taken, nowMs) && !isStored(taken)) {
+      managed.dispatch(name, { type: 'order-forgotten' })
+    }
+    // A unit that has moved here must not repeat a start, stop or restart that its previous machine carried out. That
+    // machine is not trusted, so an ID from the future counts only while the registry has such an order.
     const inherited = view.units.get(name)?.ended?.order
-    if (inherited !== undefined) managed.dispatch(name, { type: 'order-inherited', order: inherited })
+    if (inherited !== undefined && (Number(inherited) <= nowMs || isStored(inherited))) {
+      managed.dispatch(name, { type: 'order-inherited', order: inherited })
+    }
     if (targetState !== 'loaded' && targetState !== 'launched') continue
     const { dueOrder, takenOrder = '' } = managed.get(name)
     const stored = view.orders

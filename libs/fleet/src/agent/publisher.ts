@@ -69,6 +69,9 @@ export function createUnitStatePublisher(
     }
   })
 
+  const exists = (unit: string): boolean =>
+    observed.view()?.units.has(unit) === true || observed.view()?.unreadableUnits.has(unit) === true
+
   /** Makes one registry write for a unit, and returns the update to the record of what was last published. */
   const execute = async (
     task: StatePublishTask,
@@ -79,6 +82,8 @@ export function createUnitStatePublisher(
     const nowMs = clock.monotonicMs()
     switch (task.kind) {
       case 'put-state': {
+        // The store refuses an agent's first state of a unit that was destroyed meanwhile.
+        if (context.config.isAgent && last.state === undefined && !exists(unit)) return undefined
         await registry.publishState(unit, task.state, stateTtlSeconds, signal)
         const isChange = last.state !== undefined && !isSameState(last.state.value, task.state)
         return {

@@ -61,6 +61,8 @@ export type ManagedUnit = {
   readonly dueOrder?: PendingUnitCommand | undefined
   /** The `AtMostOne=true` unit has its lock again, and its dependents were already marked for a restart. */
   readonly isResumed?: true | undefined
+  /** The unit counts as launched only because another machine has reported its end. */
+  readonly hasEndedElsewhere?: true | undefined
 }
 
 /** The inputs of a back-off. `jitter` is a random number in [0, 1). */
@@ -88,6 +90,7 @@ export type UnitEvent =
   | { readonly type: 'interrupted' }
   | { readonly type: 'fencing-checked'; readonly isResumed: boolean }
   | { readonly type: 'order-inherited'; readonly order: string }
+  | { readonly type: 'order-forgotten' }
   // Events from the planning phase of a reconcile round.
   | { readonly type: 'order-due'; readonly order: PendingUnitCommand | undefined }
   | { readonly type: 'held'; readonly reason: UnitFailureReason; readonly nowMs: number }
@@ -142,6 +145,7 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
     .with({ type: 'order-inherited' }, ({ order }) =>
       order > (unit.takenOrder ?? '') ? { ...unit, takenOrder: order } : unit,
     )
+    .with({ type: 'order-forgotten' }, () => ({ ...unit, takenOrder: undefined }))
     .with({ type: 'order-due' }, ({ order }) => ({ ...unit, dueOrder: order }))
     .with({ type: 'held' }, ({ reason, nowMs }) => {
       const sinceMs = unit.activity.kind === 'held' ? unit.activity.followerWaitSinceMs : undefined
@@ -155,6 +159,7 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
     .with({ type: 'loaded' }, (loaded) => ({
       ...unit,
       lifecycle: afterLoad(unit.lifecycle, loaded),
+      hasEndedElsewhere: loaded.hasEndedElsewhere || undefined,
       failure: undefined,
     }))
     .with({ type: 'started' }, ({ jobId, launchedHash, order = unit.takenOrder }) => ({
@@ -165,6 +170,7 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
           : { kind: 'launched', hash: unitFileHashOnDisk(unit), launchedHash },
       startJob: { kind: 'queued', id: jobId },
       takenOrder: order,
+      hasEndedElsewhere: undefined,
       failure: undefined,
     }))
     .with({ type: 'stopped' }, ({ isTargetLaunched, order }) => ({
@@ -211,6 +217,7 @@ const afterLoad = (
 const afterStop = (unit: ManagedUnit): ManagedUnit => ({
   ...unit,
   startJob: noJob,
+  hasEndedElsewhere: undefined,
   failure: undefined,
   backOff: undefined,
   refusal: unit.startJob.kind === 'queued' ? undefined : unit.refusal,
@@ -222,6 +229,7 @@ function afterObservation(unit: ManagedUnit, observed: Observed): ManagedUnit {
   const updated = {
     ...unit,
     invocation: runtime?.invocationId,
+    hasEndedElsewhere: runtime?.invocationId === undefined ? unit.hasEndedElsewhere : undefined,
     refusal: isDestroyed ? undefined : unit.refusal,
     failure: unit.failure !== undefined && stillApplies(unit.failure, observed) ? unit.failure : undefined,
   }
@@ -231,6 +239,7 @@ function afterObservation(unit: ManagedUnit, observed: Observed): ManagedUnit {
     lifecycle: absent,
     startJob: noJob,
     isResumed: undefined,
+    hasEndedElsewhere: undefined,
     takenOrder: hasOrders ? unit.takenOrder : undefined,
     backOff: isDestroyed ? undefined : unit.backOff,
   }

@@ -6,7 +6,7 @@
 import type { OneTimeUnitCommand } from '@cluster/fleet-api'
 import type { ClusterView, RegistryUnit, RegistryUnitCommand } from '../registry/cluster-view.ts'
 import type { Registry } from '../registry/registry.ts'
-import { isCommandTimePlausible } from '../registry/stored-value.ts'
+import { isCommandTimePlausible, isTakenCommandPlausible } from '../registry/stored-value.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
 import { lookUpUnit, requireReadableUnit, unitNotFoundReply } from './units.ts'
@@ -64,8 +64,8 @@ async function whyUndeliverable(
 
 /** The ID for a new start, stop or restart command: the current time, or higher if an earlier ID is in the future. */
 function nextOrderId(unit: string, { states, orders }: ClusterView, nowMs: number): string {
-  const given = (orders.get(unit) ?? []).map(({ id }) => id)
+  const given = (orders.get(unit) ?? []).map(({ id }) => id).filter((id) => isCommandTimePlausible(id, nowMs))
   const taken = [...(states.get(unit)?.values() ?? [])].map(({ report }) => report?.order ?? '')
-  const latest = Math.max(0, ...[...given, ...taken].filter((id) => isCommandTimePlausible(id, nowMs)).map(Number))
+  const latest = Math.max(0, ...[...given, ...taken.filter((id) => isTakenCommandPlausible(id, nowMs))].map(Number))
   return String(Math.max(Math.floor(nowMs), latest + 1)).padStart(13, '0')
 }

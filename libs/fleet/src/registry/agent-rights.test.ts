@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { type AgentAuthContext, authorizeAgentRequest, type StoreRequest } from '@cluster/auth'
+import { type AgentAuthContext, agentValueBytesMax, authorizeAgentRequest, type StoreRequest } from '@cluster/auth'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { agentRights } from './agent-rights.ts'
@@ -8,6 +8,7 @@ const stored = new Map([
   ...['mine', 'theirs', 'global'].map((unit) => [`/f/job/${unit}/object`, '{}'] as const),
   ['/f/job/mine/target', 'me'],
   ['/f/job/theirs/target', 'you'],
+  ['/f/states/destroyed/me', '{}'],
   ['/f/log/me/mine', '{}'],
   ['/f/log/you/theirs', '{}'],
 ])
@@ -16,16 +17,24 @@ const facts: AgentAuthContext = {
   fleet: '/f',
   overlay: '/net',
   valueAt: (key) => stored.get(key),
-  isOwnLease: (value) => value === 'me',
+  leases: {
+    isOwn: (value) => value === 'me',
+    hasOwnAddress: (value) => value === 'me',
+    isSubnet: (name) => name !== 'unknown',
+  },
 }
+
+const endedBy = (machine: string): string => JSON.stringify({ machine, hash: 'ab' })
 
 it('docs/security.md shows the table that decides', () => {
   const rows = agentRights.map((right) => {
     const may = (['read', 'put', 'delete'] as const).filter((verb) => verb in right).join(', ')
-    return `| \`${right.key}\` | ${may} |${right.only === undefined ? '' : ` ${right.only}`} |\n`
+    const bytes = agentValueBytesMax(right)
+    const size = right.put === undefined ? '' : bytes < 1024 ? ` ${bytes} bytes` : ` ${bytes / 1024} KiB`
+    return `| \`${right.key}\` | ${may} |${size} |${right.only === undefined ? '' : ` ${right.only}`} |\n`
   })
   const guide = readFileSync(new URL('../../../../docs/security.md', import.meta.url), 'utf8')
-  expect(/\| Key \| May \| Only \|\n.*\n((?:.+\n)+)/.exec(guide)?.[1]).toBe(rows.join(''))
+  expect(/\| Key \| May \| Value up to \| Only \|\n.*\n((?:.+\n)+)/.exec(guide)?.[1]).toBe(rows.join(''))
 })
 
 /** The same rules for this one cluster, spelled out. */
@@ -33,19 +42,27 @@ function mayNaively(request: Exclude<StoreRequest, { kind: 'route' }>): boolean 
   const is = (pattern: string): boolean => new RegExp(`^(${pattern})$`).test(request.key)
   if (request.kind === 'read') return is('(/f|/f-slices/me|/f-trust|/net|/any)(/.*)?')
   if (request.kind === 'directory') return false
-  if (is('/f/cordon/me|/f/job/mine/ended')) return true
+  if (request.comparedBytes > 256 && !is('.*/(object|ended)|/f/states/.*|/f-(answers|trust/machines)/.*|/net/.*'))
+    return false
+  if (is('/f/cordon/me')) return true
+  if (is('/f/job/mine/ended')) return request.kind === 'delete' || request.value === endedBy('me')
   const wasMine = request.replaces === 'me'
   if (request.kind === 'delete') {
     if (is('/f/job/[^/]+/job-state|/net/subnets/[^/]+')) return wasMine
     return is('/f/machines/me/object|/f/(states|claims)/[^/]+/me|/f-trust/news/certificate-me')
   }
-  const { value, replaces, ttlSeconds = 0, isConditional } = request
+  const { value, replaces, ttlSeconds = 0, isConditional, isPermanent } = request
   if (is('/f-trust/machines/me')) return true
-  if (is('/net/subnets/[^/]+')) return isConditional && value === 'me' && replaces !== 'you'
-  if (is('/f/claims/[^/]+/me')) return [300, 301].includes(ttlSeconds) && (replaces !== undefined || is('.*/mine/me'))
-  if (ttlSeconds !== 300) return false
+  if (is('/net/subnets/[^/]+')) {
+    const hasTtl = request.ttlSeconds === undefined ? isPermanent && wasMine : [30, 300, 301, 3601].includes(ttlSeconds)
+    return isConditional && value === 'me' && hasTtl && (wasMine || (replaces === undefined && !is('.*/unknown')))
+  }
+  if (is('/f-answers/mine')) return ttlSeconds === 30 && !isConditional && replaces === undefined
+  if (is('/f/claims/[^/]+/me'))
+    return [30, 300, 301].includes(ttlSeconds) && (replaces !== undefined || is('.*/mine/me'))
+  if (ttlSeconds !== 300 && ttlSeconds !== 30) return false
   if (is('/f/job/[^/]+/job-state')) return value === 'me' && (wasMine || is('/f/job/(mine|global)/.*'))
-  return is('/f/machines/me/object|/f/states/[^/]+/me|/f-answers/mine')
+  return is('/f/machines/me/object|/f/states/(mine|theirs|global|destroyed)/me')
 }
 
 it('an agent may what a naive model allows, at the keys of the table and next to them', () => {
@@ -53,17 +70,19 @@ it('an agent may what a naive model allows, at the keys of the table and next to
     .tuple(
       fc.constantFrom(...agentRights.map((right) => right.key.replace('FLEET', '/f').replace('OVERLAY', '/net'))),
       fc.constantFrom('me', 'me', 'me', 'you', 'me2', 'ID'),
-      fc.constantFrom('mine', 'theirs', 'global', 'unknown', 'mine/me'),
+      fc.constantFrom('mine', 'theirs', 'global', 'unknown', 'destroyed', 'mine/me'),
     )
     .map(([pattern, machine, name]) => pattern.replace('ID', machine).replace(/\*+/, name))
     .chain((near) => fc.constantFrom(near, near, near, `${near}/me`, `${near}x`, near.replace(/\/[^/]*$/, '')))
   const request = fc.record({
     kind: fc.constantFrom('read', 'put', 'put', 'put', 'delete', 'directory'),
     key,
-    value: fc.constantFrom('me', 'you'),
+    value: fc.constantFrom('me', 'me', 'you', endedBy('me'), endedBy('you')),
     replaces: fc.constantFrom('me', 'you', undefined),
-    ttlSeconds: fc.constantFrom(300, 300, 300, 301, 3601, 0, -1, undefined),
+    ttlSeconds: fc.constantFrom(30, 30, 300, 300, 301, 3601, 86_401, 0, -1, undefined),
     isConditional: fc.boolean(),
+    isPermanent: fc.boolean(),
+    comparedBytes: fc.constantFrom(0, 0, 256, 257),
   })
   fc.assert(
     fc.property(
@@ -77,7 +96,8 @@ it('an agent may what a naive model allows, at the keys of the table and next to
 it.each(['*', '**', '$&', 'you/object', ''])('the machine ID "%s" is no pattern', (machine) => {
   for (const key of ['/f/machines/you/object', '/f/cordon/you', '/f/cordon/ID', '/f/cordon/you/object', '/f/cordon'])
     expect(
-      authorizeAgentRequest(agentRights, { kind: 'delete', key, replaces: '' }, { ...facts, machine }).kind,
+      authorizeAgentRequest(agentRights, { kind: 'delete', key, replaces: '', comparedBytes: 0 }, { ...facts, machine })
+        .kind,
       key,
     ).toBe('deny')
 })

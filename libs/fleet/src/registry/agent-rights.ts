@@ -15,6 +15,6 @@ export const agentRights: readonly AgentStorePermission[] = [
   ),
   ...keyDeclarations.flatMap(([, { path, agentMay }]) => (agentMay ? [{ key: patternOf(path), ...agentMay }] : [])),
   { key: trustKeys.certificate('ID'), delete: () => true },
-  { key: trustKeys.report('ID'), put: () => true },
+  { key: trustKeys.report('ID'), put: () => true, valueBytesMax: 8 * 1024 },
   ...agentNonRegistryPermissions,
 ]

@@ -3,14 +3,27 @@
  * one is renewed with a refresh, which wakes no watcher. Source: docs/rules/fleet.md §6.4, §7.
  */
 import type { Kv, Precondition } from '@cluster/kv'
+import { isClusterError } from '@cluster/prelude'
 import { decodeUnitState, type MachineObject, type UnitState } from './codec.ts'
 import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
+import { briefUnitReport } from './stored-value.ts'
 
 /** @param hasLegacyStates whether to also write the `state/UNIT` keys, which old fleet clients read */
 export function createAgentWrites(kv: Kv, keyspace: Keyspace, hasLegacyStates: boolean) {
   const keys = createKeyClient(kv, keyspace, 'agent')
   const withoutReport = ({ report: _, ...state }: UnitState): UnitState => state
+
+  async function putState(unit: string, state: UnitState, ttlSeconds: number, signal?: AbortSignal): Promise<void> {
+    const key = keys.unitState(unit, state.machine)
+    try {
+      await key.put(state, { ttlSeconds, signal })
+    } catch (error) {
+      if (!isClusterError(error, 'kv/refused') || state.report?.reason === undefined) throw error
+      // The agent's quota may have no room for a log tail, and the failure itself must still be published.
+      await key.put({ ...state, report: briefUnitReport(state.report) }, { ttlSeconds, signal })
+    }
+  }
 
   return {
     /** Typed access to individual registry keys, for writes that need no particular order. */
@@ -27,7 +40,7 @@ export function createAgentWrites(kv: Kv, keyspace: Keyspace, hasLegacyStates: b
 
     async publishState(unit: string, state: UnitState, ttlSeconds: number, signal?: AbortSignal): Promise<void> {
       if (hasLegacyStates) await keys.legacyUnitState(unit).put(withoutReport(state), { ttlSeconds, signal })
-      await keys.unitState(unit, state.machine).put(state, { ttlSeconds, signal })
+      await putState(unit, state, ttlSeconds, signal)
     },
     /** Renews the TTL of an unchanged state, or writes it again if it has expired. */
     async refreshState(unit: string, state: UnitState, ttlSeconds: number, signal?: AbortSignal): Promise<void> {
@@ -37,7 +50,7 @@ export function createAgentWrites(kv: Kv, keyspace: Keyspace, hasLegacyStates: b
       if (hasLegacyStates && !(await legacy.refresh(withoutReport(state), ttlSeconds, signal)).ok) {
         await legacy.put(withoutReport(state), { onlyIf: { kind: 'absent' }, ttlSeconds, signal })
       }
-      if (!(await own.refresh(state, ttlSeconds, signal)).ok) await own.put(state, { ttlSeconds, signal })
+      if (!(await own.refresh(state, ttlSeconds, signal)).ok) await putState(unit, state, ttlSeconds, signal)
     },
     /** Deletes this machine's state of the unit, and leaves those of other machines. */
     async removeState(unit: string, machine: string, signal?: AbortSignal): Promise<void> {

@@ -56,9 +56,13 @@ describe('values are written byte for byte as fleet writes them', () => {
       'what this project alone says of a state, behind all the others',
       encodeUnitState({
         ...{ loadState: 'error', activeState: 'inactive', subState: 'dead', machine: 'm', hash },
-        report: { order: '7', job: { kind: 'start', result: 'done' }, reason: { kind: 'refused', text: 'no' } },
+        report: {
+          order: '0000000000007',
+          job: { kind: 'start', result: 'done' },
+          reason: { kind: 'refused', text: 'no' },
+        },
       }),
-      `{"loadState":"error","activeState":"inactive","subState":"dead","machineState":{"ID":"m","PublicIP":"","Metadata":null,"Capabilities":null,"Version":""},"unitHash":"${hash}","report":{"job":{"kind":"start","result":"done"},"order":"7","reason":{"kind":"refused","text":"no"}}}`,
+      `{"loadState":"error","activeState":"inactive","subState":"dead","machineState":{"ID":"m","PublicIP":"","Metadata":null,"Capabilities":null,"Version":""},"unitHash":"${hash}","report":{"job":{"kind":"start","result":"done"},"order":"0000000000007","reason":{"kind":"refused","text":"no"}}}`,
     ],
     ['a lease', encodeLease({ machine: 'm', version: 1 }), '{"MachineID":"m","Version":1}'],
   ])('%s', (_what, written, expected) => expect(written).toBe(expected))
@@ -115,7 +119,7 @@ describe('values are read with tolerance', () => {
       report: {
         invocation: 'ab',
         job: { kind: 'restart', result: 'failed' },
-        order: '17',
+        order: '0000000000017',
         hasEnded: true,
         reason: { kind: 'exit-code', text: 'it ended with 7', line: 'line 2: ExecStart=x', hint: 'y', log: ['a', 'b'] },
       },

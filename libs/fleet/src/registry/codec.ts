@@ -16,6 +16,7 @@ import {
   booleanOrFalseSchema,
   caseInsensitiveObjectSchema,
   type DecodeError,
+  encodeWithReport,
   epochMsSchema,
   isUnitCommandId,
   metadataSchema,
@@ -26,7 +27,6 @@ import {
   sanitizedLineSchema,
   sanitizedLinesSchema,
   sanitizeLine,
-  sanitizeUnitReport,
   unitReportSchema,
 } from './stored-value.ts'
 
@@ -229,15 +229,12 @@ export const decodeMachineRecord = (value: string): Decoded<MachineRecord> =>
   }))
 
 /** Encodes the value of `states/N/ID` and, without a report, of `state/N`. The original fleet ignores the report. */
-export const encodeUnitState = ({ loadState, activeState, subState, machine, hash, report }: UnitState): string =>
-  renderGoJson({
-    loadState,
-    activeState,
-    subState,
-    machineState: { ID: machine, PublicIP: '', Metadata: null, Capabilities: null, Version: '' },
-    unitHash: hash,
-    report: report === undefined ? undefined : encodeAgentUnitReport(sanitizeUnitReport(report)),
-  })
+export function encodeUnitState({ loadState, activeState, subState, machine, hash, report }: UnitState): string {
+  const machineState = { ID: machine, PublicIP: '', Metadata: null, Capabilities: null, Version: '' }
+  const fields = { loadState, activeState, subState, machineState, unitHash: hash }
+  if (report === undefined) return renderGoJson(fields)
+  return encodeWithReport(report, (fitted) => renderGoJson({ ...fields, report: encodeAgentUnitReport(fitted) }))
+}
 
 const unitStateSchema = caseInsensitiveObjectSchema({
   loadState: sanitizedLineSchema,
@@ -272,7 +269,7 @@ export const decodeUnitCommand = (value: string): Decoded<StoredUnitCommand> => 
 /** Records that a unit has exited by itself, so that it does not run again when it moves. Not in fleet. */
 export type UnitCompletionRecord = {
   readonly machine: string
-  /** The boot in which it ran; empty if on another machine. After a reboot it runs again, as with systemd alone. */
+  /** The boot in which it ran; empty if the unit has moved since. After a reboot it runs again, as with systemd alone. */
   readonly bootId: string
   /** Hash of the unit file that ran, 40 hex digits. The record no longer applies once the unit file changes. */
   readonly hash: string
@@ -284,15 +281,11 @@ export type UnitCompletionRecord = {
 
 /** Encodes the value of `job/N/ended`. */
 export const encodeCompletionRecord = ({ machine, bootId, hash, ...report }: UnitCompletionRecord): string =>
-  renderGoJson({
-    bootId,
-    hash,
-    machine,
-    report:
-      report.reason === undefined && report.order === undefined
-        ? undefined
-        : encodeAgentUnitReport(sanitizeUnitReport(report)),
-  })
+  report.reason === undefined && report.order === undefined
+    ? renderGoJson({ bootId, hash, machine })
+    : encodeWithReport(report, (fitted) =>
+        renderGoJson({ bootId, hash, machine, report: encodeAgentUnitReport(fitted) }),
+      )
 
 const endedRunSchema = caseInsensitiveObjectSchema({
   machine: sanitizedLineSchema,

@@ -8,7 +8,7 @@ import type { AgentAuthContext, AgentStorePermission } from '@cluster/auth'
 import { err, excerpt, ok, type Result } from '@cluster/prelude'
 import * as codec from './codec.ts'
 import { compileKeyTemplate } from './key-path.ts'
-import type { DecodeError } from './stored-value.ts'
+import { agentValueLimits, type DecodeError } from './stored-value.ts'
 
 /** The part of fleetd that writes a key. */
 export type KeyWriterRole = 'api' | 'engine' | 'agent'
@@ -52,6 +52,9 @@ export const agentTtlSecondsMax = 300
 /** Longest TTL of the lock key of an `AtMostOne=true` unit. The TTL must cover the unit's stop timeout. */
 export const claimSecondsMax = 3600
 
+/** TTL of a request for log lines, and of its reply. */
+export const logTtlSeconds = 30
+
 type Put = Parameters<NonNullable<AgentStorePermission['put']>>[0]
 const always = (): boolean => true
 const expiresWithin = ({ ttlSeconds = 0 }: Put, seconds: number): boolean => ttlSeconds > 0 && ttlSeconds <= seconds
@@ -65,7 +68,7 @@ export const registryKeys = {
     path: '/machines/{machine}/object',
     codec: { encode: codec.encodeMachine, decode: codec.decodeMachine },
     writers: ['agent'],
-    agentMay: { put: expires, delete: always, only: expiring },
+    agentMay: { put: expires, delete: always, only: expiring, valueBytesMax: agentValueLimits.recordBytesMax },
     wakes: ['engine', 'agent', 'waiting-agent', 'assignments'],
   },
   /** Outlives the machine's key, until an operator revokes or forgets the machine. */
@@ -130,7 +133,14 @@ export const registryKeys = {
     path: '/states/{unit}/{machine}',
     codec: unitState,
     writers: ['agent'],
-    agentMay: { put: expires, delete: always, only: expiring },
+    agentMay: {
+      // A destroyed unit keeps its state until it has stopped.
+      put: (put, facts, unit) =>
+        expires(put) && (storedValue(facts, 'jobObject', unit) ?? facts.valueAt(put.key)) !== undefined,
+      delete: always,
+      only: `for a unit that exists or whose state it still has, ${expiring}`,
+      valueBytesMax: agentValueLimits.recordBytesMax,
+    },
     wakes: ['waiting-agent', 'assignments'],
   },
   /** One state per unit, from the machine that wrote last. Written for old fleet clients; no view shows it. */
@@ -146,6 +156,7 @@ export const registryKeys = {
         expires(put) && put.value === facts.machine && (put.replaces === facts.machine || mayRunHere(facts, unit)),
       delete: ({ replaces }, { machine }) => replaces === machine,
       only: `with its own ID, for a unit that is not placed elsewhere, ${expiring}`,
+      ownerOf: (machine) => machine,
     },
   },
   /** The service has ended by itself, so it does not run again when it moves. */
@@ -154,8 +165,17 @@ export const registryKeys = {
     path: '/job/{unit}/ended',
     codec: { encode: codec.encodeCompletionRecord, decode: codec.decodeCompletionRecord },
     writers: ['agent', 'api'],
-    agentMay: { put: isPlacedHere, delete: isPlacedHere, only: 'for a unit that is placed on it' },
-    wakes: ['assignments'],
+    agentMay: {
+      put: (put, facts, unit) => isPlacedHere(put, facts, unit) && isOwnOrInheritedRecord(put, facts),
+      delete: isPlacedHere,
+      only: 'with its own ID or the one that is there, for a unit that is placed on it',
+      valueBytesMax: agentValueLimits.recordBytesMax,
+      ownerOf(value) {
+        const record = codec.decodeCompletionRecord(value)
+        return record.ok ? record.value.machine : undefined
+      },
+    },
+    wakes: ['agent', 'assignments'],
   },
   /** The machine may be running this `AtMostOne=true` unit. Outside `job/`, because it must outlive a destroy. */
   claim: {
@@ -236,8 +256,13 @@ export const registryKeys = {
     codec: plainText,
     writers: ['agent'],
     agentMay: {
-      put: (put, facts, id) => expires(put) && storedValue(facts, 'logQuestion', facts.machine, id) !== undefined,
-      only: `when it was asked for a log, ${expiring}`,
+      put: (put, facts, id) =>
+        expiresWithin(put, logTtlSeconds) &&
+        !put.isConditional &&
+        put.replaces === undefined &&
+        storedValue(facts, 'logQuestion', facts.machine, id) !== undefined,
+      only: `once when it was asked for a log, with a TTL of at most ${logTtlSeconds} s`,
+      valueBytesMax: agentValueLimits.logAnswerBytesMax,
     },
   },
   /** The units that a machine with `agent_view = slice` must read. The leader compares the encoded text. */
@@ -305,6 +330,14 @@ function storedValue(
 
 function isPlacedHere(_request: unknown, facts: AgentAuthContext, unit: string): boolean {
   return storedValue(facts, 'target', unit) === facts.machine
+}
+
+/** A completion record must name the machine that made it, so that revoking that machine removes the record. */
+function isOwnOrInheritedRecord({ key, value }: Put, { machine, valueAt }: AgentAuthContext): boolean {
+  const [after, before] = [codec.decodeCompletionRecord(value), codec.decodeCompletionRecord(valueAt(key) ?? '')]
+  if (!after.ok) return false
+  const isUnchanged = (field: 'machine' | 'hash' | 'order') => before.ok && before.value[field] === after.value[field]
+  return after.value.machine === machine || (['machine', 'hash', 'order'] as const).every(isUnchanged)
 }
 
 /** Whether the unit exists and is not placed on another machine. A global unit has no placement, so it qualifies. */

@@ -12,6 +12,7 @@ import { type AccessRules, decodeAccessRules, decodeJobObject } from './codec.ts
 import { createEngineWrites } from './engine-writes.ts'
 import type { Keyspace } from './keyspace.ts'
 import { removeMachineRecords } from './remove-machine.ts'
+import { registryRangeOptions } from './stored-value.ts'
 import { createClusterViewReader } from './view-reader.ts'
 
 /** All methods throw the KvErrors of the store. */
@@ -27,7 +28,7 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
   return {
     /** Reads the whole registry from the store. */
     async readView(signal?: AbortSignal): Promise<ClusterView> {
-      const { entries, revision } = await kv.range(keyspace.prefix, signal)
+      const { entries, revision } = await kv.range(keyspace.prefix, signal, registryRangeOptions)
       const read = async (): Promise<ClusterView> => {
         const view = await runYielding(reader.readYielding(entries, revision))
         reader.takeChanged()

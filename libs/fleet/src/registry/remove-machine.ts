@@ -9,6 +9,7 @@ import { decodeCompletionRecord, decodeUnitState } from './codec.ts'
 import { createKeyClient } from './key-client.ts'
 import { agentTtlSecondsMax, claimSecondsMax } from './keys.ts'
 import type { Keyspace } from './keyspace.ts'
+import { registryRangeOptions } from './stored-value.ts'
 
 export type RemoveMachineOptions = {
   /** `identity` keeps the machine's labels and the placements of its units, for a successor with the same ID. */
@@ -37,7 +38,7 @@ export async function removeMachineRecords(
   signal?: AbortSignal,
 ): Promise<{ readonly claims: readonly RemainingClaim[] }> {
   assert(/^[^/]+$/.test(machine), 'a machine ID is one segment of a key')
-  const list = async (directory: string) => (await kv.range(directory, signal)).entries
+  const list = async (directory: string) => (await kv.range(directory, signal, registryRangeOptions)).entries
   // Conditional, because another machine may have taken over the key since it was listed.
   const remove = (entries: readonly KvEntry[]) =>
     forEachLimited(entries, writesAtOnce, async ({ key, revision }) => {

@@ -19,6 +19,20 @@ export const registryLimits = {
   unitLengthMax: 6.5 * 1024 * 1024,
   nameLengthMax: 256,
 } as const
+
+/** Size limits of the values that a machine writes, in UTF-8 bytes. The store enforces them for agents. */
+export const agentValueLimits = {
+  /** A machine's presence, a unit's state and a completion record. */
+  recordBytesMax: 16 * 1024,
+  logAnswerBytesMax: 200 * 1024,
+} as const
+
+/** The length of a text in UTF-8. */
+export const utf8Length = (text: string): number => Buffer.byteLength(text)
+
+/** How to read a registry that is too large as a whole. A unit whose file is left out is unreadable, and keeps running. */
+export const registryRangeOptions = { omitValuesAboveBytes: 64 * 1024 } as const
+
 const lineLengthMax = 1000
 const logLinesMax = 10
 const entriesMax = 1000
@@ -114,14 +128,7 @@ export function sanitizeLine(text: string): string {
 }
 
 /** Sanitizes a report. The writer applies it too, so that a report compares equal to its stored copy. */
-export function sanitizeUnitReport({
-  invocation,
-  job,
-  order,
-  hasEnded,
-  reason,
-  start,
-}: AgentUnitReport): AgentUnitReport {
+function sanitizeUnitReport({ invocation, job, order, hasEnded, reason, start }: AgentUnitReport): AgentUnitReport {
   return {
     invocation: lineOf(invocation),
     job: job && { kind: job.kind, result: sanitizeLine(job.result) },
@@ -136,6 +143,38 @@ export function sanitizeUnitReport({
   }
 }
 
+/**
+ * Encodes a value with its report, shortened to fit `agentValueLimits.recordBytesMax`: first without the oldest log lines,
+ * then with shorter texts.
+ */
+export function encodeWithReport(report: AgentUnitReport, encode: (report: AgentUnitReport) => string): string {
+  const whole = sanitizeUnitReport(report)
+  let text = encode(whole)
+  for (let lines = logLinesMax - 1; utf8Length(text) > agentValueLimits.recordBytesMax && lines >= -1; lines--) {
+    text = encode(mapReasons(whole, (reason) => (lines < 0 ? briefReason(reason) : withLastLogLines(reason, lines))))
+  }
+  return text
+}
+
+/** The report with only the kind and the beginning of its reasons. */
+export const briefUnitReport = (report: AgentUnitReport): AgentUnitReport => mapReasons(report, briefReason)
+
+const briefReason = ({ kind, text }: UnitFailureReason): UnitFailureReason => ({ kind, text: text.slice(0, 200) })
+
+const withLastLogLines = (reason: UnitFailureReason, lines: number): UnitFailureReason => ({
+  ...reason,
+  log: lines === 0 ? undefined : reason.log?.slice(-lines),
+})
+
+const mapReasons = (
+  report: AgentUnitReport,
+  change: (reason: UnitFailureReason) => UnitFailureReason,
+): AgentUnitReport => ({
+  ...report,
+  reason: report.reason && change(report.reason),
+  start: report.start && { ...report.start, reason: report.start.reason && change(report.start.reason) },
+})
+
 const sanitizeReason = (reason: UnitFailureReason): UnitFailureReason => ({
   kind: sanitizeLine(reason.kind),
   text: sanitizeLine(reason.text),
@@ -147,8 +186,8 @@ const sanitizeReason = (reason: UnitFailureReason): UnitFailureReason => ({
 
 const lineOf = (text: string | undefined): string | undefined => (text === undefined ? undefined : sanitizeLine(text))
 
-/** The ID of a start, stop or restart command is its time in milliseconds since 1970. */
-export const isUnitCommandId = (id: string): boolean => /^\d{1,13}$/.test(id)
+/** The ID of a start, stop or restart command is its time in milliseconds since 1970, padded so that IDs sort as text. */
+export const isUnitCommandId = (id: string): boolean => /^\d{13}$/.test(id)
 
 const dayMs = 86_400_000
 
@@ -157,6 +196,13 @@ const dayMs = 86_400_000
  * from the far future would block all later ones.
  */
 export const isCommandTimePlausible = (id: string, nowMs: number): boolean => Number(id) <= nowMs + dayMs
+
+/**
+ * Whether later commands must get higher IDs than this one, which a machine says it has carried out. The bound is lower
+ * than that of `isCommandTimePlausible`, so that a false report cannot push new IDs out of the range that agents accept.
+ */
+export const isTakenCommandPlausible = (id: string, nowMs: number): boolean =>
+  isUnitCommandId(id) && Number(id) <= nowMs + dayMs / 2
 
 /** Whether a key segment is acceptable as a unit name, machine ID or metadata name. */
 export const isValidKeySegment = (name: string): boolean =>

@@ -6,20 +6,28 @@ import type { StoreRequest } from '@cluster/auth'
 import type { Exchange } from '@cluster/http'
 import type { CompareCondition, Store, StoreCommand, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
+import { readMembers } from '../membership.ts'
+
+/** What an access check may read. Keys and values are byte strings. */
+type StoreReader = {
+  readonly valueAt: (key: ByteString) => ByteString | undefined
+  /** The peer URLs of all members. */
+  readonly memberUrls: () => readonly string[]
+}
 
 /**
  * Gives the access check for one client, or undefined if it is unrestricted. The check returns the reason for denying a
- * request, or undefined. Keys and values are byte strings. While auth is enabled, a `/v2/keys` request with a password
- * has its user's rights instead.
+ * request, undefined to allow it, or for a put the value to store instead. While auth is enabled, a `/v2/keys` request
+ * with a password has its user's rights instead.
  */
 export type ClientAccessFilter = (
   client: Pick<Exchange, 'peer' | 'method'>,
-) => ((request: StoreRequest, valueAt: (key: ByteString) => ByteString | undefined) => string | undefined) | undefined
+) => ((request: StoreRequest, store: StoreReader) => string | { readonly value: ByteString } | undefined) | undefined
 
-export const createKeyValueReader =
-  (store: Store) =>
-  (key: ByteString): ByteString | undefined =>
-    store.valueOf(`/1${key}`)
+export const createStoreReader = (store: Store): StoreReader => ({
+  valueAt: (key) => store.valueOf(`/1${key}`),
+  memberUrls: () => readMembers(store).flatMap(({ peerUrls }) => peerUrls),
+})
 
 /** Describes a keys request for the access check. @param command undefined for a read or a watch */
 export function toAccessCheckRequest(
@@ -35,14 +43,18 @@ export function toAccessCheckRequest(
   if (isOfTree || command.kind === 'create-in-order' || command.kind === 'sync') return { kind: 'directory', key }
   const compare = 'compare' in command ? command.compare : undefined
   const replaces = command.kind === 'create' ? undefined : replacedAt(store, path, compare)
-  if (command.kind === 'delete' || command.kind === 'compare-and-delete') return { kind: 'delete', key, replaces }
+  const comparedBytes = compare?.value?.length ?? 0
+  if (command.kind === 'delete' || command.kind === 'compare-and-delete')
+    return { kind: 'delete', key, replaces, comparedBytes }
   return {
     kind: 'put',
     key,
     replaces,
+    comparedBytes,
     value: command.kind !== 'create' && command.isRefresh ? (replaces ?? '') : command.value,
     ttlSeconds: command.deadlineMs === undefined ? undefined : Math.round((command.deadlineMs - nowMs) / 1000),
     isConditional: command.kind === 'create' || compare !== undefined,
+    isPermanent: store.valueOf(path) !== undefined && store.deadlineOf(path) === undefined,
   }
 }
 

@@ -6,7 +6,7 @@ import { cleanGoPath } from '@cluster/go-text'
 import type { ExchangeHandler } from '@cluster/http'
 import { type ByteString, type Meter, silentMeter } from '@cluster/prelude'
 import { systemTimers, type Timers } from '@cluster/replica/parts'
-import { type ClientAccessFilter, createKeyValueReader } from '../auth/gate.ts'
+import { type ClientAccessFilter, createStoreReader } from '../auth/gate.ts'
 import { createDiscoveryTokenHandler, newDiscoveryTokenPath } from '../discovery/new-token.ts'
 import type { Replica } from '../replica/replica.ts'
 import { createKeysHandler } from '../v2/keys.ts'
@@ -102,9 +102,9 @@ export function createClientApiHandler(options: ClientApiHandlerOptions): Exchan
       return keys(exchange, path.slice(8), query)
     const refusal = gate?.(exchange)?.(
       { kind: 'route', method: exchange.method, path },
-      createKeyValueReader(replica.store),
+      createStoreReader(replica.store),
     )
-    if (refusal === undefined) partOf(path)(exchange, path, query)
+    if (typeof refusal !== 'string') partOf(path)(exchange, path, query)
     else respondJsonError(exchange, 401, refusal)
   }
 

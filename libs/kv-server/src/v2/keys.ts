@@ -8,7 +8,7 @@ import type { Exchange } from '@cluster/http'
 import type { ReadOptions, StorePath } from '@cluster/kv-store/v2'
 import type { ByteString } from '@cluster/prelude'
 import type { ProposalFailure, Timers } from '@cluster/replica/parts'
-import { type ClientAccessFilter, createKeyValueReader, toAccessCheckRequest } from '../auth/gate.ts'
+import { type ClientAccessFilter, createStoreReader, toAccessCheckRequest } from '../auth/gate.ts'
 import { copySubstring } from '../buffer-latin1.ts'
 import type { AuthorizationResult, Authorizer } from '../http/api-ports.ts'
 import { respondMethodNotAllowed } from '../http/plain-answers.ts'
@@ -97,15 +97,20 @@ export function createKeysHandler({ replica, authorizer, gate, timers, events }:
   const mayUse = (exchange: Exchange, path: StorePath, isWrite: boolean): boolean =>
     authorizer.holdRights(exchange, { kind: 'key', key: path.slice(2), isWrite, isRecursive: false })()
 
-  const refusalAtGate = (exchange: Exchange, path: StorePath, request: KeysRequest): string | undefined => {
+  /** The request to perform, which the access filter may have given another value, or its refusal. */
+  const passGate = (exchange: Exchange, path: StorePath, request: KeysRequest): KeysRequest => {
     const check = gate?.(exchange)
-    if (check === undefined) return undefined
-    if (authorizer.isEnabled && parseAuthorization(exchange.header('authorization')).kind === 'basic') return undefined
+    if (check === undefined || request.kind === 'refused') return request
+    if (authorizer.isEnabled && parseAuthorization(exchange.header('authorization')).kind === 'basic') return request
     const command = request.kind === 'propose' ? request.command : undefined
-    return check(
+    const verdict = check(
       toAccessCheckRequest(replica.store, path, command, replica.nowMs()),
-      createKeyValueReader(replica.store),
+      createStoreReader(replica.store),
     )
+    if (typeof verdict === 'string') return { kind: 'refused', code: 110, cause: verdict }
+    if (verdict === undefined || request.kind !== 'propose' || !('value' in request.command)) return request
+    if ('isRefresh' in request.command && request.command.isRefresh) return request
+    return { ...request, command: { ...request.command, value: verdict.value } }
   }
 
   const perform = (
@@ -123,10 +128,8 @@ export function createKeysHandler({ replica, authorizer, gate, timers, events }:
     const { method } = exchange
     if (!isKeysMethod(method)) return respondMethodNotAllowed(exchange, 'HEAD,GET,PUT,POST,DELETE')
     const path = storePathOf(key)
-    const request = requestOf(exchange, method, path, query, replica)
+    const request = passGate(exchange, path, requestOf(exchange, method, path, query, replica))
     if (request.kind === 'refused') return refuse(exchange, request)
-    const cause = refusalAtGate(exchange, path, request)
-    if (cause !== undefined) return refuse(exchange, { code: 110, cause })
     const isWrite = method !== 'GET' && method !== 'HEAD'
     authorizer.check(exchange, { kind: 'key', key, isWrite, isRecursive: request.isRecursive }, (asSent) => {
       const permission =

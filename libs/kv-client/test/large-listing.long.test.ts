@@ -1,0 +1,24 @@
+import { Readable } from 'node:stream'
+import { omittedValue } from '@cluster/kv'
+import { expect, it } from 'vitest'
+import { connectEtcd2 } from '../src/index.ts'
+import { startV2Server } from './v2-server.ts'
+
+function* listing() {
+  const escaped = '\\u003c'.repeat(2 ** 20)
+  yield '{"action":"get","node":{"key":"/f","dir":true,"nodes":['
+  for (let at = 0; at < 46; at++) yield `{"key":"/f/x${at}","value":"${escaped}","modifiedIndex":2,"createdIndex":2},`
+  yield '{"key":"/f/unit","value":"kept","modifiedIndex":3,"createdIndex":3}]}}'
+}
+
+it('a listing that is too large is read without its long values, if the reader allows that', async () => {
+  await using server = await startV2Server((_, response) => {
+    response.writeHead(200, { 'Content-Type': 'application/json', 'X-Etcd-Index': 7 })
+    Readable.from(listing()).pipe(response)
+  })
+  await using kv = connectEtcd2({ endpoints: [server.url], requestTimeoutMs: 60_000 })
+  await expect(kv.range('/f')).rejects.toThrow('larger than 256 MiB')
+  const { entries, revision } = await kv.range('/f', undefined, { omitValuesAboveBytes: 65_536 })
+  expect([revision, entries.length]).toEqual([7, 47])
+  expect(new Set(entries.map(({ value }) => value))).toEqual(new Set(['kept', omittedValue]))
+}, 120_000)
