@@ -4,6 +4,8 @@ import type { OptionType } from '../syntax/known-options.ts'
 import { wordList } from '../syntax/words.ts'
 import { enumValuesForKey, logLevels } from '../values/read-choice-value.ts'
 import { inputTypes, outputTypes } from '../values/read-process-value.ts'
+import { keywordsNewerThan252 } from '../values/values-since.ts'
+import type { LintedAssignment } from './linted-unit.ts'
 
 const byType: Readonly<Partial<Record<OptionType, readonly string[]>>> = {
   'log level': logLevels,
@@ -11,9 +13,13 @@ const byType: Readonly<Partial<Record<OptionType, readonly string[]>>> = {
   input: inputTypes,
 }
 
-/** The allowed values of a key that has a small fixed set; otherwise undefined. */
-export const allowedValuesForKey = (type: OptionType, key: string): readonly string[] | undefined =>
-  byType[type] ?? enumValuesForKey(key)
+/** The allowed values of a key that has a small fixed set; none for other keys and for a plain boolean. */
+export function allowedValues(assignment: LintedAssignment, systemdVersion: number): readonly string[] {
+  const { key, option } = assignment
+  const newer = keywordsNewerThan252(assignment, systemdVersion)
+  if (option.type === 'boolean' && newer.length > 0) return ['yes', 'no', ...newer]
+  return [...(byType[option.type] ?? enumValuesForKey(key) ?? []), ...newer]
+}
 
 /** Names of capabilities as of Linux 5.9, which systemd 252 knows, in lower case. */
 export const capabilityNames: ReadonlySet<string> = new Set(

@@ -40,15 +40,17 @@ const byVersion = {
   252: 'AssertCredential ConditionCredential',
 }
 
-/** Keys that systemd 252 does not have yet. */
+/** Keys that systemd 252 does not have yet, up to systemd 262. */
 const newer: readonly (readonly [version: number, sections: string, keys: string])[] = [
   [253, 'Service', 'OpenFile ReloadSignal'],
   [253, 'Install', 'UpheldBy'],
-  [253, cgroupSections, 'MemoryZSwapMax StartupMemoryZSwapMax'],
+  [253, execSections, 'LogFilterPatterns'],
+  [253, cgroupSections, 'MemoryZSwapMax'],
   [254, 'Service', 'RestartSteps RestartMaxDelaySec RestartMode FileDescriptorStorePreserve'],
   [254, execSections, 'ImportCredential RootEphemeral RootImagePolicy MountImagePolicy ExtensionImagePolicy MemoryKSM'],
   [254, cgroupSections, 'MemoryPressureWatch MemoryPressureThresholdSec'],
-  [254, 'Service Scope', 'DelegateSubgroup'],
+  [254, cgroupSections, 'DelegateSubgroup DefaultStartupMemoryLow StartupMemoryLow StartupMemoryHigh'],
+  [254, cgroupSections, 'StartupMemoryMax StartupMemorySwapMax StartupMemoryZSwapMax'],
   [255, 'Unit', 'SurviveFinalKillSignal'],
   [255, 'Socket', 'PollLimitIntervalSec PollLimitBurst'],
   [255, execSections, 'SetLoginEnvironment'],
@@ -56,14 +58,28 @@ const newer: readonly (readonly [version: number, sections: string, keys: string
   [256, 'Unit', 'WantsMountsFor'],
   [256, 'Socket', 'PassFileDescriptorsToExec'],
   [256, cgroupSections, 'MemoryZSwapWriteback'],
-  [257, execSections, 'PrivatePIDs'],
+  [257, execSections, 'PrivatePIDs BindLogSockets'],
   [257, 'Timer', 'DeferReactivation'],
   [257, cgroupSections, 'ManagedOOMMemoryPressureDurationSec'],
   [258, 'Timer', 'RandomizedOffsetSec'],
   [258, 'Socket', 'AcceptFileDescriptors DeferTrigger DeferTriggerMaxSec PassPIDFD'],
-  [258, 'Service', 'ExecReloadPost'],
   [258, 'Slice', 'ConcurrencySoftMax ConcurrencyHardMax'],
   [258, 'Unit', 'ConditionVersion AssertVersion ConditionKernelModuleLoaded AssertKernelModuleLoaded'],
+  [258, execSections, 'PrivateBPF BPFDelegateCommands BPFDelegateMaps BPFDelegatePrograms BPFDelegateAttachments'],
+  [258, execSections, 'DelegateNamespaces StateDirectoryAccounting CacheDirectoryAccounting LogsDirectoryAccounting'],
+  [258, execSections, 'StateDirectoryQuota CacheDirectoryQuota LogsDirectoryQuota'],
+  [259, 'Service', 'ExecReloadPost'],
+  [259, execSections, 'UserNamespacePath'],
+  [260, 'Unit', 'ConditionPathIsSocket AssertPathIsSocket'],
+  [260, 'Service', 'RefreshOnReload'],
+  [260, execSections, 'RootMStack MemoryTHP'],
+  [260, cgroupSections, 'BindNetworkInterface'],
+  [261, 'Unit', 'ConditionFraction AssertFraction ConditionMachineTag AssertMachineTag'],
+  [261, cgroupSections, 'CPUSetPartition OOMRules CPUPressureWatch CPUPressureThresholdSec'],
+  [261, cgroupSections, 'IOPressureWatch IOPressureThresholdSec'],
+  [262, 'Service', 'RestartRandomizedDelaySec LUOSession'],
+  [262, 'Socket', 'XAttrEntryPoint XAttrListen XAttrAccept'],
+  [262, 'Slice', 'ActivatingConcurrencyMax'],
 ]
 
 const since = new Map(

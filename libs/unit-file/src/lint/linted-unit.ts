@@ -12,6 +12,7 @@ import { sectionsForUnitType } from '../systemd/read-systemd.ts'
 import { readValue } from '../values/read-value.ts'
 import { parseBoolean } from '../values/scalars.ts'
 import type { ParsedValue, SpecifierExpander } from '../values/value-parser.ts'
+import { versionIntroducingValue } from '../values/values-since.ts'
 import type { LintFile, LintRange } from './finding.ts'
 import { blockTextRange, startOfFile } from './ranges.ts'
 import { tokenizeValue, wordRange } from './tokens.ts'
@@ -106,9 +107,11 @@ export function assembleLintedUnit(
 export const mainFileAndDropIns = ({ main, dropIns }: Pick<LintedUnit, 'main' | 'dropIns'>): readonly LintedFile[] =>
   main === undefined ? dropIns : [main, ...dropIns]
 
-/** The non-empty `Exec…=` assignments of a file or unit. */
+/** The non-empty `Exec…=` assignments of a file or unit, without those in the syntax of a newer systemd. */
 export const execAssignments = ({ assignments }: LintedFile | LintedUnit): readonly LintedAssignment[] =>
-  assignments.filter(({ option, value }) => option.type === 'command' && value !== '')
+  assignments.filter(
+    (one) => one.option.type === 'command' && one.value !== '' && versionIntroducingValue(one) === undefined,
+  )
 
 /** The last header of a section, below which a fix can add a line. */
 export const lastSectionHeader = (file: LintedFile | undefined, section: string): UnitFileBlock | undefined =>
@@ -118,7 +121,9 @@ export const lastSectionHeader = (file: LintedFile | undefined, section: string)
 export const parseAssignmentValue = (
   { section, key, value, option }: LintedAssignment,
   { loadedName, type, expand }: LintedUnit,
-): ParsedValue => readValue({ unitName: loadedName ?? `a.${type}`, section, key, value, option, isSet: false, expand })
+  systemdVersion?: number,
+): ParsedValue =>
+  readValue({ unitName: loadedName ?? `a.${type}`, section, key, value, option, isSet: false, expand }, systemdVersion)
 
 /** Whether systemd accepts the value. */
 export const isValidValue = (assignment: LintedAssignment, unit: LintedUnit): boolean =>

@@ -97,10 +97,10 @@ function verdictOn(unit: LintedUnit, refusal: BadUnitSettingKind): Verdict {
   }
 }
 
-function* refusals(unit: LintedUnit): Iterable<RuleFinding> {
+function* refusals(unit: LintedUnit, { systemdVersion }: LintTargetFacts): Iterable<RuleFinding> {
   const { main, loadedName } = unit
   if (main === undefined || main.text === '' || loadedName === undefined) return
-  const { refusal } = evaluateUnit(main.text, { unitName: loadedName, dropIns: unit.dropIns })
+  const { refusal } = evaluateUnit(main.text, { unitName: loadedName, dropIns: unit.dropIns, systemdVersion })
   // A parse error that stopped loading is reported by another rule.
   if (refusal === undefined) return
   const [id, keys, message, remedy] = verdictOn(unit, refusal)

@@ -4,7 +4,8 @@ import type { OptionType } from '../syntax/known-options.ts'
 import { cEscapedWordSyntax, quotedWordSyntax } from '../syntax/words.ts'
 import { parseSize, parseTimeSpan } from '../values/scalars.ts'
 import { uncapitalize, type ValueErrorKind, type ValueFinding } from '../values/unit-message.ts'
-import { allowedValuesForKey, capabilityNames } from './allowed-values.ts'
+import { versionIntroducingValue } from '../values/values-since.ts'
+import { allowedValues, capabilityNames } from './allowed-values.ts'
 import type { LintId } from './catalogue.ts'
 import type { LintTargetFacts, RuleFinding } from './finding.ts'
 import { isKeyInSystemdVersion } from './keys-since.ts'
@@ -37,20 +38,38 @@ const elsewhere: ReadonlySet<OptionType> = new Set(['command', 'unit names', 'so
 /** Values with instance specifiers cannot be validated in a template. */
 const instanceSpecifiers = /%[iIfnNjJpP]/
 
-function* badValues(file: LintedFile, unit: LintedUnit): Iterable<RuleFinding> {
+function* badValues(
+  file: LintedFile,
+  unit: LintedUnit,
+  { systemdVersion = 252 }: LintTargetFacts,
+): Iterable<RuleFinding> {
   for (const assignment of file.assignments) {
-    const { section, value, option } = assignment
+    const { block, section, key, value, option } = assignment
+    const since = versionIntroducingValue(assignment)
+    if (since !== undefined && since > systemdVersion) {
+      yield {
+        id: idOfType(option.type),
+        range: valueRange(block),
+        message: `${key}=${value} is known since systemd ${since}; ${systemdVersion} does not understand it`,
+        remedy: `write another value, or run the unit only where systemd is at least ${since}`,
+      }
+      continue
+    }
     if (section === 'Install' || elsewhere.has(option.type) || (value === '' && (option.reset || option.list))) continue
     if (option.specifiers && unit.parts?.kind === 'template' && instanceSpecifiers.test(value)) continue
-    for (const finding of parseAssignmentValue(assignment, unit).findings) {
+    for (const finding of parseAssignmentValue(assignment, unit, systemdVersion).findings) {
       // Other lint rules report these kinds of findings.
       if (finding.kind === 'bad-specifier' || finding.kind === 'obsolete') continue
-      yield complaintOf(assignment, finding)
+      yield complaintOf(assignment, finding, allowedValues(assignment, systemdVersion))
     }
   }
 }
 
-function complaintOf(assignment: LintedAssignment, { kind, text, part }: ValueFinding): RuleFinding {
+function complaintOf(
+  assignment: LintedAssignment,
+  { kind, text, part }: ValueFinding,
+  choices: readonly string[],
+): RuleFinding {
   const { block, key, value, option } = assignment
   const [first] = option.specifiers ? [] : findSpecifiers(value)
   if (first !== undefined) {
@@ -65,20 +84,26 @@ function complaintOf(assignment: LintedAssignment, { kind, text, part }: ValueFi
   // Locate the offending text in the value. If unquoting or expansion changed it, the finding covers the whole value.
   const from = part === undefined || part === '' ? -1 : value.indexOf(part)
   const range = from === -1 || part === undefined ? valueRange(block) : valueRange(block, from, from + part.length)
-  const better = betterValue(id, assignment)
+  const better = betterValue(id, assignment, choices)
   const repair = better === undefined ? undefined : createFix(`write ${key}=${better}`, replaceValue(block, better))
-  const [message, remedy] = wordsFor(id, assignment, uncapitalize(text))
+  const [message, remedy] = wordsFor(id, assignment, uncapitalize(text), choices)
   return { id, range, message, remedy: (id !== 'UF021' && repair?.title) || remedy, fix: repair }
 }
 
 /** The message about a bad value, and the remedy if the intended value is unknown. @param reason systemd's message */
-function wordsFor(id: LintId, { key, value, option }: LintedAssignment, reason: string): readonly [string, string] {
+function wordsFor(
+  id: LintId,
+  { key, value, option }: LintedAssignment,
+  reason: string,
+  choices: readonly string[],
+): readonly [string, string] {
   const setting = `${key}=${value}`
   const manual = 'see the manual page systemd.directives for what the key takes'
   const bounds = /^(?:integer|weight), (.*)/.exec(option.type)?.[1]
   const rangeRemedy = bounds === undefined ? remedyOfRange[option.type] : `write a number from ${bounds}`
+  const oneOf = choices.length > 0 ? `write one of ${choices.join(', ')}` : undefined
   const wordings: Partial<Record<LintId, readonly [string, string]>> = {
-    UF021: [`${setting} is neither yes nor no, and is ignored`, 'write yes or no'],
+    UF021: [`${setting} is neither yes nor no, and is ignored`, oneOf ?? 'write yes or no'],
     UF022: [`${setting} is not a time span, and is ignored`, 'write a time such as 90, 5s, 1min 30s or infinity'],
     UF024: [
       `${setting} is not a size that systemd understands, and is ignored`,
@@ -97,9 +122,7 @@ function wordsFor(id: LintId, { key, value, option }: LintedAssignment, reason: 
     ],
     UF037: [`${key}=: ${reason}`, 'write a name that systemd knows'],
   }
-  const choices = allowedValuesForKey(option.type, key)
-  const remedy = choices ? `write one of ${choices.join(', ')}` : manual
-  return wordings[id] ?? [`${setting} is not understood: ${reason}`, remedy]
+  return wordings[id] ?? [`${setting} is not understood: ${reason}`, oneOf ?? manual]
 }
 
 const remedyOfRange: Readonly<Partial<Record<OptionType, string>>> = {
@@ -124,7 +147,7 @@ const calendarWords: Readonly<Record<string, string>> = {
 }
 
 /** The intended value, if it is obvious. */
-function betterValue(id: LintId, { key, value, option }: LintedAssignment): string | undefined {
+function betterValue(id: LintId, { value, option }: LintedAssignment, choices: readonly string[]): string | undefined {
   switch (id) {
     case 'UF021': {
       const word = /^["']?(en|dis)abled?["']?$/.exec(value.toLowerCase())?.[1]
@@ -148,10 +171,8 @@ function betterValue(id: LintId, { key, value, option }: LintedAssignment): stri
       const word = /^(?:every|each|once a|per)\s+(\w+?)$/i.exec(value)?.[1]?.toLowerCase()
       return word === undefined ? undefined : calendarWords[word]
     }
-    case 'UF025': {
-      const choices = allowedValuesForKey(option.type, key)
-      return choices === undefined ? undefined : suggestWord(value.replace(/^["']|["']$/g, ''), choices)
-    }
+    case 'UF025':
+      return suggestWord(value.replace(/^["']|["']$/g, ''), choices)
     default:
       return undefined
   }

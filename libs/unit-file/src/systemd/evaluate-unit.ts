@@ -79,6 +79,8 @@ export type EvaluateOptions = {
   readonly dropIns?: readonly (string | SystemdFile)[] | undefined
   /** The values of specifiers such as `%H`. Default: {@link placeholderSpecifierContext}. */
   readonly specifiers?: SpecifierContext | undefined
+  /** Above 252, values that are new up to this version are accepted, and appear as their closest equivalent in 252. */
+  readonly systemdVersion?: number | undefined
 }
 
 /**
@@ -93,7 +95,13 @@ export function evaluateUnit(text: string | Uint8Array, options: EvaluateOptions
     throw new UnitFileError('unit-file/bad-name', name.error.message, { hint: 'write it with its type: web.service' })
   }
   const files = dropIns.map((dropIn) => (typeof dropIn === 'string' ? { text: dropIn } : dropIn))
-  return evaluateUnitSources({ unitName, main: { text }, dropIns: files, specifiers })
+  return evaluateUnitSources({
+    unitName,
+    main: { text },
+    dropIns: files,
+    specifiers,
+    systemdVersion: options.systemdVersion,
+  })
 }
 
 /** Guesses the unit type from the first type-specific section. Default: service. */
@@ -116,6 +124,7 @@ export type UnitSources = {
   readonly linkMessages?: readonly UnitMessage[] | undefined
   readonly dropIns?: readonly SystemdFile[] | undefined
   readonly specifiers: SpecifierContext
+  readonly systemdVersion?: number | undefined
 }
 
 /**
@@ -128,7 +137,7 @@ export function evaluateUnitSources(sources: UnitSources): UnitEvaluation {
   const parts = parseUnitName(unitName)
   assert(parts.ok, 'the name of a unit to evaluate is valid')
   const expand: SpecifierExpander = (word) => expandSpecifiers(unitName, word, specifiers)
-  const state = new EvaluationState(mainName, expand)
+  const state = new EvaluationState(mainName, expand, sources.systemdVersion)
   const isMasked = main?.text.length === 0
 
   const stop = main && state.read(main, parts.value, (word: string) => expandSpecifiers(mainName, word, specifiers))
@@ -187,12 +196,14 @@ class EvaluationState {
   readonly #options: (UnitOption | undefined)[] = []
   /** For each setting, the indexes of its assignments in `#options`. */
   readonly #written = new Map<string, number[]>()
+  readonly #systemdVersion: number | undefined
   #unitName: string
   #names: ReadonlySet<string>
   readonly #expand: SpecifierExpander
   #defaultDescription: string | undefined
 
-  constructor(unitName: string, expand: SpecifierExpander) {
+  constructor(unitName: string, expand: SpecifierExpander, systemdVersion: number | undefined) {
+    this.#systemdVersion = systemdVersion
     this.#unitName = unitName
     this.#names = new Set([unitName])
     this.#expand = expand
@@ -256,7 +267,10 @@ class EvaluationState {
       return undefined
     }
     const isSet = this.settings.has(name)
-    const reading = readValue({ unitName: this.#unitName, section, key, value, option, isSet, expand })
+    const reading = readValue(
+      { unitName: this.#unitName, section, key, value, option, isSet, expand },
+      this.#systemdVersion,
+    )
     for (const { part: _, ...finding } of reading.findings) this.messages.push({ ...finding, ...place })
     if (reading.commands !== undefined) {
       const commands = getOrCreate(this.commands, key, () => [])

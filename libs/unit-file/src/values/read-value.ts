@@ -14,9 +14,11 @@ import { resourceParsers } from './read-resource-value.ts'
 import { sandboxParsers } from './read-sandbox-value.ts'
 import { textParsers } from './read-text-value.ts'
 import { type ParsedValue, parseAnyText, type ValueInput, type ValueParsers } from './value-parser.ts'
+import { equivalentIn252 } from './values-since.ts'
 
-/** Parses a value with the parser for its key's type. */
-export function readValue(input: ValueInput): ParsedValue {
+/** Parses a value with the parser for its key's type. A value of a newer systemd is parsed as its equivalent in 252. */
+export function readValue(given: ValueInput, systemdVersion = 252): ParsedValue {
+  const input = { ...given, value: equivalentIn252(given, systemdVersion) }
   const { section, key, option } = input
   if (isUnsupportedKey(section, key)) return { findings: obsoleteKeyWarnings(key, section) }
   const parsed = (parsers[option.type] ?? parseAnyText)(input)
