@@ -12,6 +12,11 @@ const own = (name: string, more: Partial<HostUnit> = {}): HostUnit => ({
   ...more,
 })
 
+const generated = (source: NonNullable<HostUnit['source']>): HostUnit => {
+  const text = `[Unit]\nSourcePath=${source.path}\n[Service]\nExecStart=/usr/bin/web\n`
+  return own('web.service', { files: [{ path: '/run/systemd/generator/web.service', text }], source })
+}
+
 /** A machine of the cluster with services of its own. */
 async function worldWith(...units: readonly HostUnit[]): Promise<World> {
   const world = await createWorld()
@@ -36,6 +41,15 @@ describe('fleetctl adopt', () => {
     expect([exit, stdout]).toEqual([0, expect.stringContaining('still runs as process 42')])
     expect((await fleetctlIn(world, ['cat', 'web'])).stdout).toBe(
       `[Service]\nExecStart=/usr/bin/web\nEnvironment=PORT=80\n\n[X-Fleet]\nMachineID=${world.machineId}\n`,
+    )
+  })
+
+  it('takes a Quadlet service as podman generated it, and names its source', async () => {
+    const world = await worldWith(generated({ path: '/etc/containers/systemd/web.container' }))
+    const { exit, stdout } = await fleetctlIn(world, ['adopt', '--yes', '--all'])
+    expect([exit, stdout]).toEqual([0, expect.stringContaining('from /etc/containers/systemd/web.container\n')])
+    expect((await fleetctlIn(world, ['cat', 'web'])).stdout).toBe(
+      `[Service]\nExecStart=/usr/bin/web\n\n[X-Fleet]\nMachineID=${world.machineId}\n`,
     )
   })
 
@@ -69,6 +83,17 @@ describe('fleetctl adopt', () => {
       'a private file',
       own('web.service', { files: [{ path: '/etc/systemd/system/web.service', text: '', isPrivate: true }] }),
       'move its secrets',
+    ],
+    ['an init script', generated({ path: '/etc/init.d/web' }), 'systemd generates it from /etc/init.d/web; stop it'],
+    [
+      "a package's Quadlet file",
+      generated({ path: '/usr/share/containers/systemd/web.container' }),
+      'from /usr/share/containers/systemd/web.container',
+    ],
+    [
+      'a private Quadlet file',
+      generated({ path: '/etc/containers/systemd/web.container', isPrivate: true }),
+      'chmod o+r /etc/containers/systemd/web.container',
     ],
     ['what the cluster needs', own('fleetd.service'), 'the cluster itself needs it'],
     [

@@ -3,7 +3,8 @@
  * then under its template's. Rules: systemd.unit(5), "Unit File Load Path".
  */
 
-import { lstat, realpath } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { lstat, readFile, realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { templateOf } from '@cluster/unit-file'
 
@@ -36,6 +37,13 @@ export async function findHostUnitFile(
  */
 export const isImplicitSlice = (name: string): boolean =>
   name.endsWith('.slice') && !/^(?:-|(?:system|user|machine)(?:-.*)?)\.slice$/.test(name)
+
+/** The `SourcePath=` of a unit file that a generator has written; undefined for other files, or if the source is gone. */
+export async function findGeneratorSource(path: string): Promise<string | undefined> {
+  if (!path.startsWith('/run/systemd/generator')) return undefined
+  const source = /^SourcePath=(\/.*)$/m.exec(await readFile(path, 'utf8').catch(() => ''))?.[1]
+  return source !== undefined && existsSync(source) ? source : undefined
+}
 
 /** Resolves symlinks. Returns undefined for a missing file or a dangling link. */
 export const resolveSymlinks = (path: string): Promise<string | undefined> => realpath(path).catch(() => undefined)

@@ -3,7 +3,7 @@
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { cp, readdir, readFile, rename, rm, stat, symlink } from 'node:fs/promises'
-import { basename, join } from 'node:path'
+import { basename, join, relative } from 'node:path'
 import { promisify } from 'node:util'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import { parseEnvAssignments } from '@cluster/unit-file'
@@ -14,9 +14,12 @@ import {
   stripLocalUnitEdits,
   withContainerCleanup,
 } from '@cluster/unit-manager'
+import { findGeneratorSource } from './host-unit-files.ts'
 
 /** The administrator's unit directory. */
 const ownFolder = '/etc/systemd/system'
+/** The administrator's directory for podman's Quadlet files. */
+const quadletFolder = '/etc/containers/systemd'
 /** The backup directory for the original files of host units that fleetd has taken over. */
 const keptFolder = '/var/lib/fleet/adopted'
 
@@ -50,9 +53,11 @@ export async function readHostUnits(names: readonly string[]): Promise<readonly 
         const dropIns = (unit.get('DropInPaths') ?? '').split(' ').filter((path) => path.includes(`/${name}.d/`))
         // systemd lists deleted files until the next daemon-reload.
         const paths = existsSync(file) ? [file, ...dropIns.filter(existsSync)] : []
+        const source = await findGeneratorSource(file)
         return {
           name,
           files: await Promise.all(paths.map(readUnitFile)),
+          source: source === undefined ? undefined : { path: source, isPrivate: await isPrivate(source) },
           activeState: unit.get('ActiveState') ?? '',
           mainPid: Number(unit.get('MainPID') ?? 0),
           invocationId: unit.get('InvocationID') ?? '',
@@ -68,8 +73,10 @@ export async function readHostUnits(names: readonly string[]): Promise<readonly 
 const readUnitFile = async (path: string): Promise<HostUnitFile> => ({
   path,
   text: Buffer.from(stripLocalUnitEdits(await readFile(path))).toString('utf8'),
-  isPrivate: ((await stat(path)).mode & 0o004) === 0,
+  isPrivate: await isPrivate(path),
 })
+
+const isPrivate = async (path: string): Promise<boolean> => ((await stat(path)).mode & 0o004) === 0
 
 /** Copies a file or symlink via a temporary name, because `cp` refuses to overwrite a symlink with the same target. */
 async function copy(from: string, to: string): Promise<void> {
@@ -85,18 +92,22 @@ async function copy(from: string, to: string): Promise<void> {
  * @throws SystemdError, after the original files have been restored
  */
 export async function takeOverHostUnit(
-  { name, files, ...before }: HostUnit,
+  { name, files, source, ...before }: HostUnit,
   text: string,
   directory: string,
 ): Promise<void> {
   // Also remove its links in targets, since fleetd starts it from now on. `systemctl disable` would disable its `Also=`
   // units, too.
   const targets = (await readdir(ownFolder)).filter((folder) => /\.target\.(wants|requires)$/.test(folder))
-  const own = [...files.map(({ path }) => path), ...targets.map((folder) => join(ownFolder, folder, name))].filter(
-    (path) => path.startsWith(`${ownFolder}/`) && existsSync(path),
-  )
+  const own = [...files.map(({ path }) => path), ...targets.map((folder) => join(ownFolder, folder, name))]
+    .filter((path) => path.startsWith(`${ownFolder}/`) && existsSync(path))
+    // Without its Quadlet file, the generated unit disappears at the reload.
+    .concat(source?.path ?? [])
   const link = join('/run/systemd/system', name)
-  const keptAs = (path: string): string => join(keptFolder, path.slice(ownFolder.length + 1))
+  const keptAs = (path: string): string =>
+    path === source?.path
+      ? join(keptFolder, 'quadlet', relative(quadletFolder, path))
+      : join(keptFolder, relative(ownFolder, path))
   ensureDirectory(keptFolder, 0o700)
   for (const path of own) await copy(path, keptAs(path))
   try {
@@ -107,6 +118,12 @@ export async function takeOverHostUnit(
     const [after] = await readHostUnits([name])
     if (after?.invocationId !== before.invocationId || after.files[0]?.path.endsWith(basename(link)) !== true) {
       throw new SystemdError('systemd/refused', `systemd does not go on with ${name}`)
+    }
+    const other = source && (await findGeneratorSource(files[0]?.path ?? ''))
+    if (other !== undefined) {
+      throw new SystemdError('systemd/name-taken', `systemd would generate ${name} from ${other} instead`, {
+        hint: 'remove that file first',
+      })
     }
   } catch (error) {
     for (const path of own) await copy(keptAs(path), path)

@@ -1,4 +1,5 @@
 /** Errors thrown by every implementation of `UnitManager`. */
+import { extname } from 'node:path'
 import { ClusterError } from '@cluster/prelude'
 
 export type SystemdErrorCode =
@@ -25,7 +26,7 @@ export class SystemdError extends ClusterError<SystemdErrorCode> {
 /**
  * The error for a unit name that the host already uses.
  *
- * @param path the host's unit file; undefined for a unit without a file, such as a manual mount
+ * @param path the host's unit file, or the file that it is generated from; undefined for a unit without a file, such as a manual mount
  */
 export const unitNameTakenError = (name: string, path: string | undefined): SystemdError =>
   new SystemdError(
@@ -33,5 +34,10 @@ export const unitNameTakenError = (name: string, path: string | undefined): Syst
     path === undefined
       ? `this machine has its own ${name}, without a unit file`
       : `this machine has its own ${name}: ${path}`,
-    { hint: 'give your unit another name, or remove that one from the machine' },
+    {
+      hint:
+        path === undefined || extname(path) === extname(name)
+          ? 'give your unit another name, or remove that one from the machine'
+          : `give your unit another name, or stop ${name} there, remove what generates it, and run "systemctl daemon-reload"`,
+    },
   )

@@ -11,6 +11,8 @@ export type HostUnit = {
   readonly name: string
   /** The unit file, then the unit's own drop-ins; empty if it has no file. */
   readonly files: readonly HostUnitFile[]
+  /** For a unit that a systemd generator makes: the file that it is made from, such as a Quadlet file. */
+  readonly source?: Omit<HostUnitFile, 'text'> | undefined
   readonly activeState: string
   readonly mainPid: number
   readonly invocationId: string

@@ -22,7 +22,9 @@ import { printErrorLines, printStderr, printUsage } from '../print/messages.ts'
 import { runWithProgress } from '../print/progress.ts'
 
 const adoptFlags = {
-  all: booleanFlag({ help: 'Take over all services whose files are in /etc/systemd/system' }),
+  all: booleanFlag({
+    help: 'Take over all services whose files are in /etc/systemd/system or /etc/containers/systemd',
+  }),
   unitsDirectory: stringFlag({
     placeholder: 'DIR',
     default: defaultUnitsDirectory,
@@ -38,9 +40,11 @@ export const command = defineFleetCommand({
     'this machine. Of a unit that the cluster has, shows what is different here, such as drop-ins.',
   examples: [
     { line: 'fleetctl adopt web.service', about: 'One service of this computer' },
-    { line: 'fleetctl adopt --all', about: 'All that run from files in /etc/systemd/system' },
+    { line: 'fleetctl adopt /etc/containers/systemd/db.container', about: "A service of podman's Quadlet" },
+    { line: 'fleetctl adopt --all', about: 'All that run from unit files or Quadlet files in /etc' },
   ],
   flags: adoptFlags,
+  quadlet: 'act',
   errorPrefix: 'Not taken over: ',
   run,
 })
@@ -72,15 +76,17 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof ado
   for (const [own, checked] of planAdoption(found, inCluster, here.id)) {
     if (typeof checked !== 'string') candidates.push(checked)
     else if (!isAll) exitCode = printErrorLines(context, `${own.name} cannot be taken over: ${checked}`)
-    else if (own.files[0]?.path.startsWith('/etc/')) io.stderr.write(`${own.name} is left out: ${checked}\n`)
+    else if (originsOf(own)[0]?.startsWith('/etc/')) io.stderr.write(`${own.name} is left out: ${checked}\n`)
   }
   if (candidates.length === 0) {
     if (isAll)
-      io.stderr.write('Nothing to take over: --all takes running services whose files are in /etc/systemd/system\n')
+      io.stderr.write(
+        'Nothing to take over: --all takes running services whose files are in /etc/systemd/system or /etc/containers/systemd\n',
+      )
     return exitCode
   }
   for (const { own } of candidates) {
-    io.stdout.write(`${own.name} runs here${asProcess(own)}, from ${own.files.map(({ path }) => path).join(' ')}\n`)
+    io.stdout.write(`${own.name} runs here${asProcess(own)}, from ${originsOf(own).join(' ')}\n`)
   }
   io.stdout.write(
     'The cluster takes them over as they run, and keeps them on this machine. Their files move to /var/lib/fleet/adopted.\n',
@@ -90,6 +96,10 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof ado
   for (const candidate of candidates) await adopt(context, candidate, flags.unitsDirectory)
   return exitCode
 }
+
+/** The files that an administrator knows the unit by: for a generated unit file, its source. */
+const originsOf = ({ files, source }: HostUnit): readonly string[] =>
+  (source === undefined ? files : [source, ...files.slice(1)]).map(({ path }) => path)
 
 /** A service with `RemainAfterExit=yes` is active without a process. */
 const asProcess = ({ mainPid }: HostUnit): string => (mainPid === 0 ? '' : ` as process ${mainPid}`)

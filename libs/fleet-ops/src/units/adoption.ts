@@ -34,16 +34,20 @@ export function planAdoption(
 
 /** Checks that the cluster can take over a local unit, and adds `MachineID=`. Otherwise returns the reason as text. */
 function candidateOf(own: HostUnit, machineId: string): AdoptionCandidate | string {
-  const { name, files, activeState } = own
+  const { name, files, source, activeState } = own
   const [file] = files
   if (file === undefined) return activeState === 'active' ? 'its file is gone' : 'systemd has no such unit'
   if (neededByFleet.test(name)) return 'the cluster itself needs it'
-  if (activeState !== 'active') return `it does not run; to hand it to the cluster: fleetctl start ${file.path}`
-  if (isTemplate(name) || !file.path.endsWith(`/${name}`)) return `its file is ${file.path}, which other units share`
-  if (!files.every(({ path }) => path.startsWith('/etc/systemd/system/'))) {
-    return `${files.find(({ path }) => !path.startsWith('/etc/systemd/system/'))?.path} belongs to a package, or to another program`
+  if (isTemplate(name) || !file.path.endsWith(`/${name}`)) {
+    return `its file is ${(source ?? file).path}, which other units share`
   }
-  const secret = files.find(({ isPrivate }) => isPrivate)?.path
+  if (source !== undefined && !source.path.startsWith('/etc/containers/systemd/')) {
+    return `systemd generates it from ${source.path}; stop it and remove it there, then give the cluster a file of your own`
+  }
+  const foreign = files.slice(source === undefined ? 0 : 1).find(({ path }) => !path.startsWith('/etc/systemd/system/'))
+  if (foreign !== undefined) return `${foreign.path} belongs to a package, or to another program`
+  if (activeState !== 'active') return `it does not run; start it first: systemctl start ${name}`
+  const secret = [source, ...files].find((one) => one?.isPrivate)?.path
   if (secret !== undefined) {
     return `${secret} is private, and units of a cluster are not; move its secrets to an EnvironmentFile=, then: chmod o+r ${secret}`
   }
@@ -51,7 +55,12 @@ function candidateOf(own: HostUnit, machineId: string): AdoptionCandidate | stri
   if (checked.ok && readAtMostOne(name, checked.value.options) !== undefined) {
     return 'AtMostOne=true needs a restart; take it over without that line, then add it with fleetctl start --replace'
   }
-  return checked.ok ? { own, options: checked.value.options } : renderUnitProblem(checked.error)
+  if (!checked.ok) return renderUnitProblem(checked.error)
+  // The source moves away, and systemd asks for a daemon-reload for as long as a `SourcePath=` is missing.
+  return {
+    own,
+    options: checked.value.options.filter((option) => source === undefined || option.name !== 'SourcePath'),
+  }
 }
 
 /** Describes how the host's files differ from the stored unit, as text to follow its name; `undefined` if equal. */
