@@ -16,7 +16,7 @@ import {
   runMain,
 } from './prepare.mjs'
 
-const labParts = ['e2e', 'containers', 'install', 'trust']
+const labParts = ['e2e', 'containers', 'install', 'debian13', 'trust']
 const parts = ['unit', 'all', 'changed', 'bundled', ...labParts]
 /** The store of the lab's scenarios; see tools/lab/README.md. */
 const stores = ['kvd', 'fleetd', 'etcd-v2', 'etcd-v3', 'machines']
@@ -73,7 +73,7 @@ function nxRuns(part, base = 'main') {
     ]
   }
   if (part === 'all') return [target('default', 5), target('long', 2)]
-  return [target(part, { default: 5, e2e: 4, containers: 2 }[part] ?? 3)]
+  return [target(part, { default: 5, e2e: 4, containers: 2, debian13: 2 }[part] ?? 3)]
 }
 
 /** Runs nx, prints each suite's line as the suite ends, and returns nx's record of its tasks. */

@@ -254,7 +254,8 @@ export const dbusCases: readonly DbusCase[] = [
           `[Unit]\n${relation}=contract-run.service\nAfter=contract-run.service\n[Service]\nExecStart=/bin/true\n`,
         )
       const files = new Map([
-        ['contract-run.service', sleeper],
+        // Since systemd 256, a simple service signals once more after it is "running": when its program is executed.
+        ['contract-run.service', loadableUnit('[Service]\nType=exec\nExecStart=/bin/sleep infinity\n')],
         ['contract-side.service', beside('BindsTo')],
         ['contract-needs.service', beside('Requires')],
         ['contract-bad.mount', loadableUnit('[Mount]\nWhat=tmpfs\nWhere=/srv/elsewhere\n')],

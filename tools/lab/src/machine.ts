@@ -8,7 +8,7 @@ import { dirname } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import { type CgroupHost, createGroup, foldersIn, groupFolders, isFrozen, processesOf, thawGroup } from './cgroups.ts'
 import { type CommandOptions, type CommandResult, runCommand } from './command.ts'
-import { containerArguments, containerEnvironment } from './containers/engine.ts'
+import { containerArguments } from './containers/engine.ts'
 import { LabError } from './errors.ts'
 import { bridgeName, type LabNames, nspawnName } from './names.ts'
 import type { MachineState } from './state.ts'
@@ -49,7 +49,7 @@ while [ "$1" != -- ]; do shift; done; shift; exec "$@"`
     {
       detached: true,
       stdio: ['ignore', log, log],
-      env: { PATH: path, ...(machine.engine === undefined ? {} : containerEnvironment) },
+      env: { PATH: path, ...(needsCgroupV2(root, machine) && { SYSTEMD_NSPAWN_UNIFIED_HIERARCHY: '1' }) },
     },
   )
   child.on('error', () => undefined)
@@ -96,6 +96,10 @@ while [ "$1" != -- ]; do shift; done; shift; exec "$@"`
     ]
   }
 }
+
+/** Container engines need cgroup v2, and so does the systemd of releases after Debian 12, whatever the host has. */
+const needsCgroupV2 = (root: string, { engine }: MachineState): boolean =>
+  engine !== undefined || !readFileSync(`${root}/etc/debian_version`, 'utf8').startsWith('12.')
 
 /** nspawn arguments that make /etc, /usr and /var persistent, as overlays on the shared root. */
 function diskArguments({ diskFolder }: MachineState): readonly string[] {

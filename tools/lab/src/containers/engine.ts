@@ -33,7 +33,6 @@ export const containerMaskedUnits = [
 
 /** Lets systemd-nspawn allow the system calls that containers need for key rings and cgroup device filters. */
 export const containerArguments: readonly string[] = ['--system-call-filter=bpf add_key keyctl']
-export const containerEnvironment = { SYSTEMD_NSPAWN_UNIFIED_HIERARCHY: '1' }
 
 /** The address of the lab's image registry, which stands in for both Docker Hub and quay.io. */
 export const registryAddress = hostAddress
