@@ -1,4 +1,4 @@
-/** `npm run package`: a Debian package and a tarball of all programs, with the Node that they need. */
+/** `npm run package`: a Debian package, tarballs and an apt repository of the programs, with the Node that they need. */
 import { build, ensurePackages, handOver, runMain } from './prepare.mjs'
 
 const programs = ['fleetd', 'fleetctl', 'kvd', 'kvctl', 'flanneld', 'cactl', 'cloudinit'].map(

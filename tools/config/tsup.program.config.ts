@@ -126,5 +126,8 @@ export const toolFiles = (entry: Entries): Options => ({
   ...program,
   entry: { ...entry },
   format: 'esm',
-  banner: { js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);" },
+  // Under a name of its own, because a bundled package may import `createRequire` too.
+  banner: {
+    js: "import * as nodeModule$ from 'node:module'; const require = nodeModule$.createRequire(import.meta.url);",
+  },
 })

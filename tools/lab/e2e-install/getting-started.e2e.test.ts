@@ -96,10 +96,13 @@ it('the guide has no block that is not typed here', () => {
   expect([...guide.keys()].sort()).toEqual([
     'any:look',
     'any:start',
+    'apt:install',
+    'apt:upgrade',
     'each:install',
     'each:upgrade',
     'first:init',
     'first:remove',
+    'laptop:install',
     'last:remove',
     'one:install',
     'one:start',

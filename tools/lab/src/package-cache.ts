@@ -29,7 +29,15 @@ async function makePackage(cache: string, folder: string, version: string): Prom
   const partial = mkdtempSync(join(cache, '.partial-'))
   try {
     const program = `${repositoryFolder}/tools/package/dist/package.js`
-    await runOrThrow(process.execPath, [program, '--quick', '--version', version, '--output', partial])
+    await runOrThrow(process.execPath, [
+      program,
+      '--package-only',
+      '--quick',
+      '--version',
+      version,
+      '--output',
+      partial,
+    ])
     renameSync(partial, folder)
   } catch (error) {
     // Another run may have finished the same package first.

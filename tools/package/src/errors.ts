@@ -4,7 +4,9 @@ export type PackageErrorCode =
   | 'package/no-node'
   | 'package/no-licence'
   | 'package/not-built'
-  | 'package/no-dpkg'
+  | 'package/no-program'
+  | 'package/bad-key'
+  | 'package/bad-url'
   | 'package/not-fetched'
 
 /** A failure to build the package. */

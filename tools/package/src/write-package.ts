@@ -1,5 +1,4 @@
 /** Writes a Debian package and a tarball, reproducibly: the same contents give the same bytes. */
-import { execFileSync } from 'node:child_process'
 import {
   chmodSync,
   lutimesSync,
@@ -15,13 +14,14 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import type { PackageContents } from './contents.ts'
-import { PackageError } from './errors.ts'
+import type { Architecture } from './elf.ts'
+import { runProgram } from './run-program.ts'
 
 export type Compression = 'small' | 'quick'
 
 export type DebianPackage = {
   readonly version: string
-  readonly architecture: string
+  readonly architecture: Architecture
   readonly depends: readonly string[]
   readonly contents: PackageContents
   /** The script that dpkg runs to install, upgrade and remove the package. */
@@ -38,15 +38,7 @@ export function writePackage(
 ): { readonly deb: string; readonly tarball: string } {
   const tree = mkdtempSync(join(tmpdir(), 'cluster-package-'))
   try {
-    for (const [path, file] of contents) {
-      const place = join(tree, path)
-      ensureDirectory(dirname(place))
-      if (file.kind === 'link') symlinkSync(file.to, place)
-      else {
-        writeFileSync(place, file.content)
-        chmodSync(place, file.isProgram === true ? 0o755 : 0o644)
-      }
-    }
+    writeTree(tree, contents)
     const bytes = [...contents.values()].reduce(
       (sum, file) => sum + (file.kind === 'file' ? file.content.length : 0),
       0,
@@ -78,7 +70,9 @@ Description: systemd for a whole cluster
     ensureDirectory(folder)
     const deb = join(folder, `cluster_${version}_${architecture}.deb`)
     const packing = compression === 'small' ? ['-Zxz', '-z6'] : ['-Zzstd', '-z1']
-    run('dpkg-deb', ['--root-owner-group', ...packing, '--build', tree, deb], time)
+    runProgram('dpkg-deb', ['--root-owner-group', ...packing, '--build', tree, deb], {
+      SOURCE_DATE_EPOCH: String(time),
+    })
     const data = memberOf(readFileSync(deb), 'data.tar')
     const tarball = join(folder, `cluster-${version}-linux-${architecture}${data.name.slice('data'.length)}`)
     writeFileSync(tarball, data.content)
@@ -88,8 +82,21 @@ Description: systemd for a whole cluster
   }
 }
 
+/** Writes the files below the folder `tree`. */
+export function writeTree(tree: string, contents: PackageContents): void {
+  for (const [path, file] of contents) {
+    const place = join(tree, path)
+    ensureDirectory(dirname(place))
+    if (file.kind === 'link') symlinkSync(file.to, place)
+    else {
+      writeFileSync(place, file.content)
+      chmodSync(place, file.isProgram === true ? 0o755 : 0o644)
+    }
+  }
+}
+
 /** Sets mode 755 on all folders, and the same modification time on everything. */
-function normalize(folder: string, time: number): void {
+export function normalize(folder: string, time: number): void {
   for (const entry of readdirSync(folder, { withFileTypes: true })) {
     const path = join(folder, entry.name)
     if (entry.isDirectory()) normalize(path, time)
@@ -97,21 +104,6 @@ function normalize(folder: string, time: number): void {
   }
   chmodSync(folder, 0o755)
   lutimesSync(folder, time, time)
-}
-
-function run(program: string, args: readonly string[], time: number): void {
-  try {
-    execFileSync(program, args, {
-      stdio: ['ignore', 'ignore', 'inherit'],
-      env: { ...process.env, SOURCE_DATE_EPOCH: String(time) },
-    })
-  } catch (cause) {
-    if (!(cause instanceof Error && 'code' in cause && cause.code === 'ENOENT')) throw cause
-    throw new PackageError('package/no-dpkg', `the program ${program} is missing`, {
-      hint: 'install the package dpkg, which most distributions have',
-      cause,
-    })
-  }
 }
 
 /**

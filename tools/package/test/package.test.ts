@@ -1,6 +1,6 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { readConfig } from '@cluster/daemon'
@@ -10,6 +10,7 @@ import { afterAll, describe, expect, it } from 'vitest'
 import type { PackageContents } from '../src/contents.ts'
 import { architectureOf, minimumGlibcVersion, withoutSymbols } from '../src/elf.ts'
 import { renderFleetConf } from '../src/fleet-conf.ts'
+import { writeFleetctlTarball } from '../src/fleetctl-tarball.ts'
 import { escapeTroff, renderManPage } from '../src/man-page.ts'
 import { manPages } from '../src/manual.ts'
 import { readNpmPackage } from '../src/npm-package.ts'
@@ -55,9 +56,7 @@ describe('manual pages', () => {
 
 describe('units', () => {
   it('kvd.service is the one of the operating guide', () => {
-    expect(readFileSync(join(files, 'kvd.service'), 'utf8')).toBe(
-      readMarkedBlocks('store.md').get('unit:kvd.service'),
-    )
+    expect(readFileSync(join(files, 'kvd.service'), 'utf8')).toBe(readMarkedBlocks('store.md').get('unit:kvd.service'))
   })
 
   it.each(['cloudinit.service', 'etcd2.service'])('%s is the one of the guide to documents', (name) => {
@@ -88,7 +87,7 @@ describe.skipIf(!hasDpkg)('the package (needs dpkg-deb)', () => {
       contents,
       setup: '#!/bin/sh\n',
       time: 1e9,
-    }
+    } as const
     return writePackage(made, join(folder, name), 'quick')
   }
 
@@ -110,6 +109,26 @@ describe.skipIf(!hasDpkg)('the package (needs dpkg-deb)', () => {
     expect(data.readUInt32LE()).toBe(0xfd2fb528)
     const rest = archive.subarray(archive.indexOf(data) + data.length)
     expect(rest.toString().trim()).toBe('')
+  })
+})
+
+describe.skipIf(process.platform !== 'linux')('the tarball of fleetctl', () => {
+  const contents: PackageContents = new Map([
+    ['usr/lib/cluster/node/bin/node', { kind: 'file', content: '#!/bin/sh\necho bundled "$2"\n', isProgram: true }],
+    ['usr/lib/cluster/fleetctl/fleetctl.cjs', { kind: 'file', content: 'console.log("installed", process.argv[2])' }],
+    ['usr/lib/cluster/fleetd/fleetd.cjs', { kind: 'file', content: '' }],
+  ])
+  const own = process.arch === 'x64' ? 'amd64' : 'arm64'
+
+  it.each([
+    [own, 'bundled'],
+    [own === 'amd64' ? 'arm64' : 'amd64', 'installed'],
+  ] as const)('for %s has nothing else, and runs through a link with the %s Node', (architecture, node) => {
+    const place = mkdtempSync(join(folder, 'a laptop-'))
+    const tarball = writeFleetctlTarball({ version: '1.2.3', architecture, contents, time: 1e9 }, place, 'quick')
+    expect(execFileSync('tar', ['-xvf', tarball], { cwd: place, encoding: 'utf8' })).not.toContain('fleetd')
+    symlinkSync(`fleetctl-1.2.3-linux-${architecture}/fleetctl`, join(place, 'link'))
+    expect(execFileSync(join(place, 'link'), ['a b'], { encoding: 'utf8' })).toBe(`${node} a b\n`)
   })
 })
 
