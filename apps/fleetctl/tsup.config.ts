@@ -14,6 +14,7 @@ const rarelyNeeded = [
   'machines/store-client',
   'machines/local-host',
   'machines/tunnel',
+  'open-context',
   'prompt',
   'watched-list',
 ].map((name) => `src/${name}.ts`)

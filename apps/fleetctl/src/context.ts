@@ -6,7 +6,7 @@ import type { UnitFileReader } from '@cluster/fleet-ops'
 import type { Clock } from '@cluster/prelude'
 import type { ProcessJournalQuery } from '@cluster/supervisor'
 import type { HostUnit, JournalEntry } from '@cluster/unit-manager'
-import type { GlobalFlagValues } from './global-flags.ts'
+import type { GlobalFlagSources, GlobalFlagValues } from './global-flags.ts'
 
 /** The computer that fleetctl runs on. */
 type Host = {
@@ -42,6 +42,7 @@ export type CommandContext = {
   readonly io: Io
   /** Values of the global flags. */
   readonly settings: GlobalFlagValues
+  readonly settingSources: GlobalFlagSources
   readonly clock: Clock
   readonly files: UnitFileReader
   readonly host: Host

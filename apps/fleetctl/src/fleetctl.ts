@@ -21,13 +21,15 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   unload: ['unschedule'],
   destroy: ['delete', 'remove', 'rm', 'del'],
   'list-machines': ['machines', 'nodes', 'hosts', 'list-nodes'],
-  ssh: ['exec', 'shell', 'connect', 'login'],
+  ssh: ['exec', 'shell', 'connect'],
   drain: ['evacuate'],
   engine: ['leader'],
   store: ['members', 'member'],
   lint: ['check', 'validate'],
   'what-if': ['plan', 'simulate'],
   cluster: ['init', 'join'],
+  doctor: ['debug-info'],
+  context: ['config', 'use-context', 'profile'],
   auth: ['access', 'rbac', 'roles', 'users'],
 }
 
@@ -86,6 +88,13 @@ const commands: readonly CommandEntry<CommandContext>[] = [
     ['token', 'Print a line that lets another machine join the cluster', () => import('./commands/token.ts')],
     ['machine', 'Shut a machine out of the cluster', () => import('./commands/machine.ts')],
     ['auth', 'Show and change who may do what', () => import('./commands/auth.ts')],
+    [
+      'login',
+      'Use a cluster from this computer, with a line from "auth login-line"',
+      () => import('./commands/login.ts'),
+    ],
+    ['logout', 'End a login', () => import('./commands/logout.ts')],
+    ['context', 'List the clusters that you are logged in to, and choose one', () => import('./commands/context.ts')],
   ]),
   ...listed({ section: 'Other' }, [
     [

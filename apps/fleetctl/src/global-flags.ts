@@ -1,14 +1,18 @@
 /** The flags that every command of fleetctl accepts. */
 
-import { booleanFlag, type FlagValues, numberFlag, stringFlag } from '@cluster/cli'
+import { booleanFlag, type FlagValues, numberFlag, type ParsedFlags, stringFlag } from '@cluster/cli'
 import { defaultPrefix } from '@cluster/fleet'
 import { defaultEndpoint, defaultSupervisorDirectory } from '@cluster/fleet-api'
 
 export const globalFlags = {
   caFile: stringFlag({ placeholder: 'FILE', help: 'Trust a server certified by this authority' }),
   certFile: stringFlag({ placeholder: 'FILE', help: 'Client certificate' }),
+  context: stringFlag({
+    placeholder: 'NAME',
+    help: 'Use this context of "fleetctl login", or "local" for none; or set FLEETCTL_CONTEXT',
+  }),
   crlFile: stringFlag({ placeholder: 'FILE', help: 'Refuse servers on this revocation list of --ca-file' }),
-  debug: booleanFlag({ help: 'Has no effect', hidden: true }),
+  debug: booleanFlag({ help: 'Show each request on stderr' }),
   driver: stringFlag({
     placeholder: 'API|etcd',
     default: 'API',
@@ -17,7 +21,7 @@ export const globalFlags = {
   endpoint: stringFlag({
     placeholder: 'URL',
     default: defaultEndpoint,
-    help: 'Address of fleetd; or set FLEETCTL_ENDPOINT',
+    help: 'Address of fleetd, or several https:// ones with commas; or set FLEETCTL_ENDPOINT',
   }),
   etcdCafile: stringFlag({ placeholder: 'FILE', help: 'The same as --ca-file', hidden: true }),
   etcdCertfile: stringFlag({ placeholder: 'FILE', help: 'The same as --cert-file', hidden: true }),
@@ -62,3 +66,6 @@ export const globalFlags = {
 
 /** The values of the global flags. */
 export type GlobalFlagValues = FlagValues<typeof globalFlags>
+
+/** Where the value of each global flag came from. */
+export type GlobalFlagSources = ParsedFlags<typeof globalFlags>['sources']

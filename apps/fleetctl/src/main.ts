@@ -7,7 +7,7 @@ import type { UnitFileReader } from '@cluster/fleet-ops'
 import { systemClock } from '@cluster/prelude/system'
 import type { CommandContext } from './context.ts'
 import { fleetctl } from './fleetctl.ts'
-import type { GlobalFlagValues } from './global-flags.ts'
+import type { GlobalFlagSources, GlobalFlagValues } from './global-flags.ts'
 import { openFleetClient } from './open-fleet.ts'
 
 const io = createProcessIo(process)
@@ -26,9 +26,10 @@ const localFiles = async (): Promise<UnitFileReader> => {
 // The first signal aborts waits and requests. A second one kills the process, because the handler runs only once.
 for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => interruption.abort())
 
-const surroundings = (settings: GlobalFlagValues): CommandContext => ({
+const surroundings = (settings: GlobalFlagValues, settingSources: GlobalFlagSources): CommandContext => ({
   io,
   settings,
+  settingSources,
   clock: systemClock,
   files: {
     read: async (path) => (await localFiles()).read(path),

@@ -3,35 +3,45 @@
 import { defaultStoreEndpoint, type FleetClient } from '@cluster/fleet-api'
 import { withMachineLabels } from '@cluster/fleet-ops'
 import type { ClientTls } from '@cluster/http'
+import { mayUseContext } from './choose-context.ts'
 import type { CommandContext } from './context.ts'
 import type { GlobalFlagValues } from './global-flags.ts'
-import { FleetctlError, printLogLine, settingsError } from './print/messages.ts'
+import { createRequestLog, FleetctlError, printLogLine, settingsError } from './print/messages.ts'
 
-type OpenContext = Pick<CommandContext, 'io' | 'clock' | 'settings' | 'host' | 'signal' | 'askPassword'>
+type OpenContext = Pick<
+  CommandContext,
+  'io' | 'clock' | 'settings' | 'settingSources' | 'host' | 'signal' | 'askPassword'
+>
 type Client = FleetClient & AsyncDisposable
 
 /**
- * Creates a client for the first endpoint, through `--tunnel` if given. No request is sent yet.
+ * Creates the client of the chosen context, or else of `--endpoint`, through `--tunnel` if given. No request is sent yet.
  *
  * @throws FleetctlError, FleetApiError `fleet-api/invalid-endpoint`
  */
 export async function openFleetClient(context: OpenContext): Promise<Client> {
   const { settings } = context
-  if (settings.driver === 'etcd') return await openThroughStore(context)
-  if (settings.driver !== 'API') throw settingsError(`unrecognized driver "${settings.driver}"`)
-  const [first = '', ...others] = settings.endpoint.split(',')
-  const [tls, token] = await Promise.all([readClientTlsFiles(settings), readPath(settings.tokenFile)])
-  const { connectFleet } = await import('./connect.ts')
   const told = new Set<string>()
   const onWarning = (text: string): void => {
     // Print each warning once; polling would repeat it.
     if (!told.has(text)) printLogLine(context, 'WARN', withMachineLabels(text))
     told.add(text)
   }
-  if (others.length > 0)
+  const listeners = { onWarning, onRequestLog: createRequestLog(context) }
+  const named = mayUseContext(context) && (await import('./open-context.ts')).openContext(context, listeners)
+  if (named) return named
+  if (settings.driver === 'etcd') return await openThroughStore(context)
+  if (settings.driver !== 'API') throw settingsError(`unrecognized driver "${settings.driver}"`)
+  const endpoints = settings.endpoint.split(',')
+  const [first = ''] = endpoints
+  const [tls, token] = await Promise.all([readClientTlsFiles(settings), readPath(settings.tokenFile)])
+  const { connectFleet } = await import('./connect.ts')
+  // Lists with other schemes behave as recorded from the original: vectors/fleetctl/12-endpoint-driver-tunnel.json.
+  const failsOver = endpoints.every((endpoint) => endpoint.trim().startsWith('https:'))
+  if (endpoints.length > 1 && !failsOver)
     printLogLine(context, 'WARN', `multiple endpoints provided but only the first (${first}) is used`)
-  const options = { onWarning, tls, token: token?.trim(), login: await readLogin(context, first) }
-  if (settings.tunnel === '') return connectFleet({ endpoint: first, ...options })
+  const options = { ...listeners, tls, token: token?.trim(), login: await readLogin(context, first) }
+  if (settings.tunnel === '') return connectFleet({ endpoint: failsOver ? endpoints : first, ...options })
   const shownAs = `${first} through ${settings.tunnel}`
   const { connectThroughTunnel } = await import('./machines/tunnel.ts')
   return await connectThroughTunnel(context, first, (socket) =>

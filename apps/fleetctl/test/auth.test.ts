@@ -9,7 +9,7 @@ it('auth gives roles, takes them, and explains what they allow', async () => {
   }
   expect(await run('grant', 'deploy', 'operator:web@*', 'viewer')).toEqual({
     exit: 0,
-    said: 'deploy has operator:web@*, viewer. Roles do not hold yet: fleetctl auth on\n',
+    said: 'deploy has operator:web@*, viewer. For a client certificate, roles hold after: fleetctl auth on\n',
   })
   expect((await run('can-i', 'deploy', 'stop', 'db')).said).toBe('yes: roles do not hold; see "fleetctl auth on"\n')
   await run('on')

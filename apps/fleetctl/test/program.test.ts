@@ -101,7 +101,7 @@ it.each([
     'that it is another server',
     404,
     '404 page not found\n',
-    'Error retrieving list of units from repository: no fleetd gives such an answer (HTTP 404)\ncheck that http://',
+    'Error retrieving list of units from repository: no fleetd gives such an answer (HTTP 404)\nhttp://127.0.0.1:',
   ],
 ])('a server that says %s is one clear error', async (_, status, body, words) => {
   const endpoint = await serve((_request, response) => response.writeHead(status).end(body))

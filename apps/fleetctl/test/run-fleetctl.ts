@@ -95,9 +95,13 @@ export async function fleetctlWith(
       return [...world.files.keys()].filter((path) => expression.test(path))
     },
   }
-  const surroundings = (settings: CommandContext['settings']): CommandContext => ({
+  const surroundings = (
+    settings: CommandContext['settings'],
+    settingSources: CommandContext['settingSources'],
+  ): CommandContext => ({
     io,
     settings,
+    settingSources,
     files,
     clock: {
       nowMs: () => Date.UTC(2026, 0, 2) + nowMs,

@@ -1,26 +1,37 @@
 /** The client for Node: HTTP over unix sockets and TCP, with a timeout on every wait. */
 
 import { type ClientTls, createHttpClient, type HttpClient, HttpError, readText, systemErrorCode } from '@cluster/http'
+import { systemClock } from '@cluster/prelude/system'
 import { createFleetClient, type FleetClient, type FleetClientOptions } from './client.ts'
+import { defaultEndpoint } from './defaults.ts'
 import { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
-import { FleetApiError, type FleetApiErrorCode, wrongServerHint } from './errors.ts'
+import { FleetApiError, type FleetApiErrorCode, wrongPortHint, wrongServerHint } from './errors.ts'
+import { createFailoverTransport, noEndpointError } from './failover.ts'
+import { withRequestLog } from './request-log.ts'
+import { routes } from './routes.ts'
 import type { FleetTransport } from './transport.ts'
 import { decodeWarningHeader } from './warning.ts'
 
-export type ConnectFleetOptions = FleetClientOptions & {
-  /** `unix:///PATH`, `http://…` or `https://…`. */
-  readonly endpoint: string
-  /** The endpoint's name in error messages. Set it when `endpoint` is only the local end of a tunnel. */
-  readonly shownAs?: string | undefined
+/** The options of every client for Node. */
+export type ConnectionOptions = FleetClientOptions & {
   /** The time from sending a request until the response headers arrive. Default 10 s. */
   readonly timeoutMs?: number | undefined
+  /** The size limit of a response body. Default 256 MiB, because lists carry the whole text of every unit. */
+  readonly answerBytesMax?: number | undefined
+  /** Gets one line before each request, and one after it. They contain no credentials and no bodies. */
+  readonly onRequestLog?: ((line: string) => void) | undefined
+}
+
+export type ConnectFleetOptions = ConnectionOptions & {
+  /** `unix:///PATH`, `http://…` or `https://…`. With several daemons of one cluster, the client fails over between them. */
+  readonly endpoint: string | readonly string[]
+  /** The endpoint's name in error messages. Set it when `endpoint` is only the local end of a tunnel. */
+  readonly shownAs?: string | undefined
   readonly tls?: ClientTls | undefined
   /** A bearer token. The client sends it only over HTTPS. */
   readonly token?: string | undefined
   /** Credentials for basic authentication. They take precedence over `token`, and are also sent only over HTTPS. */
   readonly login?: { readonly user: string; readonly password: string } | undefined
-  /** The size limit of a response body. Default 256 MiB, because lists carry the whole text of every unit. */
-  readonly answerBytesMax?: number | undefined
 }
 
 /**
@@ -28,24 +39,36 @@ export type ConnectFleetOptions = FleetClientOptions & {
  *
  * @throws FleetApiError `fleet-api/invalid-endpoint`
  */
-export function connectFleet({
-  endpoint: text,
-  shownAs,
-  timeoutMs = 10_000,
-  tls,
-  token,
-  login,
-  answerBytesMax = 256 * 1024 * 1024,
-  ...clientOptions
-}: ConnectFleetOptions): FleetClient & AsyncDisposable {
-  const parsed = parseEndpoint(text)
-  const endpoint = { ...parsed, text: shownAs ?? parsed.text }
+export function connectFleet(options: ConnectFleetOptions): FleetClient & AsyncDisposable {
+  const { shownAs, tls, token, login } = options
+  const [first = '', ...others] = [options.endpoint].flat()
+  const endpoints = [first, ...others].map((text) => parseEndpoint(text).text)
   const http = createHttpClient(tls === undefined ? {} : { tls })
   const basic = login && `Basic ${Buffer.from(`${login.user}:${login.password}`).toString('base64')}`
   const authorization = basic ?? (token === undefined ? undefined : `Bearer ${token}`)
-  const transport = httpTransport(http, endpoint, { timeoutMs, answerBytesMax, authorization })
-  const client = createFleetClient(endpoint.text, transport, clientOptions)
-  return { ...client, [Symbol.asyncDispose]: () => http[Symbol.asyncDispose]() }
+  const transportTo = (text: string): FleetTransport => {
+    const parsed = parseEndpoint(text)
+    return createHttpTransport(http, { ...parsed, text: shownAs ?? parsed.text }, { ...options, authorization })
+  }
+  const closing = new AbortController()
+  const transport =
+    others.length === 0
+      ? transportTo(first)
+      : createFailoverTransport({
+          endpoints: () => endpoints,
+          send: (endpoint, request) => transportTo(endpoint)(request),
+          probePath: routes.health.path,
+          explain: (failures) => noEndpointError(failures, failures[0]?.hint ?? 'check the addresses'),
+          clock: systemClock,
+          closed: closing.signal,
+        })
+  return {
+    ...createFleetClient(shownAs ?? endpoints.join(), transport, options),
+    [Symbol.asyncDispose]() {
+      closing.abort()
+      return http[Symbol.asyncDispose]()
+    },
+  }
 }
 
 /** fleetd sends a keep-alive comment every 15 s; a stream that misses three of them is dead. */
@@ -55,6 +78,17 @@ type Limits = {
   readonly timeoutMs: number
   readonly answerBytesMax: number
   readonly authorization: string | undefined
+}
+
+/** The transport to one daemon. `authorization` is the value of that header, and is sent only over HTTPS. */
+export function createHttpTransport(
+  http: HttpClient,
+  endpoint: FleetEndpoint,
+  options: ConnectionOptions & Pick<Limits, 'authorization'>,
+): FleetTransport {
+  const { timeoutMs = 10_000, answerBytesMax = 256 * 1024 * 1024, authorization, onRequestLog } = options
+  const transport = httpTransport(http, endpoint, { timeoutMs, answerBytesMax, authorization })
+  return withRequestLog(transport, endpoint.kind === 'unix' ? `${endpoint.text} ` : endpoint.baseUrl, onRequestLog)
 }
 
 const httpTransport =
@@ -123,8 +157,12 @@ function remedyOf(error: HttpError, endpoint: FleetEndpoint): string {
   if (error.code === 'http/permission-denied' || systemErrorCode(error.cause) === 'EACCES') {
     return 'run as root, or as a member of the group that owns the socket'
   }
+  const wrongPort = wrongPortHint(endpoint.text)
+  if (wrongPort !== undefined) return wrongPort
   const isSecure = endpoint.kind !== 'unix' && endpoint.baseUrl.startsWith('https:')
   if (isSecure && error.hint !== undefined && /^http\/(tls|connection-reset)$/.test(error.code)) return error.hint
+  if (endpoint.text === defaultEndpoint)
+    return 'start it with "systemctl start fleetd"; for a cluster on other machines, use "fleetctl login" or --endpoint'
   return endpoint.kind === 'unix'
     ? 'start it with "systemctl start fleetd", or name another place with --endpoint or FLEETCTL_ENDPOINT'
     : 'check the address, and that fleetd listens there; name another place with --endpoint or FLEETCTL_ENDPOINT'

@@ -19,6 +19,10 @@ export type FleetApiErrorCode =
   | 'fleet-api/server-failed'
   /** The response is not a valid reply of a fleet daemon. */
   | 'fleet-api/invalid-answer'
+  /** The cluster no longer accepts the token of a session: the user has logged out, or was removed. */
+  | 'fleet-api/session-ended'
+  /** The servers have certificates from a CA that the session, or the login token, does not name. */
+  | 'fleet-api/unknown-authority'
   /** The caller's signal fired. */
   | 'fleet-api/aborted'
 
@@ -64,4 +68,15 @@ export const catchUnsupportedRoute = <Value>(call: Promise<Value>): Promise<Valu
   })
 
 /** The hint for a response that no fleetd would send. */
-export const wrongServerHint = (endpoint: string): string => `check that ${endpoint} is a fleetd`
+export const wrongServerHint = (endpoint: string): string =>
+  wrongPortHint(endpoint) ?? `check that ${endpoint} is a fleetd`
+
+/** The hint for an endpoint of the store. Before fleet 1.0, fleetctl talked to the store by default. */
+export const storeEndpointHint = (endpoint: string): string =>
+  `${endpoint} looks like the store, not fleetd: add --driver=etcd, or use "fleetctl login"`
+
+/** The hint for an endpoint with a well-known port that does not serve the API in this way. */
+export function wrongPortHint(endpoint: string): string | undefined {
+  if (/:(2379|4001)(\/|$)/.test(endpoint)) return storeEndpointHint(endpoint)
+  return /^http:.*:2381(\/|$)/.test(endpoint) ? 'port 2381 needs https:// and a token: use "fleetctl login"' : undefined
+}

@@ -5,7 +5,7 @@
  */
 
 export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts'
-export { type ConnectFleetOptions, connectFleet } from './connect.ts'
+export { type ConnectFleetOptions, type ConnectionOptions, connectFleet } from './connect.ts'
 export {
   defaultConfigFile,
   defaultEndpoint,
@@ -21,6 +21,7 @@ export {
   type FleetErrorResponse,
   isFleetApiError,
 } from './errors.ts'
+export { type LoginToken, logIn, logOut, parseLoginToken, renderLoginToken } from './login.ts'
 export { hasAgentAcceptedOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'
 export type {
@@ -50,4 +51,5 @@ export type {
   WhatIfQuestion,
   WhatIfResult,
 } from './schema.ts'
+export { type ConnectSessionOptions, connectSession, type FleetSession, isSameCluster } from './session.ts'
 export type { FleetEvent, WatchOptions } from './watch.ts'

@@ -1,7 +1,7 @@
 /** Sends the request of one route and turns the reply into a value or a `FleetApiError`. */
 
 import { renderGoJson } from '@cluster/go-text'
-import { FleetApiError, type FleetApiErrorCode, wrongServerHint } from './errors.ts'
+import { FleetApiError, type FleetApiErrorCode, storeEndpointHint, wrongServerHint } from './errors.ts'
 import type { Route } from './route.ts'
 import { errorBody } from './schema.ts'
 import type { FleetRequest, FleetResponse, FleetTransport } from './transport.ts'
@@ -43,7 +43,9 @@ export function createRouteCaller(
     const answer = await transport(request)
     const { status } = answer
     // An original fleetd answers an unknown path with 404 and an empty message, or with 405.
-    if (route.isOriginal !== true && (status === 405 || (status === 404 && messageOf(answer.body) === ''))) {
+    const isUnknownPath = status === 405 || (status === 404 && messageOf(answer.body) === '')
+    if (isFromStore(answer)) throw failure(place, endpoint, answer)
+    if (route.isOriginal !== true && isUnknownPath) {
       throw new FleetApiError('fleet-api/unsupported', `${place}: this daemon does not have the route`, {
         hint: 'use the endpoint of a fleetd from this project; the original fleetd and --driver=etcd lack some routes',
       })
@@ -97,6 +99,7 @@ function requestOf(route: Route, { name = '', input, headers, pageToken, signal 
     path: query.size === 0 ? path : `${path}?${query}`,
     headers: route.body === undefined ? headers : { 'Content-Type': 'application/json', ...headers },
     body: route.body === undefined ? undefined : renderGoJson(encode(route.body, input ?? {})),
+    isIdempotent: route.isIdempotent ?? (route.method === 'GET' || route.method === 'ANY'),
     isStream: route.reply === 'text/event-stream',
     signal,
   }
@@ -131,12 +134,16 @@ const invalidAnswer = (place: string, endpoint: string, found: string, cause?: u
     { hint: `check that ${endpoint} is a fleetd and not another server, such as the store`, cause },
   )
 
+/** etcd and kvd answer an unknown path with this text. Every fleetd answers with JSON. */
+const isFromStore = ({ status, body }: Pick<FleetResponse, 'status' | 'body'>): boolean =>
+  status === 404 && body.startsWith('404 page not found')
+
 function failure(place: string, endpoint: string, { status, body, warnings }: FleetResponse): FleetApiError {
   const message = messageOf(body)
   const answer = { status, body: body.slice(0, 4096), message, reasons: warnings.flatMap((text) => text.split('\n')) }
   const error = (code: FleetApiErrorCode, hint: string | undefined): FleetApiError =>
     new FleetApiError(code, `${place}: HTTP ${status}${message === '' ? '' : `: ${message}`}`, { answer, hint })
-  const wrongServer = wrongServerHint(endpoint)
+  const wrongServer = isFromStore({ status, body }) ? storeEndpointHint(endpoint) : wrongServerHint(endpoint)
   if (status < 400) return error('fleet-api/invalid-answer', wrongServer)
   if (status < 500) return error('fleet-api/refused', status === 404 && message === '' ? wrongServer : undefined)
   const hint =

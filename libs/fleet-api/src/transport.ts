@@ -10,6 +10,8 @@ export type FleetRequest = {
   readonly body?: string | undefined
   /** The reply is an event stream: with status 200, the transport returns `stream` and leaves `body` empty. */
   readonly isStream?: boolean | undefined
+  /** The request may be resent although it may have been applied. */
+  readonly isIdempotent?: boolean | undefined
   readonly signal?: AbortSignal | undefined
 }
 

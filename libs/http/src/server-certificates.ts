@@ -11,6 +11,7 @@ export type ServerCertificatesOptions = {
   /** The client certificate, for servers that require one. */
   readonly tls?: ClientTls | undefined
   readonly timeoutMs?: number | undefined
+  readonly signal?: AbortSignal | undefined
 }
 
 /**
@@ -21,7 +22,7 @@ export type ServerCertificatesOptions = {
  */
 export async function fetchServerCertificates(
   url: string,
-  { tls: { key, cert } = {}, timeoutMs = 10_000 }: ServerCertificatesOptions = {},
+  { tls: { key, cert } = {}, timeoutMs = 10_000, signal }: ServerCertificatesOptions = {},
 ): Promise<readonly Uint8Array[]> {
   const { port, host: place } = new URL(url)
   const host = urlHostname(url)
@@ -30,7 +31,7 @@ export async function fetchServerCertificates(
   const timeout = AbortSignal.timeout(timeoutMs)
   const socket = connect({ host, port: Number(port || 443), ...named, ...own, rejectUnauthorized: false })
   try {
-    await once(socket, 'secureConnect', { signal: timeout })
+    await once(socket, 'secureConnect', { signal: signal === undefined ? timeout : AbortSignal.any([timeout, signal]) })
     // With TLS 1.3, a server rejects a missing client certificate only after the handshake, when its chain is already
     // known.
     socket.on('error', () => undefined)

@@ -53,7 +53,9 @@ export type TestMachineOptions = {
   /** The machine's fake systemd; default: a new one. Pass another machine's to run two daemons on one systemd. */
   readonly systemd?: FakeSystemd | undefined
   /** Further dependencies of fleetd, such as `audit` or `readLog`. */
-  readonly ports?: Partial<Pick<FleetOptions, 'audit' | 'certificates' | 'meter' | 'readLog' | 'store'>> | undefined
+  readonly ports?:
+    | Partial<Pick<FleetOptions, 'audit' | 'certificates' | 'clusterInfo' | 'meter' | 'readLog' | 'store'>>
+    | undefined
 }
 
 /** The ID of the machine at `index`: 32 hex digits, of which the first eight already differ between machines. */

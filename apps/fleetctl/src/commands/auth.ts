@@ -1,8 +1,8 @@
 /** `fleetctl auth`: manages the users and roles of the API. Not in the original. */
 
-import { type CommandGroup, exitCodes, printJson } from '@cluster/cli'
-import type { FleetAccessRules } from '@cluster/fleet-api'
-import { accessVerbs, checkAccess } from '@cluster/fleet-ops'
+import { type CommandGroup, exitCodes, integerFlag, printJson, repeatedFlag } from '@cluster/cli'
+import { type FleetAccessRules, renderLoginToken } from '@cluster/fleet-api'
+import { accessVerbs, checkAccess, pluralize, shellQuoted } from '@cluster/fleet-ops'
 import { escapeInvisibleChars } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { outputFlags } from '../flags.ts'
@@ -44,13 +44,49 @@ const subcommand = (
   }),
 })
 
+const rolesOff =
+  'Roles hold for logins, tokens and passwords. Other clients of the API may do everything until "fleetctl auth on".'
+
+const loginLine = defineFleetCommand({
+  usage: 'USER [--role ROLE]... [--minutes N]',
+  description:
+    'Creates the user if necessary. Paste the line on a computer that has fleetctl and reaches port 2381 of the members.\n' +
+    'It works once. The login lasts until "fleetctl logout" there, or "fleetctl auth revoke USER" here.',
+  examples: [{ line: 'fleetctl auth login-line ann --role admin', about: 'She may do everything' }],
+  flags: {
+    minutes: integerFlag({ default: 60, help: 'How long the line is valid, at most a week' }),
+    role: repeatedFlag({
+      placeholder: 'ROLE',
+      help: 'Replace the roles of the user; a new user is a viewer by default',
+    }),
+  },
+  argsMax: 1,
+  errorPrefix: 'Error with "auth login-line": ',
+  run: async (context, { args: [user], flags: { minutes, role } }) => {
+    const { io, fleet, signal } = context
+    if (user === undefined) return printUsage(context, 'Name a user', 'auth login-line ann --role admin')
+    const info = await requireSupportedRoute('make a login line', fleet.clusterInfo(signal))
+    const request = { minutes, roles: role.length === 0 ? undefined : role }
+    const { code, roles } = await fleet.createLoginCode(user, request, signal)
+    const validity = `It works once, within ${pluralize(minutes, 'minute')}`
+    printStderr(
+      context,
+      `This line logs ${user} in as ${roles.join(', ')}${role.length === 0 ? ' (see --role)' : ''}. ${validity}.`,
+    )
+    io.stdout.write(`echo ${shellQuoted(renderLoginToken(info, code))} | fleetctl login\n`)
+    return exitCodes.done
+  },
+})
+
 export const command: CommandGroup<CommandContext> = {
   description:
     'Roles: viewer (sees everything), operator (also starts and stops units), deployer (also submits and removes\n' +
     'units, which means root on every machine), admin (everything). "operator:web@*" is for some units only.\n' +
-    'USER is the common name of a client certificate, or has a token or a password. Roles hold after "auth on".\n' +
+    'USER has a login, a token or a password, or is the common name of a client certificate. Roles always hold for\n' +
+    'the first three, and for certificates after "auth on".\n' +
     'Whoever can use the unix socket of a fleetd may do everything.',
   examples: [
+    { line: 'fleetctl auth login-line ann --role admin', about: 'Prints a line to paste on her laptop' },
     { line: "fleetctl auth grant deploy 'operator:web@*'", about: 'May start and stop these units' },
     {
       line: 'fleetctl auth token deploy > deploy.token',
@@ -58,19 +94,25 @@ export const command: CommandGroup<CommandContext> = {
     },
     { line: 'fleetctl auth password ann', about: 'Asks for a new password, for --user or for curl -u' },
     { line: 'fleetctl auth can-i deploy stop db.service', about: 'Explains the decision' },
-    { line: 'fleetctl auth on', about: 'From now on, the roles hold' },
+    { line: 'fleetctl auth on', about: 'From now on, the roles hold for client certificates too' },
   ],
   defaultSubcommand: 'list',
   subcommands: [
     subcommand('list', 'List the users and their roles', undefined, list),
-    subcommand('on', 'Enforce the roles', undefined, async ({ fleet, signal, confirm }) => {
+    { name: 'login-line', summary: 'Print a line that logs a user in on another computer', ...loginLine },
+    subcommand('on', 'Enforce the roles for client certificates too', undefined, async ({ fleet, signal, confirm }) => {
       await fleet.switchAccess(true, signal)
       return confirm('Roles hold from now on.')
     }),
-    subcommand('off', 'Stop enforcing the roles', undefined, async ({ fleet, signal, confirm }) => {
-      await fleet.switchAccess(false, signal)
-      return confirm('Roles hold no more: whoever reaches the API may do everything.')
-    }),
+    subcommand(
+      'off',
+      'Stop enforcing the roles for client certificates',
+      undefined,
+      async ({ fleet, signal, confirm }) => {
+        await fleet.switchAccess(false, signal)
+        return confirm(rolesOff)
+      },
+    ),
     subcommand('grant', 'Give roles to a user', 'USER ROLE...', grant),
     subcommand('revoke', 'Take roles from a user; all of them if none is named', 'USER [ROLE...]', revoke),
     subcommand('token', 'Print a new token for a user', 'USER', createToken),
@@ -84,7 +126,9 @@ async function grant(context: AuthContext, user: string, roles: readonly string[
   if (roles.length === 0) return printUsage(context, 'Name a role', `auth grant ${user} viewer`)
   const before = rules.users.find(({ name }) => name === user)?.roles ?? []
   await fleet.setRoles(user, [...new Set([...before, ...roles])], signal)
-  return confirm(`${user} has ${roles.join(', ')}.${rules.isOn ? '' : ' Roles do not hold yet: fleetctl auth on'}`)
+  return confirm(
+    `${user} has ${roles.join(', ')}.${rules.isOn ? '' : ' For a client certificate, roles hold after: fleetctl auth on'}`,
+  )
 }
 
 async function revoke(context: AuthContext, user: string, roles: readonly string[]): Promise<number> {
@@ -124,15 +168,16 @@ async function canI(context: AuthContext, user: string, others: readonly string[
 }
 
 async function list({ io, rules: { isOn, users }, isJson }: AuthContext): Promise<number> {
-  if (isJson) printJson(io, { on: isOn, users })
+  if (isJson)
+    printJson(io, { on: isOn, users: users.map((user) => ({ ...user, sessionCount: user.sessionCount ?? 0 })) })
   else {
-    for (const { name, roles, hasToken, hasPassword } of users) {
+    for (const { name, roles, hasToken, hasPassword, sessionCount = 0 } of users) {
       const rights = escapeInvisibleChars(roles.join(', ')) || '-'
       const has = `${hasToken ? '\thas a token' : ''}${hasPassword ? '\thas a password' : ''}`
-      io.stdout.write(`${escapeInvisibleChars(name)}\t${rights}${has}\n`)
+      const logins = sessionCount === 0 ? '' : `\thas ${pluralize(sessionCount, 'login')}`
+      io.stdout.write(`${escapeInvisibleChars(name)}\t${rights}${has}${logins}\n`)
     }
-    const off = 'Roles do not hold: whoever reaches the API may do everything. See "fleetctl auth on".'
-    printStderr({ io }, isOn ? 'Roles hold.' : off)
+    printStderr({ io }, isOn ? 'Roles hold.' : rolesOff)
   }
   return exitCodes.done
 }

@@ -1,6 +1,6 @@
 /** `fleetctl doctor` checks this machine; `doctor tls HOST` a TLS connection and its certificates. Not in fleet. */
 import { defineCommand, exitCodes, type Invocation, printJson } from '@cluster/cli'
-import { checkHost } from '@cluster/fleet-ops'
+import { checkHost, type HostCheckResult } from '@cluster/fleet-ops'
 import { type ClientTls, createHttpClient, fetchServerCertificates, HttpError, urlHostname } from '@cluster/http'
 import {
   type Certificate,
@@ -12,11 +12,12 @@ import {
   type TlsKeyPurpose,
 } from '@cluster/pki'
 import { describeError } from '@cluster/prelude'
+import { isClusterMachine, mayUseContext, withLocalContext } from '../choose-context.ts'
 import type { CommandContext } from '../context.ts'
 import { outputFlags } from '../flags.ts'
 import { createLocalHostProbe } from '../machines/host-probe.ts'
 import { readClientTlsFiles } from '../open-fleet.ts'
-import { printFailure, printUsage } from '../print/messages.ts'
+import { describeFailure, printFailure, printUsage } from '../print/messages.ts'
 
 /** One result of `fleetctl doctor`. Scripts rely on these keys in the JSON output. */
 type Finding = {
@@ -30,6 +31,7 @@ export const command = defineCommand({
   usage: '[tls HOST[:PORT]]',
   description:
     'Checks systemd, cgroups, clocks, names, SELinux, disk, ports, firewall, store and fleetd, and says what to do.\n' +
+    'With a context of "fleetctl login": checks the connection to each member.\n' +
     'With tls: connects to a fleetd or a store over TLS and lists what is wrong with the certificates of both sides.\n' +
     'The port is 49153 if you give none.',
   examples: [
@@ -79,7 +81,9 @@ async function run(context: CommandContext, { args, flags }: Invocation<typeof o
 
 async function examineComputer(context: CommandContext, isJson: boolean): Promise<number> {
   const { io } = context
-  const parts = await checkHost(createLocalHostProbe(context))
+  const members = await checkContext(context)
+  const isAboutHost = members.length === 0 || (context.settings.context === '' && isClusterMachine())
+  const parts = [...(isAboutHost ? await checkHost(createLocalHostProbe(withLocalContext(context))) : []), ...members]
   if (isJson) printJson(io, parts)
   else {
     for (const { state, message, hint } of parts) {
@@ -87,6 +91,25 @@ async function examineComputer(context: CommandContext, isJson: boolean): Promis
     }
   }
   return parts.some(({ state }) => state === 'error') ? exitCodes.failed : exitCodes.done
+}
+
+/** One result for each member of the context that is in use; none without a context. */
+async function checkContext(context: CommandContext): Promise<readonly HostCheckResult[]> {
+  if (!mayUseContext(context)) return []
+  const { findContext, probeMembers } = await import('../open-context.ts')
+  if (findContext(context) === undefined) return []
+  // Any request updates the saved members, so that those which were replaced are not reported.
+  await using fleet = await context.openFleet(context)
+  await fleet.clusterInfo(context.signal).catch(() => undefined)
+  const session = findContext(context)
+  if (session === undefined) return []
+  return (await probeMembers(session, context.signal)).map(({ url, error }) => {
+    const member = `${url} (context ${session.name})`
+    if (error === undefined) return { about: 'fleetd', state: 'good', message: `${member} accepts ${session.user}` }
+    const { message, more } = describeFailure(error)
+    const hint = more.join('\n').trim().replace(/\n */g, '; ')
+    return { about: 'fleetd', state: 'error', message: `${member}: ${message}`, hint }
+  })
 }
 
 /** Parses `HOST[:PORT]` into an https URL. The default port is that of fleet's API. */

@@ -47,12 +47,13 @@ export function sshCommandLine(
 export const knownHostsFile = ({ settings, host }: Pick<CommandContext, 'settings' | 'host'>): string =>
   settings.knownHostsFile.replace(/^~(?=\/|$)/, host.homeFolder)
 
-/** Parses `--tunnel`: `[USER@]HOST[:PORT]`. */
-export function parseTunnel(text: string): { user: string | undefined; address: string; port: number } {
+/** Parses `--tunnel`: `[USER@]HOST[:PORT]`, or a URL. The port of a URL counts only with the scheme `ssh`. */
+export function parseTunnel(given: string): { user: string | undefined; address: string; port: number } {
+  const [, scheme = 'ssh', text = given] = /^(\w+):\/\/([^/]*)/.exec(given) ?? []
   const [, user, tunnel = text] = /^(.+)@(.*)$/.exec(text) ?? []
   // An IPv6 address needs brackets to be followed by a port.
   const [, address = tunnel, port = '22'] = /^\[(.*)\](?::(\d+))?$/.exec(tunnel) ?? /^([^:]*):(\d+)$/.exec(tunnel) ?? []
-  return { user, address, port: Number(port) }
+  return { user, address, port: scheme === 'ssh' ? Number(port) : 22 }
 }
 
 /** The `ProxyCommand` that connects through the jump host, with the same host key settings. */

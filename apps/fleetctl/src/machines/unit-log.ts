@@ -87,7 +87,7 @@ async function printApiLog(
   return true
 }
 
-/** Requests log lines from fleetd. Any API error yields `undefined`, so that the caller falls back to SSH. */
+/** Requests log lines from fleetd. An API error yields `undefined`, so that the caller can fall back to SSH. */
 export async function fetchUnitLogViaApi(
   { io, fleet, signal }: FleetContext,
   unit: string,
@@ -96,7 +96,7 @@ export async function fetchUnitLogViaApi(
   try {
     return (await fleet.readLog(unit, query, signal)).lines
   } catch (error) {
-    if (!isFleetApiError(error) || error.code === 'fleet-api/aborted') throw error
+    if (!isFleetApiError(error) || /\/(aborted|session-ended|unknown-authority)$/.test(error.code)) throw error
     if (error.answer?.status === 403) io.stderr.write(`fleetd gives no log of ${unit}: ${error.answer.message}\n`)
     return undefined
   }

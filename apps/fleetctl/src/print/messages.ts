@@ -92,10 +92,14 @@ export function printHint({ io }: Output, text: string | undefined): void {
   if (io.stderr.isTerminal && text !== undefined) io.stderr.write(`${text}\n`)
 }
 
+/** The function that prints the requests with `--debug`; otherwise `undefined`. */
+export const createRequestLog = (context: Pick<CommandContext, 'io' | 'clock' | 'settings'>) =>
+  context.settings.debug ? (line: string): void => printLogLine(context, 'DEBUG', line) : undefined
+
 /** Writes a line in the original's log format, in local time: `2006/01/02 15:04:05 LEVEL source: text`. */
 export function printLogLine(
   { io, clock }: Pick<CommandContext, 'io' | 'clock'>,
-  level: 'INFO' | 'WARN',
+  level: 'DEBUG' | 'INFO' | 'WARN',
   text: string,
 ): void {
   const now = new Date(clock.nowMs())

@@ -101,6 +101,10 @@ export async function openFleetCluster(pageSize: number | undefined): Promise<Fl
     const machine = cluster.machines.find(
       (_, index) => endpoint.replace(/\/$/, '') === `http://10.0.0.${index + 1}:49153`,
     )
+    if (settings.debug) {
+      // Only the real transport logs its requests.
+      return openFleetClient({ ...context, settings: { ...settings, endpoint: listeners[0]?.url ?? '' } })
+    }
     const here = await context.host.machineId()
     const found =
       endpoint === `http://${storeAddress}`

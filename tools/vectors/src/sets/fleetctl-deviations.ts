@@ -14,6 +14,9 @@ type Found = {
 const refused =
   '\nhttp://127.0.0.1:1 refused the connection\ncheck the address, and that fleetd listens there; name another place with --endpoint or FLEETCTL_ENDPOINT\n'
 
+const requestLog =
+  '{{logtime}} DEBUG {{src}}: GET {{endpoint}}/fleet/v1/machines\n{{logtime}} DEBUG {{src}}: GET {{endpoint}}/fleet/v1/machines 200 ({{duration}} ms)\n'
+
 type ByReason = Readonly<Record<string, Readonly<Record<string, Found>>>>
 
 const byReason: ByReason = {
@@ -289,8 +292,9 @@ const byReason: ByReason = {
         'Error retrieving list of active machines from fleet API (the store cannot do it now)\nhttp://127.0.0.1:1 cannot be reached\nhttp://127.0.0.1:1 refused the connection\ncheck that the server runs and listens there\n',
     },
   },
-  'FLEETCTL_DEBUG has no effect': {
-    'debug 2': { stderr: '' },
+  '--debug works like FLEETCTL_DEBUG, and shows the real address and the duration of each request': {
+    'debug 1': { stderr: requestLog },
+    'debug 2': { stderr: requestLog },
   },
   'flags with one dash work, as in every fleet up to 0.11, and every list has --l': {
     'unknown-command-and-flags 5': { stdout: 'UNIT\tMACHINE\tACTIVE\tSUB\n', stderr: '' },

@@ -1,0 +1,36 @@
+/** `fleetctl logout`: ends the session of a context in its cluster, and then deletes the context. Not in the original. */
+
+import { defineCommand, exitCodes } from '@cluster/cli'
+import { connectSession, logOut } from '@cluster/fleet-api'
+import { contextsPath } from '../choose-context.ts'
+import type { CommandContext } from '../context.ts'
+import { updateContexts, withoutContext } from '../files/contexts-file.ts'
+import { findContext } from '../open-context.ts'
+import { createRequestLog, printErrorLines, printFailure } from '../print/messages.ts'
+
+export const command = defineCommand({
+  usage: '[NAME]',
+  description:
+    'Makes the token of a context invalid in its cluster, and deletes the context. Default: the current one.',
+  examples: [{ line: 'fleetctl logout', about: 'Before you give this computer away' }],
+  argsMax: 1,
+  run: async (context: CommandContext, { args: [given] }) => {
+    const { settings } = context
+    const session = findContext({ ...context, settings: { ...settings, context: given ?? settings.context } })
+    if (session === undefined)
+      return printErrorLines(context, 'There is no current context: see "fleetctl context list"')
+    try {
+      await using fleet = connectSession({ session, onRequestLog: createRequestLog(context) })
+      await logOut(fleet, session, context.signal)
+    } catch (error) {
+      printFailure(context, 'Error logging out: ', error)
+      return printErrorLines(
+        context,
+        `The context is kept. To delete it anyway: fleetctl context delete ${session.name}`,
+      )
+    }
+    await updateContexts(contextsPath(context), (file) => withoutContext(file, session.name))
+    context.io.stdout.write(`Logged out, and deleted the context ${session.name}.\n`)
+    return exitCodes.done
+  },
+})

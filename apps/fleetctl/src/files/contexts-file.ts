@@ -1,0 +1,101 @@
+/** The file of named contexts. It holds tokens, so only its owner may read it. */
+
+import { readFileSync, statSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
+import type { FleetSession } from '@cluster/fleet-api'
+import { ensureDirectory, lockDirectory, writeFileAtomic } from '@cluster/fs'
+import { systemErrorCode } from '@cluster/http'
+import * as v from 'valibot'
+import { FleetctlError, settingsError } from '../print/messages.ts'
+
+/** A login to one cluster, under a name. */
+export type NamedContext = FleetSession & { readonly name: string }
+
+/** `current` names the context that applies without `--context`. */
+export type Contexts = { readonly current?: string | undefined; readonly contexts: readonly NamedContext[] }
+
+const fileSchema = v.object({
+  version: v.literal(1),
+  current: v.optional(v.string()),
+  contexts: v.array(
+    v.object({
+      name: v.string(),
+      user: v.string(),
+      token: v.pipe(v.string(), v.regex(/^[\w-]+$/)),
+      members: v.pipe(
+        v.array(v.object({ machineId: v.string(), url: v.pipe(v.string(), v.startsWith('https://'), v.url()) })),
+        v.nonEmpty(),
+      ),
+      authorities: v.pipe(v.string(), v.includes('BEGIN CERTIFICATE')),
+      revocationLists: v.pipe(v.string(), v.includes('BEGIN X509 CRL')),
+    }),
+  ),
+})
+
+/** Reads the file; a missing one has no contexts. @throws FleetctlError, which never quotes the content */
+export function readContexts(path: string): Contexts {
+  let text: string
+  try {
+    text = readFileSync(path, 'utf8')
+  } catch (cause) {
+    if (systemErrorCode(cause) === 'ENOENT') return { contexts: [] }
+    throw new FleetctlError('fleetctl/invalid-settings', `${path} cannot be read`, { cause, hint: 'check its owner' })
+  }
+  const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), fileSchema), text)
+  if (parsed.success) return parsed.output
+  const place = v.getDotPath(parsed.issues[0])
+  throw settingsError(
+    `${path} is damaged${place === null ? '' : ` at "${place}"`}, or is from a newer fleetctl`,
+    `repair it, or log in again after: mv ${path} ${path}.old`,
+  )
+}
+
+/** Whether other users have access to the file. */
+export const isExposed = (path: string): boolean =>
+  ((statSync(path, { throwIfNoEntry: false })?.mode ?? 0) & 0o077) !== 0
+
+const lockRetryMs = 50
+const lockAttemptsMax = 200
+
+/**
+ * Replaces the file atomically. A lock keeps concurrent commands from undoing each other's changes.
+ *
+ * @throws FleetctlError, or the error of `change`; the file is then unchanged
+ */
+export async function updateContexts(path: string, change: (before: Contexts) => Contexts): Promise<void> {
+  try {
+    ensureDirectory(dirname(path), 0o700)
+    let lock = lockDirectory(dirname(path))
+    for (let attempt = 1; !lock.ok; attempt++) {
+      if (attempt === lockAttemptsMax)
+        throw settingsError(`${path} is locked by another fleetctl`, 'let that one finish, or end it')
+      await setTimeout(lockRetryMs)
+      lock = lockDirectory(dirname(path))
+    }
+    try {
+      const { current, contexts } = change(readContexts(path))
+      const text = `${JSON.stringify({ version: 1, current, contexts }, undefined, 2)}\n`
+      await writeFileAtomic(path, text, { mode: 0o600, fsync: true })
+    } finally {
+      lock.value.release()
+    }
+  } catch (cause) {
+    if (!/^E[A-Z]+$/.test(systemErrorCode(cause) ?? '')) throw cause
+    const hint = 'check the owner of the directory and the free space, or set XDG_CONFIG_HOME to another directory'
+    throw new FleetctlError('fleetctl/invalid-settings', `${path} cannot be written`, { cause, hint })
+  }
+}
+
+/** The context with this name. @throws FleetctlError if there is none */
+export function requireContext({ contexts }: Contexts, name: string): NamedContext {
+  const found = contexts.find((context) => context.name === name)
+  if (found !== undefined) return found
+  throw settingsError(`there is no context ${JSON.stringify(name)}`, 'see "fleetctl context list"')
+}
+
+/** Removes a context. If it was the current one, no other takes its place: that would address another cluster. */
+export const withoutContext = ({ current, contexts }: Contexts, name: string): Contexts => ({
+  current: current === name ? undefined : current,
+  contexts: contexts.filter((context) => context.name !== name),
+})
