@@ -36,16 +36,19 @@ it.each([
   ['before', 'rotating', 'rotating'],
   ['rotating', 'rotated', 'rotated'],
   ['before', 'rotating without the new CRL', 'before'],
-] as const)('a session from "%s" learns from a member at "%s": %s', (held, offered, expected) => {
-  expect(applyClusterInfo(sessionIn(held), sessionIn(offered), '')).toEqual(sessionIn(expected))
-})
+] as const)(
+  'a session in the state %s, with a member in the state %s, ends in the state %s',
+  (held, offered, expected) => {
+    expect(applyClusterInfo(sessionIn(held), sessionIn(offered), '')).toEqual(sessionIn(expected))
+  },
+)
 
 it.each([
   ['revoked', 'before'],
   ['rotating', 'before'],
   ['rotated', 'rotating'],
   ['rotated', 'before'],
-] as const)('a session from "%s" takes no older CA or CRL from a member at "%s"', (held, offered) => {
+] as const)('a session in the state %s takes no older CA or CRL from a member in the state %s', (held, offered) => {
   expect(applyClusterInfo(sessionIn(held), sessionIn(offered), '')).toEqual(sessionIn(held))
 })
 

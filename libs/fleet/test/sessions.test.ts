@@ -89,7 +89,7 @@ it('the seventeenth session of a user ends the oldest, and unused codes end none
   expect([await read('token-0'), await read('token-1'), await read('token-16')]).toEqual([401, 200, 200])
 })
 
-it('logins are audited, and neither the store nor the audit log has a code', async () => {
+it('logins are audited, and neither the store nor the audit log has a code or a token', async () => {
   const code = await invite('ann')
   await redeem(code, 'a')
   await redeem(code, 'b')
@@ -101,9 +101,11 @@ it('logins are audited, and neither the store nor the audit log has a code', asy
     'stranger 401',
     'ann 204',
   ])
+  await redeem(await invite('ann'), 'c')
   const unused = await invite('ann')
   const kept = JSON.stringify([audited, await cluster.store.get('/_coreos.com/fleet/access/rules')])
-  expect([kept.includes(code), kept.includes(unused), kept.includes(hashOf(unused))]).toEqual([false, false, true])
+  for (const secret of [code, unused, padded('a'), padded('c')]) expect(kept).not.toContain(secret)
+  expect(kept).toContain(hashOf('c'))
 })
 
 it('wrong login codes are rate-limited', async () => {
