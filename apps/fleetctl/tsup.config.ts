@@ -5,6 +5,7 @@ import { commandFiles, lazyFiles } from '../../tools/config/tsup.program.config.
 const commands = readdirSync('src/commands').map((name) => `src/commands/${name}`)
 const rarelyNeeded = [
   'connect',
+  'connect-with-failover',
   'files/glob-files',
   'files/machine-crl',
   'files/quadlet-files',

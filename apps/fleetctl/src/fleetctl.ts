@@ -40,7 +40,7 @@ type Row = readonly [
 ]
 
 const listed = (
-  listing: Pick<CommandSummary, 'section' | 'hidden'>,
+  listing: Pick<CommandSummary, 'section' | 'hidden' | 'needsFullName'>,
   rows: readonly Row[],
 ): CommandEntry<CommandContext>[] =>
   rows.map(([name, summary, load]) => {
@@ -88,6 +88,9 @@ const commands: readonly CommandEntry<CommandContext>[] = [
     ['token', 'Print a line that lets another machine join the cluster', () => import('./commands/token.ts')],
     ['machine', 'Shut a machine out of the cluster', () => import('./commands/machine.ts')],
     ['auth', 'Show and change who may do what', () => import('./commands/auth.ts')],
+  ]),
+  // In the original, `lo` is short for `load`.
+  ...listed({ section: 'Access', needsFullName: true }, [
     [
       'login',
       'Use a cluster from this computer, with a line from "auth login-line"',

@@ -37,11 +37,15 @@ export async function openFleetClient(context: OpenContext): Promise<Client> {
   const [tls, token] = await Promise.all([readClientTlsFiles(settings), readPath(settings.tokenFile)])
   const { connectFleet } = await import('./connect.ts')
   // Lists with other schemes behave as recorded from the original: vectors/fleetctl/12-endpoint-driver-tunnel.json.
-  const failsOver = endpoints.every((endpoint) => endpoint.trim().startsWith('https:'))
+  const failsOver =
+    endpoints.length > 1 &&
+    settings.tunnel === '' &&
+    endpoints.every((endpoint) => endpoint.trim().startsWith('https:'))
   if (endpoints.length > 1 && !failsOver)
     printLogLine(context, 'WARN', `multiple endpoints provided but only the first (${first}) is used`)
   const options = { ...listeners, tls, token: token?.trim(), login: await readLogin(context, first) }
-  if (settings.tunnel === '') return connectFleet({ endpoint: failsOver ? endpoints : first, ...options })
+  if (failsOver) return (await import('./connect-with-failover.ts')).connectWithFailover({ endpoints, ...options })
+  if (settings.tunnel === '') return connectFleet({ endpoint: first, ...options })
   const shownAs = `${first} through ${settings.tunnel}`
   const { connectThroughTunnel } = await import('./machines/tunnel.ts')
   return await connectThroughTunnel(context, first, (socket) =>

@@ -34,6 +34,8 @@ export type CommandSummary = {
   readonly section?: string | undefined
   /** The command runs, but is neither listed nor suggested. */
   readonly hidden?: boolean | undefined
+  /** The command cannot be abbreviated, so it makes no abbreviation of another command ambiguous. */
+  readonly needsFullName?: boolean | undefined
   /** Names that other programs use for this command. Typing one is an error that suggests this command. */
   readonly suggestFor?: readonly string[] | undefined
 }

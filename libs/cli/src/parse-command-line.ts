@@ -124,7 +124,8 @@ async function resolveCommand<Context>(
   const name = await takeName(async () => (await Promise.all(line.commands.map(loadCommand))).flatMap(flagSetsOf))
   if (name === undefined) return { rest, isHelp }
   const entry =
-    line.commands.find((one) => one.name === name) ?? byPrefix(dialect.abbreviations ? line.commands : [], name)
+    line.commands.find((one) => one.name === name) ??
+    byPrefix(dialect.abbreviations ? line.commands.filter((one) => one.needsFullName !== true) : [], name)
   if (entry === undefined) return { rest, isHelp, error: unknownCommand(line.program, line.commands, name) }
   const command = await loadCommand(entry)
   if (!('subcommands' in command)) return { command, rest, isHelp }

@@ -1,14 +1,11 @@
 /** The client for Node: HTTP over unix sockets and TCP, with a timeout on every wait. */
 
 import { type ClientTls, createHttpClient, type HttpClient, HttpError, readText, systemErrorCode } from '@cluster/http'
-import { systemClock } from '@cluster/prelude/system'
 import { createFleetClient, type FleetClient, type FleetClientOptions } from './client.ts'
 import { defaultEndpoint } from './defaults.ts'
 import { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
 import { FleetApiError, type FleetApiErrorCode, wrongPortHint, wrongServerHint } from './errors.ts'
-import { createFailoverTransport, noEndpointError } from './failover.ts'
 import { withRequestLog } from './request-log.ts'
-import { routes } from './routes.ts'
 import type { FleetTransport } from './transport.ts'
 import { decodeWarningHeader } from './warning.ts'
 
@@ -23,8 +20,8 @@ export type ConnectionOptions = FleetClientOptions & {
 }
 
 export type ConnectFleetOptions = ConnectionOptions & {
-  /** `unix:///PATH`, `http://…` or `https://…`. With several daemons of one cluster, the client fails over between them. */
-  readonly endpoint: string | readonly string[]
+  /** `unix:///PATH`, `http://…` or `https://…`. */
+  readonly endpoint: string
   /** The endpoint's name in error messages. Set it when `endpoint` is only the local end of a tunnel. */
   readonly shownAs?: string | undefined
   readonly tls?: ClientTls | undefined
@@ -40,35 +37,11 @@ export type ConnectFleetOptions = ConnectionOptions & {
  * @throws FleetApiError `fleet-api/invalid-endpoint`
  */
 export function connectFleet(options: ConnectFleetOptions): FleetClient & AsyncDisposable {
-  const { shownAs, tls, token, login } = options
-  const [first = '', ...others] = [options.endpoint].flat()
-  const endpoints = [first, ...others].map((text) => parseEndpoint(text).text)
-  const http = createHttpClient(tls === undefined ? {} : { tls })
-  const basic = login && `Basic ${Buffer.from(`${login.user}:${login.password}`).toString('base64')}`
-  const authorization = basic ?? (token === undefined ? undefined : `Bearer ${token}`)
-  const transportTo = (text: string): FleetTransport => {
-    const parsed = parseEndpoint(text)
-    return createHttpTransport(http, { ...parsed, text: shownAs ?? parsed.text }, { ...options, authorization })
-  }
-  const closing = new AbortController()
-  const transport =
-    others.length === 0
-      ? transportTo(first)
-      : createFailoverTransport({
-          endpoints: () => endpoints,
-          send: (endpoint, request) => transportTo(endpoint)(request),
-          probePath: routes.health.path,
-          explain: (failures) => noEndpointError(failures, failures[0]?.hint ?? 'check the addresses'),
-          clock: systemClock,
-          closed: closing.signal,
-        })
-  return {
-    ...createFleetClient(shownAs ?? endpoints.join(), transport, options),
-    [Symbol.asyncDispose]() {
-      closing.abort()
-      return http[Symbol.asyncDispose]()
-    },
-  }
+  const parsed = parseEndpoint(options.endpoint)
+  const endpoint = { ...parsed, text: options.shownAs ?? parsed.text }
+  const http = createHttpClient({ tls: options.tls })
+  const client = createFleetClient(endpoint.text, createHttpTransport(http, endpoint, options), options)
+  return { ...client, [Symbol.asyncDispose]: () => http[Symbol.asyncDispose]() }
 }
 
 /** fleetd sends a keep-alive comment every 15 s; a stream that misses three of them is dead. */
@@ -80,13 +53,15 @@ type Limits = {
   readonly authorization: string | undefined
 }
 
-/** The transport to one daemon. `authorization` is the value of that header, and is sent only over HTTPS. */
+/** The transport to one daemon. */
 export function createHttpTransport(
   http: HttpClient,
   endpoint: FleetEndpoint,
-  options: ConnectionOptions & Pick<Limits, 'authorization'>,
+  options: ConnectionOptions & Pick<ConnectFleetOptions, 'token' | 'login'>,
 ): FleetTransport {
-  const { timeoutMs = 10_000, answerBytesMax = 256 * 1024 * 1024, authorization, onRequestLog } = options
+  const { timeoutMs = 10_000, answerBytesMax = 256 * 1024 * 1024, token, login, onRequestLog } = options
+  const basic = login && `Basic ${Buffer.from(`${login.user}:${login.password}`).toString('base64')}`
+  const authorization = basic ?? (token === undefined ? undefined : `Bearer ${token}`)
   const transport = httpTransport(http, endpoint, { timeoutMs, answerBytesMax, authorization })
   return withRequestLog(transport, endpoint.kind === 'unix' ? `${endpoint.text} ` : endpoint.baseUrl, onRequestLog)
 }

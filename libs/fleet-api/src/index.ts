@@ -1,6 +1,7 @@
 /**
  * The fleet v1 API: its routes, its entities, and a client that works with our fleetd and with the original one.
- * `@cluster/fleet-api/browser` has the same client for a web page.
+ * `@cluster/fleet-api/browser` has the same client for a web page, and `@cluster/fleet-api/remote` adds logins and
+ * failover.
  * @packageDocumentation
  */
 
@@ -21,7 +22,6 @@ export {
   type FleetErrorResponse,
   isFleetApiError,
 } from './errors.ts'
-export { type LoginToken, logIn, logOut, parseLoginToken, renderLoginToken } from './login.ts'
 export { hasAgentAcceptedOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'
 export type {
@@ -51,5 +51,4 @@ export type {
   WhatIfQuestion,
   WhatIfResult,
 } from './schema.ts'
-export { type ConnectSessionOptions, connectSession, type FleetSession, isSameCluster } from './session.ts'
 export type { FleetEvent, WatchOptions } from './watch.ts'

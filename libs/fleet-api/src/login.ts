@@ -5,7 +5,8 @@ import { fetchServerCertificates } from '@cluster/http'
 import { readCertificate, readCertificates } from '@cluster/pki'
 import { isClusterError } from '@cluster/prelude'
 import type { FleetClient } from './client.ts'
-import { type ConnectionOptions, connectFleet } from './connect.ts'
+import type { ConnectionOptions } from './connect.ts'
+import { connectWithFailover } from './connect-with-failover.ts'
 import { FleetApiError, isFleetApiError } from './errors.ts'
 import { noEndpointError } from './failover.ts'
 import type { FleetClusterInfo } from './schema.ts'
@@ -54,7 +55,7 @@ export async function logIn(
 ): Promise<{ readonly session: FleetSession; readonly roles: readonly string[] }> {
   const { url, ca } = await fetchPinnedAuthority(login, signal)
   const token = randomBytes(32).toString('base64url')
-  await using pinned = connectFleet({ ...options, endpoint: [...new Set([url, ...login.urls])], tls: { ca }, token })
+  await using pinned = connectWithFailover({ ...options, endpoints: [url, ...login.urls], tls: { ca }, token })
   const { user, roles } = await pinned.createSession({ code: login.code, token }, signal).catch((error: unknown) => {
     if (!isFleetApiError(error) || error.answer?.status !== 401) throw error
     throw new FleetApiError('fleet-api/refused', error.answer.message, { hint: newLineHint })
@@ -82,7 +83,6 @@ export async function logOut(fleet: FleetClient, { token }: FleetSession, signal
 async function fetchPinnedAuthority({ urls, fingerprints }: LoginToken, signal: AbortSignal | undefined) {
   const found = new AbortController()
   const either = AbortSignal.any([found.signal, ...(signal === undefined ? [] : [signal])])
-  const failures: FleetApiError[] = []
   const ask = async (url: string) => {
     const chain = await fetchServerCertificates(url, { signal: either }).catch((cause: unknown) => {
       throw new FleetApiError('fleet-api/unreachable', `fleetd cannot be reached at ${url}`, { cause })
@@ -97,7 +97,7 @@ async function fetchPinnedAuthority({ urls, fingerprints }: LoginToken, signal: 
     return await Promise.any(urls.map(ask))
   } catch (error) {
     signal?.throwIfAborted()
-    if (error instanceof AggregateError) failures.push(...error.errors.filter(isFleetApiError))
+    const failures = error instanceof AggregateError ? error.errors.filter(isFleetApiError) : []
     const stranger = failures.find(({ code }) => code === 'fleet-api/unknown-authority')
     throw stranger ?? noEndpointError(failures, 'this computer must reach these ports; then paste the line again')
   } finally {

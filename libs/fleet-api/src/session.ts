@@ -45,8 +45,8 @@ export function connectSession(options: ConnectSessionOptions): FleetClient & As
     })
 
   const send: FailoverOptions['send'] = async (endpoint, request) => {
-    const authorization = `Bearer ${session.token}`
-    const response = await createHttpTransport(http, parseEndpoint(endpoint), { ...options, authorization })(request)
+    const { token } = session
+    const response = await createHttpTransport(http, parseEndpoint(endpoint), { ...options, token })(request)
     // The rate limit of failed logins never applies to a valid token.
     if (response.status === 401 || (response.status === 429 && request.path === routes.clusterInfo.path)) throw ended()
     return response

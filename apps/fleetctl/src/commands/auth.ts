@@ -1,7 +1,8 @@
 /** `fleetctl auth`: manages the users and roles of the API. Not in the original. */
 
 import { type CommandGroup, exitCodes, integerFlag, printJson, repeatedFlag } from '@cluster/cli'
-import { type FleetAccessRules, renderLoginToken } from '@cluster/fleet-api'
+import type { FleetAccessRules } from '@cluster/fleet-api'
+import { renderLoginToken } from '@cluster/fleet-api/remote'
 import { accessVerbs, checkAccess, pluralize, shellQuoted } from '@cluster/fleet-ops'
 import { escapeInvisibleChars } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from '../context.ts'

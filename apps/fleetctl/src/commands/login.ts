@@ -1,7 +1,14 @@
 /** `fleetctl login`: exchanges a login line for a session, and saves it as the current context. Not in the original. */
 
 import { defineCommand, exitCodes } from '@cluster/cli'
-import { connectSession, type FleetSession, isSameCluster, logIn, logOut, parseLoginToken } from '@cluster/fleet-api'
+import {
+  connectSession,
+  type FleetSession,
+  isSameCluster,
+  logIn,
+  logOut,
+  parseLoginToken,
+} from '@cluster/fleet-api/remote'
 import { pluralize } from '@cluster/fleet-ops'
 import { contextsPath, localContextName } from '../choose-context.ts'
 import type { CommandContext } from '../context.ts'

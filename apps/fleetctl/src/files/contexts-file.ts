@@ -3,7 +3,7 @@
 import { readFileSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import type { FleetSession } from '@cluster/fleet-api'
+import type { FleetSession } from '@cluster/fleet-api/remote'
 import { ensureDirectory, lockDirectory, writeFileAtomic } from '@cluster/fs'
 import { systemErrorCode } from '@cluster/http'
 import * as v from 'valibot'
