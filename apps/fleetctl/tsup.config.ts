@@ -21,5 +21,11 @@ const rarelyNeeded = [
 ].map((name) => `src/${name}.ts`)
 
 export default defineConfig(
-  commandFiles({ fleetctl: 'src/main.ts' }, [...commands, ...rarelyNeeded, lazyFiles.tls, ...lazyFiles.pki]),
+  commandFiles({ fleetctl: 'src/main.ts' }, [
+    ...commands,
+    ...rarelyNeeded,
+    lazyFiles.eventParser,
+    lazyFiles.tls,
+    ...lazyFiles.pki,
+  ]),
 )

@@ -21,6 +21,8 @@ type Entries = Readonly<Record<string, string>>
 export const lazyFiles = {
   /** `@peculiar/x509` and all of node-forge: they issue certificates and decrypt keys. */
   pki: ['../../libs/pki/src/x509-generators.ts', '../../libs/pki/src/password-encryption.ts'],
+  /** The parser of server-sent events, which only a watch of fleet's API needs. */
+  eventParser: '../../libs/fleet-api/src/event-parser.ts',
   /** TLS, with the code that reads certificates. */
   tls: '../../libs/http/src/secure.ts',
   /** The client of etcd's v3 API, with protobufjs. */

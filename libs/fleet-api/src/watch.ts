@@ -72,7 +72,7 @@ const isAborted = (signal: AbortSignal | undefined): boolean => signal?.aborted 
 async function* messagesOf(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): AsyncGenerator<EventSourceMessage> {
-  const { createParser } = await import('eventsource-parser')
+  const { createParser } = await import('./event-parser.ts')
   const messages: EventSourceMessage[] = []
   const parser = createParser({ onEvent: (message) => messages.push(message) })
   const decoder = new TextDecoder()

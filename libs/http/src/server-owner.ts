@@ -2,7 +2,8 @@
  * Finds the user of the process at the other end of a loopback connection. Any user may bind a free port above 1024, so
  * the address alone says nothing about who answers. Source: the kernel's Documentation/networking/proc_net_tcp.rst.
  */
-import { readFile } from 'node:fs/promises'
+// Not `node:fs/promises`: that would load at the start of every client, and this loads on first use.
+import { promises as fs } from 'node:fs'
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isLocalOnly } from './address.ts'
@@ -43,9 +44,9 @@ export async function verifyServerOwner(socket: Socket, { allows, hint }: Server
 }
 
 const readTable = (path: string): Promise<string | undefined> =>
-  readFile(path, 'latin1').catch((error: NodeJS.ErrnoException) =>
-    error.code === 'ENOENT' ? undefined : Promise.reject(error),
-  )
+  fs
+    .readFile(path, 'latin1')
+    .catch((error: NodeJS.ErrnoException) => (error.code === 'ENOENT' ? undefined : Promise.reject(error)))
 
 /**
  * The server's sockets of the connections between two ports. A socket has an inode only while a process holds it;

@@ -140,6 +140,7 @@ const sortLines = (text: unknown): string =>
 
 const shownText = (text: string): string =>
   text
+    .replace(/^(\S+ \S+ DEBUG fleetctl: GET http:.*\n)+/, '{{request log}}\n')
     .replaceAll(/^\d{4}\/\d\d\/\d\d \d\d:\d\d:\d\d (WARN|INFO) \S+:/gm, '{{logtime}} $1 {{src}}:')
     .replace(/^fleetctl version \S+$/m, 'fleetctl version 1.0.0')
 

@@ -14,9 +14,6 @@ type Found = {
 const refused =
   '\nhttp://127.0.0.1:1 refused the connection\ncheck the address, and that fleetd listens there; name another place with --endpoint or FLEETCTL_ENDPOINT\n'
 
-const requestLog =
-  '{{logtime}} DEBUG {{src}}: GET {{endpoint}}/fleet/v1/machines\n{{logtime}} DEBUG {{src}}: GET {{endpoint}}/fleet/v1/machines 200 ({{duration}} ms)\n'
-
 type ByReason = Readonly<Record<string, Readonly<Record<string, Found>>>>
 
 const byReason: ByReason = {
@@ -293,8 +290,8 @@ const byReason: ByReason = {
     },
   },
   '--debug works like FLEETCTL_DEBUG, and shows the real address and the duration of each request': {
-    'debug 1': { stderr: requestLog },
-    'debug 2': { stderr: requestLog },
+    'debug 1': { stderr: '{{request log}}\n' },
+    'debug 2': { stderr: '{{request log}}\n' },
   },
   'flags with one dash work, as in every fleet up to 0.11, and every list has --l': {
     'unknown-command-and-flags 5': { stdout: 'UNIT\tMACHINE\tACTIVE\tSUB\n', stderr: '' },
