@@ -99,7 +99,7 @@ while [ "$1" != -- ]; do shift; done; shift; exec "$@"`
 
 /** Container engines need cgroup v2, and so does the systemd of releases after Debian 12, whatever the host has. */
 const needsCgroupV2 = (root: string, { engine }: MachineState): boolean =>
-  engine !== undefined || !readFileSync(`${root}/etc/debian_version`, 'utf8').startsWith('12.')
+  engine !== undefined || !root.includes('/root-bookworm-')
 
 /** nspawn arguments that make /etc, /usr and /var persistent, as overlays on the shared root. */
 function diskArguments({ diskFolder }: MachineState): readonly string[] {
