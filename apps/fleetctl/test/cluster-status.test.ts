@@ -1,5 +1,7 @@
+import { FleetApiError } from '@cluster/fleet-api'
 import { expect, it } from 'vitest'
 import { readOnlyRunningWorld, runningWorld, service } from './running-world.ts'
+import { refusal } from './spy-client.ts'
 import { first, fleetctlIn, loseMachine, third } from './world.ts'
 
 it('status without a unit shows the whole cluster', async () => {
@@ -48,7 +50,10 @@ it('status counts the units of a lost machine as waiting', async () => {
   await fleetctlIn(world, ['start', '--replace', 'c'])
   await loseMachine(world, third)
   const { troubles } = JSON.parse((await fleetctlIn(world, ['status', '--output', 'json'])).stdout)
-  expect(troubles).toMatchObject([{ kind: 'waiting', about: 'c.service' }])
+  expect(troubles).toMatchObject([
+    { kind: 'away', about: third },
+    { kind: 'waiting', about: 'c.service' },
+  ])
 })
 
 const members = (...behind: readonly (number | undefined)[]) =>
@@ -94,11 +99,21 @@ it('status passes on what a store member complains of', async () => {
   expect([seen.exit, seen.stdout]).toEqual([1, expect.stringContaining('10.77.0.11:2380 says: the disk is slow')])
 })
 
-it('status says only once that a store member is away', async () => {
+it('status shows complaints about a member that is away as its reasons, and keeps all other complaints', async () => {
   const world = await readOnlyRunningWorld()
-  const complaining = members(0, undefined, 0).map((one) => ({ ...one, problems: ['member a1 is not reached'] }))
+  const [lost, unrelated] = ['its certificate is refused', 'the disk a1 is slow']
+  const complaining = members(0, undefined, 0).map((one) => ({
+    ...one,
+    problems: one.leads ? [lost, unrelated] : [lost],
+    peerProblems: [{ about: 'a1', text: lost }],
+  }))
   world.api.overrides.store = async () => ({ mayFail: 0, members: complaining })
-  expect((await fleetctlIn(world, ['status'])).stdout.match(/the store member at/g)).toHaveLength(1)
+  const { troubles } = JSON.parse((await fleetctlIn(world, ['status', '--output', 'json'])).stdout)
+  expect(troubles).toMatchObject([
+    { kind: 'store', about: 'a0', message: expect.stringContaining(unrelated) },
+    { kind: 'store', about: 'a1', reasons: [lost] },
+    { kind: 'store-tolerance' },
+  ])
 })
 
 it('status of a store without a quorum names the missing members', async () => {
@@ -115,4 +130,33 @@ it('status reports an unreachable fleetd', async () => {
   const seen = await fleetctlIn(world, ['status'], { isTerminal: true })
   expect(seen).toMatchObject({ exit: 1, stdout: '' })
   expect(seen.stderr).toContain('Error asking the cluster: fleetd is away')
+})
+
+it('status accepts a store of one member, and says that none may fail', async () => {
+  const world = await readOnlyRunningWorld()
+  world.api.overrides.store = async () => ({ mayFail: 0, members: members(0) })
+  const { exit, stdout } = await fleetctlIn(world, ['status'])
+  expect([exit, stdout]).toEqual([0, expect.stringContaining('1 store member: none may fail')])
+})
+
+it.each(['store', 'engine', 'brake', 'anomalies', 'certificates'])(
+  'status is not well if its request for %s fails or is refused',
+  async (route) => {
+    const world = await readOnlyRunningWorld()
+    for (const error of [new FleetApiError('fleet-api/unavailable', 'no luck'), refusal(403, 'no luck')]) {
+      world.api.failWith = (request) => (request === route ? error : undefined)
+      const { exit, stdout } = await fleetctlIn(world, ['status'])
+      expect([exit, stdout]).toEqual([1, expect.stringMatching(/cannot read .*no luck/)])
+    }
+  },
+)
+
+it('status names every unit in trouble, also beyond those that it shows in full', async () => {
+  const world = await runningWorld()
+  const names = Array.from({ length: 11 }, (_, at) => `needy@${at}.service`)
+  world.files.set('needy@.service', service('[X-Fleet]', 'MachineMetadata=disk=tape'))
+  await fleetctlIn(world, ['start', '--no-block', ...names])
+  const { stdout } = await fleetctlIn(world, ['status'])
+  expect(names.filter((name) => !stdout.includes(name))).toEqual([])
+  expect(stdout).toMatch(/\n3 more like that: .*\n {2}-> fleetctl status --output json\n/)
 })

@@ -69,8 +69,8 @@ export function readOnlyWorld(build: () => Promise<World>): () => Promise<World>
 /** Three machines without units. */
 export const readOnlyEmptyWorld = readOnlyWorld(createWorld)
 
-function worldAround(cluster: TestCluster): World {
-  const { client } = cluster
+/** A computer whose fleetctl uses `client`: by default, that of the first machine that runs. */
+export function worldAround(cluster: TestCluster, client = cluster.client): World {
   // fleetd sleeps while it waits for the log of another machine.
   const api = spyOnClient({ ...client, readLog: (...args) => cluster.wait(client.readLog(...args)) })
   const openFleet: World['openFleet'] = async ({ settings }) => {

@@ -61,6 +61,14 @@ export async function composeFleetd(
   const [store] = await Promise.all([opening, trust?.renewUntil(opening)])
   const { kv, failed } = store
 
+  let healthMetrics: Promise<() => Promise<string>> | undefined
+  const metricsText = async (): Promise<string> => {
+    const { cachedClient } = fleet
+    healthMetrics ??=
+      cachedClient &&
+      import('./health-metrics.ts').then(({ createHealthMetrics }) => createHealthMetrics(cachedClient, clock))
+    return `${(await (await healthMetrics)?.()) ?? ''}${await metrics.text()}`
+  }
   const fleet = await createFleet({
     kv,
     units,
@@ -80,6 +88,7 @@ export async function composeFleetd(
     isRestarting: isSystemdRestartingService,
     records: createCheckpointFile(recordPath(config)),
     store: store.members,
+    remoteStore: store.remoteMembers,
     certificates: trust?.certificates(kv),
     clusterInfo: createClusterInfoReader(config, store.listPeers),
     readLog: (query) =>
@@ -87,7 +96,7 @@ export async function composeFleetd(
         ? readProcessJournal({ ...query, directory: config.processDir })
         : readJournal(query),
     audit,
-    metricsText: metrics.text,
+    metricsText,
     clock,
     random,
     log,
@@ -143,6 +152,8 @@ type OpenedKv = {
   readonly failed: Promise<never>
   /** The membership API of the store. Absent unless the store is embedded and has peers. */
   readonly members?: StoreMembers | undefined
+  /** The members of a store that is not embedded. */
+  readonly remoteMembers?: Pick<StoreMembers, 'list'> | undefined
   /** Lists the same members from the local replica, without asking them for their state. */
   readonly listPeers?: StoreMembersApi['list'] | undefined
 }
@@ -182,7 +193,7 @@ async function openKv(config: FleetdConfig, options: EmbeddedStoreOptions): Prom
     log,
   })
   onClose('store', async () => kv[Symbol.asyncDispose]())
-  return { kv, addresses: kv.addresses, failed: new Promise(() => undefined) }
+  return { kv, addresses: kv.addresses, remoteMembers: { list: kv.memberStates }, failed: new Promise(() => undefined) }
 }
 
 /** The host name, address and metadata that this machine publishes. SIGHUP reloads them. */

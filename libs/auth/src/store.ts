@@ -109,8 +109,8 @@ export const agentNonRegistryPermissions: readonly AgentStorePermission[] = [
   { key: '/any/**', read: true },
 ]
 
-/** The routes that clients need to discover the store and its members. */
-const openRoutes = ['GET /version', 'GET /health', 'GET /v2/members']
+/** The routes that clients need to discover the store and its members, and to check their health. */
+const openRoutes = ['GET /version', 'GET /health', 'GET /status', 'GET /v2/members']
 
 /** Decides whether an agent may make a store request. The reason never quotes its input, so it is safe to log. */
 export function authorizeAgentRequest(

@@ -7,7 +7,7 @@ import { FleetApiError } from './errors.ts'
 import { decodeWarningHeader } from './warning.ts'
 
 export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts'
-export { defaultConfigFile, defaultStoreEndpoint } from './defaults.ts'
+export { defaultConfigFile, defaultStoreEndpoint, newMachineIdCommand } from './defaults.ts'
 export {
   catchUnsupportedRoute,
   FleetApiError,
@@ -20,6 +20,7 @@ export type { UnitChange } from './put-unit.ts'
 export type {
   AgentUnitReport,
   FleetAccessRules,
+  FleetAnomalies,
   FleetCertificate,
   FleetClusterInfo,
   FleetCordon,

@@ -13,6 +13,7 @@ export {
   defaultStateDirectory,
   defaultStoreEndpoint,
   defaultSupervisorDirectory,
+  newMachineIdCommand,
 } from './defaults.ts'
 export { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
 export {
@@ -27,6 +28,7 @@ export type { UnitChange } from './put-unit.ts'
 export type {
   AgentUnitReport,
   FleetAccessRules,
+  FleetAnomalies,
   FleetCertificate,
   FleetClusterInfo,
   FleetCordon,

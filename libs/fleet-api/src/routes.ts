@@ -233,7 +233,11 @@ export const routes = {
     summary: 'When the certificates of machines expire',
     reply: singleFieldObject('certificates', v.array(schema.machineCertificate)),
   }),
-  /** The members of the store. Refused if the store is not embedded in fleetd. */
+  anomalies: route('GET', '/fleet/v1/anomalies', 'read', {
+    summary: 'Duplicate machine IDs, stale machines and unreadable units',
+    reply: schema.anomalies,
+  }),
+  /** The members of the store. Refused if the store is embedded in fleetd and has no peers. */
   store: route('GET', '/fleet/v1/store', 'read', {
     summary: 'The members of the store, and their health',
     reply: schema.storeMembership,

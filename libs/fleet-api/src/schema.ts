@@ -138,6 +138,14 @@ export const agentUnitReportSchema = wireObject({
     optionalString,
   ),
   reason: v.optional(unitReason),
+  restartLoop: withOpenApiDescription(
+    'Present while the unit keeps restarting, also in the moments in which it is active',
+    v.optional(unitReason),
+  ),
+  restarts: withOpenApiDescription(
+    "systemd's NRestarts: automatic restarts since the last start by fleet or by hand; absent for 0",
+    v.optional(v.pipe(v.number(), v.safeInteger(), v.minValue(0))),
+  ),
   start: withOpenApiDescription(
     'The result of the latest start; absent if none has begun, or after a stop',
     v.optional(unitStart),
@@ -303,11 +311,35 @@ export const machineCertificate = wireObject({
 /** Extension: the certificate that the cluster issued to a machine. */
 export type FleetCertificate = DecodedValue<typeof machineCertificate>
 
+export const anomalies = wireObject({
+  duplicateMachines: withOpenApiDescription(
+    'Machines that are kept out of the cluster because a live machine has their ID',
+    v.array(
+      wireObject({
+        machineId: withWireName('machineID', v.string()),
+        primaryIp: withWireName('primaryIP', v.string()),
+      }),
+    ),
+  ),
+  staleMachines: withOpenApiDescription('IDs of machines that are up but cannot publish unit states', stringArray),
+  unreadableUnits: withOpenApiDescription(
+    'Units whose keys in the store are damaged; the list of units omits them',
+    v.array(wireObject({ name: v.string(), problem: v.string() })),
+  ),
+})
+
+/** Extension: the faults that the lists of machines, units and states do not show. */
+export type FleetAnomalies = DecodedValue<typeof anomalies>
+
 const storeMember = wireObject({
   behind: withOpenApiDescription('How many log entries it lacks; absent if it does not answer', v.optional(v.number())),
   id: v.string(),
   leads: v.boolean(),
   name: withOpenApiDescription("Its machine's name or ID; empty until the member has started", v.string()),
+  peerProblems: withOpenApiDescription(
+    'Those of its problems that are about another member, with the ID of that member',
+    v.optional(v.array(wireObject({ about: v.string(), text: v.string() }))),
+  ),
   peerUrls: withWireName('peerURLs', stringArray),
   problems: withOpenApiDescription('Health problems that the member reports, a sentence each', v.optional(stringArray)),
   votes: withOpenApiDescription('False for a learner, until it has nearly caught up', v.boolean()),
@@ -317,6 +349,11 @@ const storeMember = wireObject({
 export type FleetStoreMember = DecodedValue<typeof storeMember>
 
 export const storeMembership = wireObject({
+  isExternal: withWireName(
+    'external',
+    v.optional(v.boolean()),
+    'The store is an etcd or kvd that fleetd cannot change',
+  ),
   mayFail: withOpenApiDescription(
     'How many more members may fail before quorum is lost; negative without quorum',
     v.number(),

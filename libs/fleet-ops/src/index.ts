@@ -93,16 +93,17 @@ export {
   readSnapshot,
   statesForUnit,
 } from './cluster/read-snapshot.ts'
-export {
-  type ClusterProblem,
-  type ClusterStatus,
-  explainedUnitsMax,
-  formatUtcMinute,
-  problemKinds,
-  readClusterStatus,
-  type UnitCounts,
-} from './cluster/status.ts'
 export { derivePeerUrl, findStoreMembers, pollStoreMembership } from './cluster/store-members.ts'
+
+// The health of a cluster.
+
+export { assessCluster, type ClusterStatus } from './health/assess.ts'
+export { formatUtcMinute } from './health/certificate-checks.ts'
+export { type ClusterFacts, readClusterFacts } from './health/facts.ts'
+export { recordHealthMetrics } from './health/metrics.ts'
+export { type ClusterProblem, type ProblemKind, problemKinds } from './health/problem.ts'
+export { explainedUnitsMax, readClusterStatus } from './health/status.ts'
+export { type UnitHealthState, unitHealthStates } from './health/unit-health.ts'
 
 // Explaining where units are placed (`why`), and simulating changes (`what-if`).
 

@@ -3,6 +3,7 @@
  * manager. Several instances in one process form a cluster, as in the tests.
  */
 
+import type { FleetClient } from '@cluster/fleet-api'
 import type { Handler } from '@cluster/http/portable'
 import type { Kv } from '@cluster/kv'
 import type { Clock, Logger, Meter, Random } from '@cluster/prelude'
@@ -13,6 +14,7 @@ import { agentControllers } from './agent/controllers.ts'
 import { createRegistration } from './agent/registration.ts'
 import { createSystemdStateCache } from './agent/runtime-cache.ts'
 import { createAccessReader, createRegistryLoginLimiter } from './api/access.ts'
+import { createCachedClient } from './api/cached-client.ts'
 import { createChangeFeed } from './api/change-feed.ts'
 import type { ApiContext } from './api/context.ts'
 import { createApi, pathsServedWithoutStore } from './api/router.ts'
@@ -40,7 +42,10 @@ export type FleetMachine = {
   readonly metadata: Readonly<Record<string, string>>
 }
 
-export type FleetOptions = Pick<ApiContext, 'certificates' | 'clusterInfo' | 'store' | 'audit' | 'metricsText'> & {
+export type FleetOptions = Pick<
+  ApiContext,
+  'certificates' | 'clusterInfo' | 'store' | 'remoteStore' | 'audit' | 'metricsText'
+> & {
   readonly kv: Kv
   readonly units: UnitManager
   readonly machine: FleetMachine
@@ -63,6 +68,11 @@ export type FleetOptions = Pick<ApiContext, 'certificates' | 'clusterInfo' | 'st
 export type Fleet = {
   /** The API v1. Answers 503 until this machine is registered. */
   readonly api: Handler
+  /**
+   * Reads the cluster from this fleetd's watch of the registry, which is cheap and may lag a moment. Absent on agents,
+   * and with `agent_view = slice`.
+   */
+  readonly cachedClient: FleetClient | undefined
   /** Runs until the signal fires and everything has ended. */
   readonly run: (signal: AbortSignal) => Promise<void>
   /** Whether this machine is registered and the store answers. */
@@ -94,7 +104,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const controllers = controllerFactories.flatMap((create) => create(context))
 
   return {
-    api: createHandler(options, context),
+    ...createApis(options, context),
     isServing: registration.isCurrent,
     reconfigure(change) {
       machine = { ...machine, ...change }
@@ -174,7 +184,10 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   return { ...shared, config, machine, here, policy, units, observed, registration, runtimeCache, checkpointer }
 }
 
-function createHandler(options: FleetOptions, context: Awaited<ReturnType<typeof createContext>>): Handler {
+function createApis(
+  options: FleetOptions,
+  context: Awaited<ReturnType<typeof createContext>>,
+): Pick<Fleet, 'api' | 'cachedClient'> {
   const { config, here, registry, observed, registration, clock } = context
   const { readLog } = options
   let pageView: { readonly view: ClusterView; readonly readMs: number } | undefined
@@ -189,7 +202,7 @@ function createHandler(options: FleetOptions, context: Awaited<ReturnType<typeof
     pageView = { view, readMs: clock.monotonicMs() }
     return view
   }
-  const answer = createApi({
+  const apiOptions: ApiContext = {
     ...options,
     ...context,
     readView,
@@ -203,13 +216,16 @@ function createHandler(options: FleetOptions, context: Awaited<ReturnType<typeof
     agent: config.isAgent ? here.machine : undefined,
     isServing: registration.isCurrent,
     trouble: registration.lastError,
-  })
+  }
+  const answer = createApi(apiOptions)
   // With socket activation, the request that starts fleetd waits for the registration and does not get a 503.
-  return async (request) => {
+  const api: Handler = async (request) => {
     const untilMs = clock.monotonicMs() + joinTimeoutMs
     const isJoining = (): boolean => registration.registrationStatus() === 'joining' && clock.monotonicMs() < untilMs
     while (!pathsServedWithoutStore.includes(request.path) && isJoining() && !request.signal.aborted)
       await clock.sleep(50, request.signal)
     return await answer(request)
   }
+  const hasWholeView = !config.isAgent && !config.seesSlice
+  return { api, cachedClient: hasWholeView ? createCachedClient(apiOptions, observed) : undefined }
 }

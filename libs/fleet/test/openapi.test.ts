@@ -96,6 +96,7 @@ const requests: readonly Ask[] = [
   ['GET', '/fleet/v1/brake'],
   ['DELETE', '/fleet/v1/brake'],
   ['GET', '/fleet/v1/engine'],
+  ['GET', '/fleet/v1/anomalies'],
   ['GET', '/fleet/v1/certificates'],
   ['GET', '/fleet/v1/store'],
   ['POST', '/fleet/v1/store', undefined, { peerURL: 'http://10.0.0.4:2380' }],

@@ -7,6 +7,7 @@ import { connectEtcd2 } from './connect.ts'
 import type { EtcdConnectOptions, EtcdStore } from './connect-options.ts'
 import { parseEndpoint, splitApiPrefix } from './endpoints.ts'
 import { monitorMemberHealth } from './member-health.ts'
+import type { EtcdMembers } from './member-states.ts'
 import { unlessAborted } from './unless-aborted.ts'
 
 export type ConnectEtcdOptions = EtcdConnectOptions & {
@@ -33,7 +34,7 @@ export type EtcdApiVersionFile = {
  * @throws KvClientError `kv-client/invalid-endpoint`
  * @throws KvError `kv/invalid-key` for an invalid prefix
  */
-export function connectEtcd({ memory, ...given }: ConnectEtcdOptions): EtcdStore {
+export function connectEtcd({ memory, ...given }: ConnectEtcdOptions): EtcdStore & EtcdMembers {
   const { api, endpoints: urls } = splitApiPrefix(given.endpoints)
   const options = { ...given, endpoints: urls }
   const v2 = connectEtcd2(options)
@@ -104,6 +105,7 @@ export function connectEtcd({ memory, ...given }: ConnectEtcdOptions): EtcdStore
         if (!isClusterError(error, 'kv/aborted')) throw error
       }
     },
+    memberStates: v2.memberStates,
     api: () => (found ?? v2).api(),
     check: async (endpoint) => (await store(undefined)).check(endpoint),
     addresses: () => (found ?? v2).addresses(),

@@ -5,6 +5,7 @@ import { autoSyncEndpoints, listClientUrls } from './auto-sync.ts'
 import { createEtcdClientState, type EtcdConnectOptions, type EtcdStore } from './connect-options.ts'
 import { createEtcd2Kv } from './etcd2.ts'
 import { checkEndpointHealth } from './exchange.ts'
+import { type EtcdMembers, readEtcdMemberStates } from './member-states.ts'
 import { basicAuthorization } from './redirects.ts'
 
 /**
@@ -13,7 +14,7 @@ import { basicAuthorization } from './redirects.ts'
  * @throws KvClientError `kv-client/invalid-endpoint`
  * @throws KvError `kv/invalid-key` for an invalid prefix
  */
-export function connectEtcd2(options: EtcdConnectOptions): EtcdStore {
+export function connectEtcd2(options: EtcdConnectOptions): EtcdStore & EtcdMembers {
   const context = createEtcdClientState(options)
   const client = createHttpClient(context)
   const connection = { ...context, client, authorization: basicAuthorization(context) }
@@ -27,6 +28,7 @@ export function connectEtcd2(options: EtcdConnectOptions): EtcdStore {
     api: () => 'v2',
     check: (endpoint) => checkEndpointHealth(connection, endpoint),
     addresses: client.addresses,
+    memberStates: () => readEtcdMemberStates(connection),
     [Symbol.asyncDispose]: () => {
       closing.abort()
       return client[Symbol.asyncDispose]()

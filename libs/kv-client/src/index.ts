@@ -9,6 +9,7 @@ export type { EtcdConnectOptions, EtcdStore, SavedMemberList } from './connect-o
 export { resolveEndpoint } from './endpoints.ts'
 export { KvClientError, type KvClientErrorCode } from './errors.ts'
 export { findLocalStoreEndpoint, localStoreDirectory, localStoreSockets } from './local-store.ts'
+export type { EtcdMemberState, EtcdMembers } from './member-states.ts'
 
 // The full v2 API, with members, users and roles, for administration tools.
 

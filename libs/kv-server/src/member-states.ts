@@ -18,6 +18,8 @@ export type MemberState = ListedMember & {
   readonly behind?: number | undefined
   /** The problems that the member reports, if any. */
   readonly problems?: readonly string[] | undefined
+  /** Those of `problems` that are about another member. */
+  readonly peerProblems?: MemberStatus['peerProblems'] | undefined
 }
 
 const answerMs = 3000
@@ -38,7 +40,8 @@ export async function readMemberStates(
     const votes = latest?.voters.includes(id) ?? name !== ''
     const leads = status !== undefined && latest?.leader === id
     const problems = status?.problems?.length ? status.problems : undefined
-    return { id, name, peerUrls, votes, leads, behind: status && commit - status.commit, problems }
+    const peerProblems = status?.peerProblems?.length ? status.peerProblems : undefined
+    return { id, name, peerUrls, votes, leads, behind: status && commit - status.commit, problems, peerProblems }
   })
 }
 

@@ -71,6 +71,8 @@ export function createMemoryReplica({
         clusterId: 'cdf818194e3a8c32',
         leaderId: replica.leaderId,
         problems: [],
+        peerProblems: [],
+        voters: [memberId],
         comparedIndex: 0,
         followers: {},
         leaderSinceMs: startedMs,

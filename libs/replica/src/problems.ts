@@ -4,6 +4,9 @@ import type { Logger } from '@cluster/prelude'
 /** Problem texts by topic. A text is a short title, a colon, and the details. */
 export type ProblemsByTopic = Readonly<Record<string, string>>
 
+/** A problem that is about another member, such as one that is not reached. `about` is that member's ID. */
+export type PeerProblem = { readonly about: string; readonly text: string }
+
 /** A problem ends when it has not been reported for this long. */
 const lastsSeconds = 4
 /** The limit of log lines for one problem whose details keep changing. */
@@ -19,6 +22,14 @@ export class HealthProblemTracker {
 
   get texts(): readonly string[] {
     return [...this.#open.values()].map(({ text }) => text)
+  }
+
+  /** The problems whose topic names a member: `member ID` or `behind ID`. */
+  get aboutPeers(): readonly PeerProblem[] {
+    return [...this.#open].flatMap(([topic, { text }]) => {
+      const about = /^(?:member|behind) (\S+)$/.exec(topic)?.[1]
+      return about === undefined ? [] : [{ about, text }]
+    })
   }
 
   has(topic: string): boolean {

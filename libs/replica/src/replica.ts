@@ -2,6 +2,7 @@
 
 import type { FollowerMetrics } from './consensus/heartbeat-metrics.ts'
 import type { MembershipChange } from './member-changes.ts'
+import type { PeerProblem } from './problems.ts'
 
 /** The result of a proposal. One that timed out, was stopped or was aborted may still be applied, if it had reached a leader. */
 export type SettledProposal<Outcome> =
@@ -40,6 +41,10 @@ export type ReplicaStatus = {
   readonly hasRoom: boolean
   /** The current problems, one sentence each. They are also logged. */
   readonly problems: readonly string[]
+  /** Those of `problems` that are about another member. */
+  readonly peerProblems: readonly PeerProblem[]
+  /** The IDs of the members that vote, as of the last applied entry. */
+  readonly voters: readonly string[]
   /** The last log index at which a majority had the same state hash as this member; 0 if none since it started. */
   readonly comparedIndex: number
   /** On the leader, the heartbeat statistics of each follower. Up to a second old. */

@@ -80,10 +80,10 @@ export function createServiceController(context: ServiceControllerDeps): Service
   return {
     states: () => ({ activeState: activeState(), subState: state().subState }),
     details() {
-      const { result, mainPid, invocationId, stopAsked, mainExit } = state()
+      const { result, mainPid, invocationId, restarts, stopAsked, mainExit } = state()
       const isByOthers = stopAsked || (mainExit?.kind === 'killed' && isTerminationSignal(mainExit.signal))
       const wasStopped = hasEnded(activeState()) && isByOthers ? true : undefined
-      return { result, mainPid, invocationId, exit: exitOf(state()), wasStopped }
+      return { result, mainPid, restarts: restarts || undefined, invocationId, exit: exitOf(state()), wasStopped }
     },
     define(definition) {
       if (definition.kind !== 'service') return

@@ -8,7 +8,10 @@ export type UnitController = {
   /** systemd's ActiveState and SubState. */
   readonly states: () => Pick<UnitRuntimeState, 'activeState' | 'subState'>
   /** Details of the current or last invocation. */
-  readonly details: () => Pick<UnitRuntimeState, 'result' | 'mainPid' | 'invocationId' | 'exit' | 'wasStopped'>
+  readonly details: () => Pick<
+    UnitRuntimeState,
+    'result' | 'mainPid' | 'restarts' | 'invocationId' | 'exit' | 'wasStopped'
+  >
   /** Replaces the unit's settings after a reload. */
   readonly define: (definition: UnitDefinition) => void
   /**

@@ -77,7 +77,7 @@ export async function openDbusUnitManager({
       void watch
         .reread()
         .catch((error: unknown) => log.debug('units cannot be read after a reload of systemd', { error })),
-    onReconnected: () =>
+    onConnectionChanged: () =>
       void announceAll().catch((error: unknown) => log.warn('unit directory cannot be read', { error })),
   })
   const { call, connection } = systemd

@@ -24,8 +24,8 @@ export type SystemdClientOptions = {
   readonly onSignal: (signal: BusSignal) => void
   /** Called when a daemon-reload has finished. */
   readonly onReloaded: () => void
-  /** Called after a reconnect. Signals may have been missed in the meantime. */
-  readonly onReconnected: () => void
+  /** Called when the connection is lost, and after a reconnect. Signals may have been missed in the meantime. */
+  readonly onConnectionChanged: () => void
 }
 
 export type SystemdClient = {
@@ -89,6 +89,7 @@ export function createSystemdClient(options: SystemdClientOptions): SystemdClien
     bus = undefined
     connection.close()
     log.warn('connection to systemd lost', { reason })
+    options.onConnectionChanged()
     void reconnect()
   }
 
@@ -100,7 +101,7 @@ export function createSystemdClient(options: SystemdClientOptions): SystemdClien
       try {
         await connect()
         log.info('connected to systemd again')
-        return options.onReconnected()
+        return options.onConnectionChanged()
       } catch (error) {
         log.debug('no connection to systemd yet', { error })
       }

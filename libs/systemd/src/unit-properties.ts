@@ -37,6 +37,7 @@ export const servicePropertyNames = [
   'ExecMainExitTimestampMonotonic',
   'ExecMainCode',
   'ExecMainStatus',
+  'NRestarts',
 ] as const
 
 /** For each unit type with a `Result` property, the D-Bus interface that has it. */
@@ -69,10 +70,11 @@ export function unitRuntimeFromProperties(
   name: string,
   properties: Properties,
   failedCommand: UnitExit | undefined,
-): Pick<UnitRuntimeState, 'activeState' | 'subState' | 'result' | 'mainPid' | 'exit' | 'wasStopped'> {
+): Pick<UnitRuntimeState, 'activeState' | 'subState' | 'result' | 'mainPid' | 'restarts' | 'exit' | 'wasStopped'> {
   const activeState = propertyAsString(properties['ActiveState']) ?? 'inactive'
   const result = propertyAsString(properties['Result'])
   const mainPid = propertyAsNumber(properties['MainPID'])
+  const restarts = propertyAsNumber(properties['NRestarts'])
   const mainExit = mainPid > 0 ? undefined : mainExitOf(properties)
   const exit = failedCommand ?? mainExit
   return {
@@ -80,6 +82,7 @@ export function unitRuntimeFromProperties(
     subState: propertyAsString(properties['SubState']) ?? 'dead',
     ...(result !== undefined && { result }),
     ...(mainPid > 0 && { mainPid }),
+    ...(restarts > 0 && { restarts }),
     ...(exit !== undefined && { exit }),
     ...(hasEnded(activeState) && wasStopped(name, properties, mainExit) && { wasStopped: true }),
   }

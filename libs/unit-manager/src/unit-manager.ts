@@ -50,6 +50,8 @@ export type UnitRuntimeState = {
   readonly mainPid?: number | undefined
   /** systemd's InvocationID, 32 hex digits: a new one for every start, absent for a unit that never ran. */
   readonly invocationId?: string | undefined
+  /** systemd's NRestarts: how often `Restart=` has started a service since its last start job. Absent for 0. */
+  readonly restarts?: number | undefined
   /** Absent if no job was requested through this manager and none was pending when it was opened. */
   readonly job?: UnitJob | undefined
   /**
@@ -154,8 +156,8 @@ export interface UnitManager extends AsyncDisposable {
    */
   lastLines(name: string, invocationId: string): Promise<readonly string[]>
   /**
-   * Yields coalesced sets of units whose state may have changed; call `list` for the state. Also yields after a
-   * reconnection to systemd. Ends when the signal aborts or the manager is closed.
+   * Yields coalesced sets of units whose state may have changed; call `list` for the state. Also yields when the
+   * connection to systemd is lost, and after a reconnection. Ends when the signal aborts or the manager is closed.
    */
   changes(signal?: AbortSignal): AsyncIterable<ReadonlySet<string>>
 }

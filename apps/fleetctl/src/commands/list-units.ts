@@ -15,6 +15,8 @@ import { unitCompletionArgs } from '../flags.ts'
 import { machineFormatFor } from '../print/text-style.ts'
 import { buildListTable, defineListCommand, filterUnitRows, type ListColumns, unitListFlags } from '../shared/lists.ts'
 
+const reasonOf = ({ report }: FleetUnitState) => report?.reason ?? report?.restartLoop
+
 const columnsFor = (machines: MachinesById, full: boolean, format = machineLabel): ListColumns<FleetUnitState> => ({
   unit: ({ name }) => name,
   machine: ({ machineId }) => format(machineId, machines, { full }),
@@ -23,7 +25,8 @@ const columnsFor = (machines: MachinesById, full: boolean, format = machineLabel
   active: ({ activeState }) => activeState || '-',
   sub: ({ subState }) => subState || '-',
   hash: ({ hash }) => (full ? hash : shortHash(hash)) || '-',
-  reason: ({ report }) => report?.reason?.text ?? '-',
+  restarts: ({ report }) => String(report?.restarts ?? 0),
+  reason: (state) => reasonOf(state)?.text ?? '-',
 })
 
 export const command = defineListCommand({
@@ -38,7 +41,7 @@ export const command = defineListCommand({
   ],
   flags: unitListFlags(
     'unit,machine,active,sub',
-    'Columns: unit, machine, host, load, active, sub, hash, reason',
+    'Columns: unit, machine, host, load, active, sub, hash, restarts, reason',
     'Show only this state: active, failed, running, ...',
   ),
   completionsFrom: unitCompletionArgs,
@@ -68,7 +71,8 @@ export const command = defineListCommand({
         active: state.activeState,
         sub: state.subState,
         hash: state.hash,
-        reason: state.report?.reason ?? null,
+        restarts: state.report?.restarts ?? 0,
+        reason: reasonOf(state) ?? null,
       })),
     })
     if (flags.output === 'table' && !flags.noLegend && !fields.includes('reason')) printReasons(context, rows, machines)
@@ -83,8 +87,9 @@ const troubledMax = 10
 function printReasons({ io }: FleetContext, states: readonly FleetUnitState[], machines: MachinesById): void {
   const troubled = new Map<string, FleetUnitState[]>()
   for (const state of states) {
-    if (state.report?.reason === undefined) continue
-    const { log: _, ...reason } = state.report.reason
+    const reported = reasonOf(state)
+    if (reported === undefined) continue
+    const { log: _, ...reason } = reported
     troubled.set(state.name, [...(troubled.get(state.name) ?? []), { ...state, report: { reason } }])
   }
   if (troubled.size === 0) return

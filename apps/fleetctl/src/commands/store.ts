@@ -140,11 +140,12 @@ function stateOf({ name, votes, leads, behind }: FleetStoreMember): string {
 }
 
 /** Describes how many failures the store tolerates, and how to improve that. */
-function faultToleranceText({ mayFail, members }: FleetStoreMembership): string {
+function faultToleranceText({ isExternal, mayFail, members }: FleetStoreMembership): string {
   const voters = members.filter(({ votes }) => votes).length
   const lines = members.flatMap((member) => {
     if (member.behind !== undefined) return []
     const place = placeOf(member)
+    if (isExternal) return [`Start the member at ${place}, or remove it with etcdctl or kvctl.`]
     if (member.name === '') return [`${place} joins as soon as its fleetd runs.`]
     return [`If ${place} does not come back: fleetctl store remove ${place}`]
   })
@@ -152,7 +153,7 @@ function faultToleranceText({ mayFail, members }: FleetStoreMembership): string 
     return `The store takes no changes until ${pluralize(-mayFail, 'more member')} can be reached.\nIf they are lost for good, see "The store inside fleetd" in store.md.\n`
   const may = mayFail === 0 ? 'No machine' : mayFail === 1 ? 'Any one machine' : `Any ${mayFail} machines`
   if (mayFail === 0 && voters < 3 && lines.length === 0) {
-    lines.push(`With ${3 - voters} more, any one may: fleetctl store add MACHINE`)
+    lines.push(`With ${3 - voters} more, any one may${isExternal ? '.' : ': fleetctl store add MACHINE'}`)
   }
   return renderLines([`${may} may fail without harm to the store.`, ...lines])
 }

@@ -71,7 +71,7 @@ export async function printReportedUnitStatus(
 
 /** Formats the agent's reason why the unit failed or waits, without log lines: `status` prints those itself. */
 export function renderUnitFailureReason(unit: FleetUnit, state: FleetUnitState | undefined): readonly string[] {
-  const reason = state?.report?.reason
+  const reason = state?.report?.reason ?? state?.report?.restartLoop
   return reason === undefined
     ? []
     : [reason.text, ...renderFailureDetails({ ...reason, log: [] }, storedUnitSource(unit))]

@@ -6,28 +6,22 @@ import {
   type ClusterStatus,
   explainedUnitsMax,
   formatUtcMinute,
+  joinTruncated,
+  type MachinesById,
   machineLabel,
+  machinesById,
   pluralize,
   problemKinds,
   readClusterStatus,
+  type UnitHealthState,
+  unitHealthStates,
   withMachineLabels,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 
-/** For each kind of problem, the command that lists all of them. */
-const listCommands = {
-  store: 'store',
-  away: 'status --output json',
-  certificate: 'status --output json',
-  engine: 'engine',
-  brake: 'brake',
-  machine: 'list-machines --fields machine,cordon',
-  failed: 'list-units --state failed',
-  waiting: 'list-unit-files',
-} as const
-
 const shownPerKindMax = explainedUnitsMax
 const reasonsMax = 3
+const namedPerKindMax = 100
 
 /** Prints the cluster's health as text or JSON. Returns exit code 1 if the cluster has a problem. */
 export async function printClusterStatus(context: FleetContext, form: 'json' | 'text'): Promise<number> {
@@ -39,21 +33,36 @@ export async function printClusterStatus(context: FleetContext, form: 'json' | '
 
 /** The cluster status for `--output json`. Scripts rely on these keys. */
 function jsonOf(status: ClusterStatus): unknown {
-  if (status.kind === 'no-quorum') return { store: status.store, troubles: status.problems }
-  const { machines, engine = null, store = null, certificates, counts, problems } = status
+  if (status.kind === 'unavailable') return { store: status.store, troubles: status.problems }
+  const { machines, engine = null, store = null, certificates, unitsByState, restarts, problems } = status
+  const { running, waiting, failed, pulling } = unitsByState
+  const counts = { units: unitTotal(unitsByState), running, waiting, failed, pulling, unitsByState, restarts }
   return { machines: machines.size, engine, store, certificates, ...counts, troubles: problems }
 }
 
+type UnitsByState = Readonly<Record<UnitHealthState, number>>
+
+const unitTotal = (counts: UnitsByState): number => Object.values(counts).reduce((sum, count) => sum + count, 0)
+
+const alwaysCounted: readonly UnitHealthState[] = ['running', 'waiting', 'failed']
+
+/** The numbers on this line add up to the total. */
+function unitsLine(counts: UnitsByState): string {
+  const others = unitHealthStates.filter((state) => counts[state] > 0 && !alwaysCounted.includes(state))
+  const parts = [...alwaysCounted, ...others].map((state) => `${counts[state]} ${state.replace('-', ' ')}`)
+  return `${pluralize(unitTotal(counts), 'unit')}: ${parts.join(', ')}`
+}
+
 function summaryLines(status: ClusterStatus): readonly (string | undefined)[] {
-  if (status.kind === 'no-quorum') return [storeLine(status.store), 'Units keep running where they are.']
+  if (status.kind === 'unavailable')
+    return [status.store && storeLine(status.store), 'Units keep running where they are.']
   const { machines, engine, store, certificates } = status
-  const { units, running, pulling, waiting, failed } = status.counts
   const [expiry] = certificates.map(({ notAfter }) => formatUtcMinute(notAfter)).sort()
   return [
     `${pluralize(machines.size, 'machine')}${engine === undefined ? '' : `; ${machineLabel(engine, machines)} places units`}`,
     store && storeLine(store),
     expiry && `${pluralize(certificates.length, 'certificate')}: good until ${expiry} or longer`,
-    `${pluralize(units, 'unit')}: ${running} running, ${pulling === 0 ? '' : `${pulling} pulling, `}${waiting} waiting, ${failed} failed`,
+    unitsLine(status.unitsByState),
   ]
 }
 
@@ -62,9 +71,16 @@ function storeLine({ mayFail, members }: FleetStoreMembership): string {
   return `${pluralize(members.length, 'store member')}: ${state}`
 }
 
+/** Labels the machine on which to type a command, and shortens a machine ID in the command itself. */
+const remedyText = (next: string, machines: MachinesById | undefined): string =>
+  next
+    .replace(/^on [\da-f]{32}:/, (place) => withMachineLabels(place, machines))
+    .replace(/(?<= )([\da-f]{8})[\da-f]{24}(?= |$)/, '$1')
+
 function problemLines(status: ClusterStatus): readonly string[] {
   if (status.problems.length === 0) return ['Everything is well.']
-  const machines = status.kind === 'available' ? status.machines : undefined
+  const machines =
+    status.kind === 'available' ? machinesById([...status.machines.values(), ...status.knownMachines]) : undefined
   return problemKinds.flatMap((kind) => {
     const all = status.problems.filter((problem) => problem.kind === kind)
     const lines = all
@@ -74,9 +90,12 @@ function problemLines(status: ClusterStatus): readonly string[] {
         ...[message, ...reasons.slice(0, reasonsMax).map((reason) => `  ${reason}`)].map((line) =>
           withMachineLabels(line, machines),
         ),
-        `  -> ${next.replace(/\b([\da-f]{8})[\da-f]{24}\b/, '$1')}`,
+        `  -> ${remedyText(next, machines)}`,
       ])
-    const more = all.length - shownPerKindMax
-    return more > 0 ? [...lines, '', `${more} more: fleetctl ${listCommands[kind]}`] : lines
+    const more = all.slice(shownPerKindMax)
+    if (more.length === 0) return lines
+    const names = joinTruncated([...new Set(more.flatMap(({ about }) => about ?? []))], namedPerKindMax)
+    const rest = withMachineLabels(`${more.length} more like that: ${names}`, machines)
+    return [...lines, '', rest, '  -> fleetctl status --output json']
   })
 }

@@ -23,7 +23,8 @@ export const isUnitRunning = ({ activeState }: Pick<FleetUnitState, 'activeState
 /** Why a unit failed or has not started: the reason that the agent reported, or one derived from systemd's states. */
 export function deriveUnitFailureReason(state: FleetUnitState): UnitFailureReason {
   const { loadState, activeState, subState, report } = state
-  if (report?.reason !== undefined) return report.reason
+  const reported = report?.reason ?? report?.restartLoop
+  if (reported !== undefined) return reported
   if (report?.job?.result === 'skipped')
     return { kind: 'condition', text: 'it was skipped: a condition of the unit is not met' }
   if (loadState !== 'loaded') return { kind: 'load', text: `systemd could not load the unit: ${loadState}` }

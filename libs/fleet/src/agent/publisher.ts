@@ -130,7 +130,9 @@ export function createUnitStatePublisher(
 
   const round = async (signal: AbortSignal): Promise<number> => {
     const view = observed.view()
-    if (view === undefined || registration.registrationStatus() !== 'registered') return retryAfterMs
+    registration.publishing()
+    // While the registration has lapsed, a clone may have taken this machine's ID and publish under the same keys.
+    if (view === undefined || !registration.isCurrent()) return retryAfterMs
     // Read the agent's state before systemd's, or a new command ID could be published with the previous job's result.
     const all = summaries()
     const runtimes = await runtimeCache.list()
@@ -166,6 +168,7 @@ export function createUnitStatePublisher(
       if (last.state === undefined && last.heartbeatAtMs === undefined) published.delete(unit)
       nextMs = Math.min(nextMs, nextWriteAtMs(last, nowMs, refreshMs) - nowMs)
     }
+    if (!didFail) registration.published()
     return didFail ? retryAfterMs : Math.max(50, nextMs)
   }
 
@@ -176,6 +179,7 @@ export function createUnitStatePublisher(
       runReconcileLoop({ trigger, round, onFailure: events.agentFailed, random }, signal),
     /** Deletes all states and heartbeats that this machine has published. */
     async withdraw(signal: AbortSignal): Promise<void> {
+      if (registration.registrationStatus() !== 'registered') return
       await forEachLimited([...published], writesAtOnce, async ([unit, last]) => {
         if (last.heartbeatAtMs !== undefined) await registry.stopHeartbeat(unit, machine, signal)
         if (last.state !== undefined) await registry.removeState(unit, machine, signal)

@@ -3,6 +3,7 @@
  * after the first registration. Source: docs/rules/fleet.md §6.4, traps 1, 43, 44.
  */
 
+import { newMachineIdCommand } from '@cluster/fleet-api'
 import type { KvEntry, Precondition, Revision } from '@cluster/kv'
 import { type Clock, createTrigger, isClusterError, jitteredBackoffMs, type Random } from '@cluster/prelude'
 import { FleetError } from '../errors.ts'
@@ -25,6 +26,11 @@ export type RegistrationStatus = 'joining' | 'registered' | 'displaced'
  */
 export const restartTtlSeconds = 20
 
+/** The machine key says that the unit states are stale when publishing them has not succeeded for this long. */
+const staleAfterMs = 10_000
+/** TTL of the key with which a displaced machine reports itself. */
+const duplicateTtlSeconds = 15
+
 export type Registration = ReturnType<typeof createRegistration>
 
 export type RegistrationOptions = {
@@ -41,15 +47,19 @@ export type RegistrationOptions = {
 }
 
 export function createRegistration(options: RegistrationOptions) {
-  const { registry, machine, ttlSeconds, checkpointer, observed, health, events, clock, random } = options
+  const { registry, ttlSeconds, checkpointer, observed, health, events, clock, random } = options
   const { agent } = registry
   const ttlMs = ttlSeconds * 1000
   const trigger = createTrigger(clock)
-  const ownId = machine().id
+  const ownId = options.machine().id
   let isRegistered = false
   let currentUntilMs = Number.NEGATIVE_INFINITY
   /** The value of the last failed heartbeat, which may have been stored anyway. A key with this value is ours. */
   let inDoubt: string | undefined
+  /** The value of the last successful heartbeat. */
+  let held: MachineObject | undefined
+  let unpublishedSinceMs: number | undefined
+  let duplicateReportedMs: number | undefined
   let refusedSinceMs: number | undefined
   /** When the existing key with this machine's ID will have expired, unless a live machine renews it. */
   let expiredMs = 0
@@ -57,12 +67,21 @@ export function createRegistration(options: RegistrationOptions) {
   let lastError: unknown
   const onRegistered: (() => void)[] = []
 
+  const machine = (): MachineObject => {
+    const isStale = unpublishedSinceMs !== undefined && clock.monotonicMs() - unpublishedSinceMs > staleAfterMs
+    return { ...options.machine(), isStale: isStale || undefined }
+  }
+
   observed.onChange(({ keys }) => {
     const isOwn = keys.some((meaning) => meaning.kind === 'machine' && meaning.machine === ownId)
     if (isOwn && observed.view()?.machines.has(ownId) !== true) trigger.notify()
   })
 
-  const hold = (revision: Revision, askedMs: number, how: 'new' | 'resumed' | 'again' | 'beat' | 'refresh'): void => {
+  type Heartbeat = { readonly self: MachineObject; readonly askedMs: number }
+  type HeartbeatKind = 'new' | 'resumed' | 'again' | 'beat' | 'refresh'
+
+  const hold = (revision: Revision, { self, askedMs }: Heartbeat, how: HeartbeatKind): void => {
+    held = self
     health.succeeded()
     lastError = undefined
     inDoubt = undefined
@@ -85,38 +104,42 @@ export function createRegistration(options: RegistrationOptions) {
     found.revision === checkpointer.record().presenceRevision ||
     found.value === inDoubt ||
     found.ttlSeconds === undefined ||
+    (held !== undefined && !isOfAnotherHost(found, held)) ||
     // The long-TTL key that fleetd wrote before a restart, whose revision is unknown (lost reply, or a new store).
     (found.ttlSeconds > ttlSeconds && found.value === encodeMachine(machine()))
 
   const heartbeat = async (signal: AbortSignal): Promise<void> => {
     const self = machine()
     const askedMs = clock.monotonicMs()
+    const beat = { self, askedMs }
     const write = (onlyIf: Precondition) => agent.writeMachine(self, ttlSeconds, onlyIf, signal)
     try {
-      if (isRegistered) {
+      if (held !== undefined) {
         // If the watch has been silent for a while, send a normal write instead of a refresh. Its event shows whether
         // the watch still works.
         const hearsOthers = askedMs - observed.heardAtMs() < ttlMs / 2
         const refreshed = hearsOthers ? await agent.refreshMachine(self, ttlSeconds, signal) : undefined
-        if (refreshed?.ok === true) return hold(refreshed.value, askedMs, 'refresh')
-        const written = await write({ kind: 'present' }).catch((error: unknown) => {
+        if (refreshed?.ok === true) return hold(refreshed.value, beat, 'refresh')
+        // A clone may have taken the ID while this machine was cut off, so only this machine's own value is replaced.
+        const written = await write(agent.keys.machine(ownId).holds(held)).catch((error: unknown) => {
           if (!isClusterError(error, 'kv/refused')) throw error
           // A store over its quota refuses writes, but still accepts a TTL refresh.
           events.heartbeatFailed(error)
           return agent.refreshMachine(self, ttlSeconds, signal)
         })
-        if (written.ok) return hold(written.value, askedMs, 'beat')
+        if (written.ok) return hold(written.value, beat, 'beat')
       }
-      // The machine is not registered yet, or its key has expired or was deleted.
+      // The machine is not registered yet, or its key has expired, was deleted or has another value.
       const created = await write({ kind: 'absent' })
-      if (created.ok) return hold(created.value, askedMs, isRegistered ? 'again' : 'new')
+      if (created.ok) return hold(created.value, beat, isRegistered ? 'again' : 'new')
       health.succeeded()
       const found = created.error.found ?? (await registry.readMachine(ownId, signal))
       if (found !== undefined && isOurs(found)) {
         const resumed = await write({ kind: 'revision', revision: found.revision })
-        if (resumed.ok) return hold(resumed.value, askedMs, isRegistered ? 'again' : 'resumed')
+        if (resumed.ok) return hold(resumed.value, beat, isRegistered ? 'again' : 'resumed')
       }
       refuse(found)
+      if (isDisplaced) await reportDuplicate(self, signal).catch(events.publishFailed)
     } catch (error) {
       health.failed()
       inDoubt = encodeMachine(self)
@@ -136,6 +159,14 @@ export function createRegistration(options: RegistrationOptions) {
     const reason = idInUse(ownId, found, isAlive ? undefined : expiredMs - nowMs)
     lastError = reason
     events.registrationRefused({ machine: ownId, reason: `${reason.message}; ${reason.hint}` })
+  }
+
+  /** Tells the cluster about this machine, which cannot appear in the list of machines. */
+  const reportDuplicate = async (self: MachineObject, signal: AbortSignal): Promise<void> => {
+    const nowMs = clock.monotonicMs()
+    if (duplicateReportedMs !== undefined && nowMs - duplicateReportedMs < (duplicateTtlSeconds * 1000) / 3) return
+    duplicateReportedMs = nowMs
+    await agent.keys.duplicateMachine(ownId).put({ ...self, metadata: {} }, { ttlSeconds: duplicateTtlSeconds, signal })
   }
 
   const isCurrent = (): boolean => isRegistered && refusedSinceMs === undefined && clock.monotonicMs() < currentUntilMs
@@ -171,11 +202,20 @@ export function createRegistration(options: RegistrationOptions) {
         if (signal.aborted) resolve(false)
       })
     },
-    registrationStatus: (): RegistrationStatus => (isDisplaced ? 'displaced' : isRegistered ? 'registered' : 'joining'),
+    registrationStatus: (): RegistrationStatus =>
+      isDisplaced ? 'displaced' : isRegistered && refusedSinceMs === undefined ? 'registered' : 'joining',
     /** Whether the machine is certainly registered now: the last successful heartbeat is younger than the TTL. */
     isCurrent,
     /** The error of the last heartbeat; `undefined` if it succeeded. */
     lastError: (): unknown => lastError,
+    /** The publisher begins a round. Unless `published` follows soon, the machine key says that its states are stale. */
+    publishing(): void {
+      unpublishedSinceMs ??= clock.monotonicMs()
+    },
+    /** The registry has the current states of this machine's units. */
+    published(): void {
+      unpublishedSinceMs = undefined
+    },
     /** Writes the key now, because the machine's metadata or address has changed. */
     refresh: trigger.notify,
     /** The final heartbeat after `run`: keeps the key for this many seconds, and at least for the normal TTL. */
@@ -184,9 +224,18 @@ export function createRegistration(options: RegistrationOptions) {
       const written = await agent.writeMachine(machine(), Math.max(seconds, ttlSeconds), { kind: 'present' }, signal)
       if (written.ok) checkpointer.update({ presenceRevision: written.value })
     },
-    /** Deletes the key, so that the engine need not wait for it to expire. */
-    deregister: (signal: AbortSignal) => agent.keys.machine(ownId).delete({ signal }),
+    /** Deletes the key, so that the engine need not wait for it to expire. The key of a clone's original stays. */
+    async deregister(signal: AbortSignal): Promise<void> {
+      const key = agent.keys.machine(ownId)
+      if (held !== undefined && refusedSinceMs === undefined) await key.delete({ onlyIf: key.holds(held), signal })
+    },
   }
+}
+
+/** Whether a machine key was written by a machine with another address or host name. */
+function isOfAnotherHost(found: KvEntry, own: MachineObject): boolean {
+  const other = decodeMachine(found.value)
+  return other.ok && (other.value.publicIp !== own.publicIp || other.value.hostName !== own.hostName)
 }
 
 /** @param expiresInMs when the conflicting key should expire; `undefined` if a live machine is known to renew it */
@@ -195,7 +244,7 @@ function idInUse(ownId: string, found: KvEntry | undefined, expiresInMs: number 
   const at = other?.ok === true && other.value.publicIp !== '' ? ` at ${other.value.publicIp}` : ''
   return expiresInMs === undefined
     ? new FleetError('fleet/machine-id-in-use', `another live machine${at} uses the machine ID ${ownId}`, {
-        hint: 'give this machine an ID of its own: rm /etc/machine-id, systemd-machine-id-setup, reboot',
+        hint: `if it is the copy, give this machine an ID of its own and reboot it: ${newMachineIdCommand}`,
       })
     : new FleetError('fleet/machine-id-in-use', `a key of machine ${ownId}${at} stands in the registry`, {
         hint: `if it is of an earlier run of this daemon it expires within ${Math.round(expiresInMs / 1000)} s`,

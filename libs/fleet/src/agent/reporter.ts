@@ -9,6 +9,7 @@ import { lastFailureStates } from './failed-runs.ts'
 import type { LogTails } from './log-tails.ts'
 import type { UnitSummary } from './managed-units.ts'
 import type { StatePublishInput } from './publication-plan.ts'
+import { nextRestartHistory, type RestartHistory, restartLoopReason } from './restart-loops.ts'
 import { checkStartOutcome, type StartOutcomeCheck } from './start-check.ts'
 import { isScheduledHereOrGlobal } from './target.ts'
 
@@ -20,10 +21,11 @@ export type UnitStatesReport = Pick<StatePublishInput, 'states' | 'undecided' | 
   readonly changesAtMs: number
 }
 
-/** Returns the function that makes the report. It remembers failed runs and start checks from one call to the next. */
+/** Returns the function that makes the report. It remembers failed runs, restarts and start checks from one call to the next. */
 export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTails) {
   const { machine } = here
   let failed: ReadonlyMap<string, UnitRuntimeState> = new Map()
+  let restartHistories: ReadonlyMap<string, RestartHistory> = new Map()
   let startChecks: ReadonlyMap<string, StartOutcomeCheck> = new Map()
 
   /** The unit's problem, if any, with its log tail; `undefined` while the log is being read. */
@@ -47,7 +49,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
   const stateOf = (
     runtime: UnitRuntimeState | undefined,
     summary: UnitSummary | undefined,
-    diagnosis: Pick<AgentUnitReport, 'reason' | 'hasEnded'>,
+    diagnosis: Pick<AgentUnitReport, 'reason' | 'hasEnded' | 'restartLoop'>,
     nowMs: number,
   ): UnitState | undefined => {
     const { problem, order, pendingUntilMs = 0 } = summary ?? {}
@@ -62,6 +64,8 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       order,
       hasEnded: diagnosis.hasEnded,
       reason: isPending ? undefined : (problem?.reason ?? diagnosis.reason),
+      restartLoop: diagnosis.restartLoop,
+      restarts: runtime?.restarts || undefined,
     }
     return { loadState, activeState, subState, machine, hash, report }
   }
@@ -79,6 +83,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
     const launched = new Set<string>()
     const ends = new Map<string, UnitCompletionRecord | undefined>()
     const checks = new Map<string, StartOutcomeCheck>()
+    const histories = new Map<string, RestartHistory>()
     for (const unit of new Set([...runtimes.keys(), ...summaries.keys()])) {
       const [runtime, stored, summary] = [runtimes.get(unit), view.units.get(unit), summaries.get(unit)]
       const { order, launchedHash, startId, hasStepFailed = false } = summary ?? {}
@@ -86,6 +91,11 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       if (isLaunched && runtime !== undefined) launched.add(unit)
       const run = runtime?.activeState === 'activating' ? (failed.get(unit) ?? runtime) : runtime
       const diagnosis = run === undefined ? {} : diagnosisOf(unit, run, stored?.text ?? '', order)
+      const isLoopPublished = view.states.get(unit)?.get(machine)?.report?.restartLoop !== undefined
+      const history =
+        runtime &&
+        nextRestartHistory(restartHistories.get(unit), { runtime, reason: diagnosis?.reason, isLoopPublished, nowMs })
+      if (history !== undefined) histories.set(unit, history)
       const lastCheck = startChecks.get(unit)
       if (diagnosis === undefined) {
         undecided.add(unit)
@@ -99,7 +109,8 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       if (end !== 'as-is') ends.set(unit, end)
       const hasEnded = typeof end === 'object'
       const reason = diagnosis.reason ?? (hasEnded ? end.reason : undefined)
-      const state = stateOf(runtime, summary, { reason, hasEnded: hasEnded || undefined }, nowMs)
+      const restartLoop = runtime && history && restartLoopReason(history, runtime.activeState)
+      const state = stateOf(runtime, summary, { reason, hasEnded: hasEnded || undefined, restartLoop }, nowMs)
       if (state === undefined) continue
       const options = stored?.options ?? []
       const isTargetLaunched = stored?.targetState === 'launched' && isScheduledHereOrGlobal(stored, machine)
@@ -109,9 +120,11 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       states.set(unit, check === undefined ? state : withStart(state, check.start))
     }
     startChecks = checks
+    restartHistories = histories
     const deadlines = [
       ...Array.from(summaries.values(), ({ pendingUntilMs = 0 }) => pendingUntilMs),
       ...Array.from(checks.values(), ({ recheckAtMs = 0 }) => recheckAtMs),
+      ...Array.from(histories.values(), ({ loopEndsMs = 0 }) => loopEndsMs),
     ]
     return { states, undecided, launched, ends, changesAtMs: Math.min(...deadlines.filter((atMs) => atMs > nowMs)) }
   }

@@ -2,6 +2,7 @@
 import { openApiDocument, type RouteName } from '@cluster/fleet-api/internal'
 import { renderGoJson } from '@cluster/go-text'
 import { deleteUser, getAccessRules, putUser, setAccessControlEnabled } from './access.ts'
+import { getAnomalies } from './anomalies.ts'
 import { getRescheduleBrake, releaseBrake } from './brake.ts'
 import type { RouteHandler } from './context.ts'
 import { getDiscoveryDocument } from './discovery.ts'
@@ -58,6 +59,7 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   releaseBrake,
   engine: async ({ readView }, { signal }) => ({ machineId: (await readView(1, signal)).lease?.machine }),
   certificates: ({ certificates }, { signal }) => certificates?.(signal) ?? [],
+  anomalies: getAnomalies,
   store: getStoreStatus,
   addStoreMember,
   removeStoreMember,

@@ -23,7 +23,7 @@ export const forgetMachine: RouteHandler<'forgetMachine'> = async ({ registry, c
  * The machines that are registered, recorded or cordoned, or on which a unit is placed, by ID. The last two may have no
  * record, if they left while an older engine was the leader.
  */
-function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
+export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
   const { machines, cordons, dynamicMetadata, records } = view
   const { placed, global } = countUnits(view)
   const ids = new Set([...machines.keys(), ...records.machineRecord.keys(), ...cordons.keys(), ...placed.keys()])

@@ -8,7 +8,7 @@ import { pagedReply } from './pages.ts'
 import { errorReply } from './reply.ts'
 
 /** All states, sorted by unit and then by machine. */
-const allStates = (view: ClusterView): readonly FleetUnitState[] =>
+export const allStates = (view: ClusterView): readonly FleetUnitState[] =>
   [...view.states.keys()]
     .sort()
     .flatMap((name) => unitStatesOnLiveMachines(view, name).map((state) => toFleetUnitState(name, state)))

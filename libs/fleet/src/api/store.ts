@@ -1,19 +1,19 @@
-/** The `store` routes, an extension of fleet's API: list, add and remove members of the embedded store. */
+/** The `store` routes, an extension of fleet's API: list the members of any store; change those of the embedded one. */
 import type { FleetStoreMember } from '@cluster/fleet-api'
 import { urlHostname } from '@cluster/http/portable'
 import { describeError, isClusterError } from '@cluster/prelude'
-import { agentOnlyDenialMessage } from './access.ts'
 import type { RouteHandler } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
 const noMembers = (): ErrorReply =>
   errorReply(404, 'this store has no members to show: fleetd has to keep it, with "peers" in its fleet.conf')
 
-export const getStoreStatus: RouteHandler<'store'> = async ({ store, agent }) => {
-  if (agent !== undefined) return errorReply(404, agentOnlyDenialMessage)
-  if (store === undefined) return noMembers()
-  const members = await store.list()
-  return { mayFail: failureTolerance(members), members }
+export const getStoreStatus: RouteHandler<'store'> = async ({ store, remoteStore, agent }) => {
+  const members = await (store ?? remoteStore)?.list()
+  if (members === undefined) return noMembers()
+  // Only a store inside fleetd has agents.
+  const isExternal = (store === undefined && agent === undefined) || undefined
+  return { isExternal, mayFail: failureTolerance(members), members }
 }
 
 export const addStoreMember: RouteHandler<'addStoreMember'> = async (

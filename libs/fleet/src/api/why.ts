@@ -46,7 +46,7 @@ const stateLines = (view: ClusterView, name: string): readonly string[] =>
   )
 
 function troubleLines(unit: string, { loadState, activeState, subState, report }: UnitState): readonly string[] {
-  const { reason, hasEnded = false } = report ?? {}
+  const { restartLoop, reason = restartLoop, hasEnded = false } = report ?? {}
   const ended = `it has ended by itself, and does not run again when it moves; "fleetctl start ${unit}" runs it again`
   const isWrong = reason !== undefined || loadState !== 'loaded' || activeState === 'failed'
   return [

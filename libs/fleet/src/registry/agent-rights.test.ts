@@ -49,7 +49,7 @@ function mayNaively(request: Exclude<StoreRequest, { kind: 'route' }>): boolean 
   const wasMine = request.replaces === 'me'
   if (request.kind === 'delete') {
     if (is('/f/job/[^/]+/job-state|/net/subnets/[^/]+')) return wasMine
-    return is('/f/machines/me/object|/f/(states|claims)/[^/]+/me|/f-trust/news/certificate-me')
+    return is('/f/machines/me/object|/f/duplicates/me|/f/(states|claims)/[^/]+/me|/f-trust/news/certificate-me')
   }
   const { value, replaces, ttlSeconds = 0, isConditional, isPermanent } = request
   if (is('/f-trust/machines/me')) return true
@@ -62,7 +62,7 @@ function mayNaively(request: Exclude<StoreRequest, { kind: 'route' }>): boolean 
     return [30, 300, 301].includes(ttlSeconds) && (replaces !== undefined || is('.*/mine/me'))
   if (ttlSeconds !== 300 && ttlSeconds !== 30) return false
   if (is('/f/job/[^/]+/job-state')) return value === 'me' && (wasMine || is('/f/job/(mine|global)/.*'))
-  return is('/f/machines/me/object|/f/states/(mine|theirs|global|destroyed)/me')
+  return is('/f/machines/me/object|/f/duplicates/me|/f/states/(mine|theirs|global|destroyed)/me')
 }
 
 it('an agent may what a naive model allows, at the keys of the table and next to them', () => {

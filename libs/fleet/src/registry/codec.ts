@@ -53,6 +53,8 @@ export type MachineObject = {
   readonly hostName?: string | undefined
   /** The machine has `agent_view = slice`: it reads only its own units, which the leader must list for it. */
   readonly seesSlice?: true | undefined
+  /** The machine cannot publish the states of its units, so those in the registry may be wrong. */
+  readonly isStale?: true | undefined
   /** The machine is shutting down. `announced`: it gets no new units. `draining`: its units move away, too. */
   readonly shutdown?: 'announced' | 'draining' | undefined
 }
@@ -176,6 +178,7 @@ export const encodeMachine = (machine: MachineObject): string =>
     Agent: machine.isAgent || undefined,
     SeesSlice: machine.seesSlice,
     Shutdown: machine.shutdown,
+    Stale: machine.isStale,
   })
 
 const machineSchema = caseInsensitiveObjectSchema({
@@ -188,14 +191,15 @@ const machineSchema = caseInsensitiveObjectSchema({
   agent: absentIfInvalid(v.literal(true)),
   seesSlice: absentIfInvalid(v.literal(true)),
   shutdown: absentIfInvalid(v.picklist(['announced', 'draining'])),
+  stale: absentIfInvalid(v.literal(true)),
 })
 
 export function decodeMachine(value: string): Decoded<MachineObject> {
   const machine = parseStoredJson(machineSchema, value)
   if (!machine.ok) return machine
-  const { capabilities, hostName, agent: isAgent, ...fields } = machine.value
+  const { capabilities, hostName, agent: isAgent, stale: isStale, ...fields } = machine.value
   const engineDisabled = capabilities?.DISABLE_ENGINE === true
-  return ok({ ...fields, engineDisabled, hostName: hostName || undefined, isAgent })
+  return ok({ ...fields, engineDisabled, hostName: hostName || undefined, isAgent, isStale })
 }
 
 /** Encodes the value of `machines/ID/record`. */

@@ -80,6 +80,15 @@ export const registryKeys = {
     wakes: ['engine'],
     isRecord: true,
   },
+  /** A second machine with this ID, which is kept out of the cluster. */
+  duplicateMachine: {
+    kind: 'duplicate-machine',
+    path: '/duplicates/{machine}',
+    codec: { encode: codec.encodeMachine, decode: codec.decodeMachine },
+    writers: ['agent'],
+    agentMay: { put: expires, delete: always, only: expiring, valueBytesMax: agentValueLimits.recordBytesMax },
+    isRecord: true,
+  },
   machineMetadata: {
     kind: 'machine-metadata',
     path: '/machines/{machine}/metadata/{name}',

@@ -128,13 +128,24 @@ export function sanitizeLine(text: string): string {
 }
 
 /** Sanitizes a report. The writer applies it too, so that a report compares equal to its stored copy. */
-function sanitizeUnitReport({ invocation, job, order, hasEnded, reason, start }: AgentUnitReport): AgentUnitReport {
+function sanitizeUnitReport({
+  invocation,
+  job,
+  order,
+  hasEnded,
+  reason,
+  restartLoop,
+  restarts,
+  start,
+}: AgentUnitReport): AgentUnitReport {
   return {
     invocation: lineOf(invocation),
     job: job && { kind: job.kind, result: sanitizeLine(job.result) },
     order: order !== undefined && isUnitCommandId(order) ? order : undefined,
     hasEnded,
     reason: reason && sanitizeReason(reason),
+    restartLoop: restartLoop && sanitizeReason(restartLoop),
+    restarts,
     start: start && {
       status: start.status,
       outcome: start.outcome,

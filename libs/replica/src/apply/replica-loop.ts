@@ -124,7 +124,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   }
 
   get status(): ReplicaStatus {
-    const { health } = this.#parts
+    const { health, membership } = this.#parts
     const { memberId, clusterId } = this.opened.identity
     const { role, sinceMs, followers } = this.#leadership
     return {
@@ -136,6 +136,8 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       isLeader: this.#isLeader,
       hasRoom: health.hasRoom(),
       problems: health.problemTexts,
+      peerProblems: health.problems.aboutPeers,
+      voters: membership.configuration.voters,
       comparedIndex: health.hashes.comparedIndex,
       followers,
     }
@@ -479,7 +481,12 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     if (!this.#isRestoring) health.problems.passSecond()
     health.compareHashes(this.opened.identity.memberId, membership.configuration.voters)
     const skewMs = this.#state === 'serving' ? skews.ownMs : undefined
-    link.trySend({ type: 'health', problems: health.problemTexts, report: { hash: health.hashes.own, skewMs } })
+    link.trySend({
+      type: 'health',
+      problems: health.problemTexts,
+      peerProblems: health.problems.aboutPeers,
+      report: { hash: health.hashes.own, skewMs },
+    })
   }
 
   /** Stops all timers, and fails all pending requests. */

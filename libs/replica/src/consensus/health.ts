@@ -1,6 +1,6 @@
 /** Finds the problems that only the consensus thread can see, and reports them to the apply thread once a second. */
 import { type MemberId, membersOf } from '@cluster/raft'
-import type { ProblemsByTopic } from '../problems.ts'
+import type { PeerProblem, ProblemsByTopic } from '../problems.ts'
 import type { MemberStatus } from '../transport/peers.ts'
 import type { ConsensusThreadDeps } from './context.ts'
 import { HeartbeatMetrics } from './heartbeat-metrics.ts'
@@ -37,6 +37,7 @@ export class ConsensusHealth {
   #nextReportMs = 0
   /** All problems of this member, as last reported by the apply thread. The peer port shows them. */
   problems: readonly string[] = []
+  peerProblems: readonly PeerProblem[] = []
 
   constructor(context: ConsensusThreadDeps, timing: ElectionTiming, inspect: () => ConsensusHealthInputs) {
     this.#context = context
@@ -64,8 +65,16 @@ export class ConsensusHealth {
 
   get status(): MemberStatus {
     const { role, commit, lastIndex, configuration } = this.#context.raft.status
-    const { problems } = this
-    return { leader: role.leader, term: role.term, commit, lastIndex, voters: configuration.voters, problems }
+    const { problems, peerProblems } = this
+    return {
+      leader: role.leader,
+      term: role.term,
+      commit,
+      lastIndex,
+      voters: configuration.voters,
+      problems,
+      peerProblems,
+    }
   }
 
   noteHeard(member: MemberId): void {

@@ -260,6 +260,7 @@ export class RaftDriver {
         return
       case 'health':
         this.#health.problems = message.problems
+        this.#health.peerProblems = message.peerProblems
         for (const to of this.#membership.others)
           peers.send({ type: 'alive', from, to, applied: this.#commits.appliedIndex, ...message.report })
         // A single member does not tick, so its health report is triggered here.

@@ -4,7 +4,7 @@
  */
 import type { Configuration, ConfigurationChange, HardState, MemberId, Role } from '@cluster/raft'
 import type { FollowerMetrics } from '../consensus/heartbeat-metrics.ts'
-import type { ProblemsByTopic } from '../problems.ts'
+import type { PeerProblem, ProblemsByTopic } from '../problems.ts'
 import type {
   ClockRequest,
   ClockResponse,
@@ -24,7 +24,12 @@ export type ApplyToConsensusMessage =
   | { readonly type: 'read-index' }
   | { readonly type: 'propose-change'; readonly change: ConfigurationChange }
   /** This member's health, as the apply thread sees it. Sent once a second. */
-  | { readonly type: 'health'; readonly problems: readonly string[]; readonly report: StateHashAndSkewReport }
+  | {
+      readonly type: 'health'
+      readonly problems: readonly string[]
+      readonly peerProblems: readonly PeerProblem[]
+      readonly report: StateHashAndSkewReport
+    }
   /** Sent once a second while the member serves, so that the consensus thread can tell the age of a proposal. */
   | { readonly type: 'cluster-time'; readonly nowMs: number; readonly proposalTimeoutMs: number }
   | { readonly type: 'clock-request'; readonly request: ClockRequest }

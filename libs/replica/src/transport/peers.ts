@@ -1,7 +1,7 @@
 /** The messages between members, and the transport's interface to the consensus thread. */
 import type { Configuration, MemberId, Message } from '@cluster/raft'
 import type { ForwardedProposals } from '../consensus/pending-proposals.ts'
-import type { ProblemsByTopic } from '../problems.ts'
+import type { PeerProblem, ProblemsByTopic } from '../problems.ts'
 
 type Envelope<Type> = { readonly type: Type; readonly from: MemberId; readonly to: MemberId }
 
@@ -96,6 +96,8 @@ export type MemberStatus = {
   readonly voters: readonly MemberId[]
   /** The current problems, one sentence each. */
   readonly problems?: readonly string[]
+  /** Those of `problems` that are about another member. */
+  readonly peerProblems?: readonly PeerProblem[]
 }
 
 /** The cluster's identity and members, as of the last applied entry. */

@@ -14,6 +14,7 @@ const statusSchema = v.object({
   lastIndex: v.number(),
   voters: v.array(v.string()),
   problems: v.optional(v.array(v.string()), []),
+  peerProblems: v.optional(v.array(v.object({ about: v.string(), text: v.string() })), []),
 })
 
 /** Parses the answer to `GET /status` on a peer port. @throws if the text is something else */

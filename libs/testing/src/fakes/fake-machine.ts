@@ -27,6 +27,7 @@ export type FakeUnit = {
   result: string
   mainPid: number | undefined
   invocationId: string | undefined
+  restarts: number
   exit: UnitExit | undefined
   wasStopped: boolean
   unmetCondition: string | undefined
@@ -103,7 +104,7 @@ export function createFakeMachine(clock: Clock) {
   /**
    * Runs a start, from a job or from outside: checks the conditions and the triggered unit, then activates the unit.
    */
-  function launch(name: string, unit: FakeUnit): void {
+  function launch(name: string, unit: FakeUnit, restarts = 0): void {
     const definition = unit.read?.definition
     if (definition === undefined) return void jobs.finish(name, 'invalid')
     if (!fencer.admit(name)) return void jobs.finish(name, 'dependency')
@@ -117,7 +118,7 @@ export function createFakeMachine(clock: Clock) {
     invocations += 1
     const invocationId = invocations.toString(16).padStart(32, '0')
     logs.delete(name)
-    change(name, unit, { invocationId, exit: undefined, wasStopped: false, result: 'success' })
+    change(name, unit, { invocationId, restarts, exit: undefined, wasStopped: false, result: 'success' })
     const start = startOf(name, definition)
     if (faults.failNextStart.delete(name)) return void end(name, unit, { kind: 'exited', status: 1 })
     if (start.failure !== undefined) return void end(name, unit, start.failure)

@@ -87,7 +87,7 @@ export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Cl
       end(name, unit, exit)
       const definition = unit.read?.definition
       const restart = definition?.kind === 'service' ? definition.service.rules.restart : 'no'
-      if (/^(?:always|on-failure|on-abnormal)$/.test(restart)) launch(name, unit)
+      if (/^(?:always|on-failure|on-abnormal)$/.test(restart)) launch(name, unit, unit.restarts + 1)
     },
     finish: (name) => end(name, requireUnit(name), undefined),
     activate: (name) => {
@@ -114,6 +114,7 @@ export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Cl
     },
     disconnect: () => {
       bus.isConnected = false
+      hub.announce(units.keys())
     },
     reconnect: () => {
       bus.isConnected = true

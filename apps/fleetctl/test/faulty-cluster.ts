@@ -1,0 +1,104 @@
+/** Three store members and an agent with fleetd's default timing, and the faults that `status` has to report. */
+import type { FleetCertificate, FleetStoreMember } from '@cluster/fleet-api'
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
+import { createTestCluster, createTestMachine, type TestMachine, testMachineId } from '@cluster/testing'
+import type { FleetctlOptions } from './run-fleetctl.ts'
+import { fleetctlIn, worldAround } from './world.ts'
+
+export const registryPrefix = '/_coreos.com/fleet'
+
+/** A store member. It answers while the fleetd of its machine runs and is not cut off, unless it is broken. */
+export type ModelMember = { readonly index: number; votes: boolean; isBroken: boolean }
+
+export type FaultyCluster = Awaited<ReturnType<typeof openFaultyCluster>>
+
+/** The machines are `m1` to `m4`, with the indexes 0 to 3. The last one is the agent. */
+export async function openFaultyCluster() {
+  const members: ModelMember[] = [0, 1, 2].map((index) => ({ index, votes: true, isBroken: false }))
+  const cutOff = new Set<number>()
+  const ports = { certificates: async (): Promise<readonly FleetCertificate[]> => [] }
+  const peerUrlOf = (index: number): string => `https://10.0.0.${index + 1}:2380`
+  const answers = ({ index, isBroken }: ModelMember): boolean =>
+    !isBroken && !cutOff.has(index) && cluster.machines[index]?.isRunning() === true
+  const list = async (): Promise<readonly FleetStoreMember[]> =>
+    members.map((member) => ({
+      id: `e${member.index}`,
+      name: member.index < cluster.machines.length ? testMachineId(member.index) : '',
+      peerUrls: [peerUrlOf(member.index)],
+      votes: member.votes,
+      leads: member === members.find((one) => one.votes && answers(one)),
+      behind: answers(member) ? 0 : undefined,
+    }))
+  const store = {
+    list,
+    add: () => Promise.reject(new Error('the model adds no members')),
+    remove: async (id: string) =>
+      void members.splice(
+        members.findIndex(({ index }) => `e${index}` === id),
+        1,
+      ),
+  }
+  const cluster = await createTestCluster({
+    machines: [0, 1, 2, 3].map((index) => ({
+      hostName: `m${index + 1}`,
+      config: { isAgent: index === 3 },
+      ports: {
+        ...(index === 3 ? { remoteStore: store } : { store }),
+        certificates: () => ports.certificates(),
+        readLog: async function* () {},
+      },
+    })),
+  })
+  const files = new Map<string, string>()
+  const extraMachines: TestMachine[] = []
+
+  /** How many more voters may fail, by Raft's rule; negative without a quorum. */
+  const failureTolerance = (): number => {
+    const voters = members.filter(({ votes }) => votes)
+    return voters.filter(answers).length - (Math.floor(voters.length / 2) + 1)
+  }
+
+  /** Runs fleetctl on a laptop, against the fleetd of one machine. */
+  const fleetctlOn = (index: number, argv: readonly string[], options?: FleetctlOptions) => {
+    const client = createFleetClient('a test', createInProcessTransport(cluster.machine(index).fleet().api))
+    return fleetctlIn({ ...worldAround(cluster, client), files, machineId: undefined }, argv, options)
+  }
+
+  return {
+    cluster,
+    members,
+    cutOff,
+    ports,
+    failureTolerance,
+    fleetctlOn,
+    /** Applies `cutOff` and the loss or return of the quorum to the machines' connections. */
+    updateConnections(): void {
+      for (const index of cluster.machines.keys()) {
+        if (cutOff.has(index) || failureTolerance() < 0) cluster.cut(index)
+        else cluster.heal(index)
+      }
+    },
+    /** Stores a unit and gives it a target state, without waiting for it. */
+    async put(name: string, text: string, targetState: 'inactive' | 'loaded' | 'launched' = 'launched') {
+      await cluster.client.putUnitText(name, { text, targetState })
+    },
+    /** Registers a machine whose agent does nothing. Returns the function that removes its key. */
+    async addIdleMachine(id: string, metadata: Readonly<Record<string, string>> = {}) {
+      const key = `${registryPrefix}/machines/${id}/object`
+      await cluster.store.put(key, JSON.stringify({ ID: id, HostName: 'idle', Metadata: metadata }))
+      return () => cluster.store.delete(key)
+    },
+    /** Boots a copy of a machine at 10.0.0.99. */
+    async startClone(index: number): Promise<TestMachine> {
+      const { id } = cluster.machine(index)
+      const clone = createTestMachine({ clock: cluster.clock, kv: cluster.store.connect(), index: 98, id })
+      extraMachines.push(clone)
+      await clone.start()
+      return clone
+    },
+    async [Symbol.asyncDispose]() {
+      for (const machine of extraMachines) await machine.kill()
+      await cluster[Symbol.asyncDispose]()
+    },
+  }
+}

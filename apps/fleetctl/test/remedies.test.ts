@@ -1,0 +1,329 @@
+/**
+ * Types the remedy that `fleetctl status` prints for each kind of problem. The compiler asks for a scenario for every
+ * kind. A remedy that needs a real machine is typed by a test of the lab, which its entry names.
+ */
+import { readFileSync } from 'node:fs'
+import { type ClusterProblem, type ProblemKind, problemKinds } from '@cluster/fleet-ops'
+import { testMachineId } from '@cluster/testing'
+import { expect, it } from 'vitest'
+import { type FaultyCluster, openFaultyCluster, registryPrefix } from './faulty-cluster.ts'
+import { service } from './running-world.ts'
+
+type Scenario = {
+  readonly when: string
+  readonly cause: (faulty: FaultyCluster) => Promise<unknown>
+  /** What the message of the problem says, as printed. */
+  readonly says: RegExp
+} & (
+  | /** The problem is gone, or the output of the command explains it. */ { readonly result: 'gone' | RegExp }
+  | /** The file in tools/lab that calls `typeRemedy` for this kind. */ { readonly typedIn: string }
+)
+
+const on = (index: number, ...lines: string[]): string =>
+  service(...lines, '[X-Fleet]', `MachineID=${testMachineId(index)}`)
+const idleId = 'd'.repeat(32)
+
+/** Starts `web.service` on m2, and returns that machine's systemd. */
+async function startWeb({ put, cluster }: FaultyCluster, ...lines: string[]) {
+  await put('web.service', on(1, ...lines))
+  await cluster.clock.advance(2000)
+  return cluster.machine(1).systemd
+}
+
+async function lose({ cluster, updateConnections }: FaultyCluster, ...indexes: number[]): Promise<void> {
+  for (const index of indexes) await cluster.powerOff(index)
+  updateConnections()
+  await cluster.clock.advance(30_000)
+}
+
+const certificateOf = (index: number, isOverdue: boolean) => async () => [
+  { machineId: testMachineId(index), notAfter: '2099-01-01T00:00:00.000Z', isOverdue },
+]
+
+const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]>> = {
+  'store-quorum': [
+    {
+      when: 'two of three members are down',
+      cause: (faulty) => lose(faulty, 1, 2),
+      says: /the store has no quorum: 1 of 3/,
+      result: /takes no changes until 1 more member can be reached/,
+    },
+  ],
+  store: [
+    {
+      when: 'a member is down',
+      cause: (faulty) => lose(faulty, 2),
+      says: /the store member m3 at \S+ does not answer/,
+      result: /If https:\/\/10.0.0.3:2380 does not come back: /,
+    },
+    {
+      when: 'a member was added and has never started',
+      cause: async ({ members }) => members.push({ index: 7, votes: false, isBroken: false }),
+      says: /10.0.0.8:2380 has never started/,
+      result: 'gone',
+    },
+    {
+      when: 'a member is a learner',
+      cause: async ({ members }) => members.push({ index: 3, votes: false, isBroken: false }),
+      says: /m4 at \S+ does not vote/,
+      result: /10.0.0.4:2380\s+gets the data/,
+    },
+  ],
+  'store-tolerance': [
+    {
+      when: 'the store has two members',
+      cause: async ({ members }) => members.pop(),
+      says: /no failure tolerance: 2 of 2/,
+      result: /With 1 more, any one may/,
+    },
+  ],
+  unanswered: [
+    {
+      when: 'fleetd cannot read the certificates',
+      cause: async ({ ports }) => Object.assign(ports, { certificates: () => Promise.reject(new Error('EIO')) }),
+      says: /cannot read the certificates/,
+      result: /request failed.*EIO/,
+    },
+  ],
+  'duplicate-id': [
+    {
+      when: 'a machine was cloned',
+      cause: ({ startClone, cluster }) => startClone(3).then(() => cluster.clock.advance(10_000)),
+      says: /ID of m4: the one at 10.0.0.4 is in the cluster, and the one at 10.0.0.99 is kept out/,
+      typedIn: 'e2e-install/status.e2e.test.ts',
+    },
+  ],
+  away: [
+    { when: 'a machine is lost', cause: (faulty) => lose(faulty, 3), says: /machine m4 is away/, result: 'gone' },
+    {
+      when: 'a machine with a certificate is lost',
+      cause: (faulty) =>
+        lose(faulty, 3).then(() => Object.assign(faulty.ports, { certificates: certificateOf(3, false) })),
+      says: /machine m4 is away/,
+      typedIn: 'e2e-install/status.e2e.test.ts',
+    },
+  ],
+  certificate: [
+    {
+      when: 'a certificate was not renewed',
+      cause: async ({ ports }) => Object.assign(ports, { certificates: certificateOf(1, true) }),
+      says: /the certificate of m2 was not renewed/,
+      result: /machine registered/,
+    },
+  ],
+  engine: [
+    {
+      when: 'no machine may lead',
+      async cause({ cluster }) {
+        for (const machine of cluster.machines.slice(0, 3)) {
+          await machine.stopForRestart()
+          await machine.start({ engineDisabled: true })
+        }
+        await cluster.clock.advance(15_000)
+      },
+      says: /no machine places units/,
+      result: /No machine/i,
+    },
+  ],
+  brake: [
+    {
+      when: 'two machines with most units vanish',
+      async cause(faulty) {
+        for (let at = 0; at < 12; at++) await faulty.put(`web@${at}.service`, service())
+        await faulty.cluster.clock.advance(20_000)
+        await lose(faulty, 2, 3)
+      },
+      says: /the brake holds/,
+      result: /fleetctl brake release/,
+    },
+  ],
+  stale: [
+    {
+      when: 'fleetd has lost its connection to systemd',
+      async cause(faulty) {
+        ;(await startWeb(faulty)).disconnect()
+        await faulty.cluster.clock.advance(13_000)
+      },
+      says: /m2 cannot report the states of its units.*\n {2}may not run: web.service/,
+      result: /agent round failed.*there is no bus/,
+    },
+  ],
+  machine: [
+    {
+      when: 'a machine is cordoned',
+      cause: ({ fleetctlOn }) => fleetctlOn(0, ['cordon', 'm2']),
+      says: /m2 is cordoned/,
+      result: 'gone',
+    },
+  ],
+  unreadable: [
+    {
+      when: 'the key of a unit is damaged',
+      cause: (faulty) =>
+        startWeb(faulty).then(() => faulty.cluster.store.put(`${registryPrefix}/job/web.service/object`, '{')),
+      says: /web.service cannot be used: its object cannot be read/,
+      result: 'gone',
+    },
+    {
+      when: 'a unit has an unknown target state',
+      cause: (faulty) =>
+        startWeb(faulty).then(() => faulty.cluster.store.put(`${registryPrefix}/job/web.service/target-state`, 'up')),
+      says: /web.service cannot be used: its target state/,
+      result: 'gone',
+    },
+  ],
+  failed: [
+    {
+      when: 'a unit has crashed',
+      cause: async (faulty) => (await startWeb(faulty)).crash('web.service', { kind: 'exited', status: 7 }),
+      says: /web.service failed on m2: .* status 7/,
+      result: /Reason: .* status 7\n.*ExecStart=/,
+    },
+  ],
+  restarting: [
+    {
+      when: 'a unit is active between two crashes',
+      async cause(faulty) {
+        const systemd = await startWeb(faulty, 'Restart=always')
+        for (let crashes = 0; crashes < 3; crashes++) {
+          systemd.crash('web.service')
+          await faulty.cluster.clock.advance(3000)
+        }
+      },
+      says: /web.service keeps restarting on m2: systemd has restarted it 3 times/,
+      result: /Active: active \(running\)\n.*Reason: systemd has restarted it 3 times/,
+    },
+  ],
+  stopped: [
+    {
+      when: 'a unit was stopped on its machine',
+      cause: async (faulty) => (await startWeb(faulty)).open().stop('web.service'),
+      says: /web.service does not run on m2/,
+      result: 'gone',
+    },
+    {
+      when: 'a global unit has exited on one machine',
+      async cause({ put, cluster }) {
+        await put('log.service', service('[X-Fleet]', 'Global=true'))
+        await cluster.clock.advance(2000)
+        cluster.machine(3).systemd.finish('log.service')
+      },
+      says: /log.service does not run on m4/,
+      result: 'gone',
+    },
+    {
+      when: 'a unit has moved after it exited',
+      async cause(faulty) {
+        await faulty.put('web.service', service())
+        await faulty.cluster.clock.advance(2000)
+        const [index = 0] = faulty.cluster.runsOn('web.service')
+        faulty.cluster.machine(index).systemd.finish('web.service')
+        await faulty.cluster.clock.advance(2000)
+        await faulty.cluster.client.cordon({ machineId: testMachineId(index), drain: true })
+      },
+      says: /web.service does not run on m/,
+      result: 'gone',
+    },
+  ],
+  stray: [
+    {
+      when: 'a machine cannot stop a unit that was unloaded',
+      async cause(faulty) {
+        ;(await startWeb(faulty)).refuseStop('web.service')
+        await faulty.cluster.client.setTargetState('web.service', 'inactive')
+      },
+      says: /web.service still runs on m2, which should not have it/,
+      result: /web.service on .*(could not stop|stop failed)/,
+    },
+  ],
+  outdated: [
+    {
+      when: 'a machine keeps an old unit file',
+      async cause({ put, cluster, addIdleMachine }) {
+        await addIdleMachine(idleId)
+        for (const index of [0, 1, 2, 3]) await cluster.client.cordon({ machineId: testMachineId(index), drain: false })
+        await put('web.service', service())
+        await cluster.clock.advance(2000)
+        for (const index of [0, 1, 2, 3]) await cluster.client.uncordon(testMachineId(index))
+        const state = { loadState: 'loaded', activeState: 'inactive', subState: 'dead', unitHash: 'a'.repeat(40) }
+        await cluster.store.put(`${registryPrefix}/states/web.service/${idleId}`, JSON.stringify(state), {
+          ttlSeconds: 20,
+        })
+      },
+      says: /web.service has an old unit file on idle/,
+      result: 'gone',
+    },
+  ],
+  'not-loaded': [
+    {
+      when: 'units went to a machine that never loads them',
+      async cause({ put, addIdleMachine }) {
+        await addIdleMachine(idleId)
+        for (let at = 0; at < 5; at++) await put(`web@${at}.service`, service())
+      },
+      says: /web@\d.service belongs on idle, which has not loaded it/,
+      result: 'gone',
+    },
+  ],
+  starting: [
+    {
+      when: 'a unit never becomes ready',
+      async cause(faulty) {
+        faulty.cluster.machine(1).systemd.slowStart('web.service')
+        await startWeb(faulty, 'Type=notify')
+      },
+      says: /web.service has not finished starting on m2/,
+      result: /Active: activating \(start\)/,
+    },
+  ],
+  waiting: [
+    {
+      when: 'no machine fits',
+      cause: ({ put }) => put('web.service', service('[X-Fleet]', 'MachineMetadata=disk=tape')),
+      says: /web.service: waits, 0 of 4 machines/,
+      result: /disk=tape/,
+    },
+  ],
+}
+
+async function readProblems({ fleetctlOn }: FaultyCluster): Promise<readonly ClusterProblem[]> {
+  return JSON.parse((await fleetctlOn(0, ['status', '--output', 'json'])).stdout).troubles
+}
+
+/** Runs a printed remedy, and returns its output. The log of a test machine stands in for its journal. */
+async function type({ fleetctlOn, cluster }: FaultyCluster, remedy: string): Promise<string> {
+  const [program, ...args] = (remedy.split(': ').at(-1) ?? '').split(' ')
+  if (program === 'fleetctl') {
+    const { stdout, stderr } = await fleetctlOn(0, args, { isTerminal: true, stdin: 'y\n' })
+    return stdout + stderr
+  }
+  expect([program, ...args].join(' ')).toBe('journalctl -u fleetd -n 50')
+  const { log } = cluster.machine(Number(/^on m(\d):/.exec(remedy)?.[1] ?? 1) - 1)
+  const lines = log.filter(({ level }) => level !== 'debug').slice(-50)
+  return lines.map(({ message, fields }) => `${message} ${JSON.stringify(fields)}`).join('\n')
+}
+
+const cases = problemKinds.flatMap((kind) => scenarios[kind].map((scenario) => ({ kind, ...scenario })))
+
+it.each(cases)('status reports $kind when $when, and its remedy helps', async ({ kind, ...scenario }) => {
+  await using faulty = await openFaultyCluster()
+  await scenario.cause(faulty)
+  await faulty.cluster.clock.advance(2000)
+  const { exit, stdout } = await faulty.fleetctlOn(0, ['status'])
+  const printed = stdout.split('\n\n').find((paragraph) => scenario.says.test(paragraph))
+  expect([exit, printed], stdout).toEqual([1, expect.stringContaining('\n  -> ')])
+  expect((await readProblems(faulty)).map((problem) => problem.kind)).toContain(kind)
+  if ('typedIn' in scenario) {
+    const test = readFileSync(new URL(`../../../tools/lab/${scenario.typedIn}`, import.meta.url), 'utf8')
+    return expect(test).toMatch(new RegExp(`typeRemedy\\([^)]*'${kind}'`))
+  }
+  const output = await type(faulty, /-> (.*)/.exec(printed ?? '')?.[1] ?? '')
+  if (scenario.result !== 'gone') return expect(output).toMatch(scenario.result)
+  await faulty.cluster.clock.advance(5000)
+  const left = await readProblems(faulty)
+  // A drain leaves its machine cordoned.
+  expect(
+    left.filter((problem) => problem.kind === kind || problem.kind !== 'machine'),
+    output,
+  ).toEqual([])
+})

@@ -1,0 +1,94 @@
+/** Decides whether a cluster is healthy. `fleetctl status` and fleetd's metrics both use this judgement. Pure. */
+import type { FleetCertificate, FleetKnownMachine, FleetStoreMembership } from '@cluster/fleet-api/browser'
+import type { MachinesById } from '../cluster/machine-label.ts'
+import { certificateProblems } from './certificate-checks.ts'
+import type { ClusterFacts, StoreFacts } from './facts.ts'
+import {
+  awayProblems,
+  brakeProblems,
+  cordonProblems,
+  duplicateIdProblems,
+  engineProblems,
+  staleMachineProblems,
+} from './machine-checks.ts'
+import { type ClusterProblem, problemKinds, readFleetdLog } from './problem.ts'
+import { storeMemberProblems, storeToleranceProblems } from './store-checks.ts'
+import { unitProblems } from './unit-checks.ts'
+import { classifyUnits, countUnits, type UnitHealth, type UnitHealthState } from './unit-health.ts'
+
+export type ClusterStatus =
+  /** Machines and units cannot be read, for example because the store has no quorum. */
+  | {
+      readonly kind: 'unavailable'
+      readonly store: FleetStoreMembership | undefined
+      readonly problems: readonly ClusterProblem[]
+    }
+  | {
+      readonly kind: 'available'
+      /** Absent if the store is embedded without peers, or the server is the original fleetd. */
+      readonly store: FleetStoreMembership | undefined
+      /** The machines that are up. */
+      readonly machines: MachinesById
+      /** Also the machines that are down. Empty if the server is the original fleetd. */
+      readonly knownMachines: readonly FleetKnownMachine[]
+      /** The ID of the engine's leader; absent if there is none, or the server is the original fleetd. */
+      readonly engine: string | undefined
+      /** Certificates of the machines that are up. */
+      readonly certificates: readonly FleetCertificate[]
+      /** Each unit counts once, with its worst state on any machine. */
+      readonly unitsByState: Readonly<Record<UnitHealthState, number>>
+      /** Automatic restarts of all units, each since its last start by fleet or by hand. */
+      readonly restarts: number
+      /** Most urgent first. Empty if the cluster is healthy. */
+      readonly problems: readonly ClusterProblem[]
+    }
+
+const unansweredProblems = ({ unanswered }: StoreFacts): readonly ClusterProblem[] =>
+  unanswered.map(({ subject, error }) => ({
+    kind: 'unanswered',
+    message: `cannot read ${subject}: ${error}`,
+    next: readFleetdLog('the machine that was asked'),
+  }))
+
+/** The checks that also work while machines and units cannot be read. */
+const storeChecks: readonly ((facts: StoreFacts) => readonly ClusterProblem[])[] = [
+  unansweredProblems,
+  storeToleranceProblems,
+  storeMemberProblems,
+]
+
+/** The checks are independent of each other. A cluster is healthy if none of them finds a problem. */
+const checks: readonly ((facts: ClusterFacts, units: readonly UnitHealth[]) => readonly ClusterProblem[])[] = [
+  ...storeChecks,
+  duplicateIdProblems,
+  awayProblems,
+  certificateProblems,
+  engineProblems,
+  brakeProblems,
+  staleMachineProblems,
+  cordonProblems,
+  unitProblems,
+]
+
+const byUrgency = (problems: readonly ClusterProblem[]): readonly ClusterProblem[] =>
+  problems.toSorted((one, other) => problemKinds.indexOf(one.kind) - problemKinds.indexOf(other.kind))
+
+/** Counts the units of a cluster, and lists its problems. */
+export function assessCluster(facts: ClusterFacts | StoreFacts): ClusterStatus {
+  const { store } = facts
+  if (!('units' in facts))
+    return { kind: 'unavailable', store, problems: byUrgency(storeChecks.flatMap((check) => check(facts))) }
+  const { machines, knownMachines, engine, certificates, states } = facts
+  const units = classifyUnits(facts)
+  return {
+    kind: 'available',
+    store,
+    machines,
+    knownMachines,
+    engine: engine?.machineId,
+    certificates: certificates.filter(({ machineId }) => machines.has(machineId)),
+    unitsByState: countUnits(units),
+    restarts: states.reduce((sum, { report }) => sum + (report?.restarts ?? 0), 0),
+    problems: byUrgency(checks.flatMap((check) => check(facts, units))),
+  }
+}

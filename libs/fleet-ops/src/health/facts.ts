@@ -1,0 +1,87 @@
+/** Reads everything from fleetd that the health of a cluster depends on. */
+import {
+  catchUnsupportedRoute,
+  type FleetAnomalies,
+  type FleetCertificate,
+  type FleetEngineLeader,
+  type FleetKnownMachine,
+  type FleetStoreMembership,
+  type FleetUnit,
+  type FleetUnitState,
+  isFleetApiError,
+  type RescheduleBrakeStatus,
+} from '@cluster/fleet-api/browser'
+import { describeError } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
+import { type MachinesById, machinesById } from '../cluster/machine-label.ts'
+import { isAborted, type OpsContext } from '../context.ts'
+
+/** A request that failed. `subject` completes "cannot read …". */
+export type UnansweredQuestion = { readonly subject: string; readonly error: string }
+
+/** The facts that fleetd can give without a quorum of its store. */
+export type StoreFacts = {
+  /** Absent if the store is embedded without peers, or the server is the original fleetd. */
+  readonly store: FleetStoreMembership | undefined
+  readonly unanswered: readonly UnansweredQuestion[]
+}
+
+/** An optional fact is absent if the server lacks its route, or if it is listed in `unanswered`. */
+export type ClusterFacts = StoreFacts & {
+  readonly nowMs: number
+  /** The machines that are up. */
+  readonly machines: MachinesById
+  /** Also the machines that are lost or shut down. */
+  readonly knownMachines: readonly FleetKnownMachine[]
+  readonly units: readonly FleetUnit[]
+  readonly states: readonly FleetUnitState[]
+  readonly engine: FleetEngineLeader | undefined
+  readonly brake: RescheduleBrakeStatus | undefined
+  readonly anomalies: FleetAnomalies | undefined
+  /** Also of machines that are down. */
+  readonly certificates: readonly FleetCertificate[]
+}
+
+/**
+ * Asks fleetd. Returns only the facts about the store if machines and units cannot be listed.
+ *
+ * @throws FleetApiError if neither the store's members nor the lists can be read
+ */
+export async function readClusterFacts(context: OpsContext): Promise<ClusterFacts | StoreFacts> {
+  const { fleet, signal, clock = systemClock } = context
+  const unanswered: UnansweredQuestion[] = []
+  const note = (subject: string, error: unknown): undefined => {
+    if (isAborted(error)) throw error
+    unanswered.push({ subject, error: describeError(error).join('; ') })
+  }
+  const ask = <Answer>(subject: string, request: Promise<Answer>): Promise<Answer | undefined> =>
+    catchUnsupportedRoute(request).then(
+      (answer) => (answer === 'unsupported' ? undefined : answer),
+      (error: unknown) => note(subject, error),
+    )
+
+  const store = await ask('the members of the store', fleet.store(signal).catch(undefinedIfNotFound))
+  if (store !== undefined && store.mayFail < 0) return { store, unanswered }
+  const [lists, knownMachines = [], engine, brake, anomalies, certificates = []] = await Promise.all([
+    Promise.all([fleet.listMachines(signal), fleet.listUnits(signal), fleet.listStates({}, signal)]).catch(
+      (error: unknown) => (store === undefined ? Promise.reject(error) : note(listsSubject, error)),
+    ),
+    ask('the machines that are down', fleet.listKnownMachines(signal)),
+    ask("the engine's leader", fleet.engine(signal)),
+    ask('the state of the brake', fleet.brake(signal)),
+    ask('the anomalies of the registry', fleet.anomalies(signal)),
+    ask('the certificates of machines', fleet.certificates(signal)),
+  ])
+  if (lists === undefined) return { store, unanswered: unanswered.filter(({ subject }) => subject === listsSubject) }
+  const [listed, units, states] = lists
+  const machines = machinesById(listed)
+  const nowMs = clock.nowMs()
+  return { nowMs, store, machines, knownMachines, units, states, engine, brake, anomalies, certificates, unanswered }
+}
+
+const listsSubject = 'the machines and units'
+
+/** fleetd answers 404 for a store that has no members. */
+function undefinedIfNotFound(error: unknown): undefined {
+  if (!isFleetApiError(error) || error.answer?.status !== 404) throw error
+}

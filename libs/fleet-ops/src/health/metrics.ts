@@ -1,0 +1,50 @@
+/** The health of a cluster as Prometheus gauges. apps/fleetd/prometheus/alerts.yml has alert rules for them. */
+import type { FleetKnownMachine } from '@cluster/fleet-api/browser'
+import { groupBy, type Meter } from '@cluster/prelude'
+import type { ClusterStatus } from './assess.ts'
+import { problemKinds } from './problem.ts'
+
+const noMachines: Readonly<Record<FleetKnownMachine['state'], number>> = {
+  up: 0,
+  cordoned: 0,
+  draining: 0,
+  drained: 0,
+  'shutting-down': 0,
+  'shut-down': 0,
+  lost: 0,
+}
+
+/**
+ * Sets the gauges on a meter that has none yet. A gauge whose value is unknown is left out; known states and kinds
+ * always have a value, so that their series have no gaps.
+ */
+export function recordHealthMetrics(meter: Meter, status: ClusterStatus): void {
+  const setAll = (name: string, help: string, label: string, counts: Readonly<Record<string, number>>): void => {
+    const gauge = meter.gauge(name, help, [label])
+    for (const [value, count] of Object.entries(counts)) gauge.set(count, { [label]: value })
+  }
+  const { problems, store } = status
+  setAll('fleet_problems', 'Problems that "fleetctl status" reports', 'kind', {
+    ...Object.fromEntries(problemKinds.map((kind) => [kind, 0])),
+    ...countBy(problems, ({ kind }) => kind),
+  })
+  if (store !== undefined) {
+    meter.gauge('fleet_store_failure_tolerance', 'Members of the store that may fail now').set(store.mayFail)
+    setAll('fleet_store_members', 'Members of the store', 'state', {
+      ...{ voter: 0, learner: 0, down: 0 },
+      ...countBy(store.members, ({ votes, behind }) => (behind === undefined ? 'down' : votes ? 'voter' : 'learner')),
+    })
+  }
+  if (status.kind === 'unavailable') return
+  const { unitsByState, restarts, knownMachines, certificates } = status
+  setAll('fleet_units', 'Units, each by its worst state on any machine', 'state', unitsByState)
+  meter.gauge('fleet_unit_restarts', 'Automatic restarts of all units, each since it was last started').set(restarts)
+  setAll('fleet_machines', 'Machines', 'state', { ...noMachines, ...countBy(knownMachines, ({ state }) => state) })
+  if (certificates.length === 0) return
+  meter
+    .gauge('fleet_certificate_expiry_timestamp_seconds', 'When the first certificate of a machine that is up expires')
+    .set(Math.min(...certificates.map(({ notAfter }) => Date.parse(notAfter))) / 1000)
+}
+
+const countBy = <Item>(items: readonly Item[], keyOf: (item: Item) => string): Readonly<Record<string, number>> =>
+  Object.fromEntries([...groupBy(items, keyOf)].map(([key, group]) => [key, group.length]))

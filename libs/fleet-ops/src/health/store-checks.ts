@@ -1,0 +1,55 @@
+/**
+ * A store is healthy if every member answers, votes and reports no problem, and if it either has one
+ * member or survives the loss of one. Pure.
+ */
+import type { FleetStoreMember, FleetStoreMembership } from '@cluster/fleet-api/browser'
+import type { StoreFacts } from './facts.ts'
+import type { ClusterProblem } from './problem.ts'
+
+const next = 'fleetctl store'
+
+/** One problem for each member that is not a healthy voter, and for each problem that a member reports. */
+export function storeMemberProblems({ store }: StoreFacts): readonly ClusterProblem[] {
+  if (store === undefined) return []
+  const { members } = store
+  const silent = new Set(members.filter(({ behind }) => behind === undefined).map(({ id }) => id))
+  // Every live member complains about an unreachable one. These complaints become the reasons of one problem.
+  const complaints = members.flatMap(({ peerProblems = [] }) => peerProblems).filter(({ about }) => silent.has(about))
+  return members.flatMap((member): readonly ClusterProblem[] => {
+    const { id, name, votes, problems = [] } = member
+    const problem = (text: string): ClusterProblem => ({
+      kind: 'store',
+      about: id,
+      message: `${memberLabel(member)} ${text}`,
+      next,
+    })
+    if (silent.has(id) && name === '' && !store.isExternal) {
+      const remedy = `start fleetd there, or take the member out: fleetctl store remove ${member.peerUrls[0] ?? id}`
+      return [{ ...problem('has never started'), next: remedy }]
+    }
+    if (silent.has(id)) {
+      const reasons = [...new Set(complaints.filter(({ about }) => about === id).map(({ text }) => text))]
+      return [{ ...problem('does not answer'), reasons }]
+    }
+    const own = problems.filter((text) => !complaints.some((complaint) => complaint.text === text))
+    return [...(votes ? [] : [problem('does not vote yet')]), ...own.map((text) => problem(`says: ${text}`))]
+  })
+}
+
+const memberLabel = ({ id, name, peerUrls: [url = id] }: FleetStoreMember): string =>
+  `the store member ${name === '' ? '' : `${name} `}at ${url}`
+
+/** A store without a quorum, or one that the next failure of a member would stop. */
+export function storeToleranceProblems({ store }: StoreFacts): readonly ClusterProblem[] {
+  if (store === undefined) return []
+  const { mayFail, members } = store
+  if (mayFail < 0) return [{ kind: 'store-quorum', message: `the store has no quorum: ${votersText(store)}`, next }]
+  if (mayFail > 0 || members.filter(({ votes }) => votes).length === 1) return []
+  const message = `the store has no failure tolerance: ${votersText(store)}, and it stops if one of them fails`
+  return [{ kind: 'store-tolerance', message, next }]
+}
+
+function votersText({ members }: FleetStoreMembership): string {
+  const voters = members.filter(({ votes }) => votes)
+  return `${voters.filter(({ behind }) => behind !== undefined).length} of ${voters.length} voting members answer`
+}

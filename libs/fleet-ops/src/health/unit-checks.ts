@@ -1,0 +1,61 @@
+/** Turns every unit state outside the positive list into a problem with a remedy. Pure. */
+import { deriveUnitFailureReason } from '../wait/unit-status.ts'
+import type { ClusterFacts } from './facts.ts'
+import { type ClusterProblem, type ProblemKind, readFleetdLog } from './problem.ts'
+import type { UnitHealth } from './unit-health.ts'
+
+/** One problem for each unit and machine that is not healthy. */
+export const unitProblems = (facts: ClusterFacts, units: readonly UnitHealth[]): readonly ClusterProblem[] =>
+  units.flatMap((unit) => problemOf(facts, unit) ?? [])
+
+function problemOf(facts: ClusterFacts, unit: UnitHealth): ClusterProblem | undefined {
+  const { name, health, machineId = '', isGlobal, state } = unit
+  const problem = (kind: ProblemKind, text: string, next: string): ClusterProblem => ({
+    kind,
+    about: name,
+    message: `${name} ${text}`,
+    next,
+  })
+  // The escapes in the name of a mount unit must survive the shell.
+  const fleetctl = (verb: string): string => `fleetctl ${verb} ${name.includes('\\') ? `'${name}'` : name}`
+  const why = (): string => (state === undefined ? '' : `: ${deriveUnitFailureReason(state).text}`)
+  const idleAgentRemedy = (): string =>
+    isGlobal ? readFleetdLog(machineId) : `if this lasts, move its units away: fleetctl drain ${machineId}`
+  switch (health) {
+    case 'running':
+    case 'finished':
+    case 'skipped':
+    case 'loaded':
+    case 'inactive':
+    // `staleMachineProblems` names these units.
+    case 'unknown':
+      return undefined
+    case 'unreadable': {
+      const damage = facts.anomalies?.unreadableUnits.find((one) => one.name === name)?.problem
+      const remedy = `remove it, then start it from its file: ${fleetctl('destroy')}`
+      return problem(health, `cannot be used: ${damage ?? 'its target state is not valid'}`, remedy)
+    }
+    case 'failed':
+      return problem(health, `failed on ${machineId}${why()}`, fleetctl('status'))
+    case 'restarting':
+      return problem(health, `keeps restarting on ${machineId}${why()}`, fleetctl('status'))
+    case 'stopped':
+      return problem(health, `does not run on ${machineId}${why()}`, fleetctl('start'))
+    case 'stray':
+      return problem(health, `still runs on ${machineId}, which should not have it${why()}`, fleetctl('list-units'))
+    case 'outdated':
+      return problem(health, `has an old unit file on ${machineId}`, idleAgentRemedy())
+    case 'not-loaded':
+      return problem(health, `belongs on ${machineId}, which has not loaded it`, idleAgentRemedy())
+    case 'starting':
+      return problem(health, `has not finished starting on ${machineId}${why()}`, fleetctl('status'))
+    case 'pulling':
+      return problem('starting', `is pulling its image on ${machineId}`, fleetctl('status'))
+    case 'waiting':
+      return state === undefined
+        ? { ...problem(health, 'waits for a machine', fleetctl('why')), reasons: [] }
+        : problem(health, `on ${machineId}${why()}`, fleetctl('status'))
+    default:
+      return health satisfies never
+  }
+}

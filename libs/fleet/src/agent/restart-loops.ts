@@ -1,0 +1,63 @@
+/**
+ * Decides over time whether a unit keeps restarting. One look at systemd is not enough: such a unit is active in most
+ * moments. Pure.
+ */
+import type { UnitFailureReason } from '@cluster/fleet-api'
+import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
+
+/** Two automatic restarts that are at most this far apart are a loop. */
+const restartGapMsMax = 300_000
+/** A loop ends when the unit has not restarted for this long, and for twice the time between its last two restarts. */
+const stableMsMin = 60_000
+
+/** What the agent remembers about the restarts of one unit file. Times are monotonic. */
+export type RestartHistory = {
+  readonly hash: string | undefined
+  /** systemd's count at the last observation. A start by fleet or by hand resets it. */
+  readonly restarts: number
+  readonly lastRestartMs?: number | undefined
+  /** Present while the unit is in a loop: when the loop ends unless it restarts again. */
+  readonly loopEndsMs?: number | undefined
+  /** Why the unit last exited. systemd forgets that when it begins the next run. */
+  readonly lastFailure?: UnitFailureReason | undefined
+}
+
+export type RestartObservation = {
+  readonly runtime: Pick<UnitRuntimeState, 'hash' | 'restarts'>
+  readonly reason: UnitFailureReason | undefined
+  /** Whether the registry shows a loop, which an earlier fleetd process may have seen. */
+  readonly isLoopPublished: boolean
+  readonly nowMs: number
+}
+
+/** The history after one more observation. A new unit file begins a new history. */
+export function nextRestartHistory(
+  before: RestartHistory | undefined,
+  { runtime: { hash, restarts = 0 }, reason, isLoopPublished, nowMs }: RestartObservation,
+): RestartHistory {
+  if (before === undefined && isLoopPublished)
+    return { hash, restarts, lastRestartMs: nowMs, loopEndsMs: nowMs + stableMsMin }
+  if (before === undefined || before.hash !== hash) return { hash, restarts }
+  const added = restarts < before.restarts ? restarts : restarts - before.restarts
+  const gapMs = added > 1 ? 0 : nowMs - (before.lastRestartMs ?? Number.NEGATIVE_INFINITY)
+  const isLoop = added > 0 && gapMs <= restartGapMsMax
+  const loopEndsMs = isLoop ? nowMs + Math.max(stableMsMin, 2 * gapMs) : (before.loopEndsMs ?? nowMs)
+  return {
+    hash,
+    restarts,
+    lastRestartMs: added > 0 ? nowMs : before.lastRestartMs,
+    loopEndsMs: loopEndsMs > nowMs ? loopEndsMs : undefined,
+    lastFailure: reason ?? before.lastFailure,
+  }
+}
+
+/** The reason to report while a unit is in a restart loop. A unit that has stopped or failed for good is in none. */
+export function restartLoopReason(
+  { restarts, loopEndsMs, lastFailure }: RestartHistory,
+  activeState: string,
+): UnitFailureReason | undefined {
+  if (loopEndsMs === undefined || hasEnded(activeState)) return undefined
+  const count = restarts > 1 ? `systemd has restarted it ${restarts} times` : 'systemd has restarted it repeatedly'
+  const text = lastFailure === undefined ? count : `${count}; last, ${lastFailure.text}`
+  return { kind: 'restarts', text, line: lastFailure?.line, hint: lastFailure?.hint }
+}

@@ -1,0 +1,14 @@
+/** `anomalies`, an extension of fleet's API: the faults that the lists of machines, units and states do not show. */
+import type { RouteHandler } from './context.ts'
+import { valuesByKeyOrder } from './pages.ts'
+
+export const getAnomalies: RouteHandler<'anomalies'> = async ({ readView }, { signal }) => {
+  const { machines, records, unreadableUnits } = await readView(1, signal)
+  return {
+    duplicateMachines: [...records.duplicateMachine]
+      .filter(([machineId]) => machines.has(machineId))
+      .map(([machineId, { publicIp }]) => ({ machineId, primaryIp: publicIp })),
+    staleMachines: valuesByKeyOrder(machines).flatMap(({ id, isStale }) => (isStale ? [id] : [])),
+    unreadableUnits: valuesByKeyOrder(unreadableUnits).map(({ name, problem }) => ({ name, problem })),
+  }
+}
