@@ -166,6 +166,24 @@ export async function ensureBrowser() {
   })
 }
 
+/**
+ * Puts promtool, which checks the alert rules, into node_modules/.bin. It is unpacked from Debian's package, because an
+ * installation would start a Prometheus server. Without it those tests skip themselves. Call it after `ensurePackages`.
+ */
+export async function ensurePromtool() {
+  const target = `${repository}/node_modules/.bin/promtool`
+  if (existsSync(target) || hasProgram('promtool') || !hasProgram('apt-get')) return
+  // Debian 13 has a package of its own for it.
+  const script = `folder=$(mktemp -d) && trap 'rm -rf "$folder"' EXIT && cd "$folder"
+    fetch() { apt-get download -q promtool || apt-get download -q prometheus; }
+    fetch || { apt-get update -q; fetch; }
+    dpkg-deb --fsys-tarfile ./*.deb | tar -x ./usr/bin/promtool
+    mv usr/bin/promtool "$0.new" && mv "$0.new" "$0"`
+  await step('Unpacking promtool', 'sh', ['-ec', script, target]).catch((error) => {
+    process.stderr.write(`${error.message}\n  continuing without promtool\n`)
+  })
+}
+
 async function installPackages(missing) {
   if (missing.length === 0) return
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' }

@@ -10,6 +10,7 @@ import {
   ensureBrowser,
   ensureLabPrograms,
   ensurePackages,
+  ensurePromtool,
   labObstacles,
   Refusal,
   repository,
@@ -35,6 +36,7 @@ await runMain(async () => {
     if (!labParts.includes(part)) await ensureBrowser()
   }
   await Promise.all([ensurePackages(), fromDebian()])
+  await ensurePromtool()
 
   // Read by libs/testing/support/sample-size.ts.
   if (part === 'all') process.env.CLUSTER_TEST_SAMPLE = 'full'

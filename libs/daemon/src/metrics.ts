@@ -71,7 +71,12 @@ export async function createProcessMetrics(): Promise<Metrics> {
   const processRegistry = new Registry()
   let isCollecting = false
   const text = async (): Promise<string> => {
-    if (!isCollecting) collectDefaultMetrics({ register: processRegistry })
+    if (!isCollecting) {
+      collectDefaultMetrics({ register: processRegistry })
+      // These gauges are named like counters, which `promtool check metrics` rejects. Each is the sum of another gauge.
+      for (const what of ['handles', 'requests', 'resources'])
+        processRegistry.removeSingleMetric(`nodejs_active_${what}_total`)
+    }
     isCollecting = true
     return `${await metrics.text()}\n${await processRegistry.metrics()}`
   }

@@ -3,6 +3,7 @@
 import { readText } from '@cluster/http'
 import { KvError } from '@cluster/kv'
 import * as v from 'valibot'
+import { resolveEndpoint } from './endpoints.ts'
 import type { V2Connection } from './exchange.ts'
 import { optionalArray, optionalString, parseBody } from './v2-api/json.ts'
 import { parseMembers, type V2Member } from './v2-api/members.ts'
@@ -85,11 +86,11 @@ const v3MembersSchema = v.object({
 })
 
 async function listMembers(connection: V2Connection, endpoint: string): Promise<readonly ListedMember[]> {
-  const v2 = await request(connection, 'GET', `${endpoint}/v2/members`)
+  const v2 = await request(connection, 'GET', endpoint, '/v2/members')
   if (v2.status === 200) return parseMembers(v2.text)
   const { members } = parseBody(
     v3MembersSchema,
-    (await request(connection, 'POST', `${endpoint}/v3/cluster/member/list`)).text,
+    (await request(connection, 'POST', endpoint, '/v3/cluster/member/list')).text,
   )
   return members.map(({ ID, name, peerURLs: peerUrls, clientURLs: clientUrls, isLearner }) => ({
     id: BigInt(ID).toString(16),
@@ -113,21 +114,21 @@ const healthSchema = v.object({ health: v.union([v.string(), v.boolean()]), reas
 
 /** Reads kvd's `/status`, or else etcd's `/health`. */
 async function readReport(connection: V2Connection, url: string): Promise<v.InferOutput<typeof reportSchema>> {
-  const status = await request(connection, 'GET', `${url}/status`)
+  const status = await request(connection, 'GET', url, '/status')
   if (status.status === 200) return parseBody(reportSchema, status.text)
-  const { health, reason } = parseBody(healthSchema, (await request(connection, 'GET', `${url}/health`)).text)
+  const { health, reason } = parseBody(healthSchema, (await request(connection, 'GET', url, '/health')).text)
   const problem = `its health check fails${reason === '' ? '' : `: ${reason}`}`
   return { appliedIndex: 0, problems: String(health) === 'true' ? [] : [problem] }
 }
 
 /** Sends no credentials: these routes need none, and the URLs come from the store. */
-async function request({ client, socketPath }: V2Connection, method: 'GET' | 'POST', url: string) {
+async function request({ client, socketPath }: V2Connection, method: 'GET' | 'POST', endpoint: string, target: string) {
   const body = method === 'POST' ? '{}' : undefined
   const response = await client.fetch({
-    url,
+    socketPath,
+    ...resolveEndpoint(endpoint, target),
     method,
     body,
-    socketPath,
     timeToHeadersMs: answerMs,
     idleTimeoutMs: answerMs,
   })

@@ -66,6 +66,8 @@ export function collectPackageFiles(
   add(`${home}/etc/kvd/kvd.env`, readFileSync(join(own, 'kvd.env')))
   add(`${home}/etc/flanneld.env`, readFileSync(join(own, 'flanneld.env')))
 
+  add('usr/share/cluster/prometheus/alerts.yml', readFileSync(join(repository, 'apps/fleetd/prometheus/alerts.yml')))
+
   for (const [path, script] of completions) add(path, script)
   for (const page of manPages) {
     add(`usr/share/man/man${page.section}/${page.name}.${page.section}.gz`, gzip(renderManPage(page, release)))

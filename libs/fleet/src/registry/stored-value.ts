@@ -183,6 +183,7 @@ const mapReasons = (
 ): AgentUnitReport => ({
   ...report,
   reason: report.reason && change(report.reason),
+  restartLoop: report.restartLoop && change(report.restartLoop),
   start: report.start && { ...report.start, reason: report.start.reason && change(report.start.reason) },
 })
 
