@@ -54,7 +54,9 @@ export type TestMachineOptions = {
   readonly systemd?: FakeSystemd | undefined
   /** Further dependencies of fleetd, such as `audit` or `readLog`. */
   readonly ports?:
-    | Partial<Pick<FleetOptions, 'audit' | 'certificates' | 'clusterInfo' | 'meter' | 'readLog' | 'remoteStore' | 'store'>>
+    | Partial<
+        Pick<FleetOptions, 'audit' | 'certificates' | 'clusterInfo' | 'meter' | 'readLog' | 'remoteStore' | 'store'>
+      >
     | undefined
 }
 

@@ -42,7 +42,10 @@ function mayNaively(request: Exclude<StoreRequest, { kind: 'route' }>): boolean 
   const is = (pattern: string): boolean => new RegExp(`^(${pattern})$`).test(request.key)
   if (request.kind === 'read') return is('(/f|/f-slices/me|/f-trust|/net|/any)(/.*)?')
   if (request.kind === 'directory') return false
-  if (request.comparedBytes > 256 && !is('.*/(object|ended)|/f/states/.*|/f-(answers|trust/machines)/.*|/net/.*'))
+  if (
+    request.comparedBytes > 256 &&
+    !is('.*/(object|ended)|/f/(states|duplicates)/.*|/f-(answers|trust/machines)/.*|/net/.*')
+  )
     return false
   if (is('/f/cordon/me')) return true
   if (is('/f/job/mine/ended')) return request.kind === 'delete' || request.value === endedBy('me')
