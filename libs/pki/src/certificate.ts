@@ -1,15 +1,16 @@
 /**
- * Reads certificates (RFC 5280 §4.1). OpenSSL parses each one first and verifies its signature. Names and extensions,
- * which `X509Certificate` exposes only as display text or not at all, are then taken from the same bytes.
+ * Reads certificates (RFC 5280 §4.1). Once its size and its key are known to be harmless, OpenSSL parses each one and
+ * verifies its signature. Names and extensions, which `X509Certificate` exposes only as display text or not at all, are
+ * taken from the same bytes.
  */
 
-import { createPublicKey, type KeyObject, X509Certificate } from 'node:crypto'
+import { type KeyObject, X509Certificate } from 'node:crypto'
 import { decodeChildren, decodeDer, encodeSequence, explicitTag, findTag, identifierOctet } from './asn1.ts'
 import { type DistinguishedName, decodeName } from './distinguished-name.ts'
 import { malformedError } from './errors.ts'
 import { decodeExtensions, type Extensions } from './extensions.ts'
-import { hasBoundedVerifyCost } from './key.ts'
 import { extractDerBlocks, renderPem } from './pem.ts'
+import { screenCertificateKey, usableKey } from './public-key.ts'
 import { decodeSignatureAlgorithm, type SignatureAlgorithm } from './signature.ts'
 
 /** A parsed X.509 certificate. Parsing does not validate it: see `check`. */
@@ -32,18 +33,39 @@ export type Certificate = {
   readonly x509: X509Certificate
 }
 
-/** The first certificate in PEM or DER. @throws `pki/malformed` */
+/** The size limit of a certificate or a request: above one with a hundred names of the greatest length. */
+export const sizeBytesMax = 32 * 1024
+
+/** The first certificate in PEM or DER. Those after it are not decoded. @throws `pki/malformed`, `pki/weak-key` */
 export const readCertificate = (data: string | Uint8Array): Certificate => {
-  const [first] = readCertificates(data)
+  const [first] = extractDerBlocks(data, 'CERTIFICATE')
   if (first === undefined) throw malformedError('there is no certificate in it')
-  return first
+  return decodeCertificate(first)
 }
 
-/** All certificates of a chain or bundle, in the order of the file. @throws `pki/malformed` */
+/** All certificates of a chain or bundle, in the order of the file. @throws `pki/malformed`, `pki/weak-key` */
 export const readCertificates = (data: string | Uint8Array): readonly Certificate[] =>
   extractDerBlocks(data, 'CERTIFICATE').map(decodeCertificate)
 
+/**
+ * Refuses a certificate that would be costly for OpenSSL to parse or to verify with, without calling OpenSSL.
+ *
+ * @throws `pki/weak-key` unless the key is Ed25519, on P-256, P-384 or P-521, or RSA of a usual size; `pki/malformed`
+ */
+export function screenCertificate(der: Buffer): void {
+  decodeScreened(der)
+}
+
+function decodeScreened(der: Buffer) {
+  if (der.length > sizeBytesMax) throw malformedError(`the certificate is larger than ${sizeBytesMax} bytes`)
+  const [tbs, algorithm] = decodeChildren(decodeDer(der))
+  const fields = decodeChildren(tbs)
+  screenCertificateKey(fields)
+  return { fields, algorithm }
+}
+
 export function decodeCertificate(der: Buffer): Certificate {
+  const { fields, algorithm } = decodeScreened(der)
   const pem = renderPem('CERTIFICATE', der)
   // Pass PEM, not DER: Node first searches raw bytes for a PEM block, which could be another certificate inside an
   // extension.
@@ -53,8 +75,6 @@ export function decodeCertificate(der: Buffer): Certificate {
   if (Number.isNaN(+notBefore + +notAfter)) throw malformedError('its validity period cannot be read')
   if (x509.serialNumber.startsWith('-')) throw malformedError('its serial number is negative')
 
-  const [tbs, algorithm] = decodeChildren(decodeDer(der))
-  const fields = decodeChildren(tbs)
   const [, , issuer, , subject] = fields.filter((field) => identifierOctet(field) !== explicitTag(0))
   const extensions = findTag(fields, explicitTag(3))
   if (extensions !== undefined && findTag(fields, explicitTag(0)) === undefined)
@@ -89,21 +109,6 @@ export function renderSerial(serial: bigint): string {
   return digits.length % 2 === 0 ? digits : `0${digits}`
 }
 
-/** Reads a SubjectPublicKeyInfo. @throws `pki/malformed` */
-export const readPublicKey = (der: Buffer): KeyObject =>
-  usableKey(() => createPublicKey({ key: der, format: 'der', type: 'spki' }))
-
-function usableKey(read: () => KeyObject): KeyObject {
-  try {
-    const key = read()
-    // Reject an EC key that is the point at infinity: exporting it throws, while reading its curve would crash Node.
-    key.export({ format: 'der', type: 'spki' })
-    return key
-  } catch (cause) {
-    throw malformedError('its public key cannot be read', cause)
-  }
-}
-
 /** Whether the certificate's issuer field equals the subject of `issuer`. The signature is not verified. */
 export const hasIssuerName = ({ encoded }: Certificate, issuer: Certificate): boolean =>
   encoded.issuer.equals(issuer.encoded.subject)
@@ -112,7 +117,6 @@ export const hasIssuerName = ({ encoded }: Certificate, issuer: Certificate): bo
 export const isIssuedBy = (certificate: Certificate, issuer: Certificate): boolean =>
   hasIssuerName(certificate, issuer) &&
   certificate.signatureAlgorithm.scheme !== undefined &&
-  hasBoundedVerifyCost(issuer.publicKey) &&
   certificate.x509.verify(issuer.publicKey)
 
 /** Whether subject and issuer are equal, as in a root certificate. */

@@ -50,9 +50,10 @@ export type CheckOptions = {
   readonly now?: Date | undefined
 }
 
-/** Limits on chain building, so that a peer cannot cause unbounded work. */
-const chainLengthMax = 8
-const signaturesMax = 64
+/** The most certificates in a chain, with the leaf and the trust anchor. */
+export const chainLengthMax = 8
+/** The most issuers that are tried, so that a peer cannot cause unbounded work. */
+const issuersTriedMax = 64
 
 /** Validates a certificate, and returns the findings with errors first. An empty list means that it is valid. */
 export function check(certificate: Certificate, options: CheckOptions): readonly CertificateFinding[] {
@@ -64,29 +65,39 @@ export function check(certificate: Certificate, options: CheckOptions): readonly
   return [...own, ...best].toSorted((one, other) => one.severity.localeCompare(other.severity))
 }
 
-/** Yields the chains from a certificate to a trust anchor. Cross-signed CAs can produce more than one. */
-function* buildChains(certificate: Certificate, options: CheckOptions): Generator<readonly Certificate[]> {
+/**
+ * Yields the chains from a certificate to a trust anchor. Cross-signed CAs can produce more than one. Issuers are found
+ * by name on the way up, and signatures are verified on the way down, so only keys that a trusted CA has signed are used.
+ */
+function buildChains(certificate: Certificate, options: CheckOptions): Iterable<readonly Certificate[]> {
   const { authorities, intermediates = [] } = options
   const candidates = new Map([...authorities, ...intermediates].map((one) => [one.fingerprint, one]))
   const anchors = new Set(
     authorities.filter((one) => isTrustAnchor(one, authorities)).map(({ fingerprint }) => fingerprint),
   )
-  let signaturesLeft = signaturesMax
-  function* extend(chain: readonly Certificate[], last: Certificate): Generator<readonly Certificate[]> {
-    if (anchors.has(last.fingerprint)) yield chain
-    if (anchors.has(last.fingerprint) || chain.length === chainLengthMax) return
+  let triesLeft = issuersTriedMax
+  /** Yields the chains that start at `last`. @param path the certificates from the leaf up to `last` */
+  function* chainsFrom(last: Certificate, path: readonly Certificate[]): Generator<readonly Certificate[]> {
+    if (anchors.has(last.fingerprint)) yield [last]
+    if (anchors.has(last.fingerprint) || path.length === chainLengthMax) return
     for (const candidate of candidates.values()) {
       if (!hasIssuerName(last, candidate)) continue
-      if (chain.some(({ fingerprint }) => fingerprint === candidate.fingerprint)) continue
-      if (signaturesLeft-- <= 0) return
-      // If the signature algorithm is not accepted, extend the chain without verifying, so that `checkChain` reports
-      // the algorithm instead of "unknown authority".
-      if (last.signatureAlgorithm.scheme !== undefined && !isIssuedBy(last, candidate)) continue
-      yield* extend([...chain, candidate], candidate)
+      if (path.some(({ fingerprint }) => fingerprint === candidate.fingerprint)) continue
+      if (triesLeft-- <= 0) return
+      for (const above of chainsFrom(candidate, [...path, candidate])) {
+        const chain = [last, ...above]
+        // A chain with a refused signature algorithm is kept without verification, so that `checkChain` reports the
+        // algorithm instead of "unknown authority".
+        if (findWeaklySigned(chain) !== undefined || isIssuedBy(last, candidate)) yield chain
+      }
     }
   }
-  yield* extend([certificate], certificate)
+  return chainsFrom(certificate, [certificate])
 }
+
+/** The first certificate below the trust anchor whose signature algorithm is not accepted. */
+const findWeaklySigned = (chain: readonly Certificate[]): Certificate | undefined =>
+  chain.slice(0, -1).find(({ signatureAlgorithm }) => signatureAlgorithm.scheme === undefined)
 
 function* checkLeaf(certificate: Certificate, options: CheckOptions): Generator<CertificateFinding> {
   const { purpose, name, now = new Date() } = options
@@ -117,6 +128,13 @@ function* checkLeaf(certificate: Certificate, options: CheckOptions): Generator<
 /** Yields the problems of one chain. @param chain the certificate, then its issuers up to the trust anchor */
 function* checkChain(chain: readonly Certificate[], options: CheckOptions): Generator<CertificateFinding> {
   const { purpose, revocationLists, now = new Date() } = options
+  // Anybody can have made such a chain, so it is an error, and neither its keys nor its name constraints are used.
+  const weak = findWeaklySigned(chain)
+  if (weak !== undefined) {
+    const message = `${subjectOf(weak)} is signed with ${excerpt(weak.signatureAlgorithm.oid)}, which is broken or rare`
+    yield error('weak-signature', message, 'issue it again with SHA-256')
+    return
+  }
   for (const [index, issuer] of chain.slice(1).entries()) {
     const below = chain.slice(0, index + 1)
     const issued = below[index] ?? issuer
@@ -125,11 +143,6 @@ function* checkChain(chain: readonly Certificate[], options: CheckOptions): Gene
       error(kind, `${subjectOf(issuer)} may not ${what}`, hint)
 
     yield* checkValidityAndKey(issuer, now)
-    // A refused signature algorithm must be an error, not a warning: `buildChains` did not verify such a signature.
-    if (issued.signatureAlgorithm.scheme === undefined) {
-      const message = `${subjectOf(issued)} is signed with ${issued.signatureAlgorithm.oid}, which is broken or rare`
-      yield error('weak-signature', message, 'issue it again with SHA-256')
-    }
     const intermediates = below.slice(1).filter((one) => !isSelfIssued(one))
     if (basicConstraints === undefined || keyUsage?.includes('certSign') === false) {
       yield mayNot('not-an-authority', 'issue certificates', 'issue the certificate by an authority')

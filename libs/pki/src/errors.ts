@@ -6,7 +6,7 @@ export type PkiErrorCode =
   | 'pki/malformed'
   /** A subject or an alternative name is not valid in a certificate. */
   | 'pki/invalid-name'
-  /** A key is too short, or of a kind that TLS programs refuse. */
+  /** A key is too short, too costly to use, or of a kind that TLS programs refuse. */
   | 'pki/weak-key'
   /** The signature of a request or of a revocation list does not match. */
   | 'pki/bad-signature'

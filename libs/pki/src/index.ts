@@ -15,7 +15,14 @@ export {
   renewCertificate,
   type Subject,
 } from './authority.ts'
-export { type Certificate, hasIssuerName, isIssuedBy, readCertificate, readCertificates } from './certificate.ts'
+export {
+  type Certificate,
+  hasIssuerName,
+  isIssuedBy,
+  readCertificate,
+  readCertificates,
+  screenCertificate,
+} from './certificate.ts'
 export {
   type CfsslOutput,
   type CfsslRequest,
@@ -24,7 +31,13 @@ export {
   readCfsslRequest,
   renderCfsslOutput,
 } from './cfssl.ts'
-export { type CertificateFinding, type CertificateFindingKind, type CheckOptions, check } from './check.ts'
+export {
+  type CertificateFinding,
+  type CertificateFindingKind,
+  type CheckOptions,
+  chainLengthMax,
+  check,
+} from './check.ts'
 export { PkiError, type PkiErrorCode } from './errors.ts'
 export type { TlsKeyPurpose } from './extensions.ts'
 export { computeKeyIdentifier, createKey, type KeyType, keyTypes, readKey, renderKey } from './key.ts'

@@ -142,12 +142,3 @@ export function computeKeyIdentifier(key: KeyObject): string {
   const [, subjectPublicKey] = asn1.decodeChildren(asn1.decodeDer(publicKeyDer(key)))
   return createHash('sha1').update(asn1.decodeBitString(subjectPublicKey)).digest('hex')
 }
-
-/**
- * Guards against denial of service. Verifying a signature takes a hundred times as long if the RSA exponent is as long
- * as the modulus, so a chain of such keys would block a server for seconds. Nearly all keys use 65537.
- */
-export function hasBoundedVerifyCost(key: KeyObject): boolean {
-  const { modulusLength = 0, publicExponent = 0n } = readEcOrRsaKeyDetails(key)
-  return modulusLength <= 8192 && publicExponent <= 0xffffffn
-}

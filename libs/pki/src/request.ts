@@ -5,14 +5,15 @@
 
 import type { KeyObject } from 'node:crypto'
 import { type AlternativeName, parseAlternativeName } from './alternative-names.ts'
-import { type Asn1, decodeChildren, decodeDer, decodeObjectId, encodeSequence, explicitTag, tags } from './asn1.ts'
+import { type Asn1, decodeChildren, decodeDer, decodeObjectId, explicitTag, tags } from './asn1.ts'
 import { type Authority, type CertificateOptions, issueCertificate, type Subject } from './authority.ts'
-import { type Certificate, readPublicKey } from './certificate.ts'
+import { type Certificate, sizeBytesMax } from './certificate.ts'
 import { type DistinguishedName, decodeName, encodeName, isAttributeType } from './distinguished-name.ts'
 import { malformedError, notAllowedError, PkiError } from './errors.ts'
 import { decodeExtensions } from './extensions.ts'
 import { extractDerBlocks, renderPem } from './pem.ts'
 import { profiles } from './profile.ts'
+import { readPublicKey } from './public-key.ts'
 import { decodeSignedStructure, isSignedBy } from './signature.ts'
 
 export type CertificateRequest = {
@@ -35,7 +36,7 @@ export async function createCsr(
   return decodeRequest(await generateRequest(encodeName(subject), key, names.map(parseAlternativeName)))
 }
 
-/** Parses a request and verifies its signature. @throws `pki/malformed`, `pki/bad-signature` */
+/** Parses a request and verifies its signature. @throws `pki/malformed`, `pki/weak-key`, `pki/bad-signature` */
 export function readCsr(data: string | Uint8Array): CertificateRequest {
   const [first] = extractDerBlocks(data, 'CERTIFICATE REQUEST', 'NEW CERTIFICATE REQUEST')
   if (first === undefined) throw malformedError('there is no certificate request in it')
@@ -68,10 +69,11 @@ export async function signCsr(
 }
 
 function decodeRequest(bytes: Buffer): CertificateRequest {
+  if (bytes.length > sizeBytesMax) throw malformedError(`the request is larger than ${sizeBytesMax} bytes`)
   const { fields, signed } = decodeSignedStructure(decodeDer(bytes))
   const [, name, keyInfo, attributes] = fields
   const subject = decodeName(name)
-  const publicKey = readPublicKey(encodeSequence(keyInfo))
+  const publicKey = readPublicKey(keyInfo)
   const extensions = decodeExtensions(attributes && requestedExtensions(attributes))
   const { scheme, oid } = signed.algorithm
   if (scheme === undefined)

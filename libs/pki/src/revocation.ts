@@ -95,9 +95,11 @@ export const isCrlIssuedBy = ({ encoded }: RevocationList, issuer: Certificate):
 function decodeList(bytes: Buffer): RevocationList {
   const { fields, signed } = decodeSignedStructure(asn1.decodeDer(bytes))
   // The version, an INTEGER, is optional.
-  const [, issuer, thisUpdate, ...optional] = fields.filter(
+  const [algorithm, issuer, thisUpdate, ...optional] = fields.filter(
     (field) => asn1.identifierOctet(field) !== asn1.tags.integer,
   )
+  if (!asn1.encodeSequence(algorithm).equals(signed.algorithmDer))
+    throw malformedError('it names two different signature algorithms')
   const nextUpdate = asn1.findTag(optional, asn1.tags.utcTime, asn1.tags.generalizedTime)
   if (nextUpdate === undefined) throw malformedError('the list does not say until when it is valid')
   const entries = asn1.findTag(optional, asn1.tags.sequence)

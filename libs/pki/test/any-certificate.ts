@@ -1,5 +1,5 @@
 /** Certificates that no authority should issue: every field can be wrong. */
-import { type KeyObject, sign } from 'node:crypto'
+import { checkPrimeSync, generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
 import type { Authority, Certificate, NameConstraints, TlsKeyPurpose } from '@cluster/pki'
 import {
   type AlternativeName,
@@ -11,8 +11,9 @@ import * as asn1 from '../src/asn1.ts'
 import { decodeCertificate } from '../src/certificate.ts'
 import { encodeName } from '../src/distinguished-name.ts'
 import { type CaConstraints, extensionOids, extKeyUsageOids, type KeyUsage, keyUsageBits } from '../src/extensions.ts'
-import { publicKeyDer } from '../src/key.ts'
+import { publicKeyDer, renderKey } from '../src/key.ts'
 import { encodeNameConstraints } from '../src/name-constraints.ts'
+import { renderPem } from '../src/pem.ts'
 import { dayMs } from '../src/profile.ts'
 
 const { tags, explicitTag } = asn1
@@ -47,7 +48,9 @@ export type AnyCertificate = {
   readonly key: KeyObject
   /** Written in place of the key. */
   readonly keyDer?: Buffer
-  readonly issuer: Pick<Authority, 'key'> & { readonly certificate?: Certificate }
+  readonly issuer: Pick<Authority, 'key'> & {
+    readonly certificate?: { readonly encoded: { readonly subject: Buffer } }
+  }
   readonly extensions?: readonly Buffer[]
   /** Days from now. */
   readonly from?: number
@@ -130,3 +133,54 @@ export const negativeKey = sequence(
   sequence(objectId('1.2.840.10040.4.1'), sequence(integer(23), integer(11), integer(4))),
   bitString(der(tags.integer, Buffer.of(0x80))),
 )
+
+/** A certificate that was not parsed, and so may have a key that `readCertificate` refuses. It can be an `issuer`. */
+export const unparsedCertificate = (options: AnyCertificate) => ({
+  pem: renderPem('CERTIFICATE', anyCertificateDer(options)),
+  encoded: { subject: encodeName(options.subject ?? 'leaf') },
+})
+
+/** A certificate request with any SubjectPublicKeyInfo, signed with `key`. */
+export const anyRequestPem = (keyDer: Buffer, key: KeyObject): string =>
+  renderPem('CERTIFICATE REQUEST', signDer(sequence(integer(0), encodeName('any'), keyDer, der(explicitTag(0))), key))
+
+const bigInteger = (value: bigint): Buffer => asn1.encodeDer(asn1.integer(value))
+
+/** For `keyDer`: an RSA key with any numbers. */
+export const anyRsaKey = (modulus: bigint, exponent: bigint): Buffer =>
+  sequence(
+    sequence(objectId('1.2.840.113549.1.1.1'), derNull),
+    bitString(sequence(bigInteger(modulus), bigInteger(exponent))),
+  )
+
+/**
+ * For `keyDer`: a key that OpenSSL needs a fifth of a second to decode. Its curve has explicit parameters, with a prime
+ * k · 2⁶⁴⁰ + 1, modulo which square roots are slowest. The base point and the key are compressed, so each needs one.
+ */
+export function costlyCurveKey(): Buffer {
+  let prime = (1n << 640n) + 1n
+  while (!checkPrimeSync(prime, { checks: 1 })) prime += 1n << 641n
+  const element = (value: bigint): Buffer =>
+    Buffer.from(value.toString(16).padStart(Math.ceil(prime.toString(16).length / 2) * 2, '0'), 'hex')
+  // y² = x³ + x + b has a point at x = 0 if b is a square. A large one keeps the root from being found early.
+  const b = 3n ** 777n % prime
+  const point = Buffer.concat([Buffer.of(2), element(0n)])
+  const parameters = sequence(
+    integer(1),
+    sequence(objectId('1.2.840.10045.1.1'), bigInteger(prime)),
+    sequence(der(tags.octetString, element(1n)), der(tags.octetString, element((b * b + 2n * b + 1n) % prime))),
+    der(tags.octetString, point),
+    bigInteger(prime),
+    integer(1),
+  )
+  return sequence(sequence(objectId('1.2.840.10045.2.1'), parameters), bitString(point))
+}
+
+/** The TLS credentials of a stranger: a certificate of its own, followed by so many with a `costlyCurveKey`. */
+export function costlyChain(count: number): { readonly key: string; readonly cert: string } {
+  const { privateKey: key } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+  const own = { key, issuer: { key }, now: new Date() }
+  const keyDer = costlyCurveKey()
+  const behind = Array.from({ length: count }, (_, at) => ({ ...own, subject: `costly ${at}`, keyDer }))
+  return { key: renderKey(key), cert: [own, ...behind].map((one) => unparsedCertificate(one).pem).join('') }
+}

@@ -21,8 +21,8 @@ import {
   readRevocationLists,
 } from '@cluster/pki'
 import fc from 'fast-check'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { tags } from '../src/asn1.ts'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { decodeChildren, decodeDer, encodeDer, tags } from '../src/asn1.ts'
 import { dayMs } from '../src/profile.ts'
 import {
   type AnyCertificate,
@@ -204,11 +204,6 @@ describe('a certificate is refused', () => {
     ],
     ['with an RSA key of 1024 bits', ['weak-key'], () => ({ leaf: leafOf({ key: rsaWith(1024) }) })],
     ['with the RSA exponent 3', ['weak-key'], () => ({ leaf: leafOf({ key: rsaWith(2048, 3) }) })],
-    [
-      'with a key on P-224',
-      ['weak-key'],
-      () => ({ leaf: leafOf({ key: generateKeyPairSync('ec', { namedCurve: 'secp224r1' }).privateKey }) }),
-    ],
     ['signed with SHA-1', ['weak-signature'], () => ({ leaf: leafOf({ algorithm: sha1 }) })],
     [
       'with the name of the root as its own, and a signature that nobody made',
@@ -280,12 +275,18 @@ describe('a chain to the root', () => {
     expect(checked({ leaf, options: { intermediates: namesakes } })).toEqual(['unknown-authority'])
   })
 
-  it('does not use an RSA key that is expensive to verify', () => {
-    const slow = rsaWith(2048, 0x7fffffff)
-    const extensions = authorityRights()
-    const certificate = anyCertificate({ subject: 'slow', key: slow, issuer: root, extensions, now })
-    const leaf = leafOf({ issuer: { certificate, key: slow }, subject: 'leaf' })
-    expect(checked({ leaf, options: { intermediates: [certificate] } })).toEqual(['unknown-authority'])
+  it.each<[string, Partial<AnyCertificate>]>([
+    ['nobody has signed it', {}],
+    ['it claims a signature of the root with SHA-1', { algorithm: sha1 }],
+  ])('is verified with no key of an intermediate if %s', (_, change) => {
+    const issuer = { certificate: root.certificate, key }
+    const certificate = anyCertificate({ subject: 'odd', key, issuer, extensions: authorityRights(), now, ...change })
+    const leaf = leafOf({ issuer: { certificate, key } })
+    const verify = vi.spyOn(leaf.x509, 'verify')
+    expect(checked({ leaf, options: { intermediates: [certificate] } })).toHaveLength(1)
+    expect(verify).not.toHaveBeenCalled()
+    check(leaf, { authorities: [certificate] })
+    expect(verify).toHaveBeenCalledOnce()
   })
 
   it('has a length limit', () => {
@@ -443,11 +444,52 @@ describe('bytes that are no certificate', () => {
       try {
         return checked({ leaf: readCertificate(changed) }).length === 0
       } catch (error) {
-        expect(error).toMatchObject({ code: 'pki/malformed' })
+        expect(error).toBeInstanceOf(PkiError)
         return false
       }
     })
     expect(passed).toEqual([])
+  })
+})
+
+describe('the signature algorithm behind the signed part', () => {
+  /** Appends parameters to it. The signature stays valid. */
+  const withParameters = (pem: string, ...parameters: readonly Buffer[]): Buffer => {
+    const [body, algorithm, signature] = decodeChildren(decodeDer(Buffer.from(pem.replace(/-.*-/g, ''), 'base64')))
+    const [identifier] = decodeChildren(algorithm).map(encodeDer)
+    if (!body || !identifier || !signature) return expect.unreachable()
+    return sequence(encodeDer(body), sequence(identifier, ...parameters), encodeDer(signature))
+  }
+  const malformed = expect.objectContaining({ code: 'pki/malformed' })
+  const text = der(tags.utf8String, Buffer.from('anything'))
+
+  it.each(['ecdsa-p256', 'ed25519', 'rsa-2048'] as const)('has no room for other bytes, with %s', async (type) => {
+    const authority = await createAuthority({ subject: 'any', key: await createKey(type) })
+    const [list, request] = [
+      await createRevocationList(authority),
+      await createCsr({ subject: 'web', key: authority.key }),
+    ]
+    const [right, wrong] = type === 'rsa-2048' ? [[derNull], []] : [[], [derNull]]
+    expect(readRevocationLists(withParameters(list.pem, ...right))).toMatchObject([{ pem: list.pem }])
+    expect(readCsr(withParameters(request.pem, ...right)).pem).toBe(request.pem)
+    expect(() => readRevocationLists(withParameters(list.pem, ...wrong))).toThrowError(malformed)
+    for (const parameters of [[text], [derNull, text], [derNull, derNull]]) {
+      expect(() => readRevocationLists(withParameters(list.pem, ...parameters))).toThrowError(malformed)
+      expect(() => readCsr(withParameters(request.pem, ...parameters))).toThrowError(malformed)
+    }
+  })
+
+  it('of a request with RSA-PSS cannot be changed in any bit', () => {
+    writeFileSync(join(folder, 'pss.key'), rsaWith(2048).export({ type: 'pkcs8', format: 'pem' }))
+    const args = ['-new', '-key', join(folder, 'pss.key'), '-subj', '/CN=web', '-sigopt', 'rsa_padding_mode:pss']
+    const bytes = spawnSync('openssl', ['req', ...args, '-outform', 'DER']).stdout
+    expect(readCsr(bytes).subject).toEqual([['CN', 'web']])
+    const algorithm = encodeDer(decodeChildren(decodeDer(bytes))[1] ?? expect.unreachable())
+    for (let bit = 0; bit < algorithm.length * 8; bit += 1) {
+      const [changed, at] = [Buffer.from(bytes), bytes.indexOf(algorithm) + (bit >> 3)]
+      changed[at] = (changed[at] ?? 0) ^ (1 << (bit % 8))
+      expect(() => readCsr(changed)).toThrowError(PkiError)
+    }
   })
 })
 
