@@ -1,14 +1,13 @@
 /** An HTTP/2 connection to one server. It opens on demand or after a failure, and sends keepalives during calls. */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, type OutgoingHttpHeaders } from 'node:http2'
-import type { ConnectionOptions as TlsConnectionOptions } from 'node:tls'
 import {
-  avoidNode20PeerCertCrash,
   type ClientTls,
-  createTlsOptionsProvider,
+  createTlsConnector,
   HttpError,
   isRequestNotSentError,
   type ServerOwnerPolicy,
   systemErrorCode,
+  type TlsConnector,
   toHttpError,
   verifyServerOwner,
 } from '@cluster/http'
@@ -43,7 +42,7 @@ const defaults = { connectTimeoutMs: 5000, keepAliveMs: 10_000, keepAliveTimeout
 export class Connection {
   readonly #options: GrpcClientOptions
   #session: Promise<ClientHttp2Session> | undefined
-  #tls: ReturnType<typeof createTlsOptionsProvider> | undefined
+  #tls: Promise<TlsConnector> | undefined
   #openCalls = 0
   #pingedMs = Number.NEGATIVE_INFINITY
   #isClosed = false
@@ -93,12 +92,12 @@ export class Connection {
     session?.destroy()
   }
 
-  async #secure(): Promise<TlsConnectionOptions> {
+  async #secure(): Promise<TlsConnector | undefined> {
     const { url, tls = {}, log } = this.#options
-    if (!url.startsWith('https:')) return {}
-    this.#tls ??= createTlsOptionsProvider(tls, log)
+    if (!url.startsWith('https:')) return undefined
+    this.#tls ??= createTlsConnector(tls, log)
     try {
-      return (await this.#tls)()
+      return await this.#tls
     } catch (error) {
       throw toConnectionError(error, url)
     }
@@ -114,7 +113,7 @@ export class Connection {
   }
 
   /** @param forget called when the session accepts no new streams */
-  #open(secure: TlsConnectionOptions, forget: () => void): Promise<ClientHttp2Session> {
+  #open(secure: TlsConnector | undefined, forget: () => void): Promise<ClientHttp2Session> {
     const {
       url,
       socketPath,
@@ -126,13 +125,13 @@ export class Connection {
       throw new GrpcError('grpc/cancelled', `the client of ${url} is closed`, { mayHaveArrived: false })
     return new Promise<ClientHttp2Session>((resolve, reject) => {
       const session = connect(url, {
-        ...secure,
+        ...secure?.options(),
         path: socketPath,
         settings: { enablePush: false, initialWindowSize: windowSizeBytes },
         // In megabytes. Node resets streams above this limit; the frame reader limits the size of a message.
         maxSessionMemory: 1024,
       })
-      avoidNode20PeerCertCrash(session.socket)
+      secure?.guard(session.socket)
       const timer = setTimeout(() => {
         const text = `${url} took more than ${connectTimeoutMs} ms to connect`
         const hint = 'check the address, firewalls, and that the machine runs'

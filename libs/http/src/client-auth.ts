@@ -3,12 +3,12 @@
  * connection is open. A client that presents a renewed certificate on any connection keeps all its connections.
  */
 import { setImmediate } from 'node:timers/promises'
-import type { Server, TlsOptions as ServerOptions, TLSSocket } from 'node:tls'
+import { createSecureContext, type SecureContextOptions, type TLSSocket, type TLSSocketOptions } from 'node:tls'
 import { type Certificate, commonNameOf, readCertificateRole } from '@cluster/pki'
 import type { Logger } from '@cluster/prelude'
 import { cachePeerCertificate } from './peer.ts'
-import type { RefusedConnectionLog } from './refusal-log.ts'
-import { peerCertificateChain } from './server-certificates.ts'
+import { peerCertificateChain } from './peer-chain.ts'
+import { formatRemoteAddress, type RefusedConnectionLog } from './refusal-log.ts'
 import type { ServerTls } from './tls.ts'
 import {
   describeCertificate,
@@ -17,7 +17,7 @@ import {
   rejectedCertVerdict,
   TlsContext,
 } from './tls-context.ts'
-import { formatRemoteAddress } from './tls-handshakes.ts'
+import { opensslVerifyError } from './tls-internals.ts'
 
 /** How often to check for changed files and expired certificates. A revoked client must be disconnected within 5 s. */
 const pollIntervalMs = 1000
@@ -36,18 +36,22 @@ type Client = {
 const identityOf = ({ subject, extensions, publicKey }: Certificate): string =>
   JSON.stringify([subject, extensions.subjectAltName, publicKey.export({ type: 'spki', format: 'pem' })])
 
+/** As `tls.Server` does it. Without a session ID context, OpenSSL fails if a client offers to resume a session. */
+const createServerContext = (options: SecureContextOptions) =>
+  createSecureContext({ ...options, honorCipherOrder: true, sessionIdContext: 'cluster' })
+
 /** @throws HttpError `http/tls-file` if a key, certificate or CRL is invalid */
 export function createClientCertVerifier(given: ServerTls, refusals: RefusedConnectionLog, log: Logger) {
   const tls = new TlsContext(given, log)
   const { clientAuth = 'required', allowedClients = 'any' } = given
   const requestCert = tls.hasAuthorities && clientAuth !== 'none'
   let used = tls.context()
+  let secureContext = createServerContext(used)
   let verifiedAtMs = performance.now()
   const holders = new Map<string, Client>()
 
   const authorize = (socket: TLSSocket, chain: readonly Uint8Array[]): PeerCertVerdict => {
-    const opensslError = socket.authorized ? undefined : String(socket.authorizationError)
-    const verdict = tls.verifyPeer(chain, { purpose: 'client', opensslError })
+    const verdict = tls.verifyPeer(chain, { purpose: 'client', opensslError: opensslVerifyError(socket) })
     if (verdict.kind === 'refused') return verdict
     const { certificate } = verdict
     const isAgent = readCertificateRole(certificate)?.role === 'agent'
@@ -67,17 +71,18 @@ export function createClientCertVerifier(given: ServerTls, refusals: RefusedConn
   const refuse = (socket: TLSSocket, { kind, message, hint, certificate }: PeerCertRejection): void => {
     const whose = certificate === undefined ? {} : describeCertificate(certificate)
     const finding = kind === 'missing' ? {} : { finding: message }
-    const reason = reasons[kind] ?? 'client certificate that is not acceptable'
+    const reason = certificateRefusalReasons[kind] ?? 'client certificate that is not acceptable'
     refusals.add(reason, formatRemoteAddress(socket), { ...whose, ...finding, hint })
     socket.destroy()
   }
-  const admit = (socket: TLSSocket): void => {
+  const admit = (socket: TLSSocket): 'authenticated' | 'anonymous' | 'refused' => {
+    if (!requestCert) return 'anonymous'
     const chain = peerCertificateChain(socket)
-    if (chain.length === 0 && clientAuth === 'optional') return
+    if (chain.length === 0 && clientAuth === 'optional') return 'anonymous'
     const verdict = authorize(socket, chain)
     if (verdict.kind === 'refused') {
       refuse(socket, verdict.refusal)
-      return
+      return 'refused'
     }
     const { certificate } = verdict
     const { fingerprint, subject } = certificate
@@ -98,6 +103,7 @@ export function createClientCertVerifier(given: ServerTls, refusals: RefusedConn
       holder.sockets.delete(socket)
       if (holder.sockets.size === 0) holders.delete(name)
     })
+    return 'authenticated'
   }
   const hasExpired = ({ shown }: Client): boolean => [...shown.values()].some(({ endsMs }) => endsMs < Date.now())
   const reverify = async (some: readonly Client[]): Promise<void> => {
@@ -116,34 +122,33 @@ export function createClientCertVerifier(given: ServerTls, refusals: RefusedConn
     }
   }
 
-  // With `rejectUnauthorized`, Node would close the connection without a reason to log. `authorize` enforces OpenSSL's
-  // verdict instead.
-  const options: ServerOptions = { ...used, requestCert, rejectUnauthorized: false, ALPNProtocols: ['http/1.1'] }
+  const poll = (): void => {
+    const now = tls.context()
+    const isAll = now !== used || performance.now() - verifiedAtMs >= reverifyIntervalMs
+    if (now !== used) secureContext = createServerContext(now)
+    used = now
+    if (isAll) verifiedAtMs = performance.now()
+    void reverify([...holders.values()].filter((holder) => isAll || hasExpired(holder)))
+  }
+
   return {
-    /** The options to create Node's TLS server with. */
-    options,
-    /** Installs the client check on a server that was created with `options`. It runs before its other handlers. */
-    guard: <Guarded extends Server>(server: Guarded): Guarded => {
-      // Prepended, so that it runs before the HTTP server starts reading.
-      if (requestCert) server.prependListener('secureConnection', admit)
-      const poll = (): void => {
-        const now = tls.context()
-        const isAll = now !== used || performance.now() - verifiedAtMs >= reverifyIntervalMs
-        if (now !== used) server.setSecureContext(now)
-        used = now
-        if (isAll) verifiedAtMs = performance.now()
-        void reverify([...holders.values()].filter((holder) => isAll || hasExpired(holder)))
-      }
-      server.on('listening', () => {
-        const timer = setInterval(poll, pollIntervalMs).unref()
-        server.once('close', () => clearInterval(timer))
-      })
-      return server
+    /**
+     * The options of the next socket. With `rejectUnauthorized`, Node would close the connection without a reason to
+     * log. `authorize` enforces OpenSSL's verdict instead.
+     */
+    socketOptions: (): TLSSocketOptions => ({ secureContext, requestCert, rejectUnauthorized: false }),
+    /** Checks the client of a finished handshake. If it is refused, the reason is logged and the socket destroyed. */
+    admit,
+    /** Follows the files and verifies the clients again, until the returned function is called. */
+    startPolling: (): (() => void) => {
+      const timer = setInterval(poll, pollIntervalMs).unref()
+      return () => clearInterval(timer)
     },
   }
 }
 
-const reasons: Readonly<Partial<Record<PeerCertRejection['kind'], string>>> = {
+/** The reasons in the log of refused clients. */
+export const certificateRefusalReasons: Readonly<Partial<Record<PeerCertRejection['kind'], string>>> = {
   missing: 'no client certificate',
   malformed: 'client certificate that cannot be read',
   expired: 'expired client certificate',

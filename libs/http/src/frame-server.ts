@@ -3,21 +3,19 @@
  * its TLS settings with plain requests.
  */
 import { createServer, request as httpRequest, type IncomingMessage } from 'node:http'
-import { createServer as createTlsServer, request as httpsRequest } from 'node:https'
+import { request as httpsRequest } from 'node:https'
 import type { Duplex } from 'node:stream'
 import { type ConnectionOptions, type PeerCertificate, TLSSocket } from 'node:tls'
 import { type Logger, silentLogger } from '@cluster/prelude'
 import { type ListenAddress, renderListenAddress, urlHostname } from './address.ts'
 import { processConnectionLimiter } from './capacity.ts'
-import { createTlsOptionsProvider } from './connection-tls.ts'
+import { createTlsConnector, type TlsConnector } from './connection-tls.ts'
 import { toHttpError } from './errors.ts'
 import { createFrameSender, FrameReader, type FrameSender } from './frame-stream.ts'
 import { boundAddress, listenerBaseUrl, listenOn } from './listen-on.ts'
 import { createRefusedConnectionLog } from './refusal-log.ts'
 import type { HttpListener } from './serve-node.ts'
-import { avoidNode20PeerCertCrash } from './server-certificates.ts'
 import type { ClientTls, ServerTls } from './tls.ts'
-import { limitHandshakes } from './tls-handshakes.ts'
 
 /** Headers by name. The names of request headers are in lower case. */
 export type FrameHeaders = Readonly<Record<string, string | string[] | undefined>>
@@ -52,16 +50,17 @@ const handshakeTimeoutMs = 10_000
 export async function serveFrameStreams(options: FrameServerOptions): Promise<HttpListener> {
   const { listen, tls, protocol, frameBytesMax, receive, answer, log = silentLogger } = options
   const refusals = createRefusedConnectionLog(log, () => renderListenAddress(listen))
-  const clients =
-    tls === undefined ? undefined : (await import('./secure.ts')).createClientCertVerifier(tls, refusals, log)
   // TCP keep-alive. Without it, a stream from a machine that lost power would stay open forever.
-  const alive = { keepAlive: true, keepAliveInitialDelay: keepAliveMs }
-  const server =
-    clients === undefined
-      ? createServer(alive)
-      : clients.guard(createTlsServer({ ...clients.options, ...alive, handshakeTimeout: handshakeTimeoutMs }))
+  const server = createServer({ keepAlive: true, keepAliveInitialDelay: keepAliveMs })
   const endHandshakes =
-    tls === undefined ? () => undefined : limitHandshakes(server, processConnectionLimiter(), refusals)
+    tls &&
+    (await import('./secure.ts')).terminateTls(server, {
+      tls,
+      handshakeTimeoutMs,
+      capacity: processConnectionLimiter(),
+      refusals,
+      log,
+    })
   const sockets = new Set<Duplex>()
   server.on('request', ({ method, url = '/' }, response) => {
     const found = method === 'GET' ? answer(url) : undefined
@@ -95,7 +94,7 @@ export async function serveFrameStreams(options: FrameServerOptions): Promise<Ht
     const closed = new Promise<void>((resolve) => server.close(() => resolve()))
     for (const socket of sockets) socket.destroy()
     server.closeAllConnections()
-    endHandshakes()
+    endHandshakes?.()
     refusals.stop()
     await closed
   }
@@ -125,11 +124,11 @@ export type OpenFrameStreamResult = { readonly kind: 'open'; readonly sender: Fr
 export async function openFrameStream(options: FrameClientOptions): Promise<OpenFrameStreamResult> {
   const { url, tls = {}, protocol, headers, timeoutMs, onClose } = options
   const isTls = url.startsWith('https:')
-  const secure = isTls ? await createTlsOptionsProvider(tls) : undefined
+  const secure = isTls ? await createTlsConnector(tls) : undefined
   return new Promise((resolve, reject) => {
     const fail = (cause: unknown): void => reject(toHttpError(cause, url))
     const ask = isTls ? httpsRequest : httpRequest
-    const first = secure?.()
+    const first = secure?.options()
     const request = ask(url, {
       ...first,
       // No TLS session reuse: a resumed session would skip certificate verification.
@@ -138,7 +137,7 @@ export async function openFrameStream(options: FrameClientOptions): Promise<Open
     })
     const timer = setTimeout(() => request.destroy(new Error(`no answer in ${timeoutMs} ms`)), timeoutMs)
     request.on('close', () => clearTimeout(timer))
-    request.on('socket', avoidNode20PeerCertCrash)
+    if (secure !== undefined) request.on('socket', secure.guard)
     request.on('error', fail)
     request.on('response', (response) => {
       response.setEncoding('utf8')
@@ -184,15 +183,16 @@ const reverifyIntervalMs = 1000
 function followCertificates(
   socket: TLSSocket,
   { url, timeoutMs }: FrameClientOptions,
-  current: () => ConnectionOptions,
+  secure: TlsConnector,
   shownFirst: ConnectionOptions['cert'],
 ): void {
   let theirs: PeerCertificate = socket.getPeerCertificate(true)
   let ours = shownFirst
   const look = async (): Promise<void> => {
-    const options = current()
+    const options = secure.options()
     const isRefused = options.checkServerIdentity?.(urlHostname(url), theirs) !== undefined
-    const next = isRefused || options.cert !== ours ? await probeHandshake(url, options, timeoutMs) : undefined
+    const next =
+      isRefused || options.cert !== ours ? await probeHandshake(url, options, secure.guard, timeoutMs) : undefined
     if (next !== undefined) ours = options.cert
     if (next?.pubkey !== undefined && theirs.pubkey?.equals(next.pubkey) === true) theirs = next
     else if (isRefused) socket.destroy()
@@ -206,6 +206,7 @@ function followCertificates(
 const probeHandshake = (
   url: string,
   options: ConnectionOptions,
+  guard: TlsConnector['guard'],
   timeoutMs: number,
 ): Promise<PeerCertificate | undefined> =>
   new Promise((resolve) => {
@@ -214,6 +215,6 @@ const probeHandshake = (
       resolve(socket instanceof TLSSocket ? socket.getPeerCertificate(true) : undefined)
       socket.destroy()
     })
-    request.on('socket', avoidNode20PeerCertCrash)
+    request.on('socket', guard)
     request.on('error', () => resolve(undefined)).end()
   })

@@ -4,7 +4,7 @@ import { Agent, request } from 'node:https'
 import { connect, isIP, type Socket, type TcpNetConnectOpts } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import type { Logger } from '@cluster/prelude'
-import { avoidNode20PeerCertCrash, toDerCertificateChain } from './server-certificates.ts'
+import { guardClientSocket, toDerCertificateChain } from './peer-chain.ts'
 import type { ClientTls } from './tls.ts'
 import { TlsContext, tlsConnectOptions } from './tls-context.ts'
 
@@ -18,7 +18,7 @@ class HardenedAgent extends Agent {
     const tcp = options.socket ?? (isAddress ? connect(options as TcpNetConnectOpts) : undefined)
     const socket = super.createConnection({ ...options, ...(tcp && { socket: tcp }) })
     if (!socket) return socket
-    avoidNode20PeerCertCrash(socket)
+    guardClientSocket(socket)
     return Object.assign(socket, { resetAndDestroy: () => tcp?.resetAndDestroy() ?? socket.destroy() })
   }
 }

@@ -66,7 +66,7 @@ export { withHttpProxy } from './web-proxy.ts'
 
 export { urlHostname } from './address.ts'
 export { fileDescriptorsMax } from './capacity.ts'
-export { createTlsOptionsProvider } from './connection-tls.ts'
+export { createTlsConnector, type TlsConnector } from './connection-tls.ts'
 export { systemErrorCode, toHttpError } from './errors.ts'
 export {
   type FrameClientOptions,
@@ -78,8 +78,7 @@ export {
 } from './frame-server.ts'
 export type { FrameSender } from './frame-stream.ts'
 export { isIpAddress } from './ip-address.ts'
-export { defaultExchangeLimits, defaultServeLimits, processWideListenerLimits } from './limits.ts'
+export { defaultExchangeLimits, defaultServeLimits, handshakeLimits, processWideListenerLimits } from './limits.ts'
 export { createRefusedConnectionLog, type RefusedConnectionLog } from './refusal-log.ts'
-export { avoidNode20PeerCertCrash } from './server-certificates.ts'
 export { type ServerOwnerPolicy, verifyServerOwner } from './server-owner.ts'
 export { statusText } from './status-text.ts'

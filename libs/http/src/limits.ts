@@ -51,11 +51,18 @@ export const defaultServeLimits = {
   connectionsMax: 4096,
 } as const
 
+/** The most bytes that each side may send in a TLS handshake. The usual size is 1 to 6 KiB. */
+export const handshakeLimits = {
+  clientBytesMax: 16 * 1024,
+  /** A server also sends the names of all CAs that it trusts. */
+  serverBytesMax: 32 * 1024,
+} as const
+
 /** The limits of all listeners of a process together. */
 export const processWideListenerLimits = {
   /** The file descriptors that are reserved for the Raft log, snapshots and other files. */
   descriptorsKept: 150,
-  /** The maximum number of concurrent TLS handshakes. A further one aborts the oldest. */
+  /** The maximum number of concurrent TLS handshakes. A further one aborts the oldest of the address with the most. */
   handshakesMax: 256,
   /**
    * The memory for incomplete requests, and for large request headers kept during a streamed response. Above it, the

@@ -2,6 +2,7 @@
  * A rate-limited log of refused clients. The first refusal for each reason is logged at once, and later ones as a count
  * once a minute.
  */
+import type { Socket } from 'node:net'
 import type { LogFields, Logger } from '@cluster/prelude'
 
 const lineEveryMs = 60_000
@@ -14,6 +15,10 @@ export type RefusedConnectionLog = {
   readonly add: (reason: string, client?: string, details?: LogFields) => void
   readonly stop: () => void
 }
+
+/** A client as the log names it. */
+export const formatRemoteAddress = ({ remoteAddress, remotePort }: Socket): string =>
+  `${remoteAddress ?? 'unix'}:${remotePort ?? ''}`
 
 /** @param setTimer like `setTimeout`, but the timer must not keep the process alive */
 export function createRefusedConnectionLog(

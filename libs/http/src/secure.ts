@@ -3,6 +3,7 @@
  * that programs can bundle it as a separate file.
  */
 
-export { createClientCertVerifier } from './client-auth.ts'
 export { openHttpsAgents } from './https-agents.ts'
+export { guardClientSocket, peerCertificateChain } from './peer-chain.ts'
 export { TlsContext, tlsConnectOptions } from './tls-context.ts'
+export { terminateTls } from './tls-listener.ts'

@@ -1,7 +1,6 @@
 /** An HTTP/1.1 server written directly on TCP and TLS sockets, which is faster than Node's HTTP server. */
 
-import { createServer, type Server, type Socket } from 'node:net'
-import { createServer as createTlsServer } from 'node:tls'
+import { createServer, type Socket } from 'node:net'
 import { silentLogger } from '@cluster/prelude'
 import { renderListenAddress } from './address.ts'
 import { createHostOriginCheck } from './browser-guard.ts'
@@ -13,7 +12,6 @@ import { listenerBaseUrl, startListening } from './listen-on.ts'
 import { tooManyConnectionsResponse } from './parse-head.ts'
 import { createRefusedConnectionLog } from './refusal-log.ts'
 import type { HttpListener } from './serve-node.ts'
-import { limitHandshakes } from './tls-handshakes.ts'
 
 /** Up to this many connections above the limit get a 503, but at most an eighth of the limit. The rest are dropped. */
 const rejectedMax = 64
@@ -45,8 +43,6 @@ export async function serveExchanges(handler: ExchangeHandler, options: Exchange
     isClosing: false,
   }
   const onConnection = (socket: Socket): void => {
-    // The client certificate check runs first, and destroys the socket if it refuses the certificate.
-    if (socket.destroyed) return
     const beyondOwn = context.open.size + 1 - limits.connectionsMax
     const beyond = Math.max(beyondOwn, capacity.connectionCount + 1 - capacity.connectionsMax)
     if (beyond <= 0 || (beyondOwn > 0 ? evictOldestIdleConnection(context.open) : capacity.evictIdleConnection())) {
@@ -64,12 +60,16 @@ export async function serveExchanges(handler: ExchangeHandler, options: Exchange
     keepAlive: true,
     keepAliveInitialDelay: tcpKeepAliveMs,
   }
-  const clients =
-    tls === undefined ? undefined : (await import('./secure.ts')).createClientCertVerifier(tls, refusals, log)
-  const tlsOptions = { ...socketOptions, ...clients?.options, handshakeTimeout: limits.headTimeoutMs }
-  const server: Server =
-    clients?.guard(createTlsServer(tlsOptions, onConnection)) ?? createServer(socketOptions, onConnection)
-  const endHandshakes = tls === undefined ? () => undefined : limitHandshakes(server, capacity, refusals)
+  const server = createServer(socketOptions, onConnection)
+  const endHandshakes =
+    tls &&
+    (await import('./secure.ts')).terminateTls(server, {
+      tls,
+      handshakeTimeoutMs: limits.headTimeoutMs,
+      capacity,
+      refusals,
+      log,
+    })
   const address = await startListening(server, listen, log)
   context.isUnix = address.kind === 'unix'
   context.guard = createHostOriginCheck(listen, address, tls !== undefined, access)
@@ -86,7 +86,7 @@ export async function serveExchanges(handler: ExchangeHandler, options: Exchange
     for (const connection of context.open) connection.closeIfIdle()
     const timer = setTimeout(() => {
       for (const connection of context.open) connection.destroy()
-      endHandshakes()
+      endHandshakes?.()
     }, graceMs)
     await closed
     clearTimeout(timer)

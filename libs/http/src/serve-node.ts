@@ -1,7 +1,6 @@
 /** Runs a `Handler` on Node's HTTP server. */
 
 import { createServer as createHttpServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import { createServer as createHttpsServer } from 'node:https'
 import type { Socket } from 'node:net'
 import { type Duplex, Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
@@ -27,7 +26,6 @@ import type { MemoryBudgetConsumer } from './memory-budget.ts'
 import { tooManyLargeRequests } from './parse-head.ts'
 import { identifySocketPeer } from './peer.ts'
 import { createRefusedConnectionLog, type RefusedConnectionLog } from './refusal-log.ts'
-import { limitHandshakes } from './tls-handshakes.ts'
 import { mayHaveBody, renderErrorBody, renderErrorResponse } from './write-response.ts'
 
 /** The limits of a listener. The defaults are in `defaultServeLimits`. */
@@ -91,16 +89,9 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
     })
     void answer(handler, incoming, outgoing, context)
   }
-  const clients =
-    tls === undefined ? undefined : (await import('./secure.ts')).createClientCertVerifier(tls, refusals, log)
-  const server: Server =
-    clients === undefined
-      ? createHttpServer(options, onRequest)
-      : clients.guard(
-          createHttpsServer({ ...options, ...clients.options, handshakeTimeout: limits.headTimeoutMs }, onRequest),
-        )
+  const server: Server = createHttpServer(options, onRequest)
   server.maxConnections = limits.connectionsMax
-  server.on(tls === undefined ? 'connection' : 'secureConnection', (socket: Socket) => {
+  server.on('connection', (socket: Socket) => {
     const evictable = { evictIfIdle: () => false }
     if (capacity.connectionCount >= capacity.connectionsMax && !capacity.evictIdleConnection()) {
       refusals.add('too many connections', socket.remoteAddress)
@@ -110,7 +101,17 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
     capacity.enter(evictable)
     socket.once('close', () => capacity.leave(evictable))
   })
-  const endHandshakes = tls === undefined ? () => undefined : limitHandshakes(server, capacity, refusals)
+  const endHandshakes =
+    tls &&
+    (await import('./secure.ts')).terminateTls(server, {
+      tls,
+      handshakeTimeoutMs: limits.headTimeoutMs,
+      // The rest of the connections is kept for handshakes, and for clients with a certificate.
+      scheduledClientsMax: Math.ceil(limits.connectionsMax * 0.75),
+      capacity,
+      refusals,
+      log,
+    })
   server.on('clientError', (error, socket) => refuse(error, socket))
   const address = await startListening(server, listen, log)
   context = contextAt(address)
@@ -123,7 +124,7 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
     const timer = setTimeout(() => {
       forced.abort()
       server.closeAllConnections()
-      endHandshakes()
+      endHandshakes?.()
     }, graceMs)
     await closed
     clearTimeout(timer)

@@ -21,7 +21,8 @@ import {
   type TlsKeyPurpose,
 } from '@cluster/pki'
 import { describeError, type Logger, silentLogger } from '@cluster/prelude'
-import { toDerCertificateChain } from './server-certificates.ts'
+import { screenedCipherSuites } from './handshake-screen.ts'
+import { toDerCertificateChain } from './peer-chain.ts'
 import { type ClientTls, loadTlsFiles, type TlsCredentials, type TlsFiles, wrapTlsFileErrors } from './tls.ts'
 
 /** The reason why a peer's certificate is refused. */
@@ -149,6 +150,7 @@ export class TlsContext {
       ...(cert === undefined ? {} : { cert }),
       ...(ca === undefined ? {} : { ca: renderTrustStore(authorities) }),
       ciphers,
+      ecdhCurve: keyExchangeGroups,
       // No session tickets: a resumed session would keep its old certificate, which may have expired or been revoked.
       secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
     }
@@ -171,9 +173,7 @@ export const rejectedCertVerdict = (
 
 /** The TLS 1.3 ciphers, and those of TLS 1.2 that have forward secrecy and no known weakness. */
 const ciphers = [
-  'TLS_AES_128_GCM_SHA256',
-  'TLS_AES_256_GCM_SHA384',
-  'TLS_CHACHA20_POLY1305_SHA256',
+  ...screenedCipherSuites,
   'ECDHE-ECDSA-AES128-GCM-SHA256',
   'ECDHE-RSA-AES128-GCM-SHA256',
   'ECDHE-ECDSA-AES256-GCM-SHA384',
@@ -181,6 +181,14 @@ const ciphers = [
   'ECDHE-ECDSA-CHACHA20-POLY1305',
   'ECDHE-RSA-CHACHA20-POLY1305',
 ].join(':')
+
+/**
+ * OpenSSL's defaults without the finite-field groups, of which a peer could choose one that takes a hundred times as
+ * long. OpenSSL 3.5 adds a post-quantum group; `*` marks the groups for which a client sends a key share.
+ */
+const keyExchangeGroups = /^(?:1\.|3\.[0-4]\.)/.test(process.versions.openssl)
+  ? 'X25519:P-256:P-384:P-521'
+  : '*X25519MLKEM768/*X25519:P-256/P-384:P-521'
 
 /** Certificate problems in reporting order, root cause first: a certificate from an unknown CA also has no CRL. */
 const importance: readonly CertificateFindingKind[] = [

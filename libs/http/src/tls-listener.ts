@@ -1,64 +1,154 @@
 /**
- * Limits concurrent TLS handshakes. Each holds tens of kilobytes of OpenSSL memory, which the allocator releases late.
- * A legitimate client finishes within two round trips, so a low limit is enough.
+ * TLS for a listener. Until a client has authenticated, its records are screened before OpenSSL sees them, and are
+ * processed only when the scheduler gives it a turn. Then OpenSSL reads from the connection directly.
  */
 import type { Server, Socket } from 'node:net'
-import type { TLSSocket } from 'node:tls'
+import { TLSSocket } from 'node:tls'
+import type { Logger } from '@cluster/prelude'
 import type { ConnectionLimiter, EvictableConnection } from './capacity.ts'
+import { certificateRefusalReasons, createClientCertVerifier } from './client-auth.ts'
 import { systemErrorCode } from './errors.ts'
-import type { RefusedConnectionLog } from './refusal-log.ts'
+import { FairQueue } from './fair-queue.ts'
+import { HandshakeScheduler, type ScheduledConnection } from './handshake-scheduler.ts'
+import { HandshakeRefusedError, HandshakeScreen } from './handshake-screen.ts'
+import { handshakeLimits } from './limits.ts'
+import { formatRemoteAddress, type RefusedConnectionLog } from './refusal-log.ts'
+import type { ServerTls } from './tls.ts'
+import { emitTlsErrors } from './tls-internals.ts'
 
-/** Limits a TLS server's concurrent handshakes, and logs why any fail. Returns a function that aborts pending ones. */
-export function limitHandshakes(
-  server: Server,
-  capacity: ConnectionLimiter,
-  refusals: RefusedConnectionLog,
-): () => void {
-  /** Pending handshakes by client address and port: `connection` and `secureConnection` get distinct socket objects. */
-  const pending = new Map<string, { readonly socket: Socket; readonly leave: () => void }>()
+export type TerminateTlsOptions = {
+  readonly tls: ServerTls
+  readonly handshakeTimeoutMs: number
+  /**
+   * If given, clients that are let in without a certificate keep taking turns after the handshake, so that their
+   * requests cannot delay the thread either, and are at most this many. Otherwise they run at full speed.
+   */
+  readonly scheduledClientsMax?: number
+  readonly capacity: ConnectionLimiter
+  readonly refusals: RefusedConnectionLog
+  readonly log: Logger
+}
 
-  server.on('connection', (socket: Socket) => {
-    const client = formatRemoteAddress(socket)
-    const evictable: EvictableConnection = {
+/** All listeners of a thread share its time. */
+const scheduler = new HandshakeScheduler()
+/** A known address may have this many times the connections of another before it loses one. */
+const knownAddressShare = 16
+
+/**
+ * Turns a plain server into a TLS server: its `connection` listeners then get the TLS sockets of accepted clients.
+ * Returns a function that aborts the unfinished handshakes.
+ *
+ * @throws HttpError `http/tls-file` if a key, certificate or CRL is invalid
+ */
+export function terminateTls(server: Server, options: TerminateTlsOptions): () => void {
+  const { tls, handshakeTimeoutMs, scheduledClientsMax, capacity, refusals, log } = options
+  const clients = createClientCertVerifier(tls, refusals, log)
+  const listeners = server.listeners('connection')
+  /** Each unfinished handshake holds tens of kilobytes of OpenSSL memory, which the allocator releases late. */
+  const unfinished = new FairQueue<ScheduledConnection & EvictableConnection>()
+  const scheduled = new FairQueue<ScheduledConnection>()
+  const evictAbove = (sizeMax: number, queue: FairQueue<ScheduledConnection>): void => {
+    if (queue.size > sizeMax) queue.findExcess((one) => (scheduler.isKnown(one) ? knownAddressShare : 1))?.evict()
+  }
+
+  const accept = (tcp: Socket): void => {
+    const [address = 'unix', client] = [tcp.remoteAddress, formatRemoteAddress(tcp)]
+    const socket = new TLSSocket(tcp, { ...clients.socketOptions(), isServer: true, ALPNProtocols: ['http/1.1'] })
+    emitTlsErrors(socket)
+    let phase: 'handshake' | 'scheduled' | 'admitted' = 'handshake'
+
+    const onData = (): void => {
+      if (!screen.hasRecord) return
+      screen.tap.pause()
+      scheduler.schedule(connection)
+    }
+    const screen = new HandshakeScreen(socket, { peer: 'client', bytesMax: handshakeLimits.clientBytesMax, onData })
+    const connection: ScheduledConnection & EvictableConnection = {
+      address,
+      step: () => {
+        // The size of a handshake is limited, so it gets through in one turn. Later records take a turn each.
+        if (screen.hasRecord) screen.deliverRecord()
+        while (screen.hasRecord && phase === 'handshake') screen.deliverRecord()
+        if (phase === 'admitted') screen.remove()
+        else if (screen.hasRecord) return 'more'
+        else screen.tap.resume()
+        return phase === 'admitted' ? 'admitted' : 'idle'
+      },
+      evict: () => {
+        refusals.add(phase === 'handshake' ? 'too many handshakes at once' : 'too many connections', client)
+        close()
+      },
       evictIfIdle: () => {
-        socket.destroy()
+        close()
         return true
       },
     }
-    const leave = (): void => {
-      capacity.leave(evictable)
-      if (pending.get(client)?.socket === socket) pending.delete(client)
+
+    const leaveHandshake = (): void => {
+      clearTimeout(timer)
+      capacity.leave(connection)
+      unfinished.delete(connection)
+      socket.off('end', close)
     }
-    capacity.enter(evictable)
-    pending.set(client, { socket, leave })
-    socket.once('close', leave)
-    if (pending.size <= capacity.handshakesMax) return
-    const [oldest] = pending.values()
-    oldest?.socket.destroy()
-    refusals.add('too many handshakes at once', client)
-  })
-  server.on('secureConnection', (socket: TLSSocket) => pending.get(formatRemoteAddress(socket))?.leave())
-  server.on('tlsClientError', (error: Error, socket: TLSSocket) => {
-    const { reason, hint } = reasonOf(systemErrorCode(error) ?? error.message)
-    if (reason !== undefined) refusals.add(reason, formatRemoteAddress(socket), { hint })
-    socket.destroy()
-  })
+    const close = (): void => {
+      leaveHandshake()
+      scheduled.delete(connection)
+      scheduler.cancel(connection)
+      socket.destroy()
+    }
+    const fail = ({ reason, ...details }: Reason): void => {
+      if (reason !== undefined) refusals.add(reason, client, details)
+      close()
+    }
+    const timer = setTimeout(() => fail(timedOut), handshakeTimeoutMs)
+    socket.on('error', (error) => phase === 'handshake' && fail(reasonOf(error)))
+    socket.on('end', close).on('close', close)
+    socket.once('secure', () => {
+      leaveHandshake()
+      const verdict = clients.admit(socket)
+      if (verdict === 'refused') return
+      if (verdict === 'authenticated') scheduler.markKnown(address)
+      phase = verdict === 'anonymous' && scheduledClientsMax !== undefined ? 'scheduled' : 'admitted'
+      for (const listener of listeners) listener.call(server, socket)
+      if (phase !== 'scheduled') return
+      scheduled.add(connection)
+      evictAbove(scheduledClientsMax ?? 0, scheduled)
+    })
+
+    capacity.enter(connection)
+    unfinished.add(connection)
+    evictAbove(capacity.handshakesMax, unfinished)
+  }
+
+  server.removeAllListeners('connection').on('connection', accept)
+  server.on('listening', () => server.once('close', clients.startPolling()))
   return () => {
-    for (const { socket } of pending.values()) socket.destroy()
+    for (const connection of unfinished.values()) connection.evictIfIdle()
   }
 }
 
-export const formatRemoteAddress = ({ remoteAddress, remotePort }: Socket): string =>
-  `${remoteAddress ?? 'unix'}:${remotePort ?? ''}`
-
-type Reason = { readonly reason: string | undefined; readonly hint: string }
+type Reason = { readonly reason: string | undefined; readonly finding?: string; readonly hint: string }
 
 /** Explains a handshake error to the operator. Gives no reason if the client just disconnected, as port probes do. */
-function reasonOf(code: string): Reason {
-  const reason = code === 'ECONNRESET' ? undefined : `no TLS: ${code}`
+function reasonOf(error: Error): Reason {
+  if (error instanceof HandshakeRefusedError) {
+    const { kind, message: finding, hint } = error
+    if (kind === 'protocol') return { reason: noTls.reason, finding, hint }
+    return {
+      reason: kind === 'too-large' ? 'handshake that is too large' : certificateRefusalReasons[kind],
+      finding,
+      hint,
+    }
+  }
+  const code = systemErrorCode(error) ?? error.message
+  const reason = code === 'ECONNRESET' || code === 'EPIPE' ? undefined : `no TLS: ${code}`
   return reasons[code] ?? { reason, hint: 'check what the client speaks' }
 }
 
+const timedOut: Reason = {
+  reason: 'handshake not finished in time',
+  hint: 'check that the client speaks TLS, and the network between',
+}
 const untrusted: Reason = {
   reason: 'the client does not trust the certificate of this server',
   hint: 'give the client the certificate of the authority, and dial a name that is in the certificate',
@@ -82,8 +172,4 @@ const reasons: Readonly<Record<string, Reason>> = {
   },
   ERR_SSL_WRONG_VERSION_NUMBER: noTls,
   ERR_SSL_PACKET_LENGTH_TOO_LONG: noTls,
-  ERR_TLS_HANDSHAKE_TIMEOUT: {
-    reason: 'handshake not finished in time',
-    hint: 'check that the client speaks TLS, and the network between',
-  },
 }

@@ -1,11 +1,10 @@
 /** Exchanges over node's own HTTP server: the first listener, and what the fast one is held to. */
 import { createServer as createHttpServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import { createServer as createHttpsServer } from 'node:https'
 import type { Duplex } from 'node:stream'
 import { assert, type Logger, silentLogger } from '@cluster/prelude'
 import { renderListenAddress } from '../src/address.ts'
 import { createHostOriginCheck } from '../src/browser-guard.ts'
-import { createClientCertVerifier } from '../src/client-auth.ts'
+import { processConnectionLimiter } from '../src/capacity.ts'
 import { systemErrorCode } from '../src/errors.ts'
 import {
   type Exchange,
@@ -28,6 +27,7 @@ import { identifySocketPeer } from '../src/peer.ts'
 import { createRefusedConnectionLog } from '../src/refusal-log.ts'
 import { GrowableBodyBuffer } from '../src/request-body.ts'
 import type { HttpListener } from '../src/serve-node.ts'
+import { terminateTls } from '../src/tls-listener.ts'
 import { mayHaveBody, renderErrorBody, renderErrorResponse } from '../src/write-response.ts'
 
 /** How long a connection that has had its last answer may still send. */
@@ -109,12 +109,11 @@ export async function serveExchangesOverNode(
       if (!isHandedOut) handOut(false)
     })
   }
-  const refusalLog = createRefusedConnectionLog(log, () => '')
-  const clients = tls === undefined ? undefined : createClientCertVerifier(tls, refusalLog, log)
-  const server: Server =
-    clients === undefined
-      ? createHttpServer(options)
-      : clients.guard(createHttpsServer({ ...options, ...clients.options }))
+  const server: Server = createHttpServer(options)
+  if (tls !== undefined) {
+    const listener = { capacity: processConnectionLimiter(), refusals: createRefusedConnectionLog(log, () => ''), log }
+    terminateTls(server, { ...listener, tls, handshakeTimeoutMs: limits.headTimeoutMs })
+  }
   server.on('request', (incoming, outgoing) => onRequest(incoming, outgoing, false))
   server.on('checkContinue', (incoming, outgoing) => onRequest(incoming, outgoing, true))
   server.on('connect', (_, socket) => refuseSocket(socket, badRequest))

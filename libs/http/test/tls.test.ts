@@ -20,7 +20,7 @@ import {
   textResponse,
   tlsWarnings,
 } from '../src/index.ts'
-import { avoidNode20PeerCertCrash } from '../src/server-certificates.ts'
+import { guardClientSocket } from '../src/peer-chain.ts'
 
 const toStop: (() => unknown)[] = []
 afterEach(async () => {
@@ -190,7 +190,7 @@ describe('the certificate of a server', () => {
     const socket = connectTls({ host: '127.0.0.1', port: Number(new URL(listener.url).port), ca: server.cert })
     toStop.push(() => socket.destroy())
     const session = connectHttp2(listener.url, { createConnection: () => socket })
-    avoidNode20PeerCertCrash(session.socket)
+    guardClientSocket(session.socket)
     // Node reads the certificate in its own listener for `secure`, which runs after this one.
     socket.prependOnceListener('secure', () => session.destroy())
     await once(socket, 'secureConnect')

@@ -1,6 +1,6 @@
 /** The limits that docs/store.md tells operators are those that the programs run with. */
 import { readFileSync } from 'node:fs'
-import { defaultExchangeLimits, defaultServeLimits, processWideListenerLimits } from '@cluster/http'
+import { defaultExchangeLimits, defaultServeLimits, handshakeLimits, processWideListenerLimits } from '@cluster/http'
 import { storeLimits } from '@cluster/kv-store/v2'
 import { describe, expect, it } from 'vitest'
 import { serverLimits } from '../src/limits.ts'
@@ -30,6 +30,7 @@ const rows: readonly (readonly [table: string, limits: Readonly<Record<string, s
     {
       connections: `limit of open files minus ${processWideListenerLimits.descriptorsKept}; ${count(defaultExchangeLimits.connectionsMax)} per listener`,
       'unfinished TLS handshakes': count(processWideListenerLimits.handshakesMax),
+      'size of a TLS handshake': size(handshakeLimits.clientBytesMax),
       'incomplete requests': size(processWideListenerLimits.incomingBytesMax),
       'unread answers': size(processWideListenerLimits.outgoingBytesMax),
     },

@@ -28,6 +28,7 @@ import {
   md5,
   negativeKey,
   sha1,
+  unparsedCertificate,
 } from '@cluster/pki/support/any-certificate'
 import { onTestFinished } from 'vitest'
 
@@ -35,6 +36,9 @@ const now = new Date()
 const key = await createKey()
 const rsaKey = generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey
 const p224Key = generateKeyPairSync('ec', { namedCurve: 'secp224r1' }).privateKey
+const explicitCurveKey = generateKeyPairSync('ec', { namedCurve: 'P-256', paramEncoding: 'explicit' }).publicKey.export(
+  { type: 'spki', format: 'der' },
+)
 const root = await createAuthority({ subject: 'example root' })
 const middle = await createIntermediate(root, { subject: 'example issuing' })
 const namesake = await createAuthority({ subject: 'example root' })
@@ -42,7 +46,7 @@ const lists = await Promise.all([root, middle].map((issuer) => createRevocationL
 /** What each of our sides trusts. */
 export const trusted = { ca: root.certificate.pem, crl: lists.map(({ pem }) => pem).join('') }
 
-type Shown = { readonly chain: readonly Certificate[]; readonly key?: KeyObject | undefined }
+type Shown = { readonly chain: readonly Pick<Certificate, 'pem'>[]; readonly key?: KeyObject | undefined }
 
 const rights = (purpose: TlsKeyPurpose): readonly Buffer[] => [
   extension.basicConstraints(undefined),
@@ -51,7 +55,10 @@ const rights = (purpose: TlsKeyPurpose): readonly Buffer[] => [
   anyNames('127.0.0.1', 'localhost'),
 ]
 const leaf = (purpose: TlsKeyPurpose, change: Partial<AnyCertificate> = {}): Shown => ({
-  chain: [anyCertificate({ key, issuer: middle, extensions: rights(purpose), now, ...change }), middle.certificate],
+  chain: [
+    unparsedCertificate({ key, issuer: middle, extensions: rights(purpose), now, ...change }),
+    middle.certificate,
+  ],
   key: change.key,
 })
 const leafWith = (purpose: TlsKeyPurpose, index: number, ...extensions: readonly Buffer[]): Shown =>
@@ -63,7 +70,7 @@ const below = (
   change: Partial<AnyCertificate> = {},
   ofLeaf: Partial<AnyCertificate> = {},
 ): Shown => {
-  const certificate = anyCertificate({ subject: 'odd', key, issuer: root, extensions, now, ...change })
+  const certificate = unparsedCertificate({ subject: 'odd', key, issuer: root, extensions, now, ...change })
   const issuer = { certificate, key: change.key ?? key }
   return { chain: [...leaf(purpose, { issuer, ...ofLeaf }).chain.slice(0, 1), certificate] }
 }
@@ -103,7 +110,7 @@ export function belowInfinity() {
   return { ...own, cert: `${own.cert}${new X509Certificate(anyCertificateDer({ ...issuer, keyDer }))}` }
 }
 
-/** A stranger's chain that names our root. Signatures with SHA-1 are not even checked, so the negative key is looked at. */
+/** A stranger's chain that names our root, with a DSA key that is a negative number. */
 export const belowNegativeKey = () =>
   pair(
     below('client', authorityRights(), { keyDer: negativeKey, issuer: namesake, algorithm: sha1 }, { algorithm: sha1 }),
@@ -162,7 +169,7 @@ export const refusedByAll: readonly [string, string | RegExp, RegExp, (purpose: 
     (side) => ({ chain: leaf(side, { issuer: namesake }).chain.slice(0, 1) }),
   ],
   ['below more authorities than the root allows', /not acceptable/, /path length/i, (side) => deep(side, 2)],
-  ['below twenty authorities', /of another authority/, /path length/i, (side) => deep(side, 20)],
+  ['below twenty authorities', 'handshake that is too large', /more than 8 certificates/, (side) => deep(side, 20)],
   [
     'of an authority that may not sign',
     /not acceptable/,
@@ -225,8 +232,14 @@ export const refusedByAll: readonly [string, string | RegExp, RegExp, (purpose: 
   [
     'of an authority with a P-224 key',
     'client certificate with a weak key',
-    /secp224r1/,
+    /not P-256, P-384 or P-521/,
     (side) => below(side, authorityRights(), { key: p224Key }),
+  ],
+  [
+    'of an authority whose curve has no name',
+    'client certificate with a weak key',
+    /curve that has no name/,
+    (side) => below(side, authorityRights(), { keyDer: explicitCurveKey }),
   ],
   ['revoked', 'revoked client certificate', /was revoked/, (side) => leaf(side, { serial: integer(13) })],
   [

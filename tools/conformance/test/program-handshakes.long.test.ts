@@ -75,7 +75,7 @@ describe('listeners', () => {
     const { port, program } = doors.get(name) ?? expect.unreachable()
     const certificates = [
       ['none', 'no client certificate', {}] as const,
-      ['P-224', 'WRONG_CURVE', withP224('client')] as const,
+      ['P-224', 'client certificate with a weak key', withP224('client')] as const,
       ...refusedByAll.map(([what, reason, , make]) => [what, reason, pair(make('client'))] as const),
     ]
     const protocols = oldProtocols.map(([what, reason, old]) => [what, reason, { ...ours.peer, ...old }] as const)

@@ -1,0 +1,49 @@
+/** A queue of connections in which every client address gets the same share, however many connections it opens. */
+
+export class FairQueue<Item extends { readonly address: string }> {
+  /** The items of each address, oldest first. The addresses are in the order of their turns. */
+  readonly #byAddress = new Map<string, Set<Item>>()
+  #size = 0
+
+  get size(): number {
+    return this.#size
+  }
+
+  /** Adds an item. One that is in the queue already keeps its place. */
+  add(item: Item): void {
+    const items = this.#byAddress.get(item.address) ?? new Set()
+    if (!items.has(item)) this.#size += 1
+    this.#byAddress.set(item.address, items.add(item))
+  }
+
+  delete(item: Item): void {
+    const items = this.#byAddress.get(item.address)
+    if (items?.delete(item) === true) this.#size -= 1
+    if (items?.size === 0) this.#byAddress.delete(item.address)
+  }
+
+  /** Removes the oldest item of the address whose turn it is. That address then waits for all others. */
+  shift(): Item | undefined {
+    const [items] = this.#byAddress.values()
+    const [item] = items ?? []
+    if (items === undefined || item === undefined) return undefined
+    this.delete(item)
+    if (this.#byAddress.delete(item.address)) this.#byAddress.set(item.address, items)
+    return item
+  }
+
+  /** The item to drop from a full queue: the oldest of the address that has the most for its share. */
+  findExcess(shareOf: (address: string) => number = () => 1): Item | undefined {
+    let worst: { readonly load: number; readonly items: Set<Item> } | undefined
+    for (const [address, items] of this.#byAddress) {
+      const load = items.size / shareOf(address)
+      if (worst === undefined || load > worst.load) worst = { load, items }
+    }
+    const [oldest] = worst?.items ?? []
+    return oldest
+  }
+
+  values(): readonly Item[] {
+    return [...this.#byAddress.values()].flatMap((items) => [...items])
+  }
+}

@@ -1,0 +1,103 @@
+import { describe, expect, it } from 'vitest'
+import { HandshakeScheduler, type ScheduledConnection } from './handshake-scheduler.ts'
+
+/** A scheduler on a virtual clock, which only its steps and its waits advance. */
+function simulate() {
+  let nowMs = 0
+  const tasks = new Set<{ readonly atMs: number; readonly task: () => Promise<void> }>()
+  const scheduler = new HandshakeScheduler({
+    nowMs: () => nowMs,
+    after: (delayMs, task) => {
+      const planned = { atMs: nowMs + delayMs, task }
+      tasks.add(planned)
+      return () => tasks.delete(planned)
+    },
+  })
+  const steps: { readonly address: string; readonly atMs: number }[] = []
+  const evicted: string[] = []
+  const connect = (address: string, outcome: ReturnType<ScheduledConnection['step']>, costMs = 5) => {
+    const step = () => {
+      steps.push({ address, atMs: nowMs })
+      nowMs += costMs
+      return outcome
+    }
+    const connection = { address, step, evict: () => evicted.push(address) }
+    scheduler.schedule(connection)
+    return connection
+  }
+  /** Runs slices until the time has come or nothing waits. Returns the length of the longest. */
+  const runUntil = async (endMs: number): Promise<number> => {
+    let longestMs = 0
+    for (const planned of tasks) {
+      if (Math.max(nowMs, planned.atMs) >= endMs) break
+      tasks.delete(planned)
+      nowMs = Math.max(nowMs, planned.atMs)
+      const startMs = nowMs
+      await planned.task()
+      longestMs = Math.max(longestMs, nowMs - startMs)
+    }
+    return longestMs
+  }
+  return { scheduler, steps, evicted, connect, runUntil, nowMs: () => nowMs }
+}
+
+describe('under a flood of connections that never authenticate', () => {
+  it.each([1, 400])('%d addresses get a quarter of the thread, one step at a time', async (addresses) => {
+    const { steps, connect, runUntil } = simulate()
+    for (let at = 0; at < 400; at += 1) connect(`stranger ${at % addresses}`, 'more')
+    expect(await runUntil(60_000)).toBe(5)
+    // A quarter of a minute, and the second that was saved up.
+    expect(steps.length * 5).toBeCloseTo(16_000, -2)
+  })
+
+  it('a known address is served at once', async () => {
+    const { scheduler, steps, connect, runUntil, nowMs } = simulate()
+    scheduler.markKnown('member')
+    for (let at = 0; at < 400; at += 1) connect(`stranger ${at}`, 'more', 50)
+    await runUntil(10_000)
+    const atMs = nowMs()
+    connect('member', 'admitted')
+    await runUntil(11_000)
+    expect(steps).toContainEqual({ address: 'member', atMs })
+  })
+
+  it.each(['a known', 'an unknown'])('a new address waits for one step of %s address that floods', async (kind) => {
+    const { scheduler, steps, connect, runUntil } = simulate()
+    if (kind === 'a known') scheduler.markKnown('flooder')
+    for (let at = 0; at < 400; at += 1) connect('flooder', 'more')
+    await runUntil(10_000)
+    steps.length = 0
+    connect('newcomer', 'admitted')
+    await runUntil(11_000)
+    expect(steps.slice(0, 2).map(({ address }) => address)).toContain('newcomer')
+  })
+
+  it('a full queue drops connections of the address that has the most', () => {
+    const { evicted, connect } = simulate()
+    connect('newcomer', 'admitted')
+    for (let at = 0; at < 514; at += 1) connect('flooder', 'more')
+    expect(evicted).toEqual(['flooder', 'flooder', 'flooder'])
+  })
+})
+
+it('clients that authenticate are not slowed down, also at new addresses', async () => {
+  const { connect, runUntil, nowMs } = simulate()
+  for (let at = 0; at < 500; at += 1) connect(`agent ${at}`, 'admitted', 20)
+  await runUntil(60_000)
+  expect(nowMs()).toBe(500 * 20)
+})
+
+it('a step during which the process was stopped delays the next by at most a second', async () => {
+  const { steps, connect, runUntil } = simulate()
+  connect('first', 'idle', 3_600_000)
+  connect('second', 'idle')
+  await runUntil(Number.POSITIVE_INFINITY)
+  expect(steps[1]?.atMs).toBeLessThanOrEqual(3_601_000)
+})
+
+it('a closed connection gets no turn', async () => {
+  const { scheduler, steps, connect, runUntil } = simulate()
+  scheduler.cancel(connect('gone', 'idle'))
+  await runUntil(1000)
+  expect(steps).toEqual([])
+})
