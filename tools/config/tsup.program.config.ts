@@ -3,6 +3,34 @@ import { createRequire } from 'node:module'
 import { basename, dirname, join, relative } from 'node:path'
 import type { Options } from 'tsup'
 
+type Plugin = NonNullable<Options['esbuildPlugins']>[number]
+
+/** What is taken out of dbus-next's `lib/bus.js`, and what stands there instead. */
+const dbusXmlEdits = [
+  ["const xml2js = require('xml2js');", ''],
+  ['this._builder = new xml2js.Builder({ headless: true });', ''],
+  // The answer to `Introspect`, which any peer on the bus may call. We export no objects.
+  ['this._builder.buildObject(xml)', "'<node/>'"],
+  ["const ProxyObject = require('./client/proxy-object');", ''],
+] as const
+
+/**
+ * Leaves xml2js out, of which dbus-next pins a version with a known vulnerability (CVE-2023-0842). It serves only
+ * introspection, and `@cluster/systemd` sends plain messages.
+ */
+const dbusWithoutXml: Plugin = {
+  name: 'dbus-without-xml',
+  setup: ({ onLoad }) =>
+    onLoad({ filter: /[\\/]dbus-next[\\/]lib[\\/]bus\.js$/ }, ({ path }) => {
+      let contents = readFileSync(path, 'utf8')
+      for (const [code, replacement] of dbusXmlEdits) {
+        if (!contents.includes(code)) throw new Error(`${path} has changed: it no longer contains ${code}`)
+        contents = contents.replace(code, replacement)
+      }
+      return { contents }
+    }),
+}
+
 const program = {
   target: 'node20',
   platform: 'node',
@@ -10,6 +38,7 @@ const program = {
   // x11 and usocket are optional dependencies of dbus-next that are never loaded.
   noExternal: [/^(?!(x11|usocket)$)/],
   external: ['x11', 'usocket'],
+  esbuildPlugins: [dbusWithoutXml],
   esbuildOptions(options) {
     options.conditions = ['@cluster/source']
   },
@@ -50,7 +79,7 @@ export function appFiles(entry: Entries, lazy: readonly string[] = []): Options 
     entry: { ...entry, ...Object.fromEntries(lazy.map((file) => [chunkOf(file), file])) },
     format: 'cjs',
     banner: { js: '#!/usr/bin/env node' },
-    esbuildPlugins: [licences, lazyChunks],
+    esbuildPlugins: [...program.esbuildPlugins, licences, lazyChunks],
     esbuildOptions(options) {
       program.esbuildOptions(options)
       // Chunks are loaded with `require`, because `import()` would start Node's ESM loader.
@@ -58,8 +87,6 @@ export function appFiles(entry: Entries, lazy: readonly string[] = []): Options 
     },
   }
 }
-
-type Plugin = NonNullable<Options['esbuildPlugins']>[number]
 
 /** Writes the licences of the bundled packages to `dist/LICENSES.txt`, as nearly all of them require. */
 const licences: Plugin = {

@@ -1,4 +1,7 @@
-/** A D-Bus connection on top of dbus-next: method calls with timeouts, signals, and a callback on disconnect. */
+/**
+ * A D-Bus connection on top of dbus-next: method calls with timeouts, signals, and a callback on disconnect. Programs are
+ * bundled without its proxy objects and its introspection: see tools/config/tsup.program.config.ts.
+ */
 import { EventEmitter } from 'node:events'
 import { type Clock, isClusterError } from '@cluster/prelude'
 import { SystemdError } from '@cluster/unit-manager'

@@ -24,3 +24,14 @@ it('beside each program that was built stand the licences of what is inside', ()
   })
   expect(missing).toEqual([])
 })
+
+it('no program contains xml2js', () => {
+  const folders = readdirSync(join(projectRoot, 'apps')).map((name) => join(projectRoot, 'apps', name, 'dist'))
+  const files = folders
+    .filter(existsSync)
+    .flatMap((folder) => readdirSync(folder).map((name) => join(folder, name)))
+    .filter((file) => /\.(?:[cm]?js|txt)$/.test(file))
+  const containing = (text: string) => files.filter((file) => readFileSync(file, 'utf8').includes(text))
+  expect(containing('dbus-next')).not.toEqual([])
+  expect(containing('xml2js')).toEqual([])
+})
