@@ -138,6 +138,7 @@ describe('the configuration', () => {
     [['--unit-manager=process', '--systemd-user'], 'systemd_user'],
     [['--process-dir=/x'], 'process_dir'],
     [['--process-environment=A=1'], 'process_environment'],
+    [['--api-cafile=ca.crt', '--listen=unix:///run/a.sock,127.0.0.1:49153'], 'api_cafile'],
     [['--store-dir=/x', '--etcd-username=root'], 'etcd_username'],
   ])('%j has an option without effect: %s', async (argv, name) => {
     expect(ineffectiveOptionWarnings(await read(argv))).toEqual([expect.stringContaining(name)])

@@ -280,6 +280,9 @@ export function ineffectiveOptionWarnings(config: FleetdConfig): readonly string
       config.processDir !== options.processDir.default &&
       'process_dir: used only with unit_manager = process',
     !isProcess && config.processEnvironment.size > 0 && 'process_environment: used only with unit_manager = process',
+    config.apiCafile !== '' &&
+      [...config.listen, config.storeListen].some((one) => /^(?:http:|tcp:|[^/]*:\d+$)/.test(one)) &&
+      'api_cafile: a listener without https asks nobody for a certificate',
     config.storeDir !== '' &&
       (config.etcdUsername !== '' || config.etcdCafile !== '' || config.etcdCertfile !== '') &&
       'etcd_username, etcd_cafile, etcd_certfile: not used with store_dir',

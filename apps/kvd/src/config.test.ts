@@ -181,6 +181,46 @@ describe('a configuration', () => {
     })
   })
 
+  const clientsAt = (list: string) =>
+    `--listen-client-urls ${list} --advertise-client-urls ${list} --cert-file c --key-file k`
+  const peersAt = (list: string) => `--listen-peer-urls ${list} --peer-cert-file c --peer-key-file k`
+  const [plain, secure] = ['http://127.0.0.1:1', 'https://127.0.0.1:2']
+  const configOf = (flags: string) => config('--data-dir', 'd', ...flags.split(' '))
+
+  it.each([
+    [`${peersAt(plain)} --peer-client-cert-auth --peer-trusted-ca-file a`, `cannot protect ${plain}: use https`],
+    [`${peersAt(`${secure},${plain}`)} --peer-ca-file a`, `cannot protect ${plain}: use https`],
+    [`${peersAt(secure)} --peer-client-cert-auth`, 'needs -peer-trusted-ca-file'],
+    [`--listen-peer-urls ${secure} --peer-auto-tls --peer-client-cert-auth`, 'needs -peer-trusted-ca-file'],
+  ])('refuses a peer port that would be open although certificates are demanded: %s', (flags, error) =>
+    expect(configOf(flags)).toEqual({ ok: false, error: expect.stringContaining(`-peer-client-cert-auth ${error}`) }),
+  )
+
+  it.each([
+    [`${clientsAt(secure)} --trusted-ca-file a`, secure, 'add -client-cert-auth'],
+    [`${peersAt(secure)} --peer-trusted-ca-file a`, secure, 'add -peer-client-cert-auth'],
+    [`${peersAt(plain)} --peer-trusted-ca-file a`, plain, 'no effect without https'],
+    [`${clientsAt(plain)} --client-cert-auth --trusted-ca-file a`, plain, 'no effect without https'],
+    [`${clientsAt(`${secure},${plain}`)} --client-cert-auth --trusted-ca-file a`, plain, 'no effect without https'],
+  ])('says where everybody is let in although a CA is named: %s', (flags, url, remedy) => {
+    const found = configOf(flags)
+    const warnings = found.ok ? found.value.warnings.filter((one) => one.startsWith('everybody')) : []
+    expect(warnings).toEqual([expect.stringMatching(`^everybody is let in at ${url}, .*${remedy}$`)])
+  })
+
+  it.each([peersAt(plain), `--listen-peer-urls ${plain} --peer-auto-tls`, `${clientsAt(plain)} --auto-tls`])(
+    'says that a plain URL is not encrypted: %s',
+    (flags) =>
+      expect(configOf(flags)).toMatchObject({
+        value: { warnings: expect.arrayContaining([expect.stringContaining(`${plain} is not encrypted`)]) },
+      }),
+  )
+
+  it('has no warning once the remedies are applied', () => {
+    const closed = '--client-cert-auth --trusted-ca-file a --peer-client-cert-auth --peer-trusted-ca-file a'
+    expect(configOf(`${clientsAt(secure)} ${peersAt(secure)} ${closed}`)).toMatchObject({ value: { warnings: [] } })
+  })
+
   it('warns of peer URLs that are open to all', () => {
     const open = ['--data-dir', 'd', '--listen-peer-urls', 'http://10.0.0.1:2380']
     expect(config(...open)).toMatchObject({ value: { warnings: [expect.stringContaining('the peer URLs')] } })

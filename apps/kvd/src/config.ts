@@ -87,6 +87,13 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
   if (hasPeerHttps && !peerTls.isAuto && (!peerTls.certFile || !peerTls.keyFile)) {
     return err('an https URL in -listen-peer-urls needs -peer-cert-file and -peer-key-file')
   }
+  if (peerTls.isClientCertRequired && listenPeerUrls.length > 0) {
+    const plain = listenPeerUrls.find(isPlainHttp)
+    if (plain !== undefined) {
+      return err(`-peer-client-cert-auth cannot protect ${plain}: use https in -listen-peer-urls, or remove the flag`)
+    }
+    if (peerTls.trustedCaFile === undefined) return err('-peer-client-cert-auth needs -peer-trusted-ca-file')
+  }
   const logFormat = logFormats.find((format) => format === values.logFormat)
   if (logFormat === undefined) {
     return err(`-log-format ${values.logFormat} must be one of ${logFormats.join(', ')}`)
@@ -94,7 +101,14 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
 
   const warnings = [
     ...(isGiven('dataDir') ? [] : [`no data-dir provided, using default data-dir ./${name}.etcd`]),
-    ...(isClientCertRequired && !hasHttps ? ['client-cert-auth has no effect: no client URL is https'] : []),
+    ...unprotectedUrlWarnings('', listenClientUrls, { trustedCaFile, isClientCertRequired }),
+    ...unprotectedUrlWarnings('peer-', listenPeerUrls, peerTls),
+    ...unencryptedUrlWarnings('', listenClientUrls, values.autoTls ? 'auto-tls' : undefined),
+    ...unencryptedUrlWarnings(
+      'peer-',
+      listenPeerUrls,
+      peerTls.certFile ? 'cert-file' : values.peerAutoTls ? 'auto-tls' : undefined,
+    ),
     ...listenClientUrls
       .filter((url) => url.startsWith('http:') && (certFile !== undefined || keyFile !== undefined))
       .map(
@@ -154,6 +168,32 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
  */
 const isBesideOtherStore = (urls: readonly string[], localSocket: string): boolean =>
   !urls.some((url) => /:(2379|4001)$/.test(url) || url === `unix://${localSocket}`)
+
+const isPlainHttp = (url: string): boolean => url.startsWith('http:')
+
+/**
+ * Warns of each URL that lets everybody in although a CA is named. Since 3.4, etcd demands a certificate as soon as one
+ * is named, so settings that come from there look closed.
+ */
+function unprotectedUrlWarnings(
+  prefix: '' | 'peer-',
+  urls: readonly string[],
+  tls: { readonly trustedCaFile: string | undefined; readonly isClientCertRequired: boolean },
+): readonly string[] {
+  if (tls.trustedCaFile === undefined) return []
+  const [auth, ca] = [`-${prefix}client-cert-auth`, `-${prefix}trusted-ca-file`]
+  return urls.flatMap((url) => {
+    const open = `everybody is let in at ${url}, without a certificate`
+    if (isPlainHttp(url)) return `${open}: ${tls.isClientCertRequired ? auth : ca} has no effect without https`
+    return url.startsWith('https:') && !tls.isClientCertRequired ? `${open}: ${ca} alone demands none; add ${auth}` : []
+  })
+}
+
+/** Warns of each plain URL beside a flag that promises encryption. */
+const unencryptedUrlWarnings = (prefix: '' | 'peer-', urls: readonly string[], flag: string | undefined) =>
+  flag === undefined
+    ? []
+    : urls.filter(isPlainHttp).map((url) => `${url} is not encrypted: -${prefix}${flag} has no effect without https`)
 
 /** Detects a listener reachable from the network without client certificates. Like etcd, kvd allows it, but warns. */
 const isOpenToAll = (urls: readonly string[], isClientCertRequired: boolean): boolean =>
