@@ -57,7 +57,10 @@ const clustering = {
   strictReconfigCheck: toggleFlag(
     'refuse a membership change if the members that have started would be no majority after it',
   ),
-  discovery: textFlag('', 'URL at which the members of a new cluster meet; any running kvd makes one at /new?size=N'),
+  discovery: textFlag(
+    '',
+    'URL at which the members of a new cluster meet; any running kvd makes one: POST /new?size=N',
+  ),
   discoveryFallback: textFlag('proxy', 'what to do if the cluster at the discovery URL is full: proxy or exit'),
   discoveryProxy: textFlag('', 'web proxy on the way to the discovery URL: http://HOST:PORT'),
   discoverySrv: textFlag('', 'domain whose SRV records _etcd-server._tcp or _etcd-server-ssl._tcp name the members'),

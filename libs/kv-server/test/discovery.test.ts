@@ -23,7 +23,8 @@ afterEach(async () => {
 const { signal } = new AbortController()
 const read = async (url: string): Promise<string> => (await fetch(url)).text()
 const put = (url: string, value: string) => fetch(url, { method: 'PUT', body: new URLSearchParams({ value }) })
-const newToken = (size: number): Promise<string> => read(`${registry.url}/new?size=${size}`)
+const askNew = (query = '', headers = {}) => fetch(`${registry.url}/new${query}`, { method: 'POST', headers })
+const newToken = async (size: number): Promise<string> => (await askNew(`?size=${size}`)).text()
 const start = (url: string, name: string, options: Partial<MemberOrProxyOptions> = {}) =>
   decideMemberOrProxy({
     directory: join(folder, name),
@@ -35,16 +36,41 @@ const start = (url: string, name: string, options: Partial<MemberOrProxyOptions>
     ...options,
   })
 
+it('no GET or HEAD changes the store, as a web page could send one', async () => {
+  await put(`${registry.url}/v2/keys/kept`, 'old')
+  const paths = ['/new', '/v2/keys/kept', '/v2/keys/other', '/clock/reset', '/config/local/log', '/health', '/status']
+  const ofV2 = ['members', 'members/1', 'auth/enable', 'auth/users/root', 'auth/roles/guest', 'stats/store', 'machines']
+  const queries = ['', '?size=3&value=new&ttl=1&dir=true&refresh=true&quorum=true&_method=PUT']
+  const state = async () => {
+    const [keys, members, auth] = await Promise.all(
+      ['keys/?recursive=true', 'members', 'auth/enable'].map((path) => fetch(`${registry.url}/v2/${path}`)),
+    )
+    return [keys?.headers.get('x-etcd-index'), await keys?.text(), await members?.text(), await auth?.text()]
+  }
+  const before = await state()
+  for (const path of [...paths, ...ofV2.map((one) => `/v2/${one}`)]) {
+    for (const query of queries) {
+      for (const method of ['GET', 'HEAD']) await (await fetch(registry.url + path + query, { method })).text()
+    }
+  }
+  expect(await state()).toEqual(before)
+})
+
 describe('/new', () => {
   it('makes another directory each time, for three members unless it is told otherwise', async () => {
-    const [usual, five] = [await read(`${registry.url}/new`), await newToken(5)]
+    const [usual, five] = [await (await askNew()).text(), await newToken(5)]
     expect(await read(`${usual}/_config/size`)).toContain('"value":"3"')
     expect(await read(`${five}/_config/size`)).toContain('"value":"5"')
   })
 
   it.each(['0', '-1', 'x', '', '100'])('refuses the size %j', async (size) =>
-    expect((await fetch(`${registry.url}/new?size=${size}`)).status).toBe(400),
+    expect((await askNew(`?size=${size}`)).status).toBe(400),
   )
+
+  it('tells a GET how to ask', async () => {
+    const answer = await fetch(`${registry.url}/new?size=3`)
+    expect([answer.status, await answer.text()]).toEqual([405, expect.stringContaining('curl -X POST')])
+  })
 
   it('needs the right to write', async () => {
     const headers = { Authorization: `Basic ${btoa('root:pw')}` }
@@ -53,8 +79,8 @@ describe('/new', () => {
     await set('users/root', { user: 'root', password: 'pw' })
     await set('enable', {})
     await set('roles/guest', { role: 'guest', revoke: { kv: { write: ['/*'] } } })
-    expect((await fetch(`${registry.url}/new`)).status).toBe(401)
-    expect((await fetch(`${registry.url}/new`, { headers })).status).toBe(200)
+    expect((await askNew()).status).toBe(401)
+    expect((await askNew('', headers)).status).toBe(200)
   })
 })
 

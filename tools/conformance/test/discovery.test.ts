@@ -49,7 +49,8 @@ it.skipIf(!hasEtcd).each([
     await using registry = await startServer({ command: commands[others], folder: join(folder, others) })
     const byHand = `${registry.clientUrl}/v2/keys/discovery/token`
     await fetch(`${byHand}/_config/size?value=2`, { method: 'PUT' })
-    const url = others === 'etcd' ? byHand : await (await fetch(`${registry.clientUrl}/new?size=2`)).text()
+    const url =
+      others === 'etcd' ? byHand : await (await fetch(`${registry.clientUrl}/new?size=2`, { method: 'POST' })).text()
     const [a, b] = [await launch(members, 'a', url), await launch(members, 'b', url)]
     await expect.poll(() => a.ask('/v2/members')).toMatch(/("name":"[ab]".*){2}/)
     const { node } = JSON.parse(await (await fetch(url)).text())

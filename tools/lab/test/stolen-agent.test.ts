@@ -336,7 +336,7 @@ it.each([
   ['PUT', '/v2/auth/enable', ''],
   ['GET', '/v2/auth/users', ''],
   ['GET', '/debug/vars', ''],
-  ['GET', '/new', ''],
+  ['POST', '/new', ''],
   ['PUT', '/config/local/log', '{"Level":"DEBUG"}'],
 ])('it may not %s %s', async (method, path, body) => {
   expect(await statusOf(method, path, body)).toBe(401)

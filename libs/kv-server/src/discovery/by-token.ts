@@ -158,7 +158,7 @@ async function ask({ url, client, signal }: TokenDiscoveryOptions, rest: string,
 }
 
 function nodeOf({ status, text }: Answer) {
-  const hint = 'check --discovery; a running kvd makes a new URL: curl "http://HOST:2379/new?size=3"'
+  const hint = 'check --discovery; a running kvd makes a new URL: curl -X POST "http://HOST:2379/new?size=3"'
   const { success, output } = v.safeParse(v.pipe(v.string(), v.parseJson(), answerSchema), text)
   if (!success) {
     const reason = `the answer (status ${status}) is not one of a store: ${hint}`

@@ -1,19 +1,22 @@
-/** `/new?size=N`, as on discovery.etcd.io: creates a discovery directory for N members, and answers with its URL. */
+/**
+ * `/new?size=N` creates a discovery directory for N members, and answers with its URL. Unlike on discovery.etcd.io, a GET
+ * does not: a web page can cause one that cannot be told from a program's, as for an image.
+ */
 
 import { randomBytes } from 'node:crypto'
 import type { Authorizer, RouteHandler } from '../http/api-ports.ts'
-import { respondNoPermission, respondPlainError, respondText } from '../http/plain-answers.ts'
+import { respondMethodNotAllowed, respondNoPermission, respondPlainError, respondText } from '../http/plain-answers.ts'
 import { createKeyCommand } from '../replica/commands.ts'
 import type { Replica } from '../replica/replica.ts'
 import { describeProposalFailure } from '../v2/errors.ts'
-
-export const newDiscoveryTokenPath = '/new'
 
 const registryKey = '/_etcd/registry'
 
 /** Serves `/new`, which creates a discovery token. The client needs write permission for the token's key. */
 export function createDiscoveryTokenHandler(replica: Pick<Replica, 'propose'>, authorizer: Authorizer): RouteHandler {
   return (exchange, _path, query) => {
+    if (exchange.method !== 'POST' && exchange.method !== 'PUT')
+      return respondMethodNotAllowed(exchange, 'POST,PUT', 'a new discovery URL is a write: use curl -X POST')
     const form = Buffer.from(exchange.body.subarray(0, 1024)).toString()
     const size = new URLSearchParams(`${form}&${query}`).get('size') ?? '3'
     if (!/^[1-9]\d?$/.test(size)) return respondPlainError(exchange, 400, 'size must be a number from 1 to 99\n')

@@ -7,7 +7,7 @@ import type { ExchangeHandler } from '@cluster/http'
 import { type ByteString, type Meter, silentMeter } from '@cluster/prelude'
 import { systemTimers, type Timers } from '@cluster/replica/parts'
 import { type ClientAccessFilter, createStoreReader } from '../auth/gate.ts'
-import { createDiscoveryTokenHandler, newDiscoveryTokenPath } from '../discovery/new-token.ts'
+import { createDiscoveryTokenHandler } from '../discovery/new-token.ts'
 import type { Replica } from '../replica/replica.ts'
 import { createKeysHandler } from '../v2/keys.ts'
 import { decodeEscapes, hasControlCharacter, isCleanUnescapedPath, respondRedirect } from '../v2/paths.ts'
@@ -69,7 +69,7 @@ export function createClientApiHandler(options: ClientApiHandlerOptions): Exchan
     ['/health', allow(['GET'], createHealthHandler(replica, timers, options.healthTimeoutMs))],
     ['/status', allow(['GET'], (exchange) => respondStatus(exchange, replica))],
     ['/clock/reset', allow(['POST'], createClockResetHandler(replica, authorizer))],
-    [newDiscoveryTokenPath, allow(['GET', 'PUT', 'POST'], createDiscoveryTokenHandler(replica, authorizer))],
+    ['/new', createDiscoveryTokenHandler(replica, authorizer)],
     ['/v2/machines', allow(['GET', 'HEAD'], (exchange) => respondMachines(exchange, replica))],
     ['/v2/stats/self', allow(['GET'], stats.self)],
     ['/v2/stats/leader', allow(['GET'], stats.leader)],

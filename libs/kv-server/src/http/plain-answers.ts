@@ -18,8 +18,12 @@ export const respondBadRequest = (exchange: Exchange): void => exchange.respond(
 export const respondNotFound = (exchange: Exchange): void => exchange.respond(404, plainError, '404 page not found\n')
 
 /** 405; `allow` lists the methods, joined by commas without spaces. */
-export const respondMethodNotAllowed = (exchange: Exchange, allow: string): void =>
-  exchange.respond(405, `Allow: ${allow}\r\n${plainError}`, 'Method Not Allowed\n')
+export const respondMethodNotAllowed = (exchange: Exchange, allow: string, remedy?: string): void =>
+  exchange.respond(
+    405,
+    `Allow: ${allow}\r\n${plainError}`,
+    `Method Not Allowed${remedy === undefined ? '' : `; ${remedy}`}\n`,
+  )
 
 /** Answers with plain text, without adding a newline. */
 export const respondText = (exchange: Exchange, status: number, text: ByteString): void =>

@@ -15,7 +15,6 @@ import {
 import { describeError, silentLogger, silentMeter } from '@cluster/prelude'
 import { systemClock, systemRandom, timerMsMax } from '@cluster/prelude/system'
 import { writeClusterFile } from '../discovery/cluster-files.ts'
-import { newDiscoveryTokenPath } from '../discovery/new-token.ts'
 import { createCors } from '../http/cors.ts'
 import { decodePath } from '../http/handler.ts'
 import { respondMetrics } from '../http/metrics.ts'
@@ -164,9 +163,7 @@ function createProxyHandler(
     if (cleanGoPath(path) !== path) return respondRedirect(exchange, cleanGoPath(path), target.slice(sent.length + 1))
     if (path === '/metrics' && renderMetrics !== undefined) return respondMetrics(exchange, renderMetrics)
     // Forward only upper-case methods other than CONNECT: Node's client would upper-case others, or open a tunnel.
-    const isAllowed = isReadOnly
-      ? method === 'GET' && path !== newDiscoveryTokenPath
-      : /^(?!CONNECT$)[A-Z]+$/.test(method)
+    const isAllowed = isReadOnly ? method === 'GET' : /^(?!CONNECT$)[A-Z]+$/.test(method)
     if (!isAllowed) return exchange.respond(501, '', '')
     if (path !== '/v2/config/local/proxy') return forward(exchange)
     if (method !== 'GET') return respondMethodNotAllowed(exchange, 'GET')
