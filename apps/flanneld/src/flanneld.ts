@@ -1,12 +1,5 @@
 /** Runs the commands of flanneld, which command-table.ts lists. */
-import {
-  type CommandLine,
-  createProcessIo,
-  type Io,
-  type ParsedFlags,
-  runCommandLine,
-  withFlagDefaults,
-} from '@cluster/cli'
+import { type CommandLine, type Io, type ParsedFlags, runCommandLine, withFlagDefaults } from '@cluster/cli'
 import type { FlanneldCommandContext } from './command.ts'
 import { commandTable } from './command-table.ts'
 import { buildStoreConfig, listNetworkSubnetFiles } from './config.ts'
@@ -30,11 +23,10 @@ export const commandLine: CommandLine<FlanneldCommandContext, typeof subcommandF
 }
 
 /** Runs one command and gives its exit code. */
-export async function runFlanneldCommand(argv: readonly string[]): Promise<number> {
+export async function runFlanneldCommand(argv: readonly string[], io: Io): Promise<number> {
   const interruption = new AbortController()
   // The first signal aborts waits and requests; a second one kills the process.
   for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => interruption.abort())
-  const io = createProcessIo(process)
   return runCommandLine(commandLine, argv, io, (values, sources) =>
     createCommandContext(io, { values, sources }, interruption.signal),
   )

@@ -1,11 +1,14 @@
 /** The entry point of fleetd. SIGHUP reloads the options that need no restart. */
 import { realpathSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { createProcessIo } from '@cluster/cli'
 import { createLogger, exitCodeForError, type LogLevel, readConfig, runDaemon } from '@cluster/daemon'
 import { describeError } from '@cluster/prelude'
 import { composeFleetd, readMachineDetails } from './compose.ts'
 import { checkConfig, configDeclaration, type FleetdConfig, ineffectiveOptionWarnings } from './config.ts'
 
+// Created first: from here on, a log that cannot be written does not end the process.
+const io = createProcessIo(process)
 const input = { argv: process.argv.slice(2), environment: process.env }
 
 const surroundings = {
@@ -19,7 +22,7 @@ const levelOf = ({ verbosity }: FleetdConfig): LogLevel => (verbosity > 0 ? 'deb
 async function main(): Promise<void> {
   const configuration = await readConfig(configDeclaration, input)
   if (configuration.kind === 'print') {
-    process.stdout.write(configuration.text)
+    io.stdout.write(configuration.text)
     return
   }
   checkConfig(configuration)

@@ -1,6 +1,7 @@
 /** Entry point of kvd: flags, configuration, server, signals and exit codes. */
 import { existsSync, realpathSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { createProcessIo } from '@cluster/cli'
 import {
   createLogger,
   createProcessMetrics,
@@ -24,6 +25,8 @@ import { versionText } from './version.ts'
 
 type KvdLog = Logger & Pick<EtcdLogger, 'say' | 'setDebug'>
 
+// Created first: from here on, a log that cannot be written does not end the process.
+const io = createProcessIo(process)
 const startLog = createEtcdLog({ isDebug: false, nowMs: Date.now, write: (line) => void process.stderr.write(line) })
 
 async function logOf({ logFormat, isDebug }: KvdConfig): Promise<KvdLog> {
@@ -72,7 +75,7 @@ async function main(): Promise<void> {
   const outcome = readFlags(process.argv.slice(2), process.env, versionText(process))
   switch (outcome.kind) {
     case 'print':
-      process.stdout.write(outcome.text)
+      io.stdout.write(outcome.text)
       return
     case 'usage':
       process.stderr.write(`${outcome.message}\n${outcome.remedy}\n`)

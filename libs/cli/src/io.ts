@@ -1,14 +1,16 @@
 /**
  * A command's streams and environment as a value: the real process in `main`, memory in tests. When the reader of
  * stdout goes away (`fleetctl list-units | head -1`), output is discarded and endless commands stop; other commands run
- * to completion.
+ * to completion. The same happens when stdout cannot be written, as on a full disk, but then the program says so and fails.
  */
+import { fstatSync, writeFileSync } from 'node:fs'
+import { constants } from 'node:os'
 import { sanitizeForTerminal } from './terminal-text.ts'
 import type { BrokenPipeWatch } from './watch-reader.ts'
 
 export type OutputSink = {
   /**
-   * Writes text and never throws, even after a broken pipe. On a terminal, control characters other than newlines, tabs
+   * Writes text and never throws, even after a broken pipe or on a full disk. On a terminal, control characters other than newlines, tabs
    * and our own colours are escaped. Pipes and files get the text unchanged.
    */
   readonly write: (text: string) => void
@@ -39,40 +41,73 @@ export type OutputStream = {
   readonly fd?: number | undefined
 }
 
-/** The part of Node's `process` that commands use: the standard streams and the environment. */
+/** The part of Node's `process` that commands use: the standard streams, the environment and the exit code. */
 export type ProcessLike = {
   readonly stdin: AsyncIterable<Uint8Array | string>
   readonly stdout: OutputStream
   readonly stderr: OutputStream
   readonly env: Readonly<Record<string, string | undefined>>
   readonly pid?: number | undefined
+  readonly once: (event: 'exit', listener: () => void) => unknown
+  exitCode?: number | string | null | undefined
 }
 
-/** Wraps the streams and environment of `process`. A broken pipe is ignored; any other write error ends the program. */
+/**
+ * Wraps the streams and environment of `process`. A broken pipe is ignored, and so is every error of stderr. Any other
+ * error of stdout is reported on stderr, and the process then does not exit with 0.
+ */
 export function createProcessIo(process: ProcessLike): Io {
   const gone = new AbortController()
-  const { stdout, stderr, env, pid } = process
+  const { stdout, env, pid } = process
+  const stderr = sinkOf(process.stderr, () => undefined)
+  const onStdoutError = (error: NodeJS.ErrnoException): void => {
+    gone.abort()
+    if (error.code === 'EPIPE') return
+    stderr.write(describeStdoutError(error))
+    // Set at the very end, because the command goes on and sets an exit code of its own.
+    process.once('exit', () => {
+      process.exitCode ||= 1
+    })
+  }
   return {
     // `process.stdin` is opened lazily, because opening it costs a few milliseconds.
     stdin: { [Symbol.asyncIterator]: () => process.stdin[Symbol.asyncIterator]() },
-    stdout: sinkOf(stdout, () => gone.abort()),
-    stderr: sinkOf(stderr, () => undefined),
+    stdout: sinkOf(stdout, onStdoutError),
+    stderr,
     env,
     watchReader: async () => (await import('./watch-reader.ts')).watchForBrokenPipe({ fd: stdout.fd, pid, gone }),
   }
 }
 
-function sinkOf(stream: OutputStream, onReaderGone: () => void): OutputSink {
+function describeStdoutError({ errno, code, message }: NodeJS.ErrnoException): string {
+  // Node has no name for EDQUOT. Its other messages read `ENOSPC: no space left on device, write` or `write EIO`.
+  const isQuota = errno === -constants.errno.EDQUOT
+  const reason = isQuota ? 'disk quota exceeded' : (/^\w+: (.+), write$/.exec(message)?.[1] ?? message)
+  const remedy = isQuota || code === 'ENOSPC' ? 'Free some space, or send it elsewhere.' : 'Send it elsewhere.'
+  return `Error: cannot write to stdout: ${reason}\nThe output is incomplete. ${remedy}\n`
+}
+
+/** @param onError called for the first error; nothing is written after it */
+function sinkOf(stream: OutputStream, onError: (error: NodeJS.ErrnoException) => void): OutputSink {
   const isTerminal = stream.isTTY === true
-  let readerIsGone = false
-  stream.on('error', (error) => {
-    if (!('code' in error) || error.code !== 'EPIPE') throw error
-    readerIsGone = true
-    onReaderGone()
-  })
+  const { fd } = stream
+  const isFile = fd !== undefined && fstatSync(fd).isFile()
+  let hasFailed = false
+  const fail = (error: unknown): void => {
+    if (!hasFailed && error instanceof Error) onError(error)
+    hasFailed = true
+  }
+  stream.on('error', fail)
   return {
     write: (text) => {
-      if (!readerIsGone) stream.write(isTerminal ? sanitizeForTerminal(text) : text)
+      if (hasFailed) return
+      try {
+        // Node's stream for a file does not notice a short write, which is how a disk that fills up first shows.
+        if (isFile) writeFileSync(fd, text)
+        else stream.write(isTerminal ? sanitizeForTerminal(text) : text)
+      } catch (error) {
+        fail(error)
+      }
     },
     clear: isTerminal ? () => void stream.write('\u001b[H\u001b[2J') : undefined,
     isTerminal,

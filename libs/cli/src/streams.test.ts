@@ -21,7 +21,8 @@ class Stream extends EventEmitter {
   }
 }
 
-const processWith = (stdout: Stream) => ({ stdin: memoryIo().stdin, stdout, stderr: new Stream(), env: {} })
+const processWith = (stdout: Stream) =>
+  Object.assign(new EventEmitter(), { stdin: memoryIo().stdin, stdout, stderr: new Stream(), env: {}, exitCode: 0 })
 
 describe('the streams of a process', () => {
   it('end silently when the reader has gone', () => {
@@ -43,11 +44,33 @@ describe('the streams of a process', () => {
     expect(pipe.text).toBe(value)
   })
 
-  it('do not hide a full disk', () => {
-    const stdout = new Stream()
-    createProcessIo(processWith(stdout))
-    const full = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
-    expect(() => stdout.emit('error', full)).toThrow('no space')
+  it.each([
+    [
+      { code: 'ENOSPC', message: 'ENOSPC: no space left on device, write' },
+      'no space left on device',
+      'Free some space, or send',
+    ],
+    [{ errno: -122, message: 'UNKNOWN: unknown error, write' }, 'disk quota exceeded', 'Free some space, or send'],
+    [{ code: 'EIO', message: 'EIO: i/o error, write' }, 'i/o error', 'Send'],
+  ])('report %j on stdout once, stop an endless command, and fail the process', async (error, reason, remedy) => {
+    const host = processWith(new Stream())
+    const io = createProcessIo(host)
+    for (const _ of [1, 2]) host.stdout.emit('error', Object.assign(new Error(), error))
+    io.stdout.write('lost')
+    host.emit('exit')
+    expect(host.stderr.text).toBe(
+      `Error: cannot write to stdout: ${reason}\nThe output is incomplete. ${remedy} it elsewhere.\n`,
+    )
+    expect([host.stdout.text, host.exitCode, (await io.watchReader()).gone.aborted]).toEqual(['', 1, true])
+  })
+
+  it('ignore an error of stderr', () => {
+    const host = processWith(new Stream())
+    const io = createProcessIo(host)
+    host.stderr.emit('error', Object.assign(new Error('full'), { code: 'ENOSPC' }))
+    io.stdout.write('answer')
+    host.emit('exit')
+    expect([host.stdout.text, host.exitCode]).toEqual(['answer', 0])
   })
 })
 

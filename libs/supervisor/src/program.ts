@@ -2,6 +2,9 @@
 import { describeError } from '@cluster/prelude'
 import { runProcessSupervisor } from './run-supervisor.ts'
 
+// A log that cannot be written, as on a full disk, must not end the units.
+process.stderr.on('error', () => undefined)
+
 const [, , directory] = process.argv
 if (directory === undefined) {
   process.stderr.write('usage: supervisor DIRECTORY\n')

@@ -14,7 +14,12 @@ export type Program = {
   readonly stop: () => Promise<unknown>
 }
 
-export type ProgramInput = { readonly input?: string; readonly variables?: Readonly<Record<string, string>> }
+export type ProgramInput = {
+  readonly input?: string
+  readonly variables?: Readonly<Record<string, string>>
+  /** Shell commands that run in the program's process before it, such as `exec >/dev/full`. */
+  readonly before?: string
+}
 
 export function openPrograms() {
   const folder = mkdtempSync(join(tmpdir(), 'cluster-programs-'))
@@ -22,11 +27,14 @@ export function openPrograms() {
   return {
     folder,
     /** @param line the name of the program and its arguments, none of them with a blank */
-    start(line: string, { input, variables }: ProgramInput = {}): Program {
+    start(line: string, { input, variables, before }: ProgramInput = {}): Program {
       const [name, ...args] = line.trim().split(/\s+/)
       const file = resolve(import.meta.dirname, `../../../apps/${name}/dist/${name}.cjs`)
       const env = { PATH: process.env['PATH'], ...variables }
-      const child = spawn(process.execPath, [file, ...args], { cwd: folder, env })
+      const child =
+        before === undefined
+          ? spawn(process.execPath, [file, ...args], { cwd: folder, env })
+          : spawn('sh', ['-c', `${before}; exec "$@"`, 'sh', process.execPath, file, ...args], { cwd: folder, env })
       const chunks: Buffer[] = []
       for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk: Buffer) => chunks.push(chunk))
       // It may end without reading.
