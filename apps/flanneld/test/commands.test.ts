@@ -161,7 +161,12 @@ describe('where no daemon runs', () => {
     const io = memoryIo()
     const machine: HostAdapters = {
       connectStore: async () =>
-        Object.assign(kv.connect(), { api: () => 'v2' as const, addresses: () => [], check: async () => undefined }),
+        Object.assign(kv.connect(), {
+          api: () => 'v2' as const,
+          addresses: () => [],
+          endpoints: () => [],
+          check: async () => undefined,
+        }),
       openIprouteAdapter: async () => kernel,
       findExternal:
         ({ external }) =>

@@ -1,6 +1,8 @@
 /** The audit log of changes and denied requests: one JSON object per line, in files that are rotated by size. */
 import { appendFileSync, existsSync, lstatSync, renameSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { type AuditEntry, isAccessDenied } from '@cluster/fleet'
+import { ensureDirectory } from '@cluster/fs'
 import { type Clock, describeError, excerpt, type Logger } from '@cluster/prelude'
 
 /**
@@ -38,6 +40,7 @@ export function createAuditLog(path: string, clock: Pick<Clock, 'nowMs'>, log: L
   const write = (fields: object): void => {
     const line = JSON.stringify({ time: new Date(clock.nowMs()).toISOString(), ...fields })
     try {
+      ensureDirectory(dirname(path), 0o700)
       rotateIfFull(path, Buffer.byteLength(line) + 1)
       appendFileSync(path, `${line}\n`, { mode: 0o600 })
       isFailing = false

@@ -23,6 +23,7 @@ import { chooseMachineId } from './machine-id.ts'
 import { hasAgentRole } from './machine-role.ts'
 import { openProcessSupervisor } from './process-units.ts'
 import { createCheckpointFile } from './record-file.ts'
+import { type StoreUpstream, serveStoreSocket } from './store-socket.ts'
 import { version } from './version.ts'
 
 /** The parts of the process environment that fleetd uses. */
@@ -60,6 +61,7 @@ export async function composeFleetd(
   const opening = openKv(config, { ...wiring, machine: id, programFolder, metrics })
   const [store] = await Promise.all([opening, trust?.renewUntil(opening)])
   const { kv, failed } = store
+  await serveStoreSocket(config, store.upstream, wiring)
 
   let healthMetrics: Promise<() => Promise<string>> | undefined
   const metricsText = async (): Promise<string> => {
@@ -148,6 +150,7 @@ type OpenedKv = {
   readonly kv: Kv
   /** The current addresses of the store's members. Empty for the embedded store. */
   readonly addresses: () => readonly string[]
+  readonly upstream: StoreUpstream
   /** Rejects when the embedded store has failed permanently. It never settles for an external store. */
   readonly failed: Promise<never>
   /** The membership API of the store. Absent unless the store is embedded and has peers. */
@@ -193,7 +196,13 @@ async function openKv(config: FleetdConfig, options: EmbeddedStoreOptions): Prom
     log,
   })
   onClose('store', async () => kv[Symbol.asyncDispose]())
-  return { kv, addresses: kv.addresses, remoteMembers: { list: kv.memberStates }, failed: new Promise(() => undefined) }
+  return {
+    kv,
+    addresses: kv.addresses,
+    remoteMembers: { list: kv.memberStates },
+    upstream: { endpoints: kv.endpoints, tls },
+    failed: new Promise(() => undefined),
+  }
 }
 
 /** The host name, address and metadata that this machine publishes. SIGHUP reloads them. */

@@ -1,5 +1,6 @@
 /** The options of fleetd: all keys of the original fleet.conf, and our additions. Source: docs/rules/fleet.md §9. */
 
+import { defaultSharedPrefixes, findSharedPrefixProblem } from '@cluster/auth'
 import {
   booleanFlag,
   choiceFlag,
@@ -20,10 +21,11 @@ import {
   quotedListFlag,
   secretFlag,
 } from '@cluster/daemon'
-import { defaultPrefix, fleetDefaults } from '@cluster/fleet'
+import { createKeyspace, defaultPrefix, fleetDefaults } from '@cluster/fleet'
 import { defaultConfigFile, defaultStoreEndpoint, defaultSupervisorDirectory } from '@cluster/fleet-api'
+import { localStoreSockets } from '@cluster/kv-client'
 import { defaultBrakePolicy, metadataWarnings, type RescheduleBrakePolicy } from '@cluster/scheduler'
-import { parseNet4 } from '@cluster/subnet'
+import { defaultNetworkPrefix, parseNet4 } from '@cluster/subnet'
 import { defaultUnitsDirectory } from '@cluster/unit-manager'
 import { version } from './version.ts'
 
@@ -50,6 +52,14 @@ const options = {
   }),
   storeListen: stringFlag({
     help: 'HOST:PORT or https://HOST:PORT where the store in store_dir serves the etcd v2 API; default: off',
+  }),
+  agentSharedPrefixes: quotedListFlag({
+    help: 'keys below which all agents may read and write; the same list on each member, and "" for none',
+    default: defaultSharedPrefixes,
+  }),
+  storeSocket: pathFlag({
+    help: "with trust_dir: the unix socket where local programs use the store, with this machine's rights; off if empty, or if its directory does not exist",
+    default: localStoreSockets.fleetd,
   }),
   peers: quotedListFlag({
     help: 'fleetd that keep the store together, as HOST:PORT or https://HOST:PORT; the same list on each of them',
@@ -221,6 +231,12 @@ export function checkConfig({ values, sources }: Pick<Configuration<typeof optio
       hint,
     )
   }
+  const reserved = [createKeyspace(values.etcdKeyPrefix).prefix, defaultNetworkPrefix]
+  for (const prefix of storeDir === '' ? [] : values.agentSharedPrefixes) {
+    const problem = findSharedPrefixProblem(prefix, reserved)
+    if (problem !== undefined)
+      throw badConfigError(`${at('agentSharedPrefixes')}: agent_shared_prefixes: ${problem}`, 'change the list')
+  }
   if (storeDir === '' && peers.length > 0) {
     throw badConfigError(`${at('peers')}: peers needs store_dir`, 'set store_dir, for example to /var/lib/fleet/store')
   }
@@ -284,8 +300,12 @@ export function ineffectiveOptionWarnings(config: FleetdConfig): readonly string
       [...config.listen, config.storeListen].some((one) => /^(?:http:|tcp:|[^/]*:\d+$)/.test(one)) &&
       'api_cafile: a listener without https asks nobody for a certificate',
     config.storeDir !== '' &&
-      (config.etcdUsername !== '' || config.etcdCafile !== '' || config.etcdCertfile !== '') &&
-      'etcd_username, etcd_cafile, etcd_certfile: not used with store_dir',
+      config.peers.length === 0 &&
+      config.etcdUsername !== '' &&
+      'etcd_username: not used with store_dir and no peers',
+    config.storeDir !== '' &&
+      (config.etcdCafile !== '' || config.etcdCertfile !== '') &&
+      'etcd_cafile, etcd_certfile: not used with store_dir',
   ]
   return given.filter((text) => text !== false)
 }

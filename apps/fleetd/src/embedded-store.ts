@@ -2,11 +2,17 @@
 
 import { hostname } from 'node:os'
 import { join } from 'node:path'
+import { sharedPrefixPermissions } from '@cluster/auth'
 import type { Metrics } from '@cluster/daemon'
-import { agentRights, createKeyspace, FleetError, type StoreMembers } from '@cluster/fleet'
+import { agentRights, createKeyspace, FleetError } from '@cluster/fleet'
 import { ensureDirectory } from '@cluster/fs'
-import { createHttpClient, type HttpClient } from '@cluster/http'
-import { openStore, readMemberStates, type StoreMembersApi } from '@cluster/kv-server'
+import {
+  type EmbeddedStore,
+  hasRaftLog,
+  type OpenReplicaEvents,
+  openStore,
+  openStoreWithFallback,
+} from '@cluster/kv-server'
 import { systemClock } from '@cluster/prelude/system'
 import { defaultNetworkPrefix } from '@cluster/subnet'
 import { createAgentAuthorizer } from '@cluster/trust'
@@ -19,6 +25,7 @@ import {
   loadListenerTlsOptions,
   parseListener,
 } from './listeners.ts'
+import { connectOtherMembers } from './other-members.ts'
 import { findOwnPeer, persistPeerUrls, resolveMembership, type StorePeers, withFleetdHint } from './store-peers.ts'
 
 export type EmbeddedStoreOptions = LifecycleAndLoggers & {
@@ -29,8 +36,8 @@ export type EmbeddedStoreOptions = LifecycleAndLoggers & {
 }
 
 /**
- * Opens the store. `failed` rejects when the store has failed permanently. It then acknowledges no more writes, and the
- * daemon must exit.
+ * Opens the store. While it is unhealthy, `kv` uses the other members. `failed` rejects when the store has failed and
+ * there are no others; the daemon must then exit.
  *
  * @throws FleetError `fleet/local-record` if the directory cannot be created; the errors of `openServer`
  */
@@ -46,66 +53,64 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
   const name = config.trustDir === '' ? config.hostName || hostname() : machine
   const clientUrls = await advertisedClientUrls(listen, config)
   const fleetPrefix = createKeyspace(config.etcdKeyPrefix).prefix
+  const prefixes = { fleetPrefix, overlayPrefix: defaultNetworkPrefix }
+  const rights = [...agentRights, ...sharedPrefixPermissions(config.agentSharedPrefixes)]
+  const open = async ({ onWait, onFatal }: OpenReplicaEvents): Promise<EmbeddedStore> => {
+    ensureStoreDirectory(directory)
+    const ended = new AbortController()
+    const fail = (error: Error): void => {
+      ended.abort()
+      onFatal(withFleetdHint(error, directory, peers?.own))
+    }
+    const agents = createAgentAuthorizer({ rights, ...prefixes, clock, audit })
+    const waiting = { log, clock, signal, onWait }
+    const { member, peerPort } = peers === undefined ? {} : await resolveMembership(directory, name, peers, waiting)
+    const store = await openStore({
+      dir: directory,
+      serve: listen,
+      tls,
+      access: allowedHostHeaders(config),
+      gate: agents.gate,
+      member: { ...member, ...(clientUrls && { clientUrls }), isForcedNewCluster },
+      peerPort,
+      signal,
+      workerFile: join(programFolder, 'fleetd-store-worker.cjs'),
+      log,
+      meter: metrics.meter,
+      clock,
+      renderMetrics: async () => ({ contentType: metrics.contentType, text: await metrics.text() }),
+      onFatal: fail,
+    }).catch((error: Error) => Promise.reject(withFleetdHint(error, directory, peers?.own)))
+    const whileOpen = { log, clock, signal: AbortSignal.any([signal, ended.signal]) }
+    // Agents are known by their certificates, so a store without TLS has none.
+    if (tls) agents.trackUsage(store, whileOpen.signal).catch(fail)
+    if (peers !== undefined) void persistPeerUrls(directory, store.members, whileOpen)
+    log.info('the store is open in this process', { directory, url: store.url })
+    return store
+  }
+  const others = peers && (await connectOtherMembers(config, peers, options))
+  // The cluster waits 20 s for a fleetd that restarts. A new member first receives all data, which may take longer.
+  const startTimeoutMs = hasRaftLog(directory) ? 10_000 : 60_000
+  const store = await openStoreWithFallback({ open, others, startTimeoutMs, clock, log, signal })
+  onClose('store', () => store.close(200))
+  const endpoints = (): readonly string[] => {
+    const url = store.local()?.url
+    const own = url === undefined ? [] : (clientUrls ?? [url])
+    const rest = others?.endpoints() ?? []
+    return store.usesOthers() ? [...rest, ...own] : [...own, ...rest]
+  }
+  const members = others?.membersOf(store)
+  return { kv: store.kv, failed: store.failed, members, listPeers: members?.listPeers, upstream: { endpoints, tls } }
+}
+
+function ensureStoreDirectory(directory: string): void {
   try {
     ensureDirectory(directory, 0o700)
   } catch (cause) {
     throw new FleetError('fleet/local-record', `store_dir ${directory} cannot be made`, {
-      hint: 'name a folder that this user may write to',
+      hint: 'name a folder that this user may write to, on a disk that is not full',
       cause,
     })
-  }
-  let fail: (error: Error) => void = () => undefined
-  const failed = new Promise<never>((_, reject) => {
-    fail = reject
-  })
-  // Avoid an unhandled rejection before the caller awaits `failed`.
-  failed.catch(() => undefined)
-  const waiting = { log, clock, signal }
-  const { member, peerPort } = peers === undefined ? {} : await resolveMembership(directory, name, peers, waiting)
-  const agents = createAgentAuthorizer({
-    rights: agentRights,
-    fleetPrefix,
-    overlayPrefix: defaultNetworkPrefix,
-    clock,
-    audit,
-  })
-  const store = await openStore({
-    dir: directory,
-    serve: listen,
-    tls,
-    access: allowedHostHeaders(config),
-    gate: agents.gate,
-    member: { ...member, ...(clientUrls && { clientUrls }), isForcedNewCluster },
-    peerPort,
-    signal,
-    workerFile: join(programFolder, 'fleetd-store-worker.cjs'),
-    log,
-    meter: metrics.meter,
-    clock,
-    renderMetrics: async () => ({ contentType: metrics.contentType, text: await metrics.text() }),
-    onFatal: (error) => fail(withFleetdHint(error, directory, peers?.own)),
-  }).catch((error: Error) => Promise.reject(withFleetdHint(error, directory, peers?.own)))
-  onClose('store', () => store.close(200))
-  // Agents are known by their certificates, so a store without TLS has none.
-  if (tls) {
-    const tracking = new AbortController()
-    const tracked = agents.trackUsage(store, tracking.signal).catch(fail)
-    onClose('quota of agents', async () => {
-      tracking.abort()
-      await tracked
-    })
-  }
-  if (peers !== undefined) void persistPeerUrls(directory, store.members, waiting)
-  log.info('the store is open in this process', { directory, url: store.url })
-  // The client is reused with its connections. Otherwise TLS handshakes with the members would dominate the time of
-  // `fleetctl status`.
-  const client = createHttpClient({ tls: peers?.tls })
-  onClose('questions to members', async () => await client[Symbol.asyncDispose]())
-  return {
-    kv: store,
-    failed,
-    members: peers && createStoreMembers(store.members, client),
-    listPeers: peers && store.members.list,
   }
 }
 
@@ -123,18 +128,3 @@ async function storePeersOf(config: FleetdConfig): Promise<StorePeers> {
   const tls = isSecure && (await loadListenerTlsOptions(config, { allowedClients: 'peers' }))
   return { ...chosen, listen, tls, onlyJoins: config.storeJoins }
 }
-
-/** The store's membership for fleet's API. The list comes from the store, and each member is asked for its own state. */
-const createStoreMembers = (members: StoreMembersApi, client: HttpClient): StoreMembers => ({
-  async list() {
-    const listed = await members.list()
-    const states = await readMemberStates(listed, client)
-    if (states.some(({ behind }) => behind !== undefined)) return states
-    const urls = listed.flatMap(({ peerUrls }) => peerUrls).join(', ')
-    throw new FleetError('fleet/silent-store', `no member of the store says how it is, at ${urls}`, {
-      hint: 'ask a fleetd that keeps the store; for an etcd, use etcdctl',
-    })
-  },
-  add: (peerUrl) => members.add([peerUrl]),
-  remove: members.remove,
-})

@@ -1,4 +1,5 @@
 /** The addresses on which fleetd listens, and their TLS options. */
+import { existsSync, fstatSync, readFileSync, realpathSync } from 'node:fs'
 import type { DaemonLifecycle } from '@cluster/daemon'
 import { findPublicIp } from '@cluster/daemon/system'
 import { type AuditEntry, assertLocalListener } from '@cluster/fleet'
@@ -116,6 +117,17 @@ export async function advertisedClientUrls(
   return host === '' ? undefined : [`http${listen.isSecure === true ? 's' : ''}://${host}:${listen.port}`]
 }
 
+/** Resolves symbolic links, because /var/run/fleet.sock is /run/fleet.sock. */
+const canonicalAddress = (address: ListenAddress): string =>
+  address.kind === 'unix' && existsSync(address.path) ? realpathSync(address.path) : renderListenAddress(address)
+
+/** The address of a socket from systemd. Node reports none for a unix socket, so its path comes from the kernel's table. */
+function activatedAddress(fd: number, reported: ListenAddress): ListenAddress {
+  if (reported.kind !== 'fd') return reported
+  const path = new RegExp(` ${fstatSync(fd).ino} (/.*)$`, 'm').exec(readFileSync('/proc/self/net/unix', 'utf8'))?.[1]
+  return path === undefined ? reported : { kind: 'unix', path }
+}
+
 /** Serves the API on all listeners until shutdown. */
 export async function serveApi(
   api: Handler,
@@ -127,9 +139,13 @@ export async function serveApi(
     const files = { certFile: config.apiCertfile, keyFile: config.apiKeyfile }
     for (const warning of await tlsWarnings(files, dialledNames(listeners), Date.now())) log.warn(warning)
   }
+  const activated = new Set<string>()
   for (const { isSecure, ...listen } of listeners) {
+    // A socket from systemd counts as the entry of `listen` with its address. It has no TLS, so not as an https entry.
+    if (!isSecure && activated.has(canonicalAddress(listen))) continue
     const tls = isSecure && (await loadListenerTlsOptions(config, { clientAuth: config.clientAuth }))
     const listener = await serve(api, { listen, tls, access: allowedHostHeaders(config), log })
+    if (listen.kind === 'fd') activated.add(canonicalAddress(activatedAddress(listen.fd, listener.address)))
     onClose(`listener ${renderListenAddress(listen)}`, () => listener.close(1000))
     log.info('the API listens', { address: tls === undefined ? renderListenAddress(listener.address) : listener.url })
   }

@@ -26,7 +26,13 @@ export type StorePeers = {
   readonly onlyJoins: boolean
 }
 
-type Waiting = { readonly log: Logger; readonly clock: Pick<Clock, 'sleep'>; readonly signal: AbortSignal }
+type Waiting = {
+  readonly log: Logger
+  readonly clock: Pick<Clock, 'sleep'>
+  readonly signal: AbortSignal
+  /** Receives the reason why this member cannot join yet. */
+  readonly onWait?: (reason: Error) => void
+}
 
 const urlOf = (peer: string): string => (/^https?:/.test(peer) ? peer.replace(/\/$/, '') : `http://${peer}`)
 
@@ -78,6 +84,10 @@ const askEveryMs = 1000
 
 const peersFile = (directory: string) => createCheckpointFile(`${resolve(directory)}.peers`)
 
+/** The peer URLs that `persistPeerUrls` has saved. @throws FleetError `fleet/local-record` */
+export const readRememberedPeerUrls = async (directory: string): Promise<readonly string[]> =>
+  (await peersFile(directory).read())?.match(/\S+/g) ?? []
+
 /**
  * Saves the member list next to the data directory until the signal fires. The first machine has only itself in
  * `peers`. If its data is deleted, it must find the other members instead of bootstrapping an empty store with their
@@ -102,7 +112,7 @@ export async function persistPeerUrls(directory: string, members: StoreMembersAp
 async function clusterOf(directory: string, peers: StorePeers, waiting: Waiting): Promise<ClusterJoinInfo | undefined> {
   const { own, urls, tls, onlyJoins } = peers
   const { log, clock, signal } = waiting
-  const remembered = (await peersFile(directory).read())?.match(/\S+/g) ?? []
+  const remembered = await readRememberedPeerUrls(directory)
   const others = [...new Set([...urls, ...remembered])].filter((url) => url !== own)
   await using client = createHttpClient({ tls })
   const remedies: Readonly<Record<string, string>> = {
@@ -119,6 +129,7 @@ async function clusterOf(directory: string, peers: StorePeers, waiting: Waiting)
       const hint = remedies[error.code] ?? error.hint
       if (told !== error.code) log.warn('waiting to join the store', { reason: error.message, hint })
       told = error.code
+      waiting.onWait?.(new ClusterError(error.code, error.message, { hint }))
     }
     await clock.sleep(askEveryMs, signal)
     signal.throwIfAborted()
@@ -133,6 +144,7 @@ export function withFleetdHint(error: Error, directory: string, own = 'MACHINE')
   if (!isClusterError(error)) return error
   const remedies: Readonly<Record<string, string>> = {
     'kv-server/lost-log': `move ${directory} aside; ${replaceIt(own)}`,
+    'wal/corrupt': `move ${directory} aside; ${replaceIt(own)}. Without other members, restore a backup`,
     'kv-server/removed': `check that the cluster has all its data, and delete ${directory}. Then add it again (fleetctl store add ${own}), or replace store_dir, store_listen and peers by etcd_servers`,
     'kv-server/wrong-identity':
       'if this is a restored backup, start fleetd once with FLEET_STORE_FORCE_NEW_CLUSTER=true',

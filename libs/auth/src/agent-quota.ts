@@ -21,6 +21,9 @@ export const agentQuotaLimits = {
   totalBytes: 96 * mebibyte,
 } as const
 
+/** How many directories below shared prefixes one agent may use. A directory stays when its keys are gone. */
+const sharedDirectoriesMax = 1000
+
 /** How long an admitted write counts whether or not the store has applied it. */
 const reservationMs = 10_000
 
@@ -55,6 +58,7 @@ export function createAgentStorageQuota(
   const reservations = new Map<string, number>()
   const placements = new Map<string, string>()
   const [usedBytes, unitCounts, keyCounts] = [createTally(), createTally(), createTally()]
+  const sharedDirectories = new Map<string, Set<string>>()
   let totalBytes = 0
 
   function count(charge: Charge | undefined, sign: 1 | -1): void {
@@ -106,6 +110,16 @@ export function createAgentStorageQuota(
     return `${what} while all together have ${limit / mebibyte} MiB of the store`
   }
 
+  /** Records the directories of a shared key, unless the machine would then have too many. */
+  function admitDirectories(machine: string, key: string): boolean {
+    const known = sharedDirectories.get(machine) ?? new Set()
+    const added = [...key.matchAll(/(?!^)\//g)].map(({ index }) => key.slice(0, index)).filter((one) => !known.has(one))
+    if (known.size + added.length > sharedDirectoriesMax) return false
+    for (const directory of added) known.add(directory)
+    sharedDirectories.set(machine, known)
+    return true
+  }
+
   const jobs = spellAgentKey('FLEET/job', context)
   const directories = counted.map(({ key }) => spellAgentKey(key.replace(/\/(\*|ID).*/, ''), context))
   return {
@@ -132,8 +146,13 @@ export function createAgentStorageQuota(
       const after = { machine, right, storedBytes: before?.storedBytes ?? 0, reservedBytes }
       const limit = findExceededLimit(machine, before, after)
       if (limit !== undefined) return { kind: 'deny', rule: limit }
+      if (right.isShared && !admitDirectories(machine, key)) {
+        const rule = `an agent may use ${sharedDirectoriesMax} shared directories; remove old ones on a member, and restart its fleetd`
+        return { kind: 'deny', rule }
+      }
       // A write to another machine's key will usually fail, and must not move that machine's usage.
-      setCharge(key, { ...after, machine: after.storedBytes > 0 ? (before?.machine ?? machine) : machine })
+      const staysWithOwner = after.storedBytes > 0 && !right.isShared
+      setCharge(key, { ...after, machine: staysWithOwner ? (before?.machine ?? machine) : machine })
       reservations.delete(key)
       reservations.set(key, nowMs + reservationMs)
       return { kind: 'allow', rule: 'the agent has room' }

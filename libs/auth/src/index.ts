@@ -28,3 +28,4 @@ export { type User, type UserChange, type UserUpdateError, updateUser } from './
 
 export { defaultGuestRole, guestRoleName, rootRole, rootUserName, withRootRole } from './etcd-v2.ts'
 export { type DuplicatePattern, hasNoPatterns, noPermissions } from './permission.ts'
+export { defaultSharedPrefixes, findSharedPrefixProblem, sharedPrefixPermissions } from './shared-prefixes.ts'

@@ -75,6 +75,8 @@ export type AgentStorePermission = {
   readonly valueBytesMax?: number
   /** How many keys of this pattern one agent may have. Default: as many as its quota allows. */
   readonly keysMax?: number
+  /** All agents may overwrite these keys and choose their directories. A key counts toward its last writer's quota. */
+  readonly isShared?: true
   /** For a pattern without `ID`: the machine whose quota a stored value counts toward. */
   readonly ownerOf?: (value: string, context: AgentKeyContext) => string | undefined
 }
@@ -122,7 +124,11 @@ export function authorizeAgentRequest(
     const isOpen = openRoutes.includes(`${request.method} ${request.path}`)
     return { kind: isOpen ? 'allow' : 'deny', rule: `beside keys, an agent may only ${openRoutes.join(', ')}` }
   }
-  if (request.kind === 'directory') return { kind: 'deny', rule: 'an agent may not change directories' }
+  if (request.kind === 'directory')
+    return {
+      kind: 'deny',
+      rule: 'an agent may not change directories: setting a key creates them, and a member can remove them',
+    }
   if (request.key.length > keyLengthMax)
     return { kind: 'deny', rule: `an agent may use keys of at most ${keyLengthMax} bytes` }
   const parts = request.key.split('/')
@@ -140,7 +146,11 @@ export function authorizeAgentRequest(
       (request.kind === 'put' ? right.put?.(request, facts, name) : right.delete?.(request, facts, name))
     return holds ? { kind: 'allow', rule } : { kind: 'deny', rule: `${rule} only ${right.only}` }
   }
-  return { kind: 'deny', rule: `an agent may not ${request.kind} this key` }
+  const isOfCluster = [facts.fleet, facts.overlay].some((prefix) => request.key.startsWith(prefix))
+  const remedy = isOfCluster
+    ? ''
+    : '; add its prefix to agent_shared_prefixes in fleet.conf on each member, and restart fleetd there'
+  return { kind: 'deny', rule: `an agent may not ${request.kind} this key${remedy}` }
 }
 
 /** Finds the permission whose pattern matches a key of any machine, and that machine if the key names it. */

@@ -359,6 +359,10 @@ export const storeMembership = wireObject({
     v.number(),
   ),
   members: v.array(storeMember),
+  localProblem: withOpenApiDescription(
+    'Why the store of the answering machine is down, with the remedy. That machine uses the other members meanwhile',
+    v.optional(v.string()),
+  ),
 })
 
 /** Extension: the members of the cluster's store, and how many more of them may fail before quorum is lost. */

@@ -107,6 +107,7 @@ export function connectEtcd({ memory, ...given }: ConnectEtcdOptions): EtcdStore
     },
     memberStates: v2.memberStates,
     api: () => (found ?? v2).api(),
+    endpoints: () => (found ?? v2).endpoints(),
     check: async (endpoint) => (await store(undefined)).check(endpoint),
     addresses: () => (found ?? v2).addresses(),
     async [Symbol.asyncDispose]() {

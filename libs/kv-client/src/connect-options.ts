@@ -53,6 +53,8 @@ export type EtcdStore = Kv &
   Pick<HttpClient, 'addresses'> & {
     /** The etcd API in use, so that error hints can suggest the right command. `v2` until detection has finished. */
     readonly api: () => 'v2' | 'v3'
+    /** The endpoints in the order in which the next request would try them. */
+    readonly endpoints: () => readonly string[]
     /** Checks the health of one endpoint. Throws the same errors as `Kv.get`. */
     readonly check: (endpoint: string) => Promise<void>
   }

@@ -26,6 +26,7 @@ export function connectEtcd2(options: EtcdConnectOptions): EtcdStore & EtcdMembe
   return {
     ...createEtcd2Kv(connection),
     api: () => 'v2',
+    endpoints: context.endpoints.inOrder,
     check: (endpoint) => checkEndpointHealth(connection, endpoint),
     addresses: client.addresses,
     memberStates: () => readEtcdMemberStates(connection),

@@ -21,7 +21,7 @@ import { allEndpointsFailedError, type EndpointAttempt, failOver } from './failo
 import { responseSizeBytesMax } from './limits.ts'
 import { omitLongValues } from './omit-long-values.ts'
 import { fetchWithRedirects } from './redirects.ts'
-import { decodeKeysResponse, type KeysError, type KeysResponse } from './v2-response.ts'
+import { decodeKeysResponse, isRequestError, type KeysError, type KeysResponse } from './v2-response.ts'
 
 /** What all v2 requests of one client share. `authorization` is the value of that header. */
 export type V2Connection = EtcdClientState & { readonly client: HttpClient; readonly authorization: string | undefined }
@@ -100,7 +100,7 @@ async function tryEndpoint(
     return { kind: 'failed', failure: error, mayHaveExecuted: true }
   }
   const answer = decoded.value
-  if (answer.kind === 'refused' && response.status >= 500) {
+  if (answer.kind === 'refused' && response.status >= 500 && !isRequestError(answer)) {
     const remedy = remedies.get(answer.cause)
     const isRefused = remedy !== undefined
     const error = isRefused ? v2ErrorToKvError(endpoint, answer, remedy) : cannotServe(endpoint, wordsOf(answer))

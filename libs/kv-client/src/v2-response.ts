@@ -62,13 +62,15 @@ export function decodeKeysResponse(
     const answer = parseObject(text)
     const index = parseEtcdIndexHeader(headers) ?? defaultIndex
     if (status < 200 || status >= 300) {
-      return ok({
-        kind: 'refused',
-        errorCode: indexAt(answer, 'errorCode', ''),
-        reason: fieldAt(answer, 'message', '', aText) ?? mismatch('message missing'),
-        cause: fieldAt(answer, 'cause', '', aText) ?? '',
-        index: indexAt(answer, 'index', '', index),
-      })
+      return ok(
+        unwrapInternalError({
+          kind: 'refused',
+          errorCode: indexAt(answer, 'errorCode', ''),
+          reason: fieldAt(answer, 'message', '', aText) ?? mismatch('message missing'),
+          cause: fieldAt(answer, 'cause', '', aText) ?? '',
+          index: indexAt(answer, 'index', '', index),
+        }),
+      )
     }
     if (index === undefined) return err({ found: 'an answer without a valid X-Etcd-Index' })
     const previous = answer['prevNode'] === undefined ? undefined : nodeOf(answer['prevNode'], 'prevNode', defaultIndex)
@@ -78,6 +80,22 @@ export function decodeKeysResponse(
     if (error instanceof Mismatch) return err({ found: `status ${status} with ${error.message}` })
     throw error
   }
+}
+
+/** Whether an error is about the key or the request, whatever its HTTP status, and so is no sign of an outage. */
+export const isRequestError = ({ errorCode }: KeysError): boolean => errorCode >= 100 && errorCode < 300
+
+/** The errors about a key that etcd 3.5 reports as its internal error 300, by their text. */
+const wrappedErrorCodes: ReadonlyMap<string, number> = new Map([
+  ['Not a file', 102],
+  ['Not a directory', 104],
+])
+
+/** Recovers the error from a cause such as `nodePath /1/d : Not a file ()`. */
+function unwrapInternalError(error: KeysError): KeysError {
+  const [, key = '', reason = ''] = /^nodePath \/1(.*) : ([^:(]+) \(.*\)$/s.exec(error.cause) ?? []
+  const errorCode = error.errorCode === 300 ? wrappedErrorCodes.get(reason) : undefined
+  return errorCode === undefined ? error : { ...error, errorCode, reason, cause: key }
 }
 
 /** Parses the `X-Etcd-Index` header; `undefined` if it is absent or invalid. */

@@ -21,12 +21,22 @@ export {
   type MemberOrProxyRole,
 } from './discovery/find-role.ts'
 export { KvServerError, type KvServerErrorCode } from './errors.ts'
+export { createMemberDirectory, type MemberDirectoryOptions } from './fallback/member-directory.ts'
+export {
+  type LocalReplica,
+  type OpenReplicaEvents,
+  type OtherMembers,
+  openStoreWithFallback,
+  type StoreWithFallback,
+  type StoreWithFallbackOptions,
+} from './fallback/store-with-fallback.ts'
 export type { LogLevel } from './http/local-log.ts'
 export type { ExpvarProcessInfo } from './http/member-info.ts'
 export type { MetricsText } from './http/metrics.ts'
 export { type ClusterJoinInfo, fetchClusterToJoin, type JoinOptions } from './join-cluster.ts'
 export { type ListedMember, type MemberState, readMemberStates } from './member-states.ts'
 export { type EmbeddedStore, type OpenStoreOptions, openStore, type StoreMembersApi } from './open-store.ts'
+export { type LocalProxyOptions, openLocalProxy } from './proxy/local-proxy.ts'
 export { openProxy, type ProxyOptions, type ProxySettings, type StoreProxy } from './proxy/open-proxy.ts'
 export type { Replica } from './replica/replica.ts'
 export { openServer, type Server, type ServerOptions } from './server.ts'

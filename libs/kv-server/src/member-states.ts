@@ -8,9 +8,10 @@ export type ListedMember = {
   /** Empty if the member has not started yet. */
   readonly name: string
   readonly peerUrls: readonly string[]
+  readonly clientUrls: readonly string[]
 }
 
-export type MemberState = ListedMember & {
+export type MemberState = Omit<ListedMember, 'clientUrls'> & {
   /** False for a learner: a new member does not vote until it has nearly caught up with the log. */
   readonly votes: boolean
   readonly leads: boolean
@@ -26,7 +27,7 @@ const answerMs = 3000
 
 /** Asks all members in parallel. Never rejects: a member that does not answer has no `behind`. */
 export async function readMemberStates(
-  members: readonly ListedMember[],
+  members: readonly Omit<ListedMember, 'clientUrls'>[],
   client: Pick<HttpClient, 'fetch'>,
 ): Promise<readonly MemberState[]> {
   const said = await Promise.all(members.map(({ peerUrls }) => askOne(peerUrls, client)))

@@ -2,8 +2,9 @@
 import type { ListenAddress, ServerTls } from '@cluster/http'
 import { type Key, type Kv, type KvEvent, type Revision, toRevision } from '@cluster/kv'
 import { byteStringOf, decodeUtf8ByteString, isClusterError } from '@cluster/prelude'
-import type { MembershipChangeOptions } from '@cluster/replica/parts'
+import { type MembershipChangeOptions, systemTimers } from '@cluster/replica/parts'
 import { WalError } from '@cluster/wal'
+import { commitNoOp } from './http/health.ts'
 import type { ListedMember } from './member-states.ts'
 import { deriveMemberId, isRemovedMember, readMembers } from './membership.ts'
 import type { Replica } from './replica/replica.ts'
@@ -37,6 +38,12 @@ export interface EmbeddedStore extends Kv, AsyncDisposable {
   /** The base URL of the v2 API for clients on this machine; undefined if the API is not served. */
   readonly url: string | undefined
   readonly members: StoreMembersApi
+  /** The revision of the last write that this member has applied. */
+  readonly revision: () => number
+  /** False while the disk is too full for writes. */
+  readonly hasRoom: () => boolean
+  /** Tells whether an empty log entry is committed and applied here within the time, which tests leader and disk. */
+  readonly commitNoOp: (timeoutMs: number) => Promise<boolean>
   /**
    * Sets the cluster's shared TTL clock from the wall clocks of a majority of members. Keys keep their remaining TTL.
    * Resolves with the change in ms. @throws KvServerError `kv-server/clocks-disagree`, `kv-server/not-committed`
@@ -74,6 +81,9 @@ export async function openStore(given: OpenStoreOptions): Promise<EmbeddedStore>
       kv.watch(prefix, after, signal),
     url: server.listeners[0]?.url,
     members: membersOf(replica),
+    revision: () => replica.store.index,
+    hasRoom: () => replica.status.hasRoom,
+    commitNoOp: (timeoutMs) => new Promise((resolve) => commitNoOp(replica, systemTimers, timeoutMs, resolve)),
     resetClock: () => resetClock(replica),
     snapshot,
     close,
@@ -83,10 +93,11 @@ export async function openStore(given: OpenStoreOptions): Promise<EmbeddedStore>
 
 const membersOf = (replica: Replica): StoreMembersApi => ({
   list: async () =>
-    readMembers(replica.store).map(({ id, name, peerUrls }) => ({
+    readMembers(replica.store).map(({ id, name, peerUrls, clientUrls }) => ({
       id,
       name: decodeUtf8ByteString(name),
       peerUrls: peerUrls.map(decodeUtf8ByteString),
+      clientUrls: clientUrls.map(decodeUtf8ByteString),
     })),
   add: async (urls) => {
     const peerUrls = urls.map(byteStringOf)

@@ -20,6 +20,10 @@ export function etcdSkipReason(): string | undefined {
     : 'no etcd found: install etcd-server, or name the program in CLUSTER_ETCD'
 }
 
+/** The version of that etcd, such as `3.4.23`. */
+export const etcdVersion = (): string =>
+  /Version: (\S+)/.exec(spawnSync(binary, ['--version'], { encoding: 'utf8' }).stdout)?.[1] ?? ''
+
 /** A member that can be paused, killed and started again. */
 export type EtcdMember = {
   readonly url: string
@@ -27,8 +31,8 @@ export type EtcdMember = {
   readonly resume: () => void
   /** Sends SIGKILL; the data directory is kept. */
   readonly kill: () => Promise<void>
-  /** Starts the member, with its data or with an empty directory, and waits until it serves requests. */
-  readonly start: (data: 'kept' | 'lost') => Promise<void>
+  /** Starts the member, with its data or with an empty directory, and waits until it serves. `flags` replace its own. */
+  readonly start: (data: 'kept' | 'lost', flags?: readonly string[]) => Promise<void>
 }
 
 export type EtcdMemberOptions = {
@@ -45,7 +49,7 @@ export type EtcdMemberOptions = {
 
 /** A member that is not started yet. */
 export function createEtcdMember(options: EtcdMemberOptions): EtcdMember {
-  const { name, url, peerUrl, cluster, folder, flags, untilItServes } = options
+  const { name, url, peerUrl, cluster, folder, untilItServes } = options
   const dataFolder = join(folder, name)
   let child: ChildProcess | undefined
   return {
@@ -57,7 +61,7 @@ export function createEtcdMember(options: EtcdMemberOptions): EtcdMember {
       child.kill('SIGKILL')
       await once(child, 'exit')
     },
-    async start(data) {
+    async start(data, flags = options.flags) {
       if (data === 'lost') await rm(dataFolder, { recursive: true, force: true })
       const own = ['--name', name, '--data-dir', dataFolder, '--log-level', 'error', '--initial-cluster', cluster]
       const clients = ['--listen-client-urls', url, '--advertise-client-urls', url]
@@ -106,7 +110,7 @@ export async function startEtcd(): Promise<TestEtcd> {
 
 async function untilItServes(url: string): Promise<void> {
   for (;;) {
-    const answer = await fetch(`${url}/v2/keys/?quorum=true`).catch(() => undefined)
+    const answer = await fetch(`${url}/health`).catch(() => undefined)
     if (answer?.ok === true) return
     await systemClock.sleep(50)
   }

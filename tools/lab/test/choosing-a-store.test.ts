@@ -1,7 +1,5 @@
 /** The procedure of docs/choosing-a-store.md: three real fleetd move from a kvd to an etcd that has only the v3 API. */
-import { execFile } from 'node:child_process'
-import { readFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { kvdCommand, startServer } from '@cluster/conformance/server-process'
 import { etcdSkipReason } from '@cluster/testing/support/etcd'
 import { startEtcd3 } from '@cluster/testing/support/etcd3'
@@ -16,50 +14,15 @@ import {
   startedAtMs,
   takeDownLocal,
 } from '../src/local-cluster.ts'
-import { markedProcesses } from '../src/marked-processes.ts'
 import { silentProgress } from '../src/progress.ts'
 import { unixRequest } from '../src/unix-http.ts'
 import { until } from '../src/until.ts'
-
-const root = resolve(import.meta.dirname, '../../..')
-const built = (name: string): string => join(root, `apps/${name}/dist/${name}.cjs`)
-const programs = {
-  fleetd: built('fleetd'),
-  fleetctl: built('fleetctl'),
-  examples: join(root, 'examples'),
-}
+import { fleetdOf, programs, root, runBlock } from './store-guide.ts'
 
 const toStop: (() => PromiseLike<void>)[] = []
 afterEach(async () => {
   for (const stop of toStop.splice(0).reverse()) await stop()
 })
-
-/** What the guide's machines have and this computer has not. */
-const surroundings = `
-kvctl() { "$NODE" "$KVCTL" --timeout 20s "$@"; }
-systemctl() {
-  kill "$FLEETD_PID"
-  while kill -0 "$FLEETD_PID" 2> /dev/null; do sleep 0.05; done
-  setsid "$NODE" "$FLEETD" --config "$CONFIG" >> "$CONFIG.log" 2>&1 < /dev/null &
-}
-`
-
-function runBlock(name: string, variables: Readonly<Record<string, string>>): Promise<string> {
-  const block = readMarkedBlocks('choosing-a-store.md').get(`procedure:${name}`)
-  if (block === undefined) throw new Error(`docs/choosing-a-store.md has no block procedure:${name}`)
-  const own = { NODE: process.execPath, KVCTL: built('kvctl'), FLEETD: programs.fleetd, PATH: process.env['PATH'] }
-  return new Promise((settle, reject) => {
-    const args = ['--norc', '-euo', 'pipefail', '-c', `${surroundings}${block}`]
-    execFile('bash', args, { env: { ...own, ...variables } }, (error, stdout) =>
-      error === null ? settle(stdout) : reject(error),
-    )
-  })
-}
-
-const fleetdOf = ({ folder }: LocalMachine): string => {
-  const isFleetd = (pid: number): boolean => readFileSync(`/proc/${pid}/cmdline`, 'latin1').includes('/fleetd.cjs')
-  return String(markedProcesses(['CLUSTER_DEMO_MACHINE', folder]).find(isFleetd))
-}
 
 const longTimeout = { timeoutMs: 200_000, everyMs: 200 }
 
@@ -122,7 +85,7 @@ it.skipIf(reason !== undefined)(
   },
 )
 
-it('the guide has no block that is not run here', () => {
-  const marks = ['copy', 'switch', 'machine', 'finish'].map((name) => `procedure:${name}`)
+it('the guide has no block that is not run here, or in etcd-v3-move.long.test.ts', () => {
+  const marks = ['copy', 'switch', 'machine', 'finish', 'delete-v2'].map((name) => `procedure:${name}`)
   expect([...readMarkedBlocks('choosing-a-store.md').keys()]).toEqual(marks)
 })

@@ -74,7 +74,7 @@ function checkLocalStore(endpoint: string, answer: Awaited<ReturnType<HostProbe[
         ? undefined
         : `${endpoint} is not healthy (HTTP ${answer.status})`
   if (fault === undefined) return { about: 'store', state: 'good', message: `${endpoint} answers` }
-  return { about: 'store', state: 'error', message: fault, hint: 'look into its log: journalctl -u kvd -u etcd2' }
+  return { about: 'store', state: 'error', message: fault, hint: 'look into its log: journalctl -u kvd' }
 }
 
 /** Reads the client certificate as fleetd does: explicit settings first, then the files in `trust_dir`. */

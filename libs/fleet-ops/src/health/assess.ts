@@ -12,7 +12,7 @@ import {
   staleMachineProblems,
 } from './machine-checks.ts'
 import { type ClusterProblem, problemKinds, readFleetdLog } from './problem.ts'
-import { storeMemberProblems, storeToleranceProblems } from './store-checks.ts'
+import { localStoreProblems, storeMemberProblems, storeToleranceProblems } from './store-checks.ts'
 import { unitProblems } from './unit-checks.ts'
 import { classifyUnits, countUnits, type UnitHealth, type UnitHealthState } from './unit-health.ts'
 
@@ -55,6 +55,7 @@ const storeChecks: readonly ((facts: StoreFacts) => readonly ClusterProblem[])[]
   unansweredProblems,
   storeToleranceProblems,
   storeMemberProblems,
+  localStoreProblems,
 ]
 
 /** The checks are independent of each other. A cluster is healthy if none of them finds a problem. */

@@ -36,6 +36,13 @@ export function storeMemberProblems({ store }: StoreFacts): readonly ClusterProb
   })
 }
 
+/** Why the store of the machine that answers is down. Only that machine knows the reason and the remedy. */
+export function localStoreProblems({ store }: StoreFacts): readonly ClusterProblem[] {
+  if (store?.localProblem === undefined) return []
+  const message = `the store of this machine is down, so it uses the other members: ${store.localProblem}`
+  return [{ kind: 'store', message, next: 'journalctl -u fleetd' }]
+}
+
 const memberLabel = ({ id, name, peerUrls: [url = id] }: FleetStoreMember): string =>
   `the store member ${name === '' ? '' : `${name} `}at ${url}`
 

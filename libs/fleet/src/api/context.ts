@@ -19,6 +19,8 @@ export type ListCertificates = (signal: AbortSignal) => Promise<readonly FleetCe
 /** Membership operations of a store that is embedded in fleetd. */
 export type StoreMembers = {
   readonly list: () => Promise<readonly FleetStoreMember[]>
+  /** Why this machine's own member is down, while it works through the others. */
+  readonly localProblem?: () => string | undefined
   readonly add: (peerUrl: string) => Promise<void>
   readonly remove: (id: string, options: { readonly isForced: boolean }) => Promise<void>
 }

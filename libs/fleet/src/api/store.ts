@@ -13,7 +13,7 @@ export const getStoreStatus: RouteHandler<'store'> = async ({ store, remoteStore
   if (members === undefined) return noMembers()
   // Only a store inside fleetd has agents.
   const isExternal = (store === undefined && agent === undefined) || undefined
-  return { isExternal, mayFail: failureTolerance(members), members }
+  return { isExternal, mayFail: failureTolerance(members), members, localProblem: store?.localProblem?.() }
 }
 
 export const addStoreMember: RouteHandler<'addStoreMember'> = async (

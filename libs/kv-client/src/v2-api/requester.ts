@@ -9,7 +9,9 @@ import type { EtcdConnectOptions } from '../connect-options.ts'
 import { resolveEndpoint } from '../endpoints.ts'
 import { failOver } from '../failover.ts'
 import { responseSizeBytesMax } from '../limits.ts'
+import { localStoreSockets } from '../local-store.ts'
 import { basicAuthorization, fetchWithRedirects } from '../redirects.ts'
+import { decodeKeysResponse, isRequestError } from '../v2-response.ts'
 import { notEtcdError, V2ApiError, type V2EndpointFailure } from './failure.ts'
 import { parseErrorMessage, type V2RequestOptions, type V2Response } from './json.ts'
 
@@ -48,7 +50,12 @@ export function createV2RequestSender(client: HttpClient, options: V2ApiOptions)
   /** @param trusted the endpoints that may see the credentials */
   async function fetchWhole(endpoint: string, trusted: readonly string[], call: V2RequestOptions): Promise<V2Response> {
     const { method, body, isLongPoll = false, signal } = call
-    const place = resolveEndpoint(endpoint, call.target)
+    // fleetd's socket passes a request on to the member that its Host header names, with the machine's certificate.
+    const isRelayed = endpoints[0] === `unix://${localStoreSockets.fleetd}`
+    const place = {
+      ...(isRelayed && { socketPath: localStoreSockets.fleetd }),
+      ...resolveEndpoint(endpoint, call.target),
+    }
     const report = (url: string) => onRequest?.({ ...place, method, url, body: body?.shown ?? body?.text })
     const timeToHeadersMs = isLongPoll ? Math.max(requestTimeoutMs, longPollToHeadersMs) : requestTimeoutMs
     const idleTimeoutMs = isLongPoll ? Number.POSITIVE_INFINITY : requestTimeoutMs
@@ -81,7 +88,7 @@ export function createV2RequestSender(client: HttpClient, options: V2ApiOptions)
         try {
           const answer = await fetchWhole(endpoint, asked, call)
           const { status, text } = answer
-          if (status < 500) return { kind: 'answered', value: answer }
+          if (status < 500 || isKeyError(answer)) return { kind: 'answered', value: answer }
           if (parseErrorMessage(text) !== undefined) explained ??= answer
           return { kind: 'failed', failure: { kind: 'server-error', endpoint, status }, mayHaveExecuted: true }
         } catch (error) {
@@ -120,6 +127,12 @@ export function createV2RequestSender(client: HttpClient, options: V2ApiOptions)
       first = 0
     },
   }
+}
+
+/** Whether a response with a 5xx status is about the key, so that another member would answer the same. */
+function isKeyError({ status, headers, text }: V2Response): boolean {
+  const decoded = decodeKeysResponse(status, headers, text)
+  return decoded.ok && decoded.value.kind === 'refused' && isRequestError(decoded.value)
 }
 
 function shuffled(endpoints: readonly string[], random: Random): readonly string[] {

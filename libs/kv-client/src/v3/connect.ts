@@ -21,6 +21,7 @@ export function connectEtcd3(options: Etcd3ConnectOptions): EtcdStore {
   return {
     ...createEtcd3Kv(members, context),
     api: () => 'v3',
+    endpoints: context.endpoints.inOrder,
     check: members.check,
     addresses: members.addresses,
     [Symbol.asyncDispose]: () => members[Symbol.asyncDispose](),

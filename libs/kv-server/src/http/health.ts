@@ -12,21 +12,34 @@ import { respondPlainError, respondText } from './plain-answers.ts'
 /** A no-op: it expires the keys that were due in 1970. */
 const nothingToDo: StoreCommand = { kind: 'sync', timeMs: 0 }
 
+/** Proposes a no-op log entry, and calls back once: with true if it was applied within the time. */
+export function commitNoOp(
+  replica: Replica,
+  timers: Timers,
+  timeoutMs: number,
+  done: (isApplied: boolean) => void,
+): void {
+  let isDone = false
+  const finish = (isApplied: boolean): void => {
+    if (isDone) return
+    isDone = true
+    cancel()
+    done(isApplied)
+  }
+  const cancel = timers.after(timeoutMs, () => finish(false))
+  replica.propose(nothingToDo, ({ kind }) => finish(kind === 'applied'))
+}
+
 /** @param timeoutMs how long the probe's no-op log entry may take to be applied */
 export function createHealthHandler(replica: Replica, timers: Timers, timeoutMs = 1000): RouteHandler {
   /** The `/health` requests that wait for the no-op log entry to commit. Concurrent requests share one entry. */
   let waiting: ((isHealthy: boolean) => void)[] | undefined
 
-  const probe = (round: readonly ((isHealthy: boolean) => void)[]): void => {
-    const decideAll = (isHealthy: boolean): void => {
-      if (waiting !== round) return
-      giveUp()
+  const probe = (round: readonly ((isHealthy: boolean) => void)[]): void =>
+    commitNoOp(replica, timers, timeoutMs, (isHealthy) => {
       waiting = undefined
       for (const decide of round) decide(isHealthy)
-    }
-    const giveUp = timers.after(timeoutMs, () => decideAll(false))
-    replica.propose(nothingToDo, ({ kind }) => decideAll(kind === 'applied'))
-  }
+    })
 
   return (exchange) => {
     const decide = (isHealthy: boolean): void => {

@@ -16,7 +16,10 @@ import { respondJsonError } from '../http/plain-answers.ts'
 import type { ProxyEndpointPool } from './endpoints.ts'
 
 export type ForwardOptions = {
-  readonly endpoints: ProxyEndpointPool
+  readonly endpoints: Pick<ProxyEndpointPool, 'postpone' | 'suspend'> & {
+    /** The members to try, in order; for one request if it is given. */
+    readonly available: (exchange?: Exchange) => readonly string[]
+  }
   readonly client: Pick<HttpClient, 'fetch'>
   readonly timeouts: Pick<FetchRequest, 'timeToConnectMs' | 'timeToSendMs' | 'timeToHeadersMs' | 'idleTimeoutMs'>
   readonly log: Logger
@@ -50,7 +53,7 @@ export function createForwarder({ endpoints, client, timeouts, log, meter }: For
     const body = isRead ? undefined : Buffer.from(exchange.body)
     const request = { ...timeouts, method, target, headers: requestHeaders(exchange, self), body, signal }
     let tries = 0
-    for (const url of endpoints.available()) {
+    for (const url of endpoints.available(exchange)) {
       tries += 1
       try {
         const response = await client.fetch({ ...request, url })

@@ -147,9 +147,10 @@ function createRefresh(options: ProxyOptions, endpoints: ProxyEndpointPool, clie
   }
 }
 
-function createProxyHandler(
-  options: ProxyOptions,
-  endpoints: ProxyEndpointPool,
+/** Checks each request, answers the proxy's own routes, and passes all others to `forward`. */
+export function createProxyHandler(
+  options: Pick<ProxyOptions, 'isReadOnly' | 'corsOrigins' | 'renderMetrics'>,
+  endpoints: Pick<ProxyEndpointPool, 'available'>,
   forward: ExchangeHandler,
 ): ExchangeHandler {
   const { isReadOnly = false, corsOrigins = [], renderMetrics } = options

@@ -1,0 +1,139 @@
+/** A packaged member whose own store is unhealthy stays in the cluster through the other members. */
+import { readFileSync } from 'node:fs'
+import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
+import { afterAll, afterEach, beforeAll, expect, it } from 'vitest'
+import { repositoryFolder } from '../src/repository.ts'
+import { until } from '../src/until.ts'
+import { type GuideLab, lastLine, openPackagedCluster } from './guide.ts'
+
+const machines = ['m1', 'm2', 'm3']
+let cluster: GuideLab
+let lives: readonly string[]
+
+/** For each machine, the units that run there and the invocation ID of each. */
+const readLives = (): Promise<readonly string[]> =>
+  Promise.all(
+    machines.map((machine) =>
+      cluster.sh(machine, "systemctl show --state=active --property=Id,InvocationID 'plain@*' 'single@*' | sort"),
+    ),
+  )
+
+const eventually = (machine: string, script: string, pattern: RegExp): Promise<string> =>
+  until(() => cluster.sh(machine, `${script} 2>&1 || :`), {
+    what: `${script} on ${machine} prints ${pattern}`,
+    timeoutMs: 90_000,
+    everyMs: 1000,
+    is: (text) => pattern.test(text),
+  })
+
+/** Waits until the last change of route in the log of m1 is this one. */
+const routeBecomes = (route: 'the other members' | "this machine's store again") =>
+  eventually('m1', 'journalctl -u fleetd | grep " using " | tail -1', new RegExp(`using ${route}`))
+
+/** Writes through m1 for longer than a machine's key and a claim last. */
+const outlastsTtls = (): Promise<string> =>
+  cluster.sh('m1', 'until kvctl set --ttl 10 /timer 1; do sleep 1; done; while kvctl get /timer; do sleep 2; done')
+
+const setFlushMs = (flushMs: number): Promise<string> =>
+  cluster.sh('m1', `echo '{"flushMs":${flushMs},"clockMs":0}' > /run/faults.new; mv /run/faults.new /run/faults.json`)
+
+const fill = 'cat /dev/zero > /var/lib/fleet/fill || :'
+
+beforeAll(async () => {
+  cluster = await openPackagedCluster({ members: 0, spare: 3 })
+  const { lab, sh, type } = cluster
+  // The first machine leads the store. It gets a small file system, and flushes that a file can delay.
+  const faults = readFileSync(`${repositoryFolder}/tools/chaos/faults.cjs`, 'utf8')
+  await lab.run('m1', ['tee', '/run/faults.cjs'], { input: faults })
+  await setFlushMs(0)
+  await sh(
+    'm1',
+    `mkdir -p /var/lib/fleet /run/systemd/system/fleetd.service.d
+    mount -t tmpfs -o size=120m,mode=755 small /var/lib/fleet
+    printf '[Service]\\nEnvironment=NODE_OPTIONS=--require=/run/faults.cjs CHAOS_FAULTS=/run/faults.json\\n' > /run/systemd/system/fleetd.service.d/faults.conf
+    systemctl daemon-reload`,
+  )
+  const line = lastLine(await type('m1', 'first:init'))
+  for (const machine of ['m2', 'm3']) await sh(machine, line)
+  await eventually('m1', 'fleetctl store', /Any one machine may fail/)
+  await sh(
+    'm1',
+    `printf '[Service]\\nExecStart=/bin/sleep infinity\\n[X-Fleet]\\nConflicts=plain@*\\n' > plain@.service
+    printf '[Service]\\nExecStart=/bin/sleep infinity\\n[X-Fleet]\\nAtMostOne=true\\nMachineOf=plain@%%i.service\\n' > single@.service
+    fleetctl start plain@{1,2,3} single@{1,2,3}`,
+  )
+  lives = await readLives()
+  expect(lives[0]).toMatch(/plain@.*single@/s)
+})
+afterAll(() => cluster[Symbol.asyncDispose]())
+afterEach(async ({ task }) => {
+  if (task.result?.state === 'fail')
+    console.error(await cluster.sh('m1', 'journalctl -u fleetd -o short-precise -n 60'))
+})
+
+it.each([
+  ['hangs', 3_600_000, /the disk hangs/],
+  ['is slow', 2500, /slow disk|the disk hangs/],
+])('no unit stops or runs twice while the disk of a member %s', async (_, flushMs, problem) => {
+  await setFlushMs(flushMs)
+  await routeBecomes('the other members')
+  await outlastsTtls()
+  await eventually('m1', 'fleetctl status', problem)
+  await setFlushMs(0)
+  await routeBecomes("this machine's store again")
+  expect(await readLives()).toEqual(lives)
+})
+
+it('no unit stops or runs twice while the disk of a member is full, and fleetctl there names the disk', async () => {
+  await cluster.sh('m1', fill)
+  await routeBecomes('the other members')
+  await outlastsTtls()
+  await eventually('m1', 'fleetctl status', /the disk is full/)
+  expect((await cluster.sh('m1', 'fleetctl list-units')).match(/running/g)).toHaveLength(6)
+  await cluster.sh('m1', 'rm /var/lib/fleet/fill')
+  await routeBecomes("this machine's store again")
+  expect(await readLives()).toEqual(lives)
+})
+
+it('fleetd starts on a full disk, and opens its store when there is room', async () => {
+  // An AtMostOne unit may end during any restart of fleetd that takes long.
+  await cluster.sh('m2', 'fleetctl destroy single@{1,2,3}')
+  for (const machine of machines) await eventually(machine, "systemctl list-units 'single@*'", /0 loaded units/)
+  lives = await readLives()
+  await cluster.sh('m1', `${fill}; systemctl restart fleetd`)
+  await routeBecomes('the other members')
+  await outlastsTtls()
+  await eventually('m1', 'fleetctl status', /space|full/)
+  await cluster.sh('m1', 'rm /var/lib/fleet/fill')
+  await routeBecomes("this machine's store again")
+  await eventually('m1', 'fleetctl store', /Any one machine may fail/)
+  expect(await readLives()).toEqual(lives)
+})
+
+it('a member with a corrupt log keeps its units, and is repaired by the remedy that status prints there', async () => {
+  await cluster.sh(
+    'm1',
+    `for log in /var/lib/fleet/store/log/*.log; do dd if=/dev/urandom of="$log" bs=512 seek=4 count=1 conv=notrunc; done
+    systemctl restart fleetd`,
+  )
+  await routeBecomes('the other members')
+  const status = await eventually('m1', 'fleetctl status', /damaged.*move \/var\/lib\/fleet\/store aside/s)
+  const [remove = 'false', add = 'false'] = status.match(/fleetctl store (remove|add) https:[\d/.:]+\d/g) ?? []
+  await cluster.sh('m1', `mv /var/lib/fleet/store /root/store; ${remove}`)
+  await eventually('m1', 'fleetctl status', /has no member with the peer URL/)
+  await outlastsTtls()
+  expect(await cluster.sh('m1', add)).toContain('Any one machine may fail')
+  await routeBecomes("this machine's store again")
+  expect(await readLives()).toEqual(lives)
+})
+
+it('a member that is removed while it runs keeps its units', async () => {
+  await cluster.sh(
+    'm2',
+    `MACHINE=https://172.30.0.11:2380\n${readMarkedBlocks('store.md').get('procedure:fleetd-remove')}`,
+  )
+  await routeBecomes('the other members')
+  await outlastsTtls()
+  await eventually('m1', 'fleetctl status', /removed/)
+  expect(await readLives()).toEqual(lives)
+})
