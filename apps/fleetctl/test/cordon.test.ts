@@ -105,6 +105,40 @@ describe('drain', () => {
     expect((await fleetctlIn(world, ['list-machines'])).stdout).toContain('drained')
   })
 
+  it('exits with 1 and the reason while a unit fails at its new place, also when it is repeated', async () => {
+    const world = await runningWorld()
+    world.cluster.machine(1).systemd.failNextStart('db.service')
+    const failed = await fleetctlIn(world, ['drain', '--yes', 'm1'])
+    expect(failed).toMatchObject({ exit: 1, stderr: expect.stringMatching(/^db\.service does not run on m2: \S/) })
+    const again = await fleetctlIn(world, ['drain', '--yes', '--output', 'json', 'm1'])
+    expect([again.exit, JSON.parse(again.stdout)]).toMatchObject([
+      1,
+      { isEmpty: true, failed: [{ unit: 'db.service', machine: second }] },
+    ])
+    const [, advice = ''] = /"fleetctl (start .*)"/.exec(failed.stderr) ?? []
+    expect((await fleetctlIn(world, advice.split(' '))).exit).toBe(0)
+    expect((await fleetctlIn(world, ['drain', '--yes', 'm1'])).exit).toBe(0)
+  })
+
+  it('waits for a unit that is slow to start at its new place', async () => {
+    const world = await runningWorld()
+    const { systemd } = world.cluster.machine(1)
+    systemd.slowStart('db.service')
+    expect(await fleetctlIn(world, ['drain', '--yes', '--timeout', '5', 'm1'])).toMatchObject({
+      exit: 1,
+      stderr: expect.stringContaining('Moved, but not running after 5 s: db.service\n'),
+    })
+    systemd.finishStart('db.service')
+    expect((await fleetctlIn(world, ['drain', '--yes', 'm1'])).exit).toBe(0)
+  })
+
+  it('does not wait for a unit that had failed before', async () => {
+    const world = await runningWorld()
+    world.cluster.machine(0).systemd.crash('a.service')
+    await advance(world)
+    expect(await fleetctlIn(world, ['drain', '--yes', 'm1'])).toMatchObject({ exit: 0, stderr: '' })
+  })
+
   it('names the units that fit nowhere else, and exits with 1', async () => {
     const world = await runningWorld()
     await world.cluster.client.changeMetadata([{ kind: 'remove', machineId: second, key: 'disk' }])

@@ -14,7 +14,9 @@ import {
   pluralize,
   previewDrain,
   readSnapshot,
+  renderFailureReasons,
   runOperation,
+  shellQuoted,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, machineCompletionArgs, showAllFlag, yesFlag } from '../flags.ts'
@@ -48,7 +50,7 @@ export const command = defineFleetCommand({
   description:
     'First shows what would move and what fits nowhere else, and asks. Then cordons the machines and moves\n' +
     'their units. What fits nowhere else stays until it fits. Global units stay. "uncordon" ends a drain.\n' +
-    'Exits with 0 when no unit is left. Ctrl-C stops the waiting, not the drain.',
+    'Exits with 0 when no unit is left and each runs at its new place. Ctrl-C stops the waiting, not the drain.',
   examples: [
     { line: 'fleetctl drain m1', about: 'Before you switch the machine off' },
     { line: 'fleetctl drain --yes m1 && ssh m1 poweroff', about: 'In a script' },
@@ -102,7 +104,10 @@ async function carryOut(drain: Drain): Promise<number> {
   try {
     const result = await runOperation(drainAndWait(context, ids, { snapshot, timeoutMs }), (event) => {
       if (event.kind === 'cordoned') cordoned.push(event.machineId)
-      else progress.show(`${pluralize(event.leaving.length, 'unit')} to leave, ${event.stopping.length} to stop`)
+      else
+        progress.show(
+          `${pluralize(event.leaving.length, 'unit')} to leave, ${event.stopping.length} to stop, ${event.starting.length} to start`,
+        )
     }).finally(progress.clear)
     return report(drain, result)
   } catch (error) {
@@ -113,20 +118,32 @@ async function carryOut(drain: Drain): Promise<number> {
   }
 }
 
-/** Prints the result. Exit code 0 means that the machines are empty, so a script may switch them off. */
+/** Prints the result. Exit code 0 means that the machines are empty and their units run elsewhere, so a script may switch them off. */
 function report({ context, flags, snapshot, ids, named, expected }: Drain, result: DrainResult): number {
   const { io } = context
-  const { isOver, moved, leaving, stopping, staying } = result
-  const isEmpty = isOver && staying.length === 0
+  const { isOver, moved, leaving, stopping, staying, starting, failed } = result
+  const isEmpty = leaving.length + stopping.length + staying.length === 0
   const list = (units: readonly string[]): string => joinTruncated(units, flags.all ? Infinity : 10)
   if (flags.output === 'json') {
     // Scripts rely on the keys of this JSON output.
     const predicted = whatIfReportToJson(expected, snapshot.machines)
-    printJson(io, { machines: ids, isOver, isEmpty, moved, leaving, stopping, staying, expected: predicted })
+    const failures = failed.map(({ name, machineId, report }) => ({
+      unit: name,
+      machine: machineId,
+      reason: report?.reason ?? null,
+    }))
+    const units = { moved, leaving, stopping, staying, starting, failed: failures }
+    printJson(io, { machines: ids, isOver, isEmpty, ...units, expected: predicted })
   } else if (flags.output === 'plain') io.stdout.write(renderWhatIfTsv({ ...expected, moves: moved, unplaced: [] }))
   else io.stdout.write(`${moved.length === 0 ? 'No unit' : pluralize(moved.length, 'unit')} moved off ${named}.\n`)
   if (!isOver) {
-    printStderr(context, `Still on ${named} after ${flags.timeout} s: ${list([...leaving, ...stopping])}`)
+    const left = [...leaving, ...stopping]
+    const late = starting.filter((unit) => !stopping.includes(unit))
+    if (left.length > 0) printStderr(context, `Still on ${named} after ${flags.timeout} s: ${list(left)}`)
+    if (late.length > 0) {
+      printStderr(context, `Moved, but not running after ${flags.timeout} s: ${list(late)}`)
+      printStderr(context, `"fleetctl status ${late[0]}" shows what it waits for`)
+    }
     printStderr(context, 'The drain continues; run "fleetctl drain" again to wait for it')
   }
   if (staying.length > 0) {
@@ -134,7 +151,16 @@ function report({ context, flags, snapshot, ids, named, expected }: Drain, resul
     printStderr(context, `${fit} nowhere else and ${stay}: ${list(staying)}`)
     printStderr(context, `"fleetctl why UNIT" shows the reason; "${uncordonOf(ids, snapshot)}" ends the drain`)
   }
-  return isEmpty ? exitCodes.done : exitCodes.failed
+  if (failed.length > 0) {
+    const cell = (id: string): string => machineLabel(id, snapshot.knownMachines, flags)
+    printStderr(
+      context,
+      ...failed.flatMap((state) => renderFailureReasons(`${state.name} does not run`, [state], { cell })),
+    )
+    const restart = `fleetctl start ${failed.map(({ name }) => shellQuoted(name)).join(' ')}`
+    printStderr(context, `Repair the cause, then run "${restart}" and this drain again`)
+  }
+  return isOver && isEmpty && failed.length === 0 ? exitCodes.done : exitCodes.failed
 }
 
 /** The command that ends the drain. */

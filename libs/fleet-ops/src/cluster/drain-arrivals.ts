@@ -1,0 +1,67 @@
+/** Checks whether the units that a drain has moved run on their new machines. */
+import type { FleetUnitState } from '@cluster/fleet-api/browser'
+import { createStartOutcomeChecker, type StartOutcome, type StartOutcomeChecker } from '../wait/start-outcome.ts'
+import type { FleetSnapshot } from './read-snapshot.ts'
+
+export type DrainArrivals = {
+  /** Moved units whose start has no result yet. */
+  readonly starting: readonly string[]
+  /** The states, on their new machines, of moved units that do not run there. */
+  readonly failed: readonly FleetUnitState[]
+}
+
+/** How long a machine with the original fleetd has to bring a unit up. It reports no result of a start. */
+const originalTimeoutMs = 30_000
+
+/**
+ * Returns a function that checks the moved units in each later snapshot.
+ *
+ * @param before the cluster before the drain
+ * @param machines the IDs of the drained machines
+ */
+export function createArrivalCheck(before: FleetSnapshot, machines: ReadonlySet<string>) {
+  const oldStates = new Map(
+    before.states.filter(({ machineId }) => machines.has(machineId)).map((one) => [one.name, one]),
+  )
+  const checks = new Map<string, { readonly check: StartOutcomeChecker; readonly sinceMs: number }>()
+
+  return (now: FleetSnapshot, moved: readonly string[], elapsedMs: number): DrainArrivals => {
+    const isAtNewPlace = ({ name, machineId }: FleetUnitState): boolean => now.units.get(name)?.machineId === machineId
+    const states = new Map(now.states.filter(isAtNewPlace).map((state) => [state.name, state]))
+    const starting: string[] = []
+    const failed: FleetUnitState[] = []
+    for (const name of moved) {
+      const [{ targetState, options = [] } = {}, state, old] = [
+        now.units.get(name),
+        states.get(name),
+        oldStates.get(name),
+      ]
+      // A unit that had exited by itself, with success or not, does not run again.
+      if ((targetState !== 'launched' && targetState !== 'loaded') || old?.report?.hasEnded === true) continue
+      if (state === undefined) {
+        starting.push(name)
+        continue
+      }
+      const key = `${name} ${state.machineId}`
+      const { check, sinceMs } = checks.get(key) ?? {
+        check: createStartOutcomeChecker({ targetState, options, together: moved, originalTimeoutMs }),
+        sinceMs: elapsedMs,
+      }
+      checks.set(key, { check, sinceMs })
+      const outcome = check(state, elapsedMs - sinceMs)
+      if (outcome === undefined) starting.push(name)
+      else if (isWorse(outcome, old)) failed.push(withReason(state, outcome))
+    }
+    return { starting, failed }
+  }
+}
+
+/** A unit that is skipped, or ends at once, has not failed. But it no longer does what it did on the drained machine. */
+const isWorse = ({ kind }: StartOutcome, old: FleetUnitState | undefined): boolean =>
+  kind === 'failed' || (kind !== 'up' && old?.activeState === 'active')
+
+/** While systemd restarts a unit, the reason of its failure is only in the result of the start. */
+const withReason = (state: FleetUnitState, outcome: StartOutcome): FleetUnitState =>
+  outcome.kind === 'failed' && state.report?.reason === undefined
+    ? { ...state, report: { ...state.report, reason: outcome.reason } }
+    : state
