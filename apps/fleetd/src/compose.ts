@@ -3,7 +3,7 @@
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
 import { createProcessMetrics, createSystemdNotifier, type DaemonLifecycle } from '@cluster/daemon'
-import { findPublicIp, isSystemdRestartingService } from '@cluster/daemon/system'
+import { findPublicIp, isSystemdRestartingService, isSystemdShuttingDown } from '@cluster/daemon/system'
 import { createFleet, type Fleet, type StoreMembers } from '@cluster/fleet'
 import { defaultCrlFileForCa, readReloadableTlsFiles } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
@@ -71,6 +71,7 @@ export async function composeFleetd(
       import('./health-metrics.ts').then(({ createHealthMetrics }) => createHealthMetrics(cachedClient, clock))
     return `${(await (await healthMetrics)?.()) ?? ''}${await metrics.text()}`
   }
+  const notifier = createSystemdNotifier({ environment: process.environment, pid: process.pid, clock, log })
   const fleet = await createFleet({
     kv,
     units,
@@ -88,6 +89,13 @@ export async function composeFleetd(
       drainOnStop: config.drainOnStop,
     },
     isRestarting: isSystemdRestartingService,
+    shutdown: {
+      isUnderWay: isSystemdShuttingDown,
+      extendTimeout() {
+        context.extendShutdown()
+        void notifier.extendTimeout(60_000)
+      },
+    },
     records: createCheckpointFile(recordPath(config)),
     store: store.members,
     remoteStore: store.remoteMembers,
@@ -120,7 +128,6 @@ export async function composeFleetd(
       }),
     )
   }
-  const notifier = createSystemdNotifier({ environment: process.environment, pid: process.pid, clock, log })
   await notifier.ready(`machine ${id}`)
   signal.addEventListener('abort', () => void notifier.stopping(), { once: true })
   const alive = notifier.keepAlive(signal)

@@ -14,6 +14,8 @@ export type SystemdNotifier = {
   /** One line for `systemctl status`. */
   readonly status: (status: string) => Promise<void>
   readonly stopping: () => Promise<void>
+  /** Asks systemd to allow at least this long, from now, for the current start or stop. */
+  readonly extendTimeout: (ms: number) => Promise<void>
   /** Sends WATCHDOG=1 every half WatchdogSec= until the signal fires. Returns at once if the watchdog is off. */
   readonly keepAlive: (signal: AbortSignal) => Promise<void>
 }
@@ -56,6 +58,7 @@ export function createSystemdNotifier({
     ready: (status) => say('READY=1', ...(status === undefined ? [] : [statusOf(status)])),
     status: (status) => say(statusOf(status)),
     stopping: () => say('STOPPING=1'),
+    extendTimeout: (ms) => say(`EXTEND_TIMEOUT_USEC=${ms * 1000}`),
     keepAlive: async (signal) => {
       if (watchdogMs === undefined) return
       while (!signal.aborted) {

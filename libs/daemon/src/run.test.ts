@@ -36,6 +36,21 @@ describe('runDaemon', () => {
     expect(ends).toEqual(['finish 0'])
   })
 
+  it('starts the deadline of the shutdown again when main extends it', async () => {
+    let extend = (): void => undefined
+    const { ends, signal, clock } = processOf(({ extendShutdown }) => {
+      extend = extendShutdown
+      return new Promise(() => undefined)
+    })
+    signal().terminate('SIGTERM')
+    await clock.advance(900)
+    extend()
+    await clock.advance(900)
+    expect(ends).toEqual([])
+    await clock.advance(100)
+    expect(ends).toEqual(['exit 1'])
+  })
+
   it('turns SIGTERM into the signal and ends well', async () => {
     const { done, ends, signal } = processOf(untilStopped)
     signal().terminate('SIGTERM')

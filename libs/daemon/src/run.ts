@@ -18,6 +18,8 @@ export type DaemonLifecycle = {
    * handler, or whose terminal was closed, stops on SIGHUP instead, so register it before any slow start-up work.
    */
   readonly onReload: (reload: () => Promise<void> | void) => void
+  /** Starts the shutdown's deadline again. Call it while the shutdown waits for something that makes progress. */
+  readonly extendShutdown: () => void
 }
 
 export type DaemonOptions = {
@@ -53,11 +55,21 @@ export async function runDaemon({
   const reloads: (() => Promise<void> | void)[] = []
   let reloading: Promise<void> = Promise.resolve()
 
+  let deadlineMs = 0
+  const extendShutdown = (): void => {
+    deadlineMs = clock.monotonicMs() + shutdownTimeoutMs
+  }
+  const untilDeadline = async (): Promise<void> => {
+    while (!ended.signal.aborted && clock.monotonicMs() < deadlineMs)
+      await clock.sleep(deadlineMs - clock.monotonicMs(), ended.signal)
+  }
+
   const end = (reason: string): void => {
     if (stop.signal.aborted) return
     log.info(stoppingMessage, { reason })
     stop.abort()
-    void clock.sleep(shutdownTimeoutMs, ended.signal).then(() => {
+    extendShutdown()
+    void untilDeadline().then(() => {
       if (ended.signal.aborted) return
       const late = new DaemonError('daemon/shutdown-timeout', `not stopped ${shutdownTimeoutMs} ms after ${reason}`, {
         hint: 'the process is killed; the last lines of the log say what it was waiting for',
@@ -111,6 +123,7 @@ export async function runDaemon({
     await main({
       signal: stop.signal,
       onClose: (what, close) => void closers.push({ what, close }),
+      extendShutdown,
       onReload: (one) => void reloads.push(one),
     })
   } catch (error) {

@@ -3,5 +3,5 @@
  * @packageDocumentation
  */
 
-export { isSystemdRestartingService } from './is-restarting.ts'
 export { findPublicIp } from './public-ip.ts'
+export { isSystemdRestartingService, isSystemdShuttingDown } from './stop-reason.ts'

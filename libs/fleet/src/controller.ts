@@ -23,6 +23,8 @@ export type Controller = {
   readonly startsUnregistered?: true
   /** Called when the machine's metadata or address has changed. */
   readonly onReconfigure?: () => void
+  /** Called when fleetd is told to stop. All loops keep running until it resolves. */
+  readonly prepareStop?: () => Promise<void>
   /** Makes the last writes after all loops have stopped, such as the release of a lease. The signal is the deadline. */
   readonly close?: (signal: AbortSignal, shutdown: { readonly isRestarting: boolean }) => Promise<void>
 }
@@ -61,6 +63,14 @@ export type LocalMachineIdentity = {
   readonly metadata: Readonly<Record<string, string>>
 }
 
+/** The shutdown of the machine that fleetd runs on. */
+export type MachineShutdown = {
+  /** Whether the machine is shutting down or rebooting. Never rejects. */
+  readonly isUnderWay: () => Promise<boolean>
+  /** Called every few seconds while fleetd waits for units to stop, so that it is not killed for being slow. */
+  readonly extendTimeout: () => void
+}
+
 /** The dependencies that all controllers of one fleetd share. */
 export type ControllerContext = {
   readonly config: ControllerConfig
@@ -75,6 +85,7 @@ export type ControllerContext = {
   readonly health: StoreHealth
   readonly registration: Registration
   readonly units: UnitManager
+  readonly shutdown?: MachineShutdown | undefined
   readonly runtimeCache: SystemdStateCache
   readonly checkpointer: Checkpointer
   readonly events: FleetEvents
@@ -104,15 +115,21 @@ export async function runControllers(
   { controllers, services, registered, onStopped }: RunControllersOptions,
   signal: AbortSignal,
 ): Promise<readonly unknown[]> {
-  const [failed, stopServices] = [new AbortController(), new AbortController()]
-  const stop = AbortSignal.any([signal, failed.signal])
+  const [stopControllers, stopServices] = [new AbortController(), new AbortController()]
+  const stop = stopControllers.signal
   // Every request to the store adds a listener.
   allowManyListeners(stop)
   const failures: unknown[] = []
   const fail = (error: unknown): void => {
     failures.push(error)
-    failed.abort()
+    stopControllers.abort()
   }
+  const prepareStop = async (): Promise<void> => {
+    await Promise.all(controllers.map((controller) => controller.prepareStop?.().catch(fail)))
+    stopControllers.abort()
+  }
+  if (signal.aborted) stopControllers.abort()
+  else signal.addEventListener('abort', () => void prepareStop(), { once: true, signal: stop })
   const start = async ({ run, startsUnregistered }: Controller): Promise<void> => {
     if (startsUnregistered || (await registered(stop))) await run(stop)
   }

@@ -156,6 +156,9 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
     },
     unitKeptOff: (fields: { unit: string; rule: string }): void =>
       tell('kept off', (all) => log.warn('unit kept off this machine', all), fields),
+    handoverBegins: (): void => log.info('the machine shuts down; each unit is handed over when it has stopped'),
+    handoverIncomplete: (fields: { units: readonly string[] | 'unknown' }): void =>
+      log.warn('fleetd ends before these units have stopped; they may start elsewhere while they still run', fields),
     agentFailed: failure('agent round failed'),
     publishFailed: failure('state not published'),
     textRemoved: (fields: { hash: string }): void => log.debug('text of no unit removed', fields),

@@ -18,7 +18,13 @@ import { createCachedClient } from './api/cached-client.ts'
 import { createChangeFeed } from './api/change-feed.ts'
 import type { ApiContext } from './api/context.ts'
 import { createApi, pathsServedWithoutStore } from './api/router.ts'
-import { type ControllerConfig, type ControllerFactory, type FleetConfig, runControllers } from './controller.ts'
+import {
+  type ControllerConfig,
+  type ControllerFactory,
+  type FleetConfig,
+  type MachineShutdown,
+  runControllers,
+} from './controller.ts'
 import { engineControllers } from './engine/controllers.ts'
 import { createFleetEvents } from './events.ts'
 import { createObservedCluster } from './observed-cluster.ts'
@@ -57,6 +63,8 @@ export type FleetOptions = Pick<
   readonly records?: CheckpointStorage | undefined
   /** Called at shutdown. If it resolves to `true`, the machine key stays 20 s for a restart. Default `false`. */
   readonly isRestarting?: (() => Promise<boolean>) | undefined
+  /** With it, a machine that shuts down hands each unit over when it has stopped. Without it, the machine is just lost. */
+  readonly shutdown?: MachineShutdown | undefined
   /** Reads the logs of this machine's units. Without it, the API serves no logs. */
   readonly readLog?: ReadLog | undefined
   readonly clock: Clock
@@ -181,7 +189,19 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     checkpointer,
     observed,
   })
-  return { ...shared, config, machine, here, policy, units, observed, registration, runtimeCache, checkpointer }
+  return {
+    ...shared,
+    shutdown: options.shutdown,
+    config,
+    machine,
+    here,
+    policy,
+    units,
+    observed,
+    registration,
+    runtimeCache,
+    checkpointer,
+  }
 }
 
 function createApis(

@@ -28,6 +28,11 @@ export type TestMachine = {
   readonly stop: () => Promise<void>
   /** Stops fleetd as the first half of `systemctl restart`: the cluster waits for its return. */
   readonly stopForRestart: () => Promise<void>
+  /**
+   * Begins an orderly shutdown, and resolves when fleetd has ended. Advance the clock meanwhile. The next `start` is a new
+   * boot.
+   */
+  readonly shutDown: () => Promise<void>
   /** Ends fleetd as SIGKILL does: it writes nothing more to the store, and its units keep running. */
   readonly kill: () => Promise<void>
   /** Ends fleetd and all units. The next `start` is a new boot. */
@@ -74,6 +79,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
   let { kv } = options
   let boot = 1
   let isRestarting = false
+  let isShuttingDown = false
   let record: string | undefined
   let fleet: Fleet | undefined
   let daemon: TestDaemon | undefined
@@ -118,6 +124,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
         config: { ...config, ...overrides },
         records,
         isRestarting: async () => isRestarting,
+        shutdown: { isUnderWay: async () => isShuttingDown, extendTimeout: () => undefined },
         clock,
         random: seededRandom(index + 1),
         log: recordingLogger(log),
@@ -130,6 +137,14 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
       isRestarting = true
       await stop()
       isRestarting = false
+    },
+    async shutDown() {
+      isShuttingDown = true
+      await daemon?.stop()
+      daemon = undefined
+      isShuttingDown = false
+      systemd.reboot()
+      boot += 1
     },
     kill,
     async powerOff() {

@@ -2,6 +2,7 @@
 import type { Controller, ControllerFactory } from '../controller.ts'
 import { createAgent } from './agent.ts'
 import { createAtMostOneClaims } from './claims.ts'
+import { createHandover } from './handover.ts'
 import { createUnitStatePublisher } from './publisher.ts'
 import { restartTtlSeconds } from './registration.ts'
 import { stopAllUnits } from './stop-all-units.ts'
@@ -12,7 +13,7 @@ const drainTimeoutMs = 105_000
 
 /** The agent, the publisher of unit states, and the listener for systemd's signals. */
 export const agentControllers: ControllerFactory = (context) => {
-  const { config, registration, units, runtimeCache, clock } = context
+  const { config, registration, units, runtimeCache, events, clock } = context
   const claims = createAtMostOneClaims(context, (): void => agent.notify())
   const agent = createAgent({
     ...context,
@@ -22,6 +23,8 @@ export const agentControllers: ControllerFactory = (context) => {
     onActed: (): void => publisher.notify(),
   })
   const publisher = createUnitStatePublisher(context, agent.summaries)
+  const [stopAgent, stopped] = [new AbortController(), new AbortController()]
+  const handover = createHandover(context, { claims, stopAgent: () => stopAgent.abort() })
 
   const drainUnits = async (): Promise<void> => {
     const limit = new AbortController()
@@ -37,17 +40,20 @@ export const agentControllers: ControllerFactory = (context) => {
     // Before it registers, the agent must renew `AtMostOne` locks, and unload units if another machine has its ID.
     startsUnregistered: true,
     async run(signal) {
-      await agent.run(signal)
+      signal.addEventListener('abort', () => stopped.abort(), { once: true })
+      await agent.run(AbortSignal.any([signal, stopAgent.signal]))
       // The machine is still registered here, so the engine cannot start these units elsewhere before they have stopped.
-      if (config.drainOnStop) await drainUnits()
+      if (config.drainOnStop && !stopAgent.signal.aborted) await drainUnits()
     },
+    prepareStop: () => handover.runIfShuttingDown(stopped.signal),
     onReconfigure: agent.notify,
     close: claims.close,
   }
   const publisherController: Controller = {
     run: publisher.run,
     async close(signal, { isRestarting }) {
-      if (!config.drainOnStop) return await registration.extendTtl(isRestarting ? restartTtlSeconds : 0, signal)
+      if (!config.drainOnStop && !handover.isComplete())
+        return await registration.extendTtl(isRestarting ? restartTtlSeconds : 0, signal)
       await publisher.withdraw(signal)
       await registration.deregister(signal)
     },
@@ -60,6 +66,7 @@ export const agentControllers: ControllerFactory = (context) => {
         runtimeCache.invalidate()
         publisher.notify()
         agent.notify()
+        handover.onUnitsChanged(signal).catch(events.agentFailed)
       }
     },
   }

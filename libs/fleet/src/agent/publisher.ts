@@ -157,7 +157,8 @@ export function createUnitStatePublisher(
         }
       }),
     )
-    const changedEnds = [...ends].filter(
+    // A service that the shutdown interrupts may look as if it had run to its end, and must still run elsewhere.
+    const changedEnds = [...(registration.isShuttingDown() ? [] : ends)].filter(
       ([unit, end]) =>
         textOfEnd(end) !== (writtenEnds.get(unit) ?? textOfEnd(view.units.get(unit)?.ended)) &&
         nextAllowedChangeAtMs(published.get(unit) ?? {}) <= nowMs,

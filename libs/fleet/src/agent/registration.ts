@@ -52,6 +52,7 @@ export function createRegistration(options: RegistrationOptions) {
   const ttlMs = ttlSeconds * 1000
   const trigger = createTrigger(clock)
   const ownId = options.machine().id
+  let shutdown: MachineObject['shutdown']
   let isRegistered = false
   let currentUntilMs = Number.NEGATIVE_INFINITY
   /** The value of the last failed heartbeat, which may have been stored anyway. A key with this value is ours. */
@@ -69,7 +70,7 @@ export function createRegistration(options: RegistrationOptions) {
 
   const machine = (): MachineObject => {
     const isStale = unpublishedSinceMs !== undefined && clock.monotonicMs() - unpublishedSinceMs > staleAfterMs
-    return { ...options.machine(), isStale: isStale || undefined }
+    return { ...options.machine(), isStale: isStale || undefined, shutdown }
   }
 
   observed.onChange(({ keys }) => {
@@ -218,6 +219,13 @@ export function createRegistration(options: RegistrationOptions) {
     },
     /** Writes the key now, because the machine's metadata or address has changed. */
     refresh: trigger.notify,
+    /** Publishes that the machine is shutting down, now and in every later heartbeat. */
+    announceShutdown(phase: NonNullable<MachineObject['shutdown']>): void {
+      shutdown = phase
+      trigger.notify()
+    },
+    /** Whether `announceShutdown` was called. */
+    isShuttingDown: (): boolean => shutdown !== undefined,
     /** The final heartbeat after `run`: keeps the key for this many seconds, and at least for the normal TTL. */
     async extendTtl(seconds: number, signal: AbortSignal): Promise<void> {
       if (!isCurrent()) return

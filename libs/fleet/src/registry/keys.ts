@@ -77,7 +77,7 @@ export const registryKeys = {
     path: '/machines/{machine}/record',
     codec: { encode: codec.encodeMachineRecord, decode: codec.decodeMachineRecord },
     writers: ['engine'],
-    wakes: ['engine'],
+    wakes: ['engine', 'assignments'],
     isRecord: true,
   },
   /** A second machine with this ID, which is kept out of the cluster. */

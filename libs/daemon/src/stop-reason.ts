@@ -1,4 +1,4 @@
-/** systemd sends the same signal for a restart and for a stop, so this file asks `systemctl list-jobs` which it is. */
+/** systemd sends the same signal for a restart, a stop and a shutdown, so this file asks `systemctl` which it is. */
 import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
@@ -14,3 +14,12 @@ export async function isSystemdRestartingService(): Promise<boolean> {
     return false
   }
 }
+
+/** Whether systemd is shutting the machine down or rebooting it. False if systemctl fails or does not answer in time. */
+export const isSystemdShuttingDown = (): Promise<boolean> =>
+  new Promise((resolve) => {
+    // systemctl exits with 1 for every state but `running`, so only its output counts.
+    execFile('systemctl', ['is-system-running'], { timeout: 3000 }, (_, stdout) =>
+      resolve(stdout.trim() === 'stopping'),
+    )
+  })
