@@ -5,7 +5,7 @@ import type { FleetOptions } from '@cluster/fleet'
 import type { StoreMembersApi } from '@cluster/kv-server'
 import type { FleetdConfig } from './config.ts'
 
-/** Returns undefined unless this machine is a member of a cluster that has its own CA. It asks no other machine. */
+/** Returns undefined unless this machine is a member of a cluster that has its own CA. */
 export function createClusterInfoReader(
   { trustDir, apiCafile, apiCrlfile }: Pick<FleetdConfig, 'trustDir' | 'apiCafile' | 'apiCrlfile'>,
   listPeers: StoreMembersApi['list'] | undefined,

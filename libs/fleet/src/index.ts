@@ -5,8 +5,8 @@
  * @packageDocumentation
  */
 export type { CheckpointStorage } from './agent/checkpoint.ts'
-export { type AuditEntry, isAccessDenied } from './api/access.ts'
-export type { ListCertificates, StoreMembers } from './api/context.ts'
+export { isAccessDenied } from './api/access.ts'
+export type { AuditEntry, ListCertificates, StoreMembers } from './api/context.ts'
 export type { FleetConfig, MachineShutdown } from './controller.ts'
 export { FleetError, type FleetErrorCode } from './errors.ts'
 export { createFleet, type Fleet, type FleetMachine, type FleetOptions, fleetDefaults } from './fleet.ts'

@@ -13,21 +13,6 @@ import { createLoginLimiter, hashPassword, type LoginLimiter, type LoginResult, 
 import { nodeCrypto } from './node-crypto.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
-/** The audit record of a request that made a change or was denied. */
-export type AuditEntry = {
-  readonly user: string
-  /** The caller's IP address; absent on the unix socket. */
-  readonly address?: string | undefined
-  readonly method: string
-  readonly path: string
-  /** The requested change, if method and path do not show it. */
-  readonly change?: string | undefined
-  /** The HTTP status of the response. */
-  readonly status: number
-  /** The authorization rule that allowed or denied the request. */
-  readonly rule: string
-}
-
 /** `waitMs` is set if the caller is rate-limited after failed logins; the credentials were then not checked. */
 type Caller = Principal & { readonly waitMs?: number }
 

@@ -8,7 +8,6 @@ import type { ClusterView } from '../registry/cluster-view.ts'
 import type { AccessRules } from '../registry/codec.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { RemoteLogs } from '../remote-logs.ts'
-import type { AuditEntry } from './access.ts'
 import type { ChangeFeed } from './change-feed.ts'
 import type { LoginLimiter } from './logins.ts'
 import type { CustomReply, ErrorReply } from './reply.ts'
@@ -23,6 +22,21 @@ export type StoreMembers = {
   readonly localProblem?: () => string | undefined
   readonly add: (peerUrl: string) => Promise<void>
   readonly remove: (id: string, options: { readonly isForced: boolean }) => Promise<void>
+}
+
+/** The audit record of a request that made a change or was denied. */
+export type AuditEntry = {
+  readonly user: string
+  /** The caller's IP address; absent on the unix socket. */
+  readonly address?: string | undefined
+  readonly method: string
+  readonly path: string
+  /** The requested change, if method and path do not show it. */
+  readonly change?: string | undefined
+  /** The HTTP status of the response. */
+  readonly status: number
+  /** The authorization rule that allowed or denied the request. */
+  readonly rule: string
 }
 
 /** The dependencies of the API's handlers. */
