@@ -2,7 +2,7 @@
  * A lab whose machines all run fleetd on one store. Used by `npm run lab -- 3`, the demo and the end-to-end tests.
  */
 
-import { cpSync, existsSync } from 'node:fs'
+import { cpSync, existsSync, readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import { engineBinds, engineBootUnits } from './containers/engine.ts'
@@ -28,6 +28,8 @@ import { until } from './until.ts'
 /** The repository paths of the files that are installed on the machines. */
 export type Programs = {
   readonly fleetd: string
+  /** fleetd.service of the package. */
+  readonly fleetdUnit: string
   readonly fleetctl: string
   readonly kvd: string
   readonly kvctl: string
@@ -200,11 +202,12 @@ function prepare(
     cpSync(dirname(program), folder, { recursive: true })
   }
   cpSync(programs.examples, `${folder}/examples`, { recursive: true })
+  const unit = fleetdUnit(readFileSync(programs.fleetdUnit, 'utf8'))
   return identities.map((identity) => {
     const write = (name: string, text: string, mode?: number): string =>
       writeBindFile(names, identity.name, name, text, mode)
     write('units/lab-network.service', networkUnit(identity.address))
-    write('units/fleetd.service', joined === undefined ? fleetdUnit : `${fleetdUnit}${afterJoining}`)
+    write('units/fleetd.service', joined === undefined ? unit : `${unit}${afterJoining}`)
     const conf = renderConfiguration(identity, settings(identity))
     const variables = joined === undefined ? machineEnvironment(identity) : joinedEnvironment(identity)
     const state = `${names.runtimeFolder}/${identity.name}/state`
@@ -246,20 +249,19 @@ ExecStart=/usr/sbin/ip address replace ${address}/24 dev host0
 ExecStart=/usr/sbin/ip link set host0 up
 `
 
-const fleetdUnit = `[Unit]
-Description=fleetd: places units on machines and runs them
-After=lab-network.service dbus.service
-Requires=dbus.socket
+/**
+ * The package's unit with its sandbox, but without socket activation: scenarios stop fleetd and expect it to stay
+ * stopped. It runs the programs as built, and restarts sooner.
+ */
+const fleetdUnit = (packaged: string): string => `${packaged.replaceAll(/ fleetd\.socket|^Also=.*\n/gm, '')}
+[Unit]
+After=lab-network.service
 StartLimitIntervalSec=0
 
 [Service]
-Type=notify
-NotifyAccess=all
+ExecStart=
 ExecStart=/usr/local/bin/node /opt/cluster/fleetd.cjs
-ExecReload=/bin/kill -HUP $MAINPID
-Restart=always
 RestartSec=200ms
-KillMode=process
 TimeoutStopSec=20
 `
 
@@ -268,9 +270,6 @@ const trustFolder = '/var/lib/fleet/trust'
 const afterJoining = `
 [Unit]
 ConditionPathExists=${trustFolder}/machine.crt
-
-[Install]
-WantedBy=multi-user.target
 `
 
 const scriptFor = (program: string): string => `#!/bin/sh

@@ -7,6 +7,7 @@ export const repositoryFolder: string = fileURLToPath(new URL('../../..', import
 
 export const programs: Programs = {
   fleetd: `${repositoryFolder}/apps/fleetd/dist/fleetd.cjs`,
+  fleetdUnit: `${repositoryFolder}/tools/package/files/fleetd.service`,
   kvd: `${repositoryFolder}/apps/kvd/dist/kvd.cjs`,
   kvctl: `${repositoryFolder}/apps/kvctl/dist/kvctl.cjs`,
   fleetctl: `${repositoryFolder}/apps/fleetctl/dist/fleetctl.cjs`,
