@@ -50,6 +50,16 @@ it.each<[string, Partial<HostProbe>, string, string]>([
     'error',
     '/ssd has only 0 MiB left',
   ],
+  [
+    'overlay',
+    {
+      read: async () =>
+        'FLANNEL_NETWORK=10.1.0.0/16\nFLANNEL_SUBNET=10.1.5.1/24\nFLANNEL_MTU=1450\nFLANNEL_IPMASQ=false\n',
+      run: async () => '3: docker0    inet 172.17.0.1/16 brd 172.17.255.255 scope global docker0\n',
+    },
+    'error',
+    'docker0 has 172.17.0.1/16, outside 10.1.5.0/24',
+  ],
   ['store', { ask: async () => new Error('refused') }, 'error', 'http://10.0.0.1:2379 does not answer: refused'],
   [
     'store',

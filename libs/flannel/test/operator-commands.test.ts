@@ -109,6 +109,15 @@ describe('check names the first broken hop', () => {
       'forwarding',
       `${mac} has no forwarding entry, but its lease says 10.78.0.40`,
     ],
+    [
+      'docker outside the subnet',
+      [
+        { kind: 'add-link', link: { name: 'docker0', kind: 'bridge', mtu: 1500, up: true } },
+        { kind: 'add-address', address: { device: 'docker0', address: '172.17.0.1/16' } },
+      ],
+      'bridge',
+      'docker0 has 172.17.0.1/16, outside 10.5.',
+    ],
     ['a small MTU', [{ kind: 'set-link', device: 'eth0', mtu: 1400 }], 'mtu', 'eth0 has MTU 1400'],
   ])('%s', async (_, commands, broken, found) => {
     const machine = network.start('10.78.0.11', { config: { masquerade: true } })
@@ -121,7 +130,7 @@ describe('check names the first broken hop', () => {
     expect(hop?.found ?? '').toContain(found)
     expect(hop?.remedy === undefined).toBe(broken === undefined)
     expect(report.hops.map(({ name }) => name)).toEqual([
-      ...['lease', 'link', 'route', 'neighbour', 'forwarding', 'firewall', 'mtu', 'arrival'],
+      ...['lease', 'bridge', 'link', 'route', 'neighbour', 'forwarding', 'firewall', 'mtu', 'arrival'],
     ])
     // The same without the daemon.
     await machine.stop()

@@ -39,6 +39,17 @@ describe('which packet filter', () => {
     ['iptables where the kernel has no nft', broken, 'true', 'iptables'],
   ])('%s', async (_, nft, iptables, mode) => expect(await (await host(nft, iptables)).mode()).toBe(mode))
 
+  it('iptables as soon as another program starts to use it', async () => {
+    const marker = join(folder, 'docker-runs')
+    const filter = await host('true', `[ ! -e ${marker} ] || ${usedIptables}`)
+    const overlay = { network: '10.5.0.0/16', subnet: '10.5.34.0/24', masquerade: true, forward: true }
+    await filter.sync(overlay)
+    expect(await filter.mode()).toBe('nft')
+    await writeFile(marker, '')
+    await filter.sync(overlay)
+    expect(await filter.mode()).toBe('iptables')
+  })
+
   it('none is an error, and so is a missing right', async () => {
     await expect((await host(missing, missing)).mode()).rejects.toMatchObject({ code: 'linux-net/program-missing' })
     await expect((await host('true', denied)).mode()).rejects.toMatchObject({ code: 'linux-net/no-permission' })

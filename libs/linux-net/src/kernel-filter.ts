@@ -19,6 +19,7 @@ import type { KernelPacketFilter } from './state/kernel.ts'
 /** The packet filter of this machine. */
 export class HostPacketFilter implements KernelPacketFilter {
   readonly #host: ProgramExecOptions
+  readonly #isDetected: boolean
   #mode: FirewallBackend | undefined
   #detection: Promise<FirewallBackend> | undefined
   /** Networks whose leftover rules in the unused firewall backend (nftables or iptables) have already been removed. */
@@ -29,6 +30,7 @@ export class HostPacketFilter implements KernelPacketFilter {
   constructor(host: ProgramExecOptions & { readonly filterMode?: FirewallBackend }) {
     this.#host = host
     this.#mode = host.filterMode
+    this.#isDetected = host.filterMode === undefined
   }
 
   async mode(signal?: AbortSignal): Promise<FirewallBackend> {
@@ -46,6 +48,11 @@ export class HostPacketFilter implements KernelPacketFilter {
   }
 
   async sync(filter: OverlayFirewallConfig, signal?: AbortSignal): Promise<readonly string[]> {
+    // docker may start later. It sets the policy of FORWARD to DROP, which rules in nft cannot override.
+    if (this.#isDetected && this.#mode === 'nft' && (await this.#usesIptables(signal))) {
+      this.#mode = 'iptables'
+      this.#tidied.clear()
+    }
     const mode = await this.mode(signal)
     if (!this.#tidied.has(filter.network)) {
       await this.#removeFrom(mode === 'nft' ? 'iptables' : 'nft', filter.network, signal)
@@ -69,6 +76,10 @@ export class HostPacketFilter implements KernelPacketFilter {
     if (lines === undefined || lines.length === 0) return
     const nothing = { network, subnet: network, masquerade: false, forward: false }
     await this.#load(mode, network, planFirewallChanges(nothing, { mode, lines }).script, signal)
+  }
+
+  async #usesIptables(signal: AbortSignal | undefined): Promise<boolean> {
+    return usesIptables((await ignoreErrorCodes(unusable, this.#save('ip', signal))) ?? '')
   }
 
   async #detect(signal: AbortSignal | undefined): Promise<FirewallBackend> {

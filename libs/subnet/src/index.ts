@@ -22,6 +22,7 @@ export {
   renderPodmanDefaultNetwork,
 } from './container-options.ts'
 export { defaultNetworkPrefix, defaultSubnetFile, flannelDefaults } from './defaults.ts'
+export { type DeviceAddress, findBridgeOutsideSubnet } from './engine-bridge.ts'
 export { type AllocationErrorCode, SubnetError, type SubnetErrorCode } from './errors.ts'
 export {
   formatIp4,

@@ -1,7 +1,7 @@
 /** Checks each hop of the path to a peer, and finds the first broken one. Pure. */
 
 import type { Kernel, Route } from '@cluster/linux-net/state'
-import { net4Contains, parseIp4, parseNet4 } from '@cluster/subnet'
+import { findBridgeOutsideSubnet, net4Contains, parseIp4, parseNet4 } from '@cluster/subnet'
 import { FlannelError } from '../errors.ts'
 import { formatRoute } from '../kernel/kernel-reconciler.ts'
 import type { PeerDecision } from '../peers/evaluate-lease.ts'
@@ -10,6 +10,7 @@ import { desiredKernelState, diffFirewallRules, type OverlaySnapshot } from './o
 const hopChecks = {
   lease: (_: OverlaySnapshot, { lease }: AcceptedPeer): Finding =>
     fine(`${lease.subnetText} belongs to ${lease.publicIpText}`),
+  bridge: checkBridge,
   link: checkLink,
   route: checkRoute,
   neighbour: checkNeighbour,
@@ -103,6 +104,12 @@ function findPeer(decisions: readonly PeerDecision[], text: string): PeerDecisio
 }
 
 type AcceptedPeer = PeerDecision & { readonly kind: 'peer' }
+
+function checkBridge({ local, observed }: OverlaySnapshot): Finding {
+  if (!observed.links.some(({ kind }) => kind === 'bridge')) return skipped('there is no bridge')
+  const problem = findBridgeOutsideSubnet(local.own, observed.addresses)
+  return problem === undefined ? fine('no container engine needs to move') : broken(problem.message, problem.remedy)
+}
 
 function checkLink({ local, observed }: OverlaySnapshot, { peer }: AcceptedPeer): Finding {
   const { device } = local.external

@@ -2,15 +2,16 @@
 
 import { defaultConfigFile } from '@cluster/fleet-api/browser'
 import { isClusterError } from '@cluster/prelude'
+import { defaultSubnetFile, findBridgeOutsideSubnet, parseSubnetEnv } from '@cluster/subnet'
 import { pluralize } from '../text.ts'
 import { checkNetwork } from './check-network.ts'
 import type { HostCheckResult, HostProbe } from './host-probe.ts'
 
 const good = (about: HostCheckResult['about'], message: string): HostCheckResult => ({ about, state: 'good', message })
 
-/** Checks systemd, cgroups, the clock, name resolution, SELinux, disks, ports, the store and fleetd. */
+/** Checks systemd, cgroups, the clock, name resolution, SELinux, disks, the overlay, ports, the store and fleetd. */
 export async function checkHost(probe: HostProbe): Promise<readonly HostCheckResult[]> {
-  const local = [checkSystemd, checkCgroups, checkClock, checkNames, checkSelinux, checkDisk]
+  const local = [checkSystemd, checkCgroups, checkClock, checkNames, checkSelinux, checkDisk, checkOverlay]
   return (await Promise.all([...local, checkNetwork, checkFleetd].map((check) => check(probe)))).flat()
 }
 
@@ -81,6 +82,20 @@ async function checkDisk({ read, freeBytes, parseConfig }: HostProbe): Promise<r
     return [{ about: 'disk', state: 'error', message, hint: `make room: du -xh ${path} | sort -h | tail` }]
   })
   return full.length > 0 ? full : [good('disk', 'there is room in /var/lib and /run')]
+}
+
+async function checkOverlay({ read, run }: HostProbe): Promise<readonly HostCheckResult[]> {
+  const env = parseSubnetEnv((await read(defaultSubnetFile)) ?? '')
+  const subnet = env.ok ? env.value.subnet : undefined
+  const listing = subnet && (await run('ip', '-4', '-oneline', 'address', 'show'))
+  if (subnet === undefined || listing === undefined) return []
+  const addresses = Array.from(listing.matchAll(/^\d+: (\S+)\s+inet (\S+)/gm), ([, device = '', address = '']) => ({
+    device,
+    address,
+  }))
+  const problem = findBridgeOutsideSubnet(subnet, addresses)
+  if (problem === undefined) return [good('overlay', 'no container engine needs to move into the overlay')]
+  return [{ about: 'overlay', state: 'error', message: problem.message, hint: problem.remedy }]
 }
 
 async function checkFleetd({ askFleetd }: HostProbe): Promise<HostCheckResult> {

@@ -9,6 +9,7 @@ export type HostCheckResult = {
     | 'names'
     | 'selinux'
     | 'disk'
+    | 'overlay'
     | 'ports'
     | 'firewall'
     | 'store'
