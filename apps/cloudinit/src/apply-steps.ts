@@ -1,9 +1,11 @@
 /** Applies a cloud-config's provisioning steps in order. A failed step does not stop the remaining ones. */
-import { rm } from 'node:fs/promises'
 import { describeStep, type ProvisioningStep } from '@cluster/cloud-config'
-import { type PlanHostChangeOptions, type PlannedHostChange, planHostChange } from './change.ts'
+import { type PlanHostChangeOptions, type PlannedHostChange, planHostChange, planRemoval } from './change.ts'
+import type { UnitJobs } from './unit-jobs.ts'
 
 export type ApplyOptions = Omit<PlanHostChangeOptions, 'hasChanged'> & {
+  readonly jobs: UnitJobs
+  readonly signal: AbortSignal
   /** Files that an earlier cloud-config wrote and this one does not. They are removed first. */
   readonly obsolete: readonly string[]
   /** Print the changes without making them. */
@@ -16,23 +18,28 @@ export type ApplyResult = { readonly changes: number; readonly failures: number 
 
 export async function applySteps(
   steps: readonly ProvisioningStep[],
-  { obsolete, isDryRun, say, complain, ...surroundings }: ApplyOptions,
+  { obsolete, isDryRun, say, complain, signal, ...surroundings }: ApplyOptions,
 ): Promise<ApplyResult> {
   let [changes, failures, isUnread] = [0, 0, false]
   // Whether any step before the first unit command changed the machine. If none did, active units are not restarted.
   let hasChanged: boolean | undefined
+  const fail = (message: string): void => {
+    failures += 1
+    complain(message)
+  }
   const attempt = async (what: string, find: () => Promise<PlannedHostChange | undefined>): Promise<void> => {
     try {
       const change = await find()
       if (change === undefined) return
       if (!isDryRun) await change.make()
+      if (change.isCheck === true) return
       changes += 1
       isUnread ||= change.isForSystemd === true
       say(what)
       if (isDryRun) for (const line of change.details ?? []) say(`  ${line}`)
     } catch (error) {
-      failures += 1
-      complain(`cannot ${what}: ${error instanceof Error ? error.message : String(error)}`)
+      signal.throwIfAborted()
+      fail(`cannot ${what}: ${error instanceof Error ? error.message : String(error)}`)
     }
   }
   const reload = async (): Promise<void> => {
@@ -46,7 +53,7 @@ export async function applySteps(
     }))
   }
   for (const path of obsolete) {
-    await attempt(`remove ${path}`, async () => ({ isForSystemd: true, make: () => rm(`${surroundings.root}${path}`) }))
+    await attempt(`remove ${path}`, async () => planRemoval(surroundings.root, path))
   }
   for (const step of steps) {
     if (step.kind === 'reload-systemd' || step.kind === 'command-unit') await reload()
@@ -54,5 +61,6 @@ export async function applySteps(
     await attempt(describeStep(step), () => planHostChange(step, { ...surroundings, hasChanged: hasChanged === true }))
   }
   await reload()
+  await surroundings.jobs.settle(fail)
   return { changes, failures }
 }

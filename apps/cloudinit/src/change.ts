@@ -3,21 +3,25 @@
  * it can be applied at every boot, and lets a dry run show what the next run would do.
  */
 import { createHash } from 'node:crypto'
-import { lstatSync, readFileSync, readlinkSync, rmSync, statSync, symlinkSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
+import { rmSync, symlinkSync, unlinkSync } from 'node:fs'
 import { dirname } from 'node:path'
-import type { ProvisioningStep, WriteFileStep } from '@cluster/cloud-config'
-import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
+import type { ProvisioningStep } from '@cluster/cloud-config'
+import { writeFileAtomic } from '@cluster/fs'
 import { encodeText } from '@cluster/unit-file'
 import { parseSshKeyListJson, replaceAuthorizedKeys } from './authorized-keys.ts'
 import { diffLines } from './diff-lines.ts'
 import type { RunProgram } from './host.ts'
+import { inspectFile, refuseSharedDirectory, withCreatedParent, withExistingParent } from './safe-path.ts'
+import { readUnitStatus, type UnitJobs } from './unit-jobs.ts'
+import { planFileWrite } from './write-file.ts'
 
 export type PlannedHostChange = {
   /** The diff that is shown to the user. */
   readonly details?: readonly string[]
   /** Whether the change needs a `systemctl daemon-reload`. */
   readonly isForSystemd?: boolean
+  /** `make` only confirms that the machine is as wanted. That is not reported as a change. */
+  readonly isCheck?: boolean
   readonly make: () => Promise<unknown>
 }
 
@@ -27,7 +31,8 @@ export type PlanHostChangeOptions = {
   readonly run: RunProgram
   /** Downloads a URL as text. @throws if the download fails */
   readonly get: (url: string) => Promise<string>
-  /** The directory in which user-data scripts are stored. */
+  readonly jobs: Pick<UnitJobs, 'execute' | 'confirm'>
+  /** The directory in which user-data scripts are stored, without `root`. */
   readonly workspace: string
   /** Whether this run has changed anything. A service is restarted only if it has. */
   readonly hasChanged: boolean
@@ -36,7 +41,7 @@ export type PlanHostChangeOptions = {
 /** Compares a provisioning step with the host; `undefined` if no change is needed. @throws if it cannot be applied */
 export async function planHostChange(
   step: ProvisioningStep,
-  { root, run, get, workspace, hasChanged }: PlanHostChangeOptions,
+  { root, run, get, jobs, workspace, hasChanged }: PlanHostChangeOptions,
 ): Promise<PlannedHostChange | undefined> {
   const must = succeeding(run)
   switch (step.kind) {
@@ -48,8 +53,14 @@ export async function planHostChange(
         make: () => must(['hostnamectl', 'set-hostname', step.hostname]),
       }
     }
-    case 'add-user':
+    case 'add-user': {
+      const at = step.arguments.indexOf('--home-dir')
+      const home = at >= 0 && step.arguments.includes('--create-home') ? step.arguments[at + 1] : undefined
+      // useradd follows symlinks when it creates the home directory and gives it to the user.
+      if (home !== undefined && (await inspectFile(root, home)) === undefined)
+        refuseSharedDirectory(root, dirname(home))
       return { make: () => must(['useradd', ...step.arguments]) }
+    }
     case 'set-password': {
       const entry = (await run(['getent', 'shadow', step.user])).stdout.split(':')
       if (entry[1] === step.hash) return undefined
@@ -60,22 +71,20 @@ export async function planHostChange(
     case 'import-keys':
       return await authorize(step, parseSshKeyListJson(await get(step.url)), run)
     case 'write-file':
-      return await write(step, `${root}${step.path}`, run)
+      return await planFileWrite(step, root, run)
     case 'mask-unit': {
-      const file = `${root}${step.path}`
-      if (linkAt(file) === '/dev/null') return undefined
-      return {
-        isForSystemd: true,
-        make: async () => {
-          ensureDirectory(dirname(file))
-          rmSync(file, { force: true })
-          symlinkSync('/dev/null', file)
-        },
+      if ((await inspectFile(root, step.path))?.target === '/dev/null') return undefined
+      const mask = (file: string): void => {
+        rmSync(file, { force: true })
+        symlinkSync('/dev/null', file)
       }
+      return { isForSystemd: true, make: () => withCreatedParent(root, step.path, mask) }
     }
     case 'unmask-unit': {
-      const file = `${root}${step.path}`
-      return isMask(file) ? { isForSystemd: true, make: () => rm(file) } : undefined
+      const found = await inspectFile(root, step.path)
+      // An empty file masks a unit, too.
+      const isMask = found?.target === '/dev/null' || found?.bytes?.length === 0
+      return isMask ? planRemoval(root, step.path) : undefined
     }
     case 'enable-unit': {
       const state = (await run(['systemctl', 'is-enabled', step.unit])).stdout.trim()
@@ -84,23 +93,27 @@ export async function planHostChange(
     }
     case 'command-unit': {
       const { command, unit } = step
-      const state = (await run(['systemctl', 'show', '--property=ActiveState,Job', '--', unit])).stdout
+      const { activeState, hasJob } = await readUnitStatus(run, unit)
       // A queued start job, waiting for another unit, counts as active.
-      const isActive = /^ActiveState=(?:active|activating|reloading)$|^Job=[1-9]/m.test(state)
+      const isActive = hasJob || ['active', 'activating', 'reloading'].includes(activeState)
       const isAsWanted = command === 'start' ? isActive : command === 'stop' ? !isActive : isActive && !hasChanged
-      // `--no-block` avoids a deadlock: the unit may be ordered after the end of the boot, which waits for this
-      // program.
-      return isAsWanted ? undefined : { make: () => must(['systemctl', '--no-block', command, unit]) }
+      if (!isAsWanted) return { make: () => jobs.execute(command, unit) }
+      if (command === 'stop') return undefined
+      // The unit may still be starting, or failing over and over. Another `start` joins a job, and learns its outcome.
+      return { isCheck: true, make: () => (hasJob ? jobs.execute('start', unit) : jobs.confirm(unit)) }
     }
     case 'run-script':
       return {
         make: async () => {
           const name = `coreos-cloudinit-${createHash('sha256').update(step.text).digest('hex').slice(0, 10)}`
-          const file = `${workspace}/scripts/${name}`
-          ensureDirectory(dirname(file))
-          await writeFileAtomic(file, encodeText(step.text), { mode: 0o700 })
-          await writeFileAtomic(`${workspace}/scripts/unit-name`, `${name}.service`, { mode: 0o644 })
-          await must(['systemd-run', '--collect', `--unit=${name}.service`, '/bin/bash', file])
+          const scripts = `${workspace}/scripts`
+          const write = (file: string, data: string | Uint8Array, mode: number): Promise<void> =>
+            withCreatedParent(root, `${scripts}/${file}`, (path) => writeFileAtomic(path, data, { mode }))
+          await write(name, encodeText(step.text), 0o700)
+          await write('unit-name', `${name}.service`, 0o644)
+          // bash opens the script by its path.
+          refuseSharedDirectory(root, scripts)
+          await must(['systemd-run', '--collect', `--unit=${name}.service`, '/bin/bash', `${root}${scripts}/${name}`])
         },
       }
     // The caller reloads systemd when a change requires it.
@@ -110,6 +123,12 @@ export async function planHostChange(
       return step satisfies never
   }
 }
+
+/** Plans the removal of a file that systemd reads. */
+export const planRemoval = (root: string, path: string): PlannedHostChange => ({
+  isForSystemd: true,
+  make: () => withExistingParent(root, path, unlinkSync),
+})
 
 /** Wraps `run` for programs that must succeed: the wrapper returns stdout, and throws on a non-zero exit code. */
 const succeeding =
@@ -133,72 +152,9 @@ async function authorize(
   }
   // In a dry run, a user that the document adds does not exist yet.
   const isThere = (await run(['getent', 'passwd', user])).code === 0
-  const before = isThere ? await as('if [ -e "$1/authorized_keys" ]; then cat "$1/authorized_keys"; fi') : ''
+  const before = isThere ? await as('if [ -f "$1/authorized_keys" ]; then cat "$1/authorized_keys"; fi') : ''
   const text = replaceAuthorizedKeys(before, label, keys)
   if (text === before) return undefined
   const script = 'umask 077; mkdir -p "$1"; cat > "$1/.authorized_keys"; mv "$1/.authorized_keys" "$1/authorized_keys"'
   return { details: diffLines(before, text), make: () => as(script, text) }
-}
-
-async function write(step: WriteFileStep, file: string, run: RunProgram): Promise<PlannedHostChange | undefined> {
-  const { path, text, mode, owner } = step
-  const bytes = encodeText(text)
-  refuseLinksOfOthers(dirname(file))
-  const found = statSync(file, { throwIfNoEntry: false })
-  const isLink = linkAt(file) !== undefined
-  if (found?.isDirectory() === true) throw new Error(`${path} is a folder`)
-  if (found?.isFile() === false && !isLink) throw new Error(`${path} is no file`)
-  const before = found === undefined || isLink ? undefined : readFileSync(file)
-  const isSame = before !== undefined && Buffer.compare(before, bytes) === 0
-  const hasMode = found !== undefined && (found.mode & 0o7777) === mode
-  if (isSame && hasMode && (await isOwnedBy(file, owner, run))) return undefined
-  const isSecret = (mode & 0o044) === 0 || /PRIVATE KEY|PASSWORD/i.test(text)
-  const details = isSame || isSecret ? [] : diffLines(before?.toString('utf8') ?? '', text)
-  return {
-    details:
-      hasMode || found === undefined ? details : [`mode ${octal(found.mode)} becomes ${octal(mode)}`, ...details],
-    isForSystemd: /^\/(?:etc|run|lib|usr\/lib)\/systemd\//.test(path),
-    make: async () => {
-      ensureDirectory(dirname(file))
-      const chown = async (temporary: string): Promise<void> => {
-        if (owner !== undefined) await succeeding(run)(['chown', '--no-dereference', '--', owner, temporary])
-      }
-      await writeFileAtomic(file, bytes, { mode, chown })
-    },
-  }
-}
-
-const octal = (mode: number): string => (mode & 0o7777).toString(8).padStart(4, '0')
-
-/** `owner` is `core`, `core:core`, `:core` or numeric IDs. The default is root. */
-async function isOwnedBy(path: string, owner = 'root:root', run: RunProgram): Promise<boolean> {
-  const { stdout } = await run(['stat', '--format', '%U:%u:%G:%g', path])
-  const [userName, userId, groupName, groupId] = stdout.trim().split(':')
-  const [user = '', group = ''] = owner.split(':')
-  return ['', userName, userId].includes(user) && ['', groupName, groupId].includes(group)
-}
-
-/**
- * Guards against symlink attacks: the owner of a directory could link ~/.config to /etc and make root write there.
- *
- * @throws if the path contains a symlink that belongs to another user
- */
-function refuseLinksOfOthers(folder: string): void {
-  for (let path = folder; path !== dirname(path); path = dirname(path)) {
-    const found = lstatSync(path, { throwIfNoEntry: false })
-    if (found?.isSymbolicLink() === true && found.uid !== 0) {
-      throw new Error(`${path} is a link of another user: name the folder that it leads to`)
-    }
-  }
-}
-
-function linkAt(path: string): string | undefined {
-  const found = lstatSync(path, { throwIfNoEntry: false })
-  return found?.isSymbolicLink() === true ? readlinkSync(path) : undefined
-}
-
-/** An empty file masks a unit, too. */
-const isMask = (path: string): boolean => {
-  const found = lstatSync(path, { throwIfNoEntry: false })
-  return found !== undefined && (linkAt(path) === '/dev/null' || (found.isFile() && found.size === 0))
 }

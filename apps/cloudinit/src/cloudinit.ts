@@ -7,16 +7,20 @@ import {
   addressEnvVariable,
   addressPlaceholders,
   type CloudConfigFinding,
+  listRequirements,
   type MachineAddresses,
   planCloudConfig,
+  redactUrls,
+  withImplicitSteps,
 } from '@cluster/cloud-config'
 import { backoffMs, type Clock } from '@cluster/prelude'
 import { applySteps } from './apply-steps.ts'
 import { type CloudinitSettings, help, readFlags } from './flags.ts'
 import type { RunProgram } from './host.ts'
 import { createHttpGet, type HttpGet } from './http-get.ts'
-import { withImplicitSteps } from './implicit-steps.ts'
+import { describeMissing, hasProgram } from './missing-requirements.ts'
 import type { DataSource, UserData } from './sources.ts'
+import { createUnitJobs } from './unit-jobs.ts'
 import { version } from './version.ts'
 import { obsoleteFiles, recordWrittenFiles } from './written-files.ts'
 
@@ -32,7 +36,8 @@ export type CloudinitInput = {
 /** Runs the program and gives its exit code. */
 export async function runCloudinit(argv: readonly string[], input: CloudinitInput): Promise<number> {
   const { io, clock, signal } = input
-  const complain = (line: string): void => io.stderr.write(`${line}\n`)
+  // Errors name the URLs of documents and keys, which can carry credentials.
+  const complain = (line: string): void => io.stderr.write(`${redactUrls(line)}\n`)
   let settings: CloudinitSettings
   try {
     settings = readFlags(argv, () => textOf(`${input.root}/proc/cmdline`))
@@ -66,7 +71,9 @@ export async function runCloudinit(argv: readonly string[], input: CloudinitInpu
   try {
     return await apply(document, { ...input, ...settings, ...found, get, complain, wrongDocument })
   } catch (error) {
-    complain(messageOf(error))
+    complain(
+      signal.aborted ? 'interrupted: run cloudinit again to finish; units that are starting go on' : messageOf(error),
+    )
     return 1
   }
 }
@@ -81,7 +88,8 @@ type Applying = CloudinitInput &
   }
 
 async function apply(document: Uint8Array, input: Applying): Promise<number> {
-  const { io, root, run, get, complain, keyLabel, mode, source, userData, wrongDocument } = input
+  const { io, root, run, get, clock, signal, complain, keyLabel, mode, source, userData, workspace, wrongDocument } =
+    input
   const environment = textOf(`${root}/etc/environment`)
   const { stdout: passwd } = await run(['getent', 'passwd'])
   const users = new Set(passwd.split('\n').map((line) => line.slice(0, line.indexOf(':'))))
@@ -110,24 +118,39 @@ async function apply(document: Uint8Array, input: Applying): Promise<number> {
   // An Ignition config is applied by Ignition, not by this program.
   if (plan.kind === 'ignition') return 0
   const { config } = plan
-  const workspace = `${root}${input.workspace}`
   // Missing user-data is not an empty config: if the cloud platform has lost it, files of earlier runs are kept.
   const isThere = plan.kind !== 'empty'
-  const steps = withImplicitSteps({ steps: plan.steps, config, metadata: userData, users, keyLabel })
+  const { steps, warnings } = withImplicitSteps({
+    ...{ steps: plan.steps, config, metadata: userData, users, keyLabel },
+    groups: parseGroups((await run(['getent', 'group'])).stdout),
+    hasSudo: hasProgram(root, 'sudo'),
+  })
+  for (const { message, remedy } of warnings) complain(`warning: ${message}\n  ${remedy}`)
+  const missing = mode === 'dry-run' ? await describeMissing(listRequirements(steps), root, run) : []
+  const ownUnit = /([^/\n]+\.service)$/m.exec(textOf(`${root}/proc/self/cgroup`))?.[1]
+  using jobs = createUnitJobs({ run, clock, signal, ownUnit, timeoutMs: input.timeoutMs, warn: complain })
+  const obsolete = isThere ? await obsoleteFiles({ root, workspace }, source.name, steps) : []
   const { changes, failures } = await applySteps(steps, {
+    jobs,
+    signal,
     root,
     run,
     get: async (url) => new TextDecoder().decode(await get(url, { isRequired: true })),
     workspace,
-    obsolete: isThere ? obsoleteFiles({ root, workspace }, source.name, steps) : [],
+    obsolete,
     isDryRun: mode === 'dry-run',
     say: (line) => io.stdout.write(`${line}\n`),
     complain,
   })
   if (changes + failures === 0) io.stdout.write('nothing to change\n')
-  if (mode !== 'dry-run' && isThere) await recordWrittenFiles(workspace, source.name, steps)
-  return failures === 0 ? 0 : 1
+  if (mode !== 'dry-run' && isThere) await recordWrittenFiles({ root, workspace }, source.name, steps)
+  for (const message of missing) complain(message)
+  return failures + missing.length === 0 ? 0 : 1
 }
+
+/** Parses group(5) into the members of each group. */
+const parseGroups = (text: string): ReadonlyMap<string, readonly string[]> =>
+  new Map(text.split('\n').map((line) => [line.split(':')[0] ?? '', line.split(':')[3]?.split(',') ?? []]))
 
 /** Formats a validation finding as coreos-cloudinit does, and adds the suggested fix on a second line. */
 const findingText = ({ line, severity, message, remedy }: CloudConfigFinding): string =>

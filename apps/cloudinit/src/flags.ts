@@ -1,9 +1,11 @@
 /** Parses coreos-cloudinit's flags (`-x` or `--x`) into settings and data sources. docs/rules/cloud-config.md §10. */
+import { resolve } from 'node:path'
 import {
   booleanFlag,
   builtInFlags,
   createInvocation,
   describeFlagError,
+  durationFlag,
   flagName,
   goSyntax,
   parseFlags,
@@ -37,9 +39,10 @@ const flags = {
   fromDigitaloceanMetadata: stringFlag({ placeholder: 'URL', help: '… of DigitalOcean' }),
   fromPacketMetadata: stringFlag({ placeholder: 'URL', help: '… of Packet' }),
   oem: stringFlag({ placeholder: 'NAME', help: 'Take the usual source on ec2-compat, gce, digitalocean or packet' }),
-  dryRun: booleanFlag({ help: 'Only show what differs' }),
+  dryRun: booleanFlag({ help: 'Only show what differs, and which programs and units are missing' }),
   validate: booleanFlag({ help: 'Only check the document' }),
   ignoreFailure: booleanFlag({ help: 'End with success if there is no document, or a wrong one' }),
+  timeout: durationFlag({ default: 0, help: 'Fail if the units have not started after this time; 0 is no limit' }),
   sshKeyName: stringFlag({ placeholder: 'NAME', default: 'coreos-cloudinit', help: 'Keep SSH keys under this name' }),
   workspace: stringFlag({
     placeholder: 'DIR',
@@ -100,6 +103,8 @@ export type CloudinitSettings = {
   readonly keyLabel: string
   readonly mode: 'apply' | 'dry-run' | 'validate' | 'version' | 'help'
   readonly ignoreFailure: boolean
+  /** `Infinity` for no limit. */
+  readonly timeoutMs: number
 }
 
 /** @throws Error for an unknown flag, an invalid value or an operand */
@@ -138,7 +143,8 @@ export function readFlags(argv: readonly string[], kernelCommandLine: () => stri
       ...(values.fromProcCmdline ? [createKernelCmdlineSource(kernelCommandLine())] : []),
       ...oem,
     ],
-    workspace: values.workspace,
+    workspace: resolve(values.workspace),
+    timeoutMs: values.timeout || Infinity,
     keyLabel: values.sshKeyName,
     mode: modes.find(([, isOn]) => isOn)?.[0] ?? 'apply',
     ignoreFailure: values.ignoreFailure,

@@ -3,12 +3,12 @@
  * Otherwise a deleted section would keep configuring its service. Files that were edited since are kept.
  */
 import { createHash } from 'node:crypto'
-import { readFileSync, statSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
 import type { ProvisioningStep } from '@cluster/cloud-config'
-import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
+import { writeFileAtomic } from '@cluster/fs'
 import { encodeText } from '@cluster/unit-file'
 import * as v from 'valibot'
+import { inspectFile, withCreatedParent } from './safe-path.ts'
 
 export type WrittenFilesLocation = { readonly root: string; readonly workspace: string }
 
@@ -19,47 +19,51 @@ const writtenFiles = v.pipe(
   v.record(v.string(), v.fallback(v.record(v.string(), v.string()), {})),
 )
 
-const isOurs = (path: string): boolean => /^\/(?:etc|run)\/systemd\/|^\/run\/flannel\//.test(path)
+const isOurs = (path: string): boolean => /^\/(?:etc|run)\/systemd\/|^\/run\/(?:flannel|coreos-cloudinit)\//.test(path)
+
+const sizeBytesMax = 64 * 1024 * 1024
 
 const hashOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex')
 
 /** The files that an earlier cloud-config from the same data source wrote and the current one does not. */
-export function obsoleteFiles(
-  { root, workspace }: WrittenFilesLocation,
+export async function obsoleteFiles(
+  location: WrittenFilesLocation,
   source: string,
   steps: readonly ProvisioningStep[],
-): readonly string[] {
+): Promise<readonly string[]> {
   const wanted = new Set(steps.flatMap((step) => (step.kind === 'write-file' ? [step.path] : [])))
-  return Object.entries(readNotes(workspace)[source] ?? {})
-    .filter(([path]) => isOurs(path) && !wanted.has(path))
-    .filter(([path]) => statSync(`${root}${path}`, { throwIfNoEntry: false })?.isFile() === true)
-    .filter(([path, hash]) => hashOf(readFileSync(`${root}${path}`)) === hash)
-    .map(([path]) => path)
+  const obsolete: string[] = []
+  for (const [path, hash] of Object.entries((await readNotes(location))[source] ?? {})) {
+    if (!isOurs(path) || wanted.has(path)) continue
+    // A file that can no longer be reached safely is not the one that was written.
+    const bytes = (await inspectFile(location.root, path, sizeBytesMax).catch(() => undefined))?.bytes
+    if (bytes !== undefined && hashOf(bytes) === hash) obsolete.push(path)
+  }
+  return obsolete
 }
 
 /** Records the files that the steps write. Only root can read the record, as the source URL may contain a password. */
 export async function recordWrittenFiles(
-  workspace: string,
+  location: WrittenFilesLocation,
   source: string,
   steps: readonly ProvisioningStep[],
 ): Promise<void> {
   const written = steps.flatMap((step) =>
     step.kind === 'write-file' && isOurs(step.path) ? [[step.path, hashOf(encodeText(step.text))] as const] : [],
   )
-  const before = readNotes(workspace)
+  const before = await readNotes(location)
   const notes = { ...before, [source]: Object.fromEntries(written) }
   if (isDeepStrictEqual(notes, before)) return
-  ensureDirectory(workspace)
-  await writeFileAtomic(notesIn(workspace), `${JSON.stringify(notes, null, 2)}\n`, { mode: 0o600 })
+  await withCreatedParent(location.root, notesIn(location), (file) =>
+    writeFileAtomic(file, `${JSON.stringify(notes, null, 2)}\n`, { mode: 0o600 }),
+  )
 }
 
-const notesIn = (workspace: string): string => `${workspace}/written.json`
+const notesIn = ({ workspace }: WrittenFilesLocation): string => `${workspace}/written.json`
 
-/** An unreadable record counts as empty, so nothing is removed. */
-function readNotes(workspace: string): v.InferOutput<typeof writtenFiles> {
-  try {
-    return v.parse(writtenFiles, readFileSync(notesIn(workspace), 'utf8'))
-  } catch {
-    return {}
-  }
+/** An unreadable record counts as empty, so nothing is removed. So does one that another user has put there. */
+async function readNotes(location: WrittenFilesLocation): Promise<v.InferOutput<typeof writtenFiles>> {
+  const found = await inspectFile(location.root, notesIn(location), sizeBytesMax).catch(() => undefined)
+  const parsed = v.safeParse(writtenFiles, found?.bytes?.toString('utf8'))
+  return parsed.success && found?.status.uid === process.geteuid?.() ? parsed.output : {}
 }

@@ -1,11 +1,13 @@
 /** cloudinit on this computer's files, in a folder of its own, with programs that only note what they are asked for. */
 import {
+  chmodSync,
   existsSync,
   lchownSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -14,7 +16,7 @@ import {
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { memoryIo } from '@cluster/cli'
-import { systemClock } from '@cluster/prelude/system'
+import type { Clock } from '@cluster/prelude'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { runCloudinit } from '../src/cloudinit.ts'
 import type { RunProgram } from '../src/host.ts'
@@ -22,35 +24,55 @@ import type { RunProgram } from '../src/host.ts'
 let folder = ''
 let asked: string[] = []
 const active = new Set<string>()
+let nowMs = 0
+/** What `systemctl show` says about a unit after its start, as a function of time. With a `Job`, the start never ends. */
+const afterStart = new Map<string, () => string>()
+let onOwnerLookup = (): void => undefined
 beforeEach(() => {
   folder = mkdtempSync(`${tmpdir()}/cloudinit-`)
-  mkdirSync(`${folder}/etc`)
+  mkdirSync(`${folder}/etc`, { mode: 0o755 })
   writeFileSync(`${folder}/etc/environment`, 'COREOS_PRIVATE_IPV4=192.0.2.7\n')
   asked = []
   active.clear()
+  afterStart.clear()
+  nowMs = 0
+  onOwnerLookup = () => undefined
 })
 afterEach(() => rmSync(folder, { recursive: true }))
 
+/** Sleeping takes no real time. */
+const clock: Clock = {
+  nowMs: () => nowMs,
+  monotonicMs: () => nowMs,
+  sleep: async (ms) => {
+    nowMs += ms
+  },
+}
+
 const run: RunProgram = async (argv) => {
-  const [program, verb, ...more] = argv
-  const line = argv.join(' ')
+  const [program, verb] = argv
+  const last = argv.at(-1) ?? ''
   const answer = (stdout: string, code = 0) => ({ code, stdout, stderr: '' })
-  if (program === 'getent' && more[0] === 'core') return answer('', 2)
-  if (program === 'getent') return answer(`root:x:0:0::${folder}:/bin/sh\n`)
-  if (program === 'hostname') return answer('node1\n')
-  if (program === 'stat') return answer('root:0:root:0\n')
-  if (program === 'systemctl' && verb === 'show') {
-    return answer(active.has(argv.at(-1) ?? '') ? 'ActiveState=inactive\nJob=7\n' : 'ActiveState=inactive\n')
+  if (program === 'getent' && last === 'mia') {
+    onOwnerLookup()
+    return answer(`mia:x:${process.geteuid?.()}:${process.getegid?.()}::/home/mia:/bin/sh\n`)
   }
-  if (program === 'systemctl' && more[0] === 'start') active.add(more[1] ?? '')
-  asked.push(line)
-  return more[1] === 'missing.service' ? { code: 5, stdout: '', stderr: 'Unit missing.service not found.' } : answer('')
+  if (program === 'getent' && last !== verb) return answer('', 2)
+  if (program === 'getent') return answer(verb === 'group' ? 'sudo:x:27:\n' : `root:x:0:0::${folder}:/bin/sh\n`)
+  if (program === 'hostname') return answer('node1\n')
+  if (verb === 'list-jobs') return answer('1 cloudinit.service start running\n7 a.service start waiting\n')
+  if (verb === 'show' && last.startsWith('missing')) return answer('LoadState=not-found\nActiveState=inactive\n')
+  if (verb === 'show') return answer(active.has(last) ? (afterStart.get(last)?.() ?? 'ActiveState=active\n') : '')
+  asked.push(argv.join(' '))
+  if (last.startsWith('missing')) return { code: 5, stdout: '', stderr: `Unit ${last} not found.\n` }
+  if (verb === 'start') active.add(last)
+  return afterStart.get(last)?.().includes('Job=') ? new Promise(() => undefined) : answer('')
 }
 
 async function cloudinit(...args: readonly string[]) {
   const io = memoryIo()
   const signal = new AbortController().signal
-  const exit = await runCloudinit(args, { io, clock: systemClock, signal, run, root: folder })
+  const exit = await runCloudinit(args, { io, clock, signal, run, root: folder })
   return { exit, stdout: io.written.stdout.replaceAll(folder, ''), stderr: io.written.stderr.replaceAll(folder, '') }
 }
 
@@ -74,18 +96,19 @@ coreos:
 
 it('cloudinit: applies a document, continues after a failed step, and changes nothing on a second run', async () => {
   expect(await cloudinit('--dry-run', document(web))).toMatchObject({
-    exit: 0,
+    exit: 1,
+    stderr: expect.stringContaining('the document needs the unit missing.service'),
     stdout: 'write /etc/web.conf\nstart missing.service\nstart web.service\n',
   })
   expect(asked).toEqual([])
   expect(await cloudinit(document(web))).toEqual({
     exit: 1,
     stdout: 'write /etc/web.conf\nstart web.service\n',
-    stderr: 'cannot start missing.service: systemctl ended with code 5: Unit missing.service not found.\n',
+    stderr: 'cannot start missing.service: Unit missing.service not found\n  see: journalctl -u missing.service\n',
   })
   expect(readFileSync(`${folder}/etc/web.conf`, 'utf8')).toBe('address=192.0.2.7\n')
   expect(statSync(`${folder}/etc/web.conf`).mode & 0o777).toBe(0o600)
-  expect(asked).toEqual(['systemctl --no-block start missing.service', 'systemctl --no-block start web.service'])
+  expect(asked).toEqual(['systemctl start -- missing.service', 'systemctl start -- web.service'])
   const again = web.replace(/ {4}- name: missing[\s\S]*?start\n/, '')
   expect(await cloudinit(document(again))).toEqual({ exit: 0, stdout: 'nothing to change\n', stderr: '' })
 })
@@ -150,7 +173,7 @@ it('cloudinit: applies the metadata of a config drive and of a metadata service'
     '{"hostname":"core-01","public_keys":{"a":"ssh-rsa A"}}',
   )
   expect((await cloudinit('--dry-run', `--from-configdrive=${folder}/drive`)).stdout).toBe(
-    'add user core\nset the host name to core-01\n  - node1\n  + core-01\nlet 1 key log in as core\n' +
+    'write /etc/sudoers.d/cloudinit-core\nadd user core\nset the host name to core-01\n  - node1\n  + core-01\nlet 1 key log in as core\n' +
       '  + # Written by cloudinit, and replaced at its next run: coreos-cloudinit\n  + ssh-rsa A\n  + # End of coreos-cloudinit\n',
   )
   const answers: Readonly<Record<string, string>> = {
@@ -180,7 +203,7 @@ it('cloudinit: writes all SSH keys of core in one step, after the user is create
   )
   const { stdout } = await cloudinit('--dry-run', `--from-configdrive=${folder}/drive`)
   expect(stdout).toMatch(
-    /^add user core\nlet 3 keys log in as core\n {2}\+ # .*\n( {2}\+ ssh-rsa [ABC]\n){3} {2}\+ # .*\n$/,
+    /^write \S+\nadd user core\nlet 3 keys log in as core\n {2}\+ # .*\n( {2}\+ ssh-rsa [ABC]\n){3} {2}\+ # .*\n$/,
   )
 })
 
@@ -207,7 +230,7 @@ it("cloudinit: does not follow a user's link to other folders", async () => {
   const { exit, stderr } = await cloudinit(document('write_files: [{path: /home/config/a, content: b}]\n'))
   expect([exit, stderr]).toEqual([
     1,
-    'cannot write /home/config/a: /home/config is a link of another user: name the folder that it leads to\n',
+    'cannot write /home/config/a: /home/config is a link that another user controls: name the folder that it leads to\n',
   ])
   expect(existsSync(`${folder}/etc/a`)).toBe(false)
 })
@@ -220,4 +243,137 @@ it('cloudinit: stores a script byte for byte, readable only by root', async () =
   const [name = ''] = readdirSync(scripts)
   expect(readFileSync(`${scripts}/${name}`).equals(script)).toBe(true)
   expect(statSync(`${scripts}/${name}`).mode & 0o777).toBe(0o700)
+})
+
+const startA = 'coreos: {units: [{name: a.service, command: start}]}\n'
+const crashed = 'ActiveState=failed\nResult=exit-code\n'
+const awaitsRestart = 'ActiveState=activating\nSubState=auto-restart\nResult=exit-code\n'
+const running = 'ActiveState=active\n'
+
+it.each<[string, () => string, number, string]>([
+  ['fails at once', () => crashed, 1, 'cannot start a.service: it failed (exit-code)'],
+  ['fails after a second', () => (nowMs < 1500 ? running : crashed), 1, 'it failed (exit-code)'],
+  ['waits for one restart after another', () => awaitsRestart, 1, 'it keeps failing'],
+  [
+    'restarts between any two looks',
+    () => `${running}NRestarts=${nowMs}\nInvocationID=${nowMs}\n`,
+    1,
+    'it keeps failing',
+  ],
+  ['fails at first and recovers', () => (nowMs < 5000 ? awaitsRestart : running), 0, ''],
+  ['never becomes ready', () => 'ActiveState=activating\nJob=7\n', 1, '--timeout has passed'],
+  ['is skipped by a condition', () => 'Result=exec-condition\n', 0, 'a.service was skipped'],
+])('cloudinit: reports the truth about a unit that %s, in every run', async (_, state, exit, said) => {
+  afterStart.set('a.service', state)
+  for (const _run of [1, 2]) {
+    nowMs = 0
+    expect(await cloudinit('--timeout=1m', document(startA))).toMatchObject({
+      exit,
+      stderr: expect.stringContaining(said),
+    })
+  }
+})
+
+it('cloudinit: does not wait for a unit that is ordered after its own', async () => {
+  mkdirSync(`${folder}/proc/self`, { recursive: true })
+  writeFileSync(`${folder}/proc/self/cgroup`, '0::/system.slice/cloudinit.service\n')
+  afterStart.set('a.service', () => 'Job=7\n')
+  const { exit, stderr } = await cloudinit(document(startA))
+  expect([exit, stderr]).toEqual([0, expect.stringContaining('a.service is ordered after cloudinit.service')])
+})
+
+it('cloudinit: goes on to the next unit while a daemon waits for it', async () => {
+  afterStart.set('a.service', () => (active.has('b.service') ? crashed : 'Type=notify\nActiveState=activating\n'))
+  const { exit, stderr } = await cloudinit(document(startA.replace('}]', '}, {name: b.service, command: start}]')))
+  expect([exit, stderr]).toEqual([
+    1,
+    expect.stringMatching(/^waiting for a\.service.*\ncannot start a\.service: it failed/),
+  ])
+})
+
+it('cloudinit: a dry run names the programs and units that the machine lacks', async () => {
+  const content =
+    '[Unit]\nRequires=missing.service b.service\n[Service]\nExecStartPre=/etc/environment\nExecStart=etcdctl set a b'
+  const { exit, stderr } = await cloudinit(
+    '--dry-run',
+    document(`coreos: {units: [{name: a.service, content: ${JSON.stringify(content)}}]}`),
+  )
+  expect([exit, stderr.match(/^\S.*/gm)]).toEqual([
+    1,
+    [
+      'a.service needs the unit missing.service, which this machine lacks',
+      'a.service needs the program etcdctl, which this machine lacks',
+    ],
+  ])
+})
+
+it.each([
+  ['a password of fleet', 'coreos: {fleet: {etcd_password: hunter2}}', '', 0o644],
+  ['a password of flannel', 'coreos: {flannel: {etcd_password: hunter2}}', '', 0o644],
+  ['a password in a URL', 'coreos: {fleet: {etcd_servers: "http://u:hunter2@a:2379"}}', '', 0o644],
+  ['a password that is not valid YAML', 'coreos:\n  fleet:\n    etcd_password: *hunter2', '', 0o644],
+  ['a hash', 'users: [{name: bob, passwd: hunter2}]', '', 0o644],
+  ['a token', 'write_files: [{path: /a, content: API_TOKEN=hunter2}]', '', 0o644],
+  ['a file that only a group can read', 'write_files: [{path: /a, permissions: "0640", content: hunter2}]', '', 0o640],
+  ['a password that is removed', 'write_files: [{path: /a, content: b}]', 'PASSWORD=hunter2', 0o644],
+  ['a private file that is replaced', 'write_files: [{path: /a, content: b}]', 'hunter2', 0o600],
+  ['a URL of keys', 'users: [{name: bob, coreos_ssh_import_url: "ftp://u:hunter2@a/?t=hunter2"}]', '', 0o644],
+])('cloudinit: a dry run does not print %s', async (_, text, before, mode) => {
+  writeFileSync(`${folder}/a`, before, { mode })
+  const { stdout, stderr } = await cloudinit('--dry-run', document(text))
+  expect(stdout + stderr).toMatch(/write |set the password|error/)
+  expect(stdout + stderr).not.toContain('hunter2')
+})
+
+it('cloudinit: removes the file with a password when the document no longer has it', async () => {
+  await cloudinit(document('coreos: {fleet: {etcd_password: hunter2}}'))
+  expect(statSync(`${folder}/run/coreos-cloudinit/fleet.service.env`).mode & 0o777).toBe(0o600)
+  await cloudinit(document('{}'))
+  expect(readdirSync(`${folder}/run/coreos-cloudinit`)).toEqual([])
+})
+
+/** Makes a directory that another user can change. */
+function shareDirectory(path: string): void {
+  mkdirSync(`${folder}${path}`, { recursive: true })
+  chmodSync(`${folder}${path}`, 0o777)
+}
+
+it('cloudinit: a directory that is swapped for a link after the comparison does not redirect the file', async () => {
+  shareDirectory('/home/mia')
+  mkdirSync(`${folder}/home/mia/bin`)
+  onOwnerLookup = () => {
+    renameSync(`${folder}/home/mia/bin`, `${folder}/home/mia/old`)
+    symlinkSync('../../etc', `${folder}/home/mia/bin`)
+  }
+  const { exit } = await cloudinit(document('write_files: [{path: /home/mia/bin/a, owner: mia, content: b}]\n'))
+  expect([exit, readdirSync(`${folder}/etc`)]).toEqual([1, ['environment']])
+})
+
+it.each([
+  ['a mask', '/run/systemd', 'coreos: {units: [{name: a.service, mask: true, runtime: true}]}', []],
+  ['a drop-in', '/run/systemd', 'coreos: {fleet: {metadata: a=b}}', []],
+  ['its notes', '/srv/work', '{}', ['--workspace=/srv/work']],
+  ['a home directory', '/srv/homes', 'users: [{name: bob, homedir: /srv/homes/bob}]', []],
+])("cloudinit: does not write %s through a user's link", async (_, link, text, flags) => {
+  shareDirectory(link.replace(/\/\w+$/, ''))
+  symlinkSync('../etc', `${folder}${link}`)
+  const { exit, stderr } = await cloudinit(...flags, document(text))
+  expect([exit, stderr]).toEqual([1, expect.stringContaining(`${link} is a link that another user controls`)])
+  expect([readdirSync(`${folder}/etc`), asked]).toEqual([['environment'], []])
+})
+
+it('cloudinit: runs no script from a directory that another user can change', async () => {
+  shareDirectory('/srv')
+  writeFileSync(`${folder}/doc`, '#!/bin/sh\n')
+  const { exit, stderr } = await cloudinit('--workspace=/srv/work', `--from-file=${folder}/doc`)
+  expect([exit, stderr, asked]).toEqual([1, expect.stringContaining('another user can change'), []])
+})
+
+it('cloudinit: writes no file for an owner that does not exist', async () => {
+  const { exit, stderr } = await cloudinit(document('write_files: [{path: /a, owner: "bob:bob", content: b}]\n'))
+  expect([exit, stderr, existsSync(`${folder}/a`)]).toEqual([
+    1,
+    expect.stringContaining('bob:bob does not exist'),
+    false,
+  ])
 })

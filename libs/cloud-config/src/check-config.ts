@@ -4,6 +4,7 @@ import { lintUnit, unitNameParts } from '@cluster/unit-file'
 import { type CloudConfig, cloudConfigSchema, type DropIn, type SectionSchema, type UnitEntry } from './fields.ts'
 import type { FindingReporter } from './finding.ts'
 import type { ParsedConfig, SourcePositions } from './read-config.ts'
+import { redactUrls } from './secrets.ts'
 
 export function checkConfig({ config, places }: ParsedConfig, report: FindingReporter): void {
   checkAllowed(cloudConfigSchema, config, places, report)
@@ -12,6 +13,7 @@ export function checkConfig({ config, places }: ParsedConfig, report: FindingRep
   for (const unit of config.coreos?.units ?? []) checkUnit(unit, places, report)
   checkDiscovery(config, places, report)
   checkHosts(config, places, report)
+  checkUnsupported(config, places, report)
 }
 
 function checkAllowed(fields: SectionSchema, section: object, places: SourcePositions, report: FindingReporter): void {
@@ -52,7 +54,7 @@ function checkUsers({ users = [] }: CloudConfig, { lineOf }: SourcePositions, re
     }
     if (url === undefined || /^https?:\/\//i.test(url)) continue
     const remedy = 'write an address that begins with https://'
-    report.error('invalid-value', lineOf(user, 'coreos_ssh_import_url'), `invalid value ${url}`, remedy)
+    report.error('invalid-value', lineOf(user, 'coreos_ssh_import_url'), `invalid value ${redactUrls(url)}`, remedy)
   }
 }
 
@@ -124,4 +126,37 @@ function checkHosts(config: CloudConfig, { lineOf }: SourcePositions, report: Fi
     const message = '/etc/hosts will hold the name of this machine alone, without localhost'
     report.warning('hosts-replaced', line, message, 'write the file with write_files if you need more in it')
   } else report.error('invalid-value', line, `invalid value ${value}`, 'write localhost, or remove the key')
+}
+
+/** The services of CoreOS that install updates and reboot, unless the document brings a unit of that name. */
+export const absentUpdateUnits = ({ coreos }: CloudConfig): readonly string[] =>
+  ['locksmithd.service', 'update-engine.service'].filter(
+    (unit) => !coreos?.units?.some(({ name, content }) => name === unit && content !== undefined),
+  )
+
+function checkUnsupported(config: CloudConfig, { lineOf }: SourcePositions, report: FindingReporter): void {
+  const { coreos = {} } = config
+  const { update = {}, etcd = {}, etcd2, units = [] } = coreos
+  const absent = absentUpdateUnits(config)
+  const warn = (section: object, key: string, what: string, unit: string): void => {
+    if (!absent.includes(unit)) return
+    const remedy = 'remove it; update with apt, and run "fleetctl drain" before a reboot'
+    report.warning('unsupported', lineOf(section, key), `${what} has no effect: there is no ${unit}`, remedy)
+  }
+  if (coreos.locksmith !== undefined) warn(coreos, 'locksmith', 'locksmith', 'locksmithd.service')
+  // `off` asks for what happens anyway.
+  if ((update.reboot_strategy ?? 'off') !== 'off')
+    warn(update, 'reboot_strategy', 'reboot-strategy', 'locksmithd.service')
+  for (const key of ['group', 'server'] as const) {
+    if (update[key] !== undefined) warn(update, key, key, 'update-engine.service')
+  }
+  for (const unit of units) {
+    if ((unit.command ?? 'stop') !== 'stop' || unit.enable === true) warn(unit, 'name', 'this entry', unit.name ?? '')
+  }
+  // Without them, the machine would found a cluster of its own instead of joining one.
+  for (const key of etcd2 === undefined ? ['peers', 'peers_file'] : []) {
+    if (etcd[key] === undefined) continue
+    const remedy = 'use discovery, or the section etcd2 with initial-cluster'
+    report.warning('unsupported', lineOf(etcd, key), `the store cannot join a cluster by ${key}`, remedy, true)
+  }
 }

@@ -2,6 +2,7 @@
 import { goQuote } from '@cluster/go-text'
 import { addressEnvVariable, addressPlaceholders, type MachineAddresses } from './addresses.ts'
 import { type CloudConfig, cloudConfigSchema, type ScalarFieldSchema } from './fields.ts'
+import { isSecretVariable } from './secrets.ts'
 
 type Coreos = NonNullable<CloudConfig['coreos']>
 
@@ -26,8 +27,20 @@ function renderNumber(value: number): string {
   return `${digits}e${power < 0 ? '-' : '+'}${String(Math.abs(power)).padStart(2, '0')}`
 }
 
-/** The drop-in with `Environment=` lines for each service that the `coreos` section configures. */
-export function serviceDropIns(coreos: Coreos): readonly { readonly unit: string; readonly text: string }[] {
+export const dropInDirectory = (unit: string): string => `/run/systemd/system/${unit}.d`
+
+/** The `EnvironmentFile=` with a service's secrets. `systemctl show` tells `Environment=` to every user. */
+export const secretsFileOf = (unit: string): string => `/run/coreos-cloudinit/${unit}.env`
+
+export type ServiceSettings = {
+  readonly unit: string
+  readonly dropIn: string
+  /** The text of the file `secretsFileOf(unit)`; empty if the service has no secrets. */
+  readonly secrets: string
+}
+
+/** The settings of each service that the `coreos` section configures. */
+export function serviceSettings(coreos: Coreos): readonly ServiceSettings[] {
   const { etcd, etcd2, fleet, locksmith } = cloudConfigSchema.coreos.fields
   return [
     { unit: 'etcd.service', variables: variablesOf(etcd.fields, coreos.etcd) },
@@ -36,15 +49,27 @@ export function serviceDropIns(coreos: Coreos): readonly { readonly unit: string
     { unit: 'locksmithd.service', variables: variablesOf(locksmith.fields, coreos.locksmith) },
   ]
     .filter(({ variables }) => variables.length > 0)
-    .map(({ unit, variables }) => ({ unit, text: `[Service]\n${variables.map(environmentLine).join('')}` }))
+    .map(({ unit, variables }) => {
+      const secrets = textOf(variables.filter(isSecretVariable).map(environmentFileLine))
+      const lines = variables.filter((variable) => !isSecretVariable(variable)).map(environmentLine)
+      if (secrets !== '') lines.push(`EnvironmentFile=${secretsFileOf(unit)}\n`)
+      return { unit, dropIn: `[Service]\n${lines.join('')}`, secrets }
+    })
 }
 
 /** Escapes quotes, backslashes and newlines, but not `%`: systemd must still expand specifiers such as `%m`. */
-const environmentLine = (variable: string): string =>
+export const environmentLine = (variable: string): string =>
   `Environment="${variable.replace(/["\\]/g, '\\$&').replaceAll('\n', '\\n')}"\n`
 
+/** Quotes a value that systemd would otherwise change when it reads an `EnvironmentFile=`. */
+function environmentFileLine(variable: string): string {
+  const at = variable.indexOf('=') + 1
+  const value = variable.slice(at)
+  return /["'\\\n\r]|^\s|\s$/.test(value) ? `${variable.slice(0, at)}"${value.replace(/["\\]/g, '\\$&')}"` : variable
+}
+
 export const renderFlannelOptionsEnv = (coreos: Coreos): string =>
-  variablesOf(cloudConfigSchema.coreos.fields.flannel.fields, coreos.flannel).join('\n')
+  variablesOf(cloudConfigSchema.coreos.fields.flannel.fields, coreos.flannel).map(environmentFileLine).join('\n')
 
 export const renderOemRelease = (oem: NonNullable<Coreos['oem']>): string =>
   [

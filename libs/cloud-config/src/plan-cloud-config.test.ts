@@ -51,6 +51,11 @@ describe('a setting with no effect or a surprising one is a warning', () => {
     ['a text where a list belongs', 'ssh_authorized_keys: ssh-ed25519 A\n', 2, 'wrong-type'],
     ['a mode that a tool rewrote', 'write_files:\n  - path: /a\n    permissions: 420\n', 4, 'decimal-mode'],
     ['/etc/hosts without localhost', 'manage_etc_hosts: localhost\n', 2, 'hosts-replaced'],
+    ['settings of locksmith', 'coreos:\n  locksmith: {group: a}\n', 3, 'unsupported'],
+    ['a reboot strategy', 'coreos:\n  update:\n    reboot-strategy: etcd-lock\n', 4, 'unsupported'],
+    ['an update channel', 'coreos:\n  update:\n    reboot-strategy: "off"\n    group: beta\n', 5, 'unsupported'],
+    ['a start of update-engine', `${unit}name: update-engine.service\n      command: start\n`, 4, 'unsupported'],
+    ['the peers of etcd 0.4', 'coreos:\n  etcd:\n    peers: a:7001\n', 4, 'unsupported'],
     ['an enabled member', `${unit}name: etcd2.service\n      enable: true\n`, 5, 'starts-unconfigured'],
   ] as const)('%s', (_, lines, line, kind) => {
     expect(findingsOf(lines)).toEqual([{ line, severity: 'warning', kind }])
@@ -94,6 +99,20 @@ it('a password never appears in command arguments', () => {
   expect(steps).toEqual([
     { kind: 'add-user', user: 'mia', arguments: ['--password', '*', '--create-home', 'mia'] },
     { kind: 'set-password', user: 'mia', hash: '$6$x' },
+  ])
+})
+
+it.each([
+  'fleet: {etcd_password: hunter2}',
+  'flannel: {etcd_password: hunter2}',
+  'locksmith: {etcd_password: hunter2}',
+  'etcd2: {discovery_proxy: "http://u:hunter2@proxy"}',
+  'flannel: {etcd_endpoints: "http://u:hunter2@a:2379"}',
+  'update: {server: "https://u:hunter2@a/"}',
+])('a secret is written only to a file of mode 0600, and never to Environment=: %s', (section) => {
+  const { steps } = planCloudConfig(`#cloud-config\ncoreos: {${section}}\n`)
+  expect(steps.filter((step) => JSON.stringify(step).includes('hunter2'))).toMatchObject([
+    { mode: 0o600, text: expect.not.stringContaining('Environment=') },
   ])
 })
 

@@ -12,11 +12,13 @@ import {
   renderFlannelOptionsEnv,
   renderOemRelease,
   renderUpdateConf,
-  serviceDropIns,
+  secretsFileOf,
+  serviceSettings,
 } from './generated-files.ts'
 import { planUnits } from './plan-units.ts'
 import { planUsers } from './plan-users.ts'
 import { readConfig } from './read-config.ts'
+import { isSecretVariable, mayHoldSecret } from './secrets.ts'
 import type { ProvisioningStep, WriteFileStep } from './step.ts'
 import { recognizeUserData, type UserDataKind } from './user-data.ts'
 import { isYamlNull, readYaml } from './yaml-tree.ts'
@@ -87,7 +89,18 @@ function reportKind(kind: UserDataKind, text: string, report: FindingReporter): 
 function readDocument(text: string, { gunzip }: TargetMachineFacts, report: FindingReporter): CloudConfig {
   const tree = readYaml(text)
   if (!tree.ok) {
-    for (const { kind, line, message, remedy } of tree.error) report.error(kind, line, message, remedy)
+    const lines = text.split('\n')
+    for (const { kind, line, message, remedy } of tree.error) {
+      // The parser's message can quote the value, such as a password that begins with `*` or `|`.
+      if (kind !== 'too-large' && mayHoldSecret(lines[line - 1] ?? '')) {
+        report.error(
+          kind,
+          line,
+          'this line is not valid YAML',
+          'check its indentation, and put the value in single quotes',
+        )
+      } else report.error(kind, line, message, remedy)
+    }
     return {}
   }
   const root = tree.value
@@ -106,10 +119,10 @@ function planSteps(config: CloudConfig, machine: TargetMachineFacts): readonly P
   const { hostname, coreos = {} } = config
   const { keyLabel = 'coreos-cloudinit', users = ['root', 'core'] } = machine
   const files = planFiles(config, machine)
-  const dropIns = serviceDropIns(coreos).map(({ unit, text }) => ({
+  const dropIns = serviceSettings(coreos).map(({ unit, dropIn }) => ({
     name: unit,
     runtime: true,
-    drop_ins: [{ name: '20-cloudinit.conf', content: text }],
+    drop_ins: [{ name: '20-cloudinit.conf', content: dropIn }],
   }))
   return [
     ...(hostname === undefined ? [] : [{ kind: 'set-hostname', hostname } as const]),
@@ -138,16 +151,30 @@ function planFiles(config: CloudConfig, machine: TargetMachineFacts): readonly W
     ...(coreos.oem?.id === undefined ? [] : [generated('/etc/oem-release', renderOemRelease(coreos.oem))]),
     ...(coreos.update === undefined
       ? []
-      : [generated('/etc/coreos/update.conf', renderUpdateConf(coreos.update, machine.updateConfiguration ?? ''))]),
+      : [
+          generatedSettings(
+            '/etc/coreos/update.conf',
+            renderUpdateConf(coreos.update, machine.updateConfiguration ?? ''),
+          ),
+        ]),
     ...(config.manage_etc_hosts === undefined
       ? []
       : [generated('/etc/hosts', `127.0.0.1 ${config.hostname ?? machine.hostname ?? 'localhost'}\n`)]),
-    ...(options === '' ? [] : [generated('/run/flannel/options.env', options)]),
+    ...(options === '' ? [] : [generatedSettings('/run/flannel/options.env', options)]),
+    ...serviceSettings(coreos).flatMap(({ unit, secrets }) =>
+      secrets === '' ? [] : [{ ...generated(secretsFileOf(unit), secrets), mode: 0o600 }],
+    ),
     ...(environment === undefined ? [] : [generated('/etc/environment', environment)]),
   ]
 }
 
 const generated = (path: string, text: string): WriteFileStep => ({ kind: 'write-file', path, text, mode: 0o644 })
+
+/** A file of `NAME=value` lines. Only root can read it if one of them is a secret. */
+const generatedSettings = (path: string, text: string): WriteFileStep => ({
+  ...generated(path, text),
+  mode: text.split('\n').some(isSecretVariable) ? 0o600 : 0o644,
+})
 
 /** Restarts or stops the services that read the `update` settings. */
 function updateUnits(update: NonNullable<CloudConfig['coreos']>['update'] = {}): readonly UnitEntry[] {

@@ -1,5 +1,6 @@
 /** One action on the machine. Steps are executed in order. */
 import type { UnitCommand } from './fields.ts'
+import { redactUrls } from './secrets.ts'
 
 export type ProvisioningStep =
   | { readonly kind: 'set-hostname'; readonly hostname: string }
@@ -44,7 +45,7 @@ export function describeStep(step: ProvisioningStep): string {
     case 'authorize-keys':
       return `let ${step.keys.length} ${step.keys.length === 1 ? 'key' : 'keys'} log in as ${step.user}`
     case 'import-keys':
-      return `let the keys of ${step.url} log in as ${step.user}`
+      return `let the keys of ${redactUrls(step.url)} log in as ${step.user}`
     case 'write-file':
       return `write ${step.path}`
     case 'mask-unit':

@@ -13,6 +13,7 @@ export {
 } from './lock-directory.ts'
 export {
   type AtomicWriteOptions,
+  type FileOwner,
   isAtomicWriteTempName,
   writeFileAtomic,
   writeFileAtomicSync,

@@ -4,6 +4,8 @@ import { closeSync, fchmodSync, fsyncSync, openSync, renameSync, rmSync, writeFi
 import { link, open, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 
+export type FileOwner = { readonly uid: number; readonly gid: number }
+
 export type AtomicWriteOptions = {
   /** The exact mode of the file; the umask does not apply. */
   readonly mode: number
@@ -11,8 +13,8 @@ export type AtomicWriteOptions = {
   readonly fsync?: boolean
   /** Fail with `EEXIST` if the file exists, instead of replacing it. Default: false. */
   readonly exclusive?: boolean
-  /** Changes the owner of the temporary file. It runs before the mode is set, because chown clears the setuid bit. */
-  readonly chown?: (temporaryPath: string) => Promise<unknown>
+  /** Default: the user and group of this process. */
+  readonly owner?: FileOwner
 }
 
 /**
@@ -33,14 +35,15 @@ export const isAtomicWriteTempName = (name: string): boolean => /^\.[0-9a-f]+\.w
 export async function writeFileAtomic(
   path: string,
   data: string | Uint8Array,
-  { mode, fsync = false, exclusive = false, chown }: AtomicWriteOptions,
+  { mode, fsync = false, exclusive = false, owner }: AtomicWriteOptions,
 ): Promise<void> {
   const temporary = temporaryPathFor(path)
   const file = await open(temporary, 'wx', 0o600)
   try {
     try {
       await file.writeFile(data)
-      await chown?.(temporary)
+      // By descriptor, because the directory's owner can swap the file. Before chmod, because it clears the setuid bit.
+      if (owner !== undefined) await file.chown(owner.uid, owner.gid)
       await file.chmod(mode)
       if (fsync) await file.sync()
     } finally {

@@ -21,7 +21,48 @@ const trueLine = (name: string, recorded: number, line: number): Deviation =>
     { at: 'report[0].line', expected: recorded, actual: line },
   ])
 
+const hiddenPassword = 'other users must not read the password of the store'
+
+/** The password moves from the drop-in to a file of mode 0600. All other variables stay. */
+function passwordInOwnFile(name: string, unit: string, variables: string): Deviation {
+  const [dropIn, secrets] = [`/run/systemd/system/${unit}.d/20-cloudinit.conf`, `/run/coreos-cloudinit/${unit}.env`]
+  const all = variables.split(/;\s+/)
+  const password = all.find((variable) => variable.includes('PASSWORD'))
+  const textOf = (some: readonly string[]): string =>
+    `[Service]\n${some.map((one) => `Environment="${one}"\n`).join('')}`
+  const text = `${textOf(all.filter((variable) => variable !== password))}EnvironmentFile=${secrets}\n`
+  return deviation(name, hiddenPassword, [
+    otherText('steps[0].write', dropIn, secrets),
+    { at: 'steps[1].daemon-reload', expected: true, actual: undefined },
+    { at: 'steps[1].write', expected: undefined, actual: dropIn },
+    { at: 'steps[2]', expected: undefined, actual: { 'daemon-reload': true } },
+    otherText('files[0].path', dropIn, secrets),
+    otherText('files[0].mode', '0644', '0600'),
+    otherText('files[0].text', textOf(all), `${password}\n`),
+    { at: 'files[1]', expected: undefined, actual: { path: dropIn, mode: '0644', text } },
+  ])
+}
+
 export const cloudConfigDeviations: readonly Deviation[] = [
+  deviation('flannel.json: every key', hiddenPassword, [otherText('files[0].mode', '0644', '0600')]),
+  ...['every key', 'every key with hyphens'].map((name) =>
+    passwordInOwnFile(
+      `fleet.json: ${name}`,
+      'fleet.service',
+      `FLEET_AGENT_TTL=30s; FLEET_AUTHORIZED_KEYS_FILE=/a; FLEET_DISABLE_ENGINE=true; FLEET_ENGINE_RECONCILE_INTERVAL=2;
+      FLEET_ETCD_CAFILE=/ca; FLEET_ETCD_CERTFILE=/c; FLEET_ETCD_KEYFILE=/k; FLEET_ETCD_KEY_PREFIX=/_coreos.com/fleet/;
+      FLEET_ETCD_REQUEST_TIMEOUT=1.5; FLEET_ETCD_SERVERS=http://127.0.0.1:2379,http://127.0.0.1:4001;
+      FLEET_ETCD_USERNAME=u; FLEET_ETCD_PASSWORD=p; FLEET_METADATA=region=eu,disk=ssd; FLEET_PUBLIC_IP=203.0.113.7;
+      FLEET_TOKEN_LIMIT=100; FLEET_VERBOSITY=1; FLEET_VERIFY_UNITS=true`,
+    ),
+  ),
+  passwordInOwnFile(
+    'fleet.json: locksmith: every key',
+    'locksmithd.service',
+    `LOCKSMITHD_ENDPOINT=http://192.0.2.1:2379; LOCKSMITHD_ETCD_CAFILE=/ca; LOCKSMITHD_ETCD_CERTFILE=/c;
+    LOCKSMITHD_ETCD_KEYFILE=/k; LOCKSMITHD_ETCD_USERNAME=u; LOCKSMITHD_ETCD_PASSWORD=p; LOCKSMITHD_GROUP=g;
+    REBOOT_WINDOW_START=Thu 04:00; REBOOT_WINDOW_LENGTH=1h`,
+  ),
   replacedTwice('twice without anything between', '192.0.2.7$private_ipv4\n', '192.0.2.7192.0.2.7\n'),
   replacedTwice('three in a row', '192.0.2.7$private_ipv4192.0.2.7\n', '192.0.2.7192.0.2.7192.0.2.7\n'),
   deviation(

@@ -100,7 +100,7 @@ function shown(value: unknown): unknown {
 /** Findings that only we have. */
 const ownKinds: readonly CloudConfigFinding['kind'][] = [
   ...(['header', 'ignition', 'no-keys', 'duplicate-key', 'unknown-address', 'missing-name', 'invalid-name'] as const),
-  ...(['decimal-mode', 'hosts-replaced', 'starts-unconfigured', 'unit', 'unreadable-key'] as const),
+  ...(['decimal-mode', 'hosts-replaced', 'starts-unconfigured', 'unit', 'unreadable-key', 'unsupported'] as const),
 ]
 
 /** These messages apply only to Container Linux: on our machines the services exist, and /usr is writable. */

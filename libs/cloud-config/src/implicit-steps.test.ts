@@ -1,0 +1,114 @@
+import { expect, it } from 'vitest'
+import { describeStep, type ImplicitStepsInput, listRequirements, planCloudConfig, withImplicitSteps } from './index.ts'
+
+const groups = new Map(['sudo', 'fleet', 'systemd-journal'].map((name) => [name, []]))
+
+function adapt(lines: string, machine: Partial<ImplicitStepsInput> = {}) {
+  const { users = new Set(['root']) } = machine
+  const { steps, config } = planCloudConfig(`#cloud-config\n${lines}`, { users })
+  return withImplicitSteps({ steps, config, metadata: {}, users, groups, hasSudo: true, keyLabel: 'a', ...machine })
+}
+
+const filesOf = (lines: string): string =>
+  adapt(lines)
+    .steps.flatMap((step) => (step.kind === 'write-file' ? [`${step.path}\n${step.text}`] : []))
+    .join('')
+
+it.each([
+  'ssh_authorized_keys: [key]',
+  'users: [{name: core, groups: [sudo]}]',
+  'write_files: [{path: /home/core/ca.crt}]',
+  'write_files: [{path: /a, owner: "root:core"}]',
+  'coreos: {units: [{name: a.service, content: "[Service]\\nUser=core\\nExecStart=/bin/true"}]}',
+])('core is added with the rights that it has on CoreOS: %s', (lines) => {
+  const [rule, user] = adapt(lines).steps
+  expect(rule).toMatchObject({ path: '/etc/sudoers.d/cloudinit-core', mode: 0o440 })
+  expect(user).toMatchObject({
+    arguments: [
+      '--password',
+      '*',
+      '--create-home',
+      '--groups',
+      'sudo,fleet,systemd-journal',
+      '--shell',
+      '/bin/bash',
+      'core',
+    ],
+  })
+})
+
+it('an existing core gains no rights; warnings say how to grant them', () => {
+  const { steps, warnings } = adapt('ssh_authorized_keys: [key]', { users: new Set(['core']), hasSudo: false })
+  expect(steps.map(describeStep)).toEqual(['let 1 key log in as core'])
+  expect(warnings.map(({ remedy }) => remedy)).toEqual([
+    expect.stringMatching(/^usermod -aG sudo,fleet,systemd-journal core && /),
+    'apt-get install sudo',
+  ])
+})
+
+it.each([
+  ['{name: mia.b, groups: [sudo]}', '/etc/sudoers.d/cloudinit-mia%b\n"mia.b" ALL=(ALL:ALL) NOPASSWD: ALL\n'],
+  ['{name: mia, groups: [sudo], passwd: hash}', ''],
+  ['{name: mia, groups: [docker]}', ''],
+])('only a new member of sudo who has no password needs none: %s', (user, files) => {
+  expect(filesOf(`users: [${user}]`)).toBe(files)
+})
+
+it('no command goes to the update services of CoreOS', () => {
+  const lines =
+    'coreos: {update: {reboot-strategy: reboot, group: beta}, units: [{name: locksmithd.service, enable: true}]}'
+  expect(adapt(lines).steps.map(({ kind }) => kind)).toEqual(['write-file', 'unmask-unit'])
+})
+
+it.each([
+  [
+    'addr: "10.0.0.1:4001", peer-addr: "10.0.0.1:7001", discovery: "http://d/t"',
+    [
+      'ADVERTISE_CLIENT_URLS=http://10.0.0.1:4001',
+      'LISTEN_CLIENT_URLS=http://0.0.0.0:4001,http://127.0.0.1:2379',
+      'INITIAL_ADVERTISE_PEER_URLS=http://10.0.0.1:7001',
+      'LISTEN_PEER_URLS=http://0.0.0.0:7001',
+    ],
+  ],
+  [
+    'addr: "a:4001", bind-addr: 10.0.0.1, cert-file: /c',
+    ['ADVERTISE_CLIENT_URLS=https://a:4001', 'LISTEN_CLIENT_URLS=https://10.0.0.1:4001'],
+  ],
+  [
+    'peer-addr: "a:2380"',
+    [
+      'INITIAL_ADVERTISE_PEER_URLS=http://a:2380',
+      'LISTEN_PEER_URLS=http://0.0.0.0:2380',
+      'INITIAL_CLUSTER=%m=http://a:2380',
+    ],
+  ],
+])('the addresses of etcd 0.4 become URLs: %s', (section, variables) => {
+  const [, urls = ''] = filesOf(`coreos: {etcd: {${section}}}`).split('19-cloudinit-urls.conf')
+  expect(urls.match(/(?<=ETCD_)[^"]+/g)).toEqual(variables)
+})
+
+it.each([
+  ['etcd.service', 'ETCD_NAME=old'],
+  ['etcd2.service', 'ETCD_NAME=new'],
+])('of the sections etcd and etcd2, only that of the started unit counts: %s', (unit, name) => {
+  const files = filesOf(`coreos: {etcd: {name: old}, etcd2: {name: new}, units: [{name: ${unit}, command: start}]}`)
+  expect(files.match(/ETCD_NAME=\w+/g)).toEqual([name])
+})
+
+it('what a document provides itself is no requirement', () => {
+  const content = `[Unit]
+Requires=docker.service b@1.service dev-sdb.device
+[Service]
+ExecStartPre=-/usr/bin/optional
+ExecStartPre=/bin/chmod +x /opt/bin/fetched
+ExecStartPre=/opt/bin/written
+ExecStart=/opt/bin/fetched`
+  const units = [
+    { name: 'a.service', command: 'start', content },
+    { name: 'b@.service', content: '[Unit]\nRequires=c@%i.service' },
+    { name: 'gone.service', command: 'stop' },
+    { name: 'fleet.service', command: 'start' },
+  ]
+  const { steps } = adapt(JSON.stringify({ write_files: [{ path: '/opt/bin/written' }], coreos: { units } }))
+  expect(listRequirements(steps).map(({ name }) => name)).toEqual(['fleet.service', 'docker.service', '/bin/chmod'])
+})
