@@ -26,7 +26,11 @@ export type GuideLab = AsyncDisposable & {
 export const lastLine = (printed: string): string => printed.trim().split('\n').at(-1) ?? ''
 
 /** Machines without anything of ours, with packages of these versions beside root's other files. */
-export async function openGuideLab(machines: number, versions: readonly string[]): Promise<GuideLab> {
+export async function openGuideLab(
+  machines: number,
+  versions: readonly string[],
+  engine?: 'docker',
+): Promise<GuideLab> {
   const names = labNames(process.env, 'install')
   const progress = streamProgress(process.stderr)
   const downloads = mkdtempSync(join(tmpdir(), 'cluster-install-'))
@@ -38,7 +42,7 @@ export async function openGuideLab(machines: number, versions: readonly string[]
     for (const version of versions) {
       for (const file of await ensurePackage(process.env, version)) copyFileSync(file, join(downloads, basename(file)))
     }
-    const lab = await bringUpPlain(names, { machines, environment: process.env, downloads }, progress)
+    const lab = await bringUpPlain(names, { machines, environment: process.env, downloads, engine }, progress)
     const sh: GuideLab['sh'] = (machine, script) =>
       lab.run(machine, ['bash', '-euo', 'pipefail', '-c', `cd\n${script}`], { timeoutMs: 300_000 })
     const type: GuideLab['type'] = (machine, mark, blocks = guide) => {
@@ -60,14 +64,16 @@ export type ClusterShape = {
   readonly agents?: number
   /** Machines on which the package is only installed. */
   readonly spare?: number
+  /** With it, the machines also have Debian's docker. */
+  readonly engine?: 'docker'
 }
 
 /**
  * A cluster made as docs/getting-started.md says. The machines are `m1` (172.30.0.11, host name `node1`), `m2`, …:
  * first the members, then the agents, then the spare ones.
  */
-export async function openPackagedCluster({ members, agents = 0, spare = 0 }: ClusterShape): Promise<GuideLab> {
-  const guideLab = await openGuideLab(members + agents + spare, ['0.1.0'])
+export async function openPackagedCluster({ members, agents = 0, spare = 0, engine }: ClusterShape): Promise<GuideLab> {
+  const guideLab = await openGuideLab(members + agents + spare, ['0.1.0'], engine)
   const { lab, sh, type } = guideLab
   const machines = lab.machines.map(({ name }) => name)
   try {

@@ -32,7 +32,8 @@ export async function bootMachine(
   names: LabNames,
   root: string,
   machine: MachineState,
-  timeoutMs = 60_000,
+  // A boot can include cloudinit, which waits for other machines.
+  timeoutMs = 180_000,
 ): Promise<void> {
   const group = machineGroup(names, machine.name)
   createGroup(host, group)
@@ -101,10 +102,10 @@ while [ "$1" != -- ]; do shift; done; shift; exec "$@"`
 const needsCgroupV2 = (root: string, { engine }: MachineState): boolean =>
   engine !== undefined || !root.includes('/root-bookworm-')
 
-/** nspawn arguments that make /etc, /usr and /var persistent, as overlays on the shared root. */
+/** nspawn arguments that make /etc, /home, /usr and /var persistent, as overlays on the shared root. */
 function diskArguments({ diskFolder }: MachineState): readonly string[] {
   if (diskFolder === undefined) return []
-  return ['/etc', '/usr', '/var'].map((part) => {
+  return ['/etc', '/home', '/usr', '/var'].map((part) => {
     ensureDirectory(`${diskFolder}${part}`)
     return `--overlay=+${part}:${diskFolder}${part}:${part}`
   })

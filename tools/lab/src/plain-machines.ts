@@ -1,5 +1,6 @@
 /** Stock Debian machines with systemd and a network, and none of this project's programs. */
 import { networkUnit } from './cluster.ts'
+import { dockerBinds } from './containers/engine.ts'
 import { bringUp, type Lab, takeDown } from './lab.ts'
 import { writeBindFile } from './machine.ts'
 import { hostAddress, type LabEnvironment, type LabNames, machineIdentities } from './names.ts'
@@ -13,6 +14,8 @@ export type PlainOptions = {
   readonly environment: LabEnvironment
   /** Folder of the host that the machines see as /root/download. */
   readonly downloads: string
+  /** With it, the machines also have Debian's docker, and the lab's images. */
+  readonly engine?: 'docker' | undefined
 }
 
 /** Machines use the default route to find their public address. */
@@ -21,16 +24,18 @@ const defaultRoute = `ExecStart=/usr/sbin/ip route replace default via ${hostAdd
 /** Boots the machines, after taking down any lab of the same name. Installed software survives a power cut. */
 export async function bringUpPlain(
   names: LabNames,
-  { machines, environment, downloads }: PlainOptions,
+  { machines, environment, downloads, engine }: PlainOptions,
   progress: Progress,
 ): Promise<Lab> {
   await checkRequirements('kvd')
   await takeDown(names, progress)
-  const root = await ensureRootfs(environment, progress)
+  const root = await ensureRootfs(environment, progress, undefined, engine === undefined ? 'plain' : 'containers')
   const states = machineIdentities(machines).map((identity) => {
-    const write = (name: string, text: string): string => writeBindFile(names, identity.name, name, text)
+    const write = (name: string, text: string, mode?: number): string =>
+      writeBindFile(names, identity.name, name, text, mode)
     return {
       ...identity,
+      engine,
       wants: ['lab-network.service'],
       binds: [
         { from: write('machine-id', `${identity.machineId}\n`), to: '/etc/machine-id' },
@@ -42,6 +47,7 @@ export async function bringUpPlain(
         // The lab's power cuts lose no cached writes, so dpkg need not wait for the disk.
         { from: write('dpkg.cfg', 'force-unsafe-io\n'), to: '/etc/dpkg/dpkg.cfg.d/lab' },
         { from: downloads, to: '/root/download' },
+        ...(engine === undefined ? [] : dockerBinds(names, identity.name, write)),
       ],
       diskFolder: `${names.runtimeFolder}/${identity.name}/disk`,
     }
@@ -49,7 +55,13 @@ export async function bringUpPlain(
   // `bringUp` always starts a store, but these machines do not use it.
   return bringUp(
     names,
-    { root, store: { kind: 'kvd', file: programs.kvd }, machines: states, ownerPid: process.pid },
+    {
+      root,
+      store: { kind: 'kvd', file: programs.kvd },
+      machines: states,
+      ownerPid: process.pid,
+      registry: engine && programs.registry,
+    },
     progress,
   )
 }

@@ -20,7 +20,7 @@ export type MachineState = MachineIdentity & {
   readonly wants: readonly string[]
   /** What runs containers there, if the lab has any. */
   readonly engine?: ContainerEngine | undefined
-  /** The host folder that keeps /etc, /usr and /var across boots. If absent, each boot starts from the clean root. */
+  /** The host folder that keeps /etc, /home, /usr and /var across boots. If absent, each boot starts from the clean root. */
   readonly diskFolder?: string | undefined
 }
 

@@ -24,6 +24,15 @@ const commands = /^(fleetctl|kvctl|etcdctl|flanneld|cactl|etcd-ca|cloudinit)\.cj
 
 const home = 'usr/lib/cluster'
 
+/** Links under the names that CoreOS used. `setup` adds those that Debian's etcd packages have too. */
+const coreosNames = {
+  'usr/bin/etcd2': 'kvd',
+  'usr/bin/etcd-ca': '../lib/cluster/cactl/etcd-ca.cjs',
+  'usr/bin/coreos-cloudinit': 'cloudinit',
+  'usr/lib/systemd/system/fleet.service': 'fleetd.service',
+  'usr/lib/systemd/system/fleet.socket': 'fleetd.socket',
+}
+
 /** @param repository folder in which the programs are built */
 export function collectPackageFiles(
   repository: string,
@@ -54,11 +63,12 @@ export function collectPackageFiles(
   }
 
   const own = join(repository, 'tools/package/files')
-  for (const name of readdirSync(own).filter((one) => /\.(service|socket)$/.test(one))) {
+  for (const name of readdirSync(own).filter((one) => /\.(service|socket|path)$/.test(one))) {
     add(`usr/lib/systemd/system/${name}`, readFileSync(join(own, name)))
   }
-  // An alias, because existing cloud-config documents start `fleet.service`. They do not enable it.
-  contents.set('usr/lib/systemd/system/fleet.service', { kind: 'link', to: 'fleetd.service' })
+  for (const [path, to] of Object.entries(coreosNames)) contents.set(path, { kind: 'link', to })
+  add('usr/lib/systemd/system/docker.service.d/flannel.conf', readFileSync(join(own, 'docker-flannel.conf')))
+  add(`${home}/docker-subnet`, readFileSync(join(own, 'docker-subnet')), true)
   add('usr/lib/sysusers.d/cluster.conf', readFileSync(join(own, 'sysusers.conf')))
   add('usr/lib/tmpfiles.d/cluster.conf', readFileSync(join(own, 'tmpfiles.conf')))
   add(`${home}/setup`, readFileSync(join(own, 'setup')), true)

@@ -52,7 +52,7 @@ Architecture: ${architecture}
 Maintainer: the authors of cluster <cluster@example.org>
 Installed-Size: ${Math.ceil(bytes / 1024)}
 Depends: ${depends.join(', ')}
-Recommends: nftables | iptables
+Recommends: iproute2, nftables | iptables, sudo
 Section: admin
 Priority: optional
 Description: systemd for a whole cluster
@@ -66,6 +66,8 @@ Description: systemd for a whole cluster
       writeFileSync(join(tree, 'DEBIAN', name), setup)
       chmodSync(join(tree, 'DEBIAN', name), 0o755)
     }
+    // `setup` restores its links of these names when the package that had the files is removed.
+    writeFileSync(join(tree, 'DEBIAN/triggers'), 'interest-noawait /usr/bin/etcdctl\ninterest-noawait /usr/bin/etcd\n')
     normalize(tree, time)
     ensureDirectory(folder)
     const deb = join(folder, `cluster_${version}_${architecture}.deb`)

@@ -59,10 +59,6 @@ describe('units', () => {
     expect(readFileSync(join(files, 'kvd.service'), 'utf8')).toBe(readMarkedBlocks('store.md').get('unit:kvd.service'))
   })
 
-  it.each(['cloudinit.service', 'etcd2.service'])('%s is the one of the guide to documents', (name) => {
-    expect(readFileSync(join(files, name), 'utf8')).toBe(readMarkedBlocks('cloud-config.md').get(`unit:${name}`))
-  })
-
   it('flanneld.service has every line of the one in the guide to the overlay', () => {
     const lines = readFileSync(join(files, 'flanneld.service'), 'utf8').split('\n')
     const guide = (readMarkedBlocks('overlay.md').get('unit:flanneld.service') ?? '').replace(

@@ -53,13 +53,7 @@ export function engineBinds(
   write: BindFileWriter,
   examples: string,
 ): readonly BindMount[] {
-  // Container storage is on the host, because the machine's root is an overlayfs and neither engine can nest one.
-  const storage = `${names.runtimeFolder}/${name}/containers`
-  ensureDirectory(storage)
-  const bound = (to: string, text: string, mode?: number): BindMount => ({
-    from: write(`engine/${to.replaceAll('/', '_')}`, text, mode),
-    to,
-  })
+  const bound = fileBinder(write)
   write('units/etcd2.socket', storeSocket)
   write('units/etcd2.service', storeProxy)
   const hosts = `127.0.0.1 localhost\n${registryAddress} quay.io\n`
@@ -68,13 +62,9 @@ export function engineBinds(
     bound('/etc/environment', `COREOS_PUBLIC_IPV4=${address}\nCOREOS_PRIVATE_IPV4=${address}\n`),
     bound('/usr/bin/etcdctl', '#!/bin/sh\nexec /usr/local/bin/node /opt/cluster/etcdctl.cjs "$@"\n', 0o755),
     ...(engine === 'docker'
-      ? [
-          { from: storage, to: '/var/lib/docker', writable: true },
-          bound('/etc/docker/daemon.json', JSON.stringify(dockerSettings)),
-          bound('/usr/local/bin/runc-here', runcHere, 0o755),
-        ]
+      ? dockerBinds(names, name, write)
       : [
-          { from: storage, to: '/var/lib/containers', writable: true },
+          storageBind(names, name, '/var/lib/containers'),
           bound('/etc/containers/registries.conf.d/lab.conf', podmanRegistries),
           bound('/etc/containers/containers.conf', podmanSettings),
           { from: `${examples}/containers/docker-on-podman`, to: '/usr/bin/docker' },
@@ -84,6 +74,27 @@ export function engineBinds(
           bound('/usr/lib/systemd/system/containerd.service', ''),
         ]),
   ]
+}
+
+/** What Debian's docker needs to run inside a machine of the lab, and to find the lab's registry. */
+export const dockerBinds = (names: LabNames, machine: string, write: BindFileWriter): readonly BindMount[] => [
+  storageBind(names, machine, '/var/lib/docker'),
+  fileBinder(write)('/etc/docker/daemon.json', JSON.stringify(dockerSettings)),
+  fileBinder(write)('/usr/local/bin/runc-here', runcHere, 0o755),
+]
+
+const fileBinder =
+  (write: BindFileWriter) =>
+  (to: string, text: string, mode?: number): BindMount => ({
+    from: write(`engine/${to.replaceAll('/', '_')}`, text, mode),
+    to,
+  })
+
+/** Container storage is on the host, because the machine's root is an overlayfs and neither engine can nest one. */
+function storageBind(names: LabNames, machine: string, to: string): BindMount {
+  const from = `${names.runtimeFolder}/${machine}/containers`
+  ensureDirectory(from)
+  return { from, to, writable: true }
 }
 
 /** Units that a machine starts at boot for its containers. */
