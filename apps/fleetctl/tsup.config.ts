@@ -17,6 +17,9 @@ const rarelyNeeded = [
   'machines/tunnel',
   'open-context',
   'prompt',
+  'setup/founding',
+  'setup/joining',
+  'setup/rescue',
   'watched-list',
 ].map((name) => `src/${name}.ts`)
 
@@ -26,6 +29,7 @@ export default defineConfig(
     ...rarelyNeeded,
     lazyFiles.eventParser,
     lazyFiles.tls,
+    lazyFiles.age,
     ...lazyFiles.pki,
   ]),
 )

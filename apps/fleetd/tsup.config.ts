@@ -10,6 +10,6 @@ export default defineConfig(
       'fleetd-store-worker': 'src/store-worker.ts',
       'fleetd-udp-worker': 'src/udp-worker.ts',
     },
-    [...lazyFiles.pki, lazyFiles.etcd3],
+    [...lazyFiles.pki, lazyFiles.etcd3, lazyFiles.age],
   ),
 )

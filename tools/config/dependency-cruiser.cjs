@@ -99,7 +99,7 @@ module.exports = {
         pathNot: [
           tests,
           '^libs/replica/src/(threads/|transport/|open-replica\\.ts$|worker\\.ts$)',
-          '^libs/kv-server/src/(auth/passwords-(thread|worker)\\.ts$|open-store\\.ts$|server\\.ts$|worker\\.ts$)',
+          '^libs/kv-server/src/(auth/passwords-(thread|worker)\\.ts$|open-store\\.ts$|restore\\.ts$|server\\.ts$|worker\\.ts$)',
           // The file in the data directory that records a forced start; the replica gets it as a port.
           '^libs/replica/src/force-marker\\.ts$',
           // `@cluster/trust/files`: the storage ports on disk.

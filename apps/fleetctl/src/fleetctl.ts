@@ -27,9 +27,10 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   store: ['members', 'member'],
   lint: ['check', 'validate'],
   'what-if': ['plan', 'simulate'],
-  cluster: ['init', 'join'],
   doctor: ['debug-info'],
   context: ['config', 'use-context', 'profile'],
+  cluster: ['init', 'join', 'restore', 'recover'],
+  backup: ['snapshot', 'dump', 'export'],
   auth: ['access', 'rbac', 'roles', 'users'],
 }
 
@@ -82,11 +83,12 @@ const commands: readonly CommandEntry<CommandContext>[] = [
   ...listed({ section: 'Access' }, [
     [
       'cluster',
-      'Make this machine the first of a cluster, let it join one, or replace the authority',
+      'Make, join, restore or repair a cluster; renew its certificates',
       () => import('./commands/cluster.ts'),
     ],
-    ['token', 'Print a line that lets another machine join the cluster', () => import('./commands/token.ts')],
-    ['machine', 'Shut a machine out of the cluster', () => import('./commands/machine.ts')],
+    ['token', 'Create, list and cancel the lines with which machines join', () => import('./commands/token.ts')],
+    ['machine', 'Label, revoke, replace or readdress a machine', () => import('./commands/machine.ts')],
+    ['backup', 'Write the store and the CA to one encrypted file', () => import('./commands/backup.ts')],
     ['auth', 'Show and change who may do what', () => import('./commands/auth.ts')],
   ]),
   // In the original, `lo` is short for `load`.

@@ -72,7 +72,7 @@ it('status names a store member that is away, and a certificate that was not ren
   world.api.overrides.certificates = async () => [
     { machineId: first, notAfter: '2030-02-01T10:00:00.000Z', isOverdue: false },
     { machineId: third, notAfter: '2030-01-05T10:00:00.000Z', isOverdue: true },
-    { machineId: 'of a machine that has left', notAfter: '2020-01-01T00:00:00.000Z', isOverdue: true },
+    { machineId: 'f'.repeat(32), notAfter: '2020-01-01T00:00:00.000Z', isOverdue: true },
   ]
   const seen = await fleetctlIn(world, ['status'])
   expect(seen.exit).toBe(1)

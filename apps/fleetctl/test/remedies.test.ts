@@ -3,6 +3,7 @@
  * kind. A remedy that needs a real machine is typed by a test of the lab, which its entry names.
  */
 import { readFileSync } from 'node:fs'
+import type { FleetCertificate } from '@cluster/fleet-api'
 import { type ClusterProblem, type ProblemKind, problemKinds } from '@cluster/fleet-ops'
 import { testMachineId } from '@cluster/testing'
 import { expect, it } from 'vitest'
@@ -39,6 +40,13 @@ async function lose({ cluster, updateConnections }: FaultyCluster, ...indexes: n
 const certificateOf = (index: number, isOverdue: boolean) => async () => [
   { machineId: testMachineId(index), notAfter: '2099-01-01T00:00:00.000Z', isOverdue },
 ]
+
+/** m2 has this certificate. */
+function certify({ ports }: FaultyCluster, facts: Partial<FleetCertificate>): void {
+  Object.assign(ports, {
+    certificates: async () => (await certificateOf(1, false)()).map((one) => ({ ...one, ...facts })),
+  })
+}
 
 const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]>> = {
   'store-quorum': [
@@ -109,6 +117,47 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       cause: async ({ ports }) => Object.assign(ports, { certificates: certificateOf(1, true) }),
       says: /the certificate of m2 was not renewed/,
       result: /machine registered/,
+    },
+    {
+      when: 'an agent is down while its certificate is due',
+      cause: (faulty) => lose(faulty, 1).then(() => certify(faulty, { isOverdue: true })),
+      says: /the certificate of m2 is not renewed while the machine is down/,
+      result: /EXPIRES\n.*2099-01-01/,
+    },
+    {
+      when: 'the certificate of an agent has expired',
+      cause: (faulty) =>
+        lose(faulty, 1).then(() => certify(faulty, { isOverdue: true, notAfter: '1960-01-01T00:00:00Z' })),
+      says: /the certificate of m2 has expired/,
+      typedIn: 'e2e-trust/trust.e2e.test.ts',
+    },
+  ],
+  authority: [
+    {
+      when: 'a member lacks the key of the CA',
+      cause: async (faulty) => certify(faulty, { hasCaKey: false }),
+      says: /member m2 does not have the key of the CA/,
+      result: /machine registered/,
+    },
+    {
+      when: 'a rotation waits for a machine that is down',
+      cause: (faulty) => lose(faulty, 1).then(() => certify(faulty, { holdsUpRotation: true })),
+      says: /the rotation of the CA waits for m2/,
+      typedIn: 'e2e-trust/trust.e2e.test.ts',
+    },
+    {
+      when: 'the CA is about to expire',
+      cause: async (faulty) => certify(faulty, { caNotAfter: '1970-01-02T00:00:00Z' }),
+      says: /the CA expires at 1970-01-02/,
+      typedIn: 'e2e-trust/trust.e2e.test.ts',
+    },
+  ],
+  backup: [
+    {
+      when: 'the backup of a member fails',
+      cause: async (faulty) => certify(faulty, { backup: { isOverdue: true, error: 'ENOSPC' } }),
+      says: /member m2 has no backup\n {2}ENOSPC/,
+      typedIn: 'e2e-install/restore.e2e.test.ts',
     },
   ],
   engine: [

@@ -8,7 +8,7 @@ import { createFleet, type Fleet, type StoreMembers } from '@cluster/fleet'
 import { defaultCrlFileForCa, readReloadableTlsFiles } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'
-import type { StoreMembersApi } from '@cluster/kv-server'
+import type { StoreDump, StoreMembersApi } from '@cluster/kv-server'
 import { describeError, type Logger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { readProcessJournal } from '@cluster/supervisor'
@@ -51,16 +51,17 @@ export async function composeFleetd(
   const metrics = await createProcessMetrics()
   const audit = config.auditLog === '' ? undefined : createAuditLog(config.auditLog, clock, log)
   const wiring = { ...context, log, audit }
-  // Start the join endpoint before opening the store, which may wait for members that need new certificates from it.
   const trust = await trustModule?.openMachineCertificates(config, id, wiring)
   const isAgent = await hasAgentRole(config)
 
   const units = await openUnits(config, id, process, log)
   onClose('units', async () => units[Symbol.asyncDispose]())
   const { programFolder } = process
+  await trust?.followRevocations()
   const opening = openKv(config, { ...wiring, machine: id, programFolder, metrics })
   const [store] = await Promise.all([opening, trust?.renewUntil(opening)])
   const { kv, failed } = store
+  const certified = await trust?.attach(store)
   await serveStoreSocket(config, store.upstream, wiring)
 
   let healthMetrics: Promise<() => Promise<string>> | undefined
@@ -99,7 +100,8 @@ export async function composeFleetd(
     records: createCheckpointFile(recordPath(config)),
     store: store.members,
     remoteStore: store.remoteMembers,
-    certificates: trust?.certificates(kv),
+    certificates: certified?.certificates,
+    authority: certified?.authority,
     clusterInfo: createClusterInfoReader(config, store.listPeers),
     readLog: (query) =>
       config.unitManager === 'process'
@@ -120,7 +122,7 @@ export async function composeFleetd(
   const overlay =
     config.overlay !== 'none' &&
     import('./overlay.ts').then(({ runOverlay }) => runOverlay(config, overlayOptions, signal))
-  const trusted = trust?.run(kv, signal)
+  const trusted = certified?.run()
   if (config.unitManager !== 'process') {
     stopOrphanedContainers({ bootId, clock, log }, signal).catch((error: unknown) =>
       log.warn('containers that came back without their units cannot be ended', {
@@ -166,6 +168,8 @@ type OpenedKv = {
   readonly remoteMembers?: Pick<StoreMembers, 'list'> | undefined
   /** Lists the same members from the local replica, without asking them for their state. */
   readonly listPeers?: StoreMembersApi['list'] | undefined
+  /** The content of the embedded store, for a backup. */
+  readonly dump?: (() => Promise<StoreDump>) | undefined
 }
 
 /** Opens the embedded store if `store_dir` is set, and otherwise connects to `etcd_servers`. */

@@ -146,14 +146,22 @@ const options = {
     help: 'certificates of this machine, as "fleetctl cluster init" or "join" has made them; fleetd renews them',
   }),
   joinListen: stringFlag({
-    help: 'https://ADDRESS:PORT where other machines join with a token; for the machine with the authority of the cluster',
+    help: 'https://ADDRESS:PORT where other machines join with a token, and laptops reach the API; default on a member: the port after peer_address',
   }),
   certificateLife: durationFlag({
-    help: 'how long the certificates of machines are good; used by the machine with the authority',
+    help: 'how long the certificates of machines are good; used by members',
     default: 30 * 24 * 3_600_000,
     min: 20_000,
     max: 3650 * 24 * 3_600_000,
   }),
+  backupDir: pathFlag({ help: 'where a member keeps its nightly backups; default: "backups" beside store_dir' }),
+  backupInterval: durationFlag({
+    help: 'time between the backups of a member, counted from 03:00 local time',
+    default: 24 * 3_600_000,
+    min: 4000,
+    max: 7 * 24 * 3_600_000,
+  }),
+  backupKeep: integerFlag({ help: 'how many of them a member keeps; 0: make none', default: 5, min: 0, max: 10_000 }),
   auditLog: pathFlag({
     help: 'write changes through the API, and refused requests, to this file: one JSON object a line, at most 100 MiB with its older parts',
   }),

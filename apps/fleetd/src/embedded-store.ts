@@ -12,6 +12,7 @@ import {
   type OpenReplicaEvents,
   openStore,
   openStoreWithFallback,
+  type StoreDump,
 } from '@cluster/kv-server'
 import { systemClock } from '@cluster/prelude/system'
 import { defaultNetworkPrefix } from '@cluster/subnet'
@@ -27,6 +28,7 @@ import {
 } from './listeners.ts'
 import { connectOtherMembers } from './other-members.ts'
 import { findOwnPeer, persistPeerUrls, resolveMembership, type StorePeers, withFleetdHint } from './store-peers.ts'
+import { takeStoreRequest } from './store-request.ts'
 
 export type EmbeddedStoreOptions = LifecycleAndLoggers & {
   readonly machine: string
@@ -43,12 +45,14 @@ export type EmbeddedStoreOptions = LifecycleAndLoggers & {
  */
 export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedStoreOptions) {
   const { machine, programFolder, metrics, audit, log, signal, onClose } = options
-  const { storeDir: directory, storeForceNewCluster: isForcedNewCluster } = config
+  const { storeDir: directory } = config
+  const start = await takeStoreRequest(directory, log)
+  const isForcedNewCluster = config.storeForceNewCluster || start.isForced
   const clock = systemClock
   const listen = chooseStoreListener(config)
   // Users' certificates are refused, because the store does not enforce the API's roles.
   const tls = listen?.isSecure && (await loadListenerTlsOptions(config, { allowedClients: 'machines' }))
-  const peers = config.peers.length === 0 ? undefined : await storePeersOf(config)
+  const peers = config.peers.length === 0 ? undefined : await storePeersOf(config, start.mayBootstrap)
   // "fleetctl machine revoke" finds the store member of a machine by this name.
   const name = config.trustDir === '' ? config.hostName || hostname() : machine
   const clientUrls = await advertisedClientUrls(listen, config)
@@ -60,11 +64,11 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
     const ended = new AbortController()
     const fail = (error: Error): void => {
       ended.abort()
-      onFatal(withFleetdHint(error, directory, peers?.own))
+      onFatal(withFleetdHint(error, config, peers?.own))
     }
     const agents = createAgentAuthorizer({ rights, ...prefixes, clock, audit })
     const waiting = { log, clock, signal, onWait }
-    const { member, peerPort } = peers === undefined ? {} : await resolveMembership(directory, name, peers, waiting)
+    const { member, peerPort } = peers === undefined ? {} : await resolveMembership(config, name, peers, waiting)
     const store = await openStore({
       dir: directory,
       serve: listen,
@@ -80,15 +84,20 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
       clock,
       renderMetrics: async () => ({ contentType: metrics.contentType, text: await metrics.text() }),
       onFatal: fail,
-    }).catch((error: Error) => Promise.reject(withFleetdHint(error, directory, peers?.own)))
+    }).catch(async (error: Error) => {
+      await start.finish(error)
+      throw withFleetdHint(error, config, peers?.own)
+    })
+    await start.finish()
     const whileOpen = { log, clock, signal: AbortSignal.any([signal, ended.signal]) }
     // Agents are known by their certificates, so a store without TLS has none.
     if (tls) agents.trackUsage(store, whileOpen.signal).catch(fail)
-    if (peers !== undefined) void persistPeerUrls(directory, store.members, whileOpen)
+    if (peers !== undefined) void persistPeerUrls(config, store.members, whileOpen)
     log.info('the store is open in this process', { directory, url: store.url })
     return store
   }
-  const others = peers && (await connectOtherMembers(config, peers, options))
+  const others =
+    peers && (await connectOtherMembers({ ...config, storeForceNewCluster: isForcedNewCluster }, peers, options))
   // The cluster waits 20 s for a fleetd that restarts. A new member first receives all data, which may take longer.
   const startTimeoutMs = hasRaftLog(directory) ? 10_000 : 60_000
   const store = await openStoreWithFallback({ open, others, startTimeoutMs, clock, log, signal })
@@ -100,7 +109,23 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
     return store.usesOthers() ? [...rest, ...own] : [...own, ...rest]
   }
   const members = others?.membersOf(store)
-  return { kv: store.kv, failed: store.failed, members, listPeers: members?.listPeers, upstream: { endpoints, tls } }
+  const dump = () => dumpCurrent(store.local())
+  return {
+    kv: store.kv,
+    failed: store.failed,
+    members,
+    listPeers: members?.listPeers,
+    dump,
+    upstream: { endpoints, tls },
+  }
+}
+
+/** A dump of the local replica, once that has applied every write so far. */
+async function dumpCurrent(local: EmbeddedStore | undefined): Promise<StoreDump> {
+  if (local !== undefined && (await local.commitNoOp(10_000))) return local.dump()
+  throw new FleetError('fleet/backup-failed', "this member's copy of the store is not up to date", {
+    hint: 'make the backup on another member, and see "fleetctl status"',
+  })
 }
 
 function ensureStoreDirectory(directory: string): void {
@@ -121,10 +146,11 @@ function ensureStoreDirectory(directory: string): void {
  * @throws HttpError `http/invalid-address`
  * @throws FleetError `fleet/insecure-listener`; DaemonError `daemon/bad-config`
  */
-async function storePeersOf(config: FleetdConfig): Promise<StorePeers> {
+async function storePeersOf(config: FleetdConfig, mayBootstrap: boolean): Promise<StorePeers> {
   const chosen = findOwnPeer(config)
   const { isSecure, ...listen } = parseListener('peers', chosen.own, config)
   // Agents and users have certificates from the same CA, and must not get the full access that a peer has.
   const tls = isSecure && (await loadListenerTlsOptions(config, { allowedClients: 'peers' }))
-  return { ...chosen, listen, tls, onlyJoins: config.storeJoins }
+  // A member with certificates founds a cluster only at the start that follows "fleetctl cluster init".
+  return { ...chosen, listen, tls, onlyJoins: config.storeJoins || (config.trustDir !== '' && !mayBootstrap) }
 }

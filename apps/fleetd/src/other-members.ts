@@ -17,7 +17,7 @@ export async function connectOtherMembers(
   // The client is reused with its connections. Otherwise TLS handshakes with the members would dominate the time of
   // `fleetctl status`.
   const client = createHttpClient({ tls })
-  const remembered = await readRememberedPeerUrls(config.storeDir).catch(() => [])
+  const remembered = await readRememberedPeerUrls(config).catch(() => [])
   // A member that goes on alone must not find the members that it leaves.
   const seeds = config.storeForceNewCluster ? [] : remembered.length > 0 ? remembered : urls
   const directory = createMemberDirectory({ ownPeerUrl: own, seeds, client, signal })

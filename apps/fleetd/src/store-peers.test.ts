@@ -41,7 +41,7 @@ it('bootstrapping members can start one after the other without waiting for each
     )
     await new Promise<void>((resolve) => void server.listen(port, '127.0.0.1', resolve))
     const { member } = await resolveMembership(
-      '/nowhere',
+      { storeDir: '/nowhere', trustDir: '' },
       'second',
       { own, urls: found, listen, tls: undefined, onlyJoins: false },
       waiting,
@@ -61,7 +61,7 @@ it('a joining member waits while its peers are down, list its old identity, or d
   await new Promise<void>((resolve) => void server.listen(port, '127.0.0.1', resolve))
   const hints: unknown[] = []
   const { member } = await resolveMembership(
-    '/nowhere',
+    { storeDir: '/nowhere', trustDir: '' },
     'second',
     {
       own,
@@ -73,5 +73,5 @@ it('a joining member waits while its peers are down, list its old identity, or d
     { ...waiting, log: { ...silentLogger, warn: (_, fields) => void hints.push(fields?.['hint']) } },
   )
   expect(member?.joins?.memberId).toBe('2')
-  expect(hints).toEqual(['that they run', 'store remove', 'store add'].map((words) => expect.stringContaining(words)))
+  expect(hints).toEqual(['start the other members', 'store remove', 'store add'].map((words) => expect.stringContaining(words)))
 })

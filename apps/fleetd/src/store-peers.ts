@@ -3,6 +3,7 @@
 import { networkInterfaces } from 'node:os'
 import { resolve } from 'node:path'
 import { DaemonError } from '@cluster/daemon'
+import { filesBesideStore } from '@cluster/fleet-api'
 import { createHttpClient, type ListenAddress, type PeerTls, urlHostname } from '@cluster/http'
 import {
   type ClusterJoinInfo,
@@ -13,6 +14,7 @@ import {
   type StoreMembersApi,
 } from '@cluster/kv-server'
 import { type Clock, ClusterError, isClusterError, type Logger } from '@cluster/prelude'
+import type { FleetdConfig } from './config.ts'
 import { createCheckpointFile } from './record-file.ts'
 
 /** The peer configuration of the embedded store. */
@@ -62,7 +64,7 @@ const ownAddresses = (): readonly string[] =>
 
 /** The membership options for `openStore`. With an empty data directory, this first looks for an existing cluster. */
 export async function resolveMembership(
-  directory: string,
+  paths: StorePaths,
   name: string,
   peers: StorePeers,
   waiting: Waiting,
@@ -70,7 +72,7 @@ export async function resolveMembership(
   const { own, urls, listen, tls } = peers
   const founding = { peerUrls: [own], clusterToken: 'fleet', founders: urls.map((url) => [url]) }
   const { memberId, clusterId } = deriveMemberAndClusterId(founding)
-  const running = hasRaftLog(directory) ? undefined : await clusterOf(directory, peers, waiting)
+  const running = hasRaftLog(paths.storeDir) ? undefined : await clusterOf(paths, peers, waiting)
   // A peer also answers while it is bootstrapping. If it reports the IDs that this member would bootstrap with, both
   // are founding members: bootstrap too, because if this member joined instead, each would wait for the other.
   const isFounder = running?.memberId === memberId && running.clusterId === clusterId
@@ -82,24 +84,27 @@ export async function resolveMembership(
 
 const askEveryMs = 1000
 
-const peersFile = (directory: string) => createCheckpointFile(`${resolve(directory)}.peers`)
+type StorePaths = Pick<FleetdConfig, 'storeDir' | 'trustDir'>
+
+const peersFile = ({ storeDir, trustDir }: StorePaths) =>
+  createCheckpointFile(filesBesideStore(resolve(storeDir), trustDir).peers)
 
 /** The peer URLs that `persistPeerUrls` has saved. @throws FleetError `fleet/local-record` */
-export const readRememberedPeerUrls = async (directory: string): Promise<readonly string[]> =>
-  (await peersFile(directory).read())?.match(/\S+/g) ?? []
+export const readRememberedPeerUrls = async (paths: StorePaths): Promise<readonly string[]> =>
+  (await peersFile(paths).read())?.match(/\S+/g) ?? []
 
 /**
- * Saves the member list next to the data directory until the signal fires. The first machine has only itself in
+ * Saves the member list outside the data directory until the signal fires. The first machine has only itself in
  * `peers`. If its data is deleted, it must find the other members instead of bootstrapping an empty store with their
  * cluster ID.
  */
-export async function persistPeerUrls(directory: string, members: StoreMembersApi, waiting: Waiting): Promise<void> {
+export async function persistPeerUrls(paths: StorePaths, members: StoreMembersApi, waiting: Waiting): Promise<void> {
   const { log, clock, signal } = waiting
   for (let written = ''; !signal.aborted; await clock.sleep(askEveryMs, signal)) {
     const text = (await members.list()).map(({ peerUrls }) => `${peerUrls.join(' ')}\n`).join('')
     if (text === written) continue
     written = text
-    await peersFile(directory)
+    await peersFile(paths)
       .write(text)
       .catch((error: unknown) => log.warn('the members of the store are not saved', { error }))
   }
@@ -109,23 +114,29 @@ export async function persistPeerUrls(directory: string, members: StoreMembersAp
  * Finds the cluster that the other peers already run, and waits until this member has been added to it. Returns
  * undefined if no peer answers, in which case this member bootstraps a new cluster.
  */
-async function clusterOf(directory: string, peers: StorePeers, waiting: Waiting): Promise<ClusterJoinInfo | undefined> {
+async function clusterOf(paths: StorePaths, peers: StorePeers, waiting: Waiting): Promise<ClusterJoinInfo | undefined> {
   const { own, urls, tls, onlyJoins } = peers
   const { log, clock, signal } = waiting
-  const remembered = await readRememberedPeerUrls(directory)
+  const remembered = await readRememberedPeerUrls(paths)
   const others = [...new Set([...urls, ...remembered])].filter((url) => url !== own)
   await using client = createHttpClient({ tls })
   const remedies: Readonly<Record<string, string>> = {
-    'kv-server/not-joined': `on a machine that has the store: fleetctl store add ${own}`,
-    'kv-server/lost-log': replaceIt(own),
+    'kv-server/not-joined':
+      paths.trustDir === '' ? `on a machine that has the store: fleetctl store add ${own}` : replaceIt(paths, own),
+    'kv-server/lost-log': replaceIt(paths, own),
+    'kv-server/no-answer':
+      paths.trustDir === ''
+        ? `start the other members; to found a new, empty store instead, delete ${filesBesideStore(paths.storeDir).peers} and store_joins`
+        : 'start the other members, then: fleetctl cluster rejoin. If no member has the data: fleetctl cluster restore --force BACKUP',
   }
+  const hasBeenMember = remembered.some((url) => url !== own)
   let told: string | undefined
   for (;;) {
     try {
       return await fetchClusterToJoin({ peerUrls: [own], others, client })
     } catch (error) {
       if (!isClusterError(error)) throw error
-      if (error.code === 'kv-server/no-answer' && !onlyJoins && told === undefined) return undefined
+      if (error.code === 'kv-server/no-answer' && !onlyJoins && !hasBeenMember && told === undefined) return undefined
       const hint = remedies[error.code] ?? error.hint
       if (told !== error.code) log.warn('waiting to join the store', { reason: error.message, hint })
       told = error.code
@@ -136,18 +147,22 @@ async function clusterOf(directory: string, peers: StorePeers, waiting: Waiting)
   }
 }
 
-const replaceIt = (own: string): string =>
-  `on a machine that has the store: fleetctl store remove ${own}, then fleetctl store add ${own}`
+/** How a member gets a new copy of the store. */
+const replaceIt = ({ storeDir, trustDir }: StorePaths, own: string): string =>
+  trustDir === ''
+    ? `move ${storeDir} aside; on a machine that has the store: fleetctl store remove ${own}, then fleetctl store add ${own}`
+    : 'to get a new copy from the other members: fleetctl cluster rejoin'
 
 /** Replaces hints of the store that name kvd's flags and commands with their equivalents for fleetd. */
-export function withFleetdHint(error: Error, directory: string, own = 'MACHINE'): Error {
+export function withFleetdHint(error: Error, paths: StorePaths, own = 'MACHINE'): Error {
   if (!isClusterError(error)) return error
+  const { storeDir, trustDir } = paths
+  const removed = `check that the cluster has all its data, and delete ${storeDir}. Then add it again (fleetctl store add ${own}), or replace store_dir, store_listen and peers by etcd_servers`
   const remedies: Readonly<Record<string, string>> = {
-    'kv-server/lost-log': `move ${directory} aside; ${replaceIt(own)}`,
-    'wal/corrupt': `move ${directory} aside; ${replaceIt(own)}. Without other members, restore a backup`,
-    'kv-server/removed': `check that the cluster has all its data, and delete ${directory}. Then add it again (fleetctl store add ${own}), or replace store_dir, store_listen and peers by etcd_servers`,
-    'kv-server/wrong-identity':
-      'if this is a restored backup, start fleetd once with FLEET_STORE_FORCE_NEW_CLUSTER=true',
+    'kv-server/lost-log': replaceIt(paths, own),
+    'wal/corrupt': `${replaceIt(paths, own)}. Without other members, restore a backup`,
+    'kv-server/removed': trustDir === '' ? removed : `unless this machine was revoked, ${replaceIt(paths, own)}`,
+    'kv-server/wrong-identity': 'if this is a copy that "kvctl backup" has made: fleetctl cluster recover',
   }
   const hint = remedies[error.code]
   return hint === undefined ? error : new ClusterError(error.code, error.message, { hint })

@@ -1,21 +1,38 @@
 /** Wires `@cluster/trust` into fleetd. This file is loaded only when `trust_dir` is set. */
 
-import { DaemonError } from '@cluster/daemon'
-import { createKeyspace } from '@cluster/fleet'
-import { type Handler, jsonResponse, serve } from '@cluster/http'
+import { readFile } from 'node:fs/promises'
+import { hostname } from 'node:os'
+import { join, resolve } from 'node:path'
+import { createKeyspace, type Keyspace, removeMachineRecords, type StoreMembers } from '@cluster/fleet'
+import { filesBesideStore } from '@cluster/fleet-api'
+import { type Handler, jsonResponse, readTlsFiles, serve } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
+import { connectEtcd2 } from '@cluster/kv-client'
+import type { StoreMembersApi } from '@cluster/kv-server'
+import { describeError } from '@cluster/prelude'
 import { systemClock as clock, systemRandom as random } from '@cluster/prelude/system'
-import { createJoinHandler, listCertificateExpiries, TrustError, type TrustManager } from '@cluster/trust'
-import { openTrustManager, resolveTrustDirectoryPaths } from '@cluster/trust/files'
+import { defaultNetworkPrefix } from '@cluster/subnet'
+import {
+  type ClusterMachines,
+  createJoinHandler,
+  type JoinMember,
+  joinUrlBeside,
+  openTrustMember,
+  readTrustStatus,
+  type StoreContent,
+  TrustError,
+} from '@cluster/trust'
+import { createBackupDirectory, openTrustManager, resolveTrustDirectoryPaths } from '@cluster/trust/files'
+import { certificatesOf, createAuthorityPort } from './authority.ts'
 import { badConfigError, type FleetdConfig } from './config.ts'
 import {
   advertisedClientUrls,
   allowedHostHeaders,
-  chooseStoreListener,
   type LifecycleAndLoggers,
   loadListenerTlsOptions,
   parseListener,
 } from './listeners.ts'
+import { version } from './version.ts'
 
 /** Uses the files in `trust_dir` as defaults for the TLS options (`api_*`, `etcd_*`) that are not set. */
 export function withTrustDirTlsDefaults(config: FleetdConfig): FleetdConfig {
@@ -29,62 +46,172 @@ export function withTrustDirTlsDefaults(config: FleetdConfig): FleetdConfig {
   }
 }
 
+/** The parts of an open store that the CA uses. Only a member has `members` and `dump`. */
+export type TrustStoreParts = {
+  readonly kv: Kv
+  readonly members?: Pick<StoreMembers, 'list'> | undefined
+  readonly listPeers?: StoreMembersApi['list'] | undefined
+  readonly dump?: (() => Promise<StoreContent>) | undefined
+}
+
+/** How often a machine asks all members for revocations. */
+const crlRefreshIntervalMs = 300_000
+
 /**
- * Opens `trust_dir`, and the join endpoint if one is configured.
+ * Opens `trust_dir`, and on a member the join port. That port answers 503 until `attach` and `serveApi` are called.
  *
  * @throws DaemonError `daemon/bad-config`; PkiError for files that cannot be used
  */
 export async function openMachineCertificates(config: FleetdConfig, machine: string, wiring: LifecycleAndLoggers) {
-  const common = { machine, lifetimeMs: config.certificateLife, clock }
-  const options = { ...common, random, log: wiring.log }
-  const manager = await openTrustManager(config.trustDir, options).catch((error: unknown) => {
+  const { log, signal, audit } = wiring
+  const common = {
+    machine,
+    hostName: config.hostName || hostname(),
+    lifetimeMs: config.certificateLife,
+    clock,
+    random,
+    log,
+  }
+  const manager = await openTrustManager(config.trustDir, common).catch((error: unknown) => {
     throw error instanceof TrustError ? badConfigError(error.message, error.hint) : error
   })
-  let api = notStartedApi
-  if (config.joinListen !== '') await serveJoins(config, manager, (request) => api(request), wiring)
+  const { storage } = manager
+  const handlers = { join: notStarted, api: notStarted }
+  const url = await serveJoinPort(
+    config,
+    (request) => (/^\/join(\/|$)/.test(request.path) ? handlers.join : handlers.api)(request),
+    wiring,
+  )
   const keyspace = createKeyspace(config.etcdKeyPrefix)
   const prefix = keyspace.trust
+
   return {
     renewUntil: manager.renewUntil,
+    /** Asks the members for revocations now, and again every few minutes. Call it before the store is used. */
+    async followRevocations(): Promise<void> {
+      // The first list stays, because a revoked member may have supplied a later one.
+      const first = await knownMemberUrls(config)
+      const refresh = async (): Promise<void> => {
+        const urls = new Set([...first, ...(await knownMemberUrls(config))])
+        await manager.refreshRevocations(
+          [...urls].map((one) => readerOf(one, config)),
+          prefix,
+          signal,
+        )
+      }
+      await refresh()
+      void (async () => {
+        while (!(await clock.sleep(crlRefreshIntervalMs, signal).then(() => signal.aborted))) await refresh()
+      })()
+    },
     /** Serves fleet's API on the join port from now on. */
     serveApi(handler: Handler): void {
-      api = handler
+      handlers.api = handler
     },
-    run(kv: Kv, signal: AbortSignal): Promise<void> {
-      const isPresent = async (id: string) => (await kv.get(keyspace.machine(id), signal)) !== undefined
-      return manager.run({ kv, prefix, isPresent }, signal)
+    /** Connects the certificates to the open store. Returns the ports for fleet's API, and the loops to run. */
+    async attach(store: TrustStoreParts) {
+      const { kv, dump } = store
+      const readStatus = (reading?: AbortSignal) => readTrustStatus({ kv, prefix, storage }, clock.nowMs(), reading)
+      const backups = {
+        directory: createBackupDirectory(backupDirectory(config)),
+        intervalMs: config.backupInterval,
+        keep: config.backupKeep,
+      }
+      const parts = { kv, prefix, storage, backups, programVersion: version, ...clusterMachines(kv, keyspace, config) }
+      const member = dump && (await openTrustMember({ ...common, ...parts, dumpStore: dump }, signal))
+      if (member)
+        handlers.join = createJoinHandler({
+          authority: member.authority,
+          listMembers: () => listMembers(store),
+          clock,
+          audit,
+        })
+      return {
+        certificates: async (reading: AbortSignal) => certificatesOf(await readStatus(reading)),
+        authority: member && url !== undefined ? createAuthorityPort({ machine, member, readStatus, url }) : undefined,
+        run: () => Promise.all([manager.run({ kv, prefix }, signal), member?.run(signal)]),
+      }
     },
-    certificates: (kv: Kv) => (signal: AbortSignal) =>
-      listCertificateExpiries({ ...common, kv, prefix, storage: manager.storage }, signal),
   }
 }
 
-const notStartedApi: Handler = () => jsonResponse(503, { error: { code: 503, message: 'fleetd is starting' } })
-
-/**
- * Serves `/join` and the paths below it, and passes all other requests to the API. The port asks for no client
- * certificate, so the API requires a token or a password there, also while access control is off.
- */
-async function serveJoins(
-  config: FleetdConfig,
-  { authority, storage }: TrustManager,
-  api: Handler,
-  wiring: LifecycleAndLoggers,
-): Promise<void> {
-  const { audit, onClose, log } = wiring
-  const { isSecure, ...listen } = parseListener('join_listen', config.joinListen, config)
-  if (isSecure !== true) throw unusableJoinListen('it does not begin with https://')
-  if (authority === undefined) throw unusableJoinListen(`the authority is not in ${config.trustDir}`)
-  const [url = config.storeListen] = (await advertisedClientUrls(chooseStoreListener(config), config)) ?? []
-  const join = createJoinHandler({ authority, storage, store: [url], lifetimeMs: config.certificateLife, audit })
-  const handler: Handler = (request) => (/^\/join(\/|$)/.test(request.path) ? join(request) : api(request))
-  const tls = await loadListenerTlsOptions(config, { clientAuth: 'none' })
-  const listener = await serve(handler, { listen, tls, access: allowedHostHeaders(config), log })
-  onClose('join port', () => listener.close(1000))
-  log.info('machines can join', { address: listener.url })
+/** The client URLs of the other members, from the configuration and from the lists that earlier runs have saved. */
+async function knownMemberUrls(config: FleetdConfig): Promise<readonly string[]> {
+  const { storeDir, trustDir, etcdServers, peers, peerAddress } = config
+  const path = storeDir === '' ? join(trustDir, 'store-members') : filesBesideStore(storeDir, trustDir).peers
+  const saved = (await readFile(path, 'utf8').catch(() => '')).split(/\s+/)
+  const urls = [...saved, ...(storeDir === '' ? etcdServers : peers)].filter(
+    (url) => url.startsWith('https://') && url !== peerAddress,
+  )
+  // A member's port for clients is the one before its peer port.
+  return storeDir === '' ? urls : urls.map((url) => url.replace(/\d+$/, (port) => String(Number(port) - 1)))
 }
 
-const unusableJoinListen = (reason: string): DaemonError =>
-  new DaemonError('daemon/bad-config', `join_listen cannot be used: ${reason}`, {
-    hint: 'machines join where "fleetctl cluster init" was run; remove join_listen elsewhere',
+/** Reads from one member, over a connection of its own. */
+const readerOf = (url: string, { trustDir }: FleetdConfig): Pick<Kv, 'get'> => ({
+  async get(key, signal) {
+    const tls = await readTlsFiles(resolveTrustDirectoryPaths(trustDir))
+    await using kv = connectEtcd2({ endpoints: [url], tls, requestTimeoutMs: 3000, random })
+    return await kv.get(key, signal)
+  },
+})
+
+const backupDirectory = ({ backupDir, storeDir }: FleetdConfig): string => backupDir || resolve(storeDir, '../backups')
+
+const clusterMachines = (kv: Kv, keyspace: Keyspace, config: FleetdConfig): ClusterMachines => ({
+  async listPresent(signal) {
+    const { entries } = await kv.range(keyspace.machines, signal)
+    return new Set(
+      entries.map(({ key }) => keyspace.parse(key)).flatMap((key) => (key.kind === 'machine' ? key.machine : [])),
+    )
+  },
+  async removeLeftovers(id, { keep, address }, signal) {
+    await removeMachineRecords(kv, keyspace, id, { keep, agentTtlSeconds: config.agentTtl / 1000 }, signal)
+    const { removeMachineLeases } = await import('@cluster/flannel')
+    await removeMachineLeases(kv, defaultNetworkPrefix, { id, addresses: [address] }, signal)
+  },
+})
+
+async function listMembers({ members, listPeers }: TrustStoreParts): Promise<readonly JoinMember[]> {
+  const [states = [], listed = []] = await Promise.all([members?.list(), listPeers?.()])
+  return listed.map(({ id, name, peerUrls: [peerUrl = ''], clientUrls }) => {
+    const isUp = states.some((state) => state.id === id && state.behind !== undefined)
+    return { id, name, peerUrl, clientUrl: clientUrls.find((one) => one.startsWith('https:')), isUp }
   })
+}
+
+const notStarted: Handler = () =>
+  jsonResponse(503, { error: { code: 503, message: 'fleetd is starting, or waits for the other members' } })
+
+/**
+ * Opens the port for joins and for the API, and returns its URL. The port asks for no client certificate, so the API
+ * requires a token or a password there, also while access control is off.
+ */
+async function serveJoinPort(
+  config: FleetdConfig,
+  handler: Handler,
+  wiring: LifecycleAndLoggers,
+): Promise<string | undefined> {
+  const { onClose, log } = wiring
+  // The members of an earlier version have no `join_listen`.
+  const url = config.joinListen || (config.peerAddress.startsWith('https://') ? joinUrlBeside(config.peerAddress) : '')
+  if (url === '') return undefined
+  const { isSecure, ...listen } = parseListener('join_listen', url, config)
+  if (isSecure !== true) throw badConfigError('join_listen does not begin with https://', 'write https://ADDRESS:2381')
+  const tls = await loadListenerTlsOptions(config, { clientAuth: 'none' })
+  const listener = await serve(handler, { listen, tls, access: allowedHostHeaders(config), log }).catch(
+    explainLostAddress,
+  )
+  onClose('join port', () => listener.close(1000))
+  log.info('machines can join', { address: listener.url })
+  const [advertised = url] = (await advertisedClientUrls({ ...listen, isSecure }, config)) ?? []
+  return advertised
+}
+
+function explainLostAddress(error: unknown): never {
+  if (!describeError(error).join().includes('EADDRNOTAVAIL')) throw error
+  throw badConfigError(
+    `this machine does not have the address with which it is a member: ${describeError(error)[0]}`,
+    'if its address has changed for good: fleetctl machine readdress',
+  )
+}

@@ -5,9 +5,10 @@
  */
 
 import { mkdir, rm } from 'node:fs/promises'
+import { randomClusterAndMemberIds, runThenCloseWal } from '@cluster/kv-server/restore'
 import { isClusterError } from '@cluster/prelude'
 import { type InspectedSnapshot, type LogEntry, type LogInspection, openLog, openSnapshots } from '@cluster/wal'
-import { createDataDirectory, randomClusterAndMemberIds, runThenCloseWal } from './create-data-directory.ts'
+import { createDataDirectory } from './create-data-directory.ts'
 import { inspectDataDirectory } from './data-directory.ts'
 import { kvctlError } from './failure.ts'
 

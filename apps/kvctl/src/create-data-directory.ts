@@ -1,11 +1,9 @@
 /** Creates new data directories, for `backup` and `import --to`. */
 
-import { randomBytes } from 'node:crypto'
 import { open, readdir, rename, rm } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { ensureDirectory } from '@cluster/fs'
 import { isClusterError } from '@cluster/prelude'
-import type { Log } from '@cluster/wal'
 import { kvctlError } from './failure.ts'
 import { describeFileError } from './file-errors.ts'
 
@@ -39,23 +37,4 @@ async function refuseFilled(directory: string): Promise<void> {
     throw kvctlError(describeFileError('open', directory, error))
   })
   if (names.length > 0) throw kvctlError(`${directory} is not empty`, 'name a directory that does not exist yet')
-}
-
-/** Generates random, non-zero cluster and member IDs, as hex without leading zeros. */
-export const randomClusterAndMemberIds = () => ({ clusterId: newId(), memberId: newId() })
-
-const newId = (): string => (randomBytes(8).readBigUInt64BE() | 1n).toString(16)
-
-/** Runs `work`, then closes the log. If both fail, the error of `work` is thrown. */
-export async function runThenCloseWal<T>(log: Log, work: () => Promise<T>): Promise<T> {
-  const result = await work().catch((error: unknown) => {
-    try {
-      log.close()
-    } catch {
-      // Closing a log also fails after a write has failed; keep the first error.
-    }
-    throw error
-  })
-  log.close()
-  return result
 }

@@ -11,4 +11,10 @@ export const trustStoreKeyPaths = (prefix: string) => ({
   reports: `${prefix}/machines`,
   /** The key in which a machine reports the certificate that it uses and the CAs that it trusts. */
   report: (machine: string): string => `${prefix}/machines/${machine}`,
+  /** The CA's record of the certificates that it has issued: one key for each machine ID. */
+  ledger: `${prefix}/issued`,
+  /** What each member says about its copy of the CA and its backups: one key for each machine ID. */
+  members: `${prefix}/members`,
+  /** The CA with its encrypted keys, and the join tokens. They are beside the prefix, because agents read all below it. */
+  authority: `${prefix.replace(/-trust$/, '')}-authority`,
 })

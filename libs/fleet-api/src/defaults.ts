@@ -16,4 +16,21 @@ export const defaultConfigFile = '/etc/fleet/fleet.conf'
 export const defaultSupervisorDirectory = '/run/fleet/process'
 
 /** Run on a copy of a machine: removes the original's certificate and store, writes a new machine ID, and stops fleetd. */
-export const newMachineIdCommand = `systemctl disable --now fleetd.socket fleetd && rm -rf ${defaultStateDirectory}/trust && systemd-id128 new > /etc/machine-id`
+export const newMachineIdCommand = `systemctl disable --now fleetd.socket fleetd && rm -rf ${defaultStateDirectory}/trust && sed -i /^machine_id/d ${defaultConfigFile} && systemd-id128 new > /etc/machine-id`
+
+/**
+ * What the next start of fleetd does with its store, once: `bootstrap` founds a cluster, `force` goes on without the other
+ * members, and `reset` moves the data aside and joins again. fleetd does it itself, so that socket activation cannot start
+ * it in the middle of the change.
+ */
+export type StoreRequest = 'bootstrap' | 'force' | 'reset'
+
+/**
+ * A member's files outside `store_dir`: a `StoreRequest`, the reason why fleetd refused it, and the last known peer URLs.
+ * Those are in `trust_dir` if there is one, where they outlast the deletion of the store.
+ */
+export const filesBesideStore = (storeDirectory: string, trustDirectory = '') => ({
+  request: `${storeDirectory}.request`,
+  refusal: `${storeDirectory}.refusal`,
+  peers: trustDirectory === '' ? `${storeDirectory}.peers` : `${trustDirectory}/store-peers`,
+})

@@ -13,7 +13,9 @@ export {
   defaultStateDirectory,
   defaultStoreEndpoint,
   defaultSupervisorDirectory,
+  filesBesideStore,
   newMachineIdCommand,
+  type StoreRequest,
 } from './defaults.ts'
 export { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
 export {
@@ -29,10 +31,12 @@ export type {
   AgentUnitReport,
   FleetAccessRules,
   FleetAnomalies,
+  FleetAuthority,
   FleetCertificate,
   FleetClusterInfo,
   FleetCordon,
   FleetEngineLeader,
+  FleetJoinToken,
   FleetKnownMachine,
   FleetLog,
   FleetLogLine,

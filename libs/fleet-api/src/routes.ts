@@ -107,7 +107,11 @@ const invalidPassword = 'a password has 8 to 256 characters, and no control char
 const invalidRoles = 'expect an object with a list of texts under "roles"'
 const invalidSwitch = 'expect an object with true or false under "on"'
 const invalidDrain = 'expect an object with true or false under "drain"'
-const invalidMinutes = '"minutes" is a whole number from 1 to 10080 (a week)'
+
+function wholeNumber(name: string, max: number) {
+  const invalid = `"${name}" is a whole number from 1 to ${max}`
+  return v.pipe(v.number(invalid), v.integer(invalid), v.minValue(1, invalid), v.maxValue(max, invalid))
+}
 
 const userName = v.pipe(
   v.string(),
@@ -237,6 +241,81 @@ export const routes = {
     summary: 'Duplicate machine IDs, stale machines and unreadable units',
     reply: schema.anomalies,
   }),
+  /**
+   * Revokes a machine's certificate, and removes it from the store's members. Its keys in the store are gone when
+   * `authority` no longer lists it as revoking.
+   */
+  revokeMachine: route('DELETE', '/fleet/v1/certificates/{name}', 'manage', {
+    summary: 'Revoke the certificate of a machine',
+    isIdempotent: true,
+    name: schema.machineIdSchema(),
+    query: wireObject({
+      keep: withOpenApiDescription(
+        'identity: keep its labels and units for a successor',
+        v.optional(v.picklist(['nothing', 'identity'], '"keep" is nothing or identity')),
+      ),
+    }),
+  }),
+  /** The CA, and the certificates with their progress in a renewal, a rotation or a revocation. */
+  authority: route('GET', '/fleet/v1/authority', 'read', {
+    summary: "The state of the cluster's CA",
+    reply: schema.authority,
+  }),
+  renewCertificates: route('POST', '/fleet/v1/authority/renewal', 'manage', {
+    summary: 'Renew the certificates of all machines now',
+    isIdempotent: true,
+  }),
+  /** Begins to replace the CA, unless that is in progress. Returns the fingerprint of the new CA. */
+  rotateAuthority: route('POST', '/fleet/v1/authority/rotation', 'manage', {
+    summary: 'Replace the CA, and cancel all join tokens',
+    reply: singleFieldObject('fingerprint', v.string()),
+  }),
+  listJoinTokens: route('GET', '/fleet/v1/tokens', 'read', {
+    summary: 'List the join tokens that have not expired',
+    reply: singleFieldObject('tokens', v.array(schema.joinToken)),
+  }),
+  createJoinToken: route('POST', '/fleet/v1/tokens', 'manage', {
+    summary: 'Create a token with which machines join the cluster',
+    body: wireObject({
+      role: withOpenApiDescription(
+        'Default: that of the machine that is replaced, or agent',
+        v.optional(schema.machineRole),
+      ),
+      minutes: wholeNumber('minutes', 525_600),
+      uses: wholeNumber('uses', 10_000),
+      replaces: withOpenApiDescription(
+        'Revoked or expired machines, whose IDs the joining machines take over',
+        v.optional(v.pipe(v.array(schema.machineIdSchema()), v.maxLength(100))),
+      ),
+    }),
+    reply: wireObject({
+      id: v.string(),
+      role: schema.machineRole,
+      token: withOpenApiDescription('Shown only this once', v.string()),
+    }),
+  }),
+  cancelJoinToken: route('DELETE', '/fleet/v1/tokens/{name}', 'manage', {
+    summary: 'Cancel a join token, by its ID',
+    name: v.pipe(v.string(), v.regex(/^[0-9a-f]{8}$/, 'the ID of a token has 8 hex digits')),
+    isIdempotent: true,
+    outcomes: { 404: 'no-such-token' },
+  }),
+  backup: route('GET', '/fleet/v1/backup', 'manage', {
+    summary: 'An encrypted backup of the store and the CA, as an armored age file',
+    reply: 'text/plain',
+  }),
+  saveBackup: route('POST', '/fleet/v1/backup', 'manage', {
+    summary: 'Write a backup on the member that answers, as it does each night',
+    reply: singleFieldObject('path', v.string()),
+  }),
+  backupKey: route('GET', '/fleet/v1/backup/key', 'manage', {
+    summary: 'The key that decrypts backups',
+    reply: singleFieldObject('key', v.string()),
+  }),
+  replaceBackupKey: route('POST', '/fleet/v1/backup/key', 'manage', {
+    summary: 'Encrypt later backups for a new key',
+    reply: singleFieldObject('key', v.string()),
+  }),
   /** The members of the store. Refused if the store is embedded in fleetd and has no peers. */
   store: route('GET', '/fleet/v1/store', 'read', {
     summary: 'The members of the store, and their health',
@@ -301,15 +380,7 @@ export const routes = {
     summary: 'Create a code with which a user can log in once',
     name: userName,
     body: wireObject({
-      minutes: withOpenApiDescription(
-        'How long the code is valid',
-        v.pipe(
-          v.number(invalidMinutes),
-          v.integer(invalidMinutes),
-          v.minValue(1, invalidMinutes),
-          v.maxValue(10_080, invalidMinutes),
-        ),
-      ),
+      minutes: withOpenApiDescription('How long the code is valid', wholeNumber('minutes', 10_080)),
       roles: withOpenApiDescription('All roles of the user; absent: the present ones, or else viewer', roleList),
     }),
     reply: wireObject({ code: withOpenApiDescription('Shown only this once', v.string()), roles: schema.stringArray }),

@@ -299,6 +299,9 @@ export const engineLeader = wireObject({
 /** Extension: the machine that places units. After it is lost, another one takes over within seconds. */
 export type FleetEngineLeader = DecodedValue<typeof engineLeader>
 
+const optionalBoolean = v.optional(v.boolean())
+export const machineRole = v.picklist(['member', 'agent'], 'a role is member or agent')
+
 export const machineCertificate = wireObject({
   machineId: withWireName('machineID', v.string()),
   notAfter: withOpenApiDescription('RFC 3339, UTC', v.string()),
@@ -306,6 +309,27 @@ export const machineCertificate = wireObject({
   role: v.optional(v.picklist(['member', 'agent'])),
   address: withOpenApiDescription('The IP address in the certificate', v.optional(v.string())),
   hostName: withOpenApiDescription('The host name with which the machine joined', v.optional(v.string())),
+  joinedAt: withOpenApiDescription('RFC 3339, UTC', optionalString),
+  token: withOpenApiDescription('The ID of the token with which it joined', optionalString),
+  caNotAfter: withOpenApiDescription('When the newest CA expires; no certificate lasts longer', optionalString),
+  isRenewing: withWireName('renewing', optionalBoolean, 'A new certificate is due or issued, and not in use yet'),
+  hasCurrentCrl: withWireName('currentCRL', optionalBoolean, 'The machine has confirmed the latest revocations'),
+  holdsUpRotation: withOpenApiDescription('The rotation of the CA waits for this machine', optionalBoolean),
+  hasCaKey: withWireName(
+    'caKey',
+    optionalBoolean,
+    'Whether a member has the key of the CA; absent until it has said so',
+  ),
+  backup: withOpenApiDescription(
+    'The scheduled backups of a member; absent if it makes none',
+    v.optional(
+      wireObject({
+        at: withOpenApiDescription('When the last one was made, in RFC 3339; absent if there is none', optionalString),
+        isOverdue: withWireName('overdue', v.boolean(), 'A newer one should exist by now'),
+        error: withOpenApiDescription('Why the last attempt failed', optionalString),
+      }),
+    ),
+  ),
 })
 
 /** Extension: the certificate that the cluster issued to a machine. */
@@ -330,6 +354,27 @@ export const anomalies = wireObject({
 
 /** Extension: the faults that the lists of machines, units and states do not show. */
 export type FleetAnomalies = DecodedValue<typeof anomalies>
+
+export const authority = wireObject({
+  fingerprint: withOpenApiDescription('The SHA-256 of the newest CA', v.string()),
+  isRotating: withWireName('rotating', v.boolean()),
+  revoking: withOpenApiDescription('Revoked machines whose keys in the store are not removed yet', stringArray),
+  certificates: v.array(machineCertificate),
+})
+
+/** Extension: the state of the cluster's CA. */
+export type FleetAuthority = DecodedValue<typeof authority>
+
+export const joinToken = wireObject({
+  id: v.string(),
+  role: machineRole,
+  expiresAt: withOpenApiDescription('RFC 3339, UTC', v.string()),
+  usesMax: withOpenApiDescription('How many machines may join with it', v.number()),
+  machines: withOpenApiDescription('The IDs of the machines that have joined with it', stringArray),
+})
+
+/** Extension: a join token, without its secret. */
+export type FleetJoinToken = DecodedValue<typeof joinToken>
 
 const storeMember = wireObject({
   behind: withOpenApiDescription('How many log entries it lacks; absent if it does not answer', v.optional(v.number())),

@@ -168,3 +168,15 @@ export type { HostCheckResult, HostProbe } from './doctor/host-probe.ts'
 export { findLogHost, formatJournalShort, journalFormats, type UnitLogLine } from './logs/journal-formats.ts'
 export { type LogLocation, type LogLocations, locateLogs } from './logs/locate-logs.ts'
 export { joinTruncated, pluralize, shellQuoted } from './text.ts'
+
+// The cluster's CA.
+
+export {
+  type AuthorityOutcome,
+  type CertifiedMachines,
+  findCertifiedMachines,
+  readCertifiedMachines,
+  renewCertificates,
+  rotateAuthority,
+  waitForRevocations,
+} from './cluster/certificates.ts'

@@ -11,6 +11,8 @@ export type FleetErrorCode =
   | 'fleet/local-record'
   /** The store's members do not report their status. */
   | 'fleet/silent-store'
+  /** This member cannot make a backup now. */
+  | 'fleet/backup-failed'
   /** The users and their sessions would not fit into one value of the registry. */
   | 'fleet/too-many-users'
   /** The log of a unit cannot be read. */

@@ -50,7 +50,7 @@ export type FleetMachine = {
 
 export type FleetOptions = Pick<
   ApiContext,
-  'certificates' | 'clusterInfo' | 'store' | 'remoteStore' | 'audit' | 'metricsText'
+  'authority' | 'certificates' | 'clusterInfo' | 'store' | 'remoteStore' | 'audit' | 'metricsText'
 > & {
   readonly kv: Kv
   readonly units: UnitManager

@@ -38,6 +38,8 @@ function mayNaively(roles: readonly string[], route: string, name: string, isNew
   return roles.some((role) => {
     const [kind = '', scope = '*'] = role.split(':')
     const { sees, runs, submits, manages } = documented.get(kind) ?? {}
+    // A backup and its key give control of the cluster.
+    if (route.includes('/backup')) return manages
     if (route.startsWith('GET') || route.endsWith('/what-if') || route.includes('/sessions/'))
       return sees || kind === 'agent'
     if (kind === 'agent') return route.includes('/cordons/') && name === scope

@@ -49,6 +49,7 @@ export {
 export { serveExchanges } from './serve-fast.ts'
 export { type HttpListener, type ServeLimits, type ServeOptions, serve } from './serve-node.ts'
 export { fetchServerCertificates, type ServerCertificatesOptions } from './server-certificates.ts'
+export { holdTcpPorts, probeTcpPort, type TcpProbeOptions } from './tcp-ports.ts'
 export {
   type ClientTls,
   defaultCrlFileForCa,

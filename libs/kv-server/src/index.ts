@@ -20,6 +20,7 @@ export {
   type MemberOrProxyOptions,
   type MemberOrProxyRole,
 } from './discovery/find-role.ts'
+export type { StoreDump } from './dump.ts'
 export { KvServerError, type KvServerErrorCode } from './errors.ts'
 export { createMemberDirectory, type MemberDirectoryOptions } from './fallback/member-directory.ts'
 export {

@@ -4,6 +4,7 @@ import { type Key, type Kv, type KvEvent, type Revision, toRevision } from '@clu
 import { byteStringOf, decodeUtf8ByteString, isClusterError } from '@cluster/prelude'
 import { type MembershipChangeOptions, systemTimers } from '@cluster/replica/parts'
 import { WalError } from '@cluster/wal'
+import { dumpStore, type StoreDump } from './dump.ts'
 import { commitNoOp } from './http/health.ts'
 import type { ListedMember } from './member-states.ts'
 import { deriveMemberId, isRemovedMember, readMembers } from './membership.ts'
@@ -51,6 +52,8 @@ export interface EmbeddedStore extends Kv, AsyncDisposable {
   readonly resetClock: () => Promise<number>
   /** Writes a snapshot now, and waits until it is durable. */
   readonly snapshot: () => Promise<void>
+  /** The whole content as this member has it now, for `restoreStoreDirectory`. Writes go on while the parts are read. */
+  readonly dump: () => StoreDump
   /** Waits up to `graceMs` (default 1 s) for pending requests, then closes. An open store keeps its process alive. */
   readonly close: (graceMs?: number) => Promise<void>
 }
@@ -86,6 +89,7 @@ export async function openStore(given: OpenStoreOptions): Promise<EmbeddedStore>
     commitNoOp: (timeoutMs) => new Promise((resolve) => commitNoOp(replica, systemTimers, timeoutMs, resolve)),
     resetClock: () => resetClock(replica),
     snapshot,
+    dump: () => dumpStore(replica),
     close,
     [Symbol.asyncDispose]: () => close(),
   }

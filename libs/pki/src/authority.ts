@@ -34,6 +34,8 @@ export type AuthorityOptions = {
   /** Restricts the names that this CA may issue certificates for. */
   readonly nameConstraints?: NameConstraints | undefined
   readonly now?: Date | undefined
+  /** The start of the validity. Default: five minutes before `now`. */
+  readonly notBefore?: Date | undefined
 }
 
 export type CertificateOptions = {
@@ -45,7 +47,21 @@ export type CertificateOptions = {
   readonly names?: readonly string[] | undefined
   readonly lifetimeMs?: number | undefined
   readonly now?: Date | undefined
+  /** The start of the validity, but not before that of the CA. Default: five minutes before `now`. */
+  readonly notBefore?: Date | undefined
 }
+
+export type RenewalOptions = Pick<CertificateOptions, 'lifetimeMs' | 'now' | 'notBefore' | 'names'> & {
+  /** The CA that issued the old certificate, if it is not the one that renews it. */
+  readonly issuer?: Certificate | undefined
+  /**
+   * The serial number, in hex. Default: a new one. With the old one, a CRL that lists the old certificate covers the new
+   * one too. RFC 5280 wants serial numbers unique, so use it only where the caller cannot check for a revocation.
+   */
+  readonly serial?: string | undefined
+}
+
+type Validity = Pick<RenewalOptions, 'now' | 'notBefore' | 'serial'> & { readonly lifetimeMs: number }
 
 /** New certificates are backdated by this much, to tolerate clock skew between machines. */
 const backdateMs = 5 * 60 * 1000
@@ -74,7 +90,8 @@ export async function createAuthority(options: AuthorityOptions): Promise<Author
   const { subject, keyType, lifetimeMs = 3650 * dayMs, pathLength = 1, nameConstraints, now = new Date() } = options
   const key = options.key ?? (await createKey(keyType))
   const name = encodeName(subject)
-  const validity = { notBefore: new Date(now.getTime() - backdateMs), notAfter: new Date(now.getTime() + lifetimeMs) }
+  const { notBefore = new Date(now.getTime() - backdateMs) } = options
+  const validity = { notBefore, notAfter: new Date(now.getTime() + lifetimeMs) }
   const body = { ...caExtensions(pathLength, nameConstraints), subject: name, subjectKey: key }
   const certificate = await sign({ ...body, ...validity, issuer: name, authorityKeyId: computeKeyIdentifier(key) }, key)
   return { certificate, key, chain: [] }
@@ -94,7 +111,7 @@ export async function createIntermediate(parent: Authority, options: AuthorityOp
   }
   const key = options.key ?? (await createKey(keyType))
   const body = { ...caExtensions(pathLength, nameConstraints), subject: encodeName(subject), subjectKey: key }
-  const certificate = await issue(parent, body, lifetimeMs, now)
+  const certificate = await issue(parent, body, { lifetimeMs, now, notBefore: options.notBefore })
   return { certificate, key, chain: [certificate, ...parent.chain] }
 }
 
@@ -112,27 +129,28 @@ export async function issueCertificate(authority: Authority, options: Certificat
       hint: 'give its DNS names and IP addresses; clients do not look at the common name',
     })
   const holder = { subject: encodeName(options.subject), key: options.key, names, purposes }
-  return await issueTo(authority, holder, options.lifetimeMs ?? lifetimeMs, options.now)
+  return await issueTo(authority, holder, { ...options, lifetimeMs: options.lifetimeMs ?? lifetimeMs })
 }
 
 /**
  * Issues a new certificate with the same subject, key, names and extended key usage, and by default the same lifetime.
- * The caller must check that the old one is not revoked.
+ * `names` replaces its DNS names and addresses. The caller must check that the old one is not revoked.
  *
- * @param issuer the CA that issued the old certificate, if it is not `authority`
- * @throws `pki/not-allowed` if `issuer` did not issue it
+ * @throws `pki/not-allowed` if the issuer did not issue it
  */
 export async function renewCertificate(
   authority: Authority,
   old: Certificate,
-  options: Pick<CertificateOptions, 'lifetimeMs' | 'now'> & { readonly issuer?: Certificate | undefined } = {},
+  options: RenewalOptions = {},
 ): Promise<Certificate> {
-  const { issuer = authority.certificate, now } = options
+  const { issuer = authority.certificate } = options
   if (!isIssuedBy(old, issuer) || old.extensions.basicConstraints !== undefined)
     throw new PkiError('pki/not-allowed', `${renderName(issuer.subject)} did not issue this certificate`, {
       hint: 'renew it where it was issued, or make a new request',
     })
-  const { subjectAltName: names, extKeyUsage: purposes = [] } = old.extensions
+  const { subjectAltName: oldNames, extKeyUsage: purposes = [] } = old.extensions
+  const roles = oldNames.filter(({ kind }) => kind === 'uri')
+  const names = options.names === undefined ? oldNames : [...options.names.map(parseAlternativeName), ...roles]
   const holder = {
     subject: old.encoded.subject,
     key: old.publicKey,
@@ -140,7 +158,7 @@ export async function renewCertificate(
     purposes: (['server', 'client'] as const).filter((purpose) => purposes.includes(purpose)),
   }
   const lifetimeMs = options.lifetimeMs ?? old.notAfter.getTime() - old.notBefore.getTime() - backdateMs
-  return await issueTo(authority, holder, lifetimeMs, now)
+  return await issueTo(authority, holder, { ...options, lifetimeMs })
 }
 
 type Holder = {
@@ -150,7 +168,7 @@ type Holder = {
   readonly purposes: readonly TlsKeyPurpose[]
 }
 
-function issueTo(authority: Authority, holder: Holder, lifetimeMs: number, now = new Date()): Promise<Certificate> {
+function issueTo(authority: Authority, holder: Holder, validity: Validity): Promise<Certificate> {
   const { subject, key, names, purposes } = holder
   const { nameConstraints } = authority.certificate.extensions
   const outside = names.find((name) => nameConstraints !== undefined && !constraintsAllowName(nameConstraints, name))
@@ -162,7 +180,7 @@ function issueTo(authority: Authority, holder: Holder, lifetimeMs: number, now =
   const keyUsage: KeyUsage[] =
     key.asymmetricKeyType === 'rsa' ? ['digitalSignature', 'keyEncipherment'] : ['digitalSignature']
   const body = { subject, subjectKey: key, keyUsage, extKeyUsage: purposes, subjectAltName: names }
-  return issue(authority, body, lifetimeMs, now)
+  return issue(authority, body, validity)
 }
 
 /** The text for a server's certificate file: its own certificate, then the intermediates. */
@@ -198,7 +216,8 @@ type Body = Omit<CertificateTemplate, 'subjectKeyId'>
 
 type SubjectFields = Omit<Body, 'issuer' | 'authorityKeyId' | 'notBefore' | 'notAfter'>
 
-function issue(authority: Authority, body: SubjectFields, lifetimeMs: number, now: Date): Promise<Certificate> {
+function issue(authority: Authority, body: SubjectFields, validity: Validity): Promise<Certificate> {
+  const { lifetimeMs, now = new Date(), notBefore: start = new Date(now.getTime() - backdateMs), serial } = validity
   const { certificate: issuer, key } = authority
   const { basicConstraints, keyUsage } = issuer.extensions
   if (basicConstraints === undefined || keyUsage?.includes('certSign') === false)
@@ -207,19 +226,19 @@ function issue(authority: Authority, body: SubjectFields, lifetimeMs: number, no
     throw new PkiError('pki/not-allowed', `the authority expired on ${issuer.notAfter.toISOString()}`, {
       hint: 'make a new authority and have it trusted everywhere',
     })
-  const notBefore = new Date(Math.max(now.getTime() - backdateMs, issuer.notBefore.getTime()))
+  const notBefore = new Date(Math.max(start.getTime(), issuer.notBefore.getTime()))
   const notAfter = new Date(Math.min(now.getTime() + lifetimeMs, issuer.notAfter.getTime()))
   const authorityKeyId = authorityKeyIdentifier(authority)
-  return sign({ ...body, issuer: issuer.encoded.subject, authorityKeyId, notBefore, notAfter }, key)
+  return sign({ ...body, issuer: issuer.encoded.subject, authorityKeyId, notBefore, notAfter }, key, serial)
 }
 
-async function sign(body: Body, issuerKey: KeyObject): Promise<Certificate> {
+async function sign(body: Body, issuerKey: KeyObject, serial = newSerial()): Promise<Certificate> {
   const weakness = describeKeyWeakness(body.subjectKey)
   if (weakness !== undefined)
     throw new PkiError('pki/weak-key', weakness, { hint: 'make a new key; ECDSA P-256 suits everything' })
   const { generateCertificate } = await import('./x509-generators.ts')
   const template = { ...body, subjectKeyId: computeKeyIdentifier(body.subjectKey) }
-  return decodeCertificate(await generateCertificate(template, newSerial(), issuerKey))
+  return decodeCertificate(await generateCertificate(template, serial, issuerKey))
 }
 
 /** A serial number of 126 random bits. It is unpredictable, and does not repeat after a CA is restored from backup. */

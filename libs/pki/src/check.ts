@@ -12,6 +12,7 @@ import { describeKeyWeakness } from './key.ts'
 import { constraintsAllowName } from './name-constraints.ts'
 import { dayMs } from './profile.ts'
 import { isCrlIssuedBy, type RevocationList } from './revocation.ts'
+import { isMachineRole, readCertificateRole } from './role.ts'
 import { isTrustAnchor } from './trust-anchors.ts'
 
 export type CertificateFindingKind =
@@ -165,7 +166,9 @@ function* checkValidityAndKey(certificate: Certificate, now: Date): Generator<Ce
   const { notBefore, notAfter, publicKey, extensions } = certificate
   const subject = subjectOf(certificate)
   const leftMs = notAfter.getTime() - now.getTime()
-  const warnMs = Math.min((notAfter.getTime() - notBefore.getTime()) / 3, 30 * dayMs)
+  // A machine's certificate is backdated by years, and is renewed ten days before it expires.
+  const warnMsMax = (isMachineRole(readCertificateRole(certificate)?.role) ? 7 : 30) * dayMs
+  const warnMs = Math.min((notAfter.getTime() - notBefore.getTime()) / 3, warnMsMax)
   if (leftMs < 0) yield error('expired', `${subject} expired on ${dateOf(notAfter)}`, 'renew it')
   else if (leftMs < warnMs) yield warning('expires-soon', `${subject} expires on ${dateOf(notAfter)}`, 'renew it')
   if (now < notBefore) {

@@ -11,6 +11,7 @@ export {
   createAuthority,
   createIntermediate,
   issueCertificate,
+  type RenewalOptions,
   renderChain,
   renewCertificate,
   type Subject,

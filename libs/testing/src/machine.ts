@@ -60,7 +60,10 @@ export type TestMachineOptions = {
   /** Further dependencies of fleetd, such as `audit` or `readLog`. */
   readonly ports?:
     | Partial<
-        Pick<FleetOptions, 'audit' | 'certificates' | 'clusterInfo' | 'meter' | 'readLog' | 'remoteStore' | 'store'>
+        Pick<
+          FleetOptions,
+          'audit' | 'authority' | 'certificates' | 'clusterInfo' | 'meter' | 'readLog' | 'remoteStore' | 'store'
+        >
       >
     | undefined
 }

@@ -1,67 +1,90 @@
 /**
- * Decides whether a joining machine gets a certificate. Units and metadata are tied to machine IDs, so a new key gets an existing
- * ID only after the old machine was revoked or has expired, and only with a token that is bound to that ID.
+ * Decides whether a joining machine gets a certificate. Units and labels are tied to machine IDs, so a new key gets an
+ * existing ID only after the old machine was revoked or has expired, and only with a token that names that ID.
  */
+import { TrustError } from './errors.ts'
+import { expiryOf } from './ledger.ts'
+import type { MachineRecord, TokenRecord } from './records.ts'
+import { isSecretOf } from './token.ts'
 
-import { createHash } from 'node:crypto'
-import { type Authority, type Certificate, computeKeyIdentifier, PkiError, readCsr, signCsr } from '@cluster/pki'
-import { type CertificateLedger, certificateKeyId } from './ledger.ts'
-import { verifyJoinSecret } from './token.ts'
+/** A joining machine: the ID that it asks for, its key, and the host name that it claims. */
+export type Applicant = { readonly machine: string; readonly keyId: string; readonly hostName?: string | undefined }
 
-/** A machine's request to join. */
-export type AdmissionRequest = {
-  /** The `secret` of a join token. */
-  readonly secret: string
-  /** A certificate request in PEM. Only its key is used. */
-  readonly request: string
-  readonly machine: string
-  /** The DNS names and addresses for the certificate, as observed by the server and not as claimed by the machine. */
-  readonly names: readonly string[]
-  readonly lifetimeMs: number
-  readonly now?: Date | undefined
+type Records = ReadonlyMap<string, MachineRecord>
+
+const newToken = 'make a new one: fleetctl token create'
+
+export const refusal = (message: string, hint: string): TrustError => new TrustError('trust/refused', message, { hint })
+
+/** Returns the token if the secret is its own and it has not expired. @throws `trust/refused` */
+export function verifyToken(token: TokenRecord | undefined, secret: string, nowMs: number): TokenRecord {
+  if (token === undefined) throw refusal('the token has expired, was cancelled, or is not of this cluster', newToken)
+  if (!isSecretOf(token.hash, secret)) throw refusal('the token is not of this cluster', newToken)
+  if (token.expiresAtMs < nowMs) throw refusal('the token has expired', newToken)
+  return token
 }
 
-/** Checks a joining machine's token and CSR, and issues its certificate. @throws `pki/not-allowed`, `pki/malformed` */
-export async function admitMachine(
-  signer: Authority,
-  ledger: CertificateLedger,
-  input: AdmissionRequest,
-): Promise<Certificate> {
-  const { secret, machine, names, lifetimeMs, now = new Date() } = input
-  const claims = verifyJoinSecret(signer, secret)
-  if (claims === undefined) throw refusal('the token is not of this cluster', 'make a new one')
-  if (claims.expiresAtMs < now.getTime()) throw refusal('the token has expired', 'make a new one')
-  const request = readCsr(input.request)
-  const keyId = computeKeyIdentifier(request.publicKey)
-  const replace = `join by the line of "fleetctl token create --replace ${machine}"`
-  if ((await ledger.revokedKeyIds()).has(keyId))
-    throw refusal(`the key of machine ${machine} was shut out`, `delete the key there, and ${replace}`)
-  const current = (await ledger.machines()).find((one) => one.machine === machine)?.certificate
-  const isCurrentKey = current !== undefined && certificateKeyId(current) === keyId
-  if (current !== undefined && current.notAfter > now && !isCurrentKey)
-    throw refusal(
-      `there is a machine ${machine} with another key`,
-      `if it was installed anew, revoke it, and ${replace}`,
-    )
-  const keyIds = (await ledger.issuedTo(machine)).map(certificateKeyId)
-  // A token is bound to the keys that the machine had when the token was made. A machine that rejoins with its current
-  // key may also reuse the token with which it joined, or use an unbound one.
-  const acceptedHistories = isCurrentKey ? [keyIds, keyIds.filter((one) => one !== keyId), []] : [keyIds]
-  if (!acceptedHistories.some((history) => claims.binding === hashMachineKeyHistory(machine, history))) {
-    throw claims.binding === undefined
-      ? refusal(`the ID ${machine} belongs to a machine that was revoked or has expired`, replace)
-      : refusal('the token is for another machine, or has been used', 'make a new one')
+/**
+ * Counts one use of a token, and chooses the machine ID. A key that has used the token before gets the same answer again,
+ * because the first one may have been lost.
+ *
+ * @throws `trust/refused`, `trust/key-refused`
+ */
+export function useToken(token: TokenRecord, applicant: Applicant, records: Records, nowMs: number) {
+  const { keyId } = applicant
+  const earlier = token.uses.find((use) => use.keyId === keyId)
+  const machine = earlier?.machine ?? chooseId(token, applicant)
+  checkKeyIsFree({ machine, keyId }, records, token)
+  checkIdIsFree({ machine, keyId }, records.get(machine), token, nowMs)
+  if (earlier !== undefined) return { machine, token }
+  if (token.uses.length >= token.usesMax) throw usedUp(token)
+  return { machine, token: { ...token, uses: [...token.uses, { machine, keyId }] } }
+}
+
+const usedUp = ({ usesMax }: TokenRecord): TrustError =>
+  refusal(`the token has been used ${usesMax === 1 ? 'once' : `${usesMax} times`}, which is its limit`, newToken)
+
+/** A successor takes its own former ID, or that of the machine with its host name, or else the first that is vacant. */
+function chooseId(token: TokenRecord, { machine, hostName }: Applicant): string {
+  if (token.replaces.length === 0) return machine
+  const vacant = token.replaces.filter((one) => !token.uses.some((use) => use.machine === one.machine))
+  const chosen =
+    vacant.find((one) => one.machine === machine) ??
+    vacant.find((one) => hostName !== undefined && one.hostName === hostName) ??
+    vacant[0]
+  if (chosen === undefined) throw usedUp(token)
+  return chosen.machine
+}
+
+function checkKeyIsFree({ machine, keyId }: Applicant, records: Records, token: TokenRecord): void {
+  for (const [id, { current, revokedKeyIds }] of records) {
+    if (current?.keyId === keyId && id !== machine)
+      throw refusal(`this machine is in the cluster already, as ${id}`, 'paste the line on the machine that is to join')
+    if (!revokedKeyIds.includes(keyId)) continue
+    // With a token that hands over an ID, the client tries again with a new key.
+    const code = token.replaces.length > 0 || id !== machine ? 'trust/key-refused' : 'trust/refused'
+    throw new TrustError(code, `the key of machine ${id} was revoked`, { hint: replaceHint(id) })
   }
-  return await ledger.add(
-    await signCsr(signer, request, { profile: claims.role, subject: machine, names, lifetimeMs, now }),
-  )
 }
 
-/** A hash of a machine ID and all its keys so far. A join token is bound to it, so a new key voids the token. */
-export function hashMachineKeyHistory(machine: string, keyIds: readonly string[]): string | undefined {
-  if (keyIds.length === 0) return undefined
-  const text = [machine, ...new Set(keyIds.toSorted())].join()
-  return createHash('sha256').update(text).digest('hex').slice(0, 32)
-}
+const replaceHint = (machine: string): string =>
+  `on a member: fleetctl machine replace ${machine}, and paste its line here`
 
-const refusal = (message: string, hint: string): PkiError => new PkiError('pki/not-allowed', message, { hint })
+/** @throws `trust/refused` unless the ID is new, belongs to this key, or is vacant and named in the token */
+export function checkIdIsFree(
+  { machine, keyId }: Applicant,
+  record: MachineRecord | undefined,
+  token: TokenRecord,
+  nowMs: number,
+): void {
+  if (record === undefined || record.current?.keyId === keyId) return
+  if (record.current !== undefined && expiryOf(record.current) > nowMs) {
+    const clone = 'if it is a clone, give it an ID of its own: systemd-id128 new > /etc/machine-id'
+    const hint = `if this machine was installed anew, ${replaceHint(machine)}; ${clone}`
+    throw refusal(`there is a machine ${machine} with another key`, hint)
+  }
+  if (!token.replaces.some((one) => one.machine === machine))
+    throw refusal(`the ID ${machine} belongs to a machine that was revoked or has expired`, replaceHint(machine))
+  if (record.cleanup !== undefined)
+    throw refusal(`the revocation of ${machine} is not finished`, 'paste the line again in a few seconds')
+}

@@ -1,210 +1,280 @@
-/** The cluster's CA, which runs on one machine. It admits machines that have a token, and renews their certificates until they are revoked. */
-
-import { setImmediate } from 'node:timers/promises'
+/**
+ * The operations of the cluster's CA. Every member has them: the state is in the store, and each change is a
+ * compare-and-swap. What follows from a change, such as a new CRL, is the work of `authority-loop.ts`.
+ */
+import type { KeyObject } from 'node:crypto'
 import {
   type Certificate,
-  hasIssuerName,
-  isIssuedBy,
-  isMachineRole,
+  computeKeyIdentifier,
   type MachineRole,
   type RevocationList,
-  readCertificateRole,
-  readCertificates,
-  renewCertificate,
+  readCertificate,
+  readCsr,
+  readRevocationLists,
 } from '@cluster/pki'
-import { type AdmissionRequest, admitMachine, hashMachineKeyHistory } from './admission.ts'
+import type { Clock } from '@cluster/prelude'
+import { type Applicant, checkIdIsFree, refusal, useToken, verifyToken } from './admission.ts'
+import { TrustError } from './errors.ts'
+import { issueForRequest, issueRevocationLists } from './issue.ts'
+import { advanceKeyring, createBackupKey, type Keyring, openKeyring, sealKeyring } from './keyring.ts'
+import { emptyRecord, expiryOf, withCertificate, withoutKey } from './ledger.ts'
 import {
-  advanceCaRotation,
-  createCaGeneration,
-  parseCaGenerationNumbers,
-  readCaGenerations,
-  rotationWaitListFile,
-} from './generations.ts'
-import {
-  type CertificateLedger,
-  certificateKeyId,
-  createCertificateLedger,
-  ignoreNotFound,
-  type MachineCertificate,
-  machineIdInCert,
-} from './ledger.ts'
-import { buildRevocationLists } from './revocation.ts'
-import type { AuthorityStorage } from './storage.ts'
-import { signJoinToken } from './token.ts'
+  type CaRecord,
+  caRecordName,
+  createTrustTables,
+  type MachineRecord,
+  type TokenRecord,
+  type TrustStore,
+  type TrustTables,
+} from './records.ts'
+import type { MachineCredentialStorage } from './storage.ts'
+import { generateJoinToken, tokenIdIn } from './token.ts'
 import { parsePemOrEmpty } from './trust-bundle.ts'
 
-/** The certificate that a machine reports to be using, and the CAs that it trusts. */
-export type MachineCertificateReport = {
+export type ClusterAuthorityOptions = TrustStore & {
+  /** The private key of this member, which decrypts the CA's keys. */
+  readonly machineKey: KeyObject
+  /** The lifetime of new certificates. */
+  readonly lifetimeMs: number
+  readonly clock: Pick<Clock, 'nowMs'>
+  /** This member's files. Its copy of the CA is put into a store that has none. */
+  readonly storage: MachineCredentialStorage
+}
+
+export type TokenOptions = {
+  /** The join endpoint of a member. */
+  readonly url: string
+  /** Default: that of the first machine in `replaces`, or else `agent`. */
+  readonly role?: MachineRole | undefined
+  readonly lifetimeMs: number
+  /** How many machines may join. With `replaces`, it is the number of those IDs. */
+  readonly usesMax: number
+  /** The revoked or expired machines whose IDs the joining machines take over. */
+  readonly replaces?: readonly string[] | undefined
+}
+
+/** A token that can still be used or listed. It never includes the secret. */
+export type TokenSummary = Pick<TokenRecord, 'role' | 'expiresAtMs' | 'usesMax'> & {
+  readonly id: string
+  /** The machines that joined with it. */
+  readonly machines: readonly string[]
+}
+
+export type AdmissionRequest = Omit<Applicant, 'keyId'> & {
+  /** The `secret` of a join token. Without one, only a machine with a valid certificate is served, for its own key. */
+  readonly secret: string | undefined
+  /** A certificate request in PEM. Only its key is used. */
+  readonly request: string
+  /** The address for the certificate, as observed by the server and not as claimed by the machine. */
+  readonly address: string
+}
+
+/** An admitted machine. `machine` differs from the requested ID if the token hands over another one. */
+export type Admission = {
+  readonly machine: string
+  readonly role: MachineRole
   readonly certificate: Certificate
   readonly authorities: readonly Certificate[]
 }
 
-/** The state of a CA rotation. */
-export type CaRotationStatus = {
-  /** `prepare`: machines begin to trust the new CA. `sign`: it reissues their certificates; then the old is removed. */
-  readonly step: 'prepare' | 'sign'
-  /** The machines that have yet to complete this rotation step, as last saved by `recordPendingMachines`. */
-  readonly pending: readonly string[]
-}
-
-/** The operations of the cluster's CA. */
+/** All methods throw `KvError` if the store fails, and `trust/no-key` if they need the CA's key and this member lacks it. */
 export type ClusterAuthority = {
-  /** The certificate of the CA that currently issues certificates. */
-  readonly certificate: Certificate
+  /** Returns the token's text, which is not stored. @throws `trust/refused` if `replaces` names an ID that is not vacant */
+  readonly createToken: (
+    options: TokenOptions,
+  ) => Promise<{ readonly id: string; readonly text: string; readonly role: MachineRole }>
+  readonly listTokens: () => Promise<readonly TokenSummary[]>
+  /** Returns whether the token existed. The machines that joined with it stay. */
+  readonly cancelToken: (id: string) => Promise<boolean>
+  /** The role that a token gives. It is not used up. @throws `trust/refused` */
+  readonly verifyToken: (secret: string) => Promise<MachineRole>
+  /** Issues a certificate. A repeated request with the same key succeeds. @throws `trust/refused`, `trust/key-refused`, PkiError */
+  readonly admit: (request: AdmissionRequest) => Promise<Admission>
   /**
-   * A token with which machines can join at `url` until it expires, by default as agents.
+   * Revokes a machine's key for good. Returns false if no machine has had that ID.
    *
-   * @param binding from `bindingOf`: the token is then valid only for that machine ID, and for one new key
+   * @param keep `identity` keeps the machine's labels and units for a successor
    */
-  readonly createToken: (url: string, lifetimeMs: number, now?: Date, role?: MachineRole, binding?: string) => string
-  /** The value that binds a token to an existing machine ID. Undefined if no machine has had that ID. */
-  readonly bindingOf: (machine: string) => Promise<string | undefined>
-  /**
-   * Issues the certificate of a joining machine, with the role of its token. A repeated request with the same key succeeds.
-   *
-   * @throws `pki/not-allowed`, `pki/malformed`
-   */
-  readonly admit: (admission: AdmissionRequest) => Promise<Certificate>
-  readonly machines: () => Promise<readonly MachineCertificate[]>
-  /** Whether a certificate is in the last third of its lifetime, or was issued by a CA that is being replaced. */
-  readonly needsRenewal: (certificate: Certificate, lifetimeMs: number, now: Date) => boolean
-  /** Issues a new certificate for the same key. */
-  readonly renew: (certificate: Certificate, lifetimeMs: number, now?: Date) => Promise<Certificate>
-  /** Revokes all keys that a machine has had; they never get a certificate again. Returns the number of newly revoked keys. */
-  readonly revoke: (machine: string) => Promise<number>
-  /**
-   * The current CRLs, one per CA.
-   *
-   * @param published the latest known CRLs. They are returned unchanged if nothing was revoked since, and their entries are kept
-   */
-  readonly revocationLists: (published?: readonly RevocationList[], now?: Date) => Promise<readonly RevocationList[]>
-  /**
-   * Parses the machines' reports, and drops invalid ones. Certificates of this CA that the ledger lacks are added to it, because
-   * the CA may have been restored from a backup.
-   *
-   * @param reports PEM by machine ID: the machine's certificate, then the CAs that it trusts
-   */
-  readonly importReports: (
-    reports: ReadonlyMap<string, string>,
-  ) => Promise<ReadonlyMap<string, MachineCertificateReport>>
-  /** Creates the next CA, unless a rotation is in progress. */
-  readonly beginRotation: () => Promise<void>
-  /** Reloads the CAs, and returns the state of the rotation. Undefined if none is in progress. */
-  readonly rotation: () => Promise<CaRotationStatus | undefined>
-  /** Returns the machines that the next CA rotation step would lock out, and saves the list for `rotation()`. */
-  readonly recordPendingMachines: (
-    reports: ReadonlyMap<string, MachineCertificateReport>,
-    now: Date,
-  ) => Promise<readonly string[]>
-  /** Takes the next step of the rotation. Only one process may call this. */
-  readonly advanceRotation: () => Promise<void>
-  /** The signed list of CAs, for `applyTrustUpdate`. Undefined before the first rotation. */
-  readonly trustBundle: () => string | undefined
+  readonly revoke: (machine: string, keep: 'nothing' | 'identity') => Promise<boolean>
+  /** Makes every certificate due for renewal now. */
+  readonly renewAll: () => Promise<void>
+  /** Creates the next CA and cancels all tokens, unless a rotation is in progress. Returns the fingerprint of that CA. */
+  readonly beginRotation: () => Promise<string>
+  /** The current CRLs, one per CA. */
+  readonly revocationLists: () => Promise<readonly RevocationList[]>
+  /** The decrypted CA. */
+  readonly keyring: () => Promise<Keyring>
+  /** Replaces the key for which new backups are encrypted, and returns it. */
+  readonly replaceBackupKey: () => Promise<string>
 }
 
-/** Creates the CA of a new cluster. @throws `pki/exists` */
-export async function initClusterAuthority(storage: AuthorityStorage): Promise<ClusterAuthority> {
-  const [generation = 1] = parseCaGenerationNumbers(await storage.root.list())
-  await createCaGeneration(storage.root, generation)
-  return await loadClusterAuthority(storage)
-}
-
-/** Loads an existing CA. @throws `pki/not-found`, `pki/unsafe-mode` */
-export async function loadClusterAuthority(storage: AuthorityStorage): Promise<ClusterAuthority> {
-  const { root } = storage
-  let state = await readCaGenerations(root)
-  const reload = async (): Promise<void> => {
-    state = await readCaGenerations(root, state)
+/** Opens the CA that is in the store. */
+export function createClusterAuthority(options: ClusterAuthorityOptions): ClusterAuthority {
+  const { machineKey, clock } = options
+  const tables = createTrustTables(options)
+  const { tokens, machines } = tables
+  const keyring = async (): Promise<Keyring> => requireKeyring(await readOrSeedCa(tables, options.storage), machineKey)
+  const changeKeyring = async (change: (old: Keyring) => Promise<Keyring | undefined>): Promise<void> => {
+    await tables.ca.update(caRecordName, async (record) => {
+      const next = await change(await requireKeyring(record, machineKey))
+      return next && (await sealKeyring(next, recipientsAmong(await machines.list(), machineKey)))
+    })
   }
-  const ledger = createCertificateLedger(storage, () => state.certificates)
-  const readPending = async (): Promise<readonly string[]> =>
-    (await root.read(rotationWaitListFile).catch(ignoreNotFound))?.match(/\S+/g) ?? []
-  let lastAdmission: Promise<unknown> = Promise.resolve()
 
   return {
-    get certificate() {
-      return state.signer.certificate
+    keyring,
+    async createToken({ url, lifetimeMs, usesMax, ...wanted }) {
+      const predecessorOf = async (machine: string) => vacantPlace(machine, await machines.get(machine), clock.nowMs())
+      const replaces = await Promise.all([...new Set(wanted.replaces)].map(predecessorOf))
+      const role = wanted.role ?? replaces[0]?.role ?? 'agent'
+      const certificates = (await keyring()).authorities.map(({ certificate }) => certificate)
+      const { id, hash, text } = generateJoinToken(url, certificates, role)
+      const limits = { expiresAtMs: clock.nowMs() + lifetimeMs, usesMax: replaces.length || usesMax }
+      const record = {
+        hash,
+        role,
+        ...limits,
+        uses: [],
+        replaces: replaces.map(({ machine, hostName }) => ({ machine, hostName })),
+      }
+      await tokens.update(id, () => record, { ttlSeconds: Math.ceil(lifetimeMs / 1000) })
+      return { id, text, role }
     },
-    createToken: (url, lifetimeMs, now = new Date(), role = 'agent', binding = undefined) =>
-      signJoinToken(state.signer, url, { role, expiresAtMs: now.getTime() + lifetimeMs, binding }),
-    bindingOf: async (machine) =>
-      hashMachineKeyHistory(machine, (await ledger.issuedTo(machine)).map(certificateKeyId)),
-    admit(admission) {
-      // Admissions run one at a time. Otherwise two keys could both find the same ID free.
-      const admitted = lastAdmission.then(() => admitMachine(state.signer, ledger, admission))
-      lastAdmission = admitted.catch(() => undefined)
-      return admitted
+    listTokens: async () =>
+      [...(await tokens.list())].map(([id, { role, expiresAtMs, usesMax, uses }]) => {
+        return { id, role, expiresAtMs, usesMax, machines: uses.map(({ machine }) => machine) }
+      }),
+    cancelToken: (id) => tokens.delete(id),
+    async verifyToken(secret) {
+      const id = tokenIdIn(secret)
+      return verifyToken(id === undefined ? undefined : await tokens.get(id), secret, clock.nowMs()).role
     },
-    machines: ledger.machines,
-    needsRenewal(one, lifetimeMs, now) {
-      const { certificate } = state.signer
-      // A certificate that expires together with its CA cannot be extended.
-      const expiresSoon = +one.notAfter - +now < lifetimeMs / 3 && one.notAfter < certificate.notAfter
-      return expiresSoon || !hasIssuerName(one, certificate)
+    admit: (request) => admit(options, keyring, request),
+    async revoke(machine, keep) {
+      const revoked = await machines.update(machine, (record) => record && revokedRecord(record, keep))
+      return revoked !== undefined
     },
-    async renew(old, lifetimeMs, now = new Date()) {
-      const expired = (await ledger.issued()).filter(
-        (one) => one.serial !== old.serial && one.notAfter < now && certificateKeyId(one) === certificateKeyId(old),
-      )
-      const issuer = state.certificates.find((one) => hasIssuerName(old, one))
-      const renewed = await ledger.add(await renewCertificate(state.signer, old, { issuer, lifetimeMs, now }))
-      await ledger.remove(expired)
-      return renewed
+    async revocationLists() {
+      const published = parsePemOrEmpty(readRevocationLists, (await options.kv.get(tables.keys.revocationLists))?.value)
+      const revoked = [...(await machines.list()).values()].flatMap((record) => record.revoked)
+      return await issueRevocationLists(await keyring(), revoked, published, clock.nowMs())
     },
-    revoke: async (machine) => ledger.revokeKeys(await ledger.issuedTo(machine)),
-    revocationLists: (published = [], now = new Date()) => buildRevocationLists(state.all, ledger, published, now),
-    importReports: (texts) => importReports(texts, ledger, state.signer.certificate),
+    async renewAll() {
+      for (const machine of (await machines.list()).keys())
+        await machines.update(machine, (old) => old?.current && { ...old, current: { ...old.current, renewAtMs: 0 } })
+    },
     async beginRotation() {
-      await reload()
-      if (state.next === undefined) await createCaGeneration(root, state.oldest + 1)
-      await reload()
+      await changeKeyring(async (old) => {
+        if (old.authorities.length > 1) return undefined
+        // Otherwise the holder of a leaked token could add machines for which the rotation would wait.
+        for (const id of (await tokens.list()).keys()) await tokens.delete(id)
+        return await advanceKeyring(old, new Date(clock.nowMs()))
+      })
+      const [first, next = first] = (await keyring()).authorities
+      return next.certificate.fingerprint
     },
-    async rotation() {
-      await reload()
-      return state.next && { step: state.signer === state.next ? 'sign' : 'prepare', pending: await readPending() }
+    async replaceBackupKey() {
+      const backupKey = await createBackupKey()
+      await changeKeyring(async (old) => ({ ...old, backupKey }))
+      return backupKey
     },
-    async recordPendingMachines(reports, now) {
-      const { signer, next = signer } = state
-      const isReady = ({ certificate, authorities }: MachineCertificateReport): boolean =>
-        hasIssuerName(certificate, signer.certificate) && authorities.some(({ pem }) => pem === next.certificate.pem)
-      const ready = new Set([...reports].flatMap(([machine, report]) => (isReady(report) ? machine : [])))
-      const pending = (await ledger.machines()).flatMap(({ machine, certificate }) =>
-        certificate.notAfter > now && !ready.has(machine) ? machine : [],
-      )
-      if (pending.join() !== (await readPending()).join())
-        await root.overwrite(rotationWaitListFile, pending.join('\n'))
-      return pending
-    },
-    async advanceRotation() {
-      await advanceCaRotation(root, state)
-      await reload()
-    },
-    trustBundle: () => state.trustBundle,
   }
 }
 
-/** Size limit of the PEM in which a machine reports its certificates: three times the usual, to bound parsing work. */
-const reportLengthMax = 8192
+/** The CA in the store. A store without one, as that of a new cluster or of an earlier version, gets this member's copy. */
+export async function readOrSeedCa(
+  { ca }: TrustTables,
+  storage: MachineCredentialStorage,
+  signal?: AbortSignal,
+): Promise<CaRecord | undefined> {
+  const stored = await ca.get(caRecordName, signal)
+  const local = stored === undefined ? await storage.readAuthority() : undefined
+  return local === undefined ? stored : await ca.update(caRecordName, (raced) => raced ?? local.ca, { signal })
+}
 
-async function importReports(texts: ReadonlyMap<string, string>, ledger: CertificateLedger, signer: Certificate) {
-  const serials = new Set((await ledger.issued()).map(({ serial }) => serial))
-  const reports = new Map<string, MachineCertificateReport>()
-  for (const [machine, text] of texts) {
-    const [certificate, ...authorities] = parsePemOrEmpty(readCertificates, text.slice(0, reportLengthMax))
-    if (
-      certificate === undefined ||
-      !isMachineRole(readCertificateRole(certificate)?.role) ||
-      machineIdInCert(certificate) !== machine
+export const revokedRecord = (record: MachineRecord, keep: 'nothing' | 'identity'): MachineRecord => ({
+  ...withoutKey(record),
+  cleanup: { keep, address: record.current?.address ?? '' },
+})
+
+/** The public keys for which the CA is encrypted: those of the members that are not revoked. */
+export function recipientsAmong(
+  records: ReadonlyMap<string, MachineRecord>,
+  machineKey: KeyObject,
+): readonly KeyObject[] {
+  const all = [...records.values()]
+  const members = all.flatMap(({ current }) => (current?.role === 'member' ? current : []))
+  const keys = members.map(({ certificate }) => readCertificate(certificate).publicKey)
+  // The first machine is not in the ledger until its first report has been imported.
+  const keyId = computeKeyIdentifier(machineKey)
+  const isKnown = all.some(({ current, revokedKeyIds }) => current?.keyId === keyId || revokedKeyIds.includes(keyId))
+  return isKnown ? keys : [...keys, machineKey]
+}
+
+async function requireKeyring(record: CaRecord | undefined, machineKey: KeyObject): Promise<Keyring> {
+  const keyring = record && (await openKeyring(record, machineKey))
+  if (keyring !== undefined) return keyring
+  throw new TrustError('trust/no-key', "this member does not have the key of the cluster's CA", {
+    hint: 'a new member gets it within seconds; otherwise use another member, and see "fleetctl status"',
+  })
+}
+
+/** The role and the host name that an ID had. @throws `trust/refused` unless its machine is revoked or has expired */
+function vacantPlace(machine: string, record: MachineRecord | undefined, nowMs: number) {
+  if (record === undefined)
+    throw refusal(`no machine has had the ID ${machine}`, 'give all 32 digits; a new machine needs no --replace')
+  if (record.current !== undefined && expiryOf(record.current) > nowMs)
+    throw refusal(
+      `machine ${machine} has a valid certificate`,
+      `to revoke it first: fleetctl machine replace ${machine}`,
     )
-      continue
-    if (!serials.has(certificate.serial)) {
-      // Accept only the signing CA's certificates, so a stolen old CA key cannot add machines after a rotation.
-      if (!isIssuedBy(certificate, signer)) continue
-      await ledger.add(certificate)
-    }
-    reports.set(machine, { certificate, authorities })
-    // Verifying the certificates of a thousand machines takes seconds, so yield to the event loop between them.
-    await setImmediate()
-  }
-  return reports
+  const { role, hostName } = record.current ?? record.former ?? {}
+  return { machine, role, hostName }
 }
+
+async function admit(
+  options: ClusterAuthorityOptions,
+  readKeyring: () => Promise<Keyring>,
+  { secret, request: pem, address, ...claimed }: AdmissionRequest,
+): Promise<Admission> {
+  const { tokens, machines } = createTrustTables(options)
+  const time = { nowMs: options.clock.nowMs(), lifetimeMs: options.lifetimeMs }
+  const { nowMs } = time
+  const tokenId = secret === undefined ? undefined : tokenIdIn(secret)
+  // A stranger's request costs one read. It is not parsed before the token or the ID is found to be valid.
+  const known = secret === undefined ? (await machines.get(claimed.machine))?.current : undefined
+  const presented =
+    secret === undefined ? undefined : verifyToken(tokenId ? await tokens.get(tokenId) : undefined, secret, nowMs)
+  const role = (presented ?? known)?.role
+  if (role === undefined) throw needsToken()
+  const request = readCsr(pem)
+  const applicant = { ...claimed, keyId: computeKeyIdentifier(request.publicKey) }
+  if (role === 'member' && request.publicKey.asymmetricKeyType !== 'ec')
+    throw refusal('a member needs an ECDSA key', 'delete machine.key in trust_dir, and paste the line again')
+  const keyring = await readKeyring()
+
+  let { machine } = claimed
+  // The use is counted first. If the next write fails, the same key can repeat its request.
+  const token =
+    tokenId === undefined || secret === undefined
+      ? undefined
+      : await tokens.update(tokenId, async (stored) => {
+          const used = useToken(verifyToken(stored, secret, nowMs), applicant, await machines.list(), nowMs)
+          machine = used.machine
+          return used.token
+        })
+  const issuance = await issueForRequest(keyring, request, { machine, role, address }, time)
+  await machines.update(machine, (record) => {
+    const current = record?.current?.keyId === applicant.keyId ? record.current : undefined
+    if (token === undefined && (current === undefined || expiryOf(current) < nowMs)) throw needsToken()
+    if (record?.revokedKeyIds.includes(applicant.keyId)) throw needsToken()
+    if (token !== undefined) checkIdIsFree({ ...applicant, machine }, record, token, nowMs)
+    const origin = current ?? { joinedAtMs: nowMs, token: tokenId }
+    return withCertificate(record ?? emptyRecord, { ...origin, role, hostName: applicant.hostName }, issuance)
+  })
+  const authorities = keyring.authorities.map(({ certificate }) => certificate)
+  return { machine, role, certificate: issuance.certificate, authorities }
+}
+
+const needsToken = (): TrustError =>
+  refusal('this machine has no valid certificate of this cluster', 'paste the line of "fleetctl token create" here')

@@ -1,15 +1,25 @@
 import { ClusterError } from '@cluster/prelude'
 
-/** The codes of `TrustError`. A refused token or an unreadable certificate is a `PkiError`. */
+/** The codes of `TrustError`. An unreadable certificate is a `PkiError`. */
 export type TrustErrorCode =
   /** The machine has no certificate, or one that was issued for another machine ID. */
   | 'trust/not-joined'
   /** The CA on this machine is not one that the machine trusts, for example a copy from before a rotation. */
   | 'trust/foreign-authority'
-  /** The join endpoint is not the one that the token names, refused the request, or sent no certificate. */
+  /** The join endpoint is not the one that the token names, refused the request, or cannot be reached in both directions. */
   | 'trust/join-failed'
+  /** The CA does not do what was asked: the token is not valid, the machine is unknown, or its ID is taken. */
+  | 'trust/refused'
+  /** The joining machine's key was revoked, and a new key may be admitted. */
+  | 'trust/key-refused'
+  /** This member cannot decrypt the CA's keys. */
+  | 'trust/no-key'
+  /** A backup could not be made or written. */
+  | 'trust/backup-failed'
+  /** The backup cannot be read: the key is wrong, the file is damaged, or its format is newer. */
+  | 'trust/bad-backup'
 
-/** A failure to join a cluster or to use the machine's credentials. Recognise it by its code. */
+/** A failure to join a cluster, to use its CA, or to read its backup. Recognise it by its code. */
 export class TrustError extends ClusterError<TrustErrorCode> {
   override readonly name = 'TrustError'
 }

@@ -1,15 +1,19 @@
 /**
- * The cluster's CA and a machine's credentials on disk, in the layout of fleetd's `trust_dir`. The main entry of
- * `@cluster/trust` touches no file.
+ * A machine's credentials, a member's copy of the CA, and its backups on disk, in the layout of fleetd's `trust_dir`. The
+ * main entry of `@cluster/trust` touches no file.
  * @packageDocumentation
  */
 export {
-  createClusterAuthority,
+  createBackupDirectory,
   createFileCredentialStorage,
   createMachineCsr,
+  createNextMachineCsr,
+  foundCluster,
   isTokenForOtherCluster,
-  openClusterAuthority,
+  type MachineKey,
   openTrustManager,
+  readdressMember,
+  readLocalKeyring,
   resolveTrustDirectoryPaths,
   type TrustDirectoryPaths,
   writeMachineCredentials,

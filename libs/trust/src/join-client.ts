@@ -1,48 +1,119 @@
-/** The joining machine's side of `POST /join`. */
+/** The joining machine's side of `POST /join/check` and `POST /join`. */
 
-import { createHttpClient, fetchServerCertificates, readText } from '@cluster/http'
+import { createHttpClient, fetchServerCertificates, probeTcpPort, readText, urlHostname } from '@cluster/http'
 import { readCertificate } from '@cluster/pki'
-import * as v from 'valibot'
+import { describeError, isClusterError } from '@cluster/prelude'
+import type * as v from 'valibot'
 import { TrustError } from './errors.ts'
-import { type JoinRequest, type JoinResponse, joinPath, joinResponseSchema } from './join-protocol.ts'
+import {
+  checkPath,
+  checkResponseSchema,
+  type JoinCheck,
+  type JoinMember,
+  type JoinRequest,
+  type JoinResponse,
+  joinPath,
+  joinResponseSchema,
+  joinUrlBeside,
+  keyRefusedStatus,
+} from './join-protocol.ts'
+import { parseRecord } from './records.ts'
 import type { JoinToken } from './token.ts'
 
 /** A busy machine can take seconds for the handshake and for the write to its disk. */
-const timeoutMs = 15_000
+const timeoutMs = 20_000
+
+/** A member's join endpoint, the CAs of which it must present one, and the secret of a token if there is one. */
+export type JoinTarget = Pick<JoinToken, 'url' | 'fingerprints'> & {
+  readonly secret?: string | undefined
+  /** The source address, for which the certificate is issued. By default the kernel chooses it. */
+  readonly localAddress?: string | undefined
+}
 
 /**
- * Exchanges a token and a certificate request for the machine's credentials. The token's secret is sent only to a server whose
- * certificate was issued by the CA that the token names.
+ * Exchanges a token and a certificate request for the machine's credentials. The secret is sent only to a server whose
+ * certificate was issued by a CA that the token names.
  *
- * @param localAddress the source address, for which the certificate is issued; by default the kernel chooses it
- * @throws `trust/join-failed`, HttpError
+ * @throws `trust/join-failed`; `trust/key-refused` if a request with a new key may succeed
  */
-export async function joinCluster(
-  { url, fingerprint, secret }: JoinToken,
-  { machine, request }: Omit<JoinRequest, 'secret'>,
-  localAddress?: string,
-): Promise<JoinResponse> {
+export const joinCluster = (target: JoinTarget, request: Omit<JoinRequest, 'secret'>): Promise<JoinResponse> =>
+  post(target, joinPath, request, joinResponseSchema)
+
+/**
+ * Checks the network between this machine and every member that is up, without using up the token. The members' ports are
+ * dialled from here, and each member dials `ports`, on which the caller must listen.
+ *
+ * @throws `trust/join-failed`, which names each blocked port and its direction
+ */
+export async function checkJoinNetwork(target: JoinTarget, ports: readonly number[]): Promise<JoinCheck> {
+  const first = await post(target, checkPath, { ports }, checkResponseSchema)
+  const { address } = first
+  const checkMember = async ({ peerUrl, clientUrl }: JoinMember): Promise<readonly string[]> => {
+    const [host, url] = [urlHostname(peerUrl), joinUrlBeside(peerUrl)]
+    const needed = [...(clientUrl === undefined ? [] : [clientUrl]), ...(ports.length > 0 ? [peerUrl] : [])]
+    const outgoing = needed.map(async (one) => {
+      const { port } = new URL(one)
+      const reason = await probeTcpPort(urlHostname(one), Number(port), { localAddress: target.localAddress })
+      return reason === undefined ? [] : [`this machine cannot connect to port ${port} of ${host} (${reason})`]
+    })
+    // A member of an earlier version has no join endpoint, and so cannot call back.
+    const asked = () => post({ ...target, url }, checkPath, { ports }, checkResponseSchema).catch(() => undefined)
+    const answer = url === target.url ? first : ports.length === 0 ? undefined : await asked()
+    const incoming = (answer?.blocked ?? []).map(
+      ({ port, reason }) => `${host} cannot connect to port ${port} of ${address} (${reason})`,
+    )
+    return [...incoming, ...(await Promise.all(outgoing)).flat()]
+  }
+  const others = first.members.filter(
+    ({ isUp, peerUrl }) => isUp && !(urlHostname(peerUrl) === address && ports.includes(Number(new URL(peerUrl).port))),
+  )
+  const faults = (await Promise.all(others.map(checkMember))).flat()
+  if (faults.length === 0) return first
+  throw failure(
+    faults.join('\n'),
+    'nothing was changed; open these TCP ports in the firewall, and paste the line again',
+  )
+}
+
+/** The address from which this machine reaches the cluster, and the members. @throws `trust/join-failed` */
+export const askJoinEndpoint = (target: JoinTarget): Promise<JoinCheck> =>
+  post(target, checkPath, { ports: [] }, checkResponseSchema)
+
+async function post<Value>(target: JoinTarget, path: string, request: object, schema: v.GenericSchema<unknown, Value>) {
+  const { url } = target
+  const { status, text } = await exchange(target, path, request).catch((cause: unknown) => {
+    if (!isClusterError(cause) || !cause.code.startsWith('http/')) throw cause
+    const hint = /expired|not yet valid|valid from/.test(describeError(cause).join())
+      ? `check the clock of this machine, which says ${new Date().toISOString()}: timedatectl set-ntp true`
+      : `check that fleetd runs there, and that a firewall lets TCP port ${new URL(url).port} through; or make a token on another member`
+    throw failure(`${url} cannot be reached: ${cause.message}`, hint)
+  })
+  if (status >= 300) {
+    const [reason = '', ...hints] = text.trim().split('\n')
+    const code = status === keyRefusedStatus ? 'trust/key-refused' : 'trust/join-failed'
+    throw new TrustError(code, `${url} refuses (HTTP ${status}): ${reason}`, { hint: hints.join('; ') || undefined })
+  }
+  const response = parseRecord(schema, text)
+  if (response === undefined)
+    throw failure(`${url} gives an answer that cannot be read`, 'install the same version on both machines')
+  return response
+}
+
+async function exchange({ url, fingerprints, secret, localAddress }: JoinTarget, path: string, request: object) {
   const presented = (await fetchServerCertificates(url)).map((one) => readCertificate(one))
-  const root = presented.find((one) => one.fingerprint === fingerprint)
+  const root = presented.find((one) => fingerprints.includes(one.fingerprint))
   if (root === undefined)
-    throw failure(`whoever answers at ${url} is not the cluster of this token`, 'nothing was sent; make a new token')
+    throw failure(`the server at ${url} is not the cluster of this token`, 'nothing was sent; make a new token')
   await using client = createHttpClient({ tls: { ca: root.pem } })
   const { status, body } = await client.fetch({
-    url: `${url}${joinPath}`,
+    url: `${url}${path}`,
     method: 'POST',
     headers: [['Content-Type', 'application/json']],
-    body: JSON.stringify({ machine, request, secret } satisfies JoinRequest),
+    body: JSON.stringify({ ...request, secret }),
     localAddress,
     timeToHeadersMs: timeoutMs,
   })
-  const text = await readText(body, { sizeBytesMax: 1024 * 1024 })
-  if (status >= 300) {
-    const [reason = '', ...hints] = text.trim().split('\n')
-    throw failure(`${new URL(url).origin} refuses (HTTP ${status}): ${reason}`, hints.join('; ') || undefined)
-  }
-  const response = v.safeParse(v.pipe(v.string(), v.parseJson(), joinResponseSchema), text)
-  if (!response.success) throw failure(`${url} gives an answer without a certificate`)
-  return response.output
+  return { status, text: await readText(body, { sizeBytesMax: 4 * 1024 * 1024 }) }
 }
 
 const failure = (message: string, hint?: string): TrustError => new TrustError('trust/join-failed', message, { hint })

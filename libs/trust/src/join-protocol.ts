@@ -1,29 +1,70 @@
-/** The JSON of `POST /join`, shared by the server and the client. */
+/** The JSON of `POST /join/check` and `POST /join`, shared by the server and the client. */
 import * as v from 'valibot'
 
 export const joinPath = '/join'
+export const checkPath = '/join/check'
+
+/** The status with which the server asks for a new key. */
+export const keyRefusedStatus = 410
 
 const filled = v.pipe(v.string(), v.nonEmpty())
+const port = v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535))
+
+export const checkRequestSchema = v.object({
+  secret: v.fallback(v.string(), ''),
+  /** The ports on which the server is to call back. Only a member's token gets that. */
+  ports: v.pipe(v.array(port), v.maxLength(3)),
+})
+
+const memberSchema = v.object({
+  id: v.string(),
+  /** The machine ID; empty until the member has started. */
+  name: v.string(),
+  peerUrl: filled,
+  clientUrl: v.optional(filled),
+  isUp: v.boolean(),
+})
+
+export const checkResponseSchema = v.object({
+  /** The address that the request came from. */
+  address: filled,
+  /** The ports that the server could not connect to, each with the reason. */
+  blocked: v.array(v.object({ port, reason: v.string() })),
+  members: v.array(memberSchema),
+  nowMs: v.number(),
+})
 
 export const joinRequestSchema = v.object({
   machine: v.pipe(v.string(), v.regex(/^[0-9a-f]{32}$/)),
-  // A missing secret or request counts as a wrong one, so that the attempt is audited.
-  secret: v.fallback(v.string(), ''),
-  /** A certificate request in PEM. */
+  hostName: v.fallback(v.optional(v.pipe(v.string(), v.regex(/^[\w.-]{1,253}$/))), undefined),
+  /** Absent if a machine of the cluster asks for a certificate for its new address. */
+  secret: v.optional(v.string()),
+  /** A certificate request in PEM. A missing one counts as a wrong one, so that the attempt is audited. */
   request: v.fallback(v.string(), ''),
 })
 
 export const joinResponseSchema = v.object({
+  /** The machine's ID in the cluster, which the token may have chosen. */
+  machine: filled,
   certificate: filled,
   authorities: filled,
   revoked: filled,
   /** The address that the request came from. The certificate is issued for it. */
   address: filled,
-  /** The client URLs of the store. */
-  store: v.tupleWithRest([filled], v.string()),
+  members: v.array(memberSchema),
 })
 
+/** A member of the store, as a joining machine sees it. */
+export type JoinMember = Readonly<v.InferOutput<typeof memberSchema>>
+export type JoinCheck = Readonly<v.InferOutput<typeof checkResponseSchema>>
 export type JoinRequest = Readonly<v.InferOutput<typeof joinRequestSchema>>
 
-/** A new machine's credentials as PEM, its address as the cluster sees it, and the URLs of the store. */
+/** A new machine's ID and credentials, its address as the cluster sees it, and the members of the store. */
 export type JoinResponse = Readonly<v.InferOutput<typeof joinResponseSchema>>
+
+/** The join endpoint of a member: the port after its peer port. */
+export function joinUrlBeside(peerUrl: string): string {
+  const url = new URL(peerUrl)
+  url.port = String(Number(url.port) + 1)
+  return url.origin
+}

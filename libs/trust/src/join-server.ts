@@ -1,46 +1,93 @@
-/** The join endpoint: a machine presents a token and gets a certificate. */
+/** The join endpoint: a machine presents a token, has its ports checked, and gets a certificate. */
 
-import { type Handler, jsonResponse, readJson, textResponse } from '@cluster/http'
-import { describeError, isClusterError } from '@cluster/prelude'
+import { type Handler, type HttpResponse, jsonResponse, probeTcpPort, readJson, textResponse } from '@cluster/http'
+import { joinPem } from '@cluster/pki'
+import { type Clock, describeError, isClusterError } from '@cluster/prelude'
 import * as v from 'valibot'
 import type { TrustAuditEntry } from './audit.ts'
 import type { ClusterAuthority } from './cluster-authority.ts'
-import { type JoinResponse, joinPath, joinRequestSchema } from './join-protocol.ts'
-import type { MachineCredentialStorage } from './storage.ts'
+import {
+  checkPath,
+  checkRequestSchema,
+  type JoinCheck,
+  type JoinMember,
+  type JoinResponse,
+  joinPath,
+  joinRequestSchema,
+  keyRefusedStatus,
+} from './join-protocol.ts'
+import { tokenIdIn } from './token.ts'
 
 export type JoinHandlerOptions = {
-  readonly authority: ClusterAuthority
-  /** The credentials of this machine. New machines get its CAs and CRLs. */
-  readonly storage: Pick<MachineCredentialStorage, 'read'>
-  /** The client URLs of the store. */
-  readonly store: readonly [string, ...string[]]
-  /** The lifetime of new certificates. */
-  readonly lifetimeMs: number
+  readonly authority: Pick<ClusterAuthority, 'admit' | 'verifyToken' | 'revocationLists'>
+  readonly listMembers: () => Promise<readonly JoinMember[]>
+  readonly clock: Pick<Clock, 'nowMs'>
   readonly audit?: ((entry: TrustAuditEntry) => void) | undefined
+  /** Returns why no TCP connection can be made, or undefined. Default: `probeTcpPort`. */
+  readonly probePort?: ((host: string, port: number) => Promise<string | undefined>) | undefined
 }
 
-/** The HTTP handler for `POST /join`. Serve it over TLS without client authentication, with the CA in the server's chain. */
+type Call = {
+  readonly json: unknown
+  readonly address: string
+  readonly record: (user: string, status: number, rule: string) => void
+}
+
+/** The HTTP handler for `POST /join` and `/join/check`. Serve it over TLS without client authentication, with the CA in the server's chain. */
 export const createJoinHandler =
-  ({ authority, storage, store, lifetimeMs, audit }: JoinHandlerOptions): Handler =>
+  (options: JoinHandlerOptions): Handler =>
   async ({ method, path, peer, body }) => {
-    if (method !== 'POST' || path !== joinPath || peer.kind !== 'tcp')
+    if (method !== 'POST' || ![joinPath, checkPath].includes(path) || peer.kind !== 'tcp')
       return textResponse(404, 'machines join here, by "fleetctl cluster join"')
-    const parsed = v.safeParse(joinRequestSchema, await readJson(body, { sizeBytesMax: 16 * 1024 }))
-    if (!parsed.success) return textResponse(400, 'the ID of a machine has 32 hex digits')
     // The certificate is for the source address of the connection, so a machine cannot claim another machine's address.
     const address = peer.address.replace(/^::ffff:/, '')
-    const record = (user: string, status: number, rule: string): void =>
-      audit?.({ user, address, method, path, status, rule })
+    const record: Call['record'] = (user, status, rule) =>
+      options.audit?.({ user, address, method, path, status, rule })
+    const call = { json: await readJson(body, { sizeBytesMax: 16 * 1024 }), address, record }
     try {
-      const { pem } = await authority.admit({ ...parsed.output, names: [address], lifetimeMs })
-      const [authorities, revoked] = [await storage.read('authorities'), await storage.read('revoked')]
-      record(`machine ${parsed.output.machine}`, 200, 'a token')
-      const response: JoinResponse = { certificate: pem, authorities, revoked, address, store: [...store] }
-      return jsonResponse(200, response)
+      return await (path === joinPath ? admit : check)(options, call)
     } catch (error) {
-      if (!isClusterError(error) || !error.code.startsWith('pki/')) throw error
+      if (!isClusterError(error)) throw error
       const lines = describeError(error)
-      record('stranger', 403, lines[0] ?? '')
-      return textResponse(403, lines.join('\n'))
+      if (!/^(pki\/|trust\/(key-)?refused)/.test(error.code)) return textResponse(503, lines.join('\n'))
+      const status = error.code === 'trust/key-refused' ? keyRefusedStatus : 403
+      record('stranger', status, lines[0] ?? '')
+      return textResponse(status, lines.join('\n'))
     }
   }
+
+async function check(options: JoinHandlerOptions, { json, address }: Call): Promise<HttpResponse> {
+  const { authority, listMembers, clock, probePort = probeTcpPort } = options
+  const parsed = v.safeParse(checkRequestSchema, json)
+  if (!parsed.success) return textResponse(400, 'expected a secret and at most three ports')
+  const { secret, ports } = parsed.output
+  const probe = async (port: number) => {
+    const reason = await probePort(address, port)
+    return reason === undefined ? [] : [{ port, reason }]
+  }
+  const probed = (await authority.verifyToken(secret)) === 'member' ? ports : []
+  const [blocked, members] = await Promise.all([Promise.all(probed.map(probe)), listMembers()])
+  const response: JoinCheck = { address, blocked: blocked.flat(), members: [...members], nowMs: clock.nowMs() }
+  return jsonResponse(200, response)
+}
+
+async function admit({ authority, listMembers }: JoinHandlerOptions, { json, address, record }: Call) {
+  const parsed = v.safeParse(joinRequestSchema, json)
+  if (!parsed.success) return textResponse(400, 'the ID of a machine has 32 hex digits')
+  const { secret } = parsed.output
+  const { machine, role, certificate, authorities } = await authority.admit({ ...parsed.output, secret, address })
+  record(
+    `machine ${machine}`,
+    200,
+    `${secret === undefined ? 'its own key' : `token ${tokenIdIn(secret)}`}, as ${role}`,
+  )
+  const response: JoinResponse = {
+    machine,
+    certificate: certificate.pem,
+    authorities: joinPem(authorities),
+    revoked: joinPem(await authority.revocationLists()),
+    address,
+    members: [...(await listMembers())],
+  }
+  return jsonResponse(200, response)
+}

@@ -1,86 +1,64 @@
-/** The CA's record of the certificates that it has issued and the keys that it has revoked. */
-import { type Certificate, computeKeyIdentifier, readCertificate, readCertificateRole } from '@cluster/pki'
-import { getOrCreate, isClusterError } from '@cluster/prelude'
-import { compareByCaAgeThenExpiry } from './machine-trust.ts'
-import type { AuthorityStorage } from './storage.ts'
+/** Changes to the CA's record of one machine. All are pure; the caller stores the result. */
+import { type Certificate, computeKeyIdentifier, type MachineRole } from '@cluster/pki'
+import type { Credential, IssuedCertificate, MachineRecord } from './records.ts'
 
-/** The latest certificate of a machine that is not revoked. */
-export type MachineCertificate = {
-  readonly machine: string
+export const emptyRecord: MachineRecord = { revokedKeyIds: [], revoked: [] }
+
+/** The IP address or host name for which a machine's certificate was issued. */
+export const addressInCertificate = ({ extensions }: Certificate): string =>
+  extensions.subjectAltName.find(({ kind }) => kind === 'ip' || kind === 'dns')?.value ?? ''
+
+export const describeIssued = ({ serial, notAfter }: Certificate, ca: Certificate): IssuedCertificate => ({
+  serial,
+  ca: ca.fingerprint,
+  notAfterMs: +notAfter,
+})
+
+/** How many expired certificates stay in a record. The clock that calls them expired may be wrong. */
+const expiredKeptMax = 3
+
+export type Issuance = {
   readonly certificate: Certificate
-  /** Whether it replaces an older certificate for the same key, which the machine may still be using. */
-  readonly isRenewal: boolean
+  readonly ca: Certificate
+  readonly nowMs: number
+  readonly lifetimeMs: number
 }
 
-export type CertificateLedger = ReturnType<typeof createCertificateLedger>
+/** Who holds a key, and how it came into the cluster. */
+export type Holder = Pick<Credential, 'hostName' | 'joinedAtMs' | 'token'> & { readonly role: MachineRole }
 
-/** Creates the record of issued certificates and revoked keys. `authorities` returns the current CAs, oldest first. */
-export function createCertificateLedger(storage: AuthorityStorage, authorities: () => readonly Certificate[]) {
-  /** By file name. Certificates are immutable, so each file is parsed once. */
-  const cache = new Map<string, Certificate>()
-  const issued = async (): Promise<readonly Certificate[]> => {
-    const names = (await storage.issued.list()).filter(isCertificateFile)
-    for (const name of names.filter((one) => !cache.has(one))) {
-      const text = await storage.issued.read(name).catch(ignoreNotFound)
-      if (text !== undefined) cache.set(name, readCertificate(text))
-    }
-    return names.flatMap((name) => cache.get(name) ?? []).sort(compareByCaAgeThenExpiry(authorities()))
+/** The record after a certificate was issued. If it is for a new key, the former key is revoked. */
+export function withCertificate(before: MachineRecord, holder: Holder, issuance: Issuance): MachineRecord {
+  const { certificate, ca, nowMs, lifetimeMs } = issuance
+  const keyId = computeKeyIdentifier(certificate.publicKey)
+  const record = before.current?.keyId === keyId ? before : withoutKey(before)
+  const earlier = (record.current?.issued ?? []).filter(
+    ({ notAfterMs }, at, all) => notAfterMs >= nowMs || at >= all.length - expiredKeptMax,
+  )
+  const { role, hostName, joinedAtMs, token } = holder
+  const current: Credential = {
+    role,
+    address: addressInCertificate(certificate),
+    hostName,
+    joinedAtMs,
+    token,
+    keyId,
+    certificate: certificate.pem,
+    issued: [...earlier, describeIssued(certificate, ca)],
+    // Not derived from `notAfter`, which the end of the CA may have cut short: that would renew without a pause.
+    renewAtMs: nowMs + Math.round((lifetimeMs * 2) / 3),
+    lifetimeMs,
   }
-  const revokedKeyIds = async (): Promise<ReadonlySet<string>> =>
-    new Set((await storage.revoked.list()).filter(isCertificateFile).map((name) => name.replace(/\.crt$/, '')))
-
-  return {
-    /** Lists the issued certificates, oldest first. */
-    issued,
-    revokedKeyIds,
-    issuedTo: async (machine: string): Promise<readonly Certificate[]> =>
-      (await issued()).filter((one) => machineIdInCert(one) === machine),
-    async machines(): Promise<readonly MachineCertificate[]> {
-      const [all, revoked] = [await issued(), await revokedKeyIds()]
-      const latest = new Map<string, MachineCertificate>()
-      for (const certificate of all) {
-        const [machine, keyId] = [machineIdInCert(certificate), certificateKeyId(certificate)]
-        if (revoked.has(keyId)) continue
-        const previous = latest.get(machine)
-        const isRenewal = previous !== undefined && certificateKeyId(previous.certificate) === keyId
-        latest.set(machine, { machine, certificate, isRenewal })
-      }
-      return [...latest.values()]
-    },
-    async add(certificate: Certificate): Promise<Certificate> {
-      await storage.issued.create(`${certificate.serial}.crt`, certificate.pem)
-      return certificate
-    },
-    async remove(certificates: readonly Certificate[]): Promise<void> {
-      const names = certificates.map(({ serial }) => `${serial}.crt`)
-      await storage.issued.remove(...names)
-      for (const name of names) cache.delete(name)
-    },
-    /** Revokes the keys of these certificates. Returns how many were not revoked before. */
-    async revokeKeys(certificates: readonly Certificate[]): Promise<number> {
-      const [byKeyId, revoked] = [
-        new Map(certificates.map((one) => [certificateKeyId(one), one])),
-        await revokedKeyIds(),
-      ]
-      const added = [...byKeyId].filter(([keyId]) => !revoked.has(keyId))
-      for (const [keyId, { pem }] of added) await storage.revoked.create(`${keyId}.crt`, pem)
-      return added.length
-    },
-  }
+  return { ...record, former: undefined, current }
 }
 
-/** The machine ID in a certificate's role, or an empty string. */
-export const machineIdInCert = (certificate: Certificate): string => readCertificateRole(certificate)?.holder ?? ''
-
-const keyIds = new WeakMap<Certificate, string>()
-
-/** The ID of a certificate's key. Cached, because the CA compares the keys of all machines every second. */
-export const certificateKeyId = (certificate: Certificate): string =>
-  getOrCreate(keyIds, certificate, () => computeKeyIdentifier(certificate.publicKey))
-
-/** Rethrows every error except `pki/not-found`: another process may remove a file after the directory was listed. */
-export function ignoreNotFound(error: unknown): undefined {
-  if (!isClusterError(error, 'pki/not-found')) throw error
+/** The record with its current key, and every certificate for that key, revoked. */
+export function withoutKey({ current, ...record }: MachineRecord): MachineRecord {
+  if (current === undefined) return record
+  const revokedKeyIds = [...record.revokedKeyIds, current.keyId]
+  const former = { role: current.role, hostName: current.hostName }
+  return { ...record, former, revokedKeyIds, revoked: [...record.revoked, ...current.issued] }
 }
 
-const isCertificateFile = (name: string): boolean => /^[0-9a-f]+\.crt$/.test(name)
+/** When the latest certificate of a credential expires, in milliseconds since 1970. */
+export const expiryOf = ({ issued }: Credential): number => issued.at(-1)?.notAfterMs ?? 0

@@ -2,6 +2,8 @@
  * The certificate, CAs and CRLs that a machine holds, and which updates it accepts. Updates arrive through the store, where an
  * attacker may have written them, so only signatures count. See docs/decisions/014-how-machines-join.md.
  */
+import type { KeyObject } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
 import {
   type Certificate,
   check,
@@ -10,8 +12,8 @@ import {
   isIssuedBy,
   type RevocationList,
   readCertificate,
-  readCertificateRole,
   readCertificates,
+  readKey,
   readRevocationLists,
 } from '@cluster/pki'
 import type { MachineCredentialStorage } from './storage.ts'
@@ -28,19 +30,24 @@ export type ParsedMachineCredentials = {
 /** Untrusted texts from the store. A part that cannot be parsed is ignored. */
 export type TrustUpdate = {
   readonly certificate?: string | undefined
-  /** The signed list of CAs to trust, as returned by `ClusterAuthority.trustBundle`. */
+  /** The signed list of CAs to trust, as the CA publishes it. */
   readonly trustBundle?: string | undefined
   readonly revocationLists?: string | undefined
 }
 
 /** Reads and parses the machine's certificate, trusted CAs and CRLs. @throws `pki/malformed` */
-export const readMachineCredentials = async (storage: MachineCredentialStorage): Promise<ParsedMachineCredentials> => ({
+export const readMachineCredentials = async (
+  storage: Pick<MachineCredentialStorage, 'read'>,
+): Promise<ParsedMachineCredentials> => ({
   certificate: readCertificate(await storage.read('certificate')),
   authorities: readCertificates(await storage.read('authorities')),
   revocationLists: readRevocationLists(await storage.read('revoked')),
 })
 
-/** The machine's credentials after an update. No update can roll them back, or make the machine distrust its own certificate. */
+export const readMachineKey = async (storage: Pick<MachineCredentialStorage, 'read'>): Promise<KeyObject> =>
+  await readKey(await storage.read('key'))
+
+/** The machine's credentials after an update. No update can roll back its CAs or CRLs, or make the machine distrust its own certificate. */
 export function applyTrustUpdate(
   held: ParsedMachineCredentials,
   update: TrustUpdate,
@@ -61,20 +68,21 @@ export function applyTrustUpdate(
   return { certificate, authorities, revocationLists: authorities.flatMap(newestListOf) }
 }
 
-const isRenewalFor = (
+/**
+ * Whether an offered certificate may replace the held one. It may expire earlier: the held one can be from a wrong clock.
+ * It may not come from an older CA, which would undo a step of a rotation.
+ */
+function isRenewalFor(
   { certificate, authorities }: ParsedMachineCredentials,
   offered: Certificate,
   now: Date,
-): boolean =>
-  offered.publicKey.equals(certificate.publicKey) &&
-  readCertificateRole(offered)?.holder === readCertificateRole(certificate)?.holder &&
-  compareByCaAgeThenExpiry(authorities)(certificate, offered) < 0 &&
-  check(offered, { authorities, purpose: 'client', now }).every(({ severity }) => severity !== 'error')
-
-/** Orders certificates by the age of their CA, then by expiry. */
-export function compareByCaAgeThenExpiry(
-  authorities: readonly Certificate[],
-): (one: Certificate, other: Certificate) => number {
+): boolean {
   const rankOf = (one: Certificate): number => authorities.findIndex((authority) => hasIssuerName(one, authority))
-  return (one, other) => rankOf(one) - rankOf(other) || +one.notAfter - +other.notAfter
+  return (
+    offered.pem !== certificate.pem &&
+    offered.publicKey.equals(certificate.publicKey) &&
+    isDeepStrictEqual(offered.extensions.subjectAltName, certificate.extensions.subjectAltName) &&
+    rankOf(offered) >= rankOf(certificate) &&
+    check(offered, { authorities, purpose: 'client', now }).every(({ severity }) => severity !== 'error')
+  )
 }

@@ -1,24 +1,31 @@
-/** Storage on disk: a directory with the machine's key and credentials, and on one machine the cluster's CA. */
+/** Storage on disk: a directory with the machine's key and credentials, and on a member its copy of the CA. */
 
 import { existsSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
+import { readdir, readFile, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
+import { ensureDirectory, isAtomicWriteTempName, writeFileAtomic } from '@cluster/fs'
 import {
+  authorityFromCertificate,
   createCsr,
   createKey,
+  joinPem,
   readCertificate,
   readCertificateRole,
   readCertificates,
   readKey,
   renderKey,
 } from '@cluster/pki'
-import { DepotFiles } from '@cluster/pki/files'
-import { type ClusterAuthority, initClusterAuthority, loadClusterAuthority } from './cluster-authority.ts'
+import type { ClusterBackup } from './backup.ts'
+import type { BackupDirectory } from './backup-schedule.ts'
 import { TrustError } from './errors.ts'
-import { readMachineCredentials } from './machine-trust.ts'
-import type { AuthorityStorage, MachineCredentialStorage, MachineCredentials } from './storage.ts'
+import { type Founder, issueFounderCredentials } from './founding.ts'
+import { issueInterim } from './issue.ts'
+import { createBackupKey, createKeyring, type Keyring, openKeyring, sealKeyring } from './keyring.ts'
+import { readMachineCredentials, readMachineKey } from './machine-trust.ts'
+import { parseRecord } from './records.ts'
+import { localAuthoritySchema, type MachineCredentialStorage, type MachineCredentials } from './storage.ts'
 import type { JoinToken } from './token.ts'
+import { signTrustBundle } from './trust-bundle.ts'
 import { createTrustManager, type TrustManager, type TrustManagerOptions } from './trust-manager.ts'
 
 /** The paths in a trust directory. */
@@ -27,8 +34,8 @@ export type TrustDirectoryPaths = {
   readonly keyFile: string
   readonly caFile: string
   readonly crlFile: string
-  /** The directory of the cluster's CA. It exists on one machine only. */
-  readonly authority: string
+  /** A member's copy of the CA, encrypted for `keyFile`. */
+  readonly authorityFile: string
 }
 
 /** The paths in the trust directory `directory`. */
@@ -37,52 +44,96 @@ export const resolveTrustDirectoryPaths = (directory: string): TrustDirectoryPat
   keyFile: join(directory, 'machine.key'),
   caFile: join(directory, 'ca.crt'),
   crlFile: join(directory, 'ca.crl'),
-  authority: join(directory, 'authority'),
+  authorityFile: join(directory, 'authority.json'),
 })
+
+const writeSecret = (path: string, text: string) => writeFileAtomic(path, text, { mode: 0o600, fsync: true })
 
 /** The `MachineCredentialStorage` that is backed by these files. */
 export function createFileCredentialStorage(files: TrustDirectoryPaths): MachineCredentialStorage {
-  const paths = { certificate: files.certFile, authorities: files.caFile, revoked: files.crlFile }
+  const { authorityFile } = files
+  const paths = { certificate: files.certFile, authorities: files.caFile, revoked: files.crlFile, key: files.keyFile }
   return {
     read: (part) => readFile(paths[part], 'utf8'),
-    write: (part, pem) => writeFileAtomic(paths[part], pem, { mode: 0o644 }),
+    write: (part, pem) => writeFileAtomic(paths[part], pem, { mode: 0o644, fsync: true }),
+    readAuthority: async () =>
+      existsSync(authorityFile) ? parseRecord(localAuthoritySchema, await readFile(authorityFile, 'utf8')) : undefined,
+    writeAuthority: (authority) => writeSecret(authorityFile, JSON.stringify(authority)),
   }
 }
 
-const authorityStorageIn = (directory: string): AuthorityStorage => ({
-  root: new DepotFiles(directory),
-  issued: new DepotFiles(join(directory, 'issued')),
-  revoked: new DepotFiles(join(directory, 'revoked')),
-})
+/** A machine's private key and a certificate request for it, both in PEM. */
+export type MachineKey = { readonly keyFile: string; readonly keyText: string; readonly request: string }
 
-/** Creates the CA of a new cluster. The parent directory must exist. @throws `pki/exists`, `pki/not-found` */
-export const createClusterAuthority = (directory: string): Promise<ClusterAuthority> =>
-  initClusterAuthority(authorityStorageIn(directory))
-
-/** Opens an existing CA. @throws `pki/not-found`, `pki/unsafe-mode` */
-export const openClusterAuthority = (directory: string): Promise<ClusterAuthority> =>
-  loadClusterAuthority(authorityStorageIn(directory))
-
-/** Returns the machine's private key and a certificate request for it, both in PEM. The key is created if it does not exist. */
-export async function createMachineCsr(machine: string, { keyFile }: TrustDirectoryPaths) {
+async function openKeyFile(machine: string, keyFile: string): Promise<MachineKey> {
   ensureDirectory(dirname(keyFile), 0o700)
-  if (!existsSync(keyFile)) await writeFileAtomic(keyFile, renderKey(await createKey()), { mode: 0o600 })
+  if (!existsSync(keyFile)) await writeSecret(keyFile, renderKey(await createKey()))
   const keyText = await readFile(keyFile, 'utf8')
-  const { pem } = await createCsr({ subject: machine, key: await readKey(keyText) })
-  return { keyText, request: pem }
+  return { keyFile, keyText, request: (await createCsr({ subject: machine, key: await readKey(keyText) })).pem }
 }
 
-/** Stores the credentials that a machine received when it joined. */
+/** The machine's key, which is created if it does not exist. */
+export const createMachineCsr = (machine: string, { keyFile }: TrustDirectoryPaths): Promise<MachineKey> =>
+  openKeyFile(machine, keyFile)
+
+/** A key to replace the machine's key. It is kept beside that until `writeMachineCredentials`, so a retry uses the same. */
+export const createNextMachineCsr = (machine: string, { keyFile }: TrustDirectoryPaths): Promise<MachineKey> =>
+  openKeyFile(machine, `${keyFile}.next`)
+
+/** Stores the credentials that a machine received for a key. */
 export async function writeMachineCredentials(
   files: TrustDirectoryPaths,
-  credentials: MachineCredentials,
+  { certificate, authorities, revoked }: MachineCredentials,
+  { keyFile }: Pick<MachineKey, 'keyFile'> = files,
 ): Promise<void> {
-  const { certificate, authorities, revoked } = credentials
   const storage = createFileCredentialStorage(files)
   await storage.write('authorities', authorities)
   await storage.write('revoked', revoked)
   // The CAs are appended, because joining machines compare their fingerprints with the token.
   await storage.write('certificate', certificate + authorities)
+  if (keyFile === files.keyFile) return
+  await rm(files.authorityFile, { force: true })
+  await rename(keyFile, files.keyFile)
+}
+
+/**
+ * Makes a machine the first member of a cluster: of a new one, or of the one in a backup. It gets a new key, its
+ * certificate, and a copy of the CA, which its fleetd puts into the store.
+ */
+export async function foundCluster(
+  files: TrustDirectoryPaths,
+  founder: Omit<Founder, 'key'>,
+  backup?: Pick<ClusterBackup, 'keyring' | 'revocationLists'>,
+): Promise<void> {
+  const next = await createNextMachineCsr(founder.machine, files)
+  const keyring = backup?.keyring ?? (await createKeyring(new Date(founder.nowMs)))
+  const key = await readKey(next.keyText)
+  const { ca, ...credentials } = await issueFounderCredentials(keyring, backup?.revocationLists ?? [], {
+    ...founder,
+    key,
+  })
+  await writeMachineCredentials(files, credentials, next)
+  await createFileCredentialStorage(files).writeAuthority(backup === undefined ? { ca } : { ca, isRestored: true })
+}
+
+/** The CA in a member's trust directory. Undefined on an agent, and on a member that has never reached the store. */
+export async function readLocalKeyring(files: TrustDirectoryPaths): Promise<Keyring | undefined> {
+  const storage = createFileCredentialStorage(files)
+  const local = await storage.readAuthority()
+  return local && (await openKeyring(local.ca, await readMachineKey(storage)))
+}
+
+/** Gives a member a certificate for a new address, without the store. @throws `trust/no-key` */
+export async function readdressMember(files: TrustDirectoryPaths, address: string, nowMs: number): Promise<void> {
+  const storage = createFileCredentialStorage(files)
+  const [keyring, { certificate, authorities }] = [await readLocalKeyring(files), await readMachineCredentials(storage)]
+  const lifetimeMs = Math.max(+certificate.notAfter - nowMs, 24 * 3_600_000)
+  const interim = keyring && (await issueInterim(keyring, certificate, { nowMs, lifetimeMs }, address))
+  if (interim === undefined) {
+    const hint = 'run "fleetctl token create --store" on another member, and paste its line here'
+    throw new TrustError('trust/no-key', `${files.authorityFile} does not have the key of the cluster's CA`, { hint })
+  }
+  await storage.write('certificate', joinPem([interim, ...authorities]))
 }
 
 /**
@@ -90,23 +141,23 @@ export async function writeMachineCredentials(
  * so an unknown CA can be the cluster's new one only if this machine's certificate has expired.
  */
 export async function isTokenForOtherCluster(
-  { keyFile, certFile, caFile, authority }: TrustDirectoryPaths,
-  { fingerprint }: JoinToken,
+  { keyFile, certFile, caFile }: TrustDirectoryPaths,
+  { fingerprints }: Pick<JoinToken, 'fingerprints'>,
   nowMs: number,
 ): Promise<boolean> {
   if (![keyFile, certFile, caFile].every(existsSync)) return false
-  if (readCertificates(await readFile(caFile)).some((one) => one.fingerprint === fingerprint)) return false
-  return existsSync(authority) || +readCertificate(await readFile(certFile)).notAfter > nowMs
+  if (readCertificates(await readFile(caFile)).some((one) => fingerprints.includes(one.fingerprint))) return false
+  return +readCertificate(await readFile(certFile)).notAfter > nowMs
 }
 
 /**
- * Checks a trust directory, and returns its trust manager, with the CA if the directory has one.
+ * Checks a trust directory, and returns its trust manager.
  *
  * @throws `trust/not-joined`, `trust/foreign-authority`; PkiError for files that cannot be used
  */
 export async function openTrustManager(
   directory: string,
-  options: Omit<TrustManagerOptions, 'storage' | 'authority'>,
+  options: Omit<TrustManagerOptions, 'storage'>,
 ): Promise<TrustManager> {
   const files = resolveTrustDirectoryPaths(directory)
   if (!existsSync(files.certFile)) {
@@ -115,18 +166,58 @@ export async function openTrustManager(
     })
   }
   const storage = createFileCredentialStorage(files)
-  const { certificate, authorities } = await readMachineCredentials(storage)
-  const holder = readCertificateRole(certificate)?.holder
+  const holder = readCertificateRole((await readMachineCredentials(storage)).certificate)?.holder
   if (holder !== options.machine) {
     const message = `${files.certFile} is for machine ${holder}, and this is ${options.machine}`
-    const hint = 'was the disk copied? Delete trust_dir, and join the cluster again'
+    const hint = 'was the disk copied? To join as a machine of its own, paste the line of "fleetctl token create" here'
     throw new TrustError('trust/not-joined', message, { hint })
   }
-  const authority = existsSync(files.authority) ? await openClusterAuthority(files.authority) : undefined
-  if (authority !== undefined && !authorities.some(({ pem }) => pem === authority.certificate.pem)) {
-    throw new TrustError('trust/foreign-authority', `${files.authority} is not the authority of this cluster`, {
-      hint: 'use a copy that was made after the last "fleetctl cluster rotate-ca", or remove the folder',
-    })
-  }
-  return await createTrustManager({ ...options, storage, authority })
+  await convertAuthorityFolder(join(directory, 'authority'), storage)
+  return await createTrustManager({ ...options, storage })
 }
+
+/**
+ * Converts the folder in which the first machine kept the CA in clear before all members had it. The ledger is rebuilt
+ * from the machines' reports and the CRLs.
+ */
+async function convertAuthorityFolder(folder: string, storage: MachineCredentialStorage): Promise<void> {
+  if (!existsSync(folder)) return
+  const names = await readdir(folder)
+  const generationOf = (name: string): number => Number(/\d+/.exec(name) ?? 1)
+  const stems = names
+    .flatMap((name) => /^ca(?:-\d+)?(?=\.crt$)/.exec(name) ?? [])
+    .sort((one, other) => generationOf(one) - generationOf(other))
+  const read = async (stem: string) =>
+    authorityFromCertificate(
+      readCertificate(await readFile(join(folder, `${stem}.crt`))),
+      await readKey(await readFile(join(folder, `${stem}.key`), 'utf8')),
+    )
+  const [first, next] = await Promise.all(stems.map(read))
+  if (first !== undefined && (await storage.readAuthority()) === undefined) {
+    const authorities: Keyring['authorities'] = next === undefined ? [first] : [first, next]
+    const signer = next !== undefined && names.includes(`${stems[1]}.signs`) ? next : first
+    if (!(await storage.read('authorities')).includes(signer.certificate.pem)) {
+      const hint = 'use a copy that was made after the last "fleetctl cluster rotate-ca", or remove the folder'
+      throw new TrustError('trust/foreign-authority', `${folder} is not the authority of this cluster`, { hint })
+    }
+    const trustBundle = signTrustBundle(
+      authorities.map(({ certificate }) => certificate),
+      first.key,
+    )
+    const keyring = { authorities, signer, trustBundle, backupKey: await createBackupKey() }
+    await storage.writeAuthority({ ca: await sealKeyring(keyring, [await readMachineKey(storage)]) })
+  }
+  await rm(folder, { recursive: true })
+}
+
+/** The `BackupDirectory` at `directory`, which is created at the first write and readable only by its owner. */
+export const createBackupDirectory = (directory: string): BackupDirectory => ({
+  list: async () => (existsSync(directory) ? await readdir(directory) : []),
+  async write(name, text) {
+    ensureDirectory(directory, 0o700)
+    for (const left of (await readdir(directory)).filter(isAtomicWriteTempName)) await rm(join(directory, left))
+    await writeSecret(join(directory, name), text)
+    return join(directory, name)
+  },
+  remove: (name) => rm(join(directory, name), { force: true }),
+})

@@ -1,32 +1,35 @@
 /**
- * Keeps the credentials of one machine current. Renewed certificates, CRLs and the trust bundle arrive through the store: they
- * are public, and the machine accepts only what the CA has signed. On the machine that has the CA, this loop also publishes them.
+ * Keeps the credentials of one machine current. Renewed certificates, CRLs and the trust bundle arrive through the store:
+ * they are public, and the machine accepts only what the CA has signed.
  */
 
 import { trustStoreKeyPaths } from '@cluster/auth'
-import { follow, type Key, type KvEntry } from '@cluster/kv'
+import { follow, type Key, type Kv, type KvEntry } from '@cluster/kv'
 import { isIssuedBy, joinPem } from '@cluster/pki'
-import { type Clock, createTrigger, describeError, isClusterError, type Logger, type Random } from '@cluster/prelude'
-import { createCaReconciler, type TrustDistributionStore } from './authority-round.ts'
-import type { ClusterAuthority } from './cluster-authority.ts'
+import { type Clock, createTrigger, type Logger, type Random } from '@cluster/prelude'
+import { createFailureLog } from './failure-log.ts'
+import { issueInterim } from './issue.ts'
+import { openKeyring } from './keyring.ts'
 import {
   applyTrustUpdate,
   type ParsedMachineCredentials,
   readMachineCredentials,
+  readMachineKey,
   type TrustUpdate,
 } from './machine-trust.ts'
+import type { TrustStore } from './records.ts'
+import { renderReport } from './report.ts'
 import type { MachineCredentialStorage } from './storage.ts'
 
-/** Interval of the CA's reconcile loop, and of retries. Short enough to lock out a revoked machine within 5 seconds. */
-const busyIntervalMs = 1000
-/** Loop interval on machines without the CA. It only drives the expiry warning: store updates wake them at once. */
+const retryIntervalMs = 1000
+/** The loop interval only drives the check for expiry: updates in the store wake the loop at once. */
 const idleIntervalMs = 60_000
+const dayMs = 24 * 3_600_000
 
 export type TrustManagerOptions = {
   readonly machine: string
+  readonly hostName: string
   readonly storage: MachineCredentialStorage
-  /** Undefined if another machine has the CA. */
-  readonly authority: ClusterAuthority | undefined
   /** The lifetime of new certificates. */
   readonly lifetimeMs: number
   readonly clock: Clock
@@ -35,108 +38,128 @@ export type TrustManagerOptions = {
 }
 
 /** The renewal loop of one machine. */
-export type TrustManager = Pick<TrustManagerOptions, 'storage' | 'authority'> & {
+export type TrustManager = Pick<TrustManagerOptions, 'storage'> & {
   /**
-   * Renews the CA machine's own certificate, without the store, until `storeOpened` settles. The store may wait for members
-   * that must join again, and they need a join endpoint with a valid certificate.
+   * Keeps a member's certificate valid without the store, until `storeOpened` settles. After a long downtime, the members
+   * would otherwise refuse each other's expired certificates.
    */
   readonly renewUntil: (storeOpened: Promise<unknown>) => Promise<void>
+  /**
+   * Asks each member for its CRLs, and keeps the newest. A revoked member does not pass on its own revocation, so one
+   * source is not enough. Resolves when most members have answered, a second after the first
+   * answer, or when all requests have ended. Later answers are applied too.
+   */
+  readonly refreshRevocations: (members: readonly Pick<Kv, 'get'>[], prefix: Key, signal: AbortSignal) => Promise<void>
   /** Keeps the credentials current until the signal fires. */
-  readonly run: (store: TrustDistributionStore, signal: AbortSignal) => Promise<void>
+  readonly run: (store: TrustStore, signal: AbortSignal) => Promise<void>
 }
 
-/** On the machine that has the CA, this renews the machine's own certificate first if that is due. @throws `pki/malformed` */
+/** On a member whose certificate is not valid now, this issues an interim one first. @throws `pki/malformed` */
 export async function createTrustManager(options: TrustManagerOptions): Promise<TrustManager> {
-  const { machine, storage, authority, lifetimeMs, clock, random, log } = options
-  const now = (): Date => new Date(clock.nowMs())
-  const warnOfExpiry = createExpiryWarning(clock, log)
-
-  /** Reread the credential files each time, because "fleetctl cluster join" also writes them. */
-  const apply = async (update: TrustUpdate): Promise<ParsedMachineCredentials> => {
-    const held = await readMachineCredentials(storage)
-    // The CA's machine renews locally: after a long downtime, the store would refuse its expired certificate.
-    const own = authority?.needsRenewal(held.certificate, lifetimeMs, now())
-      ? { certificate: (await authority.renew(held.certificate, lifetimeMs, now())).pem }
-      : {}
-    const next = applyTrustUpdate(held, { ...update, ...own }, now())
-    await writeChanges(storage, held, next, log)
-    warnOfExpiry(next)
-    return next
-  }
-  await apply({})
-
-  let lastFailure = ''
-  const attempt = async (work: () => Promise<unknown>): Promise<void> => {
-    try {
-      await work()
-      lastFailure = ''
-    } catch (error) {
-      const reason = describeError(error).join(': ')
-      // The machine's heartbeat already logs store outages.
-      const isStoreError = isClusterError(error) && error.code.startsWith('kv/')
-      if (!isStoreError && reason !== lastFailure)
-        log.warn('certificates are not kept current; trying again', { reason })
-      lastFailure = reason
-    }
-  }
-
+  const { storage, clock, log } = options
+  const attempt = createFailureLog(log, 'certificates are not kept current; trying again')
+  const apply = createUpdater(options)
+  await attempt(() => apply({}))
   return {
     storage,
-    authority,
     async renewUntil(storeOpened) {
       const done = new AbortController()
       void Promise.allSettled([storeOpened]).then(() => done.abort())
       while (!done.signal.aborted) {
         await attempt(() => apply({}))
-        await clock.sleep(busyIntervalMs, done.signal)
+        await clock.sleep(retryIntervalMs, done.signal)
       }
     },
-    async run(store, signal) {
-      const { kv } = store
-      const keys = trustStoreKeyPaths(store.prefix)
-      const authorityRound = authority && createCaReconciler({ ...store, authority, lifetimeMs, clock, log, signal })
-      const trigger = createTrigger(clock)
-      /**
-       * The CA's updates in the store; undefined until first read. The CA must not publish before that: there may be a
-       * newer CRL.
-       */
-      let published: ReadonlyMap<Key, KvEntry> | undefined
-      let lastReport = ''
-
-      const round = async (updates: typeof published): Promise<void> => {
-        const offer = updates?.get(keys.certificate(machine))
-        const held = await apply({
-          certificate: offer?.value,
-          trustBundle: updates?.get(keys.trustBundle)?.value,
-          revocationLists: updates?.get(keys.revocationLists)?.value,
-        })
-        if (updates === undefined) return
-        const report = joinPem([held.certificate, ...held.authorities])
-        if (report !== lastReport) await kv.put(keys.report(machine), report, { signal })
-        lastReport = report
-        if (offer !== undefined) await kv.delete(offer.key, { onlyIf: { kind: 'value', value: offer.value }, signal })
-        await authorityRound?.(updates, held.revocationLists)
-      }
-      const reconcile = async (): Promise<void> => {
-        while (!signal.aborted) {
-          await attempt(() => round(published && new Map(published)))
-          const isIdle = authorityRound === undefined && lastFailure === ''
-          await trigger.wait(isIdle ? idleIntervalMs : busyIntervalMs, signal)
+    refreshRevocations: (members, prefix, signal) =>
+      new Promise((resolve) => {
+        let answers = 0
+        const ask = async (member: Pick<Kv, 'get'>): Promise<void> => {
+          const entry = await member.get(trustStoreKeyPaths(prefix).revocationLists, signal)
+          await attempt(() => apply({ revocationLists: entry?.value }))
+          answers += 1
+          if (answers > members.length / 2) resolve()
+          else void clock.sleep(1000, signal).then(resolve)
         }
-      }
-      const watchUpdates = async (): Promise<void> => {
-        const relevant = [keys.revocationLists, keys.trustBundle, keys.certificate(machine)]
-        for await (const update of follow(kv, keys.updates, { signal, clock, random, log })) {
-          if (update.kind !== 'view') continue
-          published = update.entries
-          // Publish this machine's certificates again after a resync: the store may be restored from a backup.
-          if (update.resync) lastReport = ''
-          if (update.resync || relevant.some((key) => update.changedKeys.has(key))) trigger.notify()
-        }
-      }
-      await Promise.all([watchUpdates(), reconcile()])
-    },
+        void Promise.allSettled(members.map(ask)).then(() => resolve())
+      }),
+    run: (store, signal) => followUpdates(options, (update) => attempt(() => apply(update)), store, signal),
   }
+}
+
+type Apply = (update: TrustUpdate) => Promise<ParsedMachineCredentials>
+
+/** Applies updates one at a time. Each rereads the files, because "fleetctl cluster join" also writes them. */
+function createUpdater(options: TrustManagerOptions): Apply {
+  const { storage, lifetimeMs, clock, log } = options
+  const warnOfExpiry = createExpiryWarning(options)
+  const interimFor = async ({ certificate }: ParsedMachineCredentials): Promise<TrustUpdate> => {
+    const nowMs = clock.nowMs()
+    const local =
+      +certificate.notBefore <= nowMs && nowMs < +certificate.notAfter ? undefined : await storage.readAuthority()
+    const keyring = local && (await openKeyring(local.ca, await readMachineKey(storage)))
+    const interim = keyring && (await issueInterim(keyring, certificate, { nowMs, lifetimeMs }))
+    return interim === undefined ? {} : { certificate: interim.pem }
+  }
+  const apply: Apply = async (update) => {
+    const now = new Date(clock.nowMs())
+    const held = await readMachineCredentials(storage)
+    const updated = applyTrustUpdate(held, update, now)
+    const next = applyTrustUpdate(updated, await interimFor(updated), now)
+    await writeChanges(storage, held, next, log)
+    warnOfExpiry(next)
+    return next
+  }
+  let last: Promise<unknown> = Promise.resolve()
+  return (update) => {
+    const applied = last.then(() => apply(update))
+    last = applied.catch(() => undefined)
+    return applied
+  }
+}
+
+async function followUpdates(
+  { machine, hostName, clock, random, log }: TrustManagerOptions,
+  apply: (update: TrustUpdate) => Promise<ParsedMachineCredentials | undefined>,
+  { kv, prefix }: TrustStore,
+  signal: AbortSignal,
+): Promise<void> {
+  const keys = trustStoreKeyPaths(prefix)
+  const trigger = createTrigger(clock)
+  const attempt = createFailureLog(log, 'the certificate of this machine is not reported; trying again')
+  /** The CA's updates in the store; undefined until first read. */
+  let published: ReadonlyMap<Key, KvEntry> | undefined
+  let lastReport = ''
+
+  const round = async (): Promise<boolean> => {
+    const offer = published?.get(keys.certificate(machine))
+    const held = await apply({
+      certificate: offer?.value,
+      trustBundle: published?.get(keys.trustBundle)?.value,
+      revocationLists: published?.get(keys.revocationLists)?.value,
+    })
+    if (held === undefined || published === undefined) return held !== undefined
+    const report = renderReport(held, hostName)
+    if (report !== lastReport) await kv.put(keys.report(machine), report, { signal })
+    lastReport = report
+    // An offer that was refused stays, or the CA would repeat it at once.
+    if (offer?.value === held.certificate.pem)
+      await kv.delete(offer.key, { onlyIf: { kind: 'value', value: offer.value }, signal })
+    return true
+  }
+  const reconcile = async (): Promise<void> => {
+    while (!signal.aborted) await trigger.wait((await attempt(round)) ? idleIntervalMs : retryIntervalMs, signal)
+  }
+  const watchUpdates = async (): Promise<void> => {
+    const relevant = [keys.revocationLists, keys.trustBundle, keys.certificate(machine)]
+    for await (const update of follow(kv, keys.updates, { signal, clock, random, log })) {
+      if (update.kind === 'view') published = update.entries
+      // Report again after a resync: the store may be restored from a backup.
+      if (update.kind !== 'view' || update.resync) lastReport = ''
+      if (update.kind !== 'view' || update.resync || relevant.some((key) => update.changedKeys.has(key)))
+        trigger.notify()
+    }
+  }
+  await Promise.all([watchUpdates(), reconcile()])
 }
 
 /** Writes certificate, CAs and CRLs in an order that keeps them consistent if listeners reload or power fails. */
@@ -165,22 +188,26 @@ async function writeChanges(
 }
 
 /** Logs once when a renewal is overdue, and once when the certificate has expired. */
-function createExpiryWarning(clock: Clock, log: Logger): (held: ParsedMachineCredentials) => void {
-  const dayMs = 24 * 3_600_000
+function createExpiryWarning({
+  lifetimeMs,
+  clock,
+  log,
+}: TrustManagerOptions): (held: ParsedMachineCredentials) => void {
   let loggedStage = ''
-  return ({ certificate: { notBefore, notAfter } }) => {
-    const [leftMs, lifetimeMs] = [+notAfter - clock.nowMs(), +notAfter - +notBefore]
+  return ({ certificate: { notAfter } }) => {
+    const leftMs = +notAfter - clock.nowMs()
     const until = notAfter.toISOString()
-    const isOverdue = leftMs < 0 || (lifetimeMs > dayMs && leftMs < lifetimeMs / 4)
     const stage = `${until} ${leftMs < 0}`
-    if (!isOverdue || loggedStage === stage) return
+    if (leftMs >= Math.min(lifetimeMs / 4, 7 * dayMs) || loggedStage === stage) return
     loggedStage = stage
     if (leftMs < 0) {
-      const hint = 'run "fleetctl token create" on the machine with the authority, and paste its line here'
-      log.error('the certificate of this machine has expired', { until, hint })
-    } else {
-      const hint = 'check that fleetd runs on the machine with the authority, and that the authority does not end, too'
-      log.warn('the certificate of this machine ends soon', { until, hint })
-    }
+      const hint =
+        'check the clock (timedatectl); if it is right, run "fleetctl token create" on a member, and paste its line here'
+      log.error('the certificate of this machine has expired', {
+        until,
+        now: new Date(clock.nowMs()).toISOString(),
+        hint,
+      })
+    } else log.warn('the certificate of this machine ends soon', { until, hint: 'see "fleetctl status" on a member' })
   }
 }

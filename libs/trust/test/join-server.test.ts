@@ -1,80 +1,93 @@
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import type { HttpRequest } from '@cluster/http'
-import { createCsr, createKey, readCertificate, readCertificateRole } from '@cluster/pki'
-import { createJoinHandler, readJoinToken, type TrustAuditEntry } from '@cluster/trust'
-import { createClusterAuthority } from '@cluster/trust/files'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+/** The join endpoint over real TLS. */
+import { holdTcpPorts, readTlsFiles, serve } from '@cluster/http'
+import { readCertificate } from '@cluster/pki'
+import { threeFreePorts } from '@cluster/testing/support/free-port'
+import { checkJoinNetwork, createJoinHandler, type JoinMember, joinCluster, type TrustAuditEntry } from '@cluster/trust'
+import { createMachineCsr, foundCluster } from '@cluster/trust/files'
+import { expect, it, onTestFinished } from 'vitest'
+import { createTestCluster, tokenOf } from './test-cluster.ts'
 
 const machine = '1a000000000000000000000000000001'
-const store = ['https://10.0.0.11:2379'] as const
 
-let folder = ''
-let ask: (body: object, change?: Partial<HttpRequest>) => Promise<{ status: number; text: string }>
-let secret = ''
-let request = ''
-const audited: TrustAuditEntry[] = []
-beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'join-port-'))
-  const authority = await createClusterAuthority(join(folder, 'authority'))
-  secret = readJoinToken(authority.createToken('https://10.0.0.11:2381', 60_000)).secret
-  request = (await createCsr({ subject: 'root', key: await createKey(), names: ['10.0.0.11'] })).pem
-  const storage = { read: async (part: string) => `the ${part}` }
-  const answer = createJoinHandler({
-    authority,
-    storage,
-    store,
-    lifetimeMs: 60_000,
-    audit: (entry) => void audited.push(entry),
+/** A member whose store and peer ports accept connections. */
+async function openMember() {
+  const cluster = createTestCluster()
+  // TLS checks certificates by the real date.
+  cluster.time.nowMs = Date.now()
+  const first = cluster.machine('m1')
+  await foundCluster(first.files, { machine: 'm1', address: '127.0.0.1', nowMs: cluster.time.nowMs })
+  const { authority } = await first.start()
+  const port = await threeFreePorts()
+  const ports = await holdTcpPorts('127.0.0.1', [port, port + 1])
+  onTestFinished(async () => await ports[Symbol.asyncDispose]())
+  const members: JoinMember[] = [
+    {
+      id: '1',
+      name: 'm1',
+      clientUrl: `https://127.0.0.1:${port}`,
+      peerUrl: `https://127.0.0.1:${port + 1}`,
+      isUp: true,
+    },
+  ]
+  const audited: TrustAuditEntry[] = []
+  const audit = (entry: TrustAuditEntry): void => void audited.push(entry)
+  const listener = await serve(
+    createJoinHandler({ authority, listMembers: async () => members, clock: { nowMs: Date.now }, audit }),
+    {
+      listen: { kind: 'tcp', host: '127.0.0.1', port: port + 2 },
+      tls: { ...(await readTlsFiles(first.files)), clientAuth: 'none' },
+    },
+  )
+  onTestFinished(() => listener.close(0))
+  const { request } = await createMachineCsr(machine, cluster.machine('new').files)
+  const token = (role: 'member' | 'agent') => tokenOf({ authority }, { role, url: listener.url, usesMax: 1 })
+  return { authority, members, audited, request, token, port }
+}
+
+it('a machine gets a certificate for the address that it calls from, and the audit log names token and role', async () => {
+  const { request, token, audited, members } = await openMember()
+  const { id, ...target } = await token('agent')
+  const joined = await joinCluster({ ...target, localAddress: '127.0.0.2' }, { machine, request })
+  expect(joined).toMatchObject({ machine, address: '127.0.0.2', members })
+  expect(readCertificate(joined.certificate).extensions.subjectAltName[0]?.value).toBe('127.0.0.2')
+  expect(audited).toMatchObject([{ user: `machine ${machine}`, address: '127.0.0.2', rule: `token ${id}, as agent` }])
+  const moved = await joinCluster({ ...target, secret: undefined, localAddress: '127.0.0.3' }, { machine, request })
+  expect([moved.address, audited[1]?.rule]).toEqual(['127.0.0.3', 'its own key, as agent'])
+})
+
+it('the secret of a token is not sent to a server with another CA, and a wrong one is not logged', async () => {
+  const { request, token, audited } = await openMember()
+  const target = await token('agent')
+  await expect(joinCluster({ ...target, fingerprints: ['0'.repeat(64)] }, { machine, request })).rejects.toThrow(
+    'is not the cluster of this token',
+  )
+  expect(audited).toEqual([])
+  await expect(joinCluster({ ...target, secret: `${target.secret}x` }, { machine, request })).rejects.toThrow(
+    'HTTP 403',
+  )
+  await expect(joinCluster(target, { machine, request: 'x' })).rejects.toThrow('HTTP 403')
+  await expect(joinCluster(target, { machine: '../ca', request })).rejects.toThrow('HTTP 400')
+  expect([audited.length, JSON.stringify(audited).includes(target.secret.slice(-43))]).toEqual([2, false])
+})
+
+it('the check before a join names each blocked port and its direction, and uses up nothing', async () => {
+  const { authority, token, members, port } = await openMember()
+  const target = { ...(await token('member')), localAddress: '127.0.0.2' }
+  await using _held = await holdTcpPorts('127.0.0.2', [port])
+  await expect(checkJoinNetwork(target, [port])).resolves.toMatchObject({ address: '127.0.0.2' })
+  members.push(
+    { id: '2', name: 'm2', peerUrl: `https://127.0.0.3:${port}`, isUp: true },
+    { id: '3', name: 'm3', peerUrl: `https://127.0.0.4:${port}`, isUp: false },
+  )
+  await expect(checkJoinNetwork(target, [port, port + 1])).rejects.toMatchObject({
+    message: `127.0.0.1 cannot connect to port ${port + 1} of 127.0.0.2 (ECONNREFUSED)\nthis machine cannot connect to port ${port} of 127.0.0.3 (ECONNREFUSED)`,
   })
-  ask = async (body, change = {}) => {
-    const given = {
-      method: 'POST',
-      path: '/join',
-      target: '/join',
-      query: new URLSearchParams(),
-      headers: [],
-      body: (async function* () {
-        yield new TextEncoder().encode(JSON.stringify(body))
-      })(),
-      peer: { kind: 'tcp', address: '::ffff:10.0.0.12', port: 1 },
-      signal: new AbortController().signal,
-      ...change,
-    } as const
-    const { status, body: text } = await answer(given)
-    return { status, text: String(text) }
-  }
-})
-afterAll(() => rm(folder, { recursive: true }))
-
-it('gives a certificate for the address that the machine has, whatever it asks for', async () => {
-  const { status, text } = await ask({ machine, secret, request })
-  const answer = JSON.parse(text)
-  const certificate = readCertificate(answer.certificate)
-  expect([status, answer.address, answer.store, readCertificateRole(certificate)?.holder]).toEqual([
-    200,
-    '10.0.0.12',
-    store,
-    machine,
-  ])
-  expect(certificate.extensions.subjectAltName.map(({ value }) => value)).toEqual([
-    '10.0.0.12',
-    `cluster:agent:${machine}`,
-  ])
-  expect(audited.at(-1)).toMatchObject({ user: `machine ${machine}`, address: '10.0.0.12', status: 200 })
+  expect(await authority.listTokens()).toMatchObject([{ machines: [] }])
 })
 
-it.each([
-  ['a wrong token', () => ({ machine, secret: secret.replace(/.$/, ''), request }), {}, 403],
-  ['no token', () => ({ machine, request }), {}, 403],
-  ['a request that is none', () => ({ machine, secret, request: 'x' }), {}, 403],
-  ['no machine', () => ({ secret, request }), {}, 400],
-  ['another type', () => ({ machine: [machine], secret, request }), {}, 400],
-  ['another path', () => ({ machine, secret, request }), { path: '/fleet/v1/units' }, 404],
-  ['another method', () => ({ machine, secret, request }), { method: 'GET' }, 404],
-])('refuses %s', async (_, body, change, status) => {
-  const answer = await ask(body(), change)
-  expect(answer.status).toBe(status)
-  expect(JSON.stringify(audited)).not.toContain(secret.slice(-43))
+it('a member calls back only the holder of a token for members', async () => {
+  const { token, port } = await openMember()
+  const target = { ...(await token('agent')), localAddress: '127.0.0.2' }
+  await expect(checkJoinNetwork(target, [port])).resolves.toMatchObject({ blocked: [] })
+  await expect(checkJoinNetwork({ ...target, secret: undefined }, [port])).rejects.toThrow('HTTP 403')
 })

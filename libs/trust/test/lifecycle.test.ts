@@ -1,135 +1,257 @@
-/** Two machines, with a real join over TLS and a store in memory. */
-
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setImmediate } from 'node:timers/promises'
-import { readTlsFiles, serve } from '@cluster/http'
-import { joinPem, readCertificate, readRevocationLists } from '@cluster/pki'
-import { silentLogger } from '@cluster/prelude'
-import { systemRandom } from '@cluster/prelude/system'
-import { createManualClock, createModelKv, type ManualClock } from '@cluster/testing'
-import {
-  createJoinHandler,
-  joinCluster,
-  readJoinToken,
-  rotateClusterAuthority,
-  waitForRevocation,
-} from '@cluster/trust'
-import {
-  createClusterAuthority,
-  createFileCredentialStorage,
-  createMachineCsr,
-  openClusterAuthority,
-  openTrustManager,
-  resolveTrustDirectoryPaths,
-  writeMachineCredentials,
-} from '@cluster/trust/files'
-import { expect, it, onTestFinished } from 'vitest'
+import { createAuthority, createKey, issueCertificate, joinPem, readCertificate, renderKey } from '@cluster/pki'
+import { applyTrustUpdate, type TrustUpdate } from '@cluster/trust'
+import { readdressMember, readLocalKeyring } from '@cluster/trust/files'
+import { expect, it } from 'vitest'
+import { createTestCluster, dayMs, prefix, type TestCluster, type TestMachine, tokenOf, until } from './test-cluster.ts'
 
-const [first, second] = ['1'.repeat(32), '2'.repeat(32)]
-const lifetimeMs = 86_400_000
-const services = { lifetimeMs, random: systemRandom, log: silentLogger }
+const serialsOf = (machines: readonly TestMachine[]) => Promise.all(machines.map(({ serial }) => serial()))
 
-/**
- * Advances the clock until `isDone`, but only while all `loops` sleep. Files and signatures take real time, and none of
- * it passes on the clock.
- */
-async function advanceUntil(
-  clock: ManualClock,
-  loops: number,
-  isDone: () => boolean | Promise<boolean>,
-): Promise<void> {
-  while (!(await isDone())) {
-    if (clock.sleepers() >= loops) await clock.advance(100)
-    await setImmediate()
-  }
+async function renewed(machines: readonly TestMachine[], cause: () => unknown): Promise<void> {
+  const before = await serialsOf(machines)
+  await cause()
+  await until(async () => (await serialsOf(machines)).every((serial, at) => serial !== before[at]))
 }
 
-async function startFirstMachine() {
-  const root = mkdtempSync(join(tmpdir(), 'trust-'))
-  onTestFinished(() => rmSync(root, { recursive: true }))
-  const files = resolveTrustDirectoryPaths(join(root, first))
-  const { request } = await createMachineCsr(first, files)
-  const authority = await createClusterAuthority(files.authority)
-  const { secret } = readJoinToken(authority.createToken('https://127.0.0.1', 60_000, new Date(), 'member'))
-  const { pem } = await authority.admit({ secret, request, machine: first, names: ['127.0.0.1'], lifetimeMs })
-  const revoked = joinPem(await authority.revocationLists())
-  await writeMachineCredentials(files, { certificate: pem, authorities: authority.certificate.pem, revoked })
-  const storage = createFileCredentialStorage(files)
-  const listener = await serve(createJoinHandler({ authority, storage, store: ['https://store'], lifetimeMs }), {
-    listen: { kind: 'tcp', host: '127.0.0.1', port: 0 },
-    tls: { ...(await readTlsFiles(files)), clientAuth: 'none' },
-  })
-  onTestFinished(() => listener.close(0))
-  return { root, files, storage, token: readJoinToken(authority.createToken(listener.url, 60_000)) }
-}
-
-it('a machine joins, follows a CA rotation, and is revoked', async () => {
-  const { root, files, storage, token } = await startFirstMachine()
-  const secondFiles = resolveTrustDirectoryPaths(join(root, second))
-  const { request } = await createMachineCsr(second, secondFiles)
-  const joined = await joinCluster(token, { machine: second, request })
-  expect(joined).toMatchObject({ address: '127.0.0.1', store: ['https://store'] })
-  await writeMachineCredentials(secondFiles, joined)
-
-  // The certificates so far have real dates, because TLS checks them.
-  const clock = createManualClock(Date.now())
-  const stop = new AbortController()
-  const store = { kv: createModelKv(), prefix: '/trust', isPresent: async () => true }
-  const running = [first, second].map(async (machine) =>
-    (await openTrustManager(join(root, machine), { ...services, clock, machine })).run(store, stop.signal),
+const rotated = (machines: readonly TestMachine[], fingerprint: string) =>
+  until(async () =>
+    (await Promise.all(machines.map(({ held }) => held()))).every(
+      ({ authorities }) => authorities.length === 1 && authorities[0]?.fingerprint === fingerprint,
+    ),
   )
-  onTestFinished(async () => {
-    stop.abort()
-    await Promise.all(running)
-  })
 
-  const authority = await openClusterAuthority(files.authority)
-  const waiting = { storage, timeoutMs: Number.POSITIVE_INFINITY, clock, signal: stop.signal }
-  /** Runs the work as a third loop beside the two trust managers. */
-  const alongside = async <T>(work: () => Promise<T>): Promise<T> => {
-    let isDone = false
-    const result = work().finally(() => {
-      isDone = true
-    })
-    return (await Promise.all([result, advanceUntil(clock, 3, () => isDone)]))[0]
-  }
-  const events: unknown[] = []
-  await alongside(async () => {
-    for await (const event of rotateClusterAuthority(authority, waiting)) events.push(event)
-  })
-  expect(events.at(-1)).toMatchObject({ kind: 'finished', machines: { length: 2 } })
-  const secondStorage = createFileCredentialStorage(secondFiles)
-  await advanceUntil(clock, 2, async () => (await secondStorage.read('authorities')) === authority.certificate.pem)
-  const renewed = readCertificate(await secondStorage.read('certificate'))
-  expect(renewed.issuer).toEqual(authority.certificate.subject)
+const dumpOf = async ({ kv }: TestCluster): Promise<string> => JSON.stringify((await kv.range('/')).entries)
 
-  await authority.revoke(second)
-  expect(await alongside(() => waitForRevocation(renewed, waiting))).toBe(true)
-  const revokedSerials = async () =>
-    readRevocationLists(await secondStorage.read('revoked')).flatMap((list) => [...list.revoked.keys()])
-  await advanceUntil(clock, 2, async () => (await revokedSerials()).length > 0)
-  expect(await revokedSerials()).toContain(renewed.serial)
+it('without the first machine, another member revokes it, admits a new member, renews and rotates', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  const [second, agent] = [
+    await cluster.add('m2', 'member', first.member),
+    await cluster.add('a', 'agent', first.member),
+  ]
+  await first.stop()
+  await second.authority.revoke('m1', 'nothing')
+  const third = await cluster.add('m3', 'member', second.member)
+  await cluster.settle(second)
+  expect([await agent.refusalsOf(first), cluster.removed[0]]).toEqual([['revoked'], 'm1 nothing'])
+  await renewed([second, third, agent], third.authority.renewAll)
+  await rotated([second, third, agent], await third.authority.beginRotation())
+  expect([await agent.refusalsOf(third), await third.refusalsOf(agent)]).toEqual([[], []])
 })
 
-it.each([
-  ['another CA', { fingerprint: '0'.repeat(64) }, 'is not the cluster of this token'],
-  ['a wrong secret', { secret: '1.x' }, 'refuses (HTTP 403): the token is not of this cluster'],
-])('a machine cannot join with a token that has %s', async (_, change, message) => {
-  const { root, token } = await startFirstMachine()
-  const { request } = await createMachineCsr(second, resolveTrustDirectoryPaths(join(root, second)))
-  await expect(joinCluster({ ...token, ...change }, { machine: second, request })).rejects.toMatchObject({
-    code: 'trust/join-failed',
-    message: expect.stringContaining(message),
+it("the CA's key is never in clear in the store or in a file, and only current members can decrypt it", async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  const [second, agent] = [
+    await cluster.add('m2', 'member', first.member),
+    await cluster.add('a', 'agent', first.member),
+  ]
+  const { secret } = await tokenOf(first)
+  const { signer, backupKey } = await second.authority.keyring()
+  const files = [first, second, agent].flatMap(({ directory }) =>
+    readdirSync(directory, { withFileTypes: true }).flatMap((one) =>
+      one.isFile() ? readFileSync(join(directory, one.name), 'utf8') : [],
+    ),
+  )
+  const everything = [await dumpOf(cluster), ...files].join()
+  for (const text of [renderKey(signer.key).split('\n')[2] ?? '', backupKey, secret.slice(-43)])
+    expect(everything).not.toContain(text)
+  await expect(agent.authority.keyring()).rejects.toMatchObject({ code: 'trust/no-key' })
+  expect(existsSync(agent.files.authorityFile)).toBe(false)
+  await second.stop()
+  await first.authority.revoke('m2', 'nothing')
+  await cluster.settle(first)
+  await expect(second.authority.keyring()).rejects.toMatchObject({ code: 'trust/no-key' })
+})
+
+it('machines that are up are renewed in the last third of the lifetime, and one that is down expires', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  const [up, down] = [await cluster.add('a', 'agent', first.member), await cluster.add('b', 'agent', first.member)]
+  await down.stop()
+  await renewed([first, up], () => {
+    cluster.time.nowMs += 24 * dayMs
   })
+  await cluster.settle(first)
+  expect((await cluster.status(up)).certificates.flatMap((one) => (one.isOverdue ? one.machineId : []))).toEqual(['b'])
+  await renewed([down], () => down.start({ isMember: false }))
+})
+
+it('a revocation covers every certificate of the machine, removes its keys, and names those that have not confirmed it', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  const [stolen, down] = [await cluster.add('a', 'agent', first.member), await cluster.add('b', 'agent', first.member)]
+  const earlier = await stolen.held()
+  await renewed([stolen], first.authority.renewAll)
+  await Promise.all([stolen.stop(), down.stop()])
+  await first.authority.revoke('a', 'nothing')
+  await cluster.settle(first)
+  expect([await first.refusalsOf(stolen), await first.refusalsOf({ held: async () => earlier })]).toEqual([
+    ['revoked'],
+    ['revoked'],
+  ])
+  expect((await cluster.kv.range(prefix)).entries.flatMap(({ key }) => (/[/-]a$/.test(key) ? key : []))).toEqual([
+    `${prefix}/issued/a`,
+  ])
+  const { certificates } = await cluster.status(first)
+  expect(certificates.map(({ machineId, hasCurrentCrl }) => [machineId, hasCurrentCrl])).toEqual([
+    ['b', false],
+    ['m1', true],
+  ])
+})
+
+it('a machine that was off learns of a revocation from the other members, whatever the revoked one says', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  const [stolen, agent] = [
+    await cluster.add('m2', 'member', first.member),
+    await cluster.add('a', 'agent', first.member),
+  ]
+  const outdated = await cluster.kv.get(`${prefix}/news/revoked`)
+  await Promise.all([stolen.stop(), agent.stop()])
+  await first.authority.revoke('m2', 'nothing')
+  await cluster.settle(first)
+  expect(await agent.refusalsOf(stolen)).toEqual([])
+  const members = [{ get: async () => outdated }, cluster.kv]
+  await (await agent.openManager()).refreshRevocations(members, prefix, new AbortController().signal)
+  await until(async () => (await agent.refusalsOf(stolen)).includes('revoked'))
+})
+
+it.each([25, 400, -25])('one start of a member with a clock that is %i days off locks nobody out', async (days) => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  const agent = await cluster.add('a', 'agent', first.member)
+  await first.stop()
+  await renewed([first], async () => {
+    const { authority } = await first.start({ skewMs: days * dayMs })
+    await authority.renewAll()
+  })
+  await first.stop()
+  const { authority } = await first.start()
+  expect([await agent.refusalsOf(first), await first.refusalsOf(agent)]).toEqual([[], []])
+  await renewed([first, agent], authority.renewAll)
+  await until(async () => +(await first.held()).certificate.notAfter === cluster.time.nowMs + 30 * dayMs)
+})
+
+it('a member whose certificate has expired renews it without the store, and stays revoked if it was', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  const revoked = await cluster.add('m2', 'member', first.member)
+  await until(() => existsSync(revoked.files.authorityFile))
+  await revoked.stop()
+  await first.authority.revoke('m2', 'nothing')
+  await cluster.settle(first)
+  await first.stop()
+  cluster.time.nowMs += 90 * dayMs
+  for (const { openManager } of [first, revoked]) await openManager()
+  expect([await revoked.refusalsOf(first), await first.refusalsOf(revoked)]).toEqual([[], ['revoked']])
+})
+
+it('a member gives itself a certificate for a new address, which the CA then renews', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  await first.stop()
+  await readdressMember(first.files, '10.9.0.1', cluster.time.nowMs)
+  await renewed([first], () => first.start())
+  await cluster.settle(first)
+  expect((await first.held()).certificate.extensions.subjectAltName[0]?.value).toBe('10.9.0.1')
+  expect((await cluster.status(first)).certificates).toMatchObject([{ address: '10.9.0.1' }])
+})
+
+it('a rotation cancels all tokens, waits for a machine that is off, and lets machines join meanwhile', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  const [leaked, down] = [await tokenOf(first), await cluster.add('a', 'agent', first.member)]
+  await down.stop()
+  const next = await first.authority.beginRotation()
+  expect(await first.authority.beginRotation()).toBe(next)
+  await expect(cluster.machine('thief').join(first.member, leaked.secret)).rejects.toThrow('was cancelled')
+  const late = await cluster.add('b', 'agent', first.member)
+  await until(
+    async () =>
+      (await cluster.status(first)).certificates
+        .filter((one) => one.holdsUpRotation)
+        .map((one) => one.machineId)
+        .join() === 'a',
+  )
+  await first.authority.revoke('a', 'nothing')
+  await rotated([first, late], next)
+})
+
+it('no replayed, foreign or malformed update rolls a machine back after two rotations', async () => {
+  const [cluster, foreign] = [createTestCluster(), createTestCluster()]
+  const [first, stranger] = [await cluster.found(), await foreign.found()]
+  const updateOf = async ({ kv }: TestCluster, { held }: TestMachine): Promise<TrustUpdate> => ({
+    certificate: (await held()).certificate.pem,
+    trustBundle: (await kv.get(`${prefix}/news/authorities`))?.value,
+    revocationLists: (await kv.get(`${prefix}/news/revoked`))?.value,
+  })
+  const seen: TrustUpdate[] = [
+    { certificate: 'x', trustBundle: 'x\nx', revocationLists: 'x' },
+    await updateOf(cluster, first),
+  ]
+  for (const _ of [1, 2]) {
+    const next = await first.authority.beginRotation()
+    await until(async () => (await first.held()).authorities.at(-1)?.fingerprint === next)
+    seen.push({ ...(await updateOf(cluster, first)), certificate: undefined })
+    await rotated([first], next)
+  }
+  await rotated([stranger], await stranger.authority.beginRotation())
+  seen.push(await updateOf(foreign, stranger))
+  const held = await first.held()
+  const textOf = ({ certificate, authorities, revocationLists }: typeof held) =>
+    joinPem([certificate, ...authorities, ...revocationLists])
+  for (const update of seen)
+    expect(textOf(applyTrustUpdate(held, update, new Date(cluster.time.nowMs)))).toBe(textOf(held))
+})
+
+it("a report with another machine's certificate, a foreign one or too much text adds nothing to the ledger", async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  const foreign = await issueCertificate(await createAuthority({ subject: 'x' }), {
+    profile: 'member',
+    subject: 'b',
+    names: ['10.0.0.9'],
+    key: await createKey(),
+  })
+  const own = (await first.held()).certificate.pem
+  for (const [id, text] of Object.entries({ a: own, b: foreign.pem, c: own.repeat(1000), d: 'x' }))
+    await cluster.kv.put(`${prefix}/machines/${id}`, text)
+  await renewed([first], first.authority.renewAll)
+  expect((await cluster.status(first)).certificates.map(({ machineId }) => machineId)).toEqual(['m1'])
+})
+
+it('the folder of an earlier version becomes the shared CA, with its machines and its revocations', async () => {
+  const earlier = createTestCluster()
+  const first = await earlier.found()
+  const [kept, revoked] = [await earlier.add('a', 'agent', first.member), await earlier.add('b', 'agent', first.member)]
+  await revoked.stop()
+  await first.authority.revoke('b', 'nothing')
+  await earlier.settle(first)
+  await Promise.all([first.stop(), kept.stop()])
+  const cluster = createTestCluster()
+  const upgraded = cluster.machine('m1')
+  cpSync(first.directory, upgraded.directory, { recursive: true })
+  const { signer } = (await readLocalKeyring(upgraded.files)) ?? expect.unreachable()
+  const folder = join(upgraded.directory, 'authority')
+  mkdirSync(folder)
+  writeFileSync(join(folder, 'ca.crt'), signer.certificate.pem)
+  writeFileSync(join(folder, 'ca.key'), renderKey(signer.key))
+  rmSync(upgraded.files.authorityFile)
+  await cluster.kv.put(`${prefix}/news/revoked`, await first.storage.read('revoked'))
+  for (const { id, storage } of [kept, revoked])
+    await cluster.kv.put(`${prefix}/machines/${id}`, await storage.read('certificate'))
+
+  const member = await upgraded.start()
+  await until(async () => (await cluster.status(upgraded)).certificates.length === 2 && cluster.removed.length > 0)
+  expect([existsSync(folder), cluster.removed[0]]).toEqual([false, 'b nothing'])
+  const { certificate } = await cluster.machine('c').join(member, (await tokenOf(member)).secret)
+  expect(certificate.issuer).toEqual(readCertificate(await kept.storage.read('certificate')).issuer)
 })
 
 it('a trust directory that was copied from another machine is refused', async () => {
-  const { root } = await startFirstMachine()
-  await expect(
-    openTrustManager(join(root, first), { ...services, clock: createManualClock(), machine: second }),
-  ).rejects.toMatchObject({
-    code: 'trust/not-joined',
-  })
+  const cluster = createTestCluster()
+  await cluster.found()
+  await expect(cluster.machine('m2', 'm1').openManager()).rejects.toMatchObject({ code: 'trust/not-joined' })
 })

@@ -120,7 +120,7 @@ it('tokens, passwords and keys of a cluster stay secret in fleetd and fleetctl',
   const socket = `unix://${programs.folder}/api.sock`
   const daemon = programs.start(`${fleetd('b')} --config=first.conf --listen=${api},${socket} --audit-log=audit.log`)
   await expect.poll(daemon.said).toMatch(/the API listens.*api\.sock/)
-  const [, token = ''] = (await run(`fleetctl token create ${first}`, 0)).split("'")
+  const [, token = ''] = (await run(`fleetctl --endpoint=${socket} token create`, 0)).split("'")
   const auth = `fleetctl --endpoint=${socket} auth`
   await run(`${auth} grant ann admin`, 0)
   const [bearer = ''] = /\S{32,}/.exec(await run(`${auth} token ann`, 0)) ?? []
@@ -132,7 +132,7 @@ it('tokens, passwords and keys of a cluster stay secret in fleetd and fleetctl',
     await ask(401, { url: `${api}/fleet/v1/units`, headers: [['Authorization', `Basic ${btoa(`ann:${canary}`)}`]] }),
     await run(`${auth} list --output=json`, 0),
     await run(`fleetctl cluster join ${second}`, 1, { input: token.slice(1) }),
-    await run(`fleetctl cluster join ${second}`, 1, { input: token.replace(/\d\.(?=[\w-]{43}$)/, '.') }),
+    await run(`fleetctl cluster join ${second}`, 1, { input: token.replace(/.\.(?=[\w-]{43}$)/, '.') }),
     await run(`fleetctl cluster join ${token} ${second}`, 1),
     await run(`fleetctl cluster join ${second}`, 0, { input: token }),
     await ask(400, { url: `https://127.0.0.1:${port + 2}/join`, method: 'POST', body: `{"secret":${canary}}` }),

@@ -73,7 +73,7 @@ it('three machines: install, make a cluster, lose a machine, upgrade under load,
   await eachOnce(lab)
   expect(await livesOf(lab)).toEqual(before)
 
-  expect(await type('m1', 'first:remove')).toMatch(/ is shut out\.\n$/)
+  expect(await type('m1', 'first:remove')).toMatch(/Machine node3 revoked\n$/)
   await type('m3', 'last:remove')
   await eachOnce(lab)
   expect((await lab.exec('m3', ['ls', '-d', '/etc/fleet', '/var/lib/fleet', '/usr/lib/cluster'])).stdout).toBe('')
@@ -84,7 +84,7 @@ it('three machines: install, make a cluster, lose a machine, upgrade under load,
     'dpkg-deb --fsys-tarfile /root/download/cluster_0.2.0_*.deb | tar -C / --no-overwrite-dir -x\n/usr/lib/cluster/setup configure',
   ])
   const id = (await lab.run('m3', ['cat', '/etc/machine-id'])).trim()
-  const again = await lab.run('m1', ['fleetctl', 'token', 'create', '--store', '--replace', id])
+  const again = await lab.run('m1', ['fleetctl', 'machine', 'replace', id])
   await lab.run('m3', ['bash', '-c', lastLine(again)], { timeoutMs: 120_000 })
   await lab.run('m3', ['/usr/lib/cluster/setup', 'purge'])
   expect((await lab.exec('m3', ['systemctl', 'is-active', 'fleetd', 'fleetd.socket'])).stdout).toBe(

@@ -10,7 +10,6 @@ it('one machine: install, start a unit, remove, purge', async () => {
   expect(await type('m1', 'one:start')).toMatch(/hello\.service\s.*active\s+running/)
   expect(await lab.run('m1', ['systemctl', 'is-system-running'])).toBe('running\n')
   expect(await lab.run('m1', ['dpkg', '--status', 'cluster'])).toContain('dbus-system-bus')
-  expect((await lab.exec('m1', ['fleetctl', 'cluster', 'init'])).stderr).toContain('fleetd runs already')
 
   const setup = await lab.run('m1', ['cat', '/usr/lib/cluster/setup'])
   await lab.run('m1', ['apt-get', 'remove', '-y', 'cluster'])

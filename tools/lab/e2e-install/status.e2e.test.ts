@@ -13,9 +13,7 @@ beforeAll(async () => {
 }, 600_000)
 afterAll(() => cluster?.[Symbol.asyncDispose]())
 
-/** A new cluster has made no backup yet. */
-const untilWell = (machine: string) =>
-  untilProblems(cluster, machine, 'no problems', (all) => all.every(({ kind }) => kind === 'backup'))
+const untilWell = (machine: string) => untilProblems(cluster, machine, 'no problems', (all) => all.length === 0)
 
 const submit = (name: string, lines: string, command = 'start') =>
   cluster.sh('m1', `printf '${lines}' > ${name} && fleetctl ${command} --no-block ${name}`)

@@ -8,7 +8,6 @@ import { randomBytes } from 'node:crypto'
 import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { request as requestPlain } from 'node:http'
 import { request as requestSecure } from 'node:https'
-import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { json } from 'node:stream/consumers'
@@ -105,14 +104,14 @@ export async function bringUpLocal(
     }
   })
   const cluster = { folder, machines }
-  const configure = (): void => {
-    for (const [index, machine] of machines.entries()) {
-      const { zone, disk } = places[index] ?? {}
-      const store = storeUrl === undefined ? storeSettings(machine, machines) : clientSettings(storeUrl)
-      const metadata = `zone=${zone},disk=${disk}`
-      const port = ports[index] ?? 0
-      writeFileSync(configurationOf(machine), renderConfiguration(machine, { store, metadata, port }))
+  for (const [index, machine] of machines.entries()) {
+    const { zone, disk } = places[index] ?? {}
+    const settings = {
+      store: storeUrl === undefined ? [] : clientSettings(storeUrl),
+      metadata: `zone=${zone},disk=${disk}`,
+      port: ports[index] ?? 0,
     }
+    writeFileSync(configurationOf(machine), renderConfiguration(machine, settings))
   }
   writeForPeople(cluster, programs)
 
@@ -123,22 +122,34 @@ export async function bringUpLocal(
   const [first, ...others] = machines
   if (storeUrl === undefined && first !== undefined) {
     progress.step('certificates …')
-    const { init, createToken, join: joinCluster } = trustCommands(programs, signal)
+    const { init, createToken, join: joinCluster } = trustCommands(cluster, programs, signal)
     await init(first)
-    configure()
-    // The first machine accepts joins before the store is up, because the store needs two members for a quorum.
     const founder = startOne(first)
     daemons.push(founder)
+    await untilUp(
+      async () => (await listedMachines(first)).length > 0,
+      `fleetd of ${first.name}`,
+      founder.started,
+      signal,
+    )
     const token = await createToken(first)
-    await untilUp(() => answers(joinUrlOf(first)), `${first.name} letting others join`, founder.started, signal)
-    await Promise.all(others.map((machine) => joinCluster(machine, token)))
+    for (const machine of others) {
+      await joinCluster(machine, token)
+      daemons.push(startOne(machine))
+    }
     progress.done('certificates: two machines have joined the first by a token')
-  } else configure()
+  }
   progress.step('fleetd …')
   daemons.push(...machines.slice(daemons.length).map(startOne))
   for (const { machine, started } of daemons) {
     const listsAll = async (): Promise<boolean> => (await listedMachines(machine)).length === machines.length
     await untilUp(listsAll, `fleetd of ${machine.name} listing ${machines.length} machines`, started, signal)
+  }
+  // Only then does the store survive the loss of a machine.
+  for (const { machine, started } of storeUrl === undefined ? daemons.slice(0, 1) : []) {
+    const voters = async () =>
+      namesIn(await fleetGet(machine, '/fleet/v1/store'), 'members', 'id', (member) => member['votes'] === true)
+    await untilUp(async () => (await voters()).length === machines.length, 'all members voting', started, signal)
   }
   progress.done(`fleetd: each lists ${machines.length} machines after ${took()}`)
   return cluster
@@ -266,23 +277,11 @@ const configurationOf = ({ folder }: LocalMachine): string => join(folder, 'flee
 /** The PATH of units: the folder of this `node`, then the usual system folders. */
 const searchPath = `${dirname(process.execPath)}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin`
 
-/** `fleetctl cluster init` takes three ports in a row: for the store, its members, and machines that join. */
-const portAfter = ({ storeUrl }: LocalMachine, count: number): string => {
+/** `fleetctl cluster` gives the store's members the port after that of its clients. */
+export function peerUrlOf({ storeUrl }: LocalMachine): string {
   const { hostname, port } = new URL(storeUrl)
-  return `https://${hostname}:${Number(port) + count}`
+  return `https://${hostname}:${Number(port) + 1}`
 }
-export const peerUrlOf = (machine: LocalMachine): string => portAfter(machine, 1)
-const joinUrlOf = (machine: LocalMachine): string => portAfter(machine, 2)
-
-/** The fleet.conf lines that make this machine a member of the store. */
-const storeSettings = (machine: LocalMachine, machines: readonly LocalMachine[]): readonly string[] => [
-  `trust_dir = "${machine.trustFolder}"`,
-  `store_dir = "${machine.folder}/store"`,
-  `store_listen = "${machine.storeUrl}"`,
-  `peers = "${machines.map(peerUrlOf).join()}"`,
-  `peer_address = "${peerUrlOf(machine)}"`,
-  ...(machine === machines[0] ? [`join_listen = "${joinUrlOf(machine)}"`] : []),
-]
 
 /** Long timeouts, because an external store shares its disk with everything else on this computer. */
 const clientSettings = (storeUrl: string): readonly string[] => [
@@ -291,39 +290,25 @@ const clientSettings = (storeUrl: string): readonly string[] => [
   'agent_ttl = "30s"',
 ]
 
-/** The fleetctl commands that give each machine its certificates, as on real machines. */
-function trustCommands({ fleetctl }: LocalPrograms, signal: AbortSignal) {
-  const type = (machine: LocalMachine, words: readonly string[], input?: string): Promise<string> => {
-    const files = ['--config', configurationOf(machine), '--dir', machine.folder]
-    return runOrThrow(process.execPath, [fleetctl, ...words, ...files], { env: cleanEnvironment(), input, signal })
-  }
+/** The fleetctl commands that make each machine a member, as on real machines. They add their lines to its fleet.conf. */
+function trustCommands(cluster: LocalCluster, { fleetctl }: LocalPrograms, signal: AbortSignal) {
+  const type = (machine: LocalMachine, words: readonly string[], input?: string): Promise<string> =>
+    runOrThrow(process.execPath, [fleetctl, ...words], { env: fleetctlEnvironment(cluster, machine), input, signal })
   /** Generates the machine ID in advance, because the certificate is issued for it and fleetd must use the same. */
-  const giveId = (machine: LocalMachine): readonly string[] => {
+  const setUp = async (machine: LocalMachine, command: string, input?: string): Promise<void> => {
     mkdirSync(join(machine.folder, 'state'))
     writeFileSync(machineIdFile(machine), `${randomBytes(16).toString('hex')}\n`)
-    return ['--machine-id', machineIdOf(machine)]
+    const identity = ['--port', new URL(machine.storeUrl).port, '--machine-id', machineIdOf(machine)]
+    const files = ['--config', configurationOf(machine), '--dir', machine.folder]
+    await type(machine, ['cluster', command, machine.address, ...identity, ...files], input)
   }
   return {
-    async init(machine: LocalMachine): Promise<void> {
-      const { port } = new URL(machine.storeUrl)
-      await type(machine, ['cluster', 'init', machine.address, '--port', port, ...giveId(machine)])
-    },
-    async createToken(machine: LocalMachine): Promise<string> {
-      return (await type(machine, ['token', 'create', '--store'])).split("'")[1] ?? ''
-    },
-    async join(machine: LocalMachine, token: string): Promise<void> {
-      await type(machine, ['cluster', 'join', machine.address, ...giveId(machine)], token)
-    },
+    init: (machine: LocalMachine) => setUp(machine, 'init'),
+    createToken: async (machine: LocalMachine) =>
+      (await type(machine, ['token', 'create', '--store'])).split("'")[1] ?? '',
+    join: (machine: LocalMachine, token: string) => setUp(machine, 'join', token),
   }
 }
-
-/** Whether the URL's port accepts connections. */
-const answers = (url: string): Promise<boolean> =>
-  new Promise((resolve) => {
-    const { hostname, port } = new URL(url)
-    const socket = connect(Number(port), hostname, () => resolve(true))
-    socket.on('error', () => resolve(false)).on('connect', () => socket.destroy())
-  })
 
 function renderConfiguration(
   machine: LocalMachine,

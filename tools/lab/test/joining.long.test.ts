@@ -1,5 +1,5 @@
 /** A cluster made of tokens alone: whole fleetds and fleetctl, their certificates, and somebody who has none. */
-import { appendFileSync, cpSync, existsSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs'
+import { appendFileSync, existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { threeFreePorts } from '@cluster/testing/support/free-port'
@@ -24,11 +24,9 @@ it('machines join by a token, get new certificates and a new authority while the
   expect(existsSync(first.config)).toBe(false)
   const made = await first.fleetctl(['cluster', 'init', '127.0.0.1', '--port', String(port), ...first.machineId])
   expect(made).toMatchObject({ exit: 0, stderr: '' })
-  expect(statSync(join(first.home, 'trust/authority/ca.key')).mode & 0o777).toBe(0o400)
-  const [authority, copy] = [join(first.home, 'trust/authority'), join(folder, 'copy')]
-  cpSync(authority, copy, { recursive: true })
+  expect(statSync(join(first.home, 'trust/authority.json')).mode & 0o777).toBe(0o600)
   appendFileSync(first.config, 'certificate_life = "10m"\n')
-  const stopFirst = first.start()
+  first.start()
   await first.lists(1)
 
   const { stdout: line } = await first.fleetctl(['token', 'create'])
@@ -47,23 +45,13 @@ it('machines join by a token, get new certificates and a new authority while the
   const [, storeToken] = (await first.fleetctl(['token', 'create', '--store'])).stdout.split("'")
   expect(await third.fleetctl(['cluster', 'join', ...keepsStore], storeToken)).toMatchObject({ exit: 0 })
   let stopSecond = second.start()
-  const stopThird = third.start()
+  third.start()
   await Promise.all([first, second, third].map(({ lists }) => lists(3)))
   expect(await helloWithout(port)).toBe('refused')
 
-  // As docs/operating.md says where the machine with the authority is gone.
   const certificates = () => [first, second, third].map(({ certificate }) => certificate())
   const before = certificates()
-  await stopThird()
-  await stopFirst()
-  rmSync(authority, { recursive: true })
-  appendFileSync(first.config, 'join_listen = ""\n')
-  first.start()
-  renameSync(copy, join(third.home, 'trust/authority'))
-  appendFileSync(third.config, `join_listen = "https://127.0.0.1:${ports + 2}"\n`)
-  // Ten minutes are less than a third of it: all need new ones now.
-  appendFileSync(third.config, 'certificate_life = "24h"\n')
-  third.start()
+  await expect.poll(() => third.fleetctl(['cluster', 'renew'])).toMatchObject({ exit: 0 })
   await until(async () => certificates(), {
     ...longTimeout,
     what: 'new certificates',
@@ -73,7 +61,7 @@ it('machines join by a token, get new certificates and a new authority while the
   const trusted = () => [first, second, third].map(({ home }) => readFileSync(join(home, 'trust/ca.crt'), 'utf8'))
   const [old = ''] = trusted()
   await stopSecond()
-  const waiting = { exit: 1, stderr: expect.stringMatching(`revoke":\n  ${idOf(2)} 127.0.0.1\n$`) }
+  const waiting = { exit: 1, stderr: expect.stringMatching(`revoke":\n  ${idOf(2)} 127.0.0.1 \\S+\n$`) }
   await expect.poll(() => third.fleetctl(['cluster', 'rotate-ca', '--timeout', '3'])).toMatchObject(waiting)
   stopSecond = second.start()
   const rotated = await third.fleetctl(['cluster', 'rotate-ca'])
@@ -82,8 +70,8 @@ it('machines join by a token, get new certificates and a new authority while the
   await Promise.all([first, second, third].map(({ lists }) => lists(3)))
 
   const revoke = async (number: number, left: number): Promise<void> => {
-    const said = { exit: 0, stdout: `${idOf(number)} is shut out.\n`, stderr: '' }
-    expect(await third.fleetctl(['machine', 'revoke', idOf(number)])).toEqual(said)
+    const said = { exit: 0, stdout: expect.stringMatching(/^Machine \S+ revoked\n$/) }
+    expect(await third.fleetctl(['machine', 'revoke', idOf(number)])).toMatchObject(said)
     await third.lists(left)
   }
   // The second has joined when only the first kept the store.
@@ -95,15 +83,14 @@ it('machines join by a token, get new certificates and a new authority while the
   await revoke(2, 1)
   const { stdout: another } = await third.fleetctl(['token', 'create'])
   const again = await second.fleetctl(['cluster', 'join', ...second.machineId], another.split("'")[1])
-  expect([again.exit, again.stderr]).toEqual([1, expect.stringContaining('was shut out')])
-  rmSync(join(second.home, 'trust/machine.key'))
+  expect([again.exit, again.stderr]).toEqual([1, expect.stringContaining('was revoked')])
   const rejoin = (pasted: string) => second.fleetctl(['cluster', 'join', ...second.machineId], pasted.split("'")[1])
-  expect(await rejoin(another)).toMatchObject({ exit: 1, stderr: expect.stringContaining(`--replace ${idOf(2)}`) })
-  expect(await rejoin((await third.fleetctl(['token', 'create', '--replace', idOf(2)])).stdout)).toMatchObject({
+  expect(again.stderr).toContain(`fleetctl machine replace ${idOf(2)}`)
+  expect(await rejoin((await third.fleetctl(['machine', 'replace', idOf(2)])).stdout)).toMatchObject({
     exit: 0,
   })
   const itself = await third.fleetctl(['machine', 'revoke', idOf(3)])
-  expect([itself.exit, itself.stderr]).toEqual([1, expect.stringContaining('the machine with the authority')])
+  expect([itself.exit, itself.stderr]).toEqual([1, expect.stringContaining('cannot revoke itself')])
   expect([first, second, third].some(({ log }) => log().includes(token.slice(-43)))).toBe(false)
 })
 

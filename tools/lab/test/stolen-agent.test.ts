@@ -396,7 +396,7 @@ it('an agent becomes a member only by a token that was made for that', async () 
   const joining = ['cluster', 'join', '127.0.0.2', '--store', '--port', port, ...worker.machineId]
   const forged = (await tokenOf())?.replace(/#\w+\./, '$&store-')
   expect((await worker.fleetctl(joining, forged)).stderr).toContain('the token is not of this cluster')
-  expect((await worker.fleetctl(joining, await tokenOf('--store'))).stdout).toContain('systemctl restart fleetd')
+  expect((await worker.fleetctl(joining, await tokenOf('--store'))).stdout).toContain('Restart its fleetd')
   startWorker()
   await worker.lists(2)
   expect(await worker.fleetctl(['stop', 'db.service'])).toMatchObject({ exit: 0 })

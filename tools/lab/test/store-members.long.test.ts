@@ -63,16 +63,16 @@ const unused = new Set([...guide.keys()].filter((mark) => mark.startsWith('proce
 /** Runs a procedure line by line, and plays systemctl in it. */
 async function follow(name: string, machine: LocalMachine, other?: LocalMachine): Promise<string> {
   unused.delete(`procedure:fleetd-${name}`)
-  const variables: Record<string, string> = {}
   let printed = ''
   for (const line of guide.get(`procedure:fleetd-${name}`)?.trim().split('\n') ?? ['false']) {
-    const [program, verb, variable = '', value = ''] = line.split(/[ =]/)
+    const [program, verb] = line.split(' ')
     if (program !== 'systemctl') {
-      printed = await type(machine, line, other)
+      const config = verb === 'cluster' ? ` --config ${machine.folder}/fleet.conf` : ''
+      printed = await type(machine, `${line}${config}`, other)
       expect(printed).toMatch(/exit 0\n$/)
-    } else if (verb === 'stop') await killMachine(machine).catch(() => 'it is down already')
-    else if (verb === 'start') restartMachine(cluster, machine, programs, variables)
-    else variables[variable] = value
+    }
+    if (verb === 'stop' || verb === 'cluster') await killMachine(machine).catch(() => 'it is down already')
+    if (verb === 'cluster') restartMachine(cluster, machine, programs)
   }
   return printed
 }

@@ -1,83 +1,185 @@
-/** `fleetctl machine revoke`: revokes a machine's certificate. Needs the cluster's CA key. Not in the original. */
+/** `fleetctl machine`: revokes, replaces and readdresses machines, and lists their certificates. Not in the original. */
 
-import { readFile } from 'node:fs/promises'
-import { type CommandGroup, exitCodes } from '@cluster/cli'
-import { readTlsFiles } from '@cluster/http'
-import { readCertificate, readCertificateRole } from '@cluster/pki'
-import { type MachineCertificate, waitForRevocation } from '@cluster/trust'
-import { createFileCredentialStorage } from '@cluster/trust/files'
-import type { CommandContext } from '../context.ts'
-import { openFleetConf } from '../files/fleet-conf.ts'
+import { type CommandGroup, exitCodes, printTable, stringFlag } from '@cluster/cli'
 import {
-  defineRootOnlySubcommand,
-  machineDirectoryFlags,
-  openLocalClusterCa,
-  resolveMachineDataPaths,
-} from '../machines/cluster-files.ts'
-import { removeMachineFromStore } from '../machines/store-members.ts'
-import { printErrorLines, printFailure, printUsage } from '../print/messages.ts'
-
-/**
- * How long to wait for fleetd to publish the revocation. Allows for an election if the machine was the Raft leader.
- */
-const timeoutMs = 30_000
-
+  type CertifiedMachines,
+  findCertifiedMachines,
+  formatUtcMinute,
+  isMachineUp,
+  machineLabel,
+  readCertifiedMachines,
+  waitForRevocations,
+} from '@cluster/fleet-ops'
+import type { CommandContext, FleetContext } from '../context.ts'
+import { machineCompletionArgs, noLegendFlag, outputFlags, yesFlag } from '../flags.ts'
+import { joinLine } from '../print/join-line.ts'
+import { printErrorLines, printStderr, printUsage, unwrapOrThrow } from '../print/messages.ts'
+import { defineLocalSubcommand, machineFlags } from '../setup/local-command.ts'
+import { defineAuthoritySubcommand } from '../shared/authority-command.ts'
 import { forget } from './machine-forget.ts'
 import { label } from './machine-label.ts'
 
-const examples = [{ line: 'fleetctl machine revoke 10.0.0.13', about: 'The machine with this address' }]
-
-const revoke = defineRootOnlySubcommand({
-  name: 'revoke',
-  summary: 'Revoke the certificate of a machine',
-  usage: 'MACHINE',
-  description:
-    'For a machine that was stolen or is gone for good: all others refuse its certificate, within seconds.\n' +
-    'Use the first machine, and the ID of the other, the beginning of its ID, or its address.',
-  examples,
-  flags: machineDirectoryFlags,
-  argsMax: 1,
-  errorPrefix: 'Error revoking a machine: ',
-  run: async (context, { args: [wanted = ''], flags }) => {
-    const { io, clock, signal } = context
-    if (wanted === '') return printUsage(context, 'Name a machine', 'machine revoke 10.0.0.13')
-    const refuse = (why: string): number => printErrorLines(context, `Nothing done: ${why}`)
-    const folders = resolveMachineDataPaths(flags.dir)
-    const authority = await openLocalClusterCa(folders)
-    const [one, ...more] = (await authority.machines()).filter((each) => isMeant(each, wanted))
-    if (one === undefined) return refuse(`no machine with a certificate has the ID or address ${wanted}`)
-    if (more.length > 0)
-      return refuse(`${wanted} stands for several: ${[one, ...more].map(({ machine }) => machine).join(', ')}`)
-    const { machine, certificate } = one
-    if (readCertificateRole(readCertificate(await readFile(folders.certFile)))?.holder === machine)
-      return refuse('this is the machine with the authority of the cluster')
-
-    // Remove the store member before revoking: the store may need that member's vote to commit its removal.
-    const store = (await openFleetConf(flags.config)).get('store_listen')
-    const leaving =
-      store === undefined ? undefined : removeMachineFromStore(store, await readTlsFiles(folders), machine)
-    const trouble = await leaving?.catch((error: unknown) => error)
-    await authority.revoke(machine)
-    if (
-      !(await waitForRevocation(certificate, {
-        storage: createFileCredentialStorage(folders),
-        timeoutMs,
-        clock,
-        signal,
-      }))
+/** Revokes machines, and waits until the cluster has confirmed it. Returns the exit code. */
+async function revokeMachines(
+  context: FleetContext,
+  ids: readonly string[],
+  { certificates, machines }: CertifiedMachines,
+  { keep, yes }: { readonly keep: 'nothing' | 'identity'; readonly yes: boolean },
+): Promise<number> {
+  const { io, fleet, signal } = context
+  const namesOf = (some: readonly string[]): string => some.map((id) => machineLabel(id, machines)).join(', ')
+  const running = [...machines.values()].flatMap((machine) =>
+    ids.includes(machine.id) && isMachineUp(machine) ? machine.id : [],
+  )
+  if (running.length > 0 && !yes && (await context.host.hasTerminal())) {
+    const answer = await context.ask(
+      `Still up: ${namesOf(running)}. A revoked machine cannot come back. Revoke? [y/N] `,
     )
-      return printErrorLines(
-        context,
-        `${machine} will be shut out when fleetd runs on this machine and reaches the store.`,
-      )
-    io.stdout.write(`${machine} is shut out.\n`)
-    if (trouble === undefined) return exitCodes.done
-    return printFailure(context, 'It may still be a member of the store: ', trouble)
+    if (!/^y(es)?$/i.test(answer.trim())) return printErrorLines(context, 'Nothing done')
+  }
+  // Machines that are down go first: the store may need the vote of one that is up.
+  for (const id of [...ids.filter((one) => !running.includes(one)), ...running])
+    await fleet.revokeMachine(id, { keep }, signal)
+  const { isDone, pending } = await waitForRevocations(context, ids, machines)
+  if (!isDone)
+    return printErrorLines(
+      context,
+      'The revocation is stored, but not confirmed yet. It goes on by itself; see: fleetctl status',
+    )
+  for (const id of ids)
+    (keep === 'nothing' ? io.stdout : io.stderr).write(`Machine ${machineLabel(id, machines)} revoked\n`)
+  if (pending.length > 0)
+    printStderr(
+      context,
+      `Not confirmed by ${namesOf(pending)}. A machine that is down asks the members when it starts.`,
+    )
+  if (running.length > 0)
+    printStderr(context, 'Switch off a revoked machine that still runs: it keeps its copies of its units.')
+  const members = certificates.flatMap(({ machineId, role }) =>
+    role === 'member' && ids.includes(machineId) ? machineId : [],
+  )
+  if (members.length > 0)
+    printStderr(
+      context,
+      `A member has the keys of the CA and of backups. If the disk of ${namesOf(members)} may be in other hands:`,
+      '  fleetctl cluster rotate-ca; fleetctl backup key --new',
+    )
+  return exitCodes.done
+}
+
+const revoke = defineAuthoritySubcommand('machine', {
+  name: 'revoke',
+  summary: 'Remove machines from the cluster for good',
+  usage: 'MACHINE... | --token ID',
+  description:
+    'For a machine that was stolen or is gone: all others refuse its certificate within seconds, its units move, and what it\n' +
+    'has left in the store is removed. Name it by its host name, its ID, or the address in its certificate.',
+  examples: [
+    { line: 'fleetctl machine revoke m3', about: 'This machine' },
+    { line: 'fleetctl machine revoke --token 9f3a01c2', about: 'All that joined with a leaked token' },
+  ],
+  flags: {
+    token: stringFlag({ placeholder: 'ID', help: 'Cancel this token, and revoke all machines that joined with it' }),
+    yes: yesFlag,
+  },
+  completionsFrom: machineCompletionArgs,
+  run: async (context, { args, flags: { token, yes } }) => {
+    if ((token === '') === (args.length === 0))
+      return printUsage(context, 'Name machines, or a token', 'machine revoke m3')
+    if (!/^([\da-f]{8})?$/.test(token))
+      return printUsage(context, 'The ID of a token has 8 hex digits', 'machine certificates')
+    const isCancelled = token !== '' && (await context.fleet.cancelJoinToken(token, context.signal)) === 'done'
+    if (isCancelled) context.io.stdout.write(`Token ${token} cancelled\n`)
+    const certified = await readCertifiedMachines(context)
+    const ids =
+      token === ''
+        ? unwrapOrThrow('Nothing done: ', findCertifiedMachines(args, certified.machines))
+        : certified.certificates.flatMap((one) => (one.token === token ? one.machineId : []))
+    if (ids.length > 0) return await revokeMachines(context, ids, certified, { keep: 'nothing', yes })
+    return isCancelled
+      ? exitCodes.done
+      : printErrorLines(
+          context,
+          `Nothing done: no machine joined with token ${token}; see: fleetctl machine certificates`,
+        )
   },
 })
 
-export const command: CommandGroup<CommandContext> = { examples, subcommands: [label, forget, revoke] }
+const replace = defineAuthoritySubcommand('machine', {
+  name: 'replace',
+  summary: 'Revoke a machine, and print the line with which another takes its place',
+  usage: 'MACHINE',
+  description:
+    'The new machine gets its role, its ID and its labels, and so the units that only it can run. The line is good for a day.',
+  examples: [{ line: 'fleetctl machine replace m3', about: 'Its disk is lost, or it was installed anew' }],
+  flags: { yes: yesFlag },
+  completionsFrom: machineCompletionArgs,
+  argsMax: 1,
+  run: async (context, { args, flags: { yes } }) => {
+    if (args.length === 0) return printUsage(context, 'Name a machine', 'machine replace m3')
+    const certified = await readCertifiedMachines(context)
+    const replaces = [...unwrapOrThrow('Nothing done: ', findCertifiedMachines(args, certified.machines))]
+    const exit = await revokeMachines(context, replaces, certified, { keep: 'identity', yes })
+    if (exit !== exitCodes.done) return exit
+    const token = await context.fleet.createJoinToken({ minutes: 24 * 60, uses: 1, replaces }, context.signal)
+    printStderr(context, 'Paste this line on the new machine:')
+    context.io.stdout.write(`${joinLine(token)}\n`)
+    return exitCodes.done
+  },
+})
 
-const isMeant = ({ machine, certificate }: MachineCertificate, wanted: string): boolean =>
-  machine.startsWith(wanted) ||
-  certificate.extensions.subjectAltName.some(({ kind, value }) => kind === 'ip' && value === wanted)
+const readdress = defineLocalSubcommand('machine', {
+  name: 'readdress',
+  summary: 'Make this machine work at its new address',
+  usage: '[--members ADDRESS,...] [ADDRESS]',
+  description:
+    'Run it as root on the machine whose address has changed. It gets a new certificate, and fleetd restarts. Units keep running.',
+  examples: [
+    { line: 'fleetctl machine readdress', about: 'This machine has moved' },
+    {
+      line: 'fleetctl machine readdress --members 10.1.0.11,10.1.0.12,10.1.0.13',
+      about: 'All have moved: on each one',
+    },
+  ],
+  flags: {
+    ...machineFlags,
+    members: stringFlag({ placeholder: 'ADDRESS,...', help: 'The new addresses of all members' }),
+  },
+  argsMax: 1,
+  run: async (context, { flags, args }) =>
+    await (await import('../setup/rescue.ts')).readdress(context, flags, args[0]),
+})
+
+const certificates = defineAuthoritySubcommand('machine', {
+  name: 'certificates',
+  summary: 'List every machine that holds a certificate, with the token by which it joined',
+  flags: { ...outputFlags, noLegend: noLegendFlag },
+  argsMax: 0,
+  run: async ({ io, fleet, signal }, { flags }) => {
+    const json = await fleet.certificates(signal)
+    const rows = json.map(
+      ({ machineId, hostName = '-', address = '-', role = '-', joinedAt, token = '-', notAfter }) => {
+        return [
+          machineId,
+          hostName,
+          address,
+          role,
+          joinedAt ? formatUtcMinute(joinedAt) : '-',
+          token,
+          formatUtcMinute(notAfter),
+        ]
+      },
+    )
+    const heading = ['MACHINE', 'NAME', 'ADDRESS', 'ROLE', 'JOINED', 'TOKEN', 'EXPIRES']
+    printTable(io, flags.output, { heading, rows, withoutHeading: flags.noLegend, json })
+    return exitCodes.done
+  },
+})
+
+export const command: CommandGroup<CommandContext> = {
+  examples: [
+    { line: 'fleetctl machine label m2 disk=ssd', about: 'Set a label' },
+    { line: 'fleetctl machine revoke m3', about: 'Remove a machine for good' },
+  ],
+  subcommands: [label, revoke, replace, readdress, certificates, forget],
+}

@@ -150,7 +150,7 @@ function faultToleranceText({ isExternal, mayFail, members }: FleetStoreMembersh
     return [`If ${place} does not come back: fleetctl store remove ${place}`]
   })
   if (mayFail < 0)
-    return `The store takes no changes until ${pluralize(-mayFail, 'more member')} can be reached.\nIf they are lost for good, see "The store inside fleetd" in store.md.\n`
+    return `The store takes no changes until ${pluralize(-mayFail, 'more member')} can be reached.\nIf they are lost for good, on a member that is left: fleetctl cluster recover\n`
   const may = mayFail === 0 ? 'No machine' : mayFail === 1 ? 'Any one machine' : `Any ${mayFail} machines`
   if (mayFail === 0 && voters < 3 && lines.length === 0) {
     lines.push(`With ${3 - voters} more, any one may${isExternal ? '.' : ': fleetctl store add MACHINE'}`)

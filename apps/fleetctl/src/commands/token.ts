@@ -1,56 +1,100 @@
-/** `fleetctl token create`: prints a join command with a new token. Needs the CA key, not fleetd. Not in fleet. */
+/** `fleetctl token`: creates, lists and cancels the tokens with which machines join. Not in the original. */
 
-import { booleanFlag, type CommandGroup, exitCodes, integerFlag, stringFlag } from '@cluster/cli'
+import { booleanFlag, type CommandGroup, exitCodes, integerFlag, printTable, stringFlag } from '@cluster/cli'
+import { formatUtcMinute, machineLabel, readCertifiedMachines } from '@cluster/fleet-ops'
 import type { CommandContext } from '../context.ts'
-import { openFleetConf } from '../files/fleet-conf.ts'
-import {
-  defineRootOnlySubcommand,
-  machineDirectoryFlags,
-  openLocalClusterCa,
-  resolveMachineDataPaths,
-} from '../machines/cluster-files.ts'
-import { printUsage, settingsError } from '../print/messages.ts'
+import { noLegendFlag, outputFlags } from '../flags.ts'
+import { joinLine } from '../print/join-line.ts'
+import { printErrorLines, printStderr, printUsage } from '../print/messages.ts'
+import { defineAuthoritySubcommand } from '../shared/authority-command.ts'
 
-const examples = [{ line: 'fleetctl token create', about: 'On the first machine' }]
-
-const create = defineRootOnlySubcommand({
+const create = defineAuthoritySubcommand('token', {
   name: 'create',
-  summary: 'Print a line that lets another machine join the cluster',
-  usage: '[--store] [--minutes N] [--replace ID]',
+  summary: 'Print a line that lets other machines join the cluster',
+  usage: '[--store] [--minutes N] [--uses N]',
   description:
-    'Paste the line on the other machine, as root. It is good for several machines, until its time is over.\n' +
-    'Whoever has it can read all units. With --store, he can run anything on every machine of the cluster.',
-  examples,
+    'Paste the line on the other machine, as root. It is good until its time is over or its uses are spent.\n' +
+    'Its holder can read all units. With --store, its holder can run anything on every machine of the cluster.',
+  examples: [{ line: 'fleetctl token create --uses 1', about: 'For one agent' }],
   flags: {
-    ...machineDirectoryFlags,
     minutes: integerFlag({ default: 60, help: 'How long the token is good' }),
+    uses: integerFlag({ default: 10, help: 'How many machines may join with it' }),
     replace: stringFlag({
-      placeholder: 'ID',
-      help: 'Only for one machine, which takes this ID of a revoked or expired one',
+      placeholder: 'ID,...',
+      help: 'Only for machines that take over these IDs of revoked or expired ones',
     }),
-    store: booleanFlag({ help: 'The other machine keeps the store, too' }),
+    store: booleanFlag({ help: 'The other machine becomes a member: it keeps the store and the CA, too' }),
   },
   argsMax: 0,
-  errorPrefix: 'Error creating a token: ',
-  run: async (context, { flags: { config, dir, minutes, replace, store } }) => {
-    if (minutes < 1) return printUsage(context, '--minutes must be 1 or more: every token ends')
-    const authority = await openLocalClusterCa(resolveMachineDataPaths(dir))
-    const url = (await openFleetConf(config)).get('join_listen')
-    if (url === undefined) {
-      const hint = 'set it to https://ADDRESS:PORT of this machine, and restart fleetd'
-      throw settingsError(`${config} does not set join_listen`, hint)
-    }
-    const binding = replace === '' ? undefined : await authority.bindingOf(replace)
-    if (replace !== '' && binding === undefined) {
-      const hint = 'give all 32 digits; a machine with a new ID needs no --replace'
-      throw settingsError(`no machine has had the ID ${replace}`, hint)
-    }
-    const now = new Date(context.clock.nowMs())
-    const token = authority.createToken(url, minutes * 60_000, now, store ? 'member' : 'agent', binding)
-    const join = `fleetctl cluster join${store ? ' --store' : ''}`
-    context.io.stdout.write(`echo '${token}' | ${join} && systemctl enable --now fleetd\n`)
+  run: async (context, { flags: { minutes, uses, replace, store } }) => {
+    if (minutes < 1 || uses < 1) return printUsage(context, '--minutes and --uses must be 1 or more: every token ends')
+    const replaces = replace === '' ? undefined : replace.split(',')
+    const request = { role: store ? ('member' as const) : undefined, minutes, uses, replaces }
+    context.io.stdout.write(`${joinLine(await context.fleet.createJoinToken(request, context.signal))}\n`)
     return exitCodes.done
   },
 })
 
-export const command: CommandGroup<CommandContext> = { examples, subcommands: [create] }
+const list = defineAuthoritySubcommand('token', {
+  name: 'list',
+  summary: 'List the tokens that have not ended, and the machines that joined with them',
+  flags: { ...outputFlags, noLegend: noLegendFlag },
+  argsMax: 0,
+  run: async (context, { flags }) => {
+    const [tokens, { machines }] = await Promise.all([
+      context.fleet.listJoinTokens(context.signal),
+      readCertifiedMachines(context),
+    ])
+    const rows = tokens.map(({ id, role, expiresAt, usesMax, machines: joined }) => {
+      const names = joined.slice(0, 5).map((machine) => machineLabel(machine, machines))
+      return [
+        id,
+        role,
+        formatUtcMinute(expiresAt),
+        `${joined.length}/${usesMax}`,
+        [...names, ...(joined.length > 5 ? ['...'] : [])].join() || '-',
+      ]
+    })
+    const heading = ['ID', 'ROLE', 'EXPIRES', 'USES', 'MACHINES']
+    printTable(context.io, flags.output, { heading, rows, withoutHeading: flags.noLegend, json: tokens })
+    return exitCodes.done
+  },
+})
+
+const cancel = defineAuthoritySubcommand('token', {
+  name: 'cancel',
+  summary: 'End tokens now',
+  usage: 'ID... | --all',
+  description: 'Machines that have joined stay. To revoke those too: fleetctl machine revoke --token ID',
+  examples: [{ line: 'fleetctl token cancel --all', about: 'A token has leaked' }],
+  flags: { all: booleanFlag({ help: 'Every token' }) },
+  run: async (context, { args, flags }) => {
+    const { io, fleet, signal } = context
+    if (flags.all === args.length > 0)
+      return printUsage(context, 'Name tokens by their IDs, or say --all', 'token cancel --all')
+    const tokens = await fleet.listJoinTokens(signal)
+    // A pasted token is not repeated, because it may still be valid.
+    if (!args.every((arg) => tokens.some(({ id }) => id === arg)))
+      return printErrorLines(
+        context,
+        `Nothing done: there is no such token. These exist: ${tokens.map(({ id }) => id).join(' ') || 'none'}`,
+      )
+    const chosen = tokens.filter(({ id }) => flags.all || args.includes(id))
+    if (chosen.length === 0) io.stdout.write('There is no token.\n')
+    for (const { id, machines } of chosen) {
+      await fleet.cancelJoinToken(id, signal)
+      io.stdout.write(`Token ${id} cancelled\n`)
+      if (machines.length > 0)
+        printStderr(context, `To revoke the machines that joined with it: fleetctl machine revoke --token ${id}`)
+    }
+    return exitCodes.done
+  },
+})
+
+export const command: CommandGroup<CommandContext> = {
+  examples: [
+    { line: 'fleetctl token create', about: 'The line for a machine that runs units' },
+    { line: 'fleetctl token list', about: 'Which tokens exist, and who has used them?' },
+  ],
+  subcommands: [create, list, cancel],
+}

@@ -1,7 +1,7 @@
 /** Decides whether a cluster is healthy. `fleetctl status` and fleetd's metrics both use this judgement. Pure. */
 import type { FleetCertificate, FleetKnownMachine, FleetStoreMembership } from '@cluster/fleet-api/browser'
 import type { MachinesById } from '../cluster/machine-label.ts'
-import { certificateProblems } from './certificate-checks.ts'
+import { authorityProblems, backupProblems, certificateProblems } from './certificate-checks.ts'
 import type { ClusterFacts, StoreFacts } from './facts.ts'
 import {
   awayProblems,
@@ -64,6 +64,8 @@ const checks: readonly ((facts: ClusterFacts, units: readonly UnitHealth[]) => r
   duplicateIdProblems,
   awayProblems,
   certificateProblems,
+  authorityProblems,
+  backupProblems,
   engineProblems,
   brakeProblems,
   staleMachineProblems,

@@ -5,14 +5,9 @@ import type { ClusterFacts } from './facts.ts'
 import { type ClusterProblem, readFleetdLog } from './problem.ts'
 import type { UnitHealth } from './unit-health.ts'
 
-/** Machines that are down, or that have a valid certificate and never registered. */
-export function awayProblems({
-  machines,
-  knownMachines,
-  certificates,
-  nowMs,
-}: ClusterFacts): readonly ClusterProblem[] {
-  const certified = new Set(certificates.flatMap((one) => (Date.parse(one.notAfter) >= nowMs ? [one.machineId] : [])))
+/** Machines that are down, or that have a certificate and never registered. */
+export function awayProblems({ machines, knownMachines, certificates }: ClusterFacts): readonly ClusterProblem[] {
+  const certified = new Set(certificates.map(({ machineId }) => machineId))
   const stateOf = new Map(knownMachines.map(({ id, state }) => [id, state]))
   return [...new Set([...stateOf.keys(), ...certified])]
     .filter((id) => !machines.has(id))

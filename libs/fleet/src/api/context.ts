@@ -8,6 +8,7 @@ import type { ClusterView } from '../registry/cluster-view.ts'
 import type { AccessRules } from '../registry/codec.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { RemoteLogs } from '../remote-logs.ts'
+import type { AuthorityPort } from './authority-port.ts'
 import type { ChangeFeed } from './change-feed.ts'
 import type { LoginLimiter } from './logins.ts'
 import type { CustomReply, ErrorReply } from './reply.ts'
@@ -72,6 +73,8 @@ export type ApiContext = {
   readonly logs?: RemoteLogs | undefined
   /** Lists the machines' certificates. Absent if they have none. */
   readonly certificates?: ListCertificates | undefined
+  /** The cluster's CA and its backups. Absent unless this is a member of a cluster with its own CA. */
+  readonly authority?: AuthorityPort | undefined
   /** Lists and changes the store's members. Absent if the store is external, or is embedded without peers. */
   readonly store?: StoreMembers | undefined
   /** Lists the members of a store of which this fleetd is not a member. */

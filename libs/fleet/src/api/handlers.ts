@@ -3,6 +3,7 @@ import { openApiDocument, type RouteName } from '@cluster/fleet-api/internal'
 import { renderGoJson } from '@cluster/go-text'
 import { deleteUser, getAccessRules, putUser, setAccessControlEnabled } from './access.ts'
 import { getAnomalies } from './anomalies.ts'
+import { authorityHandlers } from './authority.ts'
 import { getRescheduleBrake, releaseBrake } from './brake.ts'
 import type { RouteHandler } from './context.ts'
 import { getDiscoveryDocument } from './discovery.ts'
@@ -60,6 +61,7 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   engine: async ({ readView }, { signal }) => ({ machineId: (await readView(1, signal)).lease?.machine }),
   certificates: ({ certificates }, { signal }) => certificates?.(signal) ?? [],
   anomalies: getAnomalies,
+  ...authorityHandlers,
   store: getStoreStatus,
   addStoreMember,
   removeStoreMember,

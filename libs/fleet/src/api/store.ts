@@ -2,7 +2,7 @@
 import type { FleetStoreMember } from '@cluster/fleet-api'
 import { urlHostname } from '@cluster/http/portable'
 import { describeError, isClusterError } from '@cluster/prelude'
-import type { RouteHandler } from './context.ts'
+import type { RouteHandler, StoreMembers } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
 const noMembers = (): ErrorReply =>
@@ -34,9 +34,15 @@ export const addStoreMember: RouteHandler<'addStoreMember'> = async (
   return await replyToChange(store.add(peerUrl))
 }
 
-export const removeStoreMember: RouteHandler<'removeStoreMember'> = async ({ store }, { name: id, input }) => {
-  const isForced = input.isForced === true
-  if (store === undefined) return noMembers()
+export const removeStoreMember: RouteHandler<'removeStoreMember'> = async ({ store }, { name, input }) =>
+  store === undefined ? noMembers() : await removeMember(store, name, input.isForced === true)
+
+/** Removes a member by its ID, or returns why not. */
+export async function removeMember(
+  store: StoreMembers,
+  id: string,
+  isForced: boolean,
+): Promise<ErrorReply | undefined> {
   const members = await store.list()
   if (!members.some((member) => member.id === id)) return errorReply(404, `the store has no member ${id}`)
   const others = members.filter((member) => member.id !== id)

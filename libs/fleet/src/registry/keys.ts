@@ -280,6 +280,7 @@ export const registryKeys = {
 
 /** Directories that are read, watched or deleted as a whole. Agents can read everything below the prefix anyway. */
 export const registryDirectories = {
+  machines: { path: '/machines' },
   jobs: { path: '/job' },
   states: { path: '/states' },
   legacyUnitStates: { path: '/state' },

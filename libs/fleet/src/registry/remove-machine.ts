@@ -9,7 +9,7 @@ import { decodeCompletionRecord, decodeUnitState } from './codec.ts'
 import { createKeyClient } from './key-client.ts'
 import { agentTtlSecondsMax, claimSecondsMax } from './keys.ts'
 import type { Keyspace } from './keyspace.ts'
-import { registryRangeOptions } from './stored-value.ts'
+import { isValidKeySegment, registryRangeOptions } from './stored-value.ts'
 
 export type RemoveMachineOptions = {
   /** `identity` keeps the machine's labels and the placements of its units, for a successor with the same ID. */
@@ -45,6 +45,7 @@ export async function removeMachineRecords(
       await kv.delete(key, { onlyIf: { kind: 'revision', revision }, signal })
     })
 
+  if (keep === 'identity') await pinMetadata(kv, keyspace, machine, signal)
   // Completion records go before the presence, so that the next machine of a unit does not inherit them.
   const jobs = await list(keyspace.jobs)
   await remove(jobs.filter((entry) => isReportOf(machine, keyspace, entry)))
@@ -74,6 +75,20 @@ export async function removeMachineRecords(
   }
   const fencingTimeoutMs = Math.max(agentTtlSeconds, agentTtlSecondsMax) * 1000
   return { claims: await shortenClaims(kv, keyspace, machine, fencingTimeoutMs, signal) }
+}
+
+/** Turns the metadata from the machine's fleet.conf into labels, because its successor has another fleet.conf. */
+async function pinMetadata(
+  kv: Kv,
+  keyspace: Keyspace,
+  machine: string,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const record = await createKeyClient(kv, keyspace, 'engine').machineRecord(machine).get(signal)
+  for (const [name, value] of Object.entries(record?.metadata ?? {})) {
+    if (isValidKeySegment(name))
+      await kv.put(keyspace.machineMetadata(machine, name), value, { onlyIf: { kind: 'absent' }, signal })
+  }
 }
 
 /** Whether the entry is a heartbeat, a completion record or a legacy state that names the machine. */

@@ -43,7 +43,7 @@ export function createStoreStateMachine(store: Store, options: StoreOptions): St
   }
 }
 
-function* eachPart(open: () => SnapshotChunkIterator): Iterable<Uint8Array> {
+export function* eachPart(open: () => SnapshotChunkIterator): Iterable<Uint8Array> {
   const parts = open()
   try {
     for (let part = parts.next(); part !== undefined; part = parts.next()) yield part

@@ -1,0 +1,49 @@
+/** `fleetctl backup`: writes the store and the CA to one encrypted file, and prints its key. Not in the original. */
+
+import { statSync } from 'node:fs'
+import { booleanFlag, exitCodes } from '@cluster/cli'
+import { writeFileAtomic } from '@cluster/fs'
+import { printErrorLines, printStderr, printUsage } from '../print/messages.ts'
+import { defineAuthorityCommand } from '../shared/authority-command.ts'
+
+export const command = defineAuthorityCommand('backup', {
+  usage: '[FILE] | --nightly | key [--new]',
+  description:
+    'Without FILE, the backup goes to stdout. Each member also makes one every night, in /var/lib/fleet/backups, and keeps\n' +
+    'the last five. "fleetctl cluster restore" needs one file and the key. Keep both outside the cluster.',
+  examples: [
+    { line: 'fleetctl backup key > backup.key', about: 'Once: it opens every backup of this cluster' },
+    { line: 'fleetctl backup cluster.backup', about: 'A backup now' },
+  ],
+  flags: {
+    nightly: booleanFlag({ help: "Make the member's nightly backup now" }),
+    new: booleanFlag({ help: 'With key: encrypt later backups for a new key. Older ones need the old key' }),
+  },
+  completions: ['key'],
+  argsMax: 1,
+  run: async (context, { args: [file], flags }) => {
+    const { io, fleet, signal } = context
+    if ((flags.new && file !== 'key') || (flags.nightly && file !== undefined))
+      return printUsage(context, '--new goes with key, and --nightly with nothing', 'backup key --new')
+    if (file === 'key')
+      io.stdout.write(`${await (flags.new ? fleet.replaceBackupKey(signal) : fleet.backupKey(signal))}\n`)
+    else if (flags.nightly) io.stdout.write(`${await fleet.saveBackup(signal)}\n`)
+    else if (file === undefined || file === '-') {
+      if (io.stdout.isTerminal) return printUsage(context, 'Name a file', 'backup cluster.backup')
+      io.stdout.write(await fleet.backup(signal))
+    } else if (statSync(file, { throwIfNoEntry: false })?.isFile() === false) {
+      return printUsage(context, `${file} is not a regular file`, 'backup cluster.backup')
+    } else {
+      const failure = await writeFileAtomic(file, await fleet.backup(signal), { mode: 0o600, fsync: true }).catch(
+        (error: NodeJS.ErrnoException) => error.code ?? error.message,
+      )
+      if (failure)
+        return printErrorLines(
+          context,
+          `${file} cannot be written (${failure}); name a file in a folder of yours, on a disk with room`,
+        )
+      printStderr(context, `${file} is written. To restore it, you need what "fleetctl backup key" prints.`)
+    }
+    return exitCodes.done
+  },
+})

@@ -1,0 +1,42 @@
+/** What `fleetctl cluster` has asked this start to do with the store. See `StoreRequest`. */
+
+import { existsSync } from 'node:fs'
+import { readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { filesBesideStore } from '@cluster/fleet-api'
+import { describeError, type Logger } from '@cluster/prelude'
+
+export type StoreStart = {
+  /** An empty store may found a new cluster. */
+  readonly mayBootstrap: boolean
+  readonly isForced: boolean
+  /** Call it when the store has opened, or with the error if it has not. It never rejects. */
+  readonly finish: (error?: unknown) => Promise<void>
+}
+
+/** Reads the request, and carries out a reset. A refused or interrupted `force` is not tried again. */
+export async function takeStoreRequest(directory: string, log: Logger): Promise<StoreStart> {
+  const files = filesBesideStore(resolve(directory))
+  const request = await readFile(files.request, 'utf8').catch(() => undefined)
+  if (request === 'reset' && existsSync(directory)) {
+    const aside = `${resolve(directory)}.before-${new Date().toISOString().replace(/:|\.\d+/g, '')}`
+    await rename(directory, aside)
+    log.info('the old copy of the store is moved aside; delete it when the cluster is healthy', { directory: aside })
+  }
+  // The store ignores a second force unless there was a start without one in between.
+  if (request === 'force') await rm(resolve(directory, '.forced'), { force: true })
+  if (request !== undefined && request !== 'bootstrap') await rm(files.request)
+  return {
+    mayBootstrap: request === 'bootstrap',
+    isForced: request === 'force',
+    async finish(error) {
+      const written =
+        error === undefined
+          ? request === 'bootstrap' && rm(files.request, { force: true })
+          : request === 'force' && writeFile(files.refusal, describeError(error).join('\n'))
+      await Promise.resolve(written).catch((cause: unknown) =>
+        log.warn('a file beside the store is not updated', { error: cause }),
+      )
+    },
+  }
+}

@@ -1,0 +1,125 @@
+/** Operations on the cluster's CA: finding machines by their certificates, revoking, renewing and rotating. */
+import type { FleetAuthority, FleetCertificate } from '@cluster/fleet-api/browser'
+import { isTransientError } from '@cluster/fleet-api/browser'
+import { err, ok, type Result } from '@cluster/prelude'
+import type { OpsContext } from '../context.ts'
+import { poll, runOperation } from '../wait/poll.ts'
+import { findMachine } from './find-machine.ts'
+import { isMachineUp, type MachinesById, machinesById } from './machine-label.ts'
+import { readKnownMachines } from './read-snapshot.ts'
+
+/** The machines that hold a certificate, with the address that it proves in place of the one that they report. */
+export type CertifiedMachines = { readonly certificates: readonly FleetCertificate[]; readonly machines: MachinesById }
+
+/** @throws FleetApiError */
+export async function readCertifiedMachines(context: OpsContext): Promise<CertifiedMachines> {
+  const [{ certificates }, known] = await Promise.all([
+    context.fleet.authority(context.signal),
+    readKnownMachines(context),
+  ])
+  const machines = certificates.map(({ machineId: id, address = '', hostName }) => {
+    const machine = known.get(id) ?? ({ id, metadata: {}, state: 'lost' } as const)
+    return { ...machine, primaryIp: address, hostName: known.get(id)?.hostName ?? hostName }
+  })
+  return { certificates, machines: machinesById(machines) }
+}
+
+/** Resolves machine arguments to IDs. A full ID is accepted without a certificate, so that a command can be repeated. */
+export function findCertifiedMachines(
+  texts: readonly string[],
+  machines: MachinesById,
+): Result<readonly string[], string> {
+  const ids = new Set<string>()
+  for (const text of texts) {
+    const found = /^[\da-f]{32}$/.test(text) ? ok({ id: text }) : findMachine(text, machines)
+    if (!found.ok) return err(found.error)
+    ids.add(found.value.id)
+  }
+  return ok([...ids])
+}
+
+/** Polls the CA until `isDone`, or for `timeoutMs`. Returns its last state either way. */
+async function waitForAuthority(
+  context: OpsContext,
+  timeoutMs: number,
+  isDone: (authority: FleetAuthority, elapsedMs: number) => boolean,
+): Promise<{ readonly isDone: boolean; readonly authority: FleetAuthority }> {
+  let last: FleetAuthority | undefined
+  const polling = poll<FleetAuthority>(context, {
+    async *attempt(elapsedMs) {
+      const authority = await context.fleet.authority(context.signal)
+      yield authority
+      return isDone(authority, elapsedMs())
+    },
+    isRetryable: isTransientError,
+    firstPauseMs: 250,
+    pauseMsMax: 1000,
+    timeoutMs,
+  })
+  const hasEnded = await runOperation(polling, (authority) => {
+    last = authority
+  })
+  return { isDone: hasEnded, authority: last ?? (await context.fleet.authority(context.signal)) }
+}
+
+/** The outcome of a wait for the CA. `pending` are the machines that have not done their part. */
+export type AuthorityOutcome = { readonly isDone: boolean; readonly pending: readonly string[] }
+
+const idsOf = (certificates: readonly FleetCertificate[]): readonly string[] =>
+  certificates.map(({ machineId }) => machineId)
+
+/** How long machines that are up get to confirm a revocation. */
+const confirmationMs = 10_000
+
+/**
+ * Waits until the revoked machines' keys are removed from the store, and the machines that are up have the new CRL.
+ * `pending` are all machines that lack it.
+ */
+export async function waitForRevocations(
+  context: OpsContext,
+  revoked: readonly string[],
+  machines: MachinesById,
+): Promise<AuthorityOutcome> {
+  const unconfirmed = ({ certificates }: FleetAuthority) =>
+    idsOf(certificates.filter((one) => one.hasCurrentCrl !== true))
+  const { isDone, authority } = await waitForAuthority(
+    context,
+    60_000 + 1000 * revoked.length,
+    (state, elapsedMs) =>
+      !state.revoking.some((id) => revoked.includes(id)) &&
+      (elapsedMs > confirmationMs || !unconfirmed(state).some((id) => isUp(id, machines))),
+  )
+  return { isDone, pending: unconfirmed(authority) }
+}
+
+function isUp(id: string, machines: MachinesById): boolean {
+  const machine = machines.get(id)
+  return machine !== undefined && isMachineUp(machine)
+}
+
+/** Renews all certificates, and waits for the machines that are up. The others get theirs when they return. */
+export async function renewCertificates(
+  context: OpsContext,
+  machines: MachinesById,
+  timeoutMs: number,
+): Promise<AuthorityOutcome> {
+  await context.fleet.renewCertificates(context.signal)
+  const renewing = ({ certificates }: FleetAuthority) => idsOf(certificates.filter((one) => one.isRenewing === true))
+  const { isDone, authority } = await waitForAuthority(
+    context,
+    timeoutMs,
+    (state) => !renewing(state).some((id) => isUp(id, machines)),
+  )
+  return { isDone, pending: renewing(authority) }
+}
+
+/** Begins a rotation of the CA unless one is in progress, and waits for its end. It goes on by itself after a timeout. */
+export async function rotateAuthority(context: OpsContext, timeoutMs: number): Promise<AuthorityOutcome> {
+  const next = await context.fleet.rotateAuthority(context.signal)
+  const { isDone, authority } = await waitForAuthority(
+    context,
+    timeoutMs,
+    (state) => state.fingerprint === next && !state.isRotating,
+  )
+  return { isDone, pending: idsOf(authority.certificates.filter((one) => one.holdsUpRotation === true)) }
+}

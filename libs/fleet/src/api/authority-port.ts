@@ -1,0 +1,26 @@
+import type { FleetAuthority, FleetJoinToken } from '@cluster/fleet-api'
+import type { RouteInput, RouteResponseBody, Routes } from '@cluster/fleet-api/internal'
+
+/** The CA and the backups of a member. A refusal is a `ClusterError` whose code begins with `trust/`. */
+export type AuthorityPort = {
+  /** The ID of this member. */
+  readonly machine: string
+  readonly status: (signal: AbortSignal) => Promise<FleetAuthority>
+  readonly listTokens: () => Promise<readonly FleetJoinToken[]>
+  readonly createToken: (
+    request: RouteInput<Routes['createJoinToken']>,
+  ) => Promise<RouteResponseBody<Routes['createJoinToken']>>
+  /** Returns whether the token existed. */
+  readonly cancelToken: (id: string) => Promise<boolean>
+  /** Returns false if no machine has had that ID. */
+  readonly revoke: (machine: string, keep: 'nothing' | 'identity') => Promise<boolean>
+  readonly renewAll: () => Promise<void>
+  /** Returns the fingerprint of the new CA. */
+  readonly beginRotation: () => Promise<string>
+  /** The content of a backup file. */
+  readonly createBackup: () => Promise<string>
+  /** Returns the path of the file. */
+  readonly saveBackup: () => Promise<string>
+  readonly backupKey: () => Promise<string>
+  readonly replaceBackupKey: () => Promise<string>
+}

@@ -1,0 +1,70 @@
+/** The routes of the cluster's CA, an extension of fleet's API: join tokens, revocation, renewal, rotation and backups. */
+import type { RouteName } from '@cluster/fleet-api/internal'
+import { describeError, isClusterError } from '@cluster/prelude'
+import { agentOnlyDenialMessage } from './access.ts'
+import type { AuthorityPort } from './authority-port.ts'
+import type { ApiContext, RouteHandler } from './context.ts'
+import { errorReply } from './reply.ts'
+import { removeMember } from './store.ts'
+
+const noAuthority =
+  'this cluster has no CA of its own, because it was not made by "fleetctl cluster init". Back up its store with "kvctl backup" or etcd\'s tools'
+
+type Handle<Name extends RouteName> = (
+  context: ApiContext & { readonly authority: AuthorityPort },
+  call: Parameters<RouteHandler<Name>>[1],
+) => ReturnType<RouteHandler<Name>>
+
+/** Refuses the request on a machine without the CA, and turns the CA's refusals into replies. */
+const withAuthority =
+  <Name extends RouteName>(handle: Handle<Name>): RouteHandler<Name> =>
+  async ({ authority, ...context }, call) => {
+    if (authority === undefined)
+      return errorReply(409, context.agent === undefined ? noAuthority : agentOnlyDenialMessage)
+    try {
+      return await handle({ ...context, authority }, call)
+    } catch (error) {
+      if (!isClusterError(error) || !/^(trust|fleet\/backup)/.test(error.code)) throw error
+      // After a 503, a client with several endpoints asks the next member.
+      const isLocal = error.code !== 'trust/refused' && call.request.peer.kind === 'tcp'
+      return errorReply(isLocal ? 503 : 409, describeError(error).join('\n'))
+    }
+  }
+
+const revokeMachine = withAuthority<'revokeMachine'>(
+  async ({ authority, store }, { name, input, request, noteChange }) => {
+    if (name === authority.machine) {
+      const message = 'a member cannot revoke itself: use another member'
+      return errorReply(request.peer.kind === 'tcp' ? 503 : 409, message)
+    }
+    const { keep = 'nothing' } = input
+    noteChange(keep === 'identity' ? 'revoke, for a successor' : 'revoke')
+    // The member is removed first: the store may need its vote to commit the removal.
+    const member = (await store?.list())?.find((one) => one.name === name)
+    const refusal = store && member && (await removeMember(store, member.id, false))
+    if (refusal !== undefined) return refusal
+    return (await authority.revoke(name, keep)) ? undefined : errorReply(409, `no machine has had the ID ${name}`)
+  },
+)
+
+export const authorityHandlers = {
+  revokeMachine,
+  authority: withAuthority<'authority'>(({ authority }, { signal }) => authority.status(signal)),
+  renewCertificates: withAuthority<'renewCertificates'>(({ authority }) => authority.renewAll().then(() => undefined)),
+  rotateAuthority: withAuthority<'rotateAuthority'>(({ authority }) => authority.beginRotation()),
+  listJoinTokens: withAuthority<'listJoinTokens'>(({ authority }) => authority.listTokens()),
+  createJoinToken: withAuthority<'createJoinToken'>(async ({ authority }, { input, noteChange }) => {
+    const created = await authority.createToken(input)
+    const { minutes, uses, replaces = [] } = input
+    const limit = replaces.length === 0 ? `${uses} uses` : `replaces ${replaces.join(' ')}`
+    noteChange(`token ${created.id} for ${created.role}s, ${minutes} minutes, ${limit}`)
+    return created
+  }),
+  cancelJoinToken: withAuthority<'cancelJoinToken'>(async ({ authority }, { name }) =>
+    (await authority.cancelToken(name)) ? undefined : errorReply(404, `there is no token ${name}`),
+  ),
+  backup: withAuthority<'backup'>(({ authority }) => authority.createBackup()),
+  saveBackup: withAuthority<'saveBackup'>(({ authority }) => authority.saveBackup()),
+  backupKey: withAuthority<'backupKey'>(({ authority }) => authority.backupKey()),
+  replaceBackupKey: withAuthority<'replaceBackupKey'>(({ authority }) => authority.replaceBackupKey()),
+}

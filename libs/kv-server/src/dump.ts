@@ -1,0 +1,21 @@
+/** The content of a running store without its log, for a backup. `restore.ts` makes a data directory of it. */
+import { snapshotVersion } from '@cluster/kv-store/v2'
+import type { Replica } from './replica/replica.ts'
+import { eachPart } from './replica/store-machine.ts'
+
+export type StoreDump = {
+  /** The Raft index and term of the last applied entry when the dump was begun. */
+  readonly index: number
+  readonly term: number
+  /** The version of the encoding of `parts`. */
+  readonly version: number
+  /** One consistent state, as of the first read. A part's buffer may be reused for the next part. */
+  readonly parts: Iterable<Uint8Array>
+}
+
+export const dumpStore = ({ appliedIndex, appliedTerm, store }: Replica): StoreDump => ({
+  index: appliedIndex,
+  term: appliedTerm,
+  version: snapshotVersion,
+  parts: eachPart(() => store.snapshot()),
+})

@@ -1,0 +1,293 @@
+/**
+ * The CA's reconcile loop. It publishes CRLs and the trust bundle, gives the CA to new members, renews certificates,
+ * advances a rotation, and cleans up after a revocation. Every member runs it: each write is a compare-and-swap, so they
+ * need no leader, and the loss of one delays nothing.
+ */
+import { setImmediate } from 'node:timers/promises'
+import { follow, type Key, type KvEntry } from '@cluster/kv'
+import { type Certificate, computeKeyIdentifier, joinPem, readCertificate, readRevocationLists } from '@cluster/pki'
+import { type Clock, createTrigger, type Logger, type Random } from '@cluster/prelude'
+import {
+  holdsUpRotation,
+  type MachineTask,
+  planMachine,
+  type ReportedCertificate,
+  verifyReport,
+} from './authority-plan.ts'
+import { type ClusterAuthorityOptions, readOrSeedCa, recipientsAmong, revokedRecord } from './cluster-authority.ts'
+import { createFailureLog } from './failure-log.ts'
+import { issueRenewal, issueRevocationLists } from './issue.ts'
+import { advanceKeyring, type Keyring, openKeyring, sealKeyring } from './keyring.ts'
+import { describeIssued, emptyRecord, withCertificate } from './ledger.ts'
+import {
+  type CaRecord,
+  caRecordName,
+  createTrustTables,
+  type MachineRecord,
+  nameInKey,
+  type TrustTables,
+} from './records.ts'
+import { parseReport } from './report.ts'
+import { parsePemOrEmpty } from './trust-bundle.ts'
+
+/** What the CA needs to know about the rest of the cluster. */
+export type ClusterMachines = {
+  /** The IDs of the machines that are up. Only they get renewed certificates. */
+  readonly listPresent: (signal: AbortSignal) => Promise<ReadonlySet<string>>
+  /** Removes what a revoked machine has left in the store. It must be idempotent. */
+  readonly removeLeftovers: (
+    machine: string,
+    cleanup: NonNullable<MachineRecord['cleanup']>,
+    signal: AbortSignal,
+  ) => Promise<void>
+}
+
+export type AuthorityLoopOptions = Omit<ClusterAuthorityOptions, 'clock'> &
+  ClusterMachines & {
+    readonly machine: string
+    readonly clock: Clock
+    readonly random: Random
+    readonly log: Logger
+  }
+
+/** Passes are at least this far apart, whatever machines write. */
+const pauseMs = 250
+/** The interval while a step waits for time to pass or for a machine to come up. */
+const waitingIntervalMs = 1000
+/** How long listeners need to load new files. A rotation step and the cleanup after a revocation wait for that. */
+const settleMs = { rotation: 5000, revocation: 2500 }
+
+type Pass = {
+  readonly keyring: Keyring
+  readonly ca: CaRecord
+  /** The keys below the public prefix. */
+  readonly entries: ReadonlyMap<Key, KvEntry>
+  readonly records: ReadonlyMap<string, MachineRecord>
+}
+
+type Loop = AuthorityLoopOptions & {
+  readonly tables: TrustTables
+  readonly signal: AbortSignal
+  /** Whether the condition `name` has held in every pass for `ms`. */
+  readonly hasSettled: (name: string, ms: number) => boolean
+  readonly verified: WeakMap<KvEntry, ReportedCertificate | undefined>
+}
+
+/** Runs until the signal fires. */
+export async function runAuthorityLoop(options: AuthorityLoopOptions, signal: AbortSignal): Promise<void> {
+  const { kv, prefix, lifetimeMs, clock, random, log } = options
+  const tables = createTrustTables(options)
+  const trigger = createTrigger(clock)
+  const attempt = createFailureLog(log, 'the CA cannot do its work; trying again')
+  let [before, since] = [new Map<string, number>(), new Map<string, number>()]
+  const hasSettled = (name: string, ms: number): boolean => {
+    const sinceMs = before.get(name) ?? clock.monotonicMs()
+    since.set(name, sinceMs)
+    return clock.monotonicMs() - sinceMs >= ms
+  }
+  const loop: Loop = { ...options, tables, signal, hasSettled, verified: new WeakMap() }
+  let entries: ReadonlyMap<Key, KvEntry> | undefined
+  const watch = async (watched: Key): Promise<void> => {
+    for await (const update of follow(kv, watched, { signal, clock, random, log })) {
+      if (watched === prefix) entries = update.kind === 'view' ? update.entries : undefined
+      trigger.notify()
+    }
+  }
+  const openCa = createCaOpener(loop)
+  const reconcile = async (): Promise<void> => {
+    while (!signal.aborted) {
+      ;[before, since] = [since, new Map()]
+      const isDone = await attempt(async () => {
+        const opened = entries && (await openCa())
+        if (opened === undefined || entries === undefined) return true
+        return await runPass(loop, {
+          ...opened,
+          entries: new Map(entries),
+          records: tables.machines.parseAll(entries.values()),
+        })
+      })
+      const idleMs = Math.max(waitingIntervalMs, Math.min(60_000, lifetimeMs / 30))
+      await clock.sleep(pauseMs, signal)
+      await trigger.wait(isDone === true && since.size === 0 ? idleMs : waitingIntervalMs, signal)
+    }
+  }
+  await Promise.all([watch(prefix), watch(tables.keys.authority), reconcile()])
+}
+
+/** Reads and decrypts the CA, keeps this member's copy current, and reports whether it has the key. */
+function createCaOpener({ tables, machine, machineKey, storage, signal }: Loop) {
+  let cached: { readonly text: string; readonly keyring: Keyring | undefined } | undefined
+  let [savedText, reported] = ['', undefined as boolean | undefined]
+  return async (): Promise<Pick<Pass, 'ca' | 'keyring'> | undefined> => {
+    const ca = await readOrSeedCa(tables, storage, signal)
+    const text = JSON.stringify(ca ?? null)
+    if (cached?.text !== text) cached = { text, keyring: ca && (await openKeyring(ca, machineKey)) }
+    const { keyring } = cached
+    const hasKey = keyring !== undefined
+    if (reported !== hasKey) await tables.members.update(machine, (old) => ({ ...old, hasKey }), { signal })
+    reported = hasKey
+    if (ca === undefined || keyring === undefined) return undefined
+    // A full disk must not stop the CA: the copy is needed only after a long downtime.
+    if (savedText !== text)
+      savedText = await storage.writeAuthority({ ca }).then(
+        () => text,
+        () => '',
+      )
+    return { ca, keyring }
+  }
+}
+
+/** Returns false if a renewal waits for its machine. */
+async function runPass(loop: Loop, pass: Pass): Promise<boolean> {
+  await publishRevocations(loop, pass)
+  await shareKeyring(loop, pass)
+  await cleanUp(loop, pass)
+  await rotate(loop, pass)
+  let present: ReadonlySet<string> | undefined
+  let isDone = true
+  for (const [machine, task] of await planMachines(loop, pass)) {
+    if (task.kind === 'renew') {
+      present ??= await loop.listPresent(loop.signal)
+      // A machine that is switched off must expire. One that has just started is up within seconds.
+      if (!present.has(machine)) {
+        isDone &&= loop.hasSettled(`absent ${machine}`, 10_000)
+        continue
+      }
+    }
+    await runTask(loop, pass, machine, task)
+  }
+  return isDone
+}
+
+async function publishRevocations({ kv, tables: { keys }, storage, clock, signal }: Loop, pass: Pass): Promise<void> {
+  const { keyring, entries, records } = pass
+  const publish = async (key: Key, text: string | undefined): Promise<void> => {
+    const old = entries.get(key)
+    if (text === undefined || text === old?.value) return
+    await kv.put(key, text, { onlyIf: old ? { kind: 'revision', revision: old.revision } : { kind: 'absent' }, signal })
+  }
+  // This machine's own CRLs count too: a store that was restored may have older ones.
+  const texts = [entries.get(keys.revocationLists)?.value, await storage.read('revoked')]
+  const known = texts.flatMap((text) => parsePemOrEmpty(readRevocationLists, text))
+  const revoked = [...records.values()].flatMap((record) => record.revoked)
+  await publish(keys.revocationLists, joinPem(await issueRevocationLists(keyring, revoked, known, clock.nowMs())))
+  await publish(keys.trustBundle, keyring.trustBundle)
+}
+
+/** Encrypts the CA for exactly the current members. */
+async function shareKeyring({ tables, machineKey, signal }: Loop, pass: Pass): Promise<void> {
+  const wanted = recipientsAmong(pass.records, machineKey).map(computeKeyIdentifier)
+  if (wanted.sort().join() === Object.keys(pass.ca.sealed).sort().join()) return
+  await changeCa({ tables, machineKey, signal }, pass, pass.keyring)
+}
+
+/** Stores a keyring, unless another member has changed the CA since the pass began. */
+async function changeCa(loop: Pick<Loop, 'tables' | 'machineKey' | 'signal'>, { ca }: Pass, keyring: Keyring) {
+  const { tables, machineKey, signal } = loop
+  const change = async (stored: CaRecord | undefined) =>
+    JSON.stringify(stored) === JSON.stringify(ca)
+      ? await sealKeyring(keyring, recipientsAmong(await tables.machines.list(signal), machineKey))
+      : undefined
+  return await tables.ca.update(caRecordName, change, { signal })
+}
+
+async function cleanUp({ tables, removeLeftovers, hasSettled, kv, signal }: Loop, { records }: Pass): Promise<void> {
+  for (const [machine, { cleanup }] of records) {
+    if (cleanup === undefined || !hasSettled(`revoked ${machine}`, settleMs.revocation)) continue
+    await tables.machines.update(
+      machine,
+      async (stored) => {
+        if (stored?.cleanup === undefined) return undefined
+        await removeLeftovers(machine, stored.cleanup, signal)
+        for (const key of [tables.keys.certificate(machine), tables.keys.report(machine)])
+          await kv.delete(key, { signal })
+        await tables.members.delete(machine, signal)
+        return { ...stored, cleanup: undefined }
+      },
+      { signal },
+    )
+  }
+}
+
+async function rotate(loop: Loop, pass: Pass): Promise<void> {
+  const { tables, hasSettled, clock, log } = loop
+  const { keyring, entries, records } = pass
+  const next = keyring.authorities[1]?.certificate
+  if (next === undefined) return
+  const ca = { signer: keyring.signer.certificate, next }
+  const isHeldUp = [...records].some(
+    ([machine, { current }]) =>
+      current &&
+      holdsUpRotation(current, parseReport(entries.get(tables.keys.report(machine))?.value), ca, clock.nowMs()),
+  )
+  if (isHeldUp || !hasSettled(`rotation ${ca.signer.fingerprint}`, settleMs.rotation)) return
+  const advanced = await changeCa(loop, pass, await advanceKeyring(keyring, new Date(clock.nowMs())))
+  if (advanced) log.info('the CA rotation goes on', { step: advanced.certificates.length > 1 ? 'sign' : 'finished' })
+}
+
+async function planMachines({ tables: { keys }, verified, clock, random }: Loop, { keyring, entries, records }: Pass) {
+  const authorities = keyring.authorities.map(({ certificate }) => certificate)
+  const reporters = [...entries.keys()].filter((key) => key === keys.report(nameInKey(key))).map(nameInKey)
+  const tasks: (readonly [string, MachineTask])[] = []
+  for (const machine of new Set([...records.keys(), ...reporters])) {
+    const entry = entries.get(keys.report(machine))
+    const report = parseReport(entry?.value)
+    let hasParsed = false
+    const verify = (): ReportedCertificate | undefined => {
+      if (entry === undefined || report === undefined) return undefined
+      hasParsed = !verified.has(entry)
+      if (hasParsed) verified.set(entry, verifyReport(machine, report, authorities))
+      return verified.get(entry)
+    }
+    const facts = { record: records.get(machine), report, signer: keyring.signer.certificate, nowMs: clock.nowMs() }
+    const task = planMachine({ ...facts, verified: verify })
+    if (task !== undefined) tasks.push([machine, task])
+    // Verifying the certificates of a thousand machines takes seconds, so other work runs between them.
+    if (hasParsed) await setImmediate()
+  }
+  // Each member starts at another machine, so that they share the work instead of repeating it.
+  const start = Math.floor(random.next() * tasks.length)
+  return [...tasks.slice(start), ...tasks.slice(0, start)]
+}
+
+async function runTask(loop: Loop, pass: Pass, machine: string, task: MachineTask): Promise<void> {
+  const { kv, tables, lifetimeMs, clock, signal } = loop
+  const time = { nowMs: clock.nowMs(), lifetimeMs }
+  if (task.kind === 'offer') {
+    const key = tables.keys.certificate(machine)
+    if (pass.entries.get(key)?.value !== task.certificate) await kv.put(key, task.certificate, { signal })
+    return
+  }
+  const planned = JSON.stringify(pass.records.get(machine))
+  const change = async (record: MachineRecord | undefined): Promise<MachineRecord | undefined> => {
+    if (JSON.stringify(record) !== planned) return undefined
+    if (task.kind === 'import') return importedRecord(loop, pass, machine, task.reported)
+    const issuance = await issueRenewal(pass.keyring, readCertificate(task.from), time)
+    return issuance && record?.current && withCertificate(record, record.current, issuance)
+  }
+  await tables.machines.update(machine, change, { signal })
+}
+
+/** The record of a machine with a reported certificate added. A new machine's is due at once, to get the usual lifetime. */
+function importedRecord(
+  { tables: { keys }, clock }: Loop,
+  { entries, records }: Pass,
+  machine: string,
+  reported: ReportedCertificate,
+): MachineRecord {
+  const { certificate, ca, role } = reported
+  const [record, issued] = [records.get(machine), describeIssued(certificate, ca)]
+  if (record?.current !== undefined)
+    return { ...record, current: { ...record.current, issued: [issued, ...record.current.issued] } }
+  if (record !== undefined) return { ...record, revoked: [...record.revoked, issued] }
+  const holder = {
+    role,
+    hostName: parseReport(entries.get(keys.report(machine))?.value)?.hostName,
+    joinedAtMs: clock.nowMs(),
+  }
+  const added = withCertificate(emptyRecord, holder, { certificate, ca, nowMs: 0, lifetimeMs: 0 })
+  return isOnCrl(certificate, entries.get(keys.revocationLists)?.value) ? revokedRecord(added, 'nothing') : added
+}
+
+const isOnCrl = ({ serial }: Certificate, lists: string | undefined): boolean =>
+  parsePemOrEmpty(readRevocationLists, lists).some(({ revoked }) => revoked.has(serial))

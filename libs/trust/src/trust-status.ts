@@ -1,0 +1,122 @@
+/** The state of certificates, the CA and backups, from the keys that every machine may read. */
+import { type MachineRole, readRevocationLists } from '@cluster/pki'
+import { holdsUpRotation, usesLatest } from './authority-plan.ts'
+import { expiryOf } from './ledger.ts'
+import { readMachineCredentials } from './machine-trust.ts'
+import { type Credential, createTrustTables, type MemberRecord, type TrustStore } from './records.ts'
+import { crlVersionOf, parseReport } from './report.ts'
+import type { MachineCredentialStorage } from './storage.ts'
+import { parsePemOrEmpty, verifyTrustBundle } from './trust-bundle.ts'
+
+/** A machine that holds a certificate and is not revoked. Times are in milliseconds since 1970. */
+export type CertificateStatus = {
+  readonly machineId: string
+  readonly role: MachineRole
+  readonly address: string
+  readonly hostName: string | undefined
+  readonly joinedAtMs: number
+  /** The ID of the token with which it joined. */
+  readonly token: string | undefined
+  /** The end of the certificate that the machine uses. */
+  readonly notAfterMs: number
+  /** The certificate should have been renewed by now. */
+  readonly isOverdue: boolean
+  /** A renewal was requested or issued, and the machine does not use the new certificate yet. */
+  readonly isRenewing: boolean
+  /** The machine has confirmed the latest CRLs. */
+  readonly hasCurrentCrl: boolean
+  /** The CA rotation waits for this machine. */
+  readonly holdsUpRotation: boolean
+  /** Whether a member can decrypt the CA's keys. Undefined for an agent, and for a new member that has not said yet. */
+  readonly hasCaKey: boolean | undefined
+  /** The scheduled backups of a member. Undefined if it makes none, or is new. */
+  readonly backup:
+    | { readonly atMs?: number | undefined; readonly isOverdue: boolean; readonly error?: string | undefined }
+    | undefined
+}
+
+export type TrustStatus = {
+  readonly certificates: readonly CertificateStatus[]
+  /** The fingerprint and the end of the newest CA. */
+  readonly ca: { readonly fingerprint: string; readonly notAfterMs: number }
+  readonly isRotating: boolean
+  /** The revoked machines whose leftovers have not been removed yet. */
+  readonly revoking: readonly string[]
+}
+
+/** Reads the status with one request, and parses no machine's certificate. @throws KvError */
+export async function readTrustStatus(
+  store: TrustStore & { readonly storage: MachineCredentialStorage },
+  nowMs: number,
+  signal?: AbortSignal,
+): Promise<TrustStatus> {
+  const { keys, machines, members } = createTrustTables(store)
+  const { entries } = await store.kv.range(store.prefix, signal)
+  const values = new Map(entries.map(({ key, value }) => [key, value]))
+  const held = await readMachineCredentials(store.storage)
+  const bundled = verifyTrustBundle(values.get(keys.trustBundle) ?? '', held.authorities.at(-1))
+  const [first = held.certificate, next] = bundled.length > 0 ? bundled : held.authorities
+  const crlVersion = crlVersionOf(parsePemOrEmpty(readRevocationLists, values.get(keys.revocationLists)))
+  const records = [...machines.parseAll(entries)]
+  const said = members.parseAll(entries)
+  // The new CA signs from the second step on, and its first certificate shows that.
+  const signs = records.some(
+    ([, { current }]) => current?.issued.at(-1)?.ca === next?.fingerprint && next !== undefined,
+  )
+  const rotation = next && { signer: signs ? next : first, next }
+
+  const certificates = records.flatMap(([machineId, { current }]): readonly CertificateStatus[] => {
+    if (current === undefined) return []
+    const { role, address, hostName, joinedAtMs, token, renewAtMs } = current
+    const report = parseReport(values.get(keys.report(machineId)))
+    const isBehind = report !== undefined && !usesLatest(current, report)
+    const used = isBehind ? current.issued.find(({ serial }) => serial === report.serial) : undefined
+    const notAfterMs = used?.notAfterMs ?? expiryOf(current)
+    // Renewal begins when a third of the lifetime is left, so less than a quarter left means that it failed.
+    const status = {
+      notAfterMs,
+      isOverdue: notAfterMs - nowMs < current.lifetimeMs / 4,
+      isRenewing: renewAtMs === 0 || isBehind,
+      hasCurrentCrl: report?.crlVersion === crlVersion,
+      holdsUpRotation: rotation !== undefined && holdsUpRotation(current, report, rotation, nowMs),
+    }
+    return [
+      {
+        machineId,
+        role,
+        address,
+        hostName,
+        joinedAtMs,
+        token,
+        ...status,
+        ...memberStatus(current, said.get(machineId), nowMs),
+      },
+    ]
+  })
+  const { fingerprint, notAfter } = next ?? first
+  return {
+    certificates,
+    ca: { fingerprint, notAfterMs: +notAfter },
+    isRotating: next !== undefined,
+    revoking: records.flatMap(([machine, { cleanup }]) => (cleanup === undefined ? [] : machine)),
+  }
+}
+
+/** How long a new member has to get the CA's key and to make its first backup. */
+const newMemberMs = 120_000
+
+function memberStatus(
+  { role, joinedAtMs }: Credential,
+  said: MemberRecord | undefined,
+  nowMs: number,
+): Pick<CertificateStatus, 'hasCaKey' | 'backup'> {
+  if (role !== 'member') return { hasCaKey: undefined, backup: undefined }
+  const isNew = Math.abs(nowMs - joinedAtMs) < newMemberMs
+  const hasCaKey = said?.hasKey === true ? true : isNew ? undefined : false
+  if (said?.backup === undefined) return { hasCaKey, backup: isNew ? undefined : { isOverdue: true } }
+  if (said.backup === 'off') return { hasCaKey, backup: undefined }
+  const { intervalMs, atMs, error } = said.backup
+  // The margin covers a night that daylight saving time makes longer.
+  const isOverdue = atMs === undefined || nowMs - atMs > intervalMs + Math.min(2 * 3_600_000, intervalMs)
+  return { hasCaKey, backup: { atMs, isOverdue, error } }
+}

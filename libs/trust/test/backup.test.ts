@@ -1,0 +1,115 @@
+import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { renderKey } from '@cluster/pki'
+import { createModelKv } from '@cluster/testing'
+import { decodeBackup } from '@cluster/trust'
+import { foundCluster } from '@cluster/trust/files'
+import { expect, it } from 'vitest'
+import { createTestCluster, dayMs, type TestMachine, tokenOf, until } from './test-cluster.ts'
+
+const backupsOf = ({ directory }: TestMachine): readonly string[] =>
+  existsSync(join(directory, 'backups'))
+    ? readdirSync(join(directory, 'backups')).filter((name) => name.endsWith('.backup'))
+    : []
+
+it('a backup has the store and the CA, and shows neither without its key', async () => {
+  const first = await createTestCluster().found()
+  const [file, { backupKey, signer }] = [await first.member.createBackup(), await first.authority.keyring()]
+  const { store, keyring, members } = await decodeBackup(file, `# a comment\n${backupKey}\n`, 1)
+  expect([[...store.parts].map(String), store.index, members]).toEqual([
+    ['first', 'second'],
+    7,
+    [{ machine: 'm1', hostName: 'host-m1' }],
+  ])
+  expect(renderKey(keyring.signer.key)).toBe(renderKey(signer.key))
+  expect(Buffer.from(file.split('\n').slice(1).join(''), 'base64').toString('latin1')).toMatch(
+    /^age-encryption.org\/v1\n-> X25519/,
+  )
+})
+
+it('a wrong key, a damaged file and a newer format each have their own message, which repeats no key', async () => {
+  const first = await createTestCluster().found()
+  const [file, { backupKey }] = [await first.member.createBackup(), await first.authority.keyring()]
+  const nextKey = await first.authority.replaceBackupKey()
+  const at = file.length - 100
+  for (const [text, key, storeVersionMax, message] of [
+    [file, nextKey, 1, 'the backup was encrypted for another key'],
+    [await first.member.createBackup(), backupKey, 1, 'the backup was encrypted for another key'],
+    [file, backupKey.slice(0, -3), 1, /^this is not a backup key: [a-z ]+AGE-SECRET-KEY-1$/],
+    [file, '', 1, 'this is not a backup key'],
+    [file.slice(0, at), backupKey, 1, 'damaged or incomplete'],
+    [`${file.slice(0, at)}${file[at] === 'A' ? 'B' : 'A'}${file.slice(at + 1)}`, backupKey, 1, 'damaged or incomplete'],
+    ['[Service]\n', backupKey, 1, 'not a backup of a cluster'],
+    [file, backupKey, 0, 'made by version 1.0.0, in a newer format'],
+  ] as const)
+    await expect(decodeBackup(text, key, storeVersionMax)).rejects.toThrow(message)
+})
+
+it('a member makes one backup each night and keeps the last five, also across a wrong clock', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  for (const [at, days] of [0, 1, 400, -398, 1, 1, 1].entries()) {
+    cluster.time.nowMs += days * dayMs
+    await until(
+      () =>
+        backupsOf(first)
+          .at(-1)
+          ?.startsWith(`cluster-00000${at + 1}`) && backupsOf(first).length <= 5,
+    )
+  }
+  expect(backupsOf(first).map((name) => name.slice(13, 25))).toEqual([
+    '3-2031-02-06',
+    '4-2030-01-04',
+    '5-2030-01-05',
+    '6-2030-01-06',
+    '7-2030-01-07',
+  ])
+})
+
+it('a backup that fails is reported until it works again, and so is one that is too old', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  const backup = async () => (await cluster.status(first)).certificates[0]?.backup
+  await until(async () => (await backup())?.isOverdue === false)
+  const folder = join(first.directory, 'backups')
+  await first.stop()
+  cluster.time.nowMs += 2 * dayMs
+  expect(await backup()).toMatchObject({ isOverdue: true })
+  rmSync(folder, { recursive: true })
+  writeFileSync(folder, '')
+  await first.start()
+  await until(async () => (await backup())?.error?.includes('ENOTDIR'))
+  rmSync(folder)
+  await until(async () => (await backup())?.isOverdue === false && (await backup())?.error === undefined)
+})
+
+it('a restore revokes the former members and their tokens, and keeps agents and earlier revocations', async () => {
+  const old = createTestCluster()
+  const first = await old.found()
+  const second = await old.add('m2', 'member', first.member)
+  const [agent, stolen] = [await old.add('a', 'agent', first.member), await old.add('b', 'agent', first.member)]
+  await stolen.stop()
+  await first.authority.revoke('b', 'nothing')
+  await old.settle(first)
+  const token = await tokenOf(first)
+  const backup = await decodeBackup(await first.member.createBackup(), (await first.authority.keyring()).backupKey, 1)
+  const kv = createModelKv()
+  for (const { key, value } of (await old.kv.range('/')).entries) await kv.put(key, value)
+
+  const cluster = createTestCluster(kv)
+  const restored = cluster.machine('m1')
+  await foundCluster(restored.files, { machine: 'm1', address: '10.9.0.1', nowMs: cluster.time.nowMs }, backup)
+  const member = await restored.start()
+  await cluster.settle(restored)
+  expect(await Promise.all([first, second, stolen, agent].map(restored.refusalsOf))).toEqual([
+    ['revoked'],
+    ['revoked'],
+    ['revoked'],
+    [],
+  ])
+  expect([await agent.refusalsOf(restored), cluster.removed]).toEqual([[], ['m1 identity', 'm2 identity']])
+  await expect(cluster.machine('c').join(member, token.secret)).rejects.toThrow('was cancelled')
+  expect(await cluster.machine('new').join(member, (await tokenOf(member, { replaces: ['m2'] })).secret)).toMatchObject(
+    { machine: 'm2' },
+  )
+})
