@@ -42,7 +42,7 @@ function mergeCertificates(
       ...(machine.primaryIp !== '' && machine.primaryIp !== address
         ? [`reports the address ${machine.primaryIp}, but its certificate has ${address}`]
         : []),
-      ...(isAgent && memberNames.has(machine.hostName?.toLowerCase() ?? '')
+      ...(isAgent && hostNames(machine).some((name) => memberNames.has(name))
         ? [`is an agent, but reports the name of a member: ${machine.hostName}`]
         : []),
     ]

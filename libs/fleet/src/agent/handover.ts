@@ -87,7 +87,7 @@ export function createHandover(context: ControllerContext, { stopAgent, claims }
     const [left] = await Promise.all([stopUnits(signal), draining])
     const untilMs = clock.monotonicMs() + settleMs
     while (!hasEngineActed() && clock.monotonicMs() < untilMs && !signal.aborted) await clock.sleep(50, signal)
-    isComplete = left.length === 0
+    isComplete = left !== 'unknown' && left.length === 0
     if (!isComplete) events.handoverIncomplete({ units: left })
   }
 
