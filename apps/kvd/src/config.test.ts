@@ -229,3 +229,12 @@ describe('a configuration', () => {
     })
   })
 })
+
+it.each([
+  ['unix:///run/cluster/kvd.sock', '/run/cluster/kvd.sock'],
+  ['http://10.0.0.1:2379', '/run/cluster/kvd.sock'],
+  ['http://127.0.0.1:12379', undefined],
+])('opens the local socket unless it runs beside another store: at %s, %s', (url, localSocket) => {
+  const flags = ['--local-socket', '/run/cluster/kvd.sock', '--listen-client-urls', url, '--advertise-client-urls', url]
+  expect(config(...flags)).toMatchObject({ ok: true, value: { localSocket } })
+})

@@ -59,7 +59,7 @@ describe('endpoints', () => {
   it.each([
     ['localhost:2379'],
     ['10.0.0.1'],
-    ['unix:///a'],
+    ['unix://a'],
     ['http://a/v2'],
     ['http://a?x'],
     ['http://user:secret@a'],

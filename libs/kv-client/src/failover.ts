@@ -1,7 +1,7 @@
 /** The failover loop of every client in this package: v2 requests, v2 watches, the administration API and v3 calls. */
 
 import { KvError, type KvErrorCode } from '@cluster/kv'
-import { err, isClusterError, ok, type Result } from '@cluster/prelude'
+import { describeError, err, isClusterError, ok, type Result } from '@cluster/prelude'
 import type { EtcdClientState } from './connect-options.ts'
 import type { Endpoint, EndpointPool } from './endpoints.ts'
 
@@ -67,14 +67,16 @@ export function allEndpointsFailedError(failures: readonly KvError[], context: E
     `none of ${endpoints.all.length} endpoints answered within ${requestTimeoutMs} ms each`,
     {
       hint: `check that the store runs and can be reached: ${endpoints.all.join(', ')}`,
-      cause: new AggregateError(failures.map(withTlsReason), ''),
+      cause: new AggregateError(failures.map(withRefusalReason), ''),
     },
   )
 }
 
-/** An `AggregateError` prints only top-level messages, where "cannot be reached" would hide a certificate error. */
-function withTlsReason(failure: KvError): KvError {
+/** An `AggregateError` prints only top-level messages, where "cannot be reached" would hide why a server was refused. */
+function withRefusalReason(failure: KvError): KvError {
   for (let cause = failure.cause; cause instanceof Error; cause = cause.cause) {
+    if (isClusterError(cause, 'http/permission-denied'))
+      return new KvError(failure.code, describeError(cause).join('; '))
     if (!isClusterError(cause, 'http/tls') || !(cause.cause instanceof Error)) continue
     return new KvError(failure.code, `${cause.message}: ${cause.cause.message}`, { hint: cause.hint, cause })
   }

@@ -58,6 +58,13 @@ describe.skipIf(process.getuid?.() !== 0)('a loopback port of another user', () 
     expect(received).toBe('')
   })
 
+  it('is named in the error when all of several endpoints fail', async () => {
+    const { error } = await askServerOf(65_534, '0.0.0.0', (url) =>
+      getWith({ ...login, endpoints: [url, url.replace('.1:', '.2:')] })(url),
+    )
+    expect(error).toContain('the user with ID 65534 listens there')
+  })
+
   it('gets no password by the v3 API', async () => {
     const { error, received } = await askServerOf(65_534, '127.0.0.1', getWith(login, 'v3+'))
     expect(error).toContain('the user with ID 65534 listens there')
