@@ -48,6 +48,17 @@ const rows: readonly (readonly [name: string, summary: string, load: CommandEntr
     async () => (await import('./commands/reset-clock.ts')).resetStoreClockCommand,
   ],
   [
+    'restore',
+    'Restart the store with the data of a backup',
+    async () => (await import('./commands/rescue.ts')).restore,
+  ],
+  ['recover', 'Go on with this member alone', async () => (await import('./commands/rescue.ts')).recover],
+  [
+    'reset-root-password',
+    'Set a new password of root, without the old one',
+    async () => (await import('./commands/rescue.ts')).resetRootPassword,
+  ],
+  [
     'completion',
     'Print a script that completes commands in your shell',
     async () => (await import('./commands/completion.ts')).completionCommand(kvctlCommandLine),
@@ -75,13 +86,12 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   set: ['put'],
   watch: ['follow'],
   member: ['members'],
-  import: ['restore'],
   migrate: ['mirror', 'make-mirror'],
 }
 
 const commands = rows.map(([name, summary, load]) => ({ name, summary, load, suggestFor: synonyms[name] }))
 
-const kvctlOnly = ['migrate', 'reset-clock', 'completion', 'dump', 'check']
+const kvctlOnly = ['restore', 'recover', 'reset-root-password', 'migrate', 'reset-clock', 'completion', 'dump', 'check']
 
 /** The commands that exist under the name `etcdctl`. */
 export const etcdctlCommands = commands.filter(({ name }) => !kvctlOnly.includes(name))

@@ -72,7 +72,7 @@ describe('backup and restore', () => {
     await done(`${start}kvctl set /kept 1\nkvctl set /last before`)
     expect(await done(procedure('backup'))).toMatch(/^whole$/m)
     await done('kvctl set /kept 2\nkvctl set /later after')
-    expect(await done(procedure('restore'))).toContain('cluster is healthy')
+    expect(await done(`${procedure('restore')}kvctl cluster-health`)).toContain('cluster is healthy')
     expect(await done('kvctl get /kept\nkvctl get /last\nkvctl ls')).toBe('1\nbefore\n/kept\n/last\n')
   })
 
@@ -211,7 +211,7 @@ describe('corruption', () => {
     const dump: unknown = JSON.parse(readFileSync(`${host.dataDirectory}.dump.json`, 'utf8'))
     expect(JSON.stringify(dump)).toContain('"path":"/1/k1"')
 
-    expect(await done(procedure('restore'))).toContain('cluster is healthy')
+    expect(await done(`${procedure('restore')}kvctl cluster-health`)).toContain('cluster is healthy')
     expect(await done('kvctl ls')).toBe('/k1\n')
   })
 
@@ -285,8 +285,7 @@ describe('users and rights', () => {
     }
     expect(await done('kvctl -u root:r00t get /open')).toBe('yes\n')
 
-    expect(await host.run(procedure('lost-root'), { ROOT_PASSWORD: '' })).toMatchObject({ exit: 1 })
-    expect(host.journal()).toContain('has no password in its first line')
+    expect((await host.run(procedure('lost-root'), { ROOT_PASSWORD: '' })).stderr).toContain('the password is empty')
     await done(`${procedure('lost-root')}systemctl restart kvd`, { ROOT_PASSWORD: 'nëw-r00t' })
     expect(await done(`kvctl -u root:nëw-r00t get /open; kvctl -u fleet:fl33t get ${key}`)).toBe('yes\n1\n')
     for (const refused of ['kvctl get /open', 'kvctl -u root:r00t get /open'])

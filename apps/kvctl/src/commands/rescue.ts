@@ -1,0 +1,114 @@
+/** `restore`, `recover` and `reset-root-password`: the rescue procedures of a kvd that systemd runs. They need root. */
+
+import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { lchown, readdir, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { dirname, join, resolve } from 'node:path'
+import { type FlagValues, stringFlag } from '@cluster/cli'
+import { exitCode, type KvctlContext } from '../command.ts'
+import { copyDataDirectory } from '../copy-directory.ts'
+import { defineKvctlCommand } from '../define-command.ts'
+import { kvctlError } from '../failure.ts'
+
+const flags = {
+  dataDir: stringFlag({ placeholder: 'DIR', default: '/var/lib/kvd/data', help: 'The data directory of the store' }),
+  unit: stringFlag({ placeholder: 'UNIT', default: 'kvd', help: 'The systemd unit of the store' }),
+}
+
+type Service = FlagValues<typeof flags>
+
+const systemctl = (unit: string, ...args: readonly string[]): Promise<void> =>
+  new Promise((done, fail) => {
+    execFile('systemctl', args, (error, _, stderr) => {
+      if (error === null) return done()
+      fail(
+        kvctlError(
+          `"systemctl ${args[0]}" failed: ${stderr.trim() || error.code}`,
+          `run this as root; the reason is in: journalctl -u ${unit}`,
+        ),
+      )
+    })
+  })
+
+/** Restarts the store with one setting, which is gone afterwards, whatever happens. */
+async function restartWith({ unit }: Service, variable: string, value: string): Promise<void> {
+  await systemctl(unit, 'set-environment', `${variable}=${value}`)
+  await systemctl(unit, 'restart', unit).finally(() => systemctl(unit, 'unset-environment', variable))
+}
+
+/** Gives a new file or directory to the user of the store, who owns the data directory or else its parent. */
+async function giveToStore(path: string, dataDir: string): Promise<void> {
+  const { uid, gid } = await stat(existsSync(dataDir) ? dataDir : dirname(resolve(dataDir)))
+  const below = (await stat(path)).isDirectory() ? await readdir(path, { recursive: true }) : []
+  // The top comes last, so that the store's user cannot put a link in the way.
+  for (const name of [...below, '']) await lchown(join(path, name), uid, gid)
+}
+
+const asideOf = ({ clock }: KvctlContext, dataDir: string): string =>
+  `${resolve(dataDir)}.before-${new Date(clock.nowMs()).toISOString().replaceAll(':', '')}`
+
+export const restore = defineKvctlCommand({
+  usage: 'BACKUP',
+  description:
+    'Restarts the store as a cluster of one, with the data of a directory from "kvctl backup". The old data is kept.',
+  examples: [{ line: 'kvctl restore /backup/today', about: 'Go back to this copy' }],
+  flags,
+  argsMax: 1,
+  run: async (context, { args: [backup], flags: service }) => {
+    const { dataDir, unit } = service
+    if (backup === undefined) throw kvctlError('no backup given', 'name a directory that "kvctl backup" has made')
+    // The backup is read and copied while the store still runs, so a damaged one or a full disk changes nothing.
+    const [staged, aside] = [`${resolve(dataDir)}.restoring`, asideOf(context, dataDir)]
+    await rm(staged, { recursive: true, force: true })
+    await copyDataDirectory({ from: backup, to: staged })
+    await giveToStore(staged, dataDir)
+    await systemctl(unit, 'stop', unit)
+    const hasData = existsSync(dataDir)
+    if (hasData) await rename(dataDir, aside)
+    await rename(staged, dataDir)
+    await restartWith(service, 'ETCD_FORCE_NEW_CLUSTER', 'true')
+    context.io.stdout.write(
+      `The store runs with the data of ${backup}.${hasData ? ` Its old data is in ${aside}` : ''}\n`,
+    )
+    return exitCode.done
+  },
+})
+
+export const recover = defineKvctlCommand({
+  description:
+    'Restarts this member as a cluster of one, when most members are lost for good. A copy of its data is kept.',
+  examples: [{ line: 'kvctl recover', about: 'On the member whose log goes furthest' }],
+  flags,
+  argsMax: 0,
+  run: async (context, { flags: service }) => {
+    const aside = asideOf(context, service.dataDir)
+    await copyDataDirectory({ from: service.dataDir, to: aside })
+    // The store ignores a second force unless there was a start without one in between.
+    await rm(join(service.dataDir, '.forced'), { force: true })
+    await restartWith(service, 'ETCD_FORCE_NEW_CLUSTER', 'true')
+    context.io.stdout.write(`This member is now the only one. A backup from before is in ${aside}\n`)
+    return exitCode.done
+  },
+})
+
+export const resetRootPassword = defineKvctlCommand({
+  description: 'Asks for a new password of the user root, and restarts the store to set it. All rights stay in force.',
+  examples: [{ line: 'kvctl reset-root-password', about: 'On any one member' }],
+  flags,
+  argsMax: 0,
+  run: async ({ io, readPassword }, { flags: service }) => {
+    const password = await readPassword('New password: ')
+    if (password === '') throw kvctlError('the password is empty', 'type one, or give it as the first line of stdin')
+    const file = `${resolve(service.dataDir)}.password`
+    await rm(file, { force: true })
+    try {
+      await writeFile(file, `${password}\n`, { mode: 0o600, flag: 'wx' })
+      await giveToStore(file, service.dataDir)
+      await restartWith(service, 'ETCD_RESET_ROOT_PASSWORD_FILE', file)
+    } finally {
+      await rm(file, { force: true })
+    }
+    io.stdout.write('The password of root is reset.\n')
+    return exitCode.done
+  },
+})
