@@ -10,7 +10,7 @@ import type { GlobalFlagSources, GlobalFlagValues } from './global-flags.ts'
 
 /** The computer that fleetctl runs on. */
 type Host = {
-  /** Text of /etc/machine-id; `undefined` when there is none. */
+  /** `machine_id` of fleet.conf, or else the text of /etc/machine-id; `undefined` when there is none. */
   readonly machineId: () => Promise<string | undefined>
   /** The user's home directory. */
   readonly homeFolder: string

@@ -39,7 +39,7 @@ const surroundings = (settings: GlobalFlagValues, settingSources: GlobalFlagSour
     glob: async (pattern) => (await localFiles()).glob(pattern),
   },
   host: {
-    machineId: async () => (await computer()).readMachineId(),
+    machineId: async () => (await computer()).readOwnMachineId(),
     homeFolder: homedir(),
     hasTerminal: async () => (await computer()).hasTerminal(),
     readHostUnits: async (names) => (await import('./machines/host-units.ts')).readHostUnits(names),

@@ -77,6 +77,13 @@ it.each<[string, Partial<HostProbe>, string, string]>([
 })
 
 it.each<[string, Partial<HostProbe>]>([
+  [
+    'fleetctl machine readdress',
+    {
+      read: async (path) => (path.endsWith('fleet.conf') ? 'peer_address = "https://10.0.0.1:2380"' : files[path]),
+      run: async (program, ...args) => (program === 'ip' ? '2: eth0 inet 10.0.0.10/24' : well.run(program, ...args)),
+    },
+  ],
   ['fleetctl cluster init', { read: async () => '', ask: async () => new Error('refused') }],
   ['most members of its store', { askFleetd: async () => new FleetApiError('fleet-api/timeout', 'silence') }],
 ])('doctor recognises a machine that waits for: %s', async (hint, change) => {

@@ -119,6 +119,12 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       result: /machine registered/,
     },
     {
+      when: 'a machine has an old CRL',
+      cause: async (faulty) => certify(faulty, { hasCurrentCrl: false }),
+      says: /m2 has not confirmed the latest revocations/,
+      result: /machine registered/,
+    },
+    {
       when: 'an agent is down while its certificate is due',
       cause: (faulty) => lose(faulty, 1).then(() => certify(faulty, { isOverdue: true })),
       says: /the certificate of m2 is not renewed while the machine is down/,

@@ -9,23 +9,24 @@ export type MachineReport = {
   readonly text: string
   /** Undefined in the report of a version that had no last line. */
   readonly serial: string | undefined
-  /** As `crlVersionOf` gives it. */
-  readonly crlVersion: string | undefined
+  /** The number of the machine's newest CRL. */
+  readonly crlNumber: bigint | undefined
   readonly hostName: string | undefined
 }
 
 /** Size limit of a report: three times the usual size. */
 const reportLengthMax = 8192
 
-/** A text that differs between any two sets of CRLs. */
-export const crlVersionOf = (lists: readonly RevocationList[]): string => lists.map(({ number }) => number).join()
+/** The highest number among CRLs. Numbers are times, so they can be compared across CAs. */
+export const newestCrlNumber = (lists: readonly RevocationList[]): bigint =>
+  lists.reduce((newest, { number }) => (number > newest ? number : newest), 0n)
 
 export const renderReport = (held: ParsedMachineCredentials, hostName: string): string =>
-  `${joinPem([held.certificate, ...held.authorities])}# ${held.certificate.serial} ${crlVersionOf(held.revocationLists)} ${hostName}\n`
+  `${joinPem([held.certificate, ...held.authorities])}# ${held.certificate.serial} ${newestCrlNumber(held.revocationLists)} ${hostName}\n`
 
 /** Undefined for a report that is missing or too large. The certificates in it are not read. */
 export function parseReport(text: string | undefined): MachineReport | undefined {
   if (text === undefined || text.length > reportLengthMax) return undefined
-  const [, serial, crlVersion, hostName] = /^# ([0-9a-f]+) ([\d,]*) ([\w.-]{1,253}$)?/m.exec(text) ?? []
-  return { text, serial, crlVersion, hostName }
+  const [, serial, number, hostName] = /^# ([0-9a-f]+) (\d{1,20}) ([\w.-]{1,253}$)?/m.exec(text) ?? []
+  return { text, serial, crlNumber: number === undefined ? undefined : BigInt(number), hostName }
 }

@@ -4,7 +4,7 @@ import { holdsUpRotation, usesLatest } from './authority-plan.ts'
 import { expiryOf } from './ledger.ts'
 import { readMachineCredentials } from './machine-trust.ts'
 import { type Credential, createTrustTables, type MemberRecord, type TrustStore } from './records.ts'
-import { crlVersionOf, parseReport } from './report.ts'
+import { newestCrlNumber, parseReport } from './report.ts'
 import type { MachineCredentialStorage } from './storage.ts'
 import { parsePemOrEmpty, verifyTrustBundle } from './trust-bundle.ts'
 
@@ -23,8 +23,8 @@ export type CertificateStatus = {
   readonly isOverdue: boolean
   /** A renewal was requested or issued, and the machine does not use the new certificate yet. */
   readonly isRenewing: boolean
-  /** The machine has confirmed the latest CRLs. */
-  readonly hasCurrentCrl: boolean
+  /** The machine has confirmed the latest CRLs. Undefined if it has not reported any. */
+  readonly hasCurrentCrl: boolean | undefined
   /** The CA rotation waits for this machine. */
   readonly holdsUpRotation: boolean
   /** Whether a member can decrypt the CA's keys. Undefined for an agent, and for a new member that has not said yet. */
@@ -56,7 +56,7 @@ export async function readTrustStatus(
   const held = await readMachineCredentials(store.storage)
   const bundled = verifyTrustBundle(values.get(keys.trustBundle) ?? '', held.authorities.at(-1))
   const [first = held.certificate, next] = bundled.length > 0 ? bundled : held.authorities
-  const crlVersion = crlVersionOf(parsePemOrEmpty(readRevocationLists, values.get(keys.revocationLists)))
+  const crlNumber = newestCrlNumber(parsePemOrEmpty(readRevocationLists, values.get(keys.revocationLists)))
   const records = [...machines.parseAll(entries)]
   const said = members.parseAll(entries)
   // The new CA signs from the second step on, and its first certificate shows that.
@@ -77,7 +77,7 @@ export async function readTrustStatus(
       notAfterMs,
       isOverdue: notAfterMs - nowMs < current.lifetimeMs / 4,
       isRenewing: renewAtMs === 0 || isBehind,
-      hasCurrentCrl: report?.crlVersion === crlVersion,
+      hasCurrentCrl: report?.crlNumber === undefined ? undefined : report.crlNumber >= crlNumber,
       holdsUpRotation: rotation !== undefined && holdsUpRotation(current, report, rotation, nowMs),
     }
     return [

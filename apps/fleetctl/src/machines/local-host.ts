@@ -5,7 +5,9 @@
 
 import { mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { defaultConfigFile } from '@cluster/fleet-api'
 import type { RunProgram } from '../context.ts'
+import { parseFleetConf } from '../files/fleet-conf.ts'
 import { tryOrUndefined } from '../files/local-files.ts'
 
 export { createFileReader } from '../files/local-files.ts'
@@ -31,7 +33,12 @@ export async function hasTerminal(): Promise<boolean> {
   return isatty(0) && isatty(1)
 }
 
-export const readMachineId = (folder = '/etc'): string | undefined =>
+/** This machine's ID in the cluster. A machine that has replaced another has that one's ID in its fleet.conf. */
+export const readOwnMachineId = (): string | undefined =>
+  parseFleetConf(tryOrUndefined(() => readFileSync(defaultConfigFile, 'utf8')) ?? '')('machine_id') ||
+  readMachineId('/etc')
+
+const readMachineId = (folder: string): string | undefined =>
   tryOrUndefined(() => readFileSync(join(folder, 'machine-id'), 'utf8').trim())
 
 /** Creates the parent directory of `path`. Errors are ignored; ssh reports them when it needs the directory. */

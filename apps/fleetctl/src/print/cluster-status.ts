@@ -58,10 +58,15 @@ function summaryLines(status: ClusterStatus): readonly (string | undefined)[] {
     return [status.store && storeLine(status.store), 'Units keep running where they are.']
   const { machines, engine, store, certificates } = status
   const [expiry] = certificates.map(({ notAfter }) => formatUtcMinute(notAfter)).sort()
+  const backupAt = certificates
+    .flatMap(({ backup }) => backup?.at ?? [])
+    .sort()
+    .at(-1)
   return [
     `${pluralize(machines.size, 'machine')}${engine === undefined ? '' : `; ${machineLabel(engine, machines)} places units`}`,
     store && storeLine(store),
     expiry && `${pluralize(certificates.length, 'certificate')}: good until ${expiry} or longer`,
+    backupAt && `last backup: ${formatUtcMinute(backupAt)}`,
     unitsLine(status.unitsByState),
   ]
 }

@@ -13,6 +13,8 @@ export async function checkNetwork(probe: HostProbe): Promise<readonly HostCheck
   }
   const get = probe.parseConfig(text ?? '')
   const setting: Setting = (key) => get(key) ?? ''
+  const moved = await checkOwnAddress(probe, setting)
+  if (moved !== undefined) return [moved]
   const parts = await Promise.all([checkPorts(probe, setting), checkStore(probe, setting)])
   return parts.flat()
 }
@@ -21,6 +23,21 @@ const urlsIn = (text: string): readonly string[] =>
   (text.match(/https?:\/\/[^\s",]+[^\s",\]/]/g) ?? []).filter((url) => URL.canParse(url))
 
 const hostAndPort = /([^\s",/]*):(\d+)(?=[\s",/]|$)/g
+
+/** A member whose address has changed cannot listen, and every other check would blame a firewall. */
+async function checkOwnAddress({ run }: HostProbe, setting: Setting): Promise<HostCheckResult | undefined> {
+  const [, host] = /^https:\/\/\[?([\d.]+|[\da-f:]+:[\da-f]+)\]?:\d+$/.exec(setting('peer_address')) ?? []
+  const addresses = host === undefined || host.startsWith('127.') ? undefined : await run('ip', '-oneline', 'address')
+  if (addresses === undefined || addresses.includes(` ${host}/`) || addresses.includes(` ${host} peer `))
+    return undefined
+  const message = `this machine is a member at ${host}, and does not have that address`
+  return {
+    about: 'ports',
+    state: 'error',
+    message,
+    hint: 'if its address has changed for good: fleetctl machine readdress',
+  }
+}
 
 /** Checks that no other program listens on a port that fleetd needs. */
 async function checkPorts({ run }: HostProbe, setting: Setting): Promise<readonly HostCheckResult[]> {

@@ -7,11 +7,15 @@ export const formatUtcMinute = (time: string): string => `${time.slice(0, 16).re
 
 /** Certificates that were not renewed. That of a machine that is down is not renewed, and cannot be once it has expired. */
 export const certificateProblems = ({ certificates, machines, nowMs }: ClusterFacts): readonly ClusterProblem[] =>
-  certificates.flatMap(({ machineId, notAfter, isOverdue, role }): readonly ClusterProblem[] => {
+  certificates.flatMap(({ machineId, notAfter, isOverdue, role, hasCurrentCrl }): readonly ClusterProblem[] => {
     const problem = (text: string, next: string): readonly ClusterProblem[] => [
       { kind: 'certificate', about: machineId, message: `the certificate of ${machineId} ${text}`, next },
     ]
     const end = formatUtcMinute(notAfter)
+    if (machines.has(machineId) && hasCurrentCrl === false) {
+      const message = `${machineId} has not confirmed the latest revocations, so it may accept a revoked machine`
+      return [{ kind: 'certificate', about: machineId, message, next: readFleetdLog(machineId) }]
+    }
     if (!isOverdue) return []
     if (machines.has(machineId)) return problem(`was not renewed, and ends at ${end}`, readFleetdLog(machineId))
     // A member renews its own certificate when it starts.

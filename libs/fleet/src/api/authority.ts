@@ -32,7 +32,7 @@ const withAuthority =
   }
 
 const revokeMachine = withAuthority<'revokeMachine'>(
-  async ({ authority, store }, { name, input, request, noteChange }) => {
+  async ({ authority, store, clusterInfo }, { name, input, request, noteChange }) => {
     if (name === authority.machine) {
       const message = 'a member cannot revoke itself: use another member'
       return errorReply(request.peer.kind === 'tcp' ? 503 : 409, message)
@@ -40,7 +40,9 @@ const revokeMachine = withAuthority<'revokeMachine'>(
     const { keep = 'nothing' } = input
     noteChange(keep === 'identity' ? 'revoke, for a successor' : 'revoke')
     // The member is removed first: the store may need its vote to commit the removal.
-    const member = (await store?.list())?.find((one) => one.name === name)
+    // `list` waits for a member that is down, which would slow down the revocation of many agents.
+    const mayBeMember = (await clusterInfo?.())?.members.some(({ machineId }) => machineId === name) !== false
+    const member = (mayBeMember ? await store?.list() : undefined)?.find((one) => one.name === name)
     const refusal = store && member && (await removeMember(store, member.id, false))
     if (refusal !== undefined) return refusal
     return (await authority.revoke(name, keep)) ? undefined : errorReply(409, `no machine has had the ID ${name}`)

@@ -68,8 +68,8 @@ export function createRoutedKv(first: KvRoute, linearizable: Kv, clock: Pick<Clo
   }
 
   const kv: Kv = {
-    async range(prefix, signal) {
-      const snapshot = await reader().range(prefix, signal)
+    async range(prefix, signal, options) {
+      const snapshot = await reader().range(prefix, signal, options)
       note(snapshot.revision)
       return snapshot
     },
