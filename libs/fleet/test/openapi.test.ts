@@ -124,6 +124,14 @@ const requests: readonly Ask[] = [
   ['POST', '/fleet/v1/what-if', undefined, { lose: [machineIdAt(0)] }],
 ]
 
+it('no GET of the API changes the registry', async () => {
+  const before = await cluster.store.range('/_coreos.com/fleet')
+  for (const [method, path, name = ''] of requests) {
+    if (method === 'GET') await cluster.ask(method, path.replace('{name}', name))
+  }
+  expect(await cluster.store.range('/_coreos.com/fleet')).toEqual(before)
+})
+
 describe('the OpenAPI document', () => {
   it.each(requests.map((ask) => [`${ask[0]} ${ask[1]}`, ask] as const))(
     'describes the answer to %s',

@@ -55,6 +55,12 @@ it('every test that a document cites exists under that title', () => {
   expect(dead).toEqual([])
 })
 
+it('every section of docs/security.md cites tests', () => {
+  const [, ...sections] = (texts.get('docs/security.md') ?? '').split(/^## /m)
+  const bare = sections.filter((section) => !/\["(.+?)"\]\(/.test(section)).map((section) => section.split('\n', 1)[0])
+  expect([sections.length > 0, bare]).toEqual([true, []])
+})
+
 it('every footnote is both used and defined', () => {
   expect(documents.flatMap(([path, text]) => unmatchedFootnotes(text).map((name) => `${path}: ${name}`))).toEqual([])
 })

@@ -60,11 +60,15 @@ export function deadTestCitations(path: string, markdown: string, sources: Reado
   })
 }
 
-/** The first argument of `it(`, `test(` and `describe(`, also after a table or a condition: `it.each(…)(`. */
+/**
+ * The first argument of `it(`, `test(` and `describe(`, also after a table or a condition: `it.each(…)(`. And the `name`
+ * of a case `{ name, run }`, as in the suites that run on the lab's machines.
+ */
 const testTitlesOf = (source: string): readonly string[] =>
-  [...source.matchAll(/(?:\b(?:it|test|describe)(?:\.concurrent)?|\))\(\s*(['"`])((?:\\.|(?!\1).)+)\1,/g)].map(
-    ([, , title = '']) => title.replaceAll(/\\(.)/g, '$1'),
-  )
+  [
+    ...source.matchAll(/(?:\b(?:it|test|describe)(?:\.concurrent)?|\))\(\s*(['"`])((?:\\.|(?!\1).)+)\1,/g),
+    ...source.matchAll(/\bname: (['"`])((?:\\.|(?!\1).)+)\1,\s+(?:async )?run\b/g),
+  ].map(([, , title = '']) => title.replaceAll(/\\(.)/g, '$1'))
 
 /** Footnotes of a document that are used but not defined, or defined but not used. */
 export function unmatchedFootnotes(markdown: string): readonly string[] {
