@@ -382,3 +382,8 @@ it.each(cases)('status reports $kind when $when, and its remedy helps', async ({
     output,
   ).toEqual([])
 })
+
+it('docs/operating.md explains every kind of problem', () => {
+  const guide = readFileSync(new URL('../../../docs/operating.md', import.meta.url), 'utf8')
+  expect(problemKinds.filter((kind) => !guide.includes(`\`${kind}\``))).toEqual([])
+})

@@ -50,7 +50,7 @@ async function makePackage(cache: string, folder: string, version: string): Prom
 function hashInputs(): string {
   const apps = readdirSync(`${repositoryFolder}/apps`).map((app) => `apps/${app}/dist`)
   const hash = createHash('sha256')
-  for (const input of [...apps, 'tools/package/dist', 'tools/package/files']) {
+  for (const input of [...apps, 'tools/package/dist', 'tools/package/files', 'apps/fleetd/prometheus']) {
     for (const file of filesBelow(join(repositoryFolder, input))) {
       hash.update(`${file.slice(repositoryFolder.length)}\0`).update(readFileSync(file))
     }

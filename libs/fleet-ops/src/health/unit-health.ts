@@ -55,8 +55,10 @@ export type UnitHealth = {
   readonly state?: FleetUnitState | undefined
 }
 
+type UnitFacts = Pick<ClusterFacts, 'units' | 'states' | 'machines' | 'anomalies'>
+
 /** One entry for each unit and machine, and at least one for each unit. */
-export function classifyUnits(facts: ClusterFacts): readonly UnitHealth[] {
+export function classifyUnits(facts: UnitFacts): readonly UnitHealth[] {
   const { units, states, machines, anomalies } = facts
   const statesByUnit = new Map<string, Map<string, FleetUnitState>>()
   for (const state of states)
@@ -135,7 +137,7 @@ function healthOfState(
 
 /** For each wanted global unit, the machines whose agents should have it. */
 function machinesOfGlobalUnits(
-  { units, machines }: ClusterFacts,
+  { units, machines }: UnitFacts,
   statesByUnit: ReadonlyMap<string, ReadonlyMap<string, FleetUnitState>>,
 ): ReadonlyMap<string, readonly string[]> {
   const globals = toSchedulerUnits(units.filter((unit) => isWanted(unit) && traitsOf(unit).isGlobal))

@@ -1,0 +1,77 @@
+/** What an agent reports about a unit that systemd keeps restarting. */
+import { createTestCluster } from '@cluster/testing'
+import { expect, it } from 'vitest'
+
+const text = '[Service]\nExecStart=/bin/web\nRestart=always\n'
+
+async function openCluster() {
+  const cluster = await createTestCluster({ machines: 1, config: { agentTtlSeconds: 30, engineIntervalMs: 10_000 } })
+  const { client, clock } = cluster
+  await client.putUnitText('web.service', { text, targetState: 'launched' })
+  await clock.advance(3000)
+  const report = async () => (await client.getState('web.service'))?.report
+  return {
+    ...cluster,
+    report,
+    isLooping: async () => (await report())?.restartLoop !== undefined,
+    /** Crashes the unit, and lets this much time pass after each crash. */
+    async crash(...pausesMs: number[]) {
+      for (const pauseMs of pausesMs) {
+        cluster.machine(0).systemd.crash('web.service')
+        await clock.advance(pauseMs)
+      }
+    },
+  }
+}
+
+it('counts restarts that are far apart, and calls them no loop', async () => {
+  await using cluster = await openCluster()
+  await cluster.crash(301_000, 1000)
+  expect([(await cluster.report())?.restarts, await cluster.isLooping()]).toEqual([2, false])
+})
+
+it.each([
+  [3000, 60_000],
+  [120_000, 240_000],
+])('reports a unit that restarts every %i ms until it has stayed up for %i ms', async (gapMs, stableMs) => {
+  await using cluster = await openCluster()
+  await cluster.crash(gapMs, gapMs, stableMs - 1000)
+  expect(await cluster.report()).toMatchObject({ restarts: 3, restartLoop: { kind: 'restarts' } })
+  await cluster.clock.advance(2000)
+  expect([(await cluster.report())?.restarts, await cluster.isLooping()]).toEqual([3, false])
+})
+
+it('keeps reporting a loop through a restart of fleetd and of the unit', async () => {
+  await using cluster = await openCluster()
+  await cluster.crash(3000, 3000)
+  await cluster.machine(0).stopForRestart()
+  await cluster.machine(0).start()
+  await cluster.clock.advance(3000)
+  expect(await cluster.isLooping()).toBe(true)
+  await cluster.client.order('web.service', { kind: 'restart' })
+  await cluster.clock.advance(3000)
+  expect([(await cluster.report())?.restarts, await cluster.isLooping()]).toEqual([undefined, true])
+})
+
+it('ends the loop with a new unit file', async () => {
+  await using cluster = await openCluster()
+  await cluster.crash(3000, 3000)
+  await cluster.client.putUnitText('web.service', { text: `${text}Environment=FIXED=1\n`, targetState: 'launched' })
+  await cluster.clock.advance(3000)
+  expect(await cluster.isLooping()).toBe(false)
+})
+
+it('publishes no change after the loop has ended', async () => {
+  await using cluster = await openCluster()
+  await cluster.crash(3000, 70_000)
+  const [stop, heard] = [new AbortController(), new Set<string>()]
+  const { revision } = await cluster.store.range('/_coreos.com/fleet')
+  const listening = (async () => {
+    for await (const events of cluster.store.watch('/_coreos.com/fleet/states', revision, stop.signal))
+      for (const { key } of events) heard.add(key)
+  })()
+  await cluster.clock.advance(400_000)
+  stop.abort()
+  await listening
+  expect([...heard]).toEqual([])
+})

@@ -1,0 +1,66 @@
+import { serve } from '@cluster/http'
+import { etcdSkipReason } from '@cluster/testing/support/etcd'
+import { startEtcd3 } from '@cluster/testing/support/etcd3'
+import { expect, it, onTestFinished } from 'vitest'
+import { connectEtcd } from './connect-etcd.ts'
+
+/** A server that answers these paths with JSON, and all others with 404. */
+async function startServer(answers: Record<string, unknown> = {}) {
+  const headers: unknown[] = []
+  const listener = await serve(
+    async (request) => {
+      headers.push(...request.headers.map(([name]) => name.toLowerCase()))
+      return request.path in answers ? { status: 200, body: JSON.stringify(answers[request.path]) } : { status: 404 }
+    },
+    { listen: { kind: 'tcp', host: '127.0.0.1', port: 0 } },
+  )
+  onTestFinished(() => listener.close(0))
+  return { url: listener.url, answers, headers }
+}
+
+const listed = (id: string, ...clientURLs: string[]) => ({ id, name: id, peerURLs: [`http://${id}:2380`], clientURLs })
+
+async function read(endpoint: string) {
+  await using store = connectEtcd({ endpoints: [endpoint], username: 'root', password: 'secret' })
+  return await store.memberStates()
+}
+
+it("finds kvd's leader, learners, silent members and problems through one endpoint, and sends no password", async () => {
+  const [a, b, c] = [await startServer(), await startServer(), await startServer()]
+  const status = { leader: 'a', voters: ['a', 'c'], problems: [] }
+  const peerProblems = [{ about: 'c', text: 'c is not reached' }]
+  a.answers['/v2/members'] = { members: [listed('a', a.url), listed('b', c.url, b.url), listed('c', c.url)] }
+  a.answers['/status'] = { ...status, member: 'a', appliedIndex: 9, problems: ['c is not reached'], peerProblems }
+  b.answers['/status'] = { ...status, member: 'b', appliedIndex: 2 }
+  expect(await read(a.url)).toMatchObject([
+    { id: 'a', leads: true, votes: true, behind: 0, problems: ['c is not reached'], peerProblems },
+    { id: 'b', leads: false, votes: false, behind: 7 },
+    { id: 'c', leads: false, votes: true, behind: undefined },
+  ])
+  expect([a, b, c].flatMap(({ headers }) => headers)).not.toContain('authorization')
+})
+
+it("reports etcd's failed health check, and asks the endpoint itself if the members cannot be reached", async () => {
+  const silent = await startServer()
+  const proxy = await startServer({
+    '/v2/members': { members: [listed('a', silent.url)] },
+    '/health': { health: 'false', reason: 'ALARM NOSPACE' },
+  })
+  expect(await read(proxy.url)).toMatchObject([
+    { peerUrls: [proxy.url], votes: true, behind: 0, problems: ['its health check fails: ALARM NOSPACE'] },
+  ])
+})
+
+it('fails if nothing answers a health check', async () => {
+  await expect(read((await startServer()).url)).rejects.toMatchObject({ code: 'kv/unavailable' })
+})
+
+it.skipIf(etcdSkipReason() !== undefined)('lists a learner of a real etcd that has only the v3 API', async () => {
+  await using etcd = await startEtcd3()
+  await etcd.admin('/cluster/member/add', { peerURLs: ['http://127.0.0.1:1'], isLearner: true })
+  const members = (await read(etcd.urls[0] ?? '')).toSorted((one, other) => other.name.localeCompare(one.name))
+  expect(members).toMatchObject([
+    { name: 'm0', votes: true, behind: 0, problems: undefined },
+    { name: '', votes: false, behind: undefined },
+  ])
+})
