@@ -59,7 +59,7 @@ export async function checkStatusAgainstFaults(numRuns: number): Promise<void> {
     await run.heal()
     await run.expectWell()
   })
-  await fc.assert(property, { numRuns })
+  await fc.assert(property, { numRuns, endOnFailure: true })
 }
 
 async function startRun(faulty: FaultyCluster) {

@@ -164,7 +164,7 @@ export {
 // Logs, and the checks of `fleetctl doctor`.
 
 export { checkHost } from './doctor/check-host.ts'
-export type { HostCheckResult, HostProbe } from './doctor/host-probe.ts'
+export type { HostCheckResult, HostProbe, HostProblemKind } from './doctor/host-probe.ts'
 export { findLogHost, formatJournalShort, journalFormats, type UnitLogLine } from './logs/journal-formats.ts'
 export { type LogLocation, type LogLocations, locateLogs } from './logs/locate-logs.ts'
 export { joinTruncated, pluralize, shellQuoted } from './text.ts'

@@ -4,7 +4,7 @@ import { defaultConfigFile } from '@cluster/fleet-api/browser'
 import { isClusterError } from '@cluster/prelude'
 import { defaultSubnetFile, findBridgeOutsideSubnet, parseSubnetEnv } from '@cluster/subnet'
 import { pluralize } from '../text.ts'
-import { checkNetwork } from './check-network.ts'
+import { checkNetwork, enableNtpCommand } from './check-network.ts'
 import type { HostCheckResult, HostProbe } from './host-probe.ts'
 
 const good = (about: HostCheckResult['about'], message: string): HostCheckResult => ({ about, state: 'good', message })
@@ -15,26 +15,34 @@ export async function checkHost(probe: HostProbe): Promise<readonly HostCheckRes
   return (await Promise.all([...local, checkNetwork, checkFleetd].map((check) => check(probe)))).flat()
 }
 
-async function checkSystemd({ run }: HostProbe): Promise<HostCheckResult> {
+async function checkSystemd({ run, read, parseConfig }: HostProbe): Promise<HostCheckResult> {
+  if (parseConfig((await read(defaultConfigFile)) ?? '')('unit_manager') === 'process')
+    return good('systemd', 'units run as plain processes, without systemd')
   const state = (await run('systemctl', 'is-system-running'))?.trim()
   if (state === 'running') return good('systemd', 'systemd runs, and no unit has failed')
   if (state === 'degraded') {
     const message = 'some units of this machine have failed'
-    return { about: 'systemd', state: 'warning', message, hint: 'systemctl --failed' }
+    return { about: 'systemd', state: 'warning', kind: 'failed-units', message, hint: 'systemctl --failed' }
   }
   if (state !== undefined && /^(initializing|starting|maintenance|stopping)$/.test(state)) {
     const message = `systemd is not done: its state is "${state}"`
-    return { about: 'systemd', state: 'warning', message, hint: 'systemctl list-jobs' }
+    return { about: 'systemd', state: 'warning', kind: 'systemd-busy', message, hint: 'systemctl list-jobs' }
   }
   const hint = 'units run as plain processes there: unit_manager = process in fleet.conf'
-  return { about: 'systemd', state: 'error', message: `systemd does not run here (${state || 'no answer'})`, hint }
+  return {
+    about: 'systemd',
+    state: 'error',
+    kind: 'no-systemd',
+    message: `systemd does not run here (${state || 'no answer'})`,
+    hint,
+  }
 }
 
 async function checkCgroups({ read }: HostProbe): Promise<HostCheckResult> {
   if ((await read('/sys/fs/cgroup/cgroup.controllers')) !== undefined) return good('cgroups', 'one cgroup hierarchy')
   const message = 'this machine has the old cgroup hierarchies, which newer releases of systemd and podman refuse'
   const hint = 'add systemd.unified_cgroup_hierarchy=1 to the kernel command line'
-  return { about: 'cgroups', state: 'warning', message, hint }
+  return { about: 'cgroups', state: 'warning', kind: 'cgroups-v1', message, hint }
 }
 
 async function checkClock({ run }: HostProbe): Promise<HostCheckResult> {
@@ -42,8 +50,8 @@ async function checkClock({ run }: HostProbe): Promise<HostCheckResult> {
   if (answer === 'yes') return good('clock', 'the clock is synchronized')
   const message =
     'the clock is not synchronized: certificates look expired or not yet valid, and logs cannot be compared'
-  const hint = 'apt-get install systemd-timesyncd && timedatectl set-ntp true'
-  return { about: 'clock', state: 'warning', message, hint }
+  const hint = enableNtpCommand
+  return { about: 'clock', state: 'warning', kind: 'clock-unsynchronized', message, hint }
 }
 
 async function checkNames({ hostName, addressesOf }: HostProbe): Promise<readonly HostCheckResult[]> {
@@ -51,12 +59,18 @@ async function checkNames({ hostName, addressesOf }: HostProbe): Promise<readonl
   const parts: HostCheckResult[] = []
   if (!local.some((address) => address.startsWith('127.') || address === '::1')) {
     const hint = 'add this line to /etc/hosts: 127.0.0.1 localhost'
-    parts.push({ about: 'names', state: 'error', message: 'the name localhost does not lead to this machine', hint })
+    parts.push({
+      about: 'names',
+      state: 'error',
+      kind: 'no-localhost',
+      message: 'the name localhost does not lead to this machine',
+      hint,
+    })
   }
   if (own.length === 0) {
     const hint = `add this line to /etc/hosts: 127.0.1.1 ${hostName}`
     const message = `the name of this machine, ${hostName}, has no address`
-    parts.push({ about: 'names', state: 'warning', message, hint })
+    parts.push({ about: 'names', state: 'warning', kind: 'no-host-address', message, hint })
   }
   return parts.length > 0 ? parts : [good('names', `localhost and ${hostName} have addresses`)]
 }
@@ -64,7 +78,13 @@ async function checkNames({ hostName, addressesOf }: HostProbe): Promise<readonl
 async function checkSelinux({ read }: HostProbe): Promise<HostCheckResult> {
   if ((await read('/sys/fs/selinux/enforce'))?.trim() !== '1') return good('selinux', 'SELinux refuses nothing')
   const message = 'SELinux is enforcing: it may keep systemd from unit files in /run/fleet/units'
-  return { about: 'selinux', state: 'warning', message, hint: 'look for refusals: ausearch -m avc -ts recent' }
+  return {
+    about: 'selinux',
+    state: 'warning',
+    kind: 'selinux',
+    message,
+    hint: 'look for refusals: ausearch -m avc -ts recent',
+  }
 }
 
 const mebibyte = 2 ** 20
@@ -79,7 +99,9 @@ async function checkDisk({ read, freeBytes, parseConfig }: HostProbe): Promise<r
   const full = places.flatMap(({ path, free }): readonly HostCheckResult[] => {
     if (free === undefined || free >= (path === '/run' ? 16 * mebibyte : freeMin)) return []
     const message = `${path} has only ${Math.floor(free / mebibyte)} MiB left`
-    return [{ about: 'disk', state: 'error', message, hint: `make room: du -xh ${path} | sort -h | tail` }]
+    return [
+      { about: 'disk', state: 'error', kind: 'disk-full', message, hint: `make room: du -xh ${path} | sort -h | tail` },
+    ]
   })
   return full.length > 0 ? full : [good('disk', 'there is room in /var/lib and /run')]
 }
@@ -101,8 +123,10 @@ async function checkOverlay({ read, run }: HostProbe): Promise<readonly HostChec
 async function checkFleetd({ askFleetd }: HostProbe): Promise<HostCheckResult> {
   const machines = await askFleetd()
   if (typeof machines === 'number') return good('fleetd', `fleetd answers and lists ${pluralize(machines, 'machine')}`)
-  const hint = isClusterError(machines, 'fleet-api/timeout')
-    ? 'see journalctl -u fleetd. After a start, fleetd answers only when most members of its store run'
-    : 'fleetd needs its store; see systemctl status fleetd. As another user than root, you need the group fleet'
-  return { about: 'fleetd', state: 'error', message: machines.message, hint }
+  const kind = isClusterError(machines, 'fleet-api/timeout') ? 'fleetd-timeout' : 'fleetd-unreachable'
+  const hint =
+    kind === 'fleetd-timeout'
+      ? 'see journalctl -u fleetd. After a start, fleetd answers only when most members of its store run'
+      : 'fleetd needs its store; see systemctl status fleetd. As another user than root, you need the group fleet'
+  return { about: 'fleetd', state: 'error', kind, message: machines.message, hint }
 }

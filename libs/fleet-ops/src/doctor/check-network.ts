@@ -1,7 +1,7 @@
 /** The host checks that depend on fleet.conf: port conflicts, connections to the store's members, and clock skew. */
 import { defaultConfigFile, defaultStoreEndpoint } from '@cluster/fleet-api/browser'
 import { isClusterError } from '@cluster/prelude'
-import type { HostCheckResult, HostProbe, ProbeTlsOptions } from './host-probe.ts'
+import type { HostCheckResult, HostProbe, HostProblemKind, ProbeTlsOptions } from './host-probe.ts'
 
 type Setting = (key: string) => string
 
@@ -9,7 +9,7 @@ export async function checkNetwork(probe: HostProbe): Promise<readonly HostCheck
   const text = await probe.read(defaultConfigFile)
   if (text === undefined && !probe.isRoot) {
     const message = 'ports and the store were not checked: /etc/fleet/fleet.conf cannot be read'
-    return [{ about: 'store', state: 'warning', message, hint: 'run this command as root' }]
+    return [{ about: 'store', state: 'warning', kind: 'not-root', message, hint: 'run this command as root' }]
   }
   const get = probe.parseConfig(text ?? '')
   const setting: Setting = (key) => get(key) ?? ''
@@ -58,7 +58,15 @@ async function checkPorts({ run }: HostProbe, setting: Setting): Promise<readonl
       others.find(([, at, its]) => its === port && (at === host || isEverywhere(at) || isEverywhere(host))) ?? []
     if (pid === undefined) return []
     const message = `fleetd needs port ${port} for ${key}, but ${name} (PID ${pid}) has it`
-    return [{ about: 'ports', state: 'error', message, hint: `find its unit, and stop it: systemctl status ${pid}` }]
+    return [
+      {
+        about: 'ports',
+        state: 'error',
+        kind: 'port-taken',
+        message,
+        hint: `find its unit, and stop it: systemctl status ${pid}`,
+      },
+    ]
   })
   const message = `no other program has port ${wanted.map(({ port }) => port).join(', ')}`
   return taken.length > 0 ? taken : [{ about: 'ports', state: 'good', message }]
@@ -74,7 +82,9 @@ async function checkStore(probe: HostProbe, setting: Setting): Promise<readonly 
     if (setting('etcd_servers') !== '') return parts
     const hint =
       'this machine is in no cluster: "fleetctl cluster init" or "join"; or alone: systemctl enable --now kvd'
-    return parts.map((part) => (part.state === 'error' && part.about === 'store' ? { ...part, hint } : part))
+    return parts.map((part) =>
+      part.state === 'error' && part.about === 'store' ? { ...part, kind: 'no-cluster', hint } : part,
+    )
   }
   // Prefer fleetd's member list: `peers` in fleet.conf was written when this machine joined, and may be outdated.
   const urls = (await probe.peerUrls()) ?? urlsIn(setting('peers'))
@@ -91,7 +101,13 @@ function checkLocalStore(endpoint: string, answer: Awaited<ReturnType<HostProbe[
         ? undefined
         : `${endpoint} is not healthy (HTTP ${answer.status})`
   if (fault === undefined) return { about: 'store', state: 'good', message: `${endpoint} answers` }
-  return { about: 'store', state: 'error', message: fault, hint: 'look into its log: journalctl -u kvd' }
+  return {
+    about: 'store',
+    state: 'error',
+    kind: 'local-store',
+    message: fault,
+    hint: 'look into its log: journalctl -u kvd',
+  }
 }
 
 /** Reads the client certificate as fleetd does: explicit settings first, then the files in `trust_dir`. */
@@ -109,6 +125,9 @@ async function readTls(
   return tls
 }
 
+/** `timedatectl set-ntp` fails on a machine without an NTP client. */
+export const enableNtpCommand = 'apt-get install systemd-timesyncd && timedatectl set-ntp true'
+
 /** Tolerated skew. The `Date` header has whole seconds, and a response may take three seconds. */
 const skewMsMax = 5000
 
@@ -125,19 +144,29 @@ async function dial(
   const health: HostCheckResult =
     status === 200
       ? { about: 'store', state: 'good', message: `${url} answers` }
-      : { about: 'store', state: 'error', message: `${url} is not healthy (HTTP ${status})`, hint }
+      : {
+          about: 'store',
+          state: 'error',
+          kind: 'store-unhealthy',
+          message: `${url} is not healthy (HTTP ${status})`,
+          hint,
+        }
   if (Math.abs(aheadMs) < skewMsMax) return [health]
   const distance = `${Math.round(Math.abs(aheadMs) / 1000)} s ${aheadMs > 0 ? 'ahead of' : 'behind'}`
   const message = `the clock of ${new URL(url).hostname} is ${distance} this one`
-  return [health, { about: 'clock', state: 'warning', message, hint: 'on both machines: timedatectl set-ntp true' }]
+  return [
+    health,
+    { about: 'clock', state: 'warning', kind: 'clock-skew', message, hint: `on both machines: ${enableNtpCommand}` },
+  ]
 }
 
 function explainSilence(url: string, error: Error): HostCheckResult {
   const { host, hostname, port } = new URL(url)
   const message = error.message.includes(host) ? error.message : `${url} does not answer: ${error.message}`
-  const fault = (about: HostCheckResult['about'], hint: string): HostCheckResult => ({
+  const fault = (about: HostCheckResult['about'], kind: HostProblemKind, hint: string): HostCheckResult => ({
     about,
     state: 'error',
+    kind,
     message,
     hint,
   })
@@ -145,13 +174,25 @@ function explainSilence(url: string, error: Error): HostCheckResult {
     case 'http/connect-timeout':
     case 'http/unreachable':
     case 'http/permission-denied':
-      return fault('firewall', `if ${hostname} is up, open TCP port ${port} between the machines (nft list ruleset)`)
+      return fault(
+        'firewall',
+        'firewall',
+        `if ${hostname} is up, open TCP port ${port} between the machines (nft list ruleset)`,
+      )
     case 'http/name-not-found':
-      return fault('names', `add ${hostname} to /etc/hosts, or write its address into fleet.conf`)
+      return fault('names', 'store-name', `add ${hostname} to /etc/hosts, or write its address into fleet.conf`)
     case 'http/tls':
     case 'http/connection-reset':
-      return fault('store', `a certificate may be refused: see the log of ${hostname}, or fleetctl doctor tls ${host}`)
+      return fault(
+        'store',
+        'store-tls',
+        `a certificate may be refused: see the log of ${hostname}, or fleetctl doctor tls ${host}`,
+      )
     default:
-      return fault('store', `on ${hostname}, check that the store runs, and that no firewall rejects port ${port}`)
+      return fault(
+        'store',
+        'store-down',
+        `on ${hostname}, check that the store runs, and that no firewall rejects port ${port}`,
+      )
   }
 }

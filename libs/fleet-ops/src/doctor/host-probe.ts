@@ -1,5 +1,29 @@
 /** The interface through which `fleetctl doctor` inspects a machine, and the results of its checks. */
 
+/** What can be wrong. tools/lab/e2e-install/doctor.e2e.test.ts types the remedy of each kind. */
+export type HostProblemKind =
+  | 'no-systemd'
+  | 'systemd-busy'
+  | 'failed-units'
+  | 'cgroups-v1'
+  | 'clock-unsynchronized'
+  | 'clock-skew'
+  | 'no-localhost'
+  | 'no-host-address'
+  | 'selinux'
+  | 'disk-full'
+  | 'not-root'
+  | 'port-taken'
+  | 'no-cluster'
+  | 'local-store'
+  | 'store-unhealthy'
+  | 'store-down'
+  | 'store-tls'
+  | 'store-name'
+  | 'firewall'
+  | 'fleetd-timeout'
+  | 'fleetd-unreachable'
+
 /** The result of one check. The keys are part of the JSON output of `fleetctl doctor`. */
 export type HostCheckResult = {
   readonly about:
@@ -14,11 +38,12 @@ export type HostCheckResult = {
     | 'firewall'
     | 'store'
     | 'fleetd'
-  readonly state: 'good' | 'warning' | 'error'
   readonly message: string
-  /** The remedy; absent if `state` is `good`. */
-  readonly hint?: string
-}
+} & (
+  | { readonly state: 'good'; readonly kind?: undefined; readonly hint?: undefined }
+  /** `hint` is the remedy. */
+  | { readonly state: 'warning' | 'error'; readonly kind: HostProblemKind; readonly hint: string }
+)
 
 /** PEM texts for a TLS client. */
 export type ProbeTlsOptions = { ca?: string; cert?: string; key?: string }
