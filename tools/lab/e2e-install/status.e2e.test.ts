@@ -47,7 +47,12 @@ it('the remedy starts a global unit that was stopped on one machine', async () =
 
 it('a viewer can scrape the metrics that the packaged alert rules use', async () => {
   await cluster.type('m1', 'monitoring:token', operating)
-  const metrics = await cluster.type('m1', 'monitoring:scrape', operating)
+  const metrics = await cluster.sh(
+    'm1',
+    `NODE_EXTRA_CA_CERTS=/var/lib/fleet/trust/ca.crt /usr/lib/cluster/node/bin/node -e '
+      const headers = { Authorization: "Bearer " + fs.readFileSync("prometheus.token", "utf8").trim() }
+      fetch("https://172.30.0.12:2381/metrics", { headers }).then((answer) => answer.text()).then(console.log)'`,
+  )
   expect(metrics).toContain('\nfleet_store_failure_tolerance 1\n')
   expect(metrics).toContain('\nfleet_machines{state="up"} 4\n')
   const rules = await cluster.sh('m1', 'cat /usr/share/cluster/prometheus/alerts.yml')
@@ -61,9 +66,11 @@ it('a clone is named with both addresses, does no harm, and joins after the reme
   const invocation = () => sh('m4', 'systemctl show --property InvocationID web.service')
   const before = await invocation()
   const disk = await sh('m4', 'tar -C / -cz etc/machine-id etc/fleet var/lib/fleet | base64 -w0')
-  await sh('m5', `echo ${disk} | base64 -d | tar -C / --overwrite -xz; systemctl enable --now fleetd`)
+  // The lab mounts a read-only ID over the file.
+  await sh('m5', `umount /etc/machine-id; echo ${disk} | base64 -d | tar -C / --overwrite -xz; systemctl enable --now fleetd`)
   const { message } = await typeRemedy(cluster, 'duplicate-id', 'm1', 'm5')
   expect(message).toMatch(/at 172.30.0.14 is in the cluster, and the one at 172.30.0.15 is kept out/)
+  expect(await sh('m5', 'cat /etc/machine-id')).not.toBe(await sh('m4', 'cat /etc/machine-id'))
   await lab.kill('m5')
   await lab.boot('m5')
   await sh('m5', lastLine(await sh('m1', 'fleetctl token create')))
