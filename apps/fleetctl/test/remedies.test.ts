@@ -333,6 +333,15 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
   ],
   waiting: [
     {
+      when: 'a unit has moved and is slow to stop on its old machine',
+      async cause(faulty) {
+        ;(await startWeb(faulty)).slowStop('web.service')
+        await faulty.put('web.service', on(2))
+      },
+      says: /web.service on m3: waits until it has ended on m2/,
+      result: /Reason: waits until it has ended on m2/,
+    },
+    {
       when: 'no machine fits',
       cause: ({ put }) => put('web.service', service('[X-Fleet]', 'MachineMetadata=disk=tape')),
       says: /web.service: waits, 0 of 4 machines/,

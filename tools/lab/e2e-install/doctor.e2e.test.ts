@@ -37,6 +37,7 @@ const scenarios: Readonly<Record<HostProblemKind, Scenario | { readonly notTyped
   selinux: { notTyped: 'the machines of the lab share the kernel of the host' },
   'clock-unsynchronized': { notTyped: 'the machines of the lab share the clock of the host' },
   'clock-skew': { notTyped: 'the machines of the lab share the clock of the host' },
+  'bridge-outside-subnet': { notTyped: 'it needs docker; e2e-cloud-config/docker-subnet.e2e.test.ts types it' },
   'no-systemd': {
     cause: systemctlSays('offline'),
     prefix: 'PATH=/run/shim:$PATH',

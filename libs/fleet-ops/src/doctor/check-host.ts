@@ -117,7 +117,9 @@ async function checkOverlay({ read, run }: HostProbe): Promise<readonly HostChec
   }))
   const problem = findBridgeOutsideSubnet(subnet, addresses)
   if (problem === undefined) return [good('overlay', 'no container engine needs to move into the overlay')]
-  return [{ about: 'overlay', state: 'error', message: problem.message, hint: problem.remedy }]
+  return [
+    { about: 'overlay', state: 'error', kind: 'bridge-outside-subnet', message: problem.message, hint: problem.remedy },
+  ]
 }
 
 async function checkFleetd({ askFleetd }: HostProbe): Promise<HostCheckResult> {

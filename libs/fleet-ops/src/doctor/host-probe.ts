@@ -12,6 +12,7 @@ export type HostProblemKind =
   | 'no-host-address'
   | 'selinux'
   | 'disk-full'
+  | 'bridge-outside-subnet'
   | 'not-root'
   | 'port-taken'
   | 'no-cluster'

@@ -4,7 +4,7 @@
  */
 import type { FleetStoreMember, FleetStoreMembership } from '@cluster/fleet-api/browser'
 import type { StoreFacts } from './facts.ts'
-import type { ClusterProblem } from './problem.ts'
+import { type ClusterProblem, readFleetdLog } from './problem.ts'
 
 const next = 'fleetctl store'
 
@@ -40,7 +40,7 @@ export function storeMemberProblems({ store }: StoreFacts): readonly ClusterProb
 export function localStoreProblems({ store }: StoreFacts): readonly ClusterProblem[] {
   if (store?.localProblem === undefined) return []
   const message = `the store of this machine is down, so it uses the other members: ${store.localProblem}`
-  return [{ kind: 'store', message, next: 'journalctl -u fleetd' }]
+  return [{ kind: 'store', message, next: readFleetdLog('the machine that was asked') }]
 }
 
 const memberLabel = ({ id, name, peerUrls: [url = id] }: FleetStoreMember): string =>
