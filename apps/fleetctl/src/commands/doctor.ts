@@ -108,7 +108,7 @@ async function checkContext(context: CommandContext): Promise<readonly HostCheck
     if (error === undefined) return { about: 'fleetd', state: 'good', message: `${member} accepts ${session.user}` }
     const { message, more } = describeFailure(error)
     const hint = more.join('\n').trim().replace(/\n */g, '; ')
-    return { about: 'fleetd', state: 'error', message: `${member}: ${message}`, hint }
+    return { about: 'fleetd', state: 'error', kind: 'context-member', message: `${member}: ${message}`, hint }
   })
 }
 

@@ -24,6 +24,7 @@ export type HostProblemKind =
   | 'firewall'
   | 'fleetd-timeout'
   | 'fleetd-unreachable'
+  | 'context-member'
 
 /** The result of one check. The keys are part of the JSON output of `fleetctl doctor`. */
 export type HostCheckResult = {
