@@ -126,6 +126,7 @@ const rotateCa = defineAuthoritySubcommand('cluster', {
     const valid = certificates.filter(({ notAfter }) => Date.parse(notAfter) > context.clock.nowMs())
     const lines = ['The cluster has a new CA, for these machines:', ...valid.map(({ machineId }) => lineOf(machineId))]
     context.io.stdout.write(`${lines.join('\n')}\nRevoke any that you do not know. Older backups contain the old CA.\n`)
+    printStderr(context, 'Laptops that ran no command meanwhile need a new line: fleetctl auth login-line USER')
     return exitCodes.done
   },
 })
