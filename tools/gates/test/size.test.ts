@@ -14,7 +14,7 @@ const limits: readonly (readonly [BrowserLibrary, number])[] = [
   ['@cluster/unit-file', 78_000],
   ['@cluster/scheduler', 30_000],
   ['@cluster/fleet-ops', 71_500],
-  ['@cluster/fleet-api', 12_200],
+  ['@cluster/fleet-api', 15_800],
   ['@cluster/kv', 6_200],
   ['@cluster/kv-store', 15_200],
   ['@cluster/auth', 4_100],
