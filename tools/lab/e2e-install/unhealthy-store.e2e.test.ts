@@ -117,17 +117,14 @@ it('a member with a corrupt log keeps its units, and is repaired by the remedy t
     systemctl restart fleetd`,
   )
   await routeBecomes('the other members')
-  const status = await eventually('m1', 'fleetctl status', /damaged.*move \/var\/lib\/fleet\/store aside/s)
-  const [remove = 'false', add = 'false'] = status.match(/fleetctl store (remove|add) https:[\d/.:]+\d/g) ?? []
-  await cluster.sh('m1', `mv /var/lib/fleet/store /root/store; ${remove}`)
-  await eventually('m1', 'fleetctl status', /has no member with the peer URL/)
+  await eventually('m1', 'fleetctl status', /damaged.*fleetctl cluster rejoin/)
   await outlastsTtls()
-  expect(await cluster.sh('m1', add)).toContain('Any one machine may fail')
-  await routeBecomes("this machine's store again")
+  await cluster.sh('m1', 'fleetctl cluster rejoin')
+  await eventually('m1', 'fleetctl store', /Any one machine may fail/)
   expect(await readLives()).toEqual(lives)
 })
 
-it('a member that is removed while it runs keeps its units', async () => {
+it('a member that is removed while it runs, and then waits to be added again, keeps its units', async () => {
   await cluster.sh(
     'm2',
     `MACHINE=https://172.30.0.11:2380\n${readMarkedBlocks('store.md').get('procedure:fleetd-remove')}`,
@@ -135,5 +132,7 @@ it('a member that is removed while it runs keeps its units', async () => {
   await routeBecomes('the other members')
   await outlastsTtls()
   await eventually('m1', 'fleetctl status', /removed/)
+  await cluster.sh('m1', 'mv /var/lib/fleet/store /root/store')
+  await eventually('m1', 'fleetctl status', /has no member with the peer URL/)
   expect(await readLives()).toEqual(lives)
 })
