@@ -165,8 +165,16 @@ const clusterMachines = (kv: Kv, keyspace: Keyspace, config: FleetdConfig): Clus
       entries.map(({ key }) => keyspace.parse(key)).flatMap((key) => (key.kind === 'machine' ? key.machine : [])),
     )
   },
-  async removeLeftovers(id, { keep, address }, signal) {
-    await removeMachineRecords(kv, keyspace, id, { keep, agentTtlSeconds: config.agentTtl / 1000 }, signal)
+  async removeLeftovers(id, { keep, address, role }, signal) {
+    // Only an agent that is removed for good may have lied: a member could have changed the units themselves.
+    const keepsCompletions = keep === 'identity' || role === 'member'
+    await removeMachineRecords(
+      kv,
+      keyspace,
+      id,
+      { keep, keepsCompletions, agentTtlSeconds: config.agentTtl / 1000 },
+      signal,
+    )
     const { removeMachineLeases } = await import('@cluster/flannel')
     await removeMachineLeases(kv, defaultNetworkPrefix, { id, addresses: [address] }, signal)
   },

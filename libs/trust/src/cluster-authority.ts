@@ -194,7 +194,7 @@ export async function readOrSeedCa(
 
 export const revokedRecord = (record: MachineRecord, keep: 'nothing' | 'identity'): MachineRecord => ({
   ...withoutKey(record),
-  cleanup: { keep, address: record.current?.address ?? '' },
+  cleanup: { keep, address: record.current?.address ?? '', role: (record.current ?? record.former)?.role },
 })
 
 /** The public keys for which the CA is encrypted: those of the members that are not revoked. */

@@ -54,7 +54,9 @@ export const machineRecordSchema = v.object({
   revokedKeyIds: v.array(v.string()),
   revoked: v.array(issuedSchema),
   /** Present from a revocation until the machine's other keys in the store are removed. */
-  cleanup: v.optional(v.object({ keep: v.picklist(['nothing', 'identity']), address: v.string() })),
+  cleanup: v.optional(
+    v.object({ keep: v.picklist(['nothing', 'identity']), address: v.string(), role: v.optional(roleSchema) }),
+  ),
 })
 
 export const tokenRecordSchema = v.object({

@@ -33,6 +33,8 @@ it('status reports a backup that fails, and the remedy makes one', async () => {
     'm1',
     `printf '${pinned}' > web@pinned.service; fleetctl start web@pinned.service; kvctl set /app/color blue`,
   )
+  const once = `[Service]\\nType=oneshot\\nExecStart=/bin/touch /root/ran\\n[X-Fleet]\\nMachineID=${cluster.lab.machines[1]?.machineId}\\n`
+  await sh('m1', `printf '${once}' > once.service; fleetctl start once.service`)
   await untilWell(cluster, 'm1')
   await sh('m2', 'rm -r /var/lib/fleet/backups; touch /var/lib/fleet/backups')
   await expect(sh('m2', 'fleetctl backup --nightly')).rejects.toThrow('/var/lib/fleet/backups')
@@ -57,7 +59,7 @@ it('a wrong key restores nothing', async () => {
   expect(await sh('m5', 'ls /var/lib/fleet 2> /dev/null || true')).toBe('')
 })
 
-it('three commands restore the nightly file onto new machines, and all units run again', async () => {
+it('three commands restore the nightly file onto new machines, and all units run again but finished jobs', async () => {
   await copy('m2', (await sh('m2', 'fleetctl backup --nightly')).trim(), 'm5', 'cluster.backup')
   const onAgent = await runningWebUnits(cluster, ['m4'])
   for (const machine of ['m1', 'm2', 'm3']) await cluster.lab.kill(machine)
@@ -67,6 +69,7 @@ it('three commands restore the nightly file onto new machines, and all units run
   await untilWell(cluster, 'm7')
   const running = await runningWebUnits(cluster, ['m4', ...successors])
   expect([running.length, onAgent.length > 0]).toEqual([9, true])
+  for (const machine of successors) await sh(machine, 'test ! -e ran')
   expect(await sh('m6', 'kvctl get /app/color')).toBe('blue\n')
 })
 

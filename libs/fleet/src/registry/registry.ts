@@ -82,7 +82,8 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
     /** Returns `''` if there is no such hash. */
     readPasswordHash: async (id: string): Promise<string> => (await api.keys.password(id).get()) ?? '',
     /** Removes all keys of a machine that is gone for good, and the placements of its units. */
-    forgetMachine: (machine: string) => removeMachineRecords(kv, keyspace, machine, { keep: 'nothing' }),
+    forgetMachine: (machine: string) =>
+      removeMachineRecords(kv, keyspace, machine, { keep: 'nothing', keepsCompletions: true }),
 
     api,
     engine: createEngineWrites(kv, keyspace),

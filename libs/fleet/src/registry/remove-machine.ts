@@ -14,6 +14,8 @@ import { isValidKeySegment, registryRangeOptions } from './stored-value.ts'
 export type RemoveMachineOptions = {
   /** `identity` keeps the machine's labels and the placements of its units, for a successor with the same ID. */
   readonly keep: 'nothing' | 'identity'
+  /** Keeps the machine's records of units that have ended, so that a finished one-time job does not run again. */
+  readonly keepsCompletions?: boolean | undefined
   /** The cluster's `agent_ttl`. It matters only if it is longer than the 300 s that the store allows an agent. */
   readonly agentTtlSeconds?: number | undefined
 }
@@ -25,7 +27,7 @@ const writesAtOnce = 16
 
 /**
  * Removes a machine's presence, unit states, heartbeats, completion records, log requests and replies, assignment, cordon
- * and trust report. A unit that had ended on the machine therefore runs again. Claims are never deleted, only shortened to
+ * and trust report. Without its completion record, a unit that had ended runs again. Claims are never deleted, only shortened to
  * the longest time that the machine's fencing can need. Call it when the machine can no longer write; it is idempotent.
  *
  * @throws KvError if the store fails: call it again
@@ -34,7 +36,7 @@ export async function removeMachineRecords(
   kv: Kv,
   keyspace: Keyspace,
   machine: string,
-  { keep, agentTtlSeconds = 0 }: RemoveMachineOptions,
+  { keep, keepsCompletions = false, agentTtlSeconds = 0 }: RemoveMachineOptions,
   signal?: AbortSignal,
 ): Promise<{ readonly claims: readonly RemainingClaim[] }> {
   assert(/^[^/]+$/.test(machine), 'a machine ID is one segment of a key')
@@ -48,7 +50,8 @@ export async function removeMachineRecords(
   if (keep === 'identity') await pinMetadata(kv, keyspace, machine, signal)
   // Completion records go before the presence, so that the next machine of a unit does not inherit them.
   const jobs = await list(keyspace.jobs)
-  await remove(jobs.filter((entry) => isReportOf(machine, keyspace, entry)))
+  const isKept = ({ key }: KvEntry): boolean => keepsCompletions && keyspace.parse(key).kind === 'ended'
+  await remove(jobs.filter((entry) => isReportOf(machine, keyspace, entry) && !isKept(entry)))
   await kv.deletePrefix(keep === 'nothing' ? keyspace.machineKeys(machine) : keyspace.machine(machine), signal)
   if (keep === 'nothing') {
     await remove(jobs.filter(({ key, value }) => value === machine && keyspace.parse(key).kind === 'target'))
