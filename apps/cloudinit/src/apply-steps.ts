@@ -1,6 +1,7 @@
 /** Applies a cloud-config's provisioning steps in order. A failed step does not stop the remaining ones. */
 import { describeStep, type ProvisioningStep } from '@cluster/cloud-config'
-import { type PlanHostChangeOptions, type PlannedHostChange, planHostChange, planRemoval } from './change.ts'
+import { type PlanHostChangeOptions, planHostChange, planRemoval } from './change.ts'
+import type { PlannedHostChange } from './planned-change.ts'
 import type { UnitJobs } from './unit-jobs.ts'
 
 export type ApplyOptions = Omit<PlanHostChangeOptions, 'hasChanged'> & {

@@ -11,19 +11,10 @@ import { encodeText } from '@cluster/unit-file'
 import { parseSshKeyListJson, replaceAuthorizedKeys } from './authorized-keys.ts'
 import { diffLines } from './diff-lines.ts'
 import type { RunProgram } from './host.ts'
+import type { PlannedHostChange } from './planned-change.ts'
 import { inspectFile, refuseSharedDirectory, withCreatedParent, withExistingParent } from './safe-path.ts'
 import { readUnitStatus, type UnitJobs } from './unit-jobs.ts'
 import { planFileWrite } from './write-file.ts'
-
-export type PlannedHostChange = {
-  /** The diff that is shown to the user. */
-  readonly details?: readonly string[]
-  /** Whether the change needs a `systemctl daemon-reload`. */
-  readonly isForSystemd?: boolean
-  /** `make` only confirms that the machine is as wanted. That is not reported as a change. */
-  readonly isCheck?: boolean
-  readonly make: () => Promise<unknown>
-}
 
 export type PlanHostChangeOptions = {
   /** Prefix of all file paths; empty for the real root. */

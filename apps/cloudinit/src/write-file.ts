@@ -2,9 +2,9 @@
 import { mayHoldSecret, type WriteFileStep } from '@cluster/cloud-config'
 import { type FileOwner, writeFileAtomic } from '@cluster/fs'
 import { encodeText } from '@cluster/unit-file'
-import type { PlannedHostChange } from './change.ts'
 import { diffLines } from './diff-lines.ts'
 import type { RunProgram } from './host.ts'
+import type { PlannedHostChange } from './planned-change.ts'
 import { inspectFile, withCreatedParent } from './safe-path.ts'
 
 const diffBytesMax = 1024 * 1024

@@ -110,6 +110,12 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       says: /machine m4 is away/,
       typedIn: 'e2e-install/status.e2e.test.ts',
     },
+    {
+      when: 'a machine waits for its successor',
+      cause: (faulty) => lose(faulty, 3).then(() => certify(faulty, {})),
+      says: /machine m4 is revoked, and waits for a successor/,
+      typedIn: 'e2e-install/members.e2e.test.ts',
+    },
   ],
   certificate: [
     {

@@ -49,12 +49,18 @@ export function createAuthorityPort({ machine, member, readStatus, url }: Parts)
       return { ...token, token: text }
     },
     cancelToken: authority.cancelToken,
+    checkKey: authority.keyring,
     revoke: authority.revoke,
     renewAll: authority.renewAll,
     beginRotation: authority.beginRotation,
     createBackup: member.createBackup,
     saveBackup: member.saveBackup,
     backupKey: async () => (await authority.keyring()).backupKey,
-    replaceBackupKey: authority.replaceBackupKey,
+    async replaceBackupKey() {
+      const keys = await authority.replaceBackupKey()
+      // The caller must get the key even if this fails. `status` reports a failed backup.
+      await member.saveBackup().catch(() => undefined)
+      return keys
+    },
   }
 }

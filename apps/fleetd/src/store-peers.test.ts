@@ -73,5 +73,7 @@ it('a joining member waits while its peers are down, list its old identity, or d
     { ...waiting, log: { ...silentLogger, warn: (_, fields) => void hints.push(fields?.['hint']) } },
   )
   expect(member?.joins?.memberId).toBe('2')
-  expect(hints).toEqual(['start the other members', 'store remove', 'store add'].map((words) => expect.stringContaining(words)))
+  expect(hints).toEqual(
+    ['start the other members', 'store remove', 'store add'].map((words) => expect.stringContaining(words)),
+  )
 })

@@ -67,8 +67,9 @@ export function createHttpTransport(
 }
 
 const httpTransport =
-  (http: HttpClient, endpoint: FleetEndpoint, { timeoutMs, answerBytesMax, authorization }: Limits): FleetTransport =>
-  async ({ method, path, headers: given = {}, body, isStream = false, signal }) => {
+  (http: HttpClient, endpoint: FleetEndpoint, { answerBytesMax, authorization, ...limits }: Limits): FleetTransport =>
+  async ({ method, path, headers: given = {}, body, isStream = false, timeoutMs: longerMs = 0, signal }) => {
+    const timeoutMs = Math.max(limits.timeoutMs, longerMs)
     // HTTP needs a host name even on a unix socket; this is the one that the original fleetctl sends.
     const base = endpoint.kind === 'unix' ? 'http://domain-sock' : endpoint.baseUrl
     const headers = Object.entries(given)

@@ -99,6 +99,7 @@ function requestOf(route: Route, { name = '', input, headers, pageToken, signal 
     path: query.size === 0 ? path : `${path}?${query}`,
     headers: route.body === undefined ? headers : { 'Content-Type': 'application/json', ...headers },
     body: route.body === undefined ? undefined : renderGoJson(encode(route.body, input ?? {})),
+    timeoutMs: route.timeoutMs,
     isIdempotent: route.isIdempotent ?? (route.method === 'GET' || route.method === 'ANY'),
     isStream: route.reply === 'text/event-stream',
     signal,

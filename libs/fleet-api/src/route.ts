@@ -31,6 +31,8 @@ export type Route = {
    * if it has changed nothing.
    */
   readonly isIdempotent?: true
+  /** How long the client waits for the reply at least, if the handler may take longer than the usual timeout. */
+  readonly timeoutMs?: number
   /** Further success statuses, with their descriptions. */
   readonly statuses?: Readonly<Record<number, string>>
   /** Error statuses that the client returns as these values instead of throwing. */

@@ -108,6 +108,8 @@ const invalidRoles = 'expect an object with a list of texts under "roles"'
 const invalidSwitch = 'expect an object with true or false under "on"'
 const invalidDrain = 'expect an object with true or false under "drain"'
 
+const backupTimeoutMs = 600_000
+
 function wholeNumber(name: string, max: number) {
   const invalid = `"${name}" is a whole number from 1 to ${max}`
   return v.pipe(v.number(invalid), v.integer(invalid), v.minValue(1, invalid), v.maxValue(max, invalid))
@@ -302,10 +304,12 @@ export const routes = {
   }),
   backup: route('GET', '/fleet/v1/backup', 'manage', {
     summary: 'An encrypted backup of the store and the CA, as an armored age file',
+    timeoutMs: backupTimeoutMs,
     reply: 'text/plain',
   }),
   saveBackup: route('POST', '/fleet/v1/backup', 'manage', {
     summary: 'Write a backup on the member that answers, as it does each night',
+    timeoutMs: backupTimeoutMs,
     reply: singleFieldObject('path', v.string()),
   }),
   backupKey: route('GET', '/fleet/v1/backup/key', 'manage', {
@@ -314,6 +318,7 @@ export const routes = {
   }),
   replaceBackupKey: route('POST', '/fleet/v1/backup/key', 'manage', {
     summary: 'Encrypt later backups for a new key',
+    timeoutMs: backupTimeoutMs,
     reply: singleFieldObject('key', v.string()),
   }),
   /** The members of the store. Refused if the store is embedded in fleetd and has no peers. */

@@ -12,6 +12,8 @@ export type FleetRequest = {
   readonly isStream?: boolean | undefined
   /** The request may be resent although it may have been applied. */
   readonly isIdempotent?: boolean | undefined
+  /** Extends the transport's timeout. */
+  readonly timeoutMs?: number | undefined
   readonly signal?: AbortSignal | undefined
 }
 

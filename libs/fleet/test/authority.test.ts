@@ -17,6 +17,7 @@ async function openMember(others: readonly Partial<FleetStoreMember>[] = []) {
     createToken: async ({ role = 'agent' }) => ({ id: '0123abcd', role, token: secret }),
     cancelToken: async () => true,
     revoke: async (machine, keep) => calls.push(`revoke ${machine} ${keep}`) > 0,
+    checkKey: async () => undefined,
     renewAll: async () => undefined,
     beginRotation: async () => 'fingerprint',
     createBackup: async () => secret,

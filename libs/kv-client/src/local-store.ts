@@ -1,7 +1,6 @@
 /** How a program finds the store of its own machine, and which servers on loopback addresses it trusts. */
 import { existsSync, readFileSync } from 'node:fs'
 import type { ServerOwnerPolicy } from '@cluster/http'
-import type { EtcdConnectOptions } from './connect-options.ts'
 
 /** The package creates this directory at boot. Only root and the group `fleet` can enter it. */
 export const localStoreDirectory = '/run/cluster'
@@ -28,7 +27,10 @@ const uidMin = 1000
 export function chooseServerOwnerPolicy({
   usesLocalStore,
   username,
-}: Pick<EtcdConnectOptions, 'usesLocalStore' | 'username'>): ServerOwnerPolicy | undefined {
+}: {
+  readonly usesLocalStore?: boolean | undefined
+  readonly username?: string | undefined
+}): ServerOwnerPolicy | undefined {
   const isOwn = (uid: number): boolean => uid === 0 || uid === process.geteuid?.()
   if (usesLocalStore === true) {
     return {

@@ -52,6 +52,8 @@ export type AuthorityLoopOptions = Omit<ClusterAuthorityOptions, 'clock'> &
 
 /** Passes are at least this far apart, whatever machines write. */
 const pauseMs = 250
+/** A pass signs certificates for this long at most, so that a revocation does not wait behind a thousand renewals. */
+const passMs = 1000
 /** The interval while a step waits for time to pass or for a machine to come up. */
 const waitingIntervalMs = 1000
 /** How long listeners need to load new files. A rotation step and the cleanup after a revocation wait for that. */
@@ -80,10 +82,13 @@ export async function runAuthorityLoop(options: AuthorityLoopOptions, signal: Ab
   const trigger = createTrigger(clock)
   const attempt = createFailureLog(log, 'the CA cannot do its work; trying again')
   let [before, since] = [new Map<string, number>(), new Map<string, number>()]
+  let isWaiting = false
   const hasSettled = (name: string, ms: number): boolean => {
     const sinceMs = before.get(name) ?? clock.monotonicMs()
     since.set(name, sinceMs)
-    return clock.monotonicMs() - sinceMs >= ms
+    const isSettled = clock.monotonicMs() - sinceMs >= ms
+    isWaiting ||= !isSettled
+    return isSettled
   }
   const loop: Loop = { ...options, tables, signal, hasSettled, verified: new WeakMap() }
   let entries: ReadonlyMap<Key, KvEntry> | undefined
@@ -97,6 +102,7 @@ export async function runAuthorityLoop(options: AuthorityLoopOptions, signal: Ab
   const reconcile = async (): Promise<void> => {
     while (!signal.aborted) {
       ;[before, since] = [since, new Map()]
+      isWaiting = false
       const isDone = await attempt(async () => {
         const opened = entries && (await openCa())
         if (opened === undefined || entries === undefined) return true
@@ -108,7 +114,7 @@ export async function runAuthorityLoop(options: AuthorityLoopOptions, signal: Ab
       })
       const idleMs = Math.max(waitingIntervalMs, Math.min(60_000, lifetimeMs / 30))
       await clock.sleep(pauseMs, signal)
-      await trigger.wait(isDone === true && since.size === 0 ? idleMs : waitingIntervalMs, signal)
+      await trigger.wait(isDone === false ? 0 : isDone === undefined || isWaiting ? waitingIntervalMs : idleMs, signal)
     }
   }
   await Promise.all([watch(prefix), watch(tables.keys.authority), reconcile()])
@@ -137,26 +143,28 @@ function createCaOpener({ tables, machine, machineKey, storage, signal }: Loop) 
   }
 }
 
-/** Returns false if a renewal waits for its machine. */
+/** Returns false if work is left. */
 async function runPass(loop: Loop, pass: Pass): Promise<boolean> {
   await publishRevocations(loop, pass)
   await shareKeyring(loop, pass)
   await cleanUp(loop, pass)
   await rotate(loop, pass)
   let present: ReadonlySet<string> | undefined
-  let isDone = true
-  for (const [machine, task] of await planMachines(loop, pass)) {
+  const tasks = await planMachines(loop, pass)
+  const endMs = loop.clock.monotonicMs() + passMs
+  for (const [machine, task] of tasks) {
+    if (loop.clock.monotonicMs() > endMs) return false
     if (task.kind === 'renew') {
       present ??= await loop.listPresent(loop.signal)
-      // A machine that is switched off must expire. One that has just started is up within seconds.
+      // A machine that is switched off must expire. The loop looks again for ten seconds, for one that has just started.
       if (!present.has(machine)) {
-        isDone &&= loop.hasSettled(`absent ${machine}`, 10_000)
+        loop.hasSettled(`absent ${machine}`, 10_000)
         continue
       }
     }
     await runTask(loop, pass, machine, task)
   }
-  return isDone
+  return true
 }
 
 async function publishRevocations({ kv, tables: { keys }, storage, clock, signal }: Loop, pass: Pass): Promise<void> {

@@ -8,7 +8,7 @@ import {
   readCertificate,
   readCertificateRole,
 } from '@cluster/pki'
-import { addressInCertificate, expiryOf } from './ledger.ts'
+import { addressInCertificate, expiryOf, hasTooManyCertificates } from './ledger.ts'
 import type { Credential, MachineRecord } from './records.ts'
 import type { MachineReport } from './report.ts'
 import { parsePemOrEmpty } from './trust-bundle.ts'
@@ -64,7 +64,8 @@ export function planMachine({ record, report, verified, signer, nowMs }: Machine
     if (!isKnown && (record !== undefined || reported.ca.pem === signer.pem)) return { kind: 'import', reported }
   }
   if (current === undefined) return undefined
-  if (reported !== undefined && hasMoved(current, reported)) return { kind: 'renew', from: reported.certificate.pem }
+  if (reported !== undefined && hasMoved(current, reported) && !hasTooManyCertificates(current, nowMs))
+    return { kind: 'renew', from: reported.certificate.pem }
   const isDue = current.renewAtMs <= nowMs || current.issued.at(-1)?.ca !== signer.fingerprint
   if (isDue) return { kind: 'renew', from: current.certificate }
   return report === undefined || usesLatest(current, report)
@@ -72,9 +73,11 @@ export function planMachine({ record, report, verified, signer, nowMs }: Machine
     : { kind: 'offer', certificate: current.certificate }
 }
 
-/** Whether a member has issued itself an interim certificate for a new address. */
+/**
+ * Whether the machine that runs has another address than the ledger: it is a member with an interim certificate, or a
+ * clone of it has asked for a certificate. It would refuse every renewal for the other address.
+ */
 const hasMoved = (current: Credential, { certificate, role }: ReportedCertificate): boolean =>
-  role === 'member' &&
   current.role === role &&
   addressInCertificate(certificate) !== current.address &&
   computeKeyIdentifier(certificate.publicKey) === current.keyId

@@ -3,6 +3,7 @@ import { type Clock, describeError, type Logger } from '@cluster/prelude'
 import { TrustError } from './errors.ts'
 import { createFailureLog } from './failure-log.ts'
 import { createTrustTables, type MemberRecord, type TrustStore } from './records.ts'
+import { createSerialQueue } from './serial-queue.ts'
 
 /** A flat directory of backups. */
 export type BackupDirectory = {
@@ -71,9 +72,9 @@ export function createBackupSchedule(options: BackupScheduleOptions): BackupSche
     if (keep > 0) await report({ intervalMs, atMs: atMs - (atMs % 1000) })
     return path
   }
-  let last: Promise<unknown> = Promise.resolve()
+  const oneAtATime = createSerialQueue()
   const backUp = (isAsked = false): Promise<string> => {
-    const written = last.then(write).catch(async (cause: unknown) => {
+    return oneAtATime(write).catch(async (cause: unknown) => {
       const [error = ''] = describeError(cause)
       const atMs = (await list().catch(() => [])).at(-1)?.atMs
       // A new member gets the key of the CA, and its copy of the store, within seconds.
@@ -83,8 +84,6 @@ export function createBackupSchedule(options: BackupScheduleOptions): BackupSche
         'check the folder of the backups and its free space (df -h /var/lib/fleet), then: fleetctl backup --nightly'
       throw new TrustError('trust/backup-failed', `the backup failed: ${error}`, { hint })
     })
-    last = written.catch(() => undefined)
-    return written
   }
   const pass = async (): Promise<boolean> => {
     const atMs = (await list().catch(() => [])).at(-1)?.atMs

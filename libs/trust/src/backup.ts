@@ -27,7 +27,11 @@ export type ClusterBackup = {
   /** The version of the program that made it. */
   readonly programVersion: string
   /** The members of the cluster. The first one made the backup. */
-  readonly members: readonly { readonly machine: string; readonly hostName?: string | undefined }[]
+  readonly members: readonly {
+    readonly machine: string
+    readonly hostName?: string | undefined
+    readonly address?: string | undefined
+  }[]
   readonly keyring: Keyring
   readonly revocationLists: readonly RevocationList[]
   readonly store: StoreContent
@@ -40,7 +44,9 @@ const versionSchema = v.object({ clusterBackup: v.number(), programVersion: v.st
 const headerSchema = v.object({
   ...versionSchema.entries,
   createdAtMs: v.number(),
-  members: v.array(v.object({ machine: v.string(), hostName: v.optional(v.string()) })),
+  members: v.array(
+    v.object({ machine: v.string(), hostName: v.optional(v.string()), address: v.optional(v.string()) }),
+  ),
   ca: caRecordSchema,
   secrets: secretsSchema,
   revocationLists: v.string(),
@@ -71,7 +77,7 @@ export async function encodeBackup(backup: ClusterBackup): Promise<string> {
   }
   const { Encrypter, identityToRecipient } = await import('./age.ts')
   const encrypter = new Encrypter()
-  encrypter.addRecipient(await identityToRecipient(keyring.backupKey))
+  encrypter.addRecipient(await identityToRecipient(keyring.backupKey.replace(/\n.*/s, '')))
   const compressed = Readable.from(frames()).compose(createGzip({ chunkSize: 64 * 1024 }))
   // The cast is safe: Node's and the DOM's `ReadableStream` are one class with two declarations.
   const plain = Readable.toWeb(compressed as Readable) as ReadableStream<Uint8Array>

@@ -17,7 +17,7 @@ import { type Applicant, checkIdIsFree, refusal, useToken, verifyToken } from '.
 import { TrustError } from './errors.ts'
 import { issueForRequest, issueRevocationLists } from './issue.ts'
 import { advanceKeyring, createBackupKey, type Keyring, openKeyring, sealKeyring } from './keyring.ts'
-import { emptyRecord, expiryOf, withCertificate, withoutKey } from './ledger.ts'
+import { emptyRecord, expiryOf, hasTooManyCertificates, withCertificate, withoutKey } from './ledger.ts'
 import {
   type CaRecord,
   caRecordName,
@@ -27,6 +27,7 @@ import {
   type TrustStore,
   type TrustTables,
 } from './records.ts'
+import { createSerialQueue } from './serial-queue.ts'
 import type { MachineCredentialStorage } from './storage.ts'
 import { generateJoinToken, tokenIdIn } from './token.ts'
 import { parsePemOrEmpty } from './trust-bundle.ts'
@@ -98,13 +99,13 @@ export type ClusterAuthority = {
   readonly revoke: (machine: string, keep: 'nothing' | 'identity') => Promise<boolean>
   /** Makes every certificate due for renewal now. */
   readonly renewAll: () => Promise<void>
-  /** Creates the next CA and cancels all tokens, unless a rotation is in progress. Returns the fingerprint of that CA. */
+  /** Cancels all tokens, and creates the next CA unless a rotation is in progress. Returns the fingerprint of that CA. */
   readonly beginRotation: () => Promise<string>
   /** The current CRLs, one per CA. */
   readonly revocationLists: () => Promise<readonly RevocationList[]>
   /** The decrypted CA. */
   readonly keyring: () => Promise<Keyring>
-  /** Replaces the key for which new backups are encrypted, and returns it. */
+  /** Adds a key for which later backups are encrypted. Returns it, and the earlier keys on the following lines. */
   readonly replaceBackupKey: () => Promise<string>
 }
 
@@ -113,6 +114,10 @@ export function createClusterAuthority(options: ClusterAuthorityOptions): Cluste
   const { machineKey, clock } = options
   const tables = createTrustTables(options)
   const { tokens, machines } = tables
+  // Machines that join at once would otherwise compete for the record of their token.
+  const oneAtATime = createSerialQueue()
+  // A read goes through Raft while this member uses the others, so strangers get one at a time.
+  const forStrangers = createSerialQueue()
   const keyring = async (): Promise<Keyring> => requireKeyring(await readOrSeedCa(tables, options.storage), machineKey)
   const changeKeyring = async (change: (old: Keyring) => Promise<Keyring | undefined>): Promise<void> => {
     await tables.ca.update(caRecordName, async (record) => {
@@ -147,9 +152,13 @@ export function createClusterAuthority(options: ClusterAuthorityOptions): Cluste
     cancelToken: (id) => tokens.delete(id),
     async verifyToken(secret) {
       const id = tokenIdIn(secret)
-      return verifyToken(id === undefined ? undefined : await tokens.get(id), secret, clock.nowMs()).role
+      return verifyToken(id === undefined ? undefined : await forStrangers(() => tokens.get(id)), secret, clock.nowMs())
+        .role
     },
-    admit: (request) => admit(options, keyring, request),
+    async admit(request) {
+      const proof = await forStrangers(() => authenticate(tables, request, clock.nowMs()))
+      return await oneAtATime(async () => await admit(options, await keyring(), request, proof))
+    },
     async revoke(machine, keep) {
       const revoked = await machines.update(machine, (record) => record && revokedRecord(record, keep))
       return revoked !== undefined
@@ -160,35 +169,40 @@ export function createClusterAuthority(options: ClusterAuthorityOptions): Cluste
       return await issueRevocationLists(await keyring(), revoked, published, clock.nowMs())
     },
     async renewAll() {
-      for (const machine of (await machines.list()).keys())
-        await machines.update(machine, (old) => old?.current && { ...old, current: { ...old.current, renewAtMs: 0 } })
+      const markDue = (machine: string) =>
+        machines.update(machine, (old) => old?.current && { ...old, current: { ...old.current, renewAtMs: 0 } })
+      // The writes of a batch share one flush of the store.
+      for (const left = [...(await machines.list()).keys()]; left.length > 0; )
+        await Promise.all(left.splice(0, 64).map(markDue))
     },
     async beginRotation() {
+      // Otherwise the holder of a leaked token could add machines for which the rotation would wait.
+      for (const id of (await tokens.list()).keys()) await tokens.delete(id)
       await changeKeyring(async (old) => {
         if (old.authorities.length > 1) return undefined
-        // Otherwise the holder of a leaked token could add machines for which the rotation would wait.
-        for (const id of (await tokens.list()).keys()) await tokens.delete(id)
         return await advanceKeyring(old, new Date(clock.nowMs()))
       })
       const [first, next = first] = (await keyring()).authorities
       return next.certificate.fingerprint
     },
     async replaceBackupKey() {
-      const backupKey = await createBackupKey()
-      await changeKeyring(async (old) => ({ ...old, backupKey }))
-      return backupKey
+      const next = await createBackupKey()
+      await changeKeyring(async (old) => ({ ...old, backupKey: `${next}\n${old.backupKey}` }))
+      return (await keyring()).backupKey
     },
   }
 }
 
 /** The CA in the store. A store without one, as that of a new cluster or of an earlier version, gets this member's copy. */
 export async function readOrSeedCa(
-  { ca }: TrustTables,
+  { ca, machines }: TrustTables,
   storage: MachineCredentialStorage,
   signal?: AbortSignal,
 ): Promise<CaRecord | undefined> {
   const stored = await ca.get(caRecordName, signal)
   const local = stored === undefined ? await storage.readAuthority() : undefined
+  for (const [machine, record] of Object.entries(local?.ledger ?? {}))
+    await machines.update(machine, (old) => old ?? record, { signal })
   return local === undefined ? stored : await ca.update(caRecordName, (raced) => raced ?? local.ca, { signal })
 }
 
@@ -232,48 +246,72 @@ function vacantPlace(machine: string, record: MachineRecord | undefined, nowMs: 
   return { machine, role, hostName }
 }
 
+/** Checks the token, or else that the request is signed by the key of a known machine. It costs one read and one signature. */
+async function authenticate(
+  { tokens, machines }: TrustTables,
+  { secret, machine, request }: AdmissionRequest,
+  nowMs: number,
+) {
+  const tokenId = secret === undefined ? undefined : tokenIdIn(secret)
+  const known = secret === undefined ? (await machines.get(machine))?.current : undefined
+  const token =
+    secret === undefined ? undefined : verifyToken(tokenId ? await tokens.get(tokenId) : undefined, secret, nowMs)
+  const role = (token ?? known)?.role
+  if (role === undefined) throw needsToken()
+  const csr = readCsr(request)
+  const keyId = computeKeyIdentifier(csr.publicKey)
+  if (known !== undefined && known.keyId !== keyId) throw needsToken()
+  if (role === 'member' && csr.publicKey.asymmetricKeyType !== 'ec')
+    throw refusal('a member needs an ECDSA key', 'delete machine.key in trust_dir, and paste the line again')
+  return { tokenId, role, csr, keyId }
+}
+
 async function admit(
   options: ClusterAuthorityOptions,
-  readKeyring: () => Promise<Keyring>,
-  { secret, request: pem, address, ...claimed }: AdmissionRequest,
+  keyring: Keyring,
+  { secret, address, machine: wanted, hostName }: AdmissionRequest,
+  { tokenId, role, csr, keyId }: Awaited<ReturnType<typeof authenticate>>,
 ): Promise<Admission> {
   const { tokens, machines } = createTrustTables(options)
   const time = { nowMs: options.clock.nowMs(), lifetimeMs: options.lifetimeMs }
   const { nowMs } = time
-  const tokenId = secret === undefined ? undefined : tokenIdIn(secret)
-  // A stranger's request costs one read. It is not parsed before the token or the ID is found to be valid.
-  const known = secret === undefined ? (await machines.get(claimed.machine))?.current : undefined
-  const presented =
-    secret === undefined ? undefined : verifyToken(tokenId ? await tokens.get(tokenId) : undefined, secret, nowMs)
-  const role = (presented ?? known)?.role
-  if (role === undefined) throw needsToken()
-  const request = readCsr(pem)
-  const applicant = { ...claimed, keyId: computeKeyIdentifier(request.publicKey) }
-  if (role === 'member' && request.publicKey.asymmetricKeyType !== 'ec')
-    throw refusal('a member needs an ECDSA key', 'delete machine.key in trust_dir, and paste the line again')
-  const keyring = await readKeyring()
-
-  let { machine } = claimed
+  let machine = wanted
   // The use is counted first. If the next write fails, the same key can repeat its request.
   const token =
     tokenId === undefined || secret === undefined
       ? undefined
       : await tokens.update(tokenId, async (stored) => {
-          const used = useToken(verifyToken(stored, secret, nowMs), applicant, await machines.list(), nowMs)
+          const used = useToken(
+            verifyToken(stored, secret, nowMs),
+            { machine: wanted, keyId, hostName },
+            await machines.list(),
+            nowMs,
+          )
           machine = used.machine
           return used.token
         })
-  const issuance = await issueForRequest(keyring, request, { machine, role, address }, time)
-  await machines.update(machine, (record) => {
-    const current = record?.current?.keyId === applicant.keyId ? record.current : undefined
+  const written = await machines.update(machine, async (record = emptyRecord) => {
+    const current = record.current?.keyId === keyId ? record.current : undefined
     if (token === undefined && (current === undefined || expiryOf(current) < nowMs)) throw needsToken()
-    if (record?.revokedKeyIds.includes(applicant.keyId)) throw needsToken()
-    if (token !== undefined) checkIdIsFree({ ...applicant, machine }, record, token, nowMs)
+    if (record.revokedKeyIds.includes(keyId)) throw needsToken()
+    if (token !== undefined && record !== emptyRecord) checkIdIsFree({ machine, keyId }, record, token, nowMs)
+    // Repeated requests must not grow the ledger, and later the CRL.
+    const isSigned = current?.issued.at(-1)?.ca === keyring.signer.certificate.fingerprint
+    if (current?.role === role && current.address === address && current.renewAtMs > nowMs && isSigned) return record
+    if (current !== undefined && hasTooManyCertificates(current, nowMs))
+      throw refusal(
+        `machine ${machine} has had too many certificates`,
+        `on a member: fleetctl machine replace ${machine}`,
+      )
     const origin = current ?? { joinedAtMs: nowMs, token: tokenId }
-    return withCertificate(record ?? emptyRecord, { ...origin, role, hostName: applicant.hostName }, issuance)
+    return withCertificate(
+      record,
+      { ...origin, role, hostName },
+      await issueForRequest(keyring, csr, { machine, role, address }, time),
+    )
   })
   const authorities = keyring.authorities.map(({ certificate }) => certificate)
-  return { machine, role, certificate: issuance.certificate, authorities }
+  return { machine, role, certificate: readCertificate(written?.current?.certificate ?? ''), authorities }
 }
 
 const needsToken = (): TrustError =>

@@ -23,7 +23,7 @@ export type Keyring = {
   readonly signer: Authority
   /** The signed list of CAs. Undefined before the first rotation. */
   readonly trustBundle: string | undefined
-  /** The age identity that decrypts the cluster's backups. */
+  /** The age identities that decrypt the cluster's backups, one on each line. New backups use the first. */
   readonly backupKey: string
 }
 

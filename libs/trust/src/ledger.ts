@@ -62,3 +62,7 @@ export function withoutKey({ current, ...record }: MachineRecord): MachineRecord
 
 /** When the latest certificate of a credential expires, in milliseconds since 1970. */
 export const expiryOf = ({ issued }: Credential): number => issued.at(-1)?.notAfterMs ?? 0
+
+/** Whether a machine has so many valid certificates that it gets no more for a change of its address. */
+export const hasTooManyCertificates = ({ issued }: Credential, nowMs: number): boolean =>
+  issued.filter(({ notAfterMs }) => notAfterMs >= nowMs).length >= 32

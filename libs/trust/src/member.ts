@@ -40,10 +40,13 @@ export async function openTrustMember(given: TrustMemberOptions, signal: AbortSi
 
   const createBackup = async (): Promise<string> => {
     const [keyring, revocationLists] = [await authority.keyring(), await authority.revocationLists()]
-    const others = [...(await tables.machines.list(signal))].flatMap(([id, { current }]) =>
-      current?.role === 'member' && id !== machine ? [{ machine: id, hostName: current.hostName }] : [],
+    const records = await tables.machines.list(signal)
+    const others = [...records].flatMap(([id, { current }]) =>
+      current?.role === 'member' && id !== machine
+        ? [{ machine: id, hostName: current.hostName, address: current.address }]
+        : [],
     )
-    const members = [{ machine, hostName: given.hostName }, ...others]
+    const members = [{ machine, hostName: given.hostName, address: records.get(machine)?.current?.address }, ...others]
     const facts = { createdAtMs: clock.nowMs(), programVersion, members }
     return await encodeBackup({ ...facts, keyring, revocationLists, store: await dumpStore() })
   }

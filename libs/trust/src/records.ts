@@ -102,8 +102,6 @@ export function parseRecord<Value>(schema: Schema<Value>, text: string | undefin
 export const nameInKey = (key: Key): string => key.slice(key.lastIndexOf('/') + 1)
 
 /** The records in one directory of the store, by name. */
-export type RecordTable<Value> = ReturnType<typeof createTable<Value>>
-
 function createTable<Value>(kv: Kv, directory: Key, schema: Schema<Value>) {
   const keyOf = (name: string): Key => `${directory}/${name}`
   const parsed = new WeakMap<KvEntry, Value | undefined>()

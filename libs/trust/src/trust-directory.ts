@@ -1,13 +1,16 @@
 /** Storage on disk: a directory with the machine's key and credentials, and on a member its copy of the CA. */
 
 import { existsSync } from 'node:fs'
-import { readdir, readFile, rename, rm } from 'node:fs/promises'
+import { readdir, readFile, rename, rm, statfs } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { ensureDirectory, isAtomicWriteTempName, writeFileAtomic } from '@cluster/fs'
 import {
   authorityFromCertificate,
+  type Certificate,
   createCsr,
   createKey,
+  hasIssuerName,
+  isMachineRole,
   joinPem,
   readCertificate,
   readCertificateRole,
@@ -17,12 +20,14 @@ import {
 } from '@cluster/pki'
 import type { ClusterBackup } from './backup.ts'
 import type { BackupDirectory } from './backup-schedule.ts'
+import { revokedRecord } from './cluster-authority.ts'
 import { TrustError } from './errors.ts'
 import { type Founder, issueFounderCredentials } from './founding.ts'
 import { issueInterim } from './issue.ts'
 import { createBackupKey, createKeyring, type Keyring, openKeyring, sealKeyring } from './keyring.ts'
+import { emptyRecord, withCertificate } from './ledger.ts'
 import { readMachineCredentials, readMachineKey } from './machine-trust.ts'
-import { parseRecord } from './records.ts'
+import { type MachineRecord, parseRecord } from './records.ts'
 import { localAuthoritySchema, type MachineCredentialStorage, type MachineCredentials } from './storage.ts'
 import type { JoinToken } from './token.ts'
 import { signTrustBundle } from './trust-bundle.ts'
@@ -138,15 +143,17 @@ export async function readdressMember(files: TrustDirectoryPaths, address: strin
 
 /**
  * Whether a token belongs to a different cluster than this machine. A rotation waits for every machine with a valid certificate,
- * so an unknown CA can be the cluster's new one only if this machine's certificate has expired.
+ * so an unknown CA can be the cluster's new one only if this machine's certificate has expired, or is an interim one.
  */
 export async function isTokenForOtherCluster(
-  { keyFile, certFile, caFile }: TrustDirectoryPaths,
+  files: TrustDirectoryPaths,
   { fingerprints }: Pick<JoinToken, 'fingerprints'>,
   nowMs: number,
 ): Promise<boolean> {
+  const { keyFile, certFile, caFile } = files
   if (![keyFile, certFile, caFile].every(existsSync)) return false
   if (readCertificates(await readFile(caFile)).some((one) => fingerprints.includes(one.fingerprint))) return false
+  if ((await createFileCredentialStorage(files).readAuthority())?.isInterim) return false
   return +readCertificate(await readFile(certFile)).notAfter > nowMs
 }
 
@@ -177,8 +184,7 @@ export async function openTrustManager(
 }
 
 /**
- * Converts the folder in which the first machine kept the CA in clear before all members had it. The ledger is rebuilt
- * from the machines' reports and the CRLs.
+ * Converts the folder in which the first machine kept the CA in clear before all members had it.
  */
 async function convertAuthorityFolder(folder: string, storage: MachineCredentialStorage): Promise<void> {
   if (!existsSync(folder)) return
@@ -205,10 +211,39 @@ async function convertAuthorityFolder(folder: string, storage: MachineCredential
       first.key,
     )
     const keyring = { authorities, signer, trustBundle, backupKey: await createBackupKey() }
-    await storage.writeAuthority({ ca: await sealKeyring(keyring, [await readMachineKey(storage)]) })
+    await storage.writeAuthority({
+      ca: await sealKeyring(keyring, [await readMachineKey(storage)]),
+      ledger: await readEarlierLedger(folder, keyring),
+    })
   }
   await rm(folder, { recursive: true })
 }
+
+/** The records of the certificates in `issued/SERIAL.crt`, with the revoked keys in `revoked/KEYID.crt`. All are due. */
+async function readEarlierLedger(folder: string, { authorities }: Keyring): Promise<Record<string, MachineRecord>> {
+  const list = async (name: string) =>
+    (await readdir(join(folder, name)).catch(() => [])).filter((file) => /^[0-9a-f]+\.crt$/.test(file))
+  const revoked = new Set(await list('revoked'))
+  const certificates: Certificate[] = []
+  for (const file of await list('issued'))
+    certificates.push(readCertificate(await readFile(join(folder, 'issued', file))))
+  const ledger: Record<string, MachineRecord> = {}
+  for (const certificate of certificates.sort((one, other) => +one.notBefore - +other.notBefore)) {
+    const { role, holder = '' } = readCertificateRole(certificate) ?? {}
+    const ca = authorities.find((one) => hasIssuerName(certificate, one.certificate))?.certificate
+    if (ca === undefined || !isMachineRole(role)) continue
+    const before = ledger[holder] ?? emptyRecord
+    const origin = { role, joinedAtMs: before.current?.joinedAtMs ?? +certificate.notBefore }
+    const record = withCertificate(before, origin, { certificate, ca, nowMs: 0, lifetimeMs: 0 })
+    ledger[holder] = revoked.has(`${record.current?.keyId}.crt`)
+      ? revokedRecord(record, 'nothing')
+      : { ...record, cleanup: undefined }
+  }
+  return ledger
+}
+
+/** A backup leaves this much room, which the store's log needs if it is on the same file system. */
+const reserveBytes = 48 * 2 ** 20
 
 /** The `BackupDirectory` at `directory`, which is created at the first write and readable only by its owner. */
 export const createBackupDirectory = (directory: string): BackupDirectory => ({
@@ -216,6 +251,12 @@ export const createBackupDirectory = (directory: string): BackupDirectory => ({
   async write(name, text) {
     ensureDirectory(directory, 0o700)
     for (const left of (await readdir(directory)).filter(isAtomicWriteTempName)) await rm(join(directory, left))
+    const { bavail, bsize } = await statfs(directory)
+    if (bavail * bsize < text.length + reserveBytes)
+      throw new TrustError(
+        'trust/backup-failed',
+        `${directory} has only ${Math.floor((bavail * bsize) / 2 ** 20)} MiB free`,
+      )
     await writeSecret(join(directory, name), text)
     return join(directory, name)
   },

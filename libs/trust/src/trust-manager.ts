@@ -19,6 +19,7 @@ import {
 } from './machine-trust.ts'
 import type { TrustStore } from './records.ts'
 import { renderReport } from './report.ts'
+import { createSerialQueue } from './serial-queue.ts'
 import type { MachineCredentialStorage } from './storage.ts'
 
 const retryIntervalMs = 1000
@@ -98,7 +99,9 @@ function createUpdater(options: TrustManagerOptions): Apply {
       +certificate.notBefore <= nowMs && nowMs < +certificate.notAfter ? undefined : await storage.readAuthority()
     const keyring = local && (await openKeyring(local.ca, await readMachineKey(storage)))
     const interim = keyring && (await issueInterim(keyring, certificate, { nowMs, lifetimeMs }))
-    return interim === undefined ? {} : { certificate: interim.pem }
+    if (local === undefined || interim === undefined) return {}
+    await storage.writeAuthority({ ...local, isInterim: true })
+    return { certificate: interim.pem }
   }
   const apply: Apply = async (update) => {
     const now = new Date(clock.nowMs())
@@ -109,12 +112,8 @@ function createUpdater(options: TrustManagerOptions): Apply {
     warnOfExpiry(next)
     return next
   }
-  let last: Promise<unknown> = Promise.resolve()
-  return (update) => {
-    const applied = last.then(() => apply(update))
-    last = applied.catch(() => undefined)
-    return applied
-  }
+  const oneAtATime = createSerialQueue()
+  return (update) => oneAtATime(() => apply(update))
 }
 
 async function followUpdates(

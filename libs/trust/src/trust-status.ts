@@ -1,9 +1,18 @@
 /** The state of certificates, the CA and backups, from the keys that every machine may read. */
+import type { KvEntry } from '@cluster/kv'
 import { type MachineRole, readRevocationLists } from '@cluster/pki'
-import { holdsUpRotation, usesLatest } from './authority-plan.ts'
-import { expiryOf } from './ledger.ts'
-import { readMachineCredentials } from './machine-trust.ts'
-import { type Credential, createTrustTables, type MemberRecord, type TrustStore } from './records.ts'
+import { holdsUpRotation, usesLatest, verifyReport } from './authority-plan.ts'
+import { emptyRecord, expiryOf, withCertificate } from './ledger.ts'
+import { type ParsedMachineCredentials, readMachineCredentials } from './machine-trust.ts'
+import {
+  type Credential,
+  createTrustTables,
+  type MachineRecord,
+  type MemberRecord,
+  nameInKey,
+  type TrustStore,
+  type TrustTables,
+} from './records.ts'
 import { newestCrlNumber, parseReport } from './report.ts'
 import type { MachineCredentialStorage } from './storage.ts'
 import { parsePemOrEmpty, verifyTrustBundle } from './trust-bundle.ts'
@@ -57,7 +66,8 @@ export async function readTrustStatus(
   const bundled = verifyTrustBundle(values.get(keys.trustBundle) ?? '', held.authorities.at(-1))
   const [first = held.certificate, next] = bundled.length > 0 ? bundled : held.authorities
   const crlNumber = newestCrlNumber(parsePemOrEmpty(readRevocationLists, values.get(keys.revocationLists)))
-  const records = [...machines.parseAll(entries)]
+  const recorded = machines.parseAll(entries)
+  const records = [...recorded, ...unrecordedMachines(entries, keys, recorded, held, nowMs)]
   const said = members.parseAll(entries)
   // The new CA signs from the second step on, and its first certificate shows that.
   const signs = records.some(
@@ -90,6 +100,8 @@ export async function readTrustStatus(
         token,
         ...status,
         ...memberStatus(current, said.get(machineId), nowMs),
+        // Without a ledger there is no CA in the store, so a member that lacks the key is not merely new.
+        ...(recorded.has(machineId) ? {} : { hasCaKey: said.get(machineId)?.hasKey }),
       },
     ]
   })
@@ -99,6 +111,28 @@ export async function readTrustStatus(
     ca: { fingerprint, notAfterMs: +notAfter },
     isRotating: next !== undefined,
     revoking: records.flatMap(([machine, { cleanup }]) => (cleanup === undefined ? [] : machine)),
+  }
+}
+
+/** A certificate that the ledger lacks is overdue with a quarter of the default lifetime left. */
+const usualLifetimeMs = 30 * 24 * 3_600_000
+
+/** The machines that only their reports show, as while no member has the CA after an upgrade. */
+function* unrecordedMachines(
+  entries: readonly KvEntry[],
+  keys: TrustTables['keys'],
+  recorded: ReadonlyMap<string, MachineRecord>,
+  { authorities, revocationLists }: ParsedMachineCredentials,
+  nowMs: number,
+): Generator<readonly [string, MachineRecord]> {
+  for (const { key, value } of entries) {
+    const machine = nameInKey(key)
+    const report = key === keys.report(machine) && !recorded.has(machine) ? parseReport(value) : undefined
+    const reported = report && verifyReport(machine, report, authorities)
+    if (reported === undefined || revocationLists.some(({ revoked }) => revoked.has(reported.certificate.serial)))
+      continue
+    const holder = { role: reported.role, hostName: report?.hostName, joinedAtMs: nowMs }
+    yield [machine, withCertificate(emptyRecord, holder, { ...reported, nowMs, lifetimeMs: usualLifetimeMs })]
   }
 }
 

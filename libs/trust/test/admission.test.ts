@@ -135,3 +135,12 @@ it('without a token, only a valid key gets a certificate, for its new address', 
   cluster.time.nowMs += 40 * dayMs
   await expect(kept(first.authority, undefined)).rejects.toThrow('has no valid certificate')
 })
+
+it('repeated requests of one machine do not grow the ledger without a limit', async () => {
+  const first = await createTestCluster().found()
+  const join = await applicant('a')
+  const { certificate } = await join(first.authority, (await tokenOf(first)).secret)
+  expect((await join(first.authority, undefined)).certificate.serial).toBe(certificate.serial)
+  for (let host = 1; host < 32; host++) await join(first.authority, undefined, `10.9.0.${host}`)
+  await expect(join(first.authority, undefined, '10.9.1.1')).rejects.toThrow('too many certificates')
+})

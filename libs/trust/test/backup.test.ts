@@ -19,7 +19,7 @@ it('a backup has the store and the CA, and shows neither without its key', async
   expect([[...store.parts].map(String), store.index, members]).toEqual([
     ['first', 'second'],
     7,
-    [{ machine: 'm1', hostName: 'host-m1' }],
+    [{ machine: 'm1', hostName: 'host-m1', address: '10.0.0.1' }],
   ])
   expect(renderKey(keyring.signer.key)).toBe(renderKey(signer.key))
   expect(Buffer.from(file.split('\n').slice(1).join(''), 'base64').toString('latin1')).toMatch(
@@ -30,7 +30,9 @@ it('a backup has the store and the CA, and shows neither without its key', async
 it('a wrong key, a damaged file and a newer format each have their own message, which repeats no key', async () => {
   const first = await createTestCluster().found()
   const [file, { backupKey }] = [await first.member.createBackup(), await first.authority.keyring()]
-  const nextKey = await first.authority.replaceBackupKey()
+  const allKeys = await first.authority.replaceBackupKey()
+  await decodeBackup(file, allKeys, 1)
+  const [nextKey = ''] = allKeys.split('\n')
   const at = file.length - 100
   for (const [text, key, storeVersionMax, message] of [
     [file, nextKey, 1, 'the backup was encrypted for another key'],

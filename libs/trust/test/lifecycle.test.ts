@@ -1,8 +1,16 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createAuthority, createKey, issueCertificate, joinPem, readCertificate, renderKey } from '@cluster/pki'
+import {
+  computeKeyIdentifier,
+  createAuthority,
+  createKey,
+  issueCertificate,
+  joinPem,
+  readCertificate,
+  renderKey,
+} from '@cluster/pki'
 import { applyTrustUpdate, type TrustUpdate } from '@cluster/trust'
-import { readdressMember, readLocalKeyring } from '@cluster/trust/files'
+import { isTokenForOtherCluster, readdressMember, readLocalKeyring } from '@cluster/trust/files'
 import { expect, it } from 'vitest'
 import { createTestCluster, dayMs, prefix, type TestCluster, type TestMachine, tokenOf, until } from './test-cluster.ts'
 
@@ -159,6 +167,39 @@ it('a member gives itself a certificate for a new address, which the CA then ren
   expect((await cluster.status(first)).certificates).toMatchObject([{ address: '10.9.0.1' }])
 })
 
+it('an agent is still renewed after a clone of it got a certificate for another address', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  const [original, clone] = [await cluster.add('a', 'agent', first.member), cluster.machine('a', 'clone')]
+  cpSync(original.directory, clone.directory, { recursive: true })
+  await renewed([original], () => clone.join(first.member, undefined, '10.9.0.1'))
+  await cluster.settle(first)
+  expect((await cluster.status(first)).certificates[0]?.address).toBe('10.0.0.2')
+})
+
+it('a member with an interim certificate takes a token of a CA that it has missed', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  await first.stop()
+  const isRefused = () => isTokenForOtherCluster(first.files, { fingerprints: ['0'.repeat(64)] }, cluster.time.nowMs)
+  expect(await isRefused()).toBe(true)
+  cluster.time.nowMs += 90 * dayMs
+  await first.openManager()
+  expect(await isRefused()).toBe(false)
+})
+
+it('the status shows machines and members without the CA, while no member has it', async () => {
+  const earlier = createTestCluster()
+  const first = await earlier.found()
+  await first.stop()
+  const cluster = createTestCluster()
+  const upgraded = cluster.machine('m1')
+  cpSync(first.directory, upgraded.directory, { recursive: true })
+  rmSync(upgraded.files.authorityFile)
+  await upgraded.start()
+  await until(async () => (await cluster.status(upgraded)).certificates[0]?.hasCaKey === false)
+})
+
 it('a rotation cancels all tokens, waits for a machine that is off, and lets machines join meanwhile', async () => {
   const cluster = createTestCluster()
   const first = await cluster.found()
@@ -239,9 +280,12 @@ it('the folder of an earlier version becomes the shared CA, with its machines an
   writeFileSync(join(folder, 'ca.crt'), signer.certificate.pem)
   writeFileSync(join(folder, 'ca.key'), renderKey(signer.key))
   rmSync(upgraded.files.authorityFile)
-  await cluster.kv.put(`${prefix}/news/revoked`, await first.storage.read('revoked'))
-  for (const { id, storage } of [kept, revoked])
-    await cluster.kv.put(`${prefix}/machines/${id}`, await storage.read('certificate'))
+  for (const name of ['issued', 'revoked']) mkdirSync(join(folder, name))
+  for (const { held } of [first, kept, revoked]) {
+    const { serial, pem } = (await held()).certificate
+    writeFileSync(join(folder, `issued/${serial}.crt`), pem)
+  }
+  writeFileSync(join(folder, `revoked/${computeKeyIdentifier((await revoked.held()).certificate.publicKey)}.crt`), '')
 
   const member = await upgraded.start()
   await until(async () => (await cluster.status(upgraded)).certificates.length === 2 && cluster.removed.length > 0)

@@ -38,6 +38,7 @@ const scenarios: Readonly<Record<HostProblemKind, Scenario | { readonly notTyped
   'clock-unsynchronized': { notTyped: 'the machines of the lab share the clock of the host' },
   'clock-skew': { notTyped: 'the machines of the lab share the clock of the host' },
   'bridge-outside-subnet': { notTyped: 'it needs docker; e2e-cloud-config/docker-subnet.e2e.test.ts types it' },
+  'address-changed': { notTyped: 'it needs other members; members.e2e.test.ts types it' },
   'context-member': { notTyped: 'it repeats the hint of the failed request, which the tests of login check' },
   'no-systemd': {
     cause: systemctlSays('offline'),

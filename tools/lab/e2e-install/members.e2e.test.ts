@@ -2,7 +2,7 @@
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import { type GuideLab, lastLine, openPackagedCluster } from './guide.ts'
-import { untilProblems } from './remedy.ts'
+import { typeRemedy, untilProblems } from './remedy.ts'
 import { runningWebUnits, startWebUnits, untilWell } from './units.ts'
 
 const operating = readMarkedBlocks('operating.md')
@@ -107,6 +107,7 @@ it('a member and an agent work at their new addresses', async () => {
   await expect
     .poll(() => sh('m3', 'journalctl -u fleetd -n 20'), { timeout: 60_000 })
     .toContain('fleetctl machine readdress')
+  await expect(sh('m3', 'fleetctl doctor >&2')).rejects.toThrow('fleetctl machine readdress')
   await moveTo('m5', 15, 35)
   for (const machine of ['m3', 'm5']) await type(machine, 'repair:readdress')
   await untilWell(cluster, 'm5')
@@ -142,7 +143,8 @@ it('a member goes on alone only when the others are lost; one of them rejoins, a
     await type('m2', 'repair:recover')
     await type('m3', 'repair:rejoin')
     await cluster.type('m4', 'each:install')
-    await sh('m4', await type('m3', 'cluster:replace', 'MACHINE=node4'))
+    await type('m3', 'cluster:replace', 'MACHINE=node4')
+    await sh('m4', (await typeRemedy(cluster, 'away', 'm2')).output)
     await untilWell(cluster, 'm4')
   })
   expect(await sh('m4', 'fleetctl list-machines --no-legend --metadata disk=ssd | wc -l')).toBe('1\n')

@@ -51,7 +51,7 @@ it('a wrong key restores nothing', async () => {
   await cluster.type('m3', 'backup:now', operating)
   await copy('m3', 'cluster.backup', 'm5', 'cluster.backup')
   await cluster.lab.run('m5', ['sh', '-c', 'cat > /root/backup.key'], {
-    input: await sh('m1', 'fleetctl backup key --new'),
+    input: await sh('m1', 'fleetctl backup key --new').then((keys) => keys.split('\n')[0]),
   })
   await expect(cluster.type('m5', 'backup:restore', operating)).rejects.toThrow(
     'the backup was encrypted for another key',
@@ -61,6 +61,7 @@ it('a wrong key restores nothing', async () => {
 
 it('three commands restore the nightly file onto new machines, and all units run again but finished jobs', async () => {
   await copy('m2', (await sh('m2', 'fleetctl backup --nightly')).trim(), 'm5', 'cluster.backup')
+  await expect(cluster.type('m5', 'backup:restore', operating)).rejects.toThrow('still runs at 172.30.0.12')
   const onAgent = await runningWebUnits(cluster, ['m4'])
   for (const machine of ['m1', 'm2', 'm3']) await cluster.lab.kill(machine)
   const line = lastLine(await cluster.type('m5', 'backup:restore', operating))

@@ -67,7 +67,13 @@ it('a clone is named with both addresses, does no harm, and joins after the reme
   const before = await invocation()
   const disk = await sh('m4', 'tar -C / -cz etc/machine-id etc/fleet var/lib/fleet | base64 -w0')
   // The lab mounts a read-only ID over the file.
-  await sh('m5', `umount /etc/machine-id; echo ${disk} | base64 -d | tar -C / --overwrite -xz; systemctl enable --now fleetd`)
+  await sh(
+    'm5',
+    `umount /etc/machine-id; echo ${disk} | base64 -d | tar -C / --overwrite -xz; systemctl enable --now fleetd`,
+  )
+  await untilProblems(cluster, 'm1', 'a clone', (all) => all.some(({ kind }) => kind === 'duplicate-id'))
+  for (const command of ['fleetctl machine readdress', lastLine(await sh('m1', 'fleetctl token create'))])
+    await expect(sh('m5', command)).rejects.toThrow('another live machine at 172.30.0.14')
   const { message } = await typeRemedy(cluster, 'duplicate-id', 'm1', 'm5')
   expect(message).toMatch(/at 172.30.0.14 is in the cluster, and the one at 172.30.0.15 is kept out/)
   expect(await sh('m5', 'cat /etc/machine-id')).not.toBe(await sh('m4', 'cat /etc/machine-id'))

@@ -153,6 +153,9 @@ it('after a power cut that outlasts all certificates, members come back by thems
   // A boot is not over until the store has its majority.
   const booted = Promise.allSettled(all.map((machine) => lab.boot(machine)))
   await expect.poll(() => journalOf('m4')).toMatch(/has expired.*fleetctl token create/)
+  await untilProblems(cluster, 'm2', 'only the problems of the agent', (problems) =>
+    problems.every(({ message }) => message.includes(idOf('m4'))),
+  )
   const { message, output } = await typeRemedy(cluster, 'certificate', 'm2')
   expect(message).toContain(`the certificate of ${idOf('m4')} has expired`)
   await type('m4', output)

@@ -118,7 +118,7 @@ const rotateCa = defineAuthoritySubcommand('cluster', {
         pending.length === 0 ? [] : ['Start these machines, or revoke them with "fleetctl machine revoke":']
       return printErrorLines(
         context,
-        'The rotation is not finished. It goes on by itself.',
+        'The rotation is not finished. It goes on by itself; if you revoke a member meanwhile, run this command again.',
         ...remedy,
         ...pending.map(lineOf),
       )

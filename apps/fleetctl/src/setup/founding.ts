@@ -7,8 +7,10 @@ import { exitCodes } from '@cluster/cli'
 import { defaultStoreEndpoint, filesBesideStore } from '@cluster/fleet-api'
 import { formatUtcMinute } from '@cluster/fleet-ops'
 import { ensureDirectory } from '@cluster/fs'
+import { fetchServerCertificates } from '@cluster/http'
 import { createV2Api } from '@cluster/kv-client'
 import { dumpVersionMax, restoreStoreDirectory } from '@cluster/kv-server/restore'
+import { readCertificate, readCertificateRole } from '@cluster/pki'
 import { systemRandom } from '@cluster/prelude/system'
 import { type ClusterBackup, decodeBackup } from '@cluster/trust'
 import { foundCluster, readLocalKeyring } from '@cluster/trust/files'
@@ -24,6 +26,7 @@ import {
   refuseConfiguredStore,
   type ThisMachine,
   toBeginAnew,
+  urlsAt,
 } from './this-machine.ts'
 
 const keepKey = 'Keep the key of its backups on another computer: fleetctl backup key\n'
@@ -39,8 +42,9 @@ export async function init(context: CommandContext, flags: MachineFlags, given: 
     throw nothingChanged(`this machine has been a member of a cluster: see ${dirname(machine.store)}`, remedy)
   }
   const address = await chooseHostAddress(given ?? conf.get('public_ip'))
-  const isGrowing =
-    (await fleetd.succeeds('is-active', 'fleetd.service')) || (await fleetd.succeeds('is-active', 'kvd.service'))
+  const isInUse = async (unit: string) =>
+    (await fleetd.succeeds('is-active', unit)) || (existsSync(kvdData) && (await fleetd.succeeds('is-enabled', unit)))
+  const isGrowing = (await fleetd.succeeds('is-active', 'fleetd.service')) || (await isInUse('kvd.service'))
   if (isGrowing) await checkStoreIsAlone(machine)
   await foundCluster(files, { machine: id, address, nowMs: context.clock.nowMs() })
   const settings = { ...machine.baseSettings(id), ...machine.memberSettings(address) }
@@ -60,6 +64,7 @@ const kvdData = '/var/lib/kvd/data'
 async function checkStoreIsAlone({ fleetd }: ThisMachine): Promise<void> {
   const stopIt =
     'to begin with an empty store: systemctl disable --now fleetd.socket fleetd kvd. The units that it has now will end'
+  if (await fleetd.succeeds('is-enabled', 'kvd.service')) await fleetd.systemctl('start', 'kvd.service')
   if (!(await fleetd.succeeds('is-active', 'kvd.service')) || !existsSync(kvdData))
     throw nothingChanged(`fleetd runs already, on a store that is not kvd.service with its data in ${kvdData}`, stopIt)
   await using api = createV2Api({
@@ -83,16 +88,20 @@ async function grow(
   settings: Parameters<ThisMachine['conf']['set']>[0],
 ) {
   const { fleetd, store } = machine
+  // The copy gets its name last, so that an interrupted command can be repeated.
+  const staged = `${store}.copy`
   await fleetd.stop()
   try {
+    await rm(staged, { recursive: true, force: true })
     await fleetd.systemctl('stop', 'kvd.service')
     const copied = await context.runProgram(
-      ['kvctl', 'backup', '--data-dir', kvdData, '--backup-dir', store],
+      ['kvctl', 'backup', '--data-dir', kvdData, '--backup-dir', staged],
       context.signal,
     )
     if (copied !== 0)
       throw nothingChanged(`${kvdData} cannot be copied to ${store}`, 'mend what kvctl has reported, and try again')
     await machine.request('force')
+    await rename(staged, store)
     await machine.conf.set(settings)
   } catch (error) {
     await rm(store, { recursive: true, force: true })
@@ -102,6 +111,8 @@ async function grow(
   await fleetd.systemctl('disable', 'kvd.service')
   await fleetd.restart()
   await fleetd.waitFor('start', (fleet) => fleet.health(context.signal))
+  // flanneld stays with the socket that it has found first, which was that of kvd.
+  await fleetd.succeeds('try-restart', '--no-block', 'flanneld.service')
   context.io.stdout.write(
     `This machine is now the first of a cluster, with the units and keys that it had. fleetd keeps the store; kvd is\n` +
       `switched off, and its old data stays in ${kvdData}. Print the line for the next two machines:\n` +
@@ -131,6 +142,7 @@ export async function restore(
   const backup = await readBackup(context, machine, path, flags.keyFile)
   const address = await chooseHostAddress(given ?? conf.get('public_ip'))
   const id = choosePredecessor(backup, machine)
+  await refuseLiveCluster(backup, machine, address)
 
   // The steps that can fail for lack of room come first, and under a temporary name.
   const staged = `${machine.store}.partial`
@@ -173,6 +185,24 @@ async function readBackup(
       ? await context.askPassword('Paste the key that "fleetctl backup key" printed:\n')
       : await read(keyFile)
   return await decodeBackup(text, key, dumpVersionMax)
+}
+
+/** Fails if a member from the backup still answers at its address: two clusters would run the same units. */
+async function refuseLiveCluster({ members }: ClusterBackup, { port }: ThisMachine, ownAddress: string): Promise<void> {
+  const isAlive = async (address: string): Promise<boolean> => {
+    const [presented] = await fetchServerCertificates(urlsAt(address, port).joins, { timeoutMs: 3000 }).catch(() => [])
+    return (
+      presented !== undefined &&
+      members.some(({ machine }) => machine === readCertificateRole(readCertificate(presented))?.holder)
+    )
+  }
+  const addresses = members.flatMap(({ address }) => (address === undefined || address === ownAddress ? [] : address))
+  const alive = (await Promise.all(addresses.map(async (address) => ((await isAlive(address)) ? address : [])))).flat()
+  if (alive.length === 0) return
+  throw nothingChanged(
+    `the cluster of this backup still runs at ${alive.join(', ')}, and a second one would run its units twice`,
+    'if a member is left, "fleetctl cluster recover" there loses less. Otherwise, on each: systemctl disable --now fleetd.socket fleetd',
+  )
 }
 
 /** The former member whose ID, labels and units this machine takes over: itself, its namesake, or the backup's author. */

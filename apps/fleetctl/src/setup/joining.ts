@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'
 import { join as joinPath } from 'node:path'
 import { exitCodes } from '@cluster/cli'
-import { newMachineIdCommand } from '@cluster/fleet-api'
+import { isFleetApiError, newMachineIdCommand } from '@cluster/fleet-api'
 import { holdTcpPorts, isIpAddress, urlHostname } from '@cluster/http'
 import { createV2Api } from '@cluster/kv-client'
 import { readCertificate, readCertificateRole } from '@cluster/pki'
@@ -53,7 +53,7 @@ export async function join(
       'leave it out, or name the address of this machine that the others use; the token is asked for',
     )
   const machine = await readThisMachine(context, flags)
-  if (!machine.hasJoined) await refuseOtherStore(machine)
+  await (machine.hasJoined ? refuseKeptOutClone(machine, context.signal) : refuseOtherStore(machine))
   const token = readJoinToken(await context.ask('Paste the token:\n'))
   const isMember = token.role === 'member'
   if (!isMember && (flags.store || (machine.isMember && (await holdsOwnCertificate(machine)))))
@@ -97,11 +97,28 @@ export async function join(
 
 async function refuseOtherStore(machine: ThisMachine): Promise<void> {
   refuseConfiguredStore(machine)
-  if (!(await machine.fleetd.succeeds('is-active', 'fleetd.service'))) return
+  const { succeeds } = machine.fleetd
+  // Programs on this machine would go on writing to a kvd that no other machine sees.
+  const hasKvd = (await succeeds('is-active', 'kvd.service')) || (await succeeds('is-enabled', 'kvd.service'))
+  if (!hasKvd && !(await succeeds('is-active', 'fleetd.service'))) return
   throw nothingChanged(
-    'fleetd runs already, and would go on with the store that it has',
+    `${hasKvd ? 'kvd' : 'fleetd'} is in use here, and this machine would go on with the store that it has`,
     'to keep its units, run "fleetctl cluster init" here, and let the others join. Or end them: systemctl disable --now fleetd.socket fleetd kvd',
   )
+}
+
+/** Fails if this machine's fleetd is kept out of the cluster because another live machine has its ID. */
+export async function refuseKeptOutClone({ fleetd }: ThisMachine, signal: AbortSignal): Promise<void> {
+  // Without the check, this would start fleetd by its socket.
+  if (!(await fleetd.succeeds('is-active', 'fleetd.service'))) return
+  const reasons = await fleetd.ask((fleet) =>
+    fleet.engine(signal).then(
+      () => undefined,
+      (error: unknown) => (isFleetApiError(error) ? error.answer?.reasons : undefined),
+    ),
+  )
+  const [reason = '', ...remedy] = reasons ?? []
+  if (remedy.some((line) => line.includes(newMachineIdCommand))) throw nothingChanged(reason, remedy.join('; '))
 }
 
 /** False on a new machine, and on a clone that has been given an ID of its own. */

@@ -12,7 +12,15 @@ import { readdressMember } from '@cluster/trust/files'
 import type { CommandContext } from '../context.ts'
 import { settingsError } from '../print/messages.ts'
 import { chooseHostAddress } from './host-address.ts'
-import { cloneRefusal, configure, configuredAddress, type Joined, movedSettings, obtainCertificate } from './joining.ts'
+import {
+  cloneRefusal,
+  configure,
+  configuredAddress,
+  type Joined,
+  movedSettings,
+  obtainCertificate,
+  refuseKeptOutClone,
+} from './joining.ts'
 import type { MachineFlags } from './local-command.ts'
 import { nothingChanged, readThisMachine, readUrls, type ThisMachine, urlsAt, urlsIn } from './this-machine.ts'
 
@@ -162,6 +170,7 @@ export async function readdress(
   if (invalid !== undefined)
     throw nothingChanged(`--members: "${invalid}" is not an IP address`, 'write 10.0.0.11,10.0.0.12,10.0.0.13')
   const peers = named.length > 0 ? named.map((host) => urlsAt(host, machine.port).peer) : await knownPeers(machine)
+  await refuseKeptOutClone(machine, signal)
   if (!machine.isMember) {
     const joined = await recertify(machine, peers, given && (await chooseHostAddress(given)))
     await configure(machine, joined, 'agent')

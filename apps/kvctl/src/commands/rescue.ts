@@ -2,7 +2,7 @@
 
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { lchown, readdir, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { lchown, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { type FlagValues, stringFlag } from '@cluster/cli'
 import { exitCode, type KvctlContext } from '../command.ts'
@@ -36,6 +36,17 @@ async function restartWith({ unit }: Service, variable: string, value: string): 
   await systemctl(unit, 'restart', unit).finally(() => systemctl(unit, 'unset-environment', variable))
 }
 
+/** A machine that has grown into a cluster still has the old data of its kvd, which must not be mistaken for the store. */
+async function refuseOnFleetMember({ dataDir }: Service): Promise<void> {
+  const settings =
+    dataDir === flags.dataDir.default ? await readFile('/etc/fleet/fleet.conf', 'utf8').catch(() => '') : ''
+  if (/^store_dir\s*=/m.test(settings))
+    throw kvctlError(
+      'the store of this machine is inside fleetd',
+      'use "fleetctl cluster recover" or "fleetctl cluster restore"',
+    )
+}
+
 /** Gives a new file or directory to the user of the store, who owns the data directory or else its parent. */
 async function giveToStore(path: string, dataDir: string): Promise<void> {
   const { uid, gid } = await stat(existsSync(dataDir) ? dataDir : dirname(resolve(dataDir)))
@@ -55,6 +66,7 @@ export const restore = defineKvctlCommand({
   flags,
   argsMax: 1,
   run: async (context, { args: [backup], flags: service }) => {
+    await refuseOnFleetMember(service)
     const { dataDir, unit } = service
     if (backup === undefined) throw kvctlError('no backup given', 'name a directory that "kvctl backup" has made')
     // The backup is read and copied while the store still runs, so a damaged one or a full disk changes nothing.
@@ -81,6 +93,7 @@ export const recover = defineKvctlCommand({
   flags,
   argsMax: 0,
   run: async (context, { flags: service }) => {
+    await refuseOnFleetMember(service)
     const aside = asideOf(context, service.dataDir)
     await copyDataDirectory({ from: service.dataDir, to: aside })
     // The store ignores a second force unless there was a start without one in between.
@@ -97,6 +110,7 @@ export const resetRootPassword = defineKvctlCommand({
   flags,
   argsMax: 0,
   run: async ({ io, readPassword }, { flags: service }) => {
+    await refuseOnFleetMember(service)
     const password = await readPassword('New password: ')
     if (password === '') throw kvctlError('the password is empty', 'type one, or give it as the first line of stdin')
     const file = `${resolve(service.dataDir)}.password`

@@ -21,7 +21,9 @@ export async function readCertifiedMachines(context: OpsContext): Promise<Certif
     const machine = known.get(id) ?? ({ id, metadata: {}, state: 'lost' } as const)
     return { ...machine, primaryIp: address, hostName: known.get(id)?.hostName ?? hostName }
   })
-  return { certificates, machines: machinesById(machines) }
+  // A machine that waits for its successor has no certificate, and still has its name.
+  const vacant = [...known.values()].filter(({ id }) => !certificates.some(({ machineId }) => machineId === id))
+  return { certificates, machines: machinesById([...machines, ...vacant.filter((one) => !isMachineUp(one))]) }
 }
 
 /** Resolves machine arguments to IDs. A full ID is accepted without a certificate, so that a command can be repeated. */
@@ -113,13 +115,21 @@ export async function renewCertificates(
   return { isDone, pending: renewing(authority) }
 }
 
-/** Begins a rotation of the CA unless one is in progress, and waits for its end. It goes on by itself after a timeout. */
+/**
+ * Replaces the CA by one that is made now, and waits for the end. A rotation that is in progress is finished first: its
+ * new CA may be known to a member that has been revoked since. After a timeout, the current rotation goes on by itself.
+ */
 export async function rotateAuthority(context: OpsContext, timeoutMs: number): Promise<AuthorityOutcome> {
-  const next = await context.fleet.rotateAuthority(context.signal)
-  const { isDone, authority } = await waitForAuthority(
-    context,
-    timeoutMs,
-    (state) => state.fingerprint === next && !state.isRotating,
-  )
-  return { isDone, pending: idsOf(authority.certificates.filter((one) => one.holdsUpRotation === true)) }
+  const { fleet, signal } = context
+  const rotate = async (): Promise<AuthorityOutcome> => {
+    const next = await fleet.rotateAuthority(signal)
+    const { isDone, authority } = await waitForAuthority(
+      context,
+      timeoutMs,
+      (state) => state.fingerprint === next && !state.isRotating,
+    )
+    return { isDone, pending: idsOf(authority.certificates.filter((one) => one.holdsUpRotation === true)) }
+  }
+  const earlier = (await fleet.authority(signal)).isRotating ? await rotate() : undefined
+  return earlier?.isDone === false ? earlier : await rotate()
 }

@@ -34,6 +34,7 @@ async function checkOwnAddress({ run }: HostProbe, setting: Setting): Promise<Ho
   return {
     about: 'ports',
     state: 'error',
+    kind: 'address-changed',
     message,
     hint: 'if its address has changed for good: fleetctl machine readdress',
   }

@@ -15,6 +15,7 @@ export type HostProblemKind =
   | 'bridge-outside-subnet'
   | 'not-root'
   | 'port-taken'
+  | 'address-changed'
   | 'no-cluster'
   | 'local-store'
   | 'store-unhealthy'

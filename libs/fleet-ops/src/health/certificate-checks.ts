@@ -34,15 +34,16 @@ const caWarningMs = 90 * 24 * 3_600_000
 /** Members without the CA's key, a CA that is about to expire, and machines that a rotation waits for. */
 export function authorityProblems({ certificates, machines, nowMs }: ClusterFacts): readonly ClusterProblem[] {
   const keyless = certificates.filter(({ machineId, hasCaKey }) => machines.has(machineId) && hasCaKey === false)
-  const awaited = certificates.filter(
-    ({ machineId, holdsUpRotation }) => !machines.has(machineId) && holdsUpRotation === true,
-  )
+  const awaited = certificates.filter(({ holdsUpRotation }) => holdsUpRotation === true)
   const caNotAfter = certificates[0]?.caNotAfter
   const expiring = caNotAfter !== undefined && Date.parse(caNotAfter) - nowMs < caWarningMs ? [caNotAfter] : []
   return [
     ...keyless.map(({ machineId }): ClusterProblem => {
       const message = `member ${machineId} does not have the key of the CA, so it can neither renew certificates nor make backups`
-      const reasons = ['its fleetd may be of an earlier version: upgrade the package there']
+      const reasons = [
+        'after an upgrade from a version with the CA on the first machine alone, upgrade that machine and this one',
+        'if that machine is gone, put the copy of its folder "authority" into trust_dir here, and restart fleetd',
+      ]
       return { kind: 'authority', about: machineId, message, reasons, next: readFleetdLog(machineId) }
     }),
     ...awaited.map(({ machineId }): ClusterProblem => {
@@ -51,7 +52,7 @@ export function authorityProblems({ certificates, machines, nowMs }: ClusterFact
         kind: 'authority',
         about: machineId,
         message,
-        next: 'start or revoke the machine, then: fleetctl cluster rotate-ca',
+        next: `${machines.has(machineId) ? 'if that lasts, revoke' : 'start or revoke'} the machine, then: fleetctl cluster rotate-ca`,
       }
     }),
     ...expiring.map((time): ClusterProblem => {

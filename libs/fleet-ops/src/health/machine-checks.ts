@@ -11,12 +11,22 @@ export function awayProblems({ machines, knownMachines, certificates }: ClusterF
   const stateOf = new Map(knownMachines.map(({ id, state }) => [id, state]))
   return [...new Set([...stateOf.keys(), ...certified])]
     .filter((id) => !machines.has(id))
-    .map((id) => ({
-      kind: 'away',
-      about: id,
-      message: `machine ${id} is ${stateOf.get(id) === 'shut-down' ? 'shut down' : 'away'}`,
-      next: `start it; if it is gone for good: fleetctl machine ${certified.has(id) ? 'revoke' : 'forget'} ${id}`,
-    }))
+    .map((id): ClusterProblem => {
+      if (certified.size > 0 && !certified.has(id)) {
+        const message = `machine ${id} is revoked, and waits for a successor`
+        const reasons = ['if none will come, revoke it once more; its units then move']
+        return {
+          kind: 'away',
+          about: id,
+          message,
+          reasons,
+          next: `to print its line again: fleetctl machine replace ${id}`,
+        }
+      }
+      const message = `machine ${id} is ${stateOf.get(id) === 'shut-down' ? 'shut down' : 'away'}`
+      const next = `start it; if it is gone for good: fleetctl machine ${certified.has(id) ? 'revoke' : 'forget'} ${id}`
+      return { kind: 'away', about: id, message, next }
+    })
 }
 
 /** No machine that is up holds the engine's lease. */

@@ -12,6 +12,8 @@ export type AuthorityPort = {
   ) => Promise<RouteResponseBody<Routes['createJoinToken']>>
   /** Returns whether the token existed. */
   readonly cancelToken: (id: string) => Promise<boolean>
+  /** Rejects if this member cannot use the CA. */
+  readonly checkKey: () => Promise<unknown>
   /** Returns false if no machine has had that ID. */
   readonly revoke: (machine: string, keep: 'nothing' | 'identity') => Promise<boolean>
   readonly renewAll: () => Promise<void>
