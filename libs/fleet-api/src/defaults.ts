@@ -15,7 +15,7 @@ export const defaultConfigFile = '/etc/fleet/fleet.conf'
 /** The directory of state and logs when fleetd runs units without systemd. */
 export const defaultSupervisorDirectory = '/run/fleet/process'
 
-/** Run on a copy of a machine: removes the original's certificate and store, writes a new machine ID, and stops fleetd. */
+/** Run on a copy of a machine: stops fleetd, removes the original's keys, and writes a new machine ID. */
 export const newMachineIdCommand = `systemctl disable --now fleetd.socket fleetd && rm -rf ${defaultStateDirectory}/trust && sed -i /^machine_id/d ${defaultConfigFile} && systemd-id128 new > /etc/machine-id`
 
 /**

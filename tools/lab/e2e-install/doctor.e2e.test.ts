@@ -126,8 +126,10 @@ const scenarios: Readonly<Record<HostProblemKind, Scenario | { readonly notTyped
 let cluster: GuideLab
 beforeAll(async () => {
   cluster = await openPackagedCluster({ members: 1, spare: 1 })
-  for (const machine of ['m1', 'm2'])
-    await cluster.sh(machine, `cp -p ${conf} /run/fleet.conf; cp /etc/hosts /run/hosts`)
+  // The machines have no /etc/hosts, and their DNS server does not answer.
+  const prepare = `cp -p ${conf} /run/fleet.conf; sed -i 's/^hosts:.*/hosts: files/' /etc/nsswitch.conf
+    printf '127.0.0.1 localhost\\n127.0.1.1 %s\\n' "$(uname -n)" | tee /etc/hosts > /run/hosts`
+  for (const machine of ['m1', 'm2']) await cluster.sh(machine, prepare)
 }, 600_000)
 afterAll(() => cluster?.[Symbol.asyncDispose]())
 
