@@ -8,6 +8,7 @@ import { labNames } from '../src/names.ts'
 import { ensurePackage } from '../src/package-cache.ts'
 import { bringUpPlain } from '../src/plain-machines.ts'
 import { streamProgress } from '../src/progress.ts'
+import type { ContainerEngine } from '../src/state.ts'
 import { until } from '../src/until.ts'
 
 export const guide = readMarkedBlocks('getting-started.md')
@@ -29,7 +30,7 @@ export const lastLine = (printed: string): string => printed.trim().split('\n').
 export async function openGuideLab(
   machines: number,
   versions: readonly string[],
-  engine?: 'docker',
+  engine?: ContainerEngine,
 ): Promise<GuideLab> {
   const names = labNames(process.env, 'install')
   const progress = streamProgress(process.stderr)
@@ -44,7 +45,7 @@ export async function openGuideLab(
     }
     const lab = await bringUpPlain(names, { machines, environment: process.env, downloads, engine }, progress)
     const sh: GuideLab['sh'] = (machine, script) =>
-      lab.run(machine, ['bash', '-euo', 'pipefail', '-c', `cd\n${script}`], { timeoutMs: 300_000 })
+      lab.run(machine, ['bash', '--norc', '-euo', 'pipefail', '-c', `cd\n${script}`], { timeoutMs: 300_000 })
     const type: GuideLab['type'] = (machine, mark, blocks = guide) => {
       const block = blocks.get(mark)
       if (block === undefined) throw new Error(`the page has no block ${mark}`)
@@ -64,8 +65,8 @@ export type ClusterShape = {
   readonly agents?: number
   /** Machines on which the package is only installed. */
   readonly spare?: number
-  /** With it, the machines also have Debian's docker. */
-  readonly engine?: 'docker'
+  /** With it, the machines also have that container engine. */
+  readonly engine?: ContainerEngine
 }
 
 /**

@@ -1,6 +1,6 @@
 /** Stock Debian machines with systemd and a network, and none of this project's programs. */
 import { networkUnit } from './cluster.ts'
-import { dockerBinds } from './containers/engine.ts'
+import { stockEngineBinds } from './containers/engine.ts'
 import { bringUp, type Lab, takeDown } from './lab.ts'
 import { writeBindFile } from './machine.ts'
 import { hostAddress, type LabEnvironment, type LabNames, machineIdentities } from './names.ts'
@@ -8,14 +8,15 @@ import type { Progress } from './progress.ts'
 import { programs } from './repository.ts'
 import { checkRequirements } from './requirements.ts'
 import { ensureRootfs } from './root.ts'
+import type { ContainerEngine } from './state.ts'
 
 export type PlainOptions = {
   readonly machines: number
   readonly environment: LabEnvironment
   /** Folder of the host that the machines see as /root/download. */
   readonly downloads: string
-  /** With it, the machines also have Debian's docker, and the lab's images. */
-  readonly engine?: 'docker' | undefined
+  /** With it, the machines also have that container engine, and the lab's images. */
+  readonly engine?: ContainerEngine | undefined
 }
 
 /** Machines use the default route to find their public address. */
@@ -47,7 +48,7 @@ export async function bringUpPlain(
         // The lab's power cuts lose no cached writes, so dpkg need not wait for the disk.
         { from: write('dpkg.cfg', 'force-unsafe-io\n'), to: '/etc/dpkg/dpkg.cfg.d/lab' },
         { from: downloads, to: '/root/download' },
-        ...(engine === undefined ? [] : dockerBinds(names, identity.name, write)),
+        ...(engine === undefined ? [] : stockEngineBinds(engine, names, identity.name, write)),
       ],
       diskFolder: `${names.runtimeFolder}/${identity.name}/disk`,
     }

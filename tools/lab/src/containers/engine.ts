@@ -61,27 +61,39 @@ export function engineBinds(
     bound('/etc/hosts', hosts),
     bound('/etc/environment', `COREOS_PUBLIC_IPV4=${address}\nCOREOS_PRIVATE_IPV4=${address}\n`),
     bound('/usr/bin/etcdctl', '#!/bin/sh\nexec /usr/local/bin/node /opt/cluster/etcdctl.cjs "$@"\n', 0o755),
+    ...stockEngineBinds(engine, names, name, write),
     ...(engine === 'docker'
-      ? dockerBinds(names, name, write)
+      ? []
       : [
-          storageBind(names, name, '/var/lib/containers'),
-          bound('/etc/containers/registries.conf.d/lab.conf', podmanRegistries),
-          bound('/etc/containers/containers.conf', podmanSettings),
           { from: `${examples}/containers/docker-on-podman`, to: '/usr/bin/docker' },
           bound('/usr/lib/systemd/system/docker.service', podmanService),
-          // An empty file masks a unit.
-          bound('/usr/lib/systemd/system/docker.socket', ''),
-          bound('/usr/lib/systemd/system/containerd.service', ''),
         ]),
   ]
 }
 
-/** What Debian's docker needs to run inside a machine of the lab, and to find the lab's registry. */
-export const dockerBinds = (names: LabNames, machine: string, write: BindFileWriter): readonly BindMount[] => [
-  storageBind(names, machine, '/var/lib/docker'),
-  fileBinder(write)('/etc/docker/daemon.json', JSON.stringify(dockerSettings)),
-  fileBinder(write)('/usr/local/bin/runc-here', runcHere, 0o755),
-]
+/** What Debian's docker or podman needs to run inside a machine of the lab, and to find the lab's registry. */
+export function stockEngineBinds(
+  engine: ContainerEngine,
+  names: LabNames,
+  machine: string,
+  write: BindFileWriter,
+): readonly BindMount[] {
+  const bound = fileBinder(write)
+  return engine === 'docker'
+    ? [
+        storageBind(names, machine, '/var/lib/docker'),
+        bound('/etc/docker/daemon.json', JSON.stringify(dockerSettings)),
+        bound('/usr/local/bin/runc-here', runcHere, 0o755),
+      ]
+    : [
+        storageBind(names, machine, '/var/lib/containers'),
+        bound('/etc/containers/registries.conf.d/lab.conf', podmanRegistries),
+        bound('/etc/containers/containers.conf', podmanSettings),
+        // An empty file masks a unit. docker.service requires this socket, so docker does not start.
+        bound('/usr/lib/systemd/system/docker.socket', ''),
+        bound('/usr/lib/systemd/system/containerd.service', ''),
+      ]
+}
 
 const fileBinder =
   (write: BindFileWriter) =>
