@@ -1,5 +1,6 @@
 /** What start, stop, restart and a move mean for a unit, whatever becomes of the daemons meanwhile. */
 
+import type { Kv } from '@cluster/kv'
 import {
   type ApiResponse,
   machineIdAt,
@@ -10,6 +11,8 @@ import {
   type TestMachine,
 } from '@cluster/testing/support/api-cluster'
 import { afterEach, describe, expect, it } from 'vitest'
+import { createKeyspace } from '../src/registry/keyspace.ts'
+import { createRegistry } from '../src/registry/registry.ts'
 
 const clusters: TestCluster[] = []
 afterEach(async () => {
@@ -389,6 +392,51 @@ describe('a service that has exited is not run again', () => {
       'x.service',
     ])
     expect(await report(cluster, 'failed.service')).toMatchObject({ hasEnded: true, reason: expect.anything() })
+  })
+
+  async function finishAndMove(): Promise<TestCluster> {
+    const cluster = await start({ size: 2 })
+    await cluster.put('once.service', once)
+    await cluster.clock.advance(1000)
+    await drain(cluster, 0)
+    await cluster.clock.advance(2000)
+    return cluster
+  }
+
+  type ApiWrites = ReturnType<typeof createRegistry>['api']
+  const otherText = { name: 'once.service', hash: 'ab'.repeat(20), text: `${once}\nUser=root\n` }
+
+  it.each<[string, (api: ApiWrites) => Promise<unknown>]>([
+    ['stop', (api) => api.setTargetState('once.service', 'loaded')],
+    ['unload', (api) => api.setTargetState('once.service', 'inactive')],
+    ['submit of another text', (api) => api.replaceUnit(otherText, 'loaded')],
+    ['destroy', (api) => api.destroyUnit('once.service')],
+  ])('a slow %s does not run it again after it has moved', async (_what, change) => {
+    const cluster = await finishAndMove()
+    const put: Kv['put'] = async (...parameters) => {
+      await cluster.clock.advance(1000)
+      return await cluster.store.put(...parameters)
+    }
+    const slowStore = new Proxy(cluster.store, {
+      get: (store, method) => (method === 'put' ? put : Reflect.get(store, method).bind(store)),
+    })
+    await change(createRegistry(slowStore, createKeyspace()).api)
+    await cluster.clock.advance(2000)
+    expect(cluster.machines.map((machine) => startsOf(machine, 'once.service'))).toEqual([1, 0])
+    expect(await cluster.value('job/once.service/ended')).toBeUndefined()
+  })
+
+  it('a start runs it again after a stop that was interrupted before it deleted the record', async () => {
+    const cluster = await finishAndMove()
+    const record = (await cluster.value('job/once.service/ended')) ?? ''
+    await want(cluster, 'once.service', 'inactive')
+    await cluster.clock.advance(2000)
+    await cluster.store.put(createKeyspace().ended('once.service'), record)
+    await want(cluster, 'once.service', 'launched')
+    await cluster.clock.advance(2000)
+    await want(cluster, 'once.service', 'launched')
+    await cluster.clock.advance(2000)
+    expect(cluster.machines.map((machine) => startsOf(machine, 'once.service'))).toEqual([1, 1])
   })
 
   it('a start, another text, a stop and start, and a boot run it again', async () => {

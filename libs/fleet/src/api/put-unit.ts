@@ -61,7 +61,7 @@ async function writeUnit(
     if (stateText === '') return err(errorReply(409, 'must provide DesiredState to update existing unit'))
     const targetState = checkTargetState(name, stateText)
     if (!targetState.ok) return targetState
-    await registry.api.setTargetState(name, targetState.value, signal)
+    await registry.api.setTargetState(name, targetState.value, stored?.units.get(name), signal)
     return ok({ kind: 'updated', hash: storedHash, warnings: [] })
   }
   if (options.length === 0) {

@@ -6,7 +6,7 @@
 import type { Kv } from '@cluster/kv'
 import type { TargetState } from '@cluster/scheduler'
 import { FleetError } from '../errors.ts'
-import type { RegistryUnitCommand } from './cluster-view.ts'
+import type { RegistryUnit, RegistryUnitCommand } from './cluster-view.ts'
 import {
   type AccessRules,
   type Cordon,
@@ -28,6 +28,9 @@ export const brakeReleaseTtlSeconds = 600
 /** Start, stop and restart commands expire, so that a machine that returns after a long outage runs no stale ones. */
 const orderTtlSeconds = 30
 
+/** The unit as it was read before a change. */
+type UnitBefore = Pick<RegistryUnit, 'targetState' | 'ended'>
+
 export function createApiWrites(kv: Kv, keyspace: Keyspace) {
   const keys = createKeyClient(kv, keyspace, 'api')
   /** Stores the unit file under its hash, unless that key exists: the same hash means the same content. */
@@ -40,10 +43,17 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace) {
    */
   const keepText = ({ hash, text }: UnitContent, signal?: AbortSignal) => keys.unitText(hash).put(text, { signal })
 
-  const setTargetState = async (unit: string, targetState: TargetState, signal?: AbortSignal): Promise<void> => {
-    // Delete the record that the unit has run to completion, so that the unit runs again when it is next launched.
-    if (targetState !== 'launched') await keys.ended(unit).delete({ signal })
+  /**
+   * A stop deletes the unit's completion record, so that the unit runs again when it is next launched. The record must
+   * not disappear while the target state is `launched`, because the agent would run the unit at once.
+   */
+  async function setTargetState(unit: string, targetState: TargetState, before?: UnitBefore, signal?: AbortSignal) {
+    const isLaunch = targetState === 'launched'
+    // A stop that was interrupted between its two writes has left the record.
+    const hasStaleRecord = before?.ended !== undefined && before.targetState !== 'launched'
+    if (isLaunch && hasStaleRecord) await keys.ended(unit).delete({ signal })
     await keys.targetState(unit).put(targetState, { signal })
+    if (!isLaunch) await keys.ended(unit).delete({ signal })
   }
 
   return {
@@ -54,7 +64,7 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace) {
       const [written] = await Promise.all([
         writeText(content, signal),
         // Unlike fleet (docs/rules/fleet.md trap 7), write the target state first, so no reader sees a unit without it.
-        setTargetState(content.name, targetState, signal),
+        setTargetState(content.name, targetState, undefined, signal),
       ])
       await keys.jobObject(content.name).put(content, { signal })
       if (!written.ok) await keepText(content, signal)
@@ -62,8 +72,10 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace) {
     /** Replaces the text and target state of an existing unit. */
     async replaceUnit(content: UnitContent, targetState: TargetState, signal?: AbortSignal): Promise<void> {
       const written = await writeText(content, signal)
+      // In this order, an agent runs neither the new text before a stop, nor the old text after a launch.
+      if (targetState !== 'launched') await setTargetState(content.name, targetState, undefined, signal)
       await keys.jobObject(content.name).put(content, { signal })
-      await setTargetState(content.name, targetState, signal)
+      if (targetState === 'launched') await setTargetState(content.name, targetState, undefined, signal)
       if (!written.ok) await keepText(content, signal)
     },
     setTargetState,
