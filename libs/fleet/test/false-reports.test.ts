@@ -78,7 +78,7 @@ it.each([
   ['before', 0],
   ['after', 20_000],
 ])(
-  'a unit that a machine has reported as ended runs when that machine is revoked %s the unit has moved',
+  'a service that a machine has reported as ended runs when that machine is revoked %s the unit has moved',
   async (_, waitMs) => {
     await reportEnd('9999999999999')
     await cluster.clock.advance(waitMs)
@@ -92,3 +92,16 @@ it.each([
     )
   },
 )
+
+it.each([
+  ['before', 0],
+  ['after', 20_000],
+])('a oneshot stays finished when its machine is revoked %s it has moved, until it is started', async (_, waitMs) => {
+  await cluster.put(unit, '[Service]\nType=simple\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true')
+  await reportEnd('9999999999999')
+  await cluster.clock.advance(waitMs)
+  await removeMachineRecords(cluster.store, keyspace, hostile, { keep: 'nothing' })
+  await cluster.clock.advance(20_000)
+  expect([await cluster.value(`job/${unit}/target`), invocation()]).toEqual([honest, undefined])
+  await expectOrdersToWork()
+})

@@ -14,7 +14,7 @@ export type MachineAndBootId = { readonly machine: string; readonly bootId: stri
 
 /**
  * Placeholder boot ID for a unit that has moved since it completed, so that no reboot runs it again. The record keeps the
- * ID of the machine that ran the unit, and is removed if that machine is revoked.
+ * ID of the machine that ran the unit, so that its revocation can find the record.
  */
 const ranElsewhere = ''
 

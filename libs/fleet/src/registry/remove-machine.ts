@@ -2,7 +2,7 @@
 import { trustStoreKeyPaths } from '@cluster/auth'
 import type { Kv, KvEntry } from '@cluster/kv'
 import { assert } from '@cluster/prelude'
-import { readAtMostOneFromText } from '@cluster/unit-file'
+import { readAtMostOneFromText, readOptionsOrEmpty } from '@cluster/unit-file'
 import { forEachLimited } from '../for-each-limited.ts'
 import { claimTtlSeconds } from './claim-writes.ts'
 import { decodeCompletionRecord, decodeUnitState } from './codec.ts'
@@ -14,7 +14,7 @@ import { isValidKeySegment, registryRangeOptions } from './stored-value.ts'
 export type RemoveMachineOptions = {
   /** `identity` keeps the machine's labels and the placements of its units, for a successor with the same ID. */
   readonly keep: 'nothing' | 'identity'
-  /** Keeps the machine's records of units that have ended, so that a finished one-time job does not run again. */
+  /** Keeps all completion records of the machine. Those of `Type=oneshot` units are kept in any case. */
   readonly keepsCompletions?: boolean | undefined
   /** The cluster's `agent_ttl`. It matters only if it is longer than the 300 s that the store allows an agent. */
   readonly agentTtlSeconds?: number | undefined
@@ -50,8 +50,13 @@ export async function removeMachineRecords(
   if (keep === 'identity') await pinMetadata(kv, keyspace, machine, signal)
   // Completion records go before the presence, so that the next machine of a unit does not inherit them.
   const jobs = await list(keyspace.jobs)
-  const isKept = ({ key }: KvEntry): boolean => keepsCompletions && keyspace.parse(key).kind === 'ended'
-  await remove(jobs.filter((entry) => isReportOf(machine, keyspace, entry) && !isKept(entry)))
+  const reports = jobs.filter((entry) => isReportOf(machine, keyspace, entry))
+  await forEachLimited(reports, writesAtOnce, async (entry) => {
+    const meaning = keyspace.parse(entry.key)
+    const isKept =
+      meaning.kind === 'ended' && (keepsCompletions || (await isOneshot(kv, keyspace, meaning.unit, signal)))
+    if (!isKept) await remove([entry])
+  })
   await kv.deletePrefix(keep === 'nothing' ? keyspace.machineKeys(machine) : keyspace.machine(machine), signal)
   if (keep === 'nothing') {
     await remove(jobs.filter(({ key, value }) => value === machine && keyspace.parse(key).kind === 'target'))
@@ -94,6 +99,19 @@ async function pinMetadata(
   }
 }
 
+/** The text of a unit's file; `undefined` if the unit does not exist. */
+async function readUnitText(kv: Kv, keyspace: Keyspace, unit: string, signal: AbortSignal | undefined) {
+  const keys = createKeyClient(kv, keyspace, 'api')
+  const object = await keys.jobObject(unit).get(signal)
+  return object && (await keys.unitText(object.hash).get(signal))
+}
+
+/** A second run of a one-time job can do harm, while `fleetctl start` overrides a false report of its end. */
+async function isOneshot(kv: Kv, keyspace: Keyspace, unit: string, signal: AbortSignal | undefined): Promise<boolean> {
+  const options = readOptionsOrEmpty((await readUnitText(kv, keyspace, unit, signal)) ?? '')
+  return options.findLast(({ section, name }) => section === 'Service' && name === 'Type')?.value === 'oneshot'
+}
+
 /** Whether the entry is a heartbeat, a completion record or a legacy state that names the machine. */
 function isReportOf(machine: string, keyspace: Keyspace, { key, value }: KvEntry): boolean {
   const { kind } = keyspace.parse(key)
@@ -112,13 +130,11 @@ async function shortenClaims(
   fencingTimeoutMs: number,
   signal: AbortSignal | undefined,
 ): Promise<readonly RemainingClaim[]> {
-  const keys = createKeyClient(kv, keyspace, 'api')
   const remaining: RemainingClaim[] = []
   for (const { key, value, ttlSeconds = Infinity } of (await kv.range(keyspace.allClaims, signal)).entries) {
     const claim = keyspace.parse(key)
     if (claim.kind !== 'claim' || claim.machine !== machine) continue
-    const object = await keys.jobObject(claim.unit).get(signal)
-    const text = object && (await keys.unitText(object.hash).get(signal))
+    const text = await readUnitText(kv, keyspace, claim.unit, signal)
     const rules = text === undefined ? undefined : readAtMostOneFromText(claim.unit, text)
     // The stop timeout of a destroyed unit is unknown, and its old copy may still run.
     const limit = rules === undefined ? claimSecondsMax : claimTtlSeconds(fencingTimeoutMs, rules.graceMs)
