@@ -13,7 +13,7 @@ const mebibyte = 2 ** 20
 function openQuota() {
   const quota = createAgentStorageQuota(rights, { fleet: '/f', overlay: '/net', readLeaseOwner: () => undefined })
   const admit = (machine: string, key: string, value: string, nowMs = 0): boolean =>
-    quota.admit(machine, key, value, nowMs).kind === 'allow'
+    quota.admit(machine, key, value, nowMs, () => undefined).kind === 'allow'
   /** Writes states until one is refused, and returns how many were stored. */
   const fill = (machine: string, value: string, name = 'u', nowMs = 0): number => {
     let count = 0
@@ -99,4 +99,11 @@ it('an agent has a few leases, and its failed writes do not take over those of o
   for (const at of [1, 2, 3, 4]) quota.observe(`/net/subnets/${at}`, 'me')
   expect(quota.admit('you', '/net/subnets/1', 'you')).toBe(true)
   expect([1, 5].map((at) => quota.admit('me', `/net/subnets/${at}`, 'me'))).toEqual([true, false])
+})
+
+it('a key that another agent takes over counts with its whole size', () => {
+  const quota = openQuota()
+  let count = 0
+  while (count < 100 && ['one', 'two'].every((id) => quota.admit(id, `/f-answers/${count}`, large))) count++
+  expect(count).toBe(42)
 })

@@ -4,6 +4,7 @@
  * docs/security.md lists these numbers.
  */
 import type { AccessDecision } from './decide.ts'
+import { createSharedDirectoryQuota, type ListChildren } from './shared-directories.ts'
 import { type AgentKeyContext, type AgentStorePermission, findAgentKey, spellAgentKey } from './store.ts'
 
 const mebibyte = 2 ** 20
@@ -19,10 +20,10 @@ export const agentQuotaLimits = {
   burstTotalBytes: 32 * mebibyte,
   /** The limit for all agents together. The part above `burstTotalBytes` is reserved for guaranteed shares. */
   totalBytes: 96 * mebibyte,
+  /** Keys below shared prefixes have separate limits, for one agent and for all, because any agent can change them. */
+  sharedBytes: mebibyte,
+  sharedTotalBytes: 16 * mebibyte,
 } as const
-
-/** How many directories below shared prefixes one agent may use. A directory stays when its keys are gone. */
-const sharedDirectoriesMax = 1000
 
 /** How long an admitted write counts whether or not the store has applied it. */
 const reservationMs = 10_000
@@ -41,8 +42,14 @@ export type AgentStorageQuota = {
   readonly directories: readonly string[]
   /** Records the current value of a key; `undefined` if it is gone. */
   readonly observe: (key: string, value: string | undefined) => void
-  /** Reserves space for an authorized write, or denies it. A write that needs no more space is always allowed. */
-  readonly admit: (machine: string, key: string, value: string, monotonicMs: number) => AccessDecision
+  /** Reserves space for an authorized write, or denies it. An agent may always rewrite its own key at the same size. */
+  readonly admit: (
+    machine: string,
+    key: string,
+    value: string,
+    monotonicMs: number,
+    list: ListChildren,
+  ) => AccessDecision
 }
 
 /** Creates the quota for the keys that `rights` let an agent put. */
@@ -57,15 +64,24 @@ export function createAgentStorageQuota(
   /** When each reservation ends, earliest first. */
   const reservations = new Map<string, number>()
   const placements = new Map<string, string>()
-  const [usedBytes, unitCounts, keyCounts] = [createTally(), createTally(), createTally()]
-  const sharedDirectories = new Map<string, Set<string>>()
-  let totalBytes = 0
+  const [unitCounts, keyCounts] = [createTally(), createTally()]
+  const pools = {
+    own: { totalBytes: 0, usedBytes: createTally() },
+    shared: { totalBytes: 0, usedBytes: createTally() },
+  }
+  const poolOf = ({ right }: Charge) => (right.isShared ? pools.shared : pools.own)
+  const directoryOf = ({ key }: AgentStorePermission): string => spellAgentKey(key.replace(/\/(\*|ID).*/, ''), context)
+  const admitDirectories = createSharedDirectoryQuota(
+    writable.filter(({ isShared }) => isShared).map(directoryOf),
+    reservationMs,
+  )
 
   function count(charge: Charge | undefined, sign: 1 | -1): void {
     if (charge === undefined) return
-    totalBytes += sign * bytesOf(charge)
+    const pool = poolOf(charge)
+    pool.totalBytes += sign * bytesOf(charge)
     if (charge.machine === undefined) return
-    usedBytes.add(charge.machine, sign * bytesOf(charge))
+    pool.usedBytes.add(charge.machine, sign * bytesOf(charge))
     if (charge.right.keysMax !== undefined) keyCounts.add(`${charge.right.key} ${charge.machine}`, sign)
   }
 
@@ -94,15 +110,26 @@ export function createAgentStorageQuota(
   }
 
   function findExceededLimit(machine: string, before: Charge | undefined, after: Charge): string | undefined {
-    const { guaranteedBytes, guaranteedBytesPerUnit, burstBytes, burstTotalBytes } = agentQuotaLimits
+    const { guaranteedBytes, guaranteedBytesPerUnit, burstBytes, burstTotalBytes, sharedBytes, sharedTotalBytes } =
+      agentQuotaLimits
     const { key, keysMax = Infinity } = after.right
     if (before?.machine !== machine && keyCounts.of(`${key} ${machine}`) >= keysMax) {
       return `an agent may have at most ${keysMax} keys ${key}`
     }
     const growth = bytesOf(after) - (before === undefined ? 0 : bytesOf(before))
-    if (growth <= 0) return undefined
-    const share = guaranteedBytes + guaranteedBytesPerUnit * unitCounts.of(machine)
-    const excess = usedBytes.of(machine) + growth - share
+    // A key that changes its owner adds its whole size to the new one, or agents could pass on their usage without limit.
+    const ownGrowth = before?.machine === machine ? growth : bytesOf(after)
+    if (ownGrowth <= 0) return undefined
+    const { totalBytes, usedBytes } = poolOf(after)
+    const used = usedBytes.of(machine) + ownGrowth
+    if (after.right.isShared) {
+      if (used > sharedBytes) return `an agent may have ${sharedBytes / mebibyte} MiB of shared keys`
+      const isFull = growth > 0 && totalBytes + growth > sharedTotalBytes
+      return isFull
+        ? `no agent may add to the shared keys while they have ${sharedTotalBytes / mebibyte} MiB`
+        : undefined
+    }
+    const excess = used - guaranteedBytes - guaranteedBytesPerUnit * unitCounts.of(machine)
     if (excess > burstBytes) return `an agent may exceed its share of the store by ${burstBytes / mebibyte} MiB`
     const limit = excess > 0 ? burstTotalBytes : agentQuotaLimits.totalBytes
     if (totalBytes + growth <= limit) return undefined
@@ -110,20 +137,9 @@ export function createAgentStorageQuota(
     return `${what} while all together have ${limit / mebibyte} MiB of the store`
   }
 
-  /** Records the directories of a shared key, unless the machine would then have too many. */
-  function admitDirectories(machine: string, key: string): boolean {
-    const known = sharedDirectories.get(machine) ?? new Set()
-    const added = [...key.matchAll(/(?!^)\//g)].map(({ index }) => key.slice(0, index)).filter((one) => !known.has(one))
-    if (known.size + added.length > sharedDirectoriesMax) return false
-    for (const directory of added) known.add(directory)
-    sharedDirectories.set(machine, known)
-    return true
-  }
-
   const jobs = spellAgentKey('FLEET/job', context)
-  const directories = counted.map(({ key }) => spellAgentKey(key.replace(/\/(\*|ID).*/, ''), context))
   return {
-    directories: [...new Set([jobs, ...directories])],
+    directories: [...new Set([jobs, ...counted.map(directoryOf)])],
     observe(key, value) {
       if (key.startsWith(`${jobs}/`) && key.endsWith('/target')) return observePlacement(key, value)
       const found = findAgentKey(counted, key, context)
@@ -134,7 +150,7 @@ export function createAgentStorageQuota(
       const storedBytes = value === undefined ? 0 : listedBytes(key, value)
       setCharge(key, { reservedBytes: 0, ...before, right, machine: owner ?? before?.machine, storedBytes })
     },
-    admit(machine, key, value, nowMs) {
+    admit(machine, key, value, nowMs, list) {
       endReservations(nowMs)
       const right = findAgentKey(writable, key, context)?.right
       if (right === undefined) return { kind: 'deny', rule: 'an agent may not put this key' }
@@ -144,12 +160,9 @@ export function createAgentStorageQuota(
       // The whole size is reserved, not only the growth: a delete that is applied first must not free it.
       const reservedBytes = Math.max(before?.reservedBytes ?? 0, listedBytes(key, value))
       const after = { machine, right, storedBytes: before?.storedBytes ?? 0, reservedBytes }
-      const limit = findExceededLimit(machine, before, after)
+      const limit =
+        findExceededLimit(machine, before, after) ?? (right.isShared && admitDirectories(machine, key, nowMs, list))
       if (limit !== undefined) return { kind: 'deny', rule: limit }
-      if (right.isShared && !admitDirectories(machine, key)) {
-        const rule = `an agent may use ${sharedDirectoriesMax} shared directories; remove old ones on a member, and restart its fleetd`
-        return { kind: 'deny', rule }
-      }
       // A write to another machine's key will usually fail, and must not move that machine's usage.
       const staysWithOwner = after.storedBytes > 0 && !right.isShared
       setCharge(key, { ...after, machine: staysWithOwner ? (before?.machine ?? machine) : machine })

@@ -4,15 +4,18 @@ import type { AgentStorePermission } from './store.ts'
 /** Where the sidekick units of CoreOS's guides write. */
 export const defaultSharedPrefixes: readonly string[] = ['/services', '/domains']
 
+/** The part of a key below its prefix. Short names that need few escapes in JSON keep a listing of directories small. */
+const namePattern = /^(?!.*["&<>])[ -~]{0,255}$/
+
 /** An agent's permissions on these keys and everything below them. Check each with `findSharedPrefixProblem` first. */
 export const sharedPrefixPermissions = (prefixes: readonly string[]): readonly AgentStorePermission[] =>
   prefixes.map((prefix) => ({
     key: `${prefix}/**`,
     read: true,
     // The store hides such names from listings and watches, so the quota would not see them.
-    put: ({ key }) => !key.slice(prefix.length).includes('/_'),
+    put: ({ key }) => !key.slice(prefix.length).includes('/_') && namePattern.test(key.slice(prefix.length)),
     delete: () => true,
-    only: 'with names that do not begin with _',
+    only: 'with at most 255 printable ASCII characters after the prefix, none of " & < >, and no name that begins with _',
     valueBytesMax: 16 * 1024,
     isShared: true,
   }))

@@ -34,6 +34,7 @@ export type AgentAuthorizerOptions = {
 
 type StoreReader = {
   readonly valueAt: (key: ByteString) => ByteString | undefined
+  readonly childrenAt: (key: ByteString) => readonly ByteString[] | undefined
   readonly memberUrls: () => readonly string[]
 }
 
@@ -68,7 +69,7 @@ export function createAgentAuthorizer({ rights, fleetPrefix, overlayPrefix, cloc
       // The store records the owner of a lease, so that a machine cannot name another one, and flanneld need not know.
       const lease = isLease ? parseLease(request.value) : undefined
       const value = lease === undefined ? decodeUtf8ByteString(request.value) : encodeOwnedLease(lease, machine)
-      const room = quota.admit(machine, decodeUtf8ByteString(request.key), value, clock.monotonicMs())
+      const room = quota.admit(machine, decodeUtf8ByteString(request.key), value, clock.monotonicMs(), store.childrenAt)
       if (room.kind === 'deny') return refuse(room.rule)
       return lease && { value: byteStringOf(value) }
     }

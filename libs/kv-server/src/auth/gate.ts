@@ -11,6 +11,8 @@ import { readMembers } from '../membership.ts'
 /** What an access check may read. Keys and values are byte strings. */
 type StoreReader = {
   readonly valueAt: (key: ByteString) => ByteString | undefined
+  /** The names in a directory; undefined if the key is not one. */
+  readonly childrenAt: (key: ByteString) => readonly ByteString[] | undefined
   /** The peer URLs of all members. */
   readonly memberUrls: () => readonly string[]
 }
@@ -26,6 +28,7 @@ export type ClientAccessFilter = (
 
 export const createStoreReader = (store: Store): StoreReader => ({
   valueAt: (key) => store.valueOf(`/1${key}`),
+  childrenAt: (key) => store.childrenOf(`/1${key}`),
   memberUrls: () => readMembers(store).flatMap(({ peerUrls }) => peerUrls),
 })
 
