@@ -1,7 +1,10 @@
+import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, truncateSync } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { silentLogger } from '@cluster/prelude'
+import { createManualClock } from '@cluster/testing'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { createAuditLog } from './audit-log.ts'
 
@@ -11,10 +14,10 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(folder, { recursive: true }))
 
-it('the audit log records every change, and denied requests cannot flood it', () => {
+it('the audit log records every change, and denied requests cannot flood it', async () => {
   const path = join(folder, 'audit.log')
   let nowMs = 0
-  const audit = createAuditLog(path, { nowMs: () => nowMs }, silentLogger)
+  const { record: audit, flush } = createAuditLog(path, { ...createManualClock(), nowMs: () => nowMs }, silentLogger)
   const refuse = () =>
     audit({ user: 'guest', method: 'GET', path: `/${'x'.repeat(10_000)}`, status: 401, rule: 'x'.repeat(10_000) })
   const change = () => audit({ user: 'ann', method: 'DELETE', path: '/a', status: 204, rule: 'role admin may submit' })
@@ -24,6 +27,7 @@ it('the audit log records every change, and denied requests cannot flood it', ()
   }
   nowMs = 60_000
   refuse()
+  await flush()
   const users = readFileSync(path, 'utf8')
     .trim()
     .split('\n')
@@ -37,11 +41,12 @@ it('the audit log records every change, and denied requests cannot flood it', ()
 const fullBytes = 10 * 2 ** 20
 const changeBy = (user: string) => ({ user, method: 'DELETE', path: '/a', status: 204, rule: 'an admin may' })
 
-it('a full audit log is rotated, and only nine old files are kept', () => {
+it('a full audit log is rotated, and only nine old files are kept', async () => {
   const path = join(folder, 'audit.log')
-  const audit = createAuditLog(path, { nowMs: () => 0 }, silentLogger)
+  const { record: audit, flush } = createAuditLog(path, createManualClock(), silentLogger)
   for (let count = 1; count <= 12; count++) {
     audit(changeBy(`user ${count}`))
+    await flush()
     truncateSync(path, fullBytes)
   }
   const names = readdirSync(folder).sort()
@@ -50,12 +55,43 @@ it('a full audit log is rotated, and only nine old files are kept', () => {
   expect(names.map((name) => statSync(join(folder, name)).mode & 0o777)).toEqual(names.map(() => 0o600))
 })
 
-it('a symbolic link such as /dev/stdout is not rotated', () => {
+it('a symbolic link such as /dev/stdout is not rotated', async () => {
   const [path, target] = [join(folder, 'link'), join(folder, 'target')]
   symlinkSync(target, path)
-  const audit = createAuditLog(path, { nowMs: () => 0 }, silentLogger)
+  const { record: audit, flush } = createAuditLog(path, createManualClock(), silentLogger)
   audit(changeBy('ann'))
+  await flush()
   truncateSync(target, fullBytes)
   audit(changeBy('ann'))
+  await flush()
   expect(readdirSync(folder).sort()).toEqual(['link', 'target'])
+})
+
+it('a file that blocks delays neither callers nor the shutdown, and the queue keeps its order and its limit', async () => {
+  const path = join(folder, 'pipe')
+  execFileSync('mkfifo', [path])
+  const clock = createManualClock()
+  const errors: string[] = []
+  const { record, flush } = createAuditLog(path, clock, { ...silentLogger, error: (text) => void errors.push(text) })
+  for (let count = 0; count < 100; count++) record({ ...changeBy(String(count)), rule: 'x'.repeat(100_000) })
+  await Promise.all([flush(), clock.advance(5000)])
+
+  // Also open for writing, so that the pipe does not end between two batches.
+  const pipe = await open(path, 'r+')
+  let text = ''
+  while (!text.endsWith('slow"}\n')) {
+    const { buffer, bytesRead } = await pipe.read()
+    text += buffer.toString('utf8', 0, bytesRead)
+  }
+  await flush()
+  await pipe.close()
+  const lines = text
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line))
+  expect(lines.map(({ user, leftOut }) => user ?? leftOut)).toEqual([
+    ...Array.from({ length: 42 }, (_, count) => String(count)),
+    '58 entries: the disk was too slow',
+  ])
+  expect(errors).toEqual([expect.stringContaining('drops entries'), expect.stringContaining('its disk hangs')])
 })

@@ -1,8 +1,8 @@
 /** The audit log of changes and denied requests: one JSON object per line, in files that are rotated by size. */
-import { appendFileSync, existsSync, lstatSync, renameSync } from 'node:fs'
+import { appendFile, lstat, rename } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { type AuditEntry, isAccessDenied } from '@cluster/fleet'
-import { ensureDirectory } from '@cluster/fs'
+import { ensureDirectoryAsync } from '@cluster/fs'
 import { type Clock, describeError, excerpt, type Logger } from '@cluster/prelude'
 
 /**
@@ -17,37 +17,70 @@ const ruleLengthMax = 300
 const sizeBytesMax = 10 * 2 ** 20
 const olderFilesMax = 9
 
+/** Entries wait in memory while the disk is slow or hangs. Those beyond this limit are dropped, and counted in the log. */
+const queueBytesMax = 4 * 2 ** 20
+const flushTimeoutMs = 5000
+
+function ignoreMissing(error: NodeJS.ErrnoException): undefined {
+  if (error.code !== 'ENOENT') throw error
+}
+
 /** Only regular files are rotated. Symbolic links, pipes and devices are left to the operator. */
-function rotateIfFull(path: string, comingBytes: number): void {
-  const file = lstatSync(path, { throwIfNoEntry: false })
+async function rotateIfFull(path: string, comingBytes: number): Promise<void> {
+  const file = await lstat(path).catch(ignoreMissing)
   if (file?.isFile() !== true || file.size + comingBytes <= sizeBytesMax) return
   for (let age = olderFilesMax; age > 0; age--) {
-    const younger = age === 1 ? path : `${path}.${age - 1}`
-    if (existsSync(younger)) renameSync(younger, `${path}.${age}`)
+    await rename(age === 1 ? path : `${path}.${age - 1}`, `${path}.${age}`).catch(ignoreMissing)
   }
 }
 
-/**
- * Returns the function that writes an entry. A write error is logged once until a write succeeds again, and never fails
- * the request.
- */
-export function createAuditLog(path: string, clock: Pick<Clock, 'nowMs'>, log: Logger): (entry: AuditEntry) => void {
+/** Writes entries in order and in the background, so that a disk that hangs delays neither requests nor heartbeats. */
+export type AuditLog = {
+  /** Queues an entry. A write error is logged once until a write succeeds again, and never fails the request. */
+  readonly record: (entry: AuditEntry) => void
+  /** Waits until all queued entries are written, or for five seconds. */
+  readonly flush: () => Promise<void>
+}
+
+/** Creates the audit log at `path`. The file and its directory are created at the first entry. */
+export function createAuditLog(path: string, clock: Pick<Clock, 'nowMs' | 'sleep'>, log: Logger): AuditLog {
   let isFailing = false
   let minute = 0
   /** The number of denied requests per user in the current minute. */
   const refusals = new Map<string, number>()
+  let queue = { text: '', bytes: 0, dropped: 0 }
+  let writing: Promise<void> | undefined
 
-  const write = (fields: object): void => {
-    const line = JSON.stringify({ time: new Date(clock.nowMs()).toISOString(), ...fields })
+  const lineOf = (fields: object): string =>
+    `${JSON.stringify({ time: new Date(clock.nowMs()).toISOString(), ...fields })}\n`
+
+  async function append(text: string): Promise<void> {
     try {
-      ensureDirectory(dirname(path), 0o700)
-      rotateIfFull(path, Buffer.byteLength(line) + 1)
-      appendFileSync(path, `${line}\n`, { mode: 0o600 })
+      await ensureDirectoryAsync(dirname(path), 0o700)
+      await rotateIfFull(path, Buffer.byteLength(text))
+      await appendFile(path, text, { mode: 0o600 })
       isFailing = false
     } catch (error) {
       if (!isFailing) log.error('the audit log cannot be written', { path, error: describeError(error).join(': ') })
       isFailing = true
     }
+  }
+
+  async function drain(): Promise<void> {
+    do {
+      const { text, dropped } = queue
+      queue = { text: '', bytes: 0, dropped: 0 }
+      await append(dropped === 0 ? text : text + lineOf({ leftOut: `${dropped} entries: the disk was too slow` }))
+    } while (queue.bytes > 0)
+    writing = undefined
+  }
+
+  const write = (fields: object): void => {
+    const line = lineOf(fields)
+    queue.bytes += Buffer.byteLength(line)
+    if (queue.bytes <= queueBytesMax) queue.text += line
+    else if (queue.dropped++ === 0) log.error('the audit log drops entries, because its disk is too slow', { path })
+    writing ??= drain()
   }
   const countRefusal = (user: string): number => {
     const now = Math.floor(clock.nowMs() / 60_000)
@@ -57,9 +90,9 @@ export function createAuditLog(path: string, clock: Pick<Clock, 'nowMs'>, log: L
     refusals.set(user, count)
     return count
   }
-  return (entry) => {
+  const record = (entry: AuditEntry): void => {
     const { user, status } = entry
-    if (!isAccessDenied(status)) return write(entry)
+    if (!isAccessDenied(status)) return void write(entry)
     const count = countRefusal(user)
     if (count <= refusalsPerMinuteMax)
       write({
@@ -70,4 +103,11 @@ export function createAuditLog(path: string, clock: Pick<Clock, 'nowMs'>, log: L
       })
     else if (count === refusalsPerMinuteMax + 1) write({ user, status, leftOut: 'all further refusals of this minute' })
   }
+  async function flush(): Promise<void> {
+    const timer = new AbortController()
+    await Promise.race([writing, clock.sleep(flushTimeoutMs, timer.signal).catch(() => undefined)])
+    timer.abort()
+    if (writing !== undefined) log.error('the last entries of the audit log are not written: its disk hangs', { path })
+  }
+  return { record, flush }
 }

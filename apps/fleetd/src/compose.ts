@@ -49,7 +49,10 @@ export async function composeFleetd(
   const listeners = chooseListeners(config, process)
   const [id, bootId] = await Promise.all([chooseMachineId(config), readBootId()])
   const metrics = await createProcessMetrics()
-  const audit = config.auditLog === '' ? undefined : createAuditLog(config.auditLog, clock, log)
+  const auditLog = config.auditLog === '' ? undefined : createAuditLog(config.auditLog, clock, log)
+  // Registered first, so that it runs after the listeners have closed.
+  onClose('audit log', () => auditLog?.flush())
+  const audit = auditLog?.record
   const wiring = { ...context, log, audit }
   const trust = await trustModule?.openMachineCertificates(config, id, wiring)
   const isAgent = await hasAgentRole(config)

@@ -3,7 +3,7 @@
 import { readFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { type CheckpointStorage, FleetError } from '@cluster/fleet'
-import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
+import { ensureDirectoryAsync, writeFileAtomic } from '@cluster/fs'
 
 /** Keeps fleetd's crash-recovery state in the file `path`. Each write replaces the file atomically. */
 export function createCheckpointFile(path: string): CheckpointStorage {
@@ -15,7 +15,7 @@ export function createCheckpointFile(path: string): CheckpointStorage {
       }),
     async write(text) {
       try {
-        ensureDirectory(dirname(path))
+        await ensureDirectoryAsync(dirname(path))
         await writeFileAtomic(path, text, { mode: 0o600 })
       } catch (cause) {
         throw failure(path, 'written', cause)

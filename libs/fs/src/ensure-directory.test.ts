@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { ensureDirectory } from './ensure-directory.ts'
+import { ensureDirectory, ensureDirectoryAsync } from './ensure-directory.ts'
 
 let root = ''
 beforeEach(() => {
@@ -38,4 +38,11 @@ describe('ensureDirectory', () => {
     expect(() => ensureDirectory(join(root, 'dangling'))).toThrow('EEXIST')
     expect(() => ensureDirectory(join(root, 'dangling/below'))).toThrow()
   })
+})
+
+it('ensureDirectoryAsync creates missing parents, accepts an existing directory, and reports errors', async () => {
+  await Promise.all([1, 2].map(() => ensureDirectoryAsync(join(root, 'a/b'), 0o700)))
+  expect(['a', 'a/b'].map((path) => statSync(join(root, path)).mode & 0o777)).toEqual([0o700, 0o700])
+  await expect(ensureDirectoryAsync('/proc/none/a')).rejects.toThrow(/^E[A-Z]+: /)
+  await expect(ensureDirectoryAsync('/dev/null')).rejects.toThrow('EEXIST')
 })

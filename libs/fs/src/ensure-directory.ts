@@ -1,4 +1,5 @@
 import { mkdirSync, statSync } from 'node:fs'
+import { mkdir, stat } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 
 /**
@@ -28,4 +29,18 @@ function tryToCreate(directory: string, mode: number): 'created' | 'exists' | No
     if (!(error instanceof Error)) throw error
     return statSync(directory, { throwIfNoEntry: false })?.isDirectory() === true ? 'exists' : error
   }
+}
+
+/** Like `ensureDirectory`, for a running daemon: on a disk that hangs, even `mkdir` of an existing directory blocks. */
+export async function ensureDirectoryAsync(path: string, mode = 0o755): Promise<void> {
+  const directory = resolve(path)
+  const create = () =>
+    mkdir(directory, { mode }).catch(async (error: unknown) => {
+      if ((await stat(directory).catch(() => undefined))?.isDirectory() !== true) throw error
+    })
+  await create().catch(async (error: NodeJS.ErrnoException) => {
+    if (error.code !== 'ENOENT' || dirname(directory) === directory) throw error
+    await ensureDirectoryAsync(dirname(directory), mode)
+    await create()
+  })
 }

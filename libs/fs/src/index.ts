@@ -2,7 +2,7 @@
  * File system operations that Node lacks or gets wrong: creating directories, replacing a file atomically, and locking a directory.
  * @packageDocumentation
  */
-export { ensureDirectory } from './ensure-directory.ts'
+export { ensureDirectory, ensureDirectoryAsync } from './ensure-directory.ts'
 export {
   type DirectoryLock,
   type LockConflict,

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs'
 import { cp, readdir, readFile, rename, rm, stat, symlink } from 'node:fs/promises'
 import { basename, join, relative } from 'node:path'
 import { promisify } from 'node:util'
-import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
+import { ensureDirectoryAsync, writeFileAtomic } from '@cluster/fs'
 import { parseEnvAssignments } from '@cluster/unit-file'
 import {
   type HostUnit,
@@ -108,7 +108,7 @@ export async function takeOverHostUnit(
     path === source?.path
       ? join(keptFolder, 'quadlet', relative(quadletFolder, path))
       : join(keptFolder, relative(ownFolder, path))
-  ensureDirectory(keptFolder, 0o700)
+  await ensureDirectoryAsync(keptFolder, 0o700)
   for (const path of own) await copy(path, keptAs(path))
   try {
     await writeFileAtomic(join(directory, name), withContainerCleanup(name, text), { mode: 0o644 })

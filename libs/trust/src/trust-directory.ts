@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { readdir, readFile, rename, rm, statfs } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { ensureDirectory, isAtomicWriteTempName, writeFileAtomic } from '@cluster/fs'
+import { ensureDirectoryAsync, isAtomicWriteTempName, writeFileAtomic } from '@cluster/fs'
 import {
   authorityFromCertificate,
   type Certificate,
@@ -71,7 +71,7 @@ export function createFileCredentialStorage(files: TrustDirectoryPaths): Machine
 export type MachineKey = { readonly keyFile: string; readonly keyText: string; readonly request: string }
 
 async function openKeyFile(machine: string, keyFile: string): Promise<MachineKey> {
-  ensureDirectory(dirname(keyFile), 0o700)
+  await ensureDirectoryAsync(dirname(keyFile), 0o700)
   if (!existsSync(keyFile)) await writeSecret(keyFile, renderKey(await createKey()))
   const keyText = await readFile(keyFile, 'utf8')
   return { keyFile, keyText, request: (await createCsr({ subject: machine, key: await readKey(keyText) })).pem }
@@ -249,7 +249,7 @@ const reserveBytes = 48 * 2 ** 20
 export const createBackupDirectory = (directory: string): BackupDirectory => ({
   list: async () => (existsSync(directory) ? await readdir(directory) : []),
   async write(name, text) {
-    ensureDirectory(directory, 0o700)
+    await ensureDirectoryAsync(directory, 0o700)
     for (const left of (await readdir(directory)).filter(isAtomicWriteTempName)) await rm(join(directory, left))
     const { bavail, bsize } = await statfs(directory)
     if (bavail * bsize < text.length + reserveBytes)

@@ -38,7 +38,7 @@ it.each(['/run/fleet.sock', '/var/run/fleet.sock'])('listen may name %s, which s
 it('audit_log may be in a directory that does not exist yet', async () => {
   await sh('echo audit_log = /var/log/fleet/audit.log >> /etc/fleet/fleet.conf; systemctl restart fleetd')
   await guideLab.type('m1', 'one:start')
-  expect(await sh('cat /var/log/fleet/audit.log')).toContain('hello.service')
+  await expect.poll(() => sh('cat /var/log/fleet/audit.log || true'), { timeout: 10_000 }).toContain('hello.service')
 })
 
 it('overlay = vxlan works within the limits of fleetd.service', async () => {

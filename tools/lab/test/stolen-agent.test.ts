@@ -136,13 +136,15 @@ it.each(
   }
 })
 
-it('refusals are in the audit log', () => {
-  expect(refusals()[0]).toMatchObject({
-    user: `fleetd on ${idOf(2)}`,
-    method: 'PUT',
-    path: spelled('FLEET/unit/*'),
-    rule: 'an agent may not put this key',
-  })
+it('refusals are in the audit log', async () => {
+  await expect
+    .poll(() => refusals()[0])
+    .toMatchObject({
+      user: `fleetd on ${idOf(2)}`,
+      method: 'PUT',
+      path: spelled('FLEET/unit/*'),
+      rule: 'an agent may not put this key',
+    })
 })
 
 it.each([
