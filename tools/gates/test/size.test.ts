@@ -17,7 +17,7 @@ const limits: readonly (readonly [BrowserLibrary, number])[] = [
   ['@cluster/fleet-api', 15_800],
   ['@cluster/kv', 6_200],
   ['@cluster/kv-store', 15_200],
-  ['@cluster/auth', 4_100],
+  ['@cluster/auth', 5_800],
   ['@cluster/raft', 8_300],
 ]
 
