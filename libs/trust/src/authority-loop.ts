@@ -271,7 +271,10 @@ async function runTask(loop: Loop, pass: Pass, machine: string, task: MachineTas
     if (JSON.stringify(record) !== planned) return undefined
     if (task.kind === 'import') return importedRecord(loop, pass, machine, task.reported)
     const issuance = await issueRenewal(pass.keyring, readCertificate(task.from), time)
-    return issuance && record?.current && withCertificate(record, record.current, issuance)
+    const reported = parseReport(pass.entries.get(tables.keys.report(machine))?.value)
+    // A machine that joined under an earlier version gets its host name here.
+    const holder = record?.current && { ...record.current, hostName: record.current.hostName ?? reported?.hostName }
+    return issuance && record && holder && withCertificate(record, holder, issuance)
   }
   await tables.machines.update(machine, change, { signal })
 }

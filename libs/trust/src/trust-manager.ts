@@ -142,7 +142,7 @@ async function followUpdates(
     lastReport = report
     // An offer that was refused stays, or the CA would repeat it at once.
     if (offer?.value === held.certificate.pem)
-      await kv.delete(offer.key, { onlyIf: { kind: 'value', value: offer.value }, signal })
+      await kv.delete(offer.key, { onlyIf: { kind: 'revision', revision: offer.revision }, signal })
     return true
   }
   const reconcile = async (): Promise<void> => {

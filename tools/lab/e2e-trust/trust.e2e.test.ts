@@ -113,6 +113,7 @@ it('runs with certificates of half a minute, and no request fails', async () => 
   await expect.poll(() => type('m1', 'fleetctl list-machines --no-legend | wc -l')).toBe('4\n')
   await untilWell()
   await undisturbed(() => delay(runSeconds * 1000))
+  for (const machine of members) await type(machine, '! grep -s \'"status":401\' /var/lib/fleet/audit.log')
   for (const machine of all) {
     const renewals = (await journalOf(machine)).match(/this machine was renewed/g) ?? []
     expect(renewals.length).toBeGreaterThanOrEqual(Math.floor(runSeconds / lifeSeconds))
