@@ -7,8 +7,16 @@ import { fleetctlIn, worldAround } from './world.ts'
 
 export const registryPrefix = '/_coreos.com/fleet'
 
-/** A store member. It answers while the fleetd of its machine runs and is not cut off, unless it is broken. */
-export type ModelMember = { readonly index: number; votes: boolean; isBroken: boolean }
+/**
+ * A store member. It answers while the fleetd of its machine runs and is not cut off, unless it is broken.
+ * One with a stall answers, but acknowledges no entries.
+ */
+export type ModelMember = {
+  readonly index: number
+  votes: boolean
+  isBroken: boolean
+  stall?: FleetStoreMember['stall']
+}
 
 export type FaultyCluster = Awaited<ReturnType<typeof openFaultyCluster>>
 
@@ -20,14 +28,16 @@ export async function openFaultyCluster() {
   const peerUrlOf = (index: number): string => `https://10.0.0.${index + 1}:2380`
   const answers = ({ index, isBroken }: ModelMember): boolean =>
     !isBroken && !cutOff.has(index) && cluster.machines[index]?.isRunning() === true
+  const acknowledges = (member: ModelMember): boolean => answers(member) && member.stall === undefined
   const list = async (): Promise<readonly FleetStoreMember[]> =>
     members.map((member) => ({
       id: `e${member.index}`,
       name: member.index < cluster.machines.length ? testMachineId(member.index) : '',
       peerUrls: [peerUrlOf(member.index)],
       votes: member.votes,
-      leads: member === members.find((one) => one.votes && answers(one)),
+      leads: member === members.find((one) => one.votes && acknowledges(one)),
       behind: answers(member) ? 0 : undefined,
+      stall: answers(member) ? member.stall : undefined,
     }))
   const store = {
     list,
@@ -55,7 +65,7 @@ export async function openFaultyCluster() {
   /** How many more voters may fail, by Raft's rule; negative without a quorum. */
   const failureTolerance = (): number => {
     const voters = members.filter(({ votes }) => votes)
-    return voters.filter(answers).length - (Math.floor(voters.length / 2) + 1)
+    return voters.filter(acknowledges).length - (Math.floor(voters.length / 2) + 1)
   }
 
   /** Runs fleetctl on a laptop, against the fleetd of one machine. */

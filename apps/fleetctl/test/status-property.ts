@@ -10,6 +10,7 @@ import { service } from './running-world.ts'
 
 const stepMs = 3000
 const outageMsMax = 30_000
+const healthyMember = { votes: true, isBroken: false, stall: undefined }
 const idleId = 'd'.repeat(32)
 
 /** The units that must run. `log.service` must run on every machine. */
@@ -34,6 +35,7 @@ const bystanders = [
 
 const faultKinds = [
   ...['power-off', 'kill-fleetd', 'start-machine', 'cut', 'heal', 'break-member', 'demote-member', 'mend-member'],
+  ...['hang-disk', 'block-peer-port'],
   ...['crash', 'crash-loop', 'exit', 'stop-by-hand', 'hang-in-start', 'refuse', 'lose-systemd'],
   ...['idle-machine', 'unplaceable', 'new-version'],
 ] as const
@@ -146,8 +148,10 @@ async function startRun(faulty: FaultyCluster) {
       cut: () => cutOff.add(index),
       heal: () => cutOff.clear(),
       'break-member': () => member && Object.assign(member, { isBroken: true }),
+      'hang-disk': () => member && Object.assign(member, { stall: 'log' }),
+      'block-peer-port': () => member && Object.assign(member, { stall: 'no-leader' }),
       'demote-member': () => member && index > 0 && Object.assign(member, { votes: false }),
-      'mend-member': () => members.map((one) => Object.assign(one, { votes: true, isBroken: false })),
+      'mend-member': () => members.map((one) => Object.assign(one, healthyMember)),
       crash: () => systemd?.crash(unit),
       'crash-loop': () => crashLoops.set(unit, 0),
       exit: () => systemd?.finish(unit),
@@ -188,7 +192,7 @@ async function startRun(faulty: FaultyCluster) {
   async function heal(): Promise<void> {
     crashLoops.clear()
     cutOff.clear()
-    for (const member of members) Object.assign(member, { votes: true, isBroken: false })
+    for (const member of members) Object.assign(member, healthyMember)
     for (const [index, { systemd }] of machines.entries()) {
       systemd.reconnect()
       for (const unit of wantedUnits.keys()) {

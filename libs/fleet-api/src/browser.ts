@@ -4,6 +4,9 @@
  */
 import { createFleetClient, type FleetClient, type FleetClientOptions } from './client.ts'
 import { FleetApiError } from './errors.ts'
+
+export { canAcknowledge, failureTolerance } from './failure-tolerance.ts'
+
 import { decodeWarningHeader } from './warning.ts'
 
 export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts'

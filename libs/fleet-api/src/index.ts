@@ -25,6 +25,7 @@ export {
   type FleetErrorResponse,
   isFleetApiError,
 } from './errors.ts'
+export { canAcknowledge, failureTolerance } from './failure-tolerance.ts'
 export { hasAgentAcceptedOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'
 export type {

@@ -314,6 +314,11 @@ export const machineCertificate = wireObject({
   caNotAfter: withOpenApiDescription('When the newest CA expires; no certificate lasts longer', optionalString),
   isRenewing: withWireName('renewing', optionalBoolean, 'A new certificate is due or issued, and not in use yet'),
   hasCurrentCrl: withWireName('currentCRL', optionalBoolean, 'The machine has confirmed the latest revocations'),
+  hasLostAddress: withWireName(
+    'addressLost',
+    optionalBoolean,
+    'The machine no longer has the address of its certificate',
+  ),
   holdsUpRotation: withOpenApiDescription('The rotation of the CA waits for this machine', optionalBoolean),
   hasCaKey: withWireName(
     'caKey',
@@ -387,6 +392,10 @@ const storeMember = wireObject({
   ),
   peerUrls: withWireName('peerURLs', stringArray),
   problems: withOpenApiDescription('Health problems that the member reports, a sentence each', v.optional(stringArray)),
+  stall: withOpenApiDescription(
+    'Why it cannot acknowledge entries although it answers: its log cannot be written, or it reaches no leader',
+    v.optional(v.picklist(['log', 'no-leader'])),
+  ),
   votes: withOpenApiDescription('False for a learner, until it has nearly caught up', v.boolean()),
 })
 

@@ -10,11 +10,12 @@ beforeEach(async () => {
 })
 afterEach(() => cluster[Symbol.asyncDispose]())
 
-/** The members as `a1 b2- c3?`: `-` does not answer, `?` has no vote. The first one leads. */
+/** The members as `a1 b2- c3?`: `-` does not answer, `?` has no vote, `!` cannot write its log, `~` has no leader. The first one leads. */
 function given(text: string): void {
   const members = text.split(' ').map((word, at): FleetStoreMember => {
     const away = word.endsWith('-') ? { behind: undefined } : {}
-    return storeMember(word.slice(0, 2), { leads: at === 0, votes: !word.endsWith('?'), ...away })
+    const stall = word.endsWith('!') ? 'log' : word.endsWith('~') ? 'no-leader' : undefined
+    return storeMember(word.slice(0, 2), { stall, leads: at === 0, votes: !word.endsWith('?'), ...away })
   })
   const { storeMembers } = cluster.machine(0)
   storeMembers.splice(0, storeMembers.length, ...members)
@@ -35,6 +36,13 @@ it.each([
   ['a1 b2 c3 d4', 1],
   ['a1 b2 c3 d4 e5', 2],
   ['a1 b2?', 0],
+  ['a1 b2 c3!', 0],
+  ['a1 b2 c3~', 0],
+  ['a1 b2! c3!', -1],
+  ['a1~ b2! c3!', -1],
+  ['a1~ b2- c3-', -1],
+  ['a1~ b2~ c3~', -1],
+  ['a1~ b2- c3- d4- e5!', -2],
 ])('of the store members %s, %i more may fail', async (members, mayFail) => {
   given(members)
   expect((await cluster.ask('GET', '/fleet/v1/store')).json).toMatchObject({ mayFail })
@@ -44,6 +52,9 @@ it.each([
   ['a1 b2 c3', 'c3', 204, ''],
   ['a1 b2 c3-', 'c3', 204, ''],
   ['a1 b2', 'a1', 204, ''],
+  ['a1 b2 c3!', 'c3', 204, ''],
+  ['a1 b2 c3!', 'b2', 409, 'because http://c3:2380 cannot commit: repair or remove that one first'],
+  ['a1~ b2!', 'b2', 409, 'most of its members cannot commit: repair http://b2:2380'],
   ['a1 b2 c3-', 'b2', 409, 'because http://c3:2380 is away: start or remove that one first'],
   ['a1 b2-', 'b2', 409, 'the store takes no changes, because most of its members are away: start http://b2:2380'],
   ['a1', 'a1', 409, 'no other member has the data: add one first'],

@@ -31,10 +31,10 @@ it("finds kvd's leader, learners, silent members and problems through one endpoi
   const peerProblems = [{ about: 'c', text: 'c is not reached' }]
   a.answers['/v2/members'] = { members: [listed('a', a.url), listed('b', c.url, b.url), listed('c', c.url)] }
   a.answers['/status'] = { ...status, member: 'a', appliedIndex: 9, problems: ['c is not reached'], peerProblems }
-  b.answers['/status'] = { ...status, member: 'b', appliedIndex: 2 }
+  b.answers['/status'] = { ...status, member: 'b', appliedIndex: 2, stall: 'log' }
   expect(await read(a.url)).toMatchObject([
     { id: 'a', leads: true, votes: true, behind: 0, problems: ['c is not reached'], peerProblems },
-    { id: 'b', leads: false, votes: false, behind: 7 },
+    { id: 'b', leads: false, votes: false, behind: 7, stall: 'log' },
     { id: 'c', leads: false, votes: true, behind: undefined },
   ])
   expect([a, b, c].flatMap(({ headers }) => headers)).not.toContain('authorization')

@@ -18,6 +18,8 @@ export type EtcdMemberState = Omit<V2Member, 'clientUrls'> & {
   readonly problems?: readonly string[] | undefined
   /** Those of `problems` that are about another member. */
   readonly peerProblems?: readonly { readonly about: string; readonly text: string }[] | undefined
+  /** Why a member of kvd cannot acknowledge entries, although it answers. */
+  readonly stall?: v.InferOutput<typeof reportSchema>['stall']
 }
 
 export type EtcdMembers = {
@@ -65,6 +67,7 @@ async function askMembers(connection: V2Connection, members: readonly ListedMemb
       behind: report && (latest?.appliedIndex ?? 0) - report.appliedIndex,
       problems: report?.problems.length ? report.problems : undefined,
       peerProblems: report?.peerProblems?.length ? report.peerProblems : undefined,
+      stall: report?.stall,
     }
   })
 }
@@ -109,6 +112,7 @@ const reportSchema = v.object({
   voters: v.optional(v.array(v.string())),
   problems: v.array(v.string()),
   peerProblems: v.optional(v.array(v.object({ about: v.string(), text: v.string() }))),
+  stall: v.optional(v.picklist(['log', 'no-leader'])),
 })
 const healthSchema = v.object({ health: v.union([v.string(), v.boolean()]), reason: optionalString })
 

@@ -21,6 +21,8 @@ export type MemberState = Omit<ListedMember, 'clientUrls'> & {
   readonly problems?: readonly string[] | undefined
   /** Those of `problems` that are about another member. */
   readonly peerProblems?: MemberStatus['peerProblems'] | undefined
+  /** Why it cannot acknowledge entries, although it answers. */
+  readonly stall?: MemberStatus['stall']
 }
 
 const answerMs = 3000
@@ -42,7 +44,8 @@ export async function readMemberStates(
     const leads = status !== undefined && latest?.leader === id
     const problems = status?.problems?.length ? status.problems : undefined
     const peerProblems = status?.peerProblems?.length ? status.peerProblems : undefined
-    return { id, name, peerUrls, votes, leads, behind: status && commit - status.commit, problems, peerProblems }
+    const behind = status && commit - status.commit
+    return { id, name, peerUrls, votes, leads, behind, problems, peerProblems, stall: status?.stall }
   })
 }
 

@@ -7,6 +7,14 @@ export type ProblemsByTopic = Readonly<Record<string, string>>
 /** A problem that is about another member, such as one that is not reached. `about` is that member's ID. */
 export type PeerProblem = { readonly about: string; readonly text: string }
 
+/**
+ * Why a member that runs has acknowledged no entries for seconds. `log`: a write to its log does not finish, because the
+ * disk hangs or has no space at all. `no-leader`: it knows no leader, or cannot connect to it. A disk that is only too
+ * full for the writes of clients still takes entries.
+ */
+export const memberStalls = ['log', 'no-leader'] as const
+export type MemberStall = (typeof memberStalls)[number]
+
 /** A problem ends when it has not been reported for this long. */
 const lastsSeconds = 4
 /** The limit of log lines for one problem whose details keep changing. */

@@ -2,7 +2,7 @@
 
 import type { FollowerMetrics } from './consensus/heartbeat-metrics.ts'
 import type { MembershipChange } from './member-changes.ts'
-import type { PeerProblem } from './problems.ts'
+import type { MemberStall, PeerProblem } from './problems.ts'
 
 /** The result of a proposal. One that timed out, was stopped or was aborted may still be applied, if it had reached a leader. */
 export type SettledProposal<Outcome> =
@@ -43,6 +43,8 @@ export type ReplicaStatus = {
   readonly problems: readonly string[]
   /** Those of `problems` that are about another member. */
   readonly peerProblems: readonly PeerProblem[]
+  /** Why this member cannot acknowledge entries. Absent if it can. */
+  readonly stall?: MemberStall | undefined
   /** The IDs of the members that vote, as of the last applied entry. */
   readonly voters: readonly string[]
   /** The last log index at which a majority had the same state hash as this member; 0 if none since it started. */

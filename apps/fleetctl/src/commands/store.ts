@@ -10,7 +10,13 @@ import {
   printTable,
   renderLines,
 } from '@cluster/cli'
-import { type FleetStoreMember, type FleetStoreMembership, isFleetApiError } from '@cluster/fleet-api'
+import {
+  canAcknowledge,
+  type FleetStoreMember,
+  type FleetStoreMembership,
+  failureTolerance,
+  isFleetApiError,
+} from '@cluster/fleet-api'
 import {
   derivePeerUrl,
   findStoreMembers,
@@ -124,7 +130,7 @@ async function printStore(context: FleetContext, store: FleetStoreMembership, fo
   }
   printTable(io, form, { ...buildListTable(columns, Object.keys(columns), store.members), json: store })
   if (form === 'table') io.stdout.write(`\n${store.members.flatMap(problemLines).join('')}${faultToleranceText(store)}`)
-  return store.members.every(({ behind }) => behind !== undefined) ? exitCodes.done : exitCodes.failed
+  return store.members.every(canAcknowledge) ? exitCodes.done : exitCodes.failed
 }
 
 const placeOf = ({ id, peerUrls }: FleetStoreMember): string => peerUrls[0] ?? id
@@ -132,8 +138,9 @@ const placeOf = ({ id, peerUrls }: FleetStoreMember): string => peerUrls[0] ?? i
 const problemLines = (member: FleetStoreMember): readonly string[] =>
   (member.problems ?? []).map((problem) => `${placeOf(member)} says: ${problem}\n`)
 
-function stateOf({ name, votes, leads, behind }: FleetStoreMember): string {
+function stateOf({ name, votes, leads, behind, stall }: FleetStoreMember): string {
   if (behind === undefined) return name === '' ? 'has not started' : 'does not answer'
+  if (stall !== undefined) return stall === 'log' ? 'cannot write its log' : 'reaches no leader'
   if (leads) return 'leads'
   const distance = behind > 0 ? `, ${pluralize(behind, 'change')} behind` : ''
   return `${votes ? 'follows' : 'gets the data'}${distance}`
@@ -216,7 +223,7 @@ async function remove(
   io.stdout.write(`${placeOf(member)} keeps the store no longer.\n`)
   // After a forced removal there may be no majority, and so no leader to wait for.
   const remaining = store.members.filter((other) => other !== member && other.votes)
-  const mayFail = remaining.filter(({ behind }) => behind !== undefined).length - Math.floor(remaining.length / 2) - 1
+  const mayFail = failureTolerance(remaining)
   if (isForced && mayFail < 0) {
     io.stdout.write(faultToleranceText({ mayFail, members: remaining }))
     return exitCodes.done

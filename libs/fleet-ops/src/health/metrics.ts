@@ -1,5 +1,7 @@
 /** The health of a cluster as Prometheus gauges. apps/fleetd/prometheus/alerts.yml has alert rules for them. */
+
 import type { FleetKnownMachine } from '@cluster/fleet-api/browser'
+import { canAcknowledge } from '@cluster/fleet-api/browser'
 import { groupBy, type Meter } from '@cluster/prelude'
 import type { ClusterStatus } from './assess.ts'
 import { problemKinds } from './problem.ts'
@@ -32,7 +34,7 @@ export function recordHealthMetrics(meter: Meter, status: ClusterStatus): void {
     meter.gauge('fleet_store_failure_tolerance', 'Members of the store that may fail now').set(store.mayFail)
     setAll('fleet_store_members', 'Members of the store', 'state', {
       ...{ voter: 0, learner: 0, down: 0 },
-      ...countBy(store.members, ({ votes, behind }) => (behind === undefined ? 'down' : votes ? 'voter' : 'learner')),
+      ...countBy(store.members, (member) => (canAcknowledge(member) ? (member.votes ? 'voter' : 'learner') : 'down')),
     })
   }
   if (status.kind === 'unavailable') return

@@ -2,11 +2,12 @@
  * A store is healthy if every member answers, votes and reports no problem, and if it either has one
  * member or survives the loss of one. Pure.
  */
-import type { FleetStoreMember, FleetStoreMembership } from '@cluster/fleet-api/browser'
+import { canAcknowledge, type FleetStoreMember, type FleetStoreMembership } from '@cluster/fleet-api/browser'
 import type { StoreFacts } from './facts.ts'
 import { type ClusterProblem, readFleetdLog } from './problem.ts'
 
 const next = 'fleetctl store'
+const stallTexts = { log: 'it cannot write its log', 'no-leader': 'it reaches no leader' }
 
 /** One problem for each member that is not a healthy voter, and for each problem that a member reports. */
 export function storeMemberProblems({ store }: StoreFacts): readonly ClusterProblem[] {
@@ -16,7 +17,7 @@ export function storeMemberProblems({ store }: StoreFacts): readonly ClusterProb
   // Every live member complains about an unreachable one. These complaints become the reasons of one problem.
   const complaints = members.flatMap(({ peerProblems = [] }) => peerProblems).filter(({ about }) => silent.has(about))
   return members.flatMap((member): readonly ClusterProblem[] => {
-    const { id, name, votes, problems = [] } = member
+    const { id, name, votes, stall, problems = [] } = member
     const problem = (text: string): ClusterProblem => ({
       kind: 'store',
       about: id,
@@ -32,7 +33,11 @@ export function storeMemberProblems({ store }: StoreFacts): readonly ClusterProb
       return [{ ...problem('does not answer'), reasons }]
     }
     const own = problems.filter((text) => !complaints.some((complaint) => complaint.text === text))
-    return [...(votes ? [] : [problem('does not vote yet')]), ...own.map((text) => problem(`says: ${text}`))]
+    return [
+      ...(votes ? [] : [problem('does not vote yet')]),
+      ...(stall === undefined ? [] : [problem(`cannot commit: ${stallTexts[stall]}`)]),
+      ...own.map((text) => problem(`says: ${text}`)),
+    ]
   })
 }
 
@@ -58,5 +63,6 @@ export function storeToleranceProblems({ store }: StoreFacts): readonly ClusterP
 
 function votersText({ members }: FleetStoreMembership): string {
   const voters = members.filter(({ votes }) => votes)
-  return `${voters.filter(({ behind }) => behind !== undefined).length} of ${voters.length} voting members answer`
+  const verb = voters.some(({ stall }) => stall !== undefined) ? 'can commit' : 'answer'
+  return `${voters.filter(canAcknowledge).length} of ${voters.length} voting members ${verb}`
 }

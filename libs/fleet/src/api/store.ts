@@ -1,5 +1,5 @@
 /** The `store` routes, an extension of fleet's API: list the members of any store; change those of the embedded one. */
-import type { FleetStoreMember } from '@cluster/fleet-api'
+import { canAcknowledge, type FleetStoreMember, failureTolerance } from '@cluster/fleet-api'
 import { urlHostname } from '@cluster/http/portable'
 import { describeError, isClusterError } from '@cluster/prelude'
 import type { RouteHandler, StoreMembers } from './context.ts'
@@ -50,8 +50,9 @@ export async function removeMember(
     return errorReply(409, 'no other member has the data: add one first, by "fleetctl store add MACHINE"')
   if (failureTolerance(members) < 0) return errorReply(409, noQuorumMessage(members))
   if (!isForced && failureTolerance(others) < 0) {
-    const away = namesOf(others.filter((member) => member.votes && !isReachable(member)))
-    return errorReply(409, `the others would be no majority, because ${away} is away: start or remove that one first`)
+    const why = others.some(({ stall }) => stall !== undefined) ? 'cannot commit: repair' : 'is away: start'
+    const missing = missingVoters(others)
+    return errorReply(409, `the others would be no majority, because ${missing} ${why} or remove that one first`)
   }
   return await replyToChange(store.remove(id, { isForced }))
 }
@@ -68,18 +69,17 @@ async function replyToChange(change: Promise<void>): Promise<ErrorReply | undefi
   }
 }
 
-const isReachable = ({ behind }: FleetStoreMember): boolean => behind !== undefined
-
-/** How many more voters may fail before quorum is lost; negative without quorum. */
-function failureTolerance(members: readonly FleetStoreMember[]): number {
-  const voters = members.filter(({ votes }) => votes)
-  return voters.filter(isReachable).length - Math.floor(voters.length / 2) - 1
+/** The voters that are missing from the quorum. Those that only lack a leader are named if there are no others. */
+function missingVoters(members: readonly FleetStoreMember[]): string {
+  const missing = members.filter((member) => member.votes && !canAcknowledge(member))
+  const faulty = missing.filter(({ stall }) => stall !== 'no-leader')
+  return namesOf(faulty.length > 0 ? faulty : missing)
 }
 
-const noQuorumMessage = (members: readonly FleetStoreMember[]): string => {
-  const away = namesOf(members.filter((member) => member.votes && !isReachable(member)))
-  return `the store takes no changes, because most of its members are away: start ${away}`
-}
+const noQuorumMessage = (members: readonly FleetStoreMember[]): string =>
+  members.some(({ stall }) => stall === 'log') || members.every(({ behind }) => behind !== undefined)
+    ? `the store takes no changes, because most of its members cannot commit: repair ${missingVoters(members)}`
+    : `the store takes no changes, because most of its members are away: start ${missingVoters(members)}`
 
 const namesOf = (members: readonly FleetStoreMember[]): string =>
   members.map(({ id, name, peerUrls }) => peerUrls[0] ?? (name || id)).join(', ')

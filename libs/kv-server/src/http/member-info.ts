@@ -17,8 +17,8 @@ export function respondVersion(exchange: Exchange, { store }: Replica, serverVer
 
 /** `/status`, which etcd lacks: this member's state and problems. */
 export function respondStatus(exchange: Exchange, { status, appliedIndex }: Replica): void {
-  const { memberId: member, leaderId: leader, comparedIndex, problems, peerProblems, voters } = status
-  const json = JSON.stringify({ member, leader, appliedIndex, comparedIndex, problems, peerProblems, voters })
+  const { memberId: member, leaderId: leader, comparedIndex, problems, peerProblems, stall, voters } = status
+  const json = JSON.stringify({ member, leader, appliedIndex, comparedIndex, problems, peerProblems, stall, voters })
   respondJson(exchange, 200, byteStringOf(`${json}\n`))
 }
 

@@ -3,7 +3,7 @@ import { assert } from '@cluster/prelude'
 import type { MemberId } from '@cluster/raft'
 import { ReplicaError } from '../errors.ts'
 import { createReplicaMetrics, type ReplicaMetrics } from '../metrics.ts'
-import { HealthProblemTracker, slowDiskProblem, tooManyWritesProblem } from '../problems.ts'
+import { HealthProblemTracker, type MemberStall, slowDiskProblem, tooManyWritesProblem } from '../problems.ts'
 import type { ProposalFailure } from '../replica.ts'
 import type { LogFlushSample } from '../threads/pipeline-memory.ts'
 import type { ApplyThreadDeps } from './context.ts'
@@ -21,6 +21,8 @@ export class ReplicaHealth {
   readonly metrics: ReplicaMetrics
   /** Whether the disk has space for client writes. */
   readonly hasRoom: () => boolean
+  /** As the consensus thread has last reported it. */
+  stall: MemberStall | undefined
   readonly #context: ApplyThreadDeps
   /** The total duration of the slow flushes since the last fast one. */
   #slowFlushesSeconds = 0

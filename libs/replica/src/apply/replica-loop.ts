@@ -137,6 +137,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       hasRoom: health.hasRoom(),
       problems: health.problemTexts,
       peerProblems: health.problems.aboutPeers,
+      stall: health.stall,
       voters: membership.configuration.voters,
       comparedIndex: health.hashes.comparedIndex,
       followers,
@@ -316,6 +317,9 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
         return
       case 'excluded':
         throw rejectedByPeersError(message.why, this.opened.identity.memberId, this.#options.directory)
+      case 'stall':
+        health.stall = message.stall
+        return
       case 'findings':
         health.problems.note(message.findings)
         return

@@ -1,6 +1,6 @@
 /** Finds the problems that only the consensus thread can see, and reports them to the apply thread once a second. */
 import { type MemberId, membersOf } from '@cluster/raft'
-import type { PeerProblem, ProblemsByTopic } from '../problems.ts'
+import type { MemberStall, PeerProblem, ProblemsByTopic } from '../problems.ts'
 import type { MemberStatus } from '../transport/peers.ts'
 import type { ConsensusThreadDeps } from './context.ts'
 import { HeartbeatMetrics } from './heartbeat-metrics.ts'
@@ -9,6 +9,8 @@ import type { ElectionTiming } from './timing.ts'
 /** The state of the transport, the log writer and snapshot transfers, from which health problems are derived. */
 export type ConsensusHealthInputs = {
   readonly peerFindings: ProblemsByTopic | undefined
+  /** Whether the last attempt to connect to the leader has failed. */
+  readonly isLeaderUnreachable: boolean
   /** The tick at which the oldest write that is not durable yet was queued. */
   readonly oldestWriteTick: number | undefined
   /** The index of the snapshot that this member is fetching. */
@@ -23,6 +25,8 @@ const electionTimeoutsMax = 3
 const flushMsMax = 2000
 /** Each member sends to every other one once a second. After this long without a message it counts as down. */
 const silenceMsMax = 5000
+/** A member that cannot acknowledge entries for this long no longer counts towards the quorum. Elections are shorter. */
+const stallMsMax = 5000
 
 export class ConsensusHealth {
   readonly #context: ConsensusThreadDeps
@@ -30,6 +34,9 @@ export class ConsensusHealth {
   readonly #inspect: () => ConsensusHealthInputs
   #heartbeats: HeartbeatMetrics
   #ticksWithoutLeader = 0
+  /** Also counts while the leader's messages arrive, and the answers cannot be sent. */
+  #ticksOutOfReach = 0
+  #stall: MemberStall | undefined
   #hasHadLeader = false
   /** For each other member, the tick of its latest message; if it has sent none, the tick at which tracking began. */
   readonly #heardTicks = new Map<MemberId, number>()
@@ -74,6 +81,7 @@ export class ConsensusHealth {
       voters: configuration.voters,
       problems,
       peerProblems,
+      stall: this.#stall,
     }
   }
 
@@ -90,7 +98,22 @@ export class ConsensusHealth {
   tick(): void {
     const { raft, monotonicMs } = this.#context
     this.#ticksWithoutLeader = raft.role.leader === undefined ? this.#ticksWithoutLeader + 1 : 0
+    this.#ticksOutOfReach += 1
+    this.#updateStall()
     if (monotonicMs() >= this.#nextReportMs) this.report()
+  }
+
+  /** Unlike a problem, a stall ends at once, because changes of membership depend on it. */
+  #updateStall(): void {
+    const { raft, notify, ticks } = this.#context
+    const { heartbeatMs, electionMs } = this.#timing
+    const { oldestWriteTick = ticks(), isLeaderUnreachable } = this.#inspect()
+    if (raft.role.leader !== undefined && !isLeaderUnreachable) this.#ticksOutOfReach = 0
+    const isLogStalled = (ticks() - oldestWriteTick) * heartbeatMs > stallMsMax
+    const isOutOfReach = this.#ticksOutOfReach * heartbeatMs > Math.max(stallMsMax, electionTimeoutsMax * electionMs)
+    const stall = isLogStalled ? 'log' : isOutOfReach ? 'no-leader' : undefined
+    if (stall !== this.#stall) notify({ type: 'stall', stall })
+    this.#stall = stall
   }
 
   report(): void {
@@ -100,6 +123,8 @@ export class ConsensusHealth {
     const findings = this.#findings()
     if (Object.keys(findings).length > 0) notify({ type: 'findings', findings })
     this.#reportSilent()
+    // A member that has become the only one no longer ticks.
+    this.#updateStall()
   }
 
   #reportSilent(): void {

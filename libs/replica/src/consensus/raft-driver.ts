@@ -84,6 +84,7 @@ export class RaftDriver {
     this.#snapshotSender = new SnapshotSender(context, retained)
     this.#health = new ConsensusHealth(context, timing, () => ({
       peerFindings: peers.problems?.(),
+      isLeaderUnreachable: peers.isUnreachable?.(context.raft.role.leader ?? '') === true,
       oldestWriteTick: log.oldestPending?.tick,
       fetchingIndex: this.#snapshotReceiver.fetchingIndex,
       snapshotRecipients: this.#snapshotSender.recipients,

@@ -4,7 +4,7 @@
  */
 import type { Configuration, ConfigurationChange, HardState, MemberId, Role } from '@cluster/raft'
 import type { FollowerMetrics } from '../consensus/heartbeat-metrics.ts'
-import type { PeerProblem, ProblemsByTopic } from '../problems.ts'
+import type { MemberStall, PeerProblem, ProblemsByTopic } from '../problems.ts'
 import type {
   ClockRequest,
   ClockResponse,
@@ -60,6 +60,7 @@ export type ConsensusToApplyMessage =
   /** All entries that were committed when `read-index` was sent have been delivered. */
   | { readonly type: 'read-ready' }
   | { readonly type: 'excluded'; readonly why: MemberRejectionReason }
+  | { readonly type: 'stall'; readonly stall: MemberStall | undefined }
   | { readonly type: 'findings'; readonly findings: ProblemsByTopic }
   /** The followers' heartbeat statistics. Sent once a second while this member leads. */
   | { readonly type: 'followers'; readonly followers: Readonly<Record<MemberId, FollowerMetrics>> }

@@ -99,6 +99,11 @@ export class OutgoingStreams {
     this.reset(to, this.#options.silenceTimeoutMs / 2)
   }
 
+  /** Whether the last attempt to open the member's control stream has failed. */
+  isUnreachable(id: MemberId): boolean {
+    return this.#streams.get(`${id} control`)?.failure !== undefined
+  }
+
   /** Describes why a member is unreachable. Only its control stream is checked, because its streams fail together. */
   problemWith(id: MemberId): string | undefined {
     const { network, silenceTimeoutMs, urlsOf } = this.#options

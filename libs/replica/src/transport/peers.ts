@@ -1,7 +1,7 @@
 /** The messages between members, and the transport's interface to the consensus thread. */
 import type { Configuration, MemberId, Message } from '@cluster/raft'
 import type { ForwardedProposals } from '../consensus/pending-proposals.ts'
-import type { PeerProblem, ProblemsByTopic } from '../problems.ts'
+import type { MemberStall, PeerProblem, ProblemsByTopic } from '../problems.ts'
 
 type Envelope<Type> = { readonly type: Type; readonly from: MemberId; readonly to: MemberId }
 
@@ -82,6 +82,8 @@ export interface PeerTransport {
   readonly know: (news: MembershipView, status: () => MemberStatus) => void
   /** Health problems of the transport: unreachable members (keyed `member <id>`), and refused handshakes. */
   readonly problems?: () => ProblemsByTopic
+  /** Whether the last attempt to connect to this member has failed. */
+  readonly isUnreachable?: (member: MemberId) => boolean
 }
 
 /** The answer to `GET /status` on the peer port. */
@@ -98,6 +100,8 @@ export type MemberStatus = {
   readonly problems?: readonly string[]
   /** Those of `problems` that are about another member. */
   readonly peerProblems?: readonly PeerProblem[]
+  /** Why it cannot acknowledge entries. Absent if it can. */
+  readonly stall?: MemberStall | undefined
 }
 
 /** The cluster's identity and members, as of the last applied entry. */

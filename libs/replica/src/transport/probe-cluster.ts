@@ -3,6 +3,7 @@ import { createHttpClient, getHeader, type HttpClient, type PeerTls, readText } 
 import type { MemberId } from '@cluster/raft'
 import * as v from 'valibot'
 import { ReplicaError } from '../errors.ts'
+import { memberStalls } from '../problems.ts'
 import type { MemberStatus, MembershipView } from './peers.ts'
 
 const timeoutMs = 2000
@@ -15,6 +16,7 @@ const statusSchema = v.object({
   voters: v.array(v.string()),
   problems: v.optional(v.array(v.string()), []),
   peerProblems: v.optional(v.array(v.object({ about: v.string(), text: v.string() })), []),
+  stall: v.optional(v.picklist(memberStalls)),
 })
 
 /** Parses the answer to `GET /status` on a peer port. @throws if the text is something else */

@@ -141,6 +141,7 @@ export function createStreamTransport(options: StreamTransportOptions): StreamTr
     receive: incoming.receive,
     answer,
     problems,
+    isUnreachable: (member) => outgoing.isUnreachable(member),
     send: (message) => outgoing.send(message),
     take: () => inbox.shift(),
     hasMessage: () => inbox.length > 0,
