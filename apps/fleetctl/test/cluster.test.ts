@@ -1,10 +1,12 @@
 /** Mistakes in `cluster` and `machine readdress` that are found before anything is sent or changed. */
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { filesBesideStore } from '@cluster/fleet-api'
+import { readTlsFiles, serve } from '@cluster/http'
 import { readCertificate } from '@cluster/pki'
-import { isTokenForOtherCluster, resolveTrustDirectoryPaths } from '@cluster/trust/files'
-import { afterAll, expect, it } from 'vitest'
+import { isTokenForOtherCluster, readdressMember, resolveTrustDirectoryPaths } from '@cluster/trust/files'
+import { afterAll, expect, it, onTestFinished } from 'vitest'
 import { fleetctlIn, readOnlyEmptyWorld } from './world.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'fleetctl-cluster-'))
@@ -58,6 +60,32 @@ it('a member without data is not made the only one, and other machines are sent 
   expect(await (await firstMachine()).fleetctl('cluster recover')).toMatchObject(refusal('store is empty'))
   for (const command of ['cluster recover', 'cluster rejoin'])
     expect(await (await newMachine()).fleetctl(command)).toMatchObject(refusal('does not keep the store'))
+})
+
+it('a member is not made the only one while a quorum read succeeds at the client port of another', async () => {
+  const { fleetctl, home, config, files } = await firstMachine()
+  mkdirSync(join(home, 'store/log'), { recursive: true })
+  // TLS checks the certificate against the real clock.
+  await readdressMember(files, '127.0.0.1', Date.now())
+  const targets: string[] = []
+  const other = await serve(
+    (request) => {
+      targets.push(request.path)
+      const headers = [['X-Etcd-Index', '7']] as const
+      return { status: 404, headers, body: '{"errorCode":100,"message":"Key not found","cause":"/any","index":7}' }
+    },
+    { listen: { kind: 'tcp', host: '127.0.0.1', port: 0 }, tls: await readTlsFiles(files) },
+  )
+  onTestFinished(() => other.close(0))
+  const peerUrl = `https://127.0.0.1:${Number(new URL(other.url).port) + 1}`
+  writeFileSync(config, readFileSync(config, 'utf8').replace(/^peers\s*=\s*"?/m, `$&${peerUrl},`))
+  const { request } = filesBesideStore(join(home, 'store'))
+  rmSync(request, { force: true })
+  expect(await fleetctl('cluster recover')).toMatchObject(refusal('the store has its quorum'))
+  expect([targets, existsSync(request)]).toEqual([['/v2/keys/any'], false])
+  await other.close(0)
+  expect(await fleetctl('cluster recover')).toMatchObject({ exit: 0 })
+  expect(readFileSync(request, 'utf8')).toBe('force')
 })
 
 it('readdress changes the certificate and every address of a member, and only to one that the machine has', async () => {

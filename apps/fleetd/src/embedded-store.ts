@@ -44,7 +44,13 @@ export type EmbeddedStoreOptions = LifecycleAndLoggers & {
  * @throws FleetError `fleet/local-record` if the directory cannot be created; the errors of `openServer`
  */
 export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedStoreOptions) {
-  const { machine, programFolder, metrics, audit, log, signal, onClose } = options
+  const { machine, programFolder, metrics, audit, log, onClose } = options
+  // The daemon's signal only ends the start. The handover of units follows it, may take minutes, and needs the fallback.
+  const closing = new AbortController()
+  const { signal } = closing
+  const abort = (): void => closing.abort(options.signal.reason)
+  if (options.signal.aborted) abort()
+  options.signal.addEventListener('abort', abort, { once: true })
   const { storeDir: directory } = config
   const start = await takeStoreRequest(directory, log)
   const isForcedNewCluster = config.storeForceNewCluster || start.isForced
@@ -97,11 +103,16 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
     return store
   }
   const others =
-    peers && (await connectOtherMembers({ ...config, storeForceNewCluster: isForcedNewCluster }, peers, options))
+    peers &&
+    (await connectOtherMembers({ ...config, storeForceNewCluster: isForcedNewCluster }, peers, { ...options, signal }))
   // The cluster waits 20 s for a fleetd that restarts. A new member first receives all data, which may take longer.
   const startTimeoutMs = hasRaftLog(directory) ? 10_000 : 60_000
   const store = await openStoreWithFallback({ open, others, startTimeoutMs, clock, log, signal })
-  onClose('store', () => store.close(200))
+  options.signal.removeEventListener('abort', abort)
+  onClose('store', () => {
+    closing.abort()
+    return store.close(200)
+  })
   const endpoints = (): readonly string[] => {
     const url = store.local()?.url
     const own = url === undefined ? [] : (clientUrls ?? [url])

@@ -59,10 +59,16 @@ export async function connectOtherMembers(
         listPeers,
         localProblem: store.problem,
         async list() {
-          const listed = await listPeers()
-          const states = await readMemberStates(listed, client)
+          // The trouble of this member may be that it cannot reach the peer ports. The client ports then tell the truth.
+          const [atPeerPorts, atClientPorts] = await Promise.all([
+            listPeers().then((listed) => readMemberStates(listed, client)),
+            store.usesOthers() ? kv.memberStates().catch(() => []) : [],
+          ])
+          const states = atPeerPorts.map(
+            (state) => atClientPorts.find(({ id, behind }) => id === state.id && behind !== undefined) ?? state,
+          )
           if (states.some(({ behind }) => behind !== undefined)) return states
-          const at = listed.flatMap(({ peerUrls }) => peerUrls).join(', ')
+          const at = states.flatMap(({ peerUrls }) => peerUrls).join(', ')
           throw new FleetError('fleet/silent-store', `no member of the store says how it is, at ${at}`, {
             hint: 'ask a fleetd that keeps the store; for an etcd, use etcdctl',
           })

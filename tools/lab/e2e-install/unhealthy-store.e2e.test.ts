@@ -79,8 +79,26 @@ it.each([
   await routeBecomes('the other members')
   await outlastsTtls()
   await eventually('m1', 'fleetctl status', problem)
+  if (flushMs > 5000)
+    await eventually('m2', 'fleetctl status', /no failure tolerance: 2 of 3 voting members can commit/)
   await setFlushMs(0)
   await routeBecomes("this machine's store again")
+  expect(await readLives()).toEqual(lives)
+})
+
+it('a member that cannot connect to the peer ports knows that the others have a quorum, and does not fork', async () => {
+  await cluster.sh(
+    'm1',
+    `nft 'add table inet test; add chain inet test output { type filter hook output priority 0; }'
+    nft add rule inet test output tcp dport 2380 reject with tcp reset`,
+  )
+  await routeBecomes('the other members')
+  for (const machine of ['m1', 'm2'])
+    await eventually(machine, 'fleetctl status', /no failure tolerance: 2 of 3 voting members can commit/)
+  await expect(cluster.sh('m1', 'fleetctl cluster recover')).rejects.toThrow('the store has its quorum')
+  await cluster.sh('m1', 'nft delete table inet test')
+  await routeBecomes("this machine's store again")
+  await eventually('m1', 'fleetctl store', /Any one machine may fail/)
   expect(await readLives()).toEqual(lives)
 })
 

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { exitCodes } from '@cluster/cli'
 import { type FleetClient, filesBesideStore } from '@cluster/fleet-api'
 import { fetchServerCertificates, isIpAddress, readTlsFiles, urlHostname } from '@cluster/http'
+import { connectEtcd2 } from '@cluster/kv-client'
 import { readCertificate, readCertificateRole, readCertificates } from '@cluster/pki'
 import { describeError, isClusterError } from '@cluster/prelude'
 import { joinUrlBeside } from '@cluster/trust'
@@ -119,10 +120,19 @@ export async function recover(context: CommandContext, flags: MachineFlags): Pro
       `${machine.store} is empty`,
       'run the command on a member that has its data, or: fleetctl cluster restore FILE',
     )
-  // fleetd decides. This only spares a healthy member its restart.
-  const store = await machine.fleetd.ask((fleet) => fleet.store(signal))
-  if (store !== undefined && store.mayFail >= 0)
-    throw nothingChanged('the store has its quorum', 'to remove a member that is lost: fleetctl machine revoke NAME')
+  // fleetd checks again when it starts, but only at the peer ports, which this machine may be unable to reach.
+  const signsOfQuorum = await Promise.all([
+    machine.fleetd.ask(async (fleet) => (await fleet.store(signal)).mayFail >= 0),
+    // fleetd counts as serving for some seconds after the quorum is lost, so a read has to confirm it.
+    machine.fleetd.ask((fleet) => fleet.health(signal).then(() => fleet.listMachines(signal).then(() => true))),
+    othersHaveQuorum(machine, signal),
+  ])
+  signal.throwIfAborted()
+  if (signsOfQuorum.includes(true))
+    throw nothingChanged(
+      'the store has its quorum',
+      'see "fleetctl status". To remove a member that is lost: fleetctl machine revoke NAME',
+    )
   await rm(files.refusal, { force: true })
   await machine.request('force')
   const done =
@@ -138,6 +148,26 @@ export async function recover(context: CommandContext, flags: MachineFlags): Pro
     )
     return !isPending && (await fleet.store(signal)).members.length === 1 && (await fleet.health(signal)) !== undefined
   })
+}
+
+const quorumReadMs = 5000
+
+/** Whether a quorum read succeeds at the client port of another member. */
+async function othersHaveQuorum(machine: ThisMachine, signal: AbortSignal): Promise<boolean> {
+  const { conf, files } = machine
+  const read = async (peerUrl: string): Promise<boolean> => {
+    await using kv = connectEtcd2({
+      // A member's port for clients is the one before its peer port.
+      endpoints: [peerUrl.replace(/\d+$/, (port) => String(Number(port) - 1))],
+      tls: await readTlsFiles(files),
+      username: conf.get('etcd_username'),
+      password: conf.get('etcd_password'),
+      requestTimeoutMs: quorumReadMs,
+    })
+    await kv.get('/any', AbortSignal.any([signal, AbortSignal.timeout(quorumReadMs)]))
+    return true
+  }
+  return await Promise.any((await knownPeers(machine)).map(read)).catch(() => false)
 }
 
 /** Fails if this member's configured address is another machine's now, and a fleetd with the same ID answers there. */

@@ -1,0 +1,85 @@
+/** The wiring of the fallback, with a fake local replica, and another member of which only the client port answers. */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createProcessMetrics, readConfig } from '@cluster/daemon'
+import { serve } from '@cluster/http'
+import { silentLogger } from '@cluster/prelude'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { configDeclaration } from './config.ts'
+import { openEmbeddedStore } from './embedded-store.ts'
+
+const openStore = vi.hoisted(() => vi.fn())
+vi.mock('@cluster/kv-server', async (original) => ({ ...(await original<object>()), openStore }))
+
+const [ownPeer, otherPeer] = ['http://127.0.0.1:1', 'http://127.0.0.1:2']
+
+async function prepare() {
+  const folder = mkdtempSync(join(tmpdir(), 'fleetd-store-'))
+  const answers: Record<string, unknown> = { '/status': { member: 'b', leader: 'b', appliedIndex: 7, problems: [] } }
+  const other = await serve(
+    ({ path }) => ({
+      status: path in answers ? 200 : 404,
+      headers: [['X-Etcd-Index', '7']],
+      body: JSON.stringify(answers[path] ?? { errorCode: 100, message: 'Key not found', cause: path, index: 7 }),
+    }),
+    { listen: { kind: 'tcp', host: '127.0.0.1', port: 0 } },
+  )
+  answers['/v2/members'] = { members: [{ id: 'b', name: 'b', peerURLs: [otherPeer], clientURLs: [other.url] }] }
+  const list = async () => [
+    { id: 'a', name: 'a', peerUrls: [ownPeer], clientUrls: [] },
+    { id: 'b', name: 'b', peerUrls: [otherPeer], clientUrls: [other.url] },
+  ]
+  const disk = { hasRoom: true }
+  const replica = { url: 'local', members: { list }, hasRoom: () => disk.hasRoom, revision: () => 7, close: vi.fn() }
+  openStore.mockResolvedValue(replica)
+  const environment = { FLEET_STORE_DIR: join(folder, 'store'), FLEET_PEERS: ownPeer, FLEET_PEER_ADDRESS: ownPeer }
+  const read = await readConfig({ ...configDeclaration, defaultFile: '/nonexistent' }, { argv: [], environment })
+  if (read.kind !== 'run') throw new Error('the configuration is not read')
+  const daemon = new AbortController()
+  const closers: (() => unknown)[] = []
+  onTestFinished(async () => {
+    for (const close of closers.reverse()) await close()
+    await other.close(0)
+    rmSync(folder, { recursive: true, maxRetries: 3 })
+  })
+  const open = async () =>
+    await openEmbeddedStore(read.values, {
+      ...{ machine: 'a', programFolder: folder, metrics: await createProcessMetrics(), log: silentLogger },
+      ...{ signal: daemon.signal, onReload: () => undefined, extendShutdown: () => undefined, audit: undefined },
+      onClose: (_, close) => void closers.push(close),
+    })
+  /** Fills the disk, and waits until the store prefers the other member. */
+  const fallBack = async ({ upstream }: Awaited<ReturnType<typeof open>>): Promise<void> => {
+    expect(upstream.endpoints()[0]).not.toBe(other.url)
+    disk.hasRoom = false
+    await expect.poll(() => upstream.endpoints()[0], { timeout: 4000 }).toBe(other.url)
+  }
+  return { open, fallBack, daemon }
+}
+
+it('a member that uses the others reads their states at their client ports, if the peer ports are blocked', async () => {
+  const { open, fallBack } = await prepare()
+  const store = await open()
+  await fallBack(store)
+  expect(await store.members?.list()).toMatchObject([
+    { id: 'a', behind: undefined },
+    { id: 'b', behind: 0, leads: true },
+  ])
+})
+
+it('a member still falls back to the others while fleetd shuts down', async () => {
+  const { open, fallBack, daemon } = await prepare()
+  const store = await open()
+  daemon.abort()
+  await fallBack(store)
+})
+
+it("the daemon's signal ends a start that has not finished", async () => {
+  const { open, daemon } = await prepare()
+  openStore.mockImplementation(async ({ signal }: { readonly signal: AbortSignal }) => {
+    daemon.abort(new Error('stopped'))
+    signal.throwIfAborted()
+  })
+  await expect(open()).rejects.toThrow('stopped')
+})
