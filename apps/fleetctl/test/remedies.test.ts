@@ -48,6 +48,15 @@ function certify({ ports }: FaultyCluster, facts: Partial<FleetCertificate>): vo
   })
 }
 
+/** Every machine has the certificate that fits it, but for these differences, by index. */
+function certifyAll({ ports }: FaultyCluster, differences: Record<number, Partial<FleetCertificate>>): void {
+  const certificates = [0, 1, 2, 3].map((index) => ({
+    ...{ machineId: testMachineId(index), notAfter: '2099-01-01T00:00:00.000Z', isOverdue: false },
+    ...{ role: index === 3 ? 'agent' : 'member', address: `10.0.0.${index + 1}`, ...differences[index] },
+  }))
+  Object.assign(ports, { certificates: async () => certificates })
+}
+
 const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]>> = {
   'store-quorum': [
     {
@@ -71,6 +80,12 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       result: 'gone',
     },
     {
+      when: 'a member cannot connect to the leader',
+      cause: async ({ members }) => Object.assign(members[2] ?? {}, { stall: 'no-leader' }),
+      says: /m3 at \S+ cannot commit: it reaches no leader/,
+      result: /10.0.0.3:2380\s+reaches no leader/,
+    },
+    {
       when: 'a member is a learner',
       cause: async ({ members }) => members.push({ index: 3, votes: false, isBroken: false }),
       says: /m4 at \S+ does not vote/,
@@ -78,6 +93,12 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
     },
   ],
   'store-tolerance': [
+    {
+      when: 'the disk of a member hangs',
+      cause: async ({ members }) => Object.assign(members[2] ?? {}, { stall: 'log' }),
+      says: /no failure tolerance: 2 of 3 voting members can commit/,
+      result: /10.0.0.3:2380\s+cannot write its log/,
+    },
     {
       when: 'the store has two members',
       cause: async ({ members }) => members.pop(),
@@ -114,6 +135,14 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       when: 'a machine waits for its successor',
       cause: (faulty) => lose(faulty, 3).then(() => certify(faulty, {})),
       says: /machine m4 is revoked, and waits for a successor/,
+      typedIn: 'e2e-install/members.e2e.test.ts',
+    },
+  ],
+  address: [
+    {
+      when: 'a machine has lost the address in its certificate',
+      cause: async (faulty) => certify(faulty, { address: '10.0.0.77', hasLostAddress: true }),
+      says: /m2 no longer has the address 10.0.0.77/,
       typedIn: 'e2e-install/members.e2e.test.ts',
     },
   ],
@@ -210,6 +239,21 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
     },
   ],
   machine: [
+    {
+      when: 'an agent reports the name of a member',
+      cause: async (faulty) => certifyAll(faulty, { 0: { hostName: 'm4' } }),
+      says: /the agent m4 reports the host name of a member/,
+      result: /is an agent, but reports the name of a member: m4/,
+    },
+    {
+      when: 'a machine does not finish its shutdown',
+      async cause({ cluster }) {
+        const machine = { ID: idleId, HostName: 'idle', Shutdown: 'draining' }
+        await cluster.store.put(`${registryPrefix}/machines/${idleId}/object`, JSON.stringify(machine))
+      },
+      says: /idle is shutting down\n.*\n {2}-> on idle: journalctl/,
+      result: /machine registered/,
+    },
     {
       when: 'a machine is cordoned',
       cause: ({ fleetctlOn }) => fleetctlOn(0, ['cordon', 'm2']),
@@ -396,6 +440,18 @@ it.each(cases)('status reports $kind when $when, and its remedy helps', async ({
     left.filter((problem) => problem.kind === kind || problem.kind !== 'machine'),
     output,
   ).toEqual([])
+})
+
+it.each([
+  ['an agent has joined with another of its addresses', { 3: { address: '192.168.0.4' } }],
+  ['a certificate is for a host name', { 0: { address: 'm1.example.org' } }],
+  ['an agent shares a host with a member', { 0: { hostName: 'm4' }, 3: { address: '127.0.0.4' } }],
+  ['several members have the name of an agent, as from one image', { 0: { hostName: 'm4' }, 1: { hostName: 'm4' } }],
+])('status reports nothing when %s', async (_, differences) => {
+  await using faulty = await openFaultyCluster()
+  certifyAll(faulty, differences)
+  await faulty.cluster.clock.advance(2000)
+  expect(await readProblems(faulty)).toEqual([])
 })
 
 it('docs/operating.md explains every kind of problem', () => {

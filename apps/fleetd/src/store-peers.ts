@@ -1,6 +1,5 @@
 /** Finds which entry of `peers` is this fleetd, and whether its store bootstraps a cluster or joins one. */
 
-import { networkInterfaces } from 'node:os'
 import { resolve } from 'node:path'
 import { DaemonError } from '@cluster/daemon'
 import { filesBesideStore } from '@cluster/fleet-api'
@@ -15,6 +14,7 @@ import {
 } from '@cluster/kv-server'
 import { type Clock, ClusterError, isClusterError, type Logger } from '@cluster/prelude'
 import type { FleetdConfig } from './config.ts'
+import { ownAddresses } from './own-addresses.ts'
 import { createCheckpointFile } from './record-file.ts'
 
 /** The peer configuration of the embedded store. */
@@ -58,9 +58,6 @@ export function findOwnPeer(
     hint: 'use the addresses of the machines in peers, or say with peer_address which of them this one is',
   })
 }
-
-const ownAddresses = (): readonly string[] =>
-  Object.values(networkInterfaces()).flatMap((all) => (all ?? []).map(({ address }) => address))
 
 /** The membership options for `openStore`. With an empty data directory, this first looks for an existing cluster. */
 export async function resolveMembership(

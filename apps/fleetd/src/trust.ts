@@ -32,6 +32,8 @@ import {
   loadListenerTlsOptions,
   parseListener,
 } from './listeners.ts'
+import { hasLostAddress } from './own-addresses.ts'
+import { createCheckpointFile } from './record-file.ts'
 import { version } from './version.ts'
 
 /** Uses the files in `trust_dir` as defaults for the TLS options (`api_*`, `etcd_*`) that are not set. */
@@ -72,7 +74,11 @@ export async function openMachineCertificates(config: FleetdConfig, machine: str
     random,
     log,
   }
-  const manager = await openTrustManager(config.trustDir, common).catch((error: unknown) => {
+  const seenAddress = createCheckpointFile(join(config.trustDir, 'seen-address'))
+  const manager = await openTrustManager(config.trustDir, {
+    ...common,
+    hasLostAddress: (address) => hasLostAddress(address, seenAddress),
+  }).catch((error: unknown) => {
     throw error instanceof TrustError ? badConfigError(error.message, error.hint) : error
   })
   const { storage } = manager

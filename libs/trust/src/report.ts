@@ -12,6 +12,8 @@ export type MachineReport = {
   /** The number of the machine's newest CRL. */
   readonly crlNumber: bigint | undefined
   readonly hostName: string | undefined
+  /** The address in its certificate, if the machine has had that address and no longer has it. */
+  readonly lostAddress: string | undefined
 }
 
 /** Size limit of a report: three times the usual size. */
@@ -21,12 +23,13 @@ const reportLengthMax = 8192
 export const newestCrlNumber = (lists: readonly RevocationList[]): bigint =>
   lists.reduce((newest, { number }) => (number > newest ? number : newest), 0n)
 
-export const renderReport = (held: ParsedMachineCredentials, hostName: string): string =>
-  `${joinPem([held.certificate, ...held.authorities])}# ${held.certificate.serial} ${newestCrlNumber(held.revocationLists)} ${hostName}\n`
+export const renderReport = (held: ParsedMachineCredentials, hostName: string, lostAddress?: string): string =>
+  `${joinPem([held.certificate, ...held.authorities])}# ${held.certificate.serial} ${newestCrlNumber(held.revocationLists)} ${hostName}\n${lostAddress === undefined ? '' : `# lost ${lostAddress}\n`}`
 
 /** Undefined for a report that is missing or too large. The certificates in it are not read. */
 export function parseReport(text: string | undefined): MachineReport | undefined {
   if (text === undefined || text.length > reportLengthMax) return undefined
   const [, serial, number, hostName] = /^# ([0-9a-f]+) (\d{1,20}) ([\w.-]{1,253}$)?/m.exec(text) ?? []
-  return { text, serial, crlNumber: number === undefined ? undefined : BigInt(number), hostName }
+  const lostAddress = /^# lost (\S+)$/m.exec(text)?.[1]
+  return { text, lostAddress, serial, crlNumber: number === undefined ? undefined : BigInt(number), hostName }
 }

@@ -23,7 +23,7 @@ import { createSerialQueue } from './serial-queue.ts'
 import type { MachineCredentialStorage } from './storage.ts'
 
 const retryIntervalMs = 1000
-/** The loop interval only drives the check for expiry: updates in the store wake the loop at once. */
+/** The loop interval only drives the checks for expiry and of the address: updates in the store wake the loop at once. */
 const idleIntervalMs = 60_000
 const dayMs = 24 * 3_600_000
 
@@ -31,6 +31,8 @@ export type TrustManagerOptions = {
   readonly machine: string
   readonly hostName: string
   readonly storage: MachineCredentialStorage
+  /** Whether the machine has had this IP address of its certificate, and no longer has it. Never rejects. */
+  readonly hasLostAddress?: ((address: string) => Promise<boolean>) | undefined
   /** The lifetime of new certificates. */
   readonly lifetimeMs: number
   readonly clock: Clock
@@ -117,7 +119,7 @@ function createUpdater(options: TrustManagerOptions): Apply {
 }
 
 async function followUpdates(
-  { machine, hostName, clock, random, log }: TrustManagerOptions,
+  { machine, hostName, hasLostAddress, clock, random, log }: TrustManagerOptions,
   apply: (update: TrustUpdate) => Promise<ParsedMachineCredentials | undefined>,
   { kv, prefix }: TrustStore,
   signal: AbortSignal,
@@ -137,7 +139,9 @@ async function followUpdates(
       revocationLists: published?.get(keys.revocationLists)?.value,
     })
     if (held === undefined || published === undefined) return held !== undefined
-    const report = renderReport(held, hostName)
+    const address = held.certificate.extensions.subjectAltName.find(({ kind }) => kind === 'ip')?.value
+    const isLost = address !== undefined && (await hasLostAddress?.(address))
+    const report = renderReport(held, hostName, isLost ? address : undefined)
     if (report !== lastReport) await kv.put(keys.report(machine), report, { signal })
     lastReport = report
     // An offer that was refused stays, or the CA would repeat it at once.

@@ -34,6 +34,8 @@ export type CertificateStatus = {
   readonly isRenewing: boolean
   /** The machine has confirmed the latest CRLs. Undefined if it has not reported any. */
   readonly hasCurrentCrl: boolean | undefined
+  /** The machine reports that it no longer has `address`. */
+  readonly hasLostAddress: boolean
   /** The CA rotation waits for this machine. */
   readonly holdsUpRotation: boolean
   /** Whether a member can decrypt the CA's keys. Undefined for an agent, and for a new member that has not said yet. */
@@ -88,6 +90,7 @@ export async function readTrustStatus(
       isOverdue: notAfterMs - nowMs < current.lifetimeMs / 4,
       isRenewing: renewAtMs === 0 || isBehind,
       hasCurrentCrl: report?.crlNumber === undefined ? undefined : report.crlNumber >= crlNumber,
+      hasLostAddress: report?.lostAddress === address,
       holdsUpRotation: rotation !== undefined && holdsUpRotation(current, report, rotation, nowMs),
     }
     return [

@@ -102,14 +102,17 @@ it('all machines that joined with a leaked token are revoked in one command, and
 
 it('a member and an agent work at their new addresses', async () => {
   await sh('m5', await type('m2', 'cluster:token'))
+  await untilWell(cluster, 'm5')
+  await moveTo('m5', 15, 35)
+  await sh('m5', 'systemctl restart fleetd')
+  expect((await typeRemedy(cluster, 'address', 'm2', 'm5')).message).toContain('no longer has the address 172.30.0.15')
   await moveTo('m3', 13, 33)
   await sh('m3', 'systemctl restart --no-block fleetd')
   await expect
     .poll(() => sh('m3', 'journalctl -u fleetd -n 20'), { timeout: 60_000 })
     .toContain('fleetctl machine readdress')
   await expect(sh('m3', 'fleetctl doctor >&2')).rejects.toThrow('fleetctl machine readdress')
-  await moveTo('m5', 15, 35)
-  for (const machine of ['m3', 'm5']) await type(machine, 'repair:readdress')
+  await type('m3', 'repair:readdress')
   await untilWell(cluster, 'm5')
   expect(await sh('m2', 'fleetctl machine certificates; fleetctl store')).not.toMatch(/172\.30\.0\.1[35]/)
 })

@@ -23,17 +23,22 @@ export async function readInventory(context: OpsContext): Promise<readonly Inven
   return mergeCertificates(known, certificates === 'unsupported' ? [] : certificates)
 }
 
+/** Returns a function that finds the certificates of the members which have a machine's host name. */
+export function indexMembersByName(known: MachinesById, certificates: readonly FleetCertificate[]) {
+  const members = certificates
+    .filter(({ role }) => role === 'member')
+    .map((member) => ({ member, names: [...hostNames(member), ...hostNames(known.get(member.machineId) ?? {})] }))
+  return (machine: MachineDetails): readonly FleetCertificate[] =>
+    members.flatMap(({ member, names }) => (hostNames(machine).some((name) => names.includes(name)) ? member : []))
+}
+
 /** Corrects the machines by their certificates, and notes the differences. */
 function mergeCertificates(
   known: MachinesById,
   certificates: readonly FleetCertificate[],
 ): readonly InventoryMachine[] {
   const certified = new Map(certificates.map((certificate) => [certificate.machineId, certificate]))
-  const memberNames = new Set(
-    certificates
-      .filter(({ role }) => role === 'member')
-      .flatMap((member) => [...hostNames(member), ...hostNames(known.get(member.machineId) ?? {})]),
-  )
+  const namesakesOf = indexMembersByName(known, certificates)
   return [...new Set([...known.keys(), ...certified.keys()])].sort().map((id) => {
     const machine: MachineDetails = known.get(id) ?? { id, primaryIp: '', metadata: {}, state: 'lost', units: 0 }
     const { role = machine.role, address = machine.primaryIp, hostName } = certified.get(id) ?? {}
@@ -42,7 +47,7 @@ function mergeCertificates(
       ...(machine.primaryIp !== '' && machine.primaryIp !== address
         ? [`reports the address ${machine.primaryIp}, but its certificate has ${address}`]
         : []),
-      ...(isAgent && hostNames(machine).some((name) => memberNames.has(name))
+      ...(isAgent && namesakesOf(machine).length > 0
         ? [`is an agent, but reports the name of a member: ${machine.hostName}`]
         : []),
     ]

@@ -4,11 +4,14 @@ import type { MachinesById } from '../cluster/machine-label.ts'
 import { authorityProblems, backupProblems, certificateProblems } from './certificate-checks.ts'
 import type { ClusterFacts, StoreFacts } from './facts.ts'
 import {
+  addressProblems,
   awayProblems,
   brakeProblems,
   cordonProblems,
   duplicateIdProblems,
   engineProblems,
+  hostNameProblems,
+  shutdownProblems,
   staleMachineProblems,
 } from './machine-checks.ts'
 import { type ClusterProblem, problemKinds, readFleetdLog } from './problem.ts'
@@ -70,6 +73,9 @@ const checks: readonly ((facts: ClusterFacts, units: readonly UnitHealth[]) => r
   brakeProblems,
   staleMachineProblems,
   cordonProblems,
+  shutdownProblems,
+  addressProblems,
+  hostNameProblems,
   unitProblems,
 ]
 

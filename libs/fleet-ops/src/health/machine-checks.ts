@@ -1,5 +1,6 @@
 /** The checks of machines and of the engine. Pure. */
 import { newMachineIdCommand } from '@cluster/fleet-api/browser'
+import { indexMembersByName } from '../cluster/inventory.ts'
 import { joinTruncated } from '../text.ts'
 import type { ClusterFacts } from './facts.ts'
 import { type ClusterProblem, readFleetdLog } from './problem.ts'
@@ -47,6 +48,60 @@ export const cordonProblems = ({ machines }: ClusterFacts): readonly ClusterProb
       ? []
       : [{ kind: 'machine', about: id, message: `${id} is ${cordon}`, next: `fleetctl uncordon ${id}` }],
   )
+
+/** Machines that have announced their shutdown and are still up. They get no units. */
+export const shutdownProblems = ({ knownMachines }: ClusterFacts): readonly ClusterProblem[] =>
+  knownMachines
+    .filter(({ state }) => state === 'shutting-down')
+    .map(({ id }) => ({
+      kind: 'machine',
+      about: id,
+      message: `${id} is shutting down`,
+      reasons: ['if that does not end, a unit may be slow to stop or to move'],
+      next: readFleetdLog(id),
+    }))
+
+/**
+ * Machines that no longer have the address in their certificate. Only the machine can tell: one with several addresses,
+ * or with `public_ip`, rightly publishes another address than its certificate has.
+ */
+export const addressProblems = ({ certificates, machines }: ClusterFacts): readonly ClusterProblem[] =>
+  certificates
+    .filter(({ machineId, hasLostAddress }) => hasLostAddress === true && machines.has(machineId))
+    .map(({ machineId, address }) => ({
+      kind: 'address',
+      about: machineId,
+      message: `${machineId} no longer has the address ${address}, which is in its certificate`,
+      reasons: ['an agent gets no lease in the overlay network for another address'],
+      next: `on ${machineId}: fleetctl machine readdress`,
+    }))
+
+/**
+ * Agents that report the host name of one member. A name that several members have is the default of an image, and
+ * machines with one address, or on loopback, share a host.
+ */
+export function hostNameProblems({ certificates, machines }: ClusterFacts): readonly ClusterProblem[] {
+  const namesakesOf = indexMembersByName(machines, certificates)
+  return certificates.flatMap(({ machineId, role, address = '' }): readonly ClusterProblem[] => {
+    const machine = role === 'agent' ? machines.get(machineId) : undefined
+    const [member, another] = machine === undefined ? [] : namesakesOf(machine)
+    if (member === undefined || another !== undefined) return []
+    if (member.address === address || /^(127\.|::1$)/.test(address)) return []
+    // `node1.a.example` and `node1.b.example` are different names.
+    const [claimed = '', real = ''] = [machine, machines.get(member.machineId) ?? member].map((one) =>
+      one?.hostName?.toLowerCase(),
+    )
+    if (claimed !== real && claimed.includes('.') && real.includes('.')) return []
+    return [
+      {
+        kind: 'machine',
+        about: machineId,
+        message: `the agent ${machineId} reports the host name of a member: ${machine?.hostName}`,
+        next: 'give it another host name and restart its fleetd, or revoke it if it is not yours; see: fleetctl list-machines',
+      },
+    ]
+  })
+}
 
 const namedUnitsMax = 50
 

@@ -8,6 +8,7 @@ export const problemKinds = [
   'unanswered',
   'duplicate-id',
   'away',
+  'address',
   'certificate',
   'authority',
   'engine',
