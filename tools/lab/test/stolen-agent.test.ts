@@ -174,6 +174,13 @@ it('it cannot write large values, or a field twice to have the harmless one chec
   expect(await statusOf('PUT', 'FLEET/states/db.service/ID?ttl=5', 'ttl=9999')).toBe(401)
 })
 
+it('it cannot add a shared directory while the store has 10,000, whoever has created them', async () => {
+  for (let at = 0; at < 20; at++) await owner('PUT', `/v2/keys/services/${at}${'/d'.repeat(500)}?dir=true`)
+  const put = (key: string) => statusOf('PUT', `/v2/keys/services/${key}`, 'value=x')
+  expect([await put('new/key'), await put('0/key'), await put('0/%3C')]).toEqual([401, 201, 401])
+  await owner('DELETE', '/v2/keys/services?recursive=true')
+})
+
 it('it cannot use long keys', async () => {
   expect(await statusOf('GET', `FLEET/${'x'.repeat(1024)}?quorum=true`)).toBe(401)
 })
