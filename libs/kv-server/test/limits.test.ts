@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest'
 import { serverLimits } from '../src/limits.ts'
 
 const guide = readFileSync(new URL('../../../docs/store.md', import.meta.url), 'utf8')
-const [, section = ''] = /^## Limits\n(.*?)^## /ms.exec(guide) ?? []
+const [, section = ''] = /^## Limits\n(.*?)(?:^## |$(?!\n))/ms.exec(guide) ?? []
 
 const size = (bytes: number): string => (bytes >= 2 ** 20 ? `${bytes / 2 ** 20} MiB` : `${bytes / 1024} KiB`)
 const time = (ms: number): string => (ms > 120_000 ? `${ms / 60_000} min` : `${ms / 1000} s`)
