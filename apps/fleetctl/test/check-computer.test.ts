@@ -119,7 +119,7 @@ it('doctor names the program that has a port of fleetd', async () => {
   const sockets = `LISTEN 0      4096      *:2379      *:*    users:(("etcd",pid=77,fd=8))
 LISTEN 0      4096  127.0.0.1:2380  0.0.0.0:*  users:(("etcd",pid=77,fd=7))
 LISTEN 0      511    10.0.0.1:2380  0.0.0.0:*  users:(("node",pid=90,fd=21))\n`
-  const run = async (program: string) => (program === 'ss' ? sockets : '90\n')
+  const run = async (program: string) => ({ ss: sockets, systemctl: '90\n' })[program]
   const parts = await checkHost({ ...well, read: async () => member, run })
   expect(parts.filter(({ about }) => about === 'ports')).toMatchObject([
     { state: 'error', message: 'fleetd needs port 2379 for store_listen, but etcd (PID 77) has it' },

@@ -131,8 +131,8 @@ async function startRun(faulty: FaultyCluster) {
     const said = `on m${asked + 1}, with ${required.join(', ')}:\n${stdout}${stderr}`
     expect(exit, said).toBe(1)
     // A fleetd that cannot reach the store can only say so.
-    if (failureTolerance() >= 0 && !cluster.machine(asked).fleet().isServing())
-      expect(said).toMatch(/cannot read the machines/)
+    const isOffline = cutOff.has(asked) || !cluster.machine(asked).fleet().isServing()
+    if (failureTolerance() >= 0 && isOffline) expect(said).toMatch(/cannot read the machines/)
     else for (const name of required) expect(stdout, said).toMatch(new RegExp(name))
   }
 

@@ -3,8 +3,11 @@ import { readFileSync } from 'node:fs'
 import { expect } from 'vitest'
 
 const { testPath } = expect.getState()
+const usesFastCheck = (path: string): boolean =>
+  path.includes('.property.') || readFileSync(path, 'utf8').includes("from 'fast-check'")
+
 // Set the seed only for test files that use fast-check; loading it for all would add half a minute to a run.
-if (process.env['CI'] && testPath !== undefined && readFileSync(testPath, 'utf8').includes("from 'fast-check'")) {
+if (process.env['CI'] && testPath !== undefined && usesFastCheck(testPath)) {
   const { configureGlobal } = await import('fast-check')
   configureGlobal({ seed: 1 })
 }
