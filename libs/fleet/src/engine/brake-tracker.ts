@@ -176,7 +176,9 @@ export function createRescheduleBrakeTracker(policy: RescheduleBrakePolicy | 'of
         previewed = braked.length === 0 ? undefined : { tasks: preview(), atMs: nowMs }
       }
       // Moves off a machine that an operator has released, or whose loss was planned, do not count toward the limit on moved units.
-      const tasks = (previewed?.tasks ?? []).filter(({ kind, machine }) => kind === 'schedule' || !isFree(machine))
+      // The cached plan may still name such a machine after its units have left.
+      const isCounted = (machine: string): boolean => unitsOn.has(machine) && !isFree(machine)
+      const tasks = (previewed?.tasks ?? []).filter(({ kind, machine }) => kind === 'schedule' || isCounted(machine))
       const decision = applyRescheduleBrake(tasks, situation, policy)
       const allowed = Math.floor(placedUnits * policy.movedShareMax)
       if (decision.kind === 'held' || isStanding) {
