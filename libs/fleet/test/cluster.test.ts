@@ -118,7 +118,7 @@ describe('a unit', () => {
     kv.setSlow(100)
     const hangUp = new AbortController()
     const options = parseUnitOptions('[Service]\nExecStart=/bin/sleep 2')
-    const request = createApiRequest('PUT', '/fleet/v1/units/a.service', { options, desiredState: 'loaded' })
+    const request = createApiRequest('PUT', '/fleet/v1/units/a.service', { options, desiredState: 'launched' })
     const before = await cluster.value('job/a.service/object')
     const answer = Promise.resolve(fleet().api({ ...request, signal: hangUp.signal }))
     for (let turn = 0; turn < 50 && (await cluster.value('job/a.service/object')) === before; turn++) {
@@ -128,7 +128,7 @@ describe('a unit', () => {
     hangUp.abort()
     await cluster.clock.advance(2000)
     expect((await answer).status).toBe(201)
-    expect(await cluster.value('job/a.service/target-state')).toBe('loaded')
+    expect(await cluster.value('job/a.service/target-state')).toBe('launched')
   })
 
   it('in conflict with another goes to another machine, and one too many waits and says why', async () => {

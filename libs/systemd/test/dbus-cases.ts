@@ -97,7 +97,9 @@ async function openCuttableBus(path: string): Promise<{ cut: () => Promise<void>
 async function untilChanged(units: UnitManager, name: string, act: () => Promise<unknown>): Promise<void> {
   const changes = units.changes(AbortSignal.timeout(200_000))
   await act()
-  for await (const names of changes) if (names.has(name)) return
+  // The loss of the connection is announced too; the change counts once the units can be read.
+  const isConnected = () => units.list().then(Boolean, () => false)
+  for await (const names of changes) if (names.has(name) && (await isConnected())) return
   throw new Error(`nothing was said about ${name} within 20 s`)
 }
 

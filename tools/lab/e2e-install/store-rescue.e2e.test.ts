@@ -1,0 +1,34 @@
+/** The rescue commands of docs/store.md on one packaged machine, where systemd confines kvd and fleetd uses it. */
+import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
+import { expect, it } from 'vitest'
+import { openGuideLab } from './guide.ts'
+
+const procedures = readMarkedBlocks('store.md')
+
+it('kvctl restores, recovers and resets the password of a packaged kvd, and its units keep running', async () => {
+  await using guideLab = await openGuideLab(1, ['0.1.0'])
+  const { sh, type } = guideLab
+  const variables = 'DATA=/var/lib/kvd/data BACKUP=/root/backup ROOT_PASSWORD=first FLEET_PASSWORD=fleet'
+  const follow = (name: string, more = '') => sh('m1', `${variables} ${more}\n${procedures.get(`procedure:${name}`)}`)
+  const invocation = () => sh('m1', 'systemctl show --property=InvocationID hello.service')
+
+  for (const block of ['each:install', 'one:install', 'one:start']) await type('m1', block)
+  const before = await invocation()
+
+  await sh('m1', 'kvctl set /a saved')
+  await follow('backup')
+  await sh('m1', 'kvctl set /a later')
+  expect(await follow('restore')).toContain('Its old data is in /var/lib/kvd/data.before-')
+  expect(await sh('m1', 'kvctl get /a')).toBe('saved\n')
+
+  expect(await sh('m1', 'kvctl recover')).toContain('This member is now the only one')
+  expect(await sh('m1', 'kvctl set /a recovered; systemctl restart kvd; kvctl get /a')).toBe('recovered\nrecovered\n')
+  expect(await sh('m1', 'cp hello.service again.service; fleetctl start again.service')).toContain('again.service')
+  expect(await invocation()).toBe(before)
+
+  await follow('auth')
+  await follow('lost-root', 'ROOT_PASSWORD=second')
+  expect(await sh('m1', 'ETCDCTL_USERNAME=root:second kvctl get /a')).toBe('recovered\n')
+  await expect(sh('m1', 'ETCDCTL_USERNAME=root:first kvctl get /a')).rejects.toThrow()
+  expect(await sh('m1', 'systemctl show-environment; ls /var/lib/kvd')).not.toMatch(/ETCD_|\.password/)
+})
