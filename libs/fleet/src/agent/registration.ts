@@ -3,7 +3,7 @@
  * after the first registration. Source: docs/rules/fleet.md §6.4, traps 1, 43, 44.
  */
 
-import { newMachineIdCommand } from '@cluster/fleet-api'
+import { newMachineIdCommand } from '@cluster/fleet-api/browser'
 import type { KvEntry, Precondition, Revision } from '@cluster/kv'
 import { type Clock, createTrigger, isClusterError, jitteredBackoffMs, type Random } from '@cluster/prelude'
 import { FleetError } from '../errors.ts'

@@ -1,5 +1,5 @@
 /** The `store` routes, an extension of fleet's API: list the members of any store; change those of the embedded one. */
-import { canAcknowledge, type FleetStoreMember, failureTolerance } from '@cluster/fleet-api'
+import { canAcknowledge, type FleetStoreMember, failureTolerance } from '@cluster/fleet-api/browser'
 import { urlHostname } from '@cluster/http/portable'
 import { describeError, isClusterError } from '@cluster/prelude'
 import type { RouteHandler, StoreMembers } from './context.ts'
