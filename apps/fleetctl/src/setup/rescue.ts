@@ -123,8 +123,6 @@ export async function recover(context: CommandContext, flags: MachineFlags): Pro
   // fleetd checks again when it starts, but only at the peer ports, which this machine may be unable to reach.
   const signsOfQuorum = await Promise.all([
     machine.fleetd.ask(async (fleet) => (await fleet.store(signal)).mayFail >= 0),
-    // fleetd counts as serving for some seconds after the quorum is lost, so a read has to confirm it.
-    machine.fleetd.ask((fleet) => fleet.health(signal).then(() => fleet.listMachines(signal).then(() => true))),
     othersHaveQuorum(machine, signal),
   ])
   signal.throwIfAborted()
