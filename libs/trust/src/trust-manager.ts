@@ -129,7 +129,6 @@ async function followUpdates(
   const attempt = createFailureLog(log, 'the certificate of this machine is not reported; trying again')
   /** The CA's updates in the store; undefined until first read. */
   let published: ReadonlyMap<Key, KvEntry> | undefined
-  let lastReport = ''
 
   const round = async (): Promise<boolean> => {
     const offer = published?.get(keys.certificate(machine))
@@ -142,8 +141,9 @@ async function followUpdates(
     const address = held.certificate.extensions.subjectAltName.find(({ kind }) => kind === 'ip')?.value
     const isLost = address !== undefined && (await hasLostAddress?.(address))
     const report = renderReport(held, hostName, isLost ? address : undefined)
-    if (report !== lastReport) await kv.put(keys.report(machine), report, { signal })
-    lastReport = report
+    // The stored report may be from a backup, or from a clone of this machine.
+    const stored = await kv.get(keys.report(machine), signal)
+    if (stored?.value !== report) await kv.put(keys.report(machine), report, { signal })
     // An offer that was refused stays, or the CA would repeat it at once.
     if (offer?.value === held.certificate.pem)
       await kv.delete(offer.key, { onlyIf: { kind: 'revision', revision: offer.revision }, signal })
@@ -156,8 +156,6 @@ async function followUpdates(
     const relevant = [keys.revocationLists, keys.trustBundle, keys.certificate(machine)]
     for await (const update of follow(kv, keys.updates, { signal, clock, random, log })) {
       if (update.kind === 'view') published = update.entries
-      // Report again after a resync: the store may be restored from a backup.
-      if (update.kind !== 'view' || update.resync) lastReport = ''
       if (update.kind !== 'view' || update.resync || relevant.some((key) => update.changedKeys.has(key)))
         trigger.notify()
     }
