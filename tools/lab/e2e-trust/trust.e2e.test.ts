@@ -70,8 +70,12 @@ const doorsOf = (machines: readonly string[], scheme = 'https'): readonly string
 
 /** Meanwhile all machines read, and those with the store write. No request may fail, and no connection may break. */
 async function undisturbed(work: () => Promise<unknown>): Promise<void> {
+  // A member whose write is slow probes the others' client ports. That connection then idles until its certificate expires.
+  const idleProbe = new RegExp(`:2379 reason="expired .* client=(${members.map(addressOf).join('|')}):`)
   const troubles = async () =>
-    (await Promise.all(all.map(journalOf))).map((text) => text.match(/.*expired.*|WARN.*is not reached.*/g))
+    (await Promise.all(all.map(journalOf))).map((text) =>
+      (text.match(/.*expired.*|WARN.*is not reached.*/g) ?? []).filter((line) => !idleProbe.test(line)),
+    )
   const lives = () =>
     Promise.all(all.map(async (one) => (await readUnitState(lab, one, 'fleetd.service')).invocationId))
   const before = [await troubles(), await lives()]

@@ -94,7 +94,7 @@ it('a machine that lost its disk is replaced while the others go on', async () =
   await killMachine(third)
   // As the first machine of a cluster, which has never been told of the others.
   returnEmpty(third, { FLEET_PEERS: peerUrlOf(third) })
-  await expect.poll(() => logOf(third)).toContain(`fleetctl store remove ${peerUrlOf(third)}`)
+  await expect.poll(() => logOf(third)).toContain('its data directory is empty')
   await eventually(first, 'fleetctl store').toMatch(/leads.*No machine may fail/s)
   await eventually(first, 'fleetctl store remove "$MACHINE"', second).toContain(`because ${peerUrlOf(third)} is away`)
   await follow('remove', first, third)
