@@ -83,10 +83,17 @@ async function post<Value>(target: JoinTarget, path: string, request: object, sc
   const { url } = target
   const { status, text } = await exchange(target, path, request).catch((cause: unknown) => {
     if (!isClusterError(cause) || !cause.code.startsWith('http/')) throw cause
-    const hint = /expired|not yet valid|valid from/.test(describeError(cause).join())
-      ? `check the clock of this machine, which says ${new Date().toISOString()}: timedatectl set-ntp true`
-      : `check that fleetd runs there, and that a firewall lets TCP port ${new URL(url).port} through; or make a token on another member`
-    throw failure(`${url} cannot be reached: ${cause.message}`, hint)
+    const details = describeError(cause).join('; ')
+    if (/expired|not yet valid|valid from/.test(details))
+      throw failure(
+        `${url} cannot be reached: ${cause.message}`,
+        `check the clock of this machine, which says ${new Date().toISOString()}: timedatectl set-ntp true`,
+      )
+    if (cause.code === 'http/tls') throw failure(details, 'make a token on another member')
+    throw failure(
+      `${url} cannot be reached: ${cause.message}`,
+      `check that fleetd runs there, and that a firewall lets TCP port ${new URL(url).port} through; or make a token on another member`,
+    )
   })
   if (status >= 300) {
     const [reason = '', ...hints] = text.trim().split('\n')

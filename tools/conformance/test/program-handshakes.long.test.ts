@@ -154,7 +154,7 @@ describe('clients', () => {
 
   it('a machine that joins survives a certificate at which Node would crash', async () => {
     const { url } = await startHostile(withEndlessPurpose.stranger)
-    const input = `${url}#${'0'.repeat(64)}.1.${'A'.repeat(43)}`
+    const input = `${url}#${'0'.repeat(64)}.00000001.${'A'.repeat(43)}`
     const { ended } = programs.start(`fleetctl cluster join --config=new.conf --dir=new ${machine}`, { input })
     expect(await ended).toBe(1)
   })
@@ -163,7 +163,7 @@ describe('clients', () => {
     const [, reason, make] = refusedByClients.find(([what]) => what === 'for another address') ?? expect.unreachable()
     const { cert, key } = pair(make())
     const { url, requests } = await startHostile({ cert: cert + trusted.ca, key })
-    const token = `${url}#${readCertificate(trusted.ca).fingerprint}.1.${'A'.repeat(43)}`
+    const token = `${url}#${readCertificate(trusted.ca).fingerprint}.00000001.${'A'.repeat(43)}`
     const { ended, said } = programs.start(`fleetctl cluster join --config=new.conf --dir=new ${machine}`, {
       input: token,
     })
