@@ -53,7 +53,7 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
   options.signal.addEventListener('abort', abort, { once: true })
   const { storeDir: directory } = config
   const start = await takeStoreRequest(directory, log)
-  const isForcedNewCluster = config.storeForceNewCluster || start.isForced
+  let isForcedNewCluster = config.storeForceNewCluster || start.isForced
   const clock = systemClock
   const listen = chooseStoreListener(config)
   // Users' certificates are refused, because the store does not enforce the API's roles.
@@ -95,6 +95,8 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
       throw withFleetdHint(error, config, peers?.own)
     })
     await start.finish()
+    // The request of "cluster recover" does not apply to a replica that is opened again.
+    isForcedNewCluster = config.storeForceNewCluster
     const whileOpen = { log, clock, signal: AbortSignal.any([signal, ended.signal]) }
     // Agents are known by their certificates, so a store without TLS has none.
     if (tls) agents.trackUsage(store, whileOpen.signal).catch(fail)

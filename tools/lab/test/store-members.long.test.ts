@@ -125,7 +125,7 @@ it('a backup is restored on one machine, which becomes three', async () => {
 
 it('a machine removes itself, and the others go on', async () => {
   await follow('remove', third)
-  await expect.poll(() => logOf(third)).toContain('by etcd_servers')
+  await expect.poll(() => logOf(third)).toContain('this member has been removed from its cluster')
   await eventually(first, 'fleetctl store').toMatch(/leads.*With 1 more/s)
 })
 
