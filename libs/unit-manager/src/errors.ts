@@ -1,5 +1,4 @@
 /** Errors thrown by every implementation of `UnitManager`. */
-import { extname } from 'node:path'
 import { ClusterError } from '@cluster/prelude'
 
 export type SystemdErrorCode =
@@ -36,7 +35,7 @@ export const unitNameTakenError = (name: string, path: string | undefined): Syst
       : `this machine has its own ${name}: ${path}`,
     {
       hint:
-        path === undefined || extname(path) === extname(name)
+        path === undefined || path.split('.').at(-1) === name.split('.').at(-1)
           ? 'give your unit another name, or remove that one from the machine'
           : `give your unit another name, or stop ${name} there, remove what generates it, and run "systemctl daemon-reload"`,
     },
