@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
+import { sampleOf } from '@cluster/testing/support/sample-size'
 import { describe, expect, it } from 'vitest'
 import { deviations } from '../src/deviations.ts'
 import { openFolder } from '../src/folder.ts'
@@ -37,9 +38,14 @@ const plainSets = vectorSets.filter(
   ({ name, obstacles }) => obstacles === undefined && (hasCorpus || name !== 'corpus'),
 )
 
+/** These sets start a program for each case or command, so `npm test` checks a sample and `npm test -- all` every case. */
+const sampledSets = ['etcd-v2', 'etcdctl-v2', 'fleetctl']
+
 describe.each(plainSets.map(openSet))('$name', ({ set, folder }) => {
   const known = deviations.filter((deviation) => deviation.set === set.name)
-  it.concurrent.each([...set.cases(folder, programs)])('$name', { timeout: scriptLimitMs }, async (vectorCase) => {
+  const all = [...set.cases(folder, programs)]
+  const cases = sampledSets.includes(set.name) ? sampleOf(all) : all
+  it.concurrent.each(cases)('$name', { timeout: scriptLimitMs }, async (vectorCase) => {
     const results = await runCases([vectorCase], known)
     expect(results.flatMap(resultLines)).toEqual([])
   })
