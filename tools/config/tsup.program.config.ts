@@ -5,7 +5,7 @@ import type { Options } from 'tsup'
 
 type Plugin = NonNullable<Options['esbuildPlugins']>[number]
 
-/** What is taken out of dbus-next's `lib/bus.js`, and what stands there instead. */
+/** The replacements that remove xml2js from dbus-next's `lib/bus.js`. */
 const dbusXmlEdits = [
   ["const xml2js = require('xml2js');", ''],
   ['this._builder = new xml2js.Builder({ headless: true });', ''],

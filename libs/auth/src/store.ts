@@ -55,7 +55,7 @@ export type AgentAuthContext = {
   }
 }
 
-/** What is needed to tell which machine a stored key belongs to. */
+/** The context in which the store finds the machine that owns a key. */
 export type AgentKeyContext = Pick<AgentAuthContext, 'fleet' | 'overlay'> & {
   readonly readLeaseOwner: (value: string) => string | undefined
 }

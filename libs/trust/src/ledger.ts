@@ -24,7 +24,7 @@ export type Issuance = {
   readonly lifetimeMs: number
 }
 
-/** Who holds a key, and how it came into the cluster. */
+/** The machine that holds a key: its role, its name, and when and with which token it joined. */
 export type Holder = Pick<Credential, 'hostName' | 'joinedAtMs' | 'token'> & { readonly role: MachineRole }
 
 /** The record after a certificate was issued. If it is for a new key, the former key is revoked. */

@@ -1,4 +1,4 @@
-/** Who reaches the store of one packaged machine, and what a user gets who takes its port. */
+/** Access control of the local store on a packaged machine, also when another user takes its port. */
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { expect, it } from 'vitest'
 import { until } from '../src/until.ts'
