@@ -20,6 +20,7 @@ export {
 } from './errors.ts'
 export { hasAgentAcceptedOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'
+export { isUnitReady } from './readiness.ts'
 export type {
   AgentUnitReport,
   FleetAccessRules,

@@ -28,6 +28,7 @@ export {
 export { canAcknowledge, failureTolerance } from './failure-tolerance.ts'
 export { hasAgentAcceptedOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'
+export { isUnitReady } from './readiness.ts'
 export type {
   AgentUnitReport,
   FleetAccessRules,

@@ -121,9 +121,17 @@ export type UnitStartResult = DecodedValue<typeof unitStart>
 const jobKinds = ['start', 'stop', 'restart'] as const
 
 export const agentUnitReportSchema = wireObject({
+  fetch: withOpenApiDescription(
+    'Present while the agent fetches the files or the image of the text with this hash; with a reason if that has failed',
+    v.optional(wireObject({ hash: v.string(), reason: v.optional(unitReason) })),
+  ),
   hasEnded: withOpenApiDescription(
     'The unit exited by itself. It does not run again when it moves, only when it is started',
     withWireConversion(v.optional(v.boolean()), (hasEnded) => hasEnded || undefined, identity),
+  ),
+  health: withOpenApiDescription(
+    'Present in every state of a unit that has a health check. text: why the last check failed',
+    v.optional(wireObject({ status: v.picklist(['starting', 'passing', 'failing']), text: optionalString })),
   ),
   invocation: withOpenApiDescription(
     "systemd's invocation ID of the last run; absent if the unit never ran",
@@ -137,6 +145,12 @@ export const agentUnitReportSchema = wireObject({
     'The ID of the last order that the agent took; job is of this order or later',
     optionalString,
   ),
+  isOutdated: withWireName(
+    'outdated',
+    v.optional(v.literal(true)),
+    'The run still has an earlier text than that of the state: its restart or reload has not happened yet',
+  ),
+  ports: withOpenApiDescription('The numbers of its ports, by name', v.optional(v.record(v.string(), v.number()))),
   reason: v.optional(unitReason),
   restartLoop: withOpenApiDescription(
     'Present while the unit keeps restarting, also in the moments in which it is active',
@@ -149,6 +163,10 @@ export const agentUnitReportSchema = wireObject({
   start: withOpenApiDescription(
     'The result of the latest start; absent if none has begun, or after a stop',
     v.optional(unitStart),
+  ),
+  startedAtMs: withOpenApiDescription(
+    'When this run became active, in milliseconds since 1970',
+    v.optional(v.number()),
   ),
 })
 

@@ -6,6 +6,7 @@
 
 import type { AgentAuthContext, AgentStorePermission } from '@cluster/auth'
 import { err, excerpt, ok, type Result } from '@cluster/prelude'
+import * as applicationCodecs from './application-codecs.ts'
 import * as codec from './codec.ts'
 import { compileKeyTemplate } from './key-path.ts'
 import { agentValueLimits, type DecodeError } from './stored-value.ts'
@@ -21,6 +22,8 @@ export type KeyWatcherRole =
   | 'waiting-agent'
   /** The leader's loop that tells machines with `agent_view = slice` which units to read again. */
   | 'assignments'
+  /** The leader's loop that updates applications and takes steps. */
+  | 'rollout'
 
 /** Converts between a value and its stored text. */
 export type Codec<Value> = {
@@ -240,6 +243,55 @@ export const registryKeys = {
     wakes: ['engine'],
     isRecord: true,
   },
+  /** An application's revisions and state. Writing it, by compare-and-set, commits an `apply`. */
+  application: {
+    kind: 'application',
+    path: '/apps/{application}',
+    codec: applicationCodecs.application,
+    writers: ['api', 'engine'],
+    wakes: ['rollout'],
+    isRecord: true,
+  },
+  /** Name of the application that owns the unit. */
+  owner: { kind: 'owner', path: '/job/{unit}/app', codec: plainText, writers: ['engine'], isRecord: true },
+  /** Hash of the text that a global unit has on one machine during an update, instead of that in its `object`. */
+  machineText: {
+    kind: 'machine-text',
+    path: '/job/{unit}/text-{machine}',
+    codec: plainText,
+    writers: ['engine'],
+    wakes: ['agent', 'assignments', 'rollout'],
+    isRecord: true,
+  },
+  /** The steps that are under way in a group. The leader writes a step, by compare-and-set, before it acts. */
+  steps: {
+    kind: 'steps',
+    path: '/steps/{group}',
+    codec: applicationCodecs.groupSteps,
+    writers: ['engine'],
+    wakes: ['engine', 'rollout'],
+    isRecord: true,
+  },
+  /** An operator's request to move or restart a unit as a step. The leader deletes it when it has written the step. */
+  stepRequest: {
+    kind: 'step-request',
+    path: '/requests/{unit}',
+    codec: applicationCodecs.stepRequest,
+    writers: ['api', 'engine'],
+    wakes: ['rollout'],
+    isRecord: true,
+  },
+  /** ID of the machine that has a sticky unit's data. Outside `job/`, because it must outlive a destroy. */
+  home: {
+    kind: 'home',
+    path: '/homes/{unit}',
+    codec: plainText,
+    writers: ['api', 'engine'],
+    wakes: ['engine', 'rollout'],
+    isRecord: true,
+  },
+  /** A file, a file set's manifest or a revision, under the SHA-256 of its bytes. */
+  blob: { kind: 'blob', path: '-data/blobs/{sha256}', codec: applicationCodecs.blob, writers: ['api', 'engine'] },
   /** Users and roles of the API. */
   access: {
     kind: 'access',
@@ -293,6 +345,7 @@ export const registryDirectories = {
   machineKeys: { path: '/machines/{machine}' },
   logQuestions: { path: '/log/{machine}' },
   passwords: { path: '-passwords' },
+  blobs: { path: '-data/blobs', agentMayRead: true },
   slices: { path: '-slices' },
   slice: { path: '-slices/{machine}', agentMayRead: true },
   /** The root of `@cluster/trust`'s keys. */

@@ -137,8 +137,18 @@ function sanitizeUnitReport({
   restartLoop,
   restarts,
   start,
+  fetch,
+  health,
+  isOutdated,
+  ports,
+  startedAtMs,
 }: AgentUnitReport): AgentUnitReport {
   return {
+    fetch: fetch && { hash: sanitizeLine(fetch.hash), reason: fetch.reason && sanitizeReason(fetch.reason) },
+    health: health && { status: health.status, text: lineOf(health.text) },
+    isOutdated,
+    ports: ports && Object.fromEntries(Object.entries(ports).map(([name, port]) => [sanitizeLine(name), port])),
+    startedAtMs,
     invocation: lineOf(invocation),
     job: job && { kind: job.kind, result: sanitizeLine(job.result) },
     order: order !== undefined && isUnitCommandId(order) ? order : undefined,

@@ -7,6 +7,7 @@ import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
 import { expandFleetSpecifiers } from './fleet-specifiers.ts'
 import { matchGlob } from './go-glob.ts'
 import { readAsFleet } from './read-fleet.ts'
+import { fleetSettingKeys } from './settings.ts'
 
 /** Requirements with legacy spellings merged, specifiers expanded and lists split. */
 export type FleetRequirements = {
@@ -41,7 +42,10 @@ export const fleetKeys = {
   atMostOne: ['AtMostOne'],
 } as const
 
-export const knownFleetKeys: ReadonlySet<string> = new Set(Object.values(fleetKeys).flat())
+export const knownFleetKeys: ReadonlySet<string> = new Set([
+  ...Object.values(fleetKeys).flat(),
+  ...Object.keys(fleetSettingKeys),
+])
 
 /** White space as Go's `unicode.IsSpace` defines it, which differs from systemd's definition and from `\s`. */
 const goSpaces = /[\t-\r \u0085\u00a0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000]+/

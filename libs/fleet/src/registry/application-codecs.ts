@@ -1,0 +1,114 @@
+/** Codecs for the values of applications, steps and blobs. None of them is in fleet. */
+
+import { err, ok, type Result } from '@cluster/prelude'
+import {
+  type Application,
+  applicationStates,
+  type FileSet,
+  type GroupSteps,
+  type Revision,
+  revisionLimits,
+  type StepRequest,
+} from '@cluster/rollout'
+import * as v from 'valibot'
+import { type DecodeError, parseStoredJson } from './stored-value.ts'
+
+const jsonCodec = <Value>(schema: v.GenericSchema<unknown, Value>) => ({
+  // Parsing puts the fields into the schema's order, so equal values have equal texts, as compare-and-set needs.
+  encode: (value: Value): string => JSON.stringify(v.parse(schema, value)),
+  decode: (text: string, lengthMax?: number): Result<Value, DecodeError> => parseStoredJson(schema, text, lengthMax),
+})
+
+const optionalText = v.optional(v.string())
+const flag = v.optional(v.literal(true))
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
+const sha256 = v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/))
+
+const failure = v.optional(
+  v.object({ unit: v.string(), machine: optionalText, text: v.string(), log: v.optional(v.array(v.string())) }),
+)
+
+export const application = jsonCodec<Application>(
+  v.object({
+    state: v.picklist(applicationStates),
+    revisions: v.array(
+      v.object({
+        number: count,
+        sha256,
+        atMs: v.number(),
+        user: v.string(),
+        cause: v.string(),
+        outcome: v.optional(v.picklist(['done', 'rolled-back', 'halted', 'superseded'])),
+        failure,
+      }),
+    ),
+    good: v.optional(count),
+    scale: v.record(v.string(), count),
+    isPromoted: flag,
+    isForced: flag,
+    rollbackFailure: failure,
+  }),
+)
+
+export const groupSteps = jsonCodec<GroupSteps>(
+  v.object({
+    steps: v.array(
+      v.object({
+        kind: v.picklist(['update', 'move', 'restart']),
+        unit: v.string(),
+        machine: optionalText,
+        to: optionalText,
+        avoid: v.optional(v.array(v.string())),
+        cause: v.string(),
+      }),
+    ),
+    waitsFor: optionalText,
+  }),
+)
+
+export const stepRequest = jsonCodec<StepRequest>(
+  v.object({ kind: v.picklist(['move', 'restart']), machine: optionalText, to: optionalText, isForced: flag }),
+)
+
+/** Base64, because etcd's v2 API stores only text. */
+export const blob = {
+  encode: (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64'),
+  decode: (text: string): Result<Uint8Array, DecodeError> =>
+    /^[A-Za-z0-9+/]*={0,2}$/.test(text) ? ok(Buffer.from(text, 'base64')) : err({ message: 'not base64' }),
+}
+
+const isInside = (path: string): boolean => path.split('/').every((part) => !/^\.{0,2}$|\0/.test(part))
+
+const fileEntries = v.array(
+  v.object({
+    path: v.pipe(v.string(), v.check(isInside, 'a path leaves its directory')),
+    sha256: v.optional(sha256),
+    isExecutable: flag,
+  }),
+)
+
+const fileSet = jsonCodec<FileSet>(v.object({ files: fileEntries }))
+
+const revision = jsonCodec<Revision>(
+  v.object({
+    groups: v.array(
+      v.object({
+        name: v.string(),
+        text: v.string(),
+        targetState: v.picklist(['loaded', 'launched']),
+        replicas: v.optional(count),
+        instances: v.optional(v.array(v.object({ instance: v.string(), text: optionalText }))),
+        source: v.string(),
+      }),
+    ),
+    sources: fileEntries,
+  }),
+)
+
+/** Decodes the blob that `FileSet=` names. */
+export const decodeFileSet = (bytes: Uint8Array): Result<FileSet, DecodeError> =>
+  fileSet.decode(new TextDecoder().decode(bytes), revisionLimits.fileBytesMax)
+
+/** Decodes the blob that a `RevisionRecord` names. */
+export const decodeRevision = (bytes: Uint8Array): Result<Revision, DecodeError> =>
+  revision.decode(new TextDecoder().decode(bytes), revisionLimits.fileBytesMax)

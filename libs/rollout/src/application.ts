@@ -1,0 +1,55 @@
+/** The stored state of an application. A commit and every change of state is one compare-and-set of this value. */
+
+/** All states of an application. `done`, `rolled-back` and `halted` last until the next commit. */
+export const applicationStates = [
+  'rolling',
+  'paused',
+  'rolling-back',
+  'done',
+  'rolled-back',
+  'halted',
+  'destroying',
+] as const
+
+export type ApplicationState = (typeof applicationStates)[number]
+
+/** Why an update has failed. */
+export type UpdateFailure = {
+  readonly unit: string
+  readonly machine?: string | undefined
+  /** One sentence: "not ready after 120 s: GET /healthz: 500". */
+  readonly text: string
+  /** The unit's last log lines, oldest first. */
+  readonly log?: readonly string[] | undefined
+}
+
+/** One line of an application's history. */
+export type RevisionRecord = {
+  readonly number: number
+  /** SHA-256 of the revision's JSON. */
+  readonly sha256: string
+  /** Milliseconds since 1970. */
+  readonly atMs: number
+  readonly user: string
+  /** `apply`, `apply --restart`, `rollback to 7`. */
+  readonly cause: string
+  /** Absent while it is under way. `superseded`: a newer revision took over first. */
+  readonly outcome?: 'done' | 'rolled-back' | 'halted' | 'superseded' | undefined
+  readonly failure?: UpdateFailure | undefined
+}
+
+export type Application = {
+  readonly state: ApplicationState
+  /** Oldest first: the last 20, and the good one. The last is the one that `state` is about. */
+  readonly revisions: readonly RevisionRecord[]
+  /** Number of the last revision that was done. */
+  readonly good?: number | undefined
+  /** The counts that `scale` has set, by template. They hold until a revision changes `Replicas=`. */
+  readonly scale: Readonly<Record<string, number>>
+  /** `promote` was called for the last revision, or it is a rollback: `Canary=` does not pause it. */
+  readonly isPromoted?: true | undefined
+  /** `--force`: members that are unavailable already do not count against the budget. */
+  readonly isForced?: true | undefined
+  /** Why a rollback has failed, too. */
+  readonly rollbackFailure?: UpdateFailure | undefined
+}

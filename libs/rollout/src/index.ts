@@ -1,0 +1,21 @@
+/**
+ * Rolling updates of systemd units, as pure functions: a directory becomes a revision, two revisions give a plan, and
+ * the state of a cluster gives the next steps within each group's budget.
+ * @packageDocumentation
+ */
+export {
+  type Application,
+  type ApplicationState,
+  applicationStates,
+  type RevisionRecord,
+  type UpdateFailure,
+} from './application.ts'
+export {
+  type FileEntry,
+  type FileSet,
+  fileSetDirectory,
+  type Revision,
+  type RevisionGroup,
+  revisionLimits,
+} from './revision.ts'
+export { type GroupSteps, groupOf, type Step, type StepRequest } from './steps.ts'

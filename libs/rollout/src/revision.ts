@@ -1,0 +1,41 @@
+/** A revision is the content of an application at one `apply`. It never changes, and is stored under its SHA-256. */
+
+/** A file or an empty directory that travels with a unit. */
+export type FileEntry = {
+  /** Relative, with `/` between its parts. */
+  readonly path: string
+  /** SHA-256 of the content, in hex digits. Absent for a directory. */
+  readonly sha256?: string | undefined
+  readonly isExecutable?: true | undefined
+}
+
+/** The files of one unit, sorted by path. `FileSet=` has the SHA-256 of this manifest's JSON. */
+export type FileSet = { readonly files: readonly FileEntry[] }
+
+/** The unit file of one group: a single unit, a global unit, or a template and its instances. */
+export type RevisionGroup = {
+  /** `db.service`, or `web@.service`. */
+  readonly name: string
+  /** The stored text of every member, with the defaults of `apply` and without `Replicas=`. */
+  readonly text: string
+  /** `loaded` for a unit that a timer, socket or path starts, or that nothing asks for. */
+  readonly targetState: 'loaded' | 'launched'
+  /** `Replicas=`: the template has the instances `@1` to `@N`. */
+  readonly replicas?: number | undefined
+  /** Instances that are files or links of their own, such as `eu`. One whose text differs has that text. */
+  readonly instances?: readonly { readonly instance: string; readonly text?: string | undefined }[] | undefined
+  /** The path of the user's file that it was made from. */
+  readonly source: string
+}
+
+/** The groups of an application, sorted by name, and the user's files that they were made from. */
+export type Revision = { readonly groups: readonly RevisionGroup[]; readonly sources: readonly FileEntry[] }
+
+/** Size limits of a revision, in bytes. */
+export const revisionLimits = {
+  fileBytesMax: 1024 * 1024,
+  totalBytesMax: 16 * 1024 * 1024,
+} as const
+
+/** The directory in which a machine has the files of a file set: the value of `${FLEET_FILES}`. */
+export const fileSetDirectory = (sha256: string): string => `/var/lib/fleet/files/${sha256}`
