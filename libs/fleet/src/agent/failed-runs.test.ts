@@ -1,19 +1,24 @@
 import type { UnitRuntimeState } from '@cluster/unit-manager'
 import { expect, it } from 'vitest'
-import { lastFailureStates } from './failed-runs.ts'
+import { lastFailedRuns } from './failed-runs.ts'
 
 const seen = (more: Partial<UnitRuntimeState>): ReadonlyMap<string, UnitRuntimeState> =>
   new Map([['web', { hash: undefined, loadState: 'loaded', activeState: 'activating', subState: 'pulling', ...more }]])
 
-const failed = lastFailureStates(
+const failed = lastFailedRuns(
   new Map(),
   seen({ activeState: 'deactivating', result: 'exit-code', invocationId: 'first' }),
+  0,
 )
+const active = lastFailedRuns(failed, seen({ activeState: 'active' }), 100)
 
 it('a failed run is remembered while the next one starts', () =>
-  expect(lastFailureStates(failed, seen({ result: 'success' })).get('web')).toMatchObject({ invocationId: 'first' }))
+  expect(lastFailedRuns(failed, seen({ result: 'success' }), 100).get('web')?.runtime.invocationId).toBe('first'))
 
-it('it is forgotten when the unit is up, or is started by a new job', () => {
-  expect(lastFailureStates(failed, seen({ activeState: 'active' })).size).toBe(0)
-  expect(lastFailureStates(failed, seen({ job: { kind: 'restart', result: 'running' } })).size).toBe(0)
+it('it outlasts a short run whose end the agent has missed', () =>
+  expect(lastFailedRuns(active, seen({ result: 'success' }), 400).get('web')?.runtime.invocationId).toBe('first'))
+
+it('it is forgotten when the unit has stayed up, or is started by a new job', () => {
+  expect(lastFailedRuns(active, seen({ result: 'success' }), 60_000).size).toBe(0)
+  expect(lastFailedRuns(failed, seen({ job: { kind: 'restart', result: 'running' } }), 100).size).toBe(0)
 })

@@ -1,22 +1,36 @@
 /**
  * systemd forgets why a run failed as soon as it begins the next one. A unit that never comes up, such as one whose image
- * is missing, would show its reason only between two runs. So the failed run is remembered until the unit is up.
+ * is missing, would show its reason only between two runs. So the failed run is remembered until the unit stays up.
  */
 import type { UnitRuntimeState } from '@cluster/unit-manager'
 
-/** For each restarting unit, its state after the last failed run, as systemd shows it during `auto-restart`. Pure. */
-export function lastFailureStates(
-  before: ReadonlyMap<string, UnitRuntimeState>,
+/** A unit's state after its last failed run, as systemd shows it during `auto-restart`. Times are monotonic. */
+export type FailedRun = { readonly runtime: UnitRuntimeState; readonly activeSinceMs?: number | undefined }
+
+/** A `Type=simple` service is active in each failing run, and the agent may miss the 100 ms between two runs. */
+const stableMs = 10_000
+
+/** The last failed run of each restarting unit, after one more observation. Pure. */
+export function lastFailedRuns(
+  before: ReadonlyMap<string, FailedRun>,
   runtimes: ReadonlyMap<string, UnitRuntimeState>,
-): ReadonlyMap<string, UnitRuntimeState> {
-  const runs = new Map<string, UnitRuntimeState>()
+  nowMs: number,
+): ReadonlyMap<string, FailedRun> {
+  const runs = new Map<string, FailedRun>()
   for (const [unit, runtime] of runtimes) {
     const { activeState, result = 'success', job, hash } = runtime
-    if (!activeState.endsWith('activating')) continue
+    const isActive = activeState === 'active'
+    if (!isActive && !activeState.endsWith('activating')) continue
+    if (!isActive && result !== 'success') {
+      runs.set(unit, { runtime: { ...runtime, activeState: 'activating', subState: 'auto-restart' } })
+      continue
+    }
     const earlier = before.get(unit)
-    if (result !== 'success') runs.set(unit, { ...runtime, activeState: 'activating', subState: 'auto-restart' })
     // A new systemd job or a changed unit file is a new attempt, so the earlier failure is dropped.
-    else if (earlier !== undefined && earlier.hash === hash && job?.result !== 'running') runs.set(unit, earlier)
+    if (earlier === undefined || earlier.runtime.hash !== hash || job?.result === 'running') continue
+    const { activeSinceMs = nowMs } = earlier
+    if (nowMs - activeSinceMs < stableMs)
+      runs.set(unit, { ...earlier, activeSinceMs: isActive ? activeSinceMs : undefined })
   }
   return runs
 }

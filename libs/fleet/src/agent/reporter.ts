@@ -5,7 +5,7 @@ import { diagnose, explainContainerError, type UnitRuntimeState } from '@cluster
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { UnitCompletionRecord, UnitState } from '../registry/codec.ts'
 import { type MachineAndBootId, nextCompletionRecord } from './ended-runs.ts'
-import { lastFailureStates } from './failed-runs.ts'
+import { type FailedRun, lastFailedRuns } from './failed-runs.ts'
 import type { LogTails } from './log-tails.ts'
 import type { UnitSummary } from './managed-units.ts'
 import type { StatePublishInput } from './publication-plan.ts'
@@ -24,7 +24,7 @@ export type UnitStatesReport = Pick<StatePublishInput, 'states' | 'undecided' | 
 /** Returns the function that makes the report. It remembers failed runs, restarts and start checks from one call to the next. */
 export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTails) {
   const { machine } = here
-  let failed: ReadonlyMap<string, UnitRuntimeState> = new Map()
+  let failed: ReadonlyMap<string, FailedRun> = new Map()
   let restartHistories: ReadonlyMap<string, RestartHistory> = new Map()
   let startChecks: ReadonlyMap<string, StartOutcomeCheck> = new Map()
 
@@ -77,7 +77,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
     nowMs: number,
   ): UnitStatesReport => {
     logTails.keepOnly(runtimes)
-    failed = lastFailureStates(failed, runtimes)
+    failed = lastFailedRuns(failed, runtimes, nowMs)
     const states = new Map<string, UnitState>()
     const undecided = new Set<string>()
     const launched = new Set<string>()
@@ -89,7 +89,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       const { order, launchedHash, startId, hasStepFailed = false } = summary ?? {}
       const isLaunched = launchedHash !== undefined
       if (isLaunched && runtime !== undefined) launched.add(unit)
-      const run = runtime?.activeState === 'activating' ? (failed.get(unit) ?? runtime) : runtime
+      const run = runtime?.activeState === 'activating' ? (failed.get(unit)?.runtime ?? runtime) : runtime
       const diagnosis = run === undefined ? {} : diagnosisOf(unit, run, stored?.text ?? '', order)
       const isLoopPublished = view.states.get(unit)?.get(machine)?.report?.restartLoop !== undefined
       const history =
