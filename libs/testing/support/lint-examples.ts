@@ -18,6 +18,9 @@ const file = (path: string, text: string, mode?: number): LintFile =>
 /** The beginning of a unit that runs containers. */
 const ofDocker = '[Unit]\nAfter=docker.service\n[Service]\n'
 
+const startsAfter = (name: string, other: string): LintFile =>
+  file(`${name}.service`, `[Service]\nExecStart=/bin/${name}\n[X-Fleet]\nStartAfter=${other}.service\n`)
+
 /** The example of each lint rule, by rule ID. */
 export const lintExamples: Readonly<Record<LintId, LintExample>> = {
   UF001: { bad: [file('x.service', '')], good: [file('x.service', '[Service]\nExecStart=/bin/true\n')] },
@@ -130,7 +133,7 @@ export const lintExamples: Readonly<Record<LintId, LintExample>> = {
   },
   UF028: {
     bad: [file('x.service', '[Service]\nExecStart=/bin/true\nReadWritePaths=var/x\n')],
-    good: [file('x.service', '[Service]\nExecStart=/bin/true\nReadWritePaths=/var/x\n')],
+    good: [file('x.service', '[Service]\nExecStart=/bin/true\nReadWritePaths=/var/log/x\n')],
   },
   UF029: {
     bad: [file('x.service', '[Service]\nExecStart=/bin/true\nEnvironment=A B=1 1C=2\n')],
@@ -565,6 +568,26 @@ export const lintExamples: Readonly<Record<LintId, LintExample>> = {
     good: [
       file('x.service', `${ofDocker}ExecStart=/usr/bin/docker run --rm --name %p db\n[X-Fleet]\nAtMostOne=true\n`),
     ],
+  },
+  UF131: {
+    bad: [file('x.service', '[Service]\nExecStart=/bin/db\nStateDirectory=db\n')],
+    good: [file('x.service', '[Service]\nExecStart=/bin/db\nStateDirectory=db\n[X-Fleet]\nSticky=yes\n')],
+  },
+  UF132: {
+    bad: [startsAfter('a', 'b'), startsAfter('b', 'a')],
+    good: [startsAfter('a', 'b'), file('b.service', '[Service]\nExecStart=/bin/b\n')],
+  },
+  UF133: {
+    bad: [startsAfter('a', 'bd'), file('db.service', '[Service]\nExecStart=/bin/db\n')],
+    good: [startsAfter('a', 'db'), file('db.service', '[Service]\nExecStart=/bin/db\n')],
+  },
+  UF134: {
+    bad: [file('x.service', '[Service]\nExecStart=/bin/ls $FLEET_FILES\n[X-Fleet]\nFile=run\n')],
+    good: [file('x.service', `[Service]\nExecStart=\${FLEET_FILES}/run \${FLEET_FILES}\n[X-Fleet]\nFile=run\n`)],
+  },
+  UF135: {
+    bad: [file('x.service', `${ofDocker}ExecStart=/usr/bin/docker run --rm nginx:latest\n`)],
+    good: [file('x.service', `${ofDocker}ExecStart=/usr/bin/docker run --rm nginx:1.27\n`)],
   },
   UF123: {
     bad: [file('x.service', `${ofDocker}ExecStart=/usr/bin/docker run --rm --link db:db web\n`)],

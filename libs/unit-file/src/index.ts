@@ -68,7 +68,7 @@ export { expandFleetSpecifiers } from './fleet/fleet-specifiers.ts'
 export { matchGlob } from './fleet/go-glob.ts'
 export { findLocalData, type LocalData } from './fleet/local-data.ts'
 export { readOptions, readOptionsOrEmpty, type UnitParserDialect } from './fleet/read-options.ts'
-export { checkUnitName, checkUnitSize, renderUnitProblem } from './fleet/read-unit.ts'
+export { checkStandaloneUnit, checkUnitName, checkUnitSize, renderUnitProblem } from './fleet/read-unit.ts'
 export { checkRequirements, readRequirements } from './fleet/requirements.ts'
 export {
   classifyUnitChange,
@@ -80,6 +80,7 @@ export {
   type UnitPort,
   type UnitTextChange,
 } from './fleet/settings.ts'
+export { findStartAfterCycles } from './fleet/start-order.ts'
 export { triggeredUnitName } from './fleet/triggered-unit.ts'
 export { hashOptions, hashRenderedUnit, shortHash } from './fleet/unit-hash.ts'
 export { installOptions, unitsListedInInstallKey } from './install/install-section.ts'

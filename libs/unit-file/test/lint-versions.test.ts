@@ -4,7 +4,7 @@ import { lintUnit } from '../src/index.ts'
 const lint = (text: string, systemdVersion: number) =>
   lintUnit({ path: 'a.service', text }, { systemdVersion }).filter(({ severity }) => severity !== 'info')
 
-const service = (line: string): string => `[Service]\nExecStart=/bin/true\n${line}\n`
+const service = (line: string): string => `[Service]\nExecStart=/bin/true\n${line}\n[X-Fleet]\nSticky=no\n`
 
 describe.each([
   [240, 'Type=exec'],

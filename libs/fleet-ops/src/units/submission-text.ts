@@ -59,6 +59,10 @@ export const submissionErrorText = (refusal: SubmissionError): SubmissionErrorTe
       message: `MachineOf= leads in a circle: ${[...units, units[0]].join(' -> ')}`,
       more: ['Each would wait for the other to be placed, for ever: remove MachineOf= from one of them.'],
     }))
+    .with({ kind: 'start-cycle' }, ({ units }) => ({
+      message: `StartAfter= forms a cycle: ${[...units, units[0]].join(' -> ')}`,
+      more: ['Each would wait for the next to be ready: remove StartAfter= from one of them.'],
+    }))
     .with({ kind: 'template-does-not-run' }, ({ unit }) => ({
       message: `cannot activate template "${unit}"`,
       more: [],
@@ -102,6 +106,9 @@ function unknownType({ typed }: UnitArgument): readonly string[] {
 function badUnitText({ unit, path, problem, line }: SubmissionError & { kind: 'bad-unit' }): SubmissionErrorText {
   const { kind, message, fleetMessage, remedy } = problem
   if (kind === 'bad-name') return { message: fleetMessage ?? message, more: [], hint: `${path}: rename the file` }
+  if (kind === 'bad-setting' || kind === 'apply-only') {
+    return { message: `Unit ${unit}: ${message}`, more: [`${path}:${problem.place?.line ?? 1}: ${remedy}`] }
+  }
   if (!requirementProblems.includes(kind)) {
     const more = [fleetMessage === undefined || line === undefined ? remedy : formatFileLine(line)]
     return { message: `failed getting Unit(${path}) from file: ${fleetMessage ?? message}`, more }

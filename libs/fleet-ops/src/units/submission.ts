@@ -7,7 +7,8 @@ import type { FleetUnit } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
 import { findMachineOfCycles, isTargetState, type TargetState } from '@cluster/scheduler'
 import {
-  checkUnit,
+  checkStandaloneUnit,
+  findStartAfterCycles,
   hashOptions,
   parseUnitFile,
   readOptions,
@@ -76,7 +77,7 @@ export type SubmissionError =
       readonly line?: FileLine | undefined
     }
   | { readonly kind: 'several-texts'; readonly unit: string; readonly paths: readonly string[] }
-  | { readonly kind: 'cycle'; readonly units: readonly string[] }
+  | { readonly kind: 'cycle' | 'start-cycle'; readonly units: readonly string[] }
   | { readonly kind: 'template-does-not-run'; readonly unit: string }
   /** Neither a stored unit nor a file has this name. */
   | { readonly kind: 'no-unit'; readonly argument: UnitArgument }
@@ -119,7 +120,7 @@ export function planSubmission(input: SubmissionInput): SubmissionPlan {
     steps.push(step.value)
   }
   const cycle = newCycle(steps)
-  return { notices, outcome: cycle === undefined ? ok(steps) : err({ kind: 'cycle', units: cycle }) }
+  return { notices, outcome: cycle === undefined ? ok(steps) : err(cycle) }
 }
 
 /** Chooses one path for a unit that several arguments name. Fails if their contents differ. */
@@ -137,14 +138,17 @@ function choosePath(files: UnitFiles, unit: UnitArgument): Result<UnitArgument, 
   return err({ kind: 'several-texts', unit: unit.name, paths: [path, ...others] })
 }
 
-/** Finds a `MachineOf=` cycle among the named units that includes a unit being sent (docs/rules/fleet.md trap 40). */
-function newCycle(steps: readonly SubmissionStep[]): readonly string[] | undefined {
+/** Finds a cycle among the named units that includes a unit being sent (docs/rules/fleet.md trap 40). */
+function newCycle(steps: readonly SubmissionStep[]): SubmissionError | undefined {
   const sent = new Set(steps.flatMap((step) => (step.kind === 'keep' ? [] : [step.unit])))
   const units = steps.map((step) => (step.kind === 'keep' ? step.unit : { name: step.unit, options: step.options }))
   const cycles = findMachineOfCycles(
     units.map(({ name, options }) => ({ name, requirements: readRequirements(name, options) })),
   )
-  return cycles.find((cycle) => cycle.some((name) => sent.has(name)))
+  return [
+    ...cycles.map((names) => ({ kind: 'cycle', units: names }) as const),
+    ...findStartAfterCycles(units).map((names) => ({ kind: 'start-cycle', units: names }) as const),
+  ].find((cycle) => cycle.units.some((name) => sent.has(name)))
 }
 
 type Step = Result<SubmissionStep, SubmissionError>
@@ -155,7 +159,7 @@ function planCreate(input: SubmissionInput, unit: UnitArgument, notices: Submiss
   const found = findTexts(input, unit, notices)
   if (!found.ok) return found
   const { texts, dropIns } = found.value
-  const checked = checkUnit(name, texts)
+  const checked = checkStandaloneUnit(name, texts)
   const isEmpty = !checked.ok && checked.error.kind === 'no-unit' && texts.every(isBlank)
   if (!checked.ok && !isEmpty) return err(badUnit(unit, checked.error, texts))
   if (isTemplate(name) && input.verb !== 'submit') {

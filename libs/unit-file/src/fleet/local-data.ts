@@ -1,6 +1,8 @@
 /** Finds the lines of a unit that keep data on its machine. Such a unit starts on an empty disk if it moves. */
 import type { UnitOption } from '../syntax/unit-option.ts'
+import { quotedWordSyntax, wordsUntilError } from '../syntax/words.ts'
 import { findContainerRunCommands } from '../values/container-run.ts'
+import { serviceValues } from './read-options.ts'
 
 /** A place on the machine in which a unit keeps data. */
 export type LocalData = {
@@ -10,31 +12,57 @@ export type LocalData = {
   readonly text: string
 }
 
-/** The unit's `StateDirectory=`, named volumes, and writable mounts of paths that survive a reboot. */
-export const findLocalData = (options: readonly UnitOption[]): readonly LocalData[] =>
-  options.flatMap((option) => (option.section === 'Service' ? dataOf(option).map((text) => ({ option, text })) : []))
+/** The unit's `StateDirectory=`, named volumes, and writable mounts of paths that survive a reboot. Each comes once. */
+export function findLocalData(options: readonly UnitOption[]): readonly LocalData[] {
+  const found = Object.entries(dataByKey).flatMap(([key, dataOf]) =>
+    serviceValues(options, key).flatMap(({ option, value }) => dataOf(value).map((text) => ({ option, text }))),
+  )
+  const seen = new Set<string>()
+  return found.filter(({ text }) => !seen.has(text) && seen.add(text))
+}
 
-function dataOf({ name, value }: UnitOption): readonly string[] {
-  if (name === 'StateDirectory') return value === '' ? [] : [`${name}=${value}`]
-  if (name === 'BindPaths')
-    return value.split(/\s+/).flatMap((bind) => mountedData(bind.replace(/^-/, '').split(':')[0]))
-  if (name !== 'ExecStart') return []
-  return findContainerRunCommands(value.replaceAll('\\\n', ' ')).flatMap(({ options }) =>
-    options.flatMap((word, at) => {
-      const [, flag, inline] = /^(-v|--volume|--mount)(?:=(.*))?$/.exec(word) ?? []
-      const spec = inline ?? options[at + 1] ?? ''
+const dataByKey: Readonly<Record<string, (value: string) => readonly string[]>> = {
+  StateDirectory: (value) => [`StateDirectory=${value}`],
+  BindPaths: (value) => pathsOf(value).flatMap((bind) => mountedData(bind.split(':')[0])),
+  // Sandboxed units list their logs and caches here too.
+  ReadWritePaths: (value) =>
+    pathsOf(value).flatMap((path) => (/^(?:%[LC]|\/var\/(?:log|cache))(?:\/|$)/.test(path) ? [] : mountedData(path))),
+  ExecStart: containerData,
+  // `docker create` and `podman pod create` stand here, followed by a `start` in ExecStart=.
+  ExecStartPre: containerData,
+}
+
+const pathsOf = (value: string): readonly string[] =>
+  wordsUntilError(value, quotedWordSyntax).words.map((word) => word.replace(/^[-+]+/, ''))
+
+function containerData(command: string): readonly string[] {
+  return findContainerRunCommands(command, ['run', 'create']).flatMap(({ options, image }) =>
+    // After an unknown flag without a value, the value of `-v` is taken for the image.
+    [...options, image].flatMap((word, at, words) => {
+      const [, flag, attached] = /^(--volume(?==|$)|--mount(?==|$)|-[dit]*v)=?(.*)$/s.exec(word) ?? []
       if (flag === undefined) return []
-      if (flag === '--mount') {
-        const isWritable = !/(?:^|,)(?:ro|readonly)(?:=(?:true|1))?(?:,|$)/.test(spec)
-        return isWritable ? mountedData(/(?:^|,)(?:source|src)=([^,]*)/.exec(spec)?.[1]) : []
-      }
-      const [source, target, modes = ''] = spec.split(':')
-      return target === undefined || modes.split(',').includes('ro') ? [] : mountedData(source)
+      const spec = attached || (words[at + 1] ?? '')
+      return mountedData(flag === '--mount' ? writableMountSource(spec) : writableVolumeSource(spec))
     }),
   )
 }
 
+/** Parses `SOURCE:TARGET[:OPTIONS]`. podman's option `O` is an overlay, whose changes end with the container. */
+function writableVolumeSource(spec: string): string | undefined {
+  const [source, target, modes = ''] = spec.split(':')
+  return target === undefined || /(?:^|,)(?:ro|O)(?:,|$)/.test(modes) ? undefined : source
+}
+
+function writableMountSource(spec: string): string | undefined {
+  const hasNoData = /(?:^|,)(?:(?:ro|readonly)(?:=(?:true|1))?|rw=false|type=(?:tmpfs|ramfs|image|artifact))(?:,|$)/i
+  return hasNoData.test(spec) ? undefined : /(?:^|,)"?(?:source|src)=([^,"]*)/.exec(spec)?.[1]
+}
+
+/** Directories that a reboot empties, and the files that `apply` ships. */
+const volatile =
+  /^(?:%[tTd]|\$\{?(?:RUNTIME_DIRECTORY|CREDENTIALS_DIRECTORY|XDG_RUNTIME_DIR|FLEET_FILES)\}?|\/+(?:var\/run|var\/lock|run|dev|proc|sys|tmp|var\/lib\/fleet\/files\/[0-9a-f]{64}))(?:\/|$)/
+
 function mountedData(source = ''): readonly string[] {
-  if (source === '' || /^(?:%t|\/(?:var\/run|run|dev|proc|sys|tmp))(?:\/|$)/.test(source)) return []
-  return [/^\w/.test(source) ? `volume ${source}` : source]
+  if (source === '' || (volatile.test(source) && !source.includes('/../'))) return []
+  return [/^(?:\w|%[nNpi])[^/]*$/.test(source) ? `volume ${source}` : source]
 }

@@ -89,6 +89,21 @@ function writtenValue({ lines, lastLine, line, value }: AssignmentBlock): string
   return written.endsWith('\\') ? `${written}\n` : written
 }
 
+/** Joins the continuation lines of an option's value as systemd does, dropping the comments between them. */
+export function joinContinuationLines(value: string): string {
+  if (!/\n|\\$/.test(value)) return value
+  const [block] = parseUnitFile(`Key=${value}`).blocks
+  return block?.kind === 'assignment' ? block.value : value
+}
+
+/** The values of a key of [Service] after its last empty assignment, with continuation lines joined. */
+export function serviceValues(options: readonly UnitOption[], key: string) {
+  const own = options.filter(({ section, name }) => section === 'Service' && name === key)
+  return own
+    .slice(own.findLastIndex(({ value }) => value === '') + 1)
+    .map((option) => ({ option, value: joinContinuationLines(option.value) }))
+}
+
 /** The parse error for a block, with fleet's message, which scripts may depend on. */
 export function blockToParseError(block: UnparsableBlock): FleetParseError {
   const { line } = block

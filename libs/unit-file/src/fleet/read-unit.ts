@@ -4,6 +4,7 @@ import { isSliceName, parseUnitName } from '../names/unit-name.ts'
 import { byteLength } from '../syntax/byte-text.ts'
 import { parseUnitFile } from '../syntax/source.ts'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
+import { findApplyOnlySettings } from './check-settings.ts'
 import { checkFleetUnitName } from './fleet-name.ts'
 import type { FleetRequirements } from './fleet-options.ts'
 import type { FleetParseError } from './read-fleet.ts'
@@ -76,7 +77,18 @@ export type CheckedUnit = ParsedFleetUnit & { readonly warnings: readonly UnitPr
  * @param files the main file, then its drop-ins in the order in which they apply
  * @returns the merged unit with warnings, or the first error
  */
-export function checkUnit(name: string, files: readonly UnitFileText[]): Result<CheckedUnit, UnitProblem> {
+export const checkUnit = (name: string, files: readonly UnitFileText[]): Result<CheckedUnit, UnitProblem> =>
+  checkFiles(name, files, (options) => checkRequirements(name, options))
+
+/** Like `checkUnit`, for a unit outside an application: it also refuses the keys that need `fleetctl apply`. */
+export const checkStandaloneUnit = (name: string, files: readonly UnitFileText[]): Result<CheckedUnit, UnitProblem> =>
+  checkFiles(name, files, (options) => [...findApplyOnlySettings(options), ...checkRequirements(name, options)])
+
+function checkFiles(
+  name: string,
+  files: readonly UnitFileText[],
+  checkOptions: (options: readonly UnitOption[]) => readonly RequirementsFinding[],
+): Result<CheckedUnit, UnitProblem> {
   const named = checkUnitName(name)
   if (!named.ok) return named
   const problems: UnitProblem[] = []
@@ -97,7 +109,7 @@ export function checkUnit(name: string, files: readonly UnitFileText[]): Result<
   }
   const options = [...places.keys()]
   problems.push(...checkUnitSize(name, renderOptions(options)))
-  for (const { option, ...finding } of checkRequirements(name, options)) {
+  for (const { option, ...finding } of checkOptions(options)) {
     const fleetMessage = finding.kind === 'refused-combination' ? finding.message : undefined
     problems.push({ ...finding, place: places.get(option), fleetMessage })
   }

@@ -4,9 +4,9 @@
  */
 
 import { valueOr } from '@cluster/prelude'
-import { parseUnitFile } from '../syntax/source.ts'
 import type { UnitOption } from '../syntax/unit-option.ts'
 import { quotedKeepEscapesSyntax, splitWords } from '../syntax/words.ts'
+import { checkSettings } from './check-settings.ts'
 import { checkFleetUnitName, parseFleetName } from './fleet-name.ts'
 import {
   buildRequirements,
@@ -19,7 +19,7 @@ import {
   unrecognizedFleetKeys,
 } from './fleet-options.ts'
 import { expandFleetSpecifiers } from './fleet-specifiers.ts'
-import type { UnitParserDialect } from './read-options.ts'
+import { joinContinuationLines, type UnitParserDialect } from './read-options.ts'
 
 /** An error or warning about a unit's [X-Fleet] requirements. */
 export type RequirementsFinding = {
@@ -30,6 +30,8 @@ export type RequirementsFinding = {
     | 'bad-peer'
     | 'unlikely-value'
     | 'unknown-key'
+    | 'bad-setting'
+    | 'apply-only'
   /** `error`: the unit must not be created like this. */
   readonly severity: 'error' | 'warning'
   /** The offending option; the same object that was passed in. */
@@ -53,7 +55,9 @@ export const readRequirements = (
 
 /**
  * Validates a unit's [X-Fleet] section; errors come first. For a template, values that depend on the instance are not
- * checked. MachineOf= cycles are not detected, because they involve several units.
+ * checked. Cycles of MachineOf= and StartAfter= are not detected, because they involve several units.
+ *
+ * @param options all options of the unit: some settings depend on `[Service]`
  */
 export function checkRequirements(unitName: string, options: readonly UnitOption[]): readonly RequirementsFinding[] {
   const isTemplate = parseFleetName(unitName)?.isTemplate === true
@@ -66,6 +70,10 @@ export function checkRequirements(unitName: string, options: readonly UnitOption
     ...globalAtMostOne(values),
     ...unreadable.map(badQuoting),
     ...values.filter(({ text }) => !isTemplate || !/%[nNpi]/.test(text)).flatMap(valueFindings),
+    ...checkSettings(unitName, options, {
+      isGlobal: requirementsIn(values).global,
+      isAtMostOne: atMostOneIn(values) !== undefined,
+    }),
     ...unknown.map(unknownKey),
   ]
   return [...findings.filter(isError), ...findings.filter((finding) => !isError(finding))]
@@ -105,16 +113,9 @@ const listKeys: ReadonlySet<string> = new Set([
 
 /** Splits a value into words; undefined if a quote is unclosed. Keeps backslashes for globs and escaped unit names. */
 function wordsOf({ name, value: written }: UnitOption): readonly string[] | undefined {
-  const value = joined(written)
+  const value = joinContinuationLines(written)
   if (!listKeys.has(name) && !/["']/.test(value)) return [value]
   return valueOr(splitWords(value, quotedKeepEscapesSyntax), undefined)
-}
-
-/** Joins continuation lines as systemd does, dropping the comments between them. */
-function joined(value: string): string {
-  if (!/\n|\\$/.test(value)) return value
-  const [block] = parseUnitFile(`Key=${value}`).blocks
-  return block?.kind === 'assignment' ? block.value : value
 }
 
 const valuesOf = (values: readonly Value[], keys: readonly string[]): readonly Value[] =>
@@ -249,5 +250,5 @@ const unknownKey = (option: UnitOption): RequirementsFinding => ({
   message: `unknown requirement ${option.name}= has no effect`,
   remedy: `known are ${Object.values(fleetKeys)
     .map((keys) => keys.find((known) => !known.startsWith('X-')))
-    .join(', ')}; keys are case-sensitive`,
+    .join(', ')}, and those of docs/writing-units.md; keys are case-sensitive`,
 })

@@ -3,12 +3,19 @@
  * which say where it may run. docs/writing-units.md describes each key.
  */
 
+import { valueOr } from '@cluster/prelude'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
+import { quotedKeepEscapesSyntax, splitWords } from '../syntax/words.ts'
 import { parseBoolean, parseTimeSpan } from '../values/scalars.ts'
+import { checkFleetUnitName } from './fleet-name.ts'
 import { expandFleetSpecifiers } from './fleet-specifiers.ts'
+import { joinContinuationLines } from './read-options.ts'
 
 /** A port on the machine's address. With `auto`, the agent chooses the number. */
 export type UnitPort = { readonly name: string; readonly port: number | 'auto'; readonly protocol: 'tcp' | 'udp' }
+
+/** The environment variable that holds the number of a named port. `PORT` holds that of the first one too. */
+export const portVariable = (name: string): string => `PORT_${name.toUpperCase().replaceAll('-', '_')}`
 
 /** How the agent tests whether a unit serves. `port` is the name of one of the unit's ports. */
 export type HealthCheck = { readonly intervalMs: number } & (
@@ -47,68 +54,123 @@ export type FleetSettings = {
   readonly startAfter: readonly string[]
 }
 
-/**
- * The keys of `FleetSettings`. `isApplyOnly`: `start` and `submit` refuse it. `isLive`: a change reaches all members at
- * once and restarts nothing.
- */
-export const fleetSettingKeys: Readonly<Record<string, { readonly isApplyOnly?: true; readonly isLive?: true }>> = {
-  Replicas: { isApplyOnly: true, isLive: true },
-  Port: {},
-  HealthCheck: {},
-  HealthIntervalSec: {},
-  DrainSec: {},
-  File: { isApplyOnly: true },
-  FileSet: { isApplyOnly: true },
-  OnFileChange: { isApplyOnly: true },
-  // Written by `apply --restart`, so that the text differs from the one that the members run.
-  RestartGeneration: { isApplyOnly: true },
-  MinReadySec: { isLive: true },
-  ReadyTimeoutSec: { isLive: true },
-  MaxUnavailable: { isLive: true },
-  MaxSurge: { isApplyOnly: true, isLive: true },
-  Canary: { isApplyOnly: true, isLive: true },
-  AutoRollback: { isApplyOnly: true, isLive: true },
-  Recover: { isLive: true },
-  Sticky: { isLive: true },
-  Spread: { isLive: true },
-  StartAfter: { isLive: true },
+/** In any line of a unit, `apply` replaces this text by the directory that holds the unit's files. */
+// biome-ignore lint/suspicious/noTemplateCurlyInString: the syntax of a variable in a unit file
+export const filesPlaceholder = '${FLEET_FILES}'
+
+type SettingKey = {
+  /** Parses a value, or one word of a list; `undefined` if it is invalid. */
+  readonly parse: (text: string) => unknown
+  /** The key may repeat, and its value may have several words. */
+  readonly isList?: true
+  /** `start`, `load` and `submit` refuse the key. */
+  readonly isApplyOnly?: true
+  /** A change reaches all members at once and restarts nothing. */
+  readonly isLive?: true
 }
 
-/** Reads a unit's settings. The last valid value of a key counts; an empty value resets a list. */
+const keys = {
+  Replicas: { parse: parseCount, isApplyOnly: true, isLive: true },
+  Port: { parse: parsePort, isList: true },
+  HealthCheck: { parse: parseHealthCheck },
+  HealthIntervalSec: { parse: (text) => parseDurationMs(text) || undefined },
+  DrainSec: { parse: parseDurationMs },
+  File: { parse: matching(/^(?!\/|(?:.*\/)?\.\.(?:\/|$))./), isList: true, isApplyOnly: true },
+  FileSet: { parse: matching(/^[0-9a-f]{64}$/), isApplyOnly: true },
+  OnFileChange: { parse: oneOf('restart', 'reload'), isApplyOnly: true },
+  // Written by `apply --restart`, so that the text differs from the one that the members run.
+  RestartGeneration: { parse: matching(/^\S+$/), isApplyOnly: true },
+  MinReadySec: { parse: parseDurationMs, isLive: true },
+  ReadyTimeoutSec: { parse: (text) => parseDurationMs(text) || undefined, isLive: true },
+  MaxUnavailable: { parse: parseMaxUnavailable, isLive: true },
+  MaxSurge: { parse: parseCount, isApplyOnly: true, isLive: true },
+  Canary: { parse: parseCount, isApplyOnly: true, isLive: true },
+  AutoRollback: { parse: parseBoolean, isApplyOnly: true, isLive: true },
+  Recover: { parse: oneOf('no', 'restart', 'move'), isLive: true },
+  Sticky: { parse: parseBoolean, isLive: true },
+  Spread: { parse: matching(/^[^\s=,]+$/), isLive: true },
+  StartAfter: { parse: (text) => (checkFleetUnitName(text).ok ? text : undefined), isList: true, isLive: true },
+} as const satisfies Record<string, SettingKey>
+
+/** The name of a key of `FleetSettings`. */
+export type FleetSettingKey = keyof typeof keys
+
+/** The keys of `FleetSettings`, each with its parser and properties. */
+export const fleetSettingKeys: Readonly<Record<string, SettingKey>> = keys
+
+export const isFleetSettingKey = (name: string): name is FleetSettingKey => Object.hasOwn(keys, name)
+
+type ValueOf<Key extends FleetSettingKey> = NonNullable<ReturnType<(typeof keys)[Key]['parse']>>
+
+/** One value of a key, or one word of a list. `value` is `undefined` if `text` is invalid. */
+export type SettingValue<Key extends FleetSettingKey> = {
+  readonly option: UnitOption
+  readonly text: string
+  readonly value: ValueOf<Key> | undefined
+}
+
+/** The values of a key after its last empty assignment, with quotes removed and specifiers expanded. */
+export function readSettingValues<Key extends FleetSettingKey>(
+  unitName: string,
+  options: readonly UnitOption[],
+  key: Key,
+): readonly SettingValue<Key>[] {
+  const { parse, isList }: SettingKey = keys[key]
+  const own = options.filter(({ section, name }) => section === 'X-Fleet' && name === key)
+  return own.slice(own.findLastIndex(({ value }) => value.trim() === '') + 1).flatMap((option) => {
+    const written = joinContinuationLines(option.value).trim()
+    const words = isList
+      ? valueOr(splitWords(written, quotedKeepEscapesSyntax), [])
+      : [written.replace(/^(["'])([^"']*)\1$/, '$2')]
+    return words.map((word) => {
+      const text = expandFleetSpecifiers(unitName, word)
+      // The compiler cannot relate `parse` to `Key`.
+      return { option, text, value: parse(text) as ValueOf<Key> | undefined }
+    })
+  })
+}
+
+/**
+ * Reads a unit's settings. The last valid value of a key counts, and an empty value resets the key. Values for which
+ * `checkRequirements` reports an error are ignored.
+ */
 export function readFleetSettings(unitName: string, options: readonly UnitOption[]): FleetSettings {
   const own = options.filter(({ section }) => section === 'X-Fleet')
-  const values = (key: string): readonly string[] => {
-    const all = own.filter(({ name }) => name === key).map(({ value }) => value.replaceAll('\\\n', ' ').trim())
-    return all.slice(all.lastIndexOf('') + 1).map((value) => expandFleetSpecifiers(unitName, value))
-  }
-  const words = (key: string) => values(key).flatMap((value) => value.split(/\s+/))
-  const last = <Value>(key: string, parse: (text: string) => Value | undefined) =>
-    values(key)
-      .map(parse)
-      .findLast((value) => value !== undefined)
-  const ports = words('Port').flatMap((word) => parsePort(word) ?? [])
-  const firstTcp = ports.find(({ protocol }) => protocol === 'tcp')?.name
-  const check = last('HealthCheck', (text) => parseHealthCheck(text, firstTcp)) ?? parseHealthCheck('tcp', firstTcp)
-  const intervalMs = last('HealthIntervalSec', parseDurationMs)
+  const all = <Key extends FleetSettingKey>(key: Key): readonly ValueOf<Key>[] =>
+    readSettingValues(unitName, own, key).flatMap(({ value }) => (value === undefined ? [] : [value]))
+  const last = <Key extends FleetSettingKey>(key: Key) => all(key).at(-1)
+  const ports = all('Port')
   return {
-    replicas: last('Replicas', parseCount),
+    replicas: last('Replicas'),
     ports,
-    healthCheck: typeof check === 'object' ? { ...check, intervalMs: intervalMs || check.intervalMs } : undefined,
-    drainMs: last('DrainSec', parseDurationMs) ?? (ports.length > 0 ? 5000 : 0),
-    files: words('File'),
-    fileSet: last('FileSet', (text) => (/^[0-9a-f]{64}$/.test(text) ? text : undefined)),
-    onFileChange: last('OnFileChange', oneOf('restart', 'reload')) ?? 'restart',
-    minReadyMs: last('MinReadySec', parseDurationMs) ?? 5000,
-    readyTimeoutMs: last('ReadyTimeoutSec', parseDurationMs) ?? 120_000,
-    maxUnavailable: last('MaxUnavailable', parseMaxUnavailable),
-    maxSurge: last('MaxSurge', parseCount) ?? 0,
-    canary: last('Canary', parseCount) ?? 0,
-    autoRollback: last('AutoRollback', parseBoolean) ?? false,
-    recover: last('Recover', oneOf('no', 'restart', 'move')) ?? 'no',
-    sticky: last('Sticky', parseBoolean),
-    spread: values('Spread').at(-1),
-    startAfter: words('StartAfter'),
+    healthCheck: completeHealthCheck(last('HealthCheck') ?? { kind: 'tcp' }, ports, last('HealthIntervalSec')),
+    drainMs: last('DrainSec') ?? (ports.length > 0 ? 5000 : 0),
+    files: all('File'),
+    fileSet: last('FileSet'),
+    onFileChange: last('OnFileChange') ?? 'restart',
+    minReadyMs: last('MinReadySec') ?? 5000,
+    readyTimeoutMs: last('ReadyTimeoutSec') ?? 120_000,
+    maxUnavailable: last('MaxUnavailable'),
+    maxSurge: last('MaxSurge') ?? 0,
+    canary: last('Canary') ?? 0,
+    autoRollback: last('AutoRollback') ?? false,
+    recover: last('Recover') ?? 'no',
+    sticky: last('Sticky'),
+    spread: last('Spread'),
+    startAfter: all('StartAfter'),
   }
+}
+
+/** Adds the default port and interval to a check; `undefined` for `none`, or if the unit has no such TCP port. */
+function completeHealthCheck(
+  check: WrittenHealthCheck,
+  ports: readonly UnitPort[],
+  intervalMs: number | undefined,
+): HealthCheck | undefined {
+  if (check.kind === 'none') return undefined
+  if (check.kind === 'exec') return { ...check, intervalMs: intervalMs ?? 10_000 }
+  const port = ports.find(({ name, protocol }) => protocol === 'tcp' && name === (check.port ?? name))?.name
+  return port === undefined ? undefined : { ...check, port, intervalMs: intervalMs ?? 2000 }
 }
 
 /** What a running unit needs to get from one text to another. `settings`: only the new file, and no new process. */
@@ -140,32 +202,44 @@ function parsePort(text: string): UnitPort | undefined {
   return { name, port, protocol: protocol === 'udp' ? 'udp' : 'tcp' }
 }
 
+/** A value of `HealthCheck=`, without defaults. */
+type WrittenHealthCheck =
+  | { readonly kind: 'none' }
+  | { readonly kind: 'exec'; readonly command: string }
+  | { readonly kind: 'http'; readonly port?: string | undefined; readonly path: string }
+  | { readonly kind: 'tcp'; readonly port?: string | undefined }
+
 /** Parses `http [NAME] PATH`, `tcp [NAME]`, `exec COMMAND` and `none`. */
-function parseHealthCheck(text: string, defaultPort: string | undefined): HealthCheck | 'none' | undefined {
-  if (text === 'none') return text
+function parseHealthCheck(text: string): WrittenHealthCheck | undefined {
+  if (text === 'none') return { kind: text }
   const [, command] = /^exec\s+(.+)$/s.exec(text) ?? []
-  if (command !== undefined) return { kind: 'exec', command, intervalMs: 10_000 }
-  const [, kind, port = defaultPort, path] = /^(http|tcp)(?:\s+([a-z][a-z\d-]*))?(?:\s+(\/[!-~]*))?$/.exec(text) ?? []
-  if (port === undefined) return undefined
-  if (kind === 'http' && path !== undefined) return { kind, port, path, intervalMs: 2000 }
-  return kind === 'tcp' && path === undefined ? { kind, port, intervalMs: 2000 } : undefined
+  if (command !== undefined) return { kind: 'exec', command }
+  const [, kind, port, path] = /^(http|tcp)(?:\s+([a-z][a-z\d-]*))?(?:\s+(\/[!-~]*))?$/.exec(text) ?? []
+  if (kind === 'http' && path !== undefined) return { kind, port, path }
+  return kind === 'tcp' && path === undefined ? { kind, port } : undefined
 }
 
 function parseMaxUnavailable(text: string): MaxUnavailable | undefined {
   const number = parseCount(text.replace(/%$/, ''))
   if (number === undefined) return undefined
-  if (!text.endsWith('%')) return { count: number }
+  if (!text.endsWith('%') || number === 0) return { count: number }
   return number <= 100 ? { percent: number } : undefined
 }
 
-const parseCount = (text: string): number | undefined => (/^\d{1,4}$/.test(text) ? Number(text) : undefined)
-
-function parseDurationMs(text: string): number | undefined {
-  const microseconds = parseTimeSpan(text)
-  return typeof microseconds === 'bigint' ? Number(microseconds / 1000n) : undefined
+function parseCount(text: string): number | undefined {
+  return /^\d{1,4}$/.test(text) ? Number(text) : undefined
 }
 
-const oneOf =
-  <const Word extends string>(...words: readonly Word[]) =>
-  (text: string): Word | undefined =>
-    words.find((word) => word === text)
+/** Parses a time span of at most 7 days. JavaScript's timers overflow at 25 days. */
+function parseDurationMs(text: string): number | undefined {
+  const microseconds = parseTimeSpan(text)
+  return typeof microseconds === 'bigint' && microseconds <= 604_800_000_000n ? Number(microseconds / 1000n) : undefined
+}
+
+function oneOf<const Word extends string>(...words: readonly Word[]) {
+  return (text: string): Word | undefined => words.find((word) => word === text)
+}
+
+function matching(pattern: RegExp) {
+  return (text: string): string | undefined => (pattern.test(text) ? text : undefined)
+}

@@ -13,6 +13,7 @@ import {
 } from '../syntax/source.ts'
 import { knownFleetKeys } from './fleet-options.ts'
 import { blockToUnitOption, isUnparsableBlock, type UnparsableBlock } from './read-options.ts'
+import { isFleetSettingKey } from './settings.ts'
 
 /** A syntax problem and the part of the file that it concerns. */
 export type SyntaxProblem = {
@@ -134,9 +135,16 @@ function misplacedRequirement(block: AssignmentBlock): readonly SyntaxProblem[] 
   const { section, key, line } = block
   if (section === undefined || section === 'X-Fleet' || !knownFleetKeys.has(key)) return []
   if (key === 'Conflicts' || isMeantAsXFleet(section)) return []
+  // Names such as Port= and File= are common in the sections of other programs.
+  if (isFleetSettingKey(key) && !knownOptions.has(section)) return []
   const message = `${key}= has no effect in [${section}]`
   return [{ kind: 'misplaced-requirement', severity: 'warning', block, line, message, remedy: 'move it to [X-Fleet]' }]
 }
+
+const isKnownKey = (key: string, section: string | undefined): boolean =>
+  isFleetSettingKey(key)
+    ? section === 'X-Fleet'
+    : knownFleetKeys.has(key) || [...knownOptions.keys()].some((name) => knownOption(name, key))
 
 /** Reports lines that a trailing backslash on the previous line accidentally joins to a value. */
 function swallowedLines(block: AssignmentBlock | InvalidLineBlock): readonly SyntaxProblem[] {
@@ -149,8 +157,7 @@ function swallowedLines(block: AssignmentBlock | InvalidLineBlock): readonly Syn
     const section = /^[ \t]*\[([A-Z][A-Za-z-]*)\][ \t]*$/.exec(text)?.[1]
     const isHeader = section !== undefined && (knownOptions.has(section) || section.startsWith('X-'))
     const key = /^([A-Z][A-Za-z0-9-]+)[ \t]*=/.exec(text)?.[1]
-    const isKey =
-      key !== undefined && (knownFleetKeys.has(key) || [...knownOptions.keys()].some((name) => knownOption(name, key)))
+    const isKey = key !== undefined && isKnownKey(key, block.section)
     if (!isHeader && !isKey) return []
     const [kind, severity] = isHeader
       ? (['swallowed-header', 'error'] as const)

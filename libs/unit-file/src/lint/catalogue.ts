@@ -140,6 +140,12 @@ export const lintCatalogue = [
   entry('UF123', 'W', '--link without MachineOf='),
   entry('UF124', 'W', 'a container that its engine restarts'),
   entry('UF130', 'W', 'AtMostOne= in a unit that cannot be ended in time'),
+  // Applications
+  entry('UF131', 'W', 'unit keeps data on its machine and has no Sticky='),
+  entry('UF132', 'E', 'StartAfter= forms a cycle: none of the units ever starts'),
+  entry('UF133', 'W', 'StartAfter= names a unit that does not exist'),
+  entry('UF134', 'E', 'FLEET_FILES without File=, or without braces'),
+  entry('UF135', 'I', 'image without a version: a rollback cannot bring it back'),
 ] as const
 
 /** The ID of a kind of finding, such as `UF001`. */

@@ -10,7 +10,7 @@ import { checkRequirements, readRequirements } from '../fleet/requirements.ts'
 import { parseUnitName, templateOf } from '../names/unit-name.ts'
 import { findTriggeredUnit } from './dependency-rules.ts'
 import type { CrossUnitFinding, LintFix, RuleFinding } from './finding.ts'
-import { unitXFleetOptions } from './fleet-rules.ts'
+import { submittedOptions, unitXFleetOptions } from './fleet-rules.ts'
 import { type DependencyName, dependenciesOf, type LintedUnit, lastSectionHeader, sectionRange } from './linted-unit.ts'
 import { addLineFix, createFix, insertBelow, valueLocation } from './ranges.ts'
 import type { LintedUnitSet, LintRules } from './rule.ts'
@@ -118,7 +118,7 @@ const peerFor = (unit: string, instance: string): string =>
 function peerFix(unit: LintedUnit, written: string): LintFix | undefined {
   const { main } = unit
   const option = { section: 'X-Fleet', name: 'MachineOf', value: written }
-  const isRefused = checkRequirements(unit.name, [...unitXFleetOptions(unit), option]).some(
+  const isRefused = checkRequirements(unit.name, [...submittedOptions(unit).keys(), option]).some(
     ({ severity }) => severity === 'error',
   )
   const last = main?.source.blocks.at(-1)

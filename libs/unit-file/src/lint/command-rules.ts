@@ -1,6 +1,7 @@
 /** Lint rules for commands: UF042 to UF055, UF120. Rules: docs/rules/unit-files.md §4.1, §4.2. */
 
 import { valueOr } from '@cluster/prelude'
+import { portVariable, readFleetSettings } from '../fleet/settings.ts'
 import { truncateForMessage } from '../fleet/text-problems.ts'
 import { baseName } from '../names/path-text.ts'
 import { cEscapedWordSyntax, splitWords } from '../syntax/words.ts'
@@ -9,6 +10,7 @@ import { countArgsBeforeImage, isContainerClient } from '../values/container-run
 import { parseExecLine } from '../values/exec-line.ts'
 import { uncapitalize } from '../values/unit-message.ts'
 import type { LintTargetFacts, RuleFinding } from './finding.ts'
+import { unitXFleetOptions } from './fleet-rules.ts'
 import {
   dependencyNames,
   effectiveAssignments,
@@ -18,6 +20,7 @@ import {
   type LintedAssignment,
   type LintedFile,
   type LintedUnit,
+  placeholderFilesDirectory,
   serviceTypeOf,
 } from './linted-unit.ts'
 import {
@@ -116,7 +119,7 @@ function* missingPrograms(
     const { commands } = parseExecLine(value, unit.expand)
     for (const [index, command] of tokenizeExec(block).entries()) {
       const path = commands[index]?.path
-      if (path === undefined) continue
+      if (path === undefined || path.startsWith(placeholderFilesDirectory)) continue
       const candidates = path.startsWith('/') ? [path] : programFolders.map((folder) => `${folder}/${path}`)
       if (candidates.some((candidate) => isExecutable(candidate))) continue
       yield {
@@ -183,7 +186,12 @@ type Variables = { readonly has: (name: string) => boolean; readonly isWhole: bo
 /** The variables that a unit sets. The set is incomplete if environment files or PAM sessions may add more. */
 function variablesOf(unit: LintedUnit): Variables {
   const section = typeSpecificSectionName(unit.type)
-  const names = new Set<string>()
+  const { ports } = readFleetSettings(
+    unit.parts?.kind === 'template' ? 'a@1.service' : unit.name,
+    unitXFleetOptions(unit),
+  )
+  // UF134 reports FLEET_FILES in a unit without files.
+  const names = new Set(['FLEET_FILES', ...ports.flatMap(({ name }) => ['PORT', portVariable(name)])])
   for (const { value } of effectiveAssignments(unit, section, 'Environment')) {
     for (const word of valueOr(splitWords(value, cEscapedWordSyntax), [])) names.add(word.slice(0, word.indexOf('=')))
   }
@@ -249,7 +257,7 @@ function* wordVariables(word: WordToken, known: Variables, command: CommandToken
       id: 'UF052',
       range: wordRange(word),
       message: `${unset} is never set: ${block.key}= gets ${whole === undefined ? 'an empty text in its place' : 'no such argument'}`,
-      remedy: `set it by Environment=${unset}=… or EnvironmentFile=`,
+      remedy: `set it by Environment=${unset}=… or EnvironmentFile=${/^PORT(?:_|$)/.test(unset) ? ', or by Port= in [X-Fleet]' : ''}`,
     }
   }
   // A word with spaces is probably a script, whose `$` is meant for the shell.

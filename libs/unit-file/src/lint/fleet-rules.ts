@@ -36,16 +36,22 @@ import {
 import type { LintedUnitSet, LintRules } from './rule.ts'
 import { suggestWord } from './suggest-word.ts'
 
-/** An assignment in [X-Fleet], and its file. */
+/** An assignment, and its file. */
 type Requirement = { readonly block: AssignmentBlock; readonly path: string }
+
+/** The assignments of the files that would be submitted, in any section. */
+const submittedAssignments = (unit: LintedUnit): readonly Requirement[] =>
+  clusterFilesOf(unit).flatMap(({ source, path }) =>
+    source.blocks.flatMap((block) => (block.kind === 'assignment' ? { block, path } : [])),
+  )
 
 /** A unit's [X-Fleet] assignments, including those in drop-ins. */
 const requirementsIn = (unit: LintedUnit): readonly Requirement[] =>
-  clusterFilesOf(unit).flatMap(({ source, path }) =>
-    source.blocks.flatMap((block) =>
-      block.kind === 'assignment' && block.section === 'X-Fleet' ? { block, path } : [],
-    ),
-  )
+  submittedAssignments(unit).filter(({ block }) => block.section === 'X-Fleet')
+
+/** The options that would be submitted, each with its assignment. */
+export const submittedOptions = (unit: LintedUnit): ReadonlyMap<UnitOption, Requirement> =>
+  new Map(submittedAssignments(unit).flatMap((found) => optionsOf([found]).map((option) => [option, found] as const)))
 
 /** The files that would be submitted: none for a unit that is installed on a host, or that has only drop-ins. */
 const clusterFilesOf = (unit: LintedUnit): readonly LintedFile[] =>
@@ -58,10 +64,10 @@ const optionsOf = (requirements: readonly Requirement[]): readonly UnitOption[] 
 export const unitXFleetOptions = (unit: LintedUnit): readonly UnitOption[] => optionsOf(requirementsIn(unit))
 
 function* requirements(unit: LintedUnit): Iterable<RuleFinding> {
-  const all = requirementsIn(unit)
-  const options = optionsOf(all)
-  for (const { kind, severity, option, message, remedy } of checkRequirements(unit.name, options)) {
-    const found = all[options.indexOf(option)]
+  if (requirementsIn(unit).length === 0) return
+  const all = submittedOptions(unit)
+  for (const { kind, severity, option, message, remedy } of checkRequirements(unit.name, [...all.keys()])) {
+    const found = all.get(option)
     if (found === undefined) continue
     const { block, path } = found
     const nearest = kind === 'unknown-key' ? suggestWord(option.name, knownFleetKeys) : undefined
@@ -299,7 +305,7 @@ function* unusedTemplates({ units, files }: LintedUnitSet): Iterable<CrossUnitFi
   for (const { parts } of units) if (parts?.kind === 'instance') asked.add(`${parts.prefix}@.${parts.type}`)
   for (const unit of units) {
     if (unit.parts?.kind !== 'template' || unit.main === undefined || asked.has(unit.name)) continue
-    if (isStartedOtherwise(unit, units)) continue
+    if (isStartedOtherwise(unit, units) || requirementsIn(unit).some(({ block }) => block.key === 'Replicas')) continue
     yield {
       id: 'UF117',
       range: startOfFile,

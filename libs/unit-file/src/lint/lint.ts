@@ -5,6 +5,7 @@
 
 import { groupBy } from '@cluster/prelude'
 import { compareBytes, encodeText } from '../syntax/byte-text.ts'
+import { applicationRules } from './application-rules.ts'
 import { lintCatalogue } from './catalogue.ts'
 import { compareByPosition, createFindingCollector, type OmittedFindings } from './collector.ts'
 import { colocationRules } from './colocation-rules.ts'
@@ -40,6 +41,7 @@ const topics: readonly LintRules[] = [
   fileRules,
   fleetRules,
   colocationRules,
+  applicationRules,
 ]
 
 /**

@@ -1,6 +1,7 @@
 /** The input of lint rules: a parsed file with its assignments, and a unit made of a main file and drop-ins. */
 
 import { groupBy } from '@cluster/prelude'
+import { filesPlaceholder } from '../fleet/settings.ts'
 import { baseName } from '../names/path-text.ts'
 import { expandSpecifiers, placeholderSpecifierContext } from '../names/specifiers.ts'
 import { type UnitNameParts, type UnitType, unitNameParts, unitTypes } from '../names/unit-name.ts'
@@ -88,6 +89,9 @@ export function parseLintedFile({ path, text: given, mode }: LintFile) {
   }
 }
 
+/** Lint's stand-in for the directory that `apply` writes in place of `${FLEET_FILES}`. */
+export const placeholderFilesDirectory = '/var/lib/fleet/files/HASH'
+
 /** Builds a unit from its main file and its drop-ins, which must be in the order in which they apply. */
 export function assembleLintedUnit(
   name: string,
@@ -99,7 +103,11 @@ export function assembleLintedUnit(
   const assignments = mainFileAndDropIns({ main, dropIns }).flatMap((file) => file.assignments)
   const byKey = groupBy(assignments, ({ section, key }) => `${section}.${key}`)
   const expand: SpecifierExpander = (word) =>
-    expandSpecifiers(loadedName ?? 'a.service', word, placeholderSpecifierContext)
+    expandSpecifiers(
+      loadedName ?? 'a.service',
+      word.replaceAll(filesPlaceholder, placeholderFilesDirectory),
+      placeholderSpecifierContext,
+    )
   return { name, type: typeOf(name), dropIns, assignments, byKey, expand, main, parts, loadedName }
 }
 

@@ -1,5 +1,6 @@
 /** Lint rules for the consistency of a unit's settings: UF040, UF041, UF060 to UF071, UF100 to UF104. */
 
+import { isFleetSettingKey } from '../fleet/settings.ts'
 import { escapePath } from '../names/escape.ts'
 import { knownOption } from '../syntax/known-options.ts'
 import type { AssignmentBlock } from '../syntax/source.ts'
@@ -9,6 +10,7 @@ import { parseTimeSpan, parseUnsigned } from '../values/scalars.ts'
 import type { BadUnitSettingKind } from '../values/unit-message.ts'
 import type { LintId } from './catalogue.ts'
 import type { LintTargetFacts, RuleFinding } from './finding.ts'
+import { unitXFleetOptions } from './fleet-rules.ts'
 import {
   effectiveAssignments,
   effectiveValue,
@@ -249,7 +251,9 @@ function* installs(unit: LintedUnit): Iterable<RuleFinding> {
   )
   // A per-connection service (`Accept=yes` socket) must be a template, but has no need for `%i`.
   const isPerConnection = /^(?:socket|fd)$/.test(effectiveValue(unit, 'Service', 'StandardInput') ?? '')
-  if (!usesInstance && !isPerConnection) {
+  // Keys such as Replicas= and Port= show that the instances are meant to be equal.
+  const isReplicated = unitXFleetOptions(unit).some(({ name }) => isFleetSettingKey(name))
+  if (!usesInstance && !isPerConnection && !isReplicated) {
     yield {
       id: 'UF071',
       range: startOfFile,

@@ -27,18 +27,25 @@ export function countArgsBeforeImage(words: readonly string[]): number {
   return Math.min(count, words.length)
 }
 
-/** The containers that an `Exec…=` value starts, including those in a shell script. */
-export function findContainerRunCommands(value: string): readonly ContainerRunCommand[] {
+/**
+ * The containers that an `Exec…=` value starts, including those in a shell script.
+ *
+ * @param verbs the subcommands to look for; `create` also finds `podman pod create`
+ */
+export function findContainerRunCommands(
+  value: string,
+  verbs: readonly string[] = ['run'],
+): readonly ContainerRunCommand[] {
   const { words } = wordsUntilError(value, relaxedEscapeWordSyntax)
   return words.flatMap((word, index) => {
-    if (/\s/.test(word)) return word === value ? [] : findContainerRunCommands(word)
+    if (/\s/.test(word)) return word === value ? [] : findContainerRunCommands(word, verbs)
     const client = word.replace(/^[-@:+!]*/, '')
     if (!isContainerClient(client)) return []
     const more = words.slice(index + 1)
-    const run = more.indexOf('run')
-    // Only global options and "container" may precede "run", as in "docker --host X container run".
+    const run = more.findIndex((part) => verbs.includes(part))
+    // Only global options, "container" and "pod" may precede "run", as in "docker --host X container run".
     const isRun = more.slice(0, Math.max(run, 0)).every((part, at, all) => {
-      return part.startsWith('-') || part === 'container' || all[at - 1]?.startsWith('-') === true
+      return part.startsWith('-') || part === 'container' || part === 'pod' || all[at - 1]?.startsWith('-') === true
     })
     if (run === -1 || !isRun) return []
     const rest = more.slice(run + 1)

@@ -1,0 +1,63 @@
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { lintUnits } from '../lint/lint.ts'
+import { findLocalData } from './local-data.ts'
+import { readOptionsOrEmpty } from './read-options.ts'
+
+const dataOf = (lines: string) => findLocalData(readOptionsOrEmpty(`[Service]\n${lines}\n`)).map(({ text }) => text)
+const run = (options: string): string => `ExecStart=/usr/bin/docker run ${options} db:1`
+
+it.each([
+  ['StateDirectory=shop', ['StateDirectory=shop']],
+  ['StateDirectory=shop\nStateDirectory=', []],
+  ['CacheDirectory=shop\nRuntimeDirectory=shop\nBindReadOnlyPaths=/srv', []],
+  ['BindPaths=-/srv/a:/a "/srv/b c" /run/x', ['/srv/a', '/srv/b c']],
+  ['ReadWritePaths=-/var/lib/db /var/log/db /run', ['/var/lib/db']],
+  [
+    run('-v db:/data --volume=/srv/a:/a:z -v/srv/b:/b -itv %p-data:/c'),
+    ['volume db', '/srv/a', '/srv/b', 'volume %p-data'],
+  ],
+  [run('--name db \\\n# the data\n  -v db:/data'), ['volume db']],
+  [run('--new-flag -v db:/data'), ['volume db']],
+  [run('-v /anonymous -v /srv:/a:ro -v /srv:/b:z,ro -v /srv:/c:O --volume-driver a:b'), []],
+  [run('-v /var/run/docker.sock:/s -v %t/a:/a -v /tmp:/t -v /dev/dri:/d'), []],
+  [run('-v /tmpdata:/a -v /tmp/../srv:/b -v %h/c:/c -v $DIR:/d'), ['/tmpdata', '/tmp/../srv', '%h/c', '$DIR']],
+  [run(`-v \${FLEET_FILES}/a:/a -v /var/lib/fleet/files/${'a'.repeat(64)}/b:/b`), []],
+  [run('-v /var/lib/fleet/files/shop/data:/a'), ['/var/lib/fleet/files/shop/data']],
+  [run('--mount type=volume,src=db,dst=/a --mount=type=bind,source=/srv,target=/b,ro=false'), ['volume db', '/srv']],
+  [run('--mount type=bind,src=/srv,dst=/a,readonly --mount type=image,src=a,dst=/b --mount type=tmpfs,dst=/c'), []],
+  ['ExecStart=/usr/bin/docker run db:1 grep -v a:b', []],
+  [`ExecStart=/bin/sh -c 'exec podman run -v db:/data db:1'`, ['volume db']],
+  ['ExecStartPre=-/usr/bin/docker create -v db:/data db:1\nExecStart=/usr/bin/docker start -a db', ['volume db']],
+  ['ExecStartPre=/usr/bin/podman pod create --replace -v db:/data --name shop', ['volume db']],
+  [`ExecStartPre=/usr/bin/docker run -v db:/data init:1\n${run('-v db:/data')}`, ['volume db']],
+  [`${run('-v db:/data')}\nExecStart=\nExecStart=/bin/true`, []],
+])('finds the data of %j', (lines, expected) => expect(dataOf(lines)).toEqual(expected))
+
+it('finds a named volume among any other options', () => {
+  const others = fc.array(
+    fc.constantFrom('--rm', '-d', '--name a', '-p 80:80', '-e "A=b c"', '--init', '-v /etc/a:/a:ro', '--net=host'),
+  )
+  fc.assert(
+    fc.property(others, fc.constantFrom('-v ', '--volume ', '--volume='), others, (before, flag, after) => {
+      expect(dataOf(run([...before, `${flag}db:/data`, ...after].join(' ')))).toEqual(['volume db'])
+    }),
+  )
+})
+
+it.each([
+  ['', true],
+  ['MachineMetadata=role=db', true],
+  ['MachineOf=other.service', true],
+  ['MachineOf=sticky.service', false],
+  ['Sticky=no', false],
+  ['Global=true', false],
+  ['MachineID=01234567', false],
+  ['File=db.conf', false],
+])('lint warns of data with [X-Fleet] %j: %s', (line, isWarned) => {
+  const findings = lintUnits([
+    { path: 'db.service', text: `[Service]\nExecStart=/bin/db\nStateDirectory=db\n[X-Fleet]\n${line}\n` },
+    { path: 'sticky.service', text: '[Service]\nExecStart=/bin/a\n[X-Fleet]\nSticky=yes\n' },
+  ])
+  expect(findings.filter(({ id }) => id === 'UF131').map(({ range }) => range.start.line)).toEqual(isWarned ? [3] : [])
+})

@@ -1,0 +1,173 @@
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import { lintUnit } from '../lint/lint.ts'
+import { readOptionsOrEmpty } from './read-options.ts'
+import { checkStandaloneUnit, checkUnit } from './read-unit.ts'
+import { classifyUnitChange, fleetSettingKeys, readFleetSettings } from './settings.ts'
+import { findStartAfterCycles } from './start-order.ts'
+
+/** A unit whose [X-Fleet] lines, separated by `;`, start at line 4. */
+const textOf = (lines: string, service = ''): string =>
+  `[Service]\nExecStart=/bin/web\n[X-Fleet]\n${lines.replaceAll('; ', '\n')}\n[Service]\n${service.replaceAll('; ', '\n')}\n`
+const optionsOf = (lines: string, service?: string) => readOptionsOrEmpty(textOf(lines, service))
+const check = (name: string, lines: string, service?: string) =>
+  checkUnit(name, [{ path: name, text: textOf(lines, service) }])
+
+describe('readFleetSettings', () => {
+  it.each([
+    [
+      '',
+      { ports: [], healthCheck: undefined, drainMs: 0, maxUnavailable: undefined, sticky: undefined, recover: 'no' },
+    ],
+    ['Port=80', { healthCheck: { kind: 'tcp', port: 'main', intervalMs: 2000 }, drainMs: 5000 }],
+    ['Port=dns:53/udp http:auto; HealthCheck=http /up', { healthCheck: { kind: 'http', port: 'http', path: '/up' } }],
+    ['Port=53/udp', { healthCheck: undefined }],
+    ['Port=80; HealthCheck=none', { healthCheck: undefined }],
+    ['HealthCheck=exec sh -c "a b"', { healthCheck: { command: 'sh -c "a b"', intervalMs: 10_000 } }],
+    ['Port=80; Port=; Port=80%i', { ports: [{ name: 'main', port: 807, protocol: 'tcp' }] }],
+    ['File="a b.txt" \\\n# comment\n  conf/', { files: ['a b.txt', 'conf/'] }],
+    ['Sticky=no; Sticky="yes"', { sticky: true }],
+    ['MinReadySec=1min 30s; DrainSec=250ms', { minReadyMs: 90_000, drainMs: 250 }],
+    ['MaxUnavailable=25%', { maxUnavailable: { percent: 25 } }],
+    ['StartAfter=db@%i.service api@.service', { startAfter: ['db@7.service', 'api@.service'] }],
+  ])('reads %j', (lines, expected) => {
+    expect(readFleetSettings('web@7.service', optionsOf(lines))).toMatchObject(expected)
+  })
+})
+
+describe('checkUnit and lint', () => {
+  const [web, template] = ['web.service', 'web@.service']
+
+  it.each([
+    [web, 'Sticky=yse', '', 4, 'write yes or no'],
+    [web, 'Sticky=yes # the database', '', 4, 'write yes or no'],
+    [web, 'Sticky=ja; Sticky=yes', '', 4, 'write yes or no'],
+    [web, 'Port=80; HealthCheck=htpp /', '', 5, 'http /PATH'],
+    [web, 'Port=80; HealthCheck=http healthz', '', 5, 'http /PATH'],
+    [web, 'HealthCheck=exec', '', 4, 'exec COMMAND'],
+    [web, 'Port=70000', '', 4, 'NUMBER'],
+    [web, 'Port=8080:80', '', 4, 'NUMBER'],
+    [web, 'HealthIntervalSec=0', '', 4, 'above 0'],
+    [web, 'DrainSec=5M', '', 4, 'at most 7 days'],
+    [web, 'ReadyTimeoutSec=infinity', '', 4, 'at most 7 days'],
+    [web, 'MaxUnavailable=101%', '', 4, 'percentage'],
+    [web, 'File=conf/../../etc', '', 4, 'relative path'],
+    [web, 'File=/etc/hosts', '', 4, 'relative path'],
+    [web, 'StartAfter=db', '', 4, 'whole names'],
+    [web, 'Spread=zone=a', '', 4, 'one key'],
+    [web, 'HealthCheck=http /', '', 4, 'add Port=NUMBER'],
+    [web, 'Port=53/udp; HealthCheck=tcp', '', 5, 'add Port=NUMBER'],
+    [web, 'Port=http:80; HealthCheck=tcp admin', '', 5, 'add Port=admin:NUMBER'],
+    [web, 'Port=a:80; Port=b:80', '', 5, 'remove one'],
+    [web, 'Port=80; Port=443', '', 5, 'Port=admin:443'],
+    [web, 'Port=auto auto', '', 4, 'its own name'],
+    [web, 'HealthCheck=exec /bin/true', 'Type=oneshot', 4, 'remove the line'],
+    [web, 'DrainSec=3', 'Type=oneshot; RemainAfterExit=yes', 4, 'remove the line'],
+    ['web.timer', 'HealthCheck=exec /bin/true', '', 4, 'remove the line'],
+    ['web.socket', 'Port=auto', '', 4, 'fixed port'],
+    [web, 'Replicas=3', '', 4, 'web@.service'],
+    [template, 'Replicas=3; Global=true', '', 4, 'keep one'],
+    [web, 'MaxUnavailable=0', '', 4, 'MaxUnavailable=1'],
+    [template, 'Replicas=2; MaxUnavailable=0%', '', 5, 'MaxSurge=1'],
+    [template, 'Replicas=2; Port=auto; MaxSurge=0; MaxUnavailable=0', '', 7, 'MaxSurge=1'],
+    [template, 'Replicas=2; Port=auto; MaxUnavailable=0', 'StateDirectory=db', 6, 'MaxUnavailable=1'],
+    [template, 'MaxSurge=1; Sticky=yes', '', 4, 'remove the line'],
+    [template, 'MaxSurge=1', 'StateDirectory=db', 4, 'remove the line'],
+    [template, 'MaxSurge=1; AtMostOne=true', '', 4, 'remove the line'],
+    [web, 'MaxSurge=1', '', 4, 'remove the line'],
+    [web, 'Sticky=yes; Recover=move', '', 5, 'Recover=restart'],
+    [web, 'Global=true; Recover=move', '', 5, 'Recover=restart'],
+    [web, 'OnFileChange=reload', 'ExecReload=/bin/a; ExecReload=', 4, 'ExecReload='],
+    [web, 'MinReadySec=3min', '', 4, 'ReadyTimeoutSec='],
+    [web, 'ReadyTimeoutSec=3', '', 4, 'MinReadySec='],
+    ['web@1.service', 'StartAfter=web@.service', '', 4, 'remove web@.service'],
+  ])('refuse %s with %j %s', (name, lines, service, line, remedy) => {
+    const problem = { kind: 'bad-setting', place: { line }, remedy: expect.stringContaining(remedy) }
+    expect(check(name, lines, service)).toMatchObject({ ok: false, error: problem })
+    expect(lintUnit({ path: name, text: textOf(lines, service) }).filter(({ id }) => id === 'UF112')).toMatchObject([
+      { severity: 'error', range: { start: { line } } },
+    ])
+  })
+
+  it.each([
+    [web, 'Port=53 53/udp', ''],
+    [web, 'HealthCheck=none; DrainSec=0; Port=80', 'Type=oneshot'],
+    [web, 'Port=80; HealthCheck=tcp', 'Type=oneshot; RemainAfterExit=yes'],
+    ['web.socket', 'Port=80', ''],
+    [template, 'Port=%i; HealthCheck=http /', ''],
+    [template, 'Replicas=1; Port=auto; MaxUnavailable=0', ''],
+    [template, 'Replicas=2; MaxSurge=1; Sticky=no', 'StateDirectory=cache'],
+    [
+      'web@4.service',
+      `Port=auto; File=a; FileSet=${'0'.repeat(64)}; RestartGeneration=7; MaxUnavailable=0; MaxSurge=1; Recover=move`,
+      '',
+    ],
+    ['web.timer', 'MaxUnavailable=1; MaxSurge=0; AutoRollback=yes; Recover=move; Spread=machine; Sticky=no', ''],
+  ])('accept %s with %j %s', (name, lines, service) => {
+    expect(check(name, lines, service)).toMatchObject({ ok: true, value: { warnings: [] } })
+  })
+
+  it.each(['Secret=a', 'Memory=1G', 'CPU=50%', 'sticky=yes', 'constructor=1'])('do not know %s', (line) => {
+    expect(check(web, line)).toMatchObject({ value: { warnings: [{ kind: 'unknown-key' }] } })
+  })
+
+  it('warn of a setting in a section of systemd, but not in that of another program or in an argument', () => {
+    const warningsOf = (service: string) => check(web, '', service)
+    expect(warningsOf('Sticky=yes')).toMatchObject({ value: { warnings: [{ kind: 'misplaced-requirement' }] } })
+    expect(warningsOf('[X-Other]; Port=80; File=a')).toMatchObject({ value: { warnings: [] } })
+    expect(warningsOf('Environment=A=1 \\; Port=80')).toMatchObject({ value: { warnings: [] } })
+  })
+
+  it('never accept a value of Sticky= or HealthCheck= that has no effect', () => {
+    const words = fc.constantFrom('http', 'tcp', 'exec', 'main', 'a', '/', 'yes', 'on', '"', '#', '%i', '80')
+    const values = fc.array(fc.oneof(words, fc.stringMatching(/^[!-[]{1,3}$/)), { minLength: 1, maxLength: 3 })
+    fc.assert(
+      fc.property(fc.constantFrom('Sticky', 'HealthCheck'), values, fc.boolean(), (key, value, hasPort) => {
+        const checked = check(web, `${hasPort ? 'Port=80; ' : ''}${key}=${value.join(' ')}`)
+        if (!checked.ok) return
+        const { sticky, healthCheck } = readFleetSettings(web, checked.value.options)
+        if (key === 'Sticky') expect(sticky).toBeTypeOf('boolean')
+        else expect(value.join(' ')).toContain(healthCheck?.kind)
+      }),
+      { numRuns: 500 },
+    )
+  })
+
+  it('do not throw on any settings', () => {
+    const line = fc.tuple(fc.constantFrom(...Object.keys(fleetSettingKeys)), fc.string()).map((pair) => pair.join('='))
+    fc.assert(
+      fc.property(fc.constantFrom(web, template, 'a.timer'), fc.array(line), (name, lines) => {
+        const isLintError = lintUnit({ path: name, text: textOf(lines.join('\n')) }).some((f) => f.severity === 'error')
+        expect(check(name, lines.join('\n')).ok || isLintError).toBe(true)
+      }),
+    )
+  })
+})
+
+it('checkStandaloneUnit names fleetctl apply for a key that needs it, before any other error', () => {
+  const checked = checkStandaloneUnit('web@1.service', [{ path: 'web@.service', text: textOf('Port=80; Replicas=3') }])
+  expect(checked).toMatchObject({
+    error: { kind: 'apply-only', place: { line: 5 }, remedy: expect.stringContaining('fleetctl apply') },
+  })
+})
+
+it.each([
+  [{ 'a.service': 'b.service', 'b.service': 'c.service', 'c.service': 'b.service' }, [['b.service', 'c.service']]],
+  [{ 'a@.service': 'b.service', 'b.service': 'a@1.service' }, [['b.service', 'a@1.service']]],
+  [{ 'a@1.service': 'b.service', 'b.service': 'a@.service' }, [['a@1.service', 'b.service', 'a@.service']]],
+  [{ 'a.service': 'b.service c.service', 'b.service': 'c.service', 'c.service': '' }, []],
+  [{ 'a@.service': 'a@x%i.service' }, []],
+])('finds the cycles of StartAfter= in %j', (units, cycles) => {
+  const all = Object.entries(units).map(([name, after]) => ({ name, options: optionsOf(`StartAfter=${after}`) }))
+  expect(findStartAfterCycles(all)).toEqual(cycles)
+})
+
+it.each([
+  ['Port=80', 'Port=80', 'none'],
+  ['Port=80', 'Port=80; Sticky=yes; MinReadySec=1', 'settings'],
+  ['Port=80', 'Port=80; HealthCheck=http /', 'restart'],
+  [`FileSet=${'a'.repeat(64)}`, `FileSet=${'b'.repeat(64)}`, 'restart'],
+  [`OnFileChange=reload; FileSet=${'a'.repeat(64)}`, `OnFileChange=reload; FileSet=${'b'.repeat(64)}`, 'reload'],
+])('classifies the change from %j to %j as %s', (before, after, change) => {
+  expect(classifyUnitChange(optionsOf(before), optionsOf(after))).toBe(change)
+})
