@@ -4,7 +4,7 @@ import type { Kv } from '@cluster/kv'
 import type { Clock, Random } from '@cluster/prelude'
 import { allowManyListeners } from '@cluster/prelude/system'
 import type { Policy, RescheduleBrakePolicy } from '@cluster/scheduler'
-import type { UnitManager } from '@cluster/unit-manager'
+import type { HealthProber, UnitManager } from '@cluster/unit-manager'
 import type { Checkpointer } from './agent/checkpoint.ts'
 import type { MachineAndBootId } from './agent/ended-runs.ts'
 import type { Registration } from './agent/registration.ts'
@@ -75,7 +75,7 @@ export type MachineShutdown = {
 export type ControllerContext = {
   readonly config: ControllerConfig
   /** This machine. Its metadata can change at run time. */
-  readonly machine: () => LocalMachineIdentity & { readonly bootId: string }
+  readonly machine: () => LocalMachineIdentity & { readonly bootId: string; readonly publicIp: string }
   readonly here: MachineAndBootId
   readonly policy: Policy
   readonly kv: Kv
@@ -85,6 +85,7 @@ export type ControllerContext = {
   readonly health: StoreHealth
   readonly registration: Registration
   readonly units: UnitManager
+  readonly prober: HealthProber
   readonly shutdown?: MachineShutdown | undefined
   readonly runtimeCache: SystemdStateCache
   readonly checkpointer: Checkpointer

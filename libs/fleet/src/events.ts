@@ -75,6 +75,10 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
       const warn = (all: LogFields) => log.warn('the claim on a unit with AtMostOne=true cannot be renewed', all)
       tell('claim', warn, { ...fields, ...errorFields(error) })
     },
+    unitHealthChanged({ unit, status, text }: { unit: string; status: string; text?: string | undefined }): void {
+      if (status === 'passing') tell('ready', (all) => log.info('unit is ready', all), { unit })
+      else tell('not-ready', (all) => log.warn('unit fails its health check', all), { unit, reason: text })
+    },
     fencingDeadlinePassed: (fields: { unit: string }): void =>
       log.warn('a unit with AtMostOne=true may not run here until its claim is renewed', fields),
     /** `units`: the names of the units that run here and that the store has lost. */

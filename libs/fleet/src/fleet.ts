@@ -8,7 +8,7 @@ import type { Handler } from '@cluster/http/portable'
 import type { Kv } from '@cluster/kv'
 import type { Clock, Logger, Meter, Random } from '@cluster/prelude'
 import { defaultBrakePolicy, defaultPolicy, type Policy } from '@cluster/scheduler'
-import type { UnitManager } from '@cluster/unit-manager'
+import type { HealthProber, UnitManager } from '@cluster/unit-manager'
 import { type CheckpointStorage, createMemoryCheckpointStorage, openCheckpointer } from './agent/checkpoint.ts'
 import { agentControllers } from './agent/controllers.ts'
 import { createRegistration } from './agent/registration.ts'
@@ -54,6 +54,8 @@ export type FleetOptions = Pick<
 > & {
   readonly kv: Kv
   readonly units: UnitManager
+  /** Runs the probes of `HealthCheck=`. Without it, a unit with a health check never becomes ready. */
+  readonly prober?: HealthProber | undefined
   readonly machine: FleetMachine
   /** Published in the machine key and sent in the `Server` header. */
   readonly version: string
@@ -192,6 +194,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   return {
     ...shared,
     shutdown: options.shutdown,
+    prober: options.prober ?? (async () => 'this fleetd cannot run health checks'),
     config,
     machine,
     here,

@@ -3,7 +3,7 @@ import type { FleetConfig } from '@cluster/fleet'
 import type { FleetClient } from '@cluster/fleet-api'
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import { createModelKv, type ModelKv } from './fakes/model-kv.ts'
-import { createTestMachine, type TestMachine, type TestMachineOptions } from './machine.ts'
+import { createTestMachine, type HealthScript, type TestMachine, type TestMachineOptions } from './machine.ts'
 import { createManualClock, type ManualClock } from './manual-clock.ts'
 import { advanceUntilSettled, runEventLoopTurns, virtualTimeoutMs } from './virtual-time.ts'
 
@@ -15,6 +15,8 @@ export type TestClusterOptions = {
   readonly machines?: number | readonly Omit<TestMachineOptions, 'clock' | 'kv' | 'index' | 'systemd'>[] | undefined
   /** fleetd's settings on every machine. */
   readonly config?: FleetConfig | undefined
+  /** Decides the health checks on every machine. Default: all pass. */
+  readonly health?: HealthScript | undefined
 }
 
 export type TestCluster = AsyncDisposable & {
@@ -53,12 +55,13 @@ const settleStepMs = 1000
 export async function createTestCluster({
   machines: wanted = 3,
   config,
+  health,
 }: TestClusterOptions = {}): Promise<TestCluster> {
   const clock = createManualClock()
   const store = createModelKv({ clock })
   const settings = typeof wanted === 'number' ? Array.from({ length: wanted }, () => ({ config })) : wanted
   const machines = settings.map((own, index) =>
-    createTestMachine({ ...own, config: { ...config, ...own.config }, clock, kv: store.connect(), index }),
+    createTestMachine({ health, ...own, config: { ...config, ...own.config }, clock, kv: store.connect(), index }),
   )
   const ttlMs = 1000 * Math.max(5, ...settings.map((own) => (own.config ?? config)?.agentTtlSeconds ?? 0))
   const partitioned = new Set<TestMachine>()

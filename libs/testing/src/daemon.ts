@@ -2,7 +2,7 @@
 import { createFleet, type Fleet, type FleetMachine, type FleetOptions } from '@cluster/fleet'
 import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
 
-/** The options of `createFleet`. Logs and metrics are discarded by default, and randomness is seeded. */
+/** The options of `createFleet`. By default, logs and metrics are discarded, health checks pass, and randomness is seeded. */
 export type TestDaemonOptions = Pick<FleetOptions, 'kv' | 'units' | 'clock'> &
   Partial<Omit<FleetOptions, 'machine'>> & { readonly machine: Pick<FleetMachine, 'id'> & Partial<FleetMachine> }
 
@@ -19,6 +19,7 @@ export async function startTestDaemon({ machine, ...options }: TestDaemonOptions
     random: seededRandom(1),
     log: silentLogger,
     meter: silentMeter,
+    prober: async () => undefined,
     ...options,
     machine: { bootId: 'boot-1', publicIp: '', metadata: {}, ...machine },
   })

@@ -8,5 +8,12 @@ export { createTestCluster, type MachineRef, type TestCluster, type TestClusterO
 export { startTestDaemon, type TestDaemon, type TestDaemonOptions } from './daemon.ts'
 export { createFakeSystemd, type FakeSystemd } from './fakes/fake-systemd.ts'
 export { createModelKv, type ModelKv, type ModelKvOptions } from './fakes/model-kv.ts'
-export { createTestMachine, type LogLine, type TestMachine, type TestMachineOptions, testMachineId } from './machine.ts'
+export {
+  createTestMachine,
+  type HealthScript,
+  type LogLine,
+  type TestMachine,
+  type TestMachineOptions,
+  testMachineId,
+} from './machine.ts'
 export { createManualClock, type ManualClock } from './manual-clock.ts'

@@ -2,6 +2,7 @@
 import type { CheckpointStorage, Fleet, FleetConfig, FleetOptions } from '@cluster/fleet'
 import type { Kv } from '@cluster/kv'
 import { type LogFields, type Logger, seededRandom } from '@cluster/prelude'
+import type { HealthProbe } from '@cluster/unit-manager'
 import { startTestDaemon, type TestDaemon } from './daemon.ts'
 import { createFakeSystemd, type FakeSystemd } from './fakes/fake-systemd.ts'
 import type { ModelKv } from './fakes/model-kv.ts'
@@ -11,6 +12,14 @@ import { advanceUntilSettled, runEventLoopTurns } from './virtual-time.ts'
 /** One line of fleetd's log. */
 export type LogLine = { readonly level: keyof Logger; readonly message: string; readonly fields: LogFields }
 
+/**
+ * Decides each probe of a health check: returns why it fails, or `undefined` if it passes. `text` is the unit file that
+ * the run was started from, and `machine` the index of its machine.
+ */
+export type HealthScript = (
+  probe: HealthProbe & { readonly text: string; readonly machine: number },
+) => string | undefined
+
 export type TestMachine = {
   readonly id: string
   readonly systemd: FakeSystemd
@@ -18,6 +27,8 @@ export type TestMachine = {
   readonly kv: ModelKv
   /** Everything that fleetd has logged on this machine, across restarts. */
   readonly log: LogLine[]
+  /** Makes the unit's health check on this machine fail with this text from now on; `undefined` ends that. */
+  readonly failCheck: (unit: string, text: string | undefined) => void
   /** The fleetd that was started last. */
   readonly fleet: () => Fleet
   /** Whether fleetd has been started and not stopped since. */
@@ -55,6 +66,8 @@ export type TestMachineOptions = {
   readonly hostName?: string | undefined
   readonly metadata?: Readonly<Record<string, string>> | undefined
   readonly config?: FleetConfig | undefined
+  /** Default: every health check passes. `failCheck` takes precedence. */
+  readonly health?: HealthScript | undefined
   /** The machine's fake systemd; default: a new one. Pass another machine's to run two daemons on one systemd. */
   readonly systemd?: FakeSystemd | undefined
   /** Further dependencies of fleetd, such as `audit` or `readLog`. */
@@ -79,6 +92,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
   const { clock, index, metadata = {}, config, ports, systemd = createFakeSystemd({ clock }) } = options
   const { id = testMachineId(index), publicIp = addressOf(index), hostName } = options
   const log: LogLine[] = []
+  const failingChecks = new Map<string, string | undefined>()
   let { kv } = options
   let boot = 1
   let isRestarting = false
@@ -102,6 +116,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
     id,
     systemd,
     log,
+    failCheck: (unit, text) => void failingChecks.set(unit, text),
     get kv() {
       return kv
     },
@@ -123,6 +138,9 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
         ...ports,
         kv: withoutFound(kv),
         units: systemd.open(),
+        prober: async (probe) =>
+          failingChecks.get(probe.unit) ??
+          options.health?.({ ...probe, text: systemd.startedTextOf(probe.unit) ?? '', machine: index }),
         machine: { id, bootId: `boot-${boot}`, publicIp, hostName, metadata },
         config: { ...config, ...overrides },
         records,

@@ -11,6 +11,7 @@ export { defaultUnitsDirectory } from './defaults.ts'
 export { diagnose, diagnoseError } from './diagnose/diagnose.ts'
 export type { UnitFailureReason, UnitFailureReasonKind } from './diagnose/unit-reason.ts'
 export { SystemdError, type SystemdErrorCode } from './errors.ts'
+export type { HealthProbe, HealthProber } from './health-probe.ts'
 export type { HostUnit, HostUnitFile } from './host-unit.ts'
 export type { JournalEntry } from './journal-entry.ts'
 export { loadableUnit } from './loadable-unit.ts'
@@ -22,6 +23,7 @@ export type {
   UnitExit,
   UnitJob,
   UnitManager,
+  UnitPorts,
   UnitRuntimeState,
 } from './unit-manager.ts'
 
@@ -66,3 +68,4 @@ export {
   type ServiceLifecycleSettings,
 } from './rules/service-rules.ts'
 export { noDependencies, type UnitGraph } from './rules/transaction.ts'
+export { automaticPortRange, isInAutomaticPortRange, portsAndHealthCheck } from './unit-ports.ts'

@@ -3,6 +3,11 @@
  * through it, never the host's own.
  */
 
+import type { HealthCheck } from '@cluster/unit-file'
+
+/** The numbers of a unit's ports, by name, in the order of `Port=`. */
+export type UnitPorts = Readonly<Record<string, number>>
+
 /** The systemd job types that an agent uses. */
 export type JobKind = 'start' | 'stop' | 'restart'
 
@@ -50,6 +55,12 @@ export type UnitRuntimeState = {
   readonly mainPid?: number | undefined
   /** systemd's InvocationID, 32 hex digits: a new one for every start, absent for a unit that never ran. */
   readonly invocationId?: string | undefined
+  /** When the unit became active, in ms since 1970. Present only while it is active or reloading. */
+  readonly startedAtMs?: number | undefined
+  /** The ports of the loaded file. The manager chooses those of `Port=auto`, and keeps them until the unit is unloaded. */
+  readonly ports?: UnitPorts | undefined
+  /** The health check of the loaded file, with its `ReadyTimeoutSec=`. */
+  readonly healthCheck?: (HealthCheck & { readonly readyTimeoutMs: number }) | undefined
   /** systemd's NRestarts: how often `Restart=` has started a service since its last start job. Absent for 0. */
   readonly restarts?: number | undefined
   /** Absent if no job was requested through this manager and none was pending when it was opened. */

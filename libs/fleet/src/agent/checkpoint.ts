@@ -30,6 +30,16 @@ const checkpointSchema = v.object({
   orders: byUnit,
   /** Units kept running after the store lost its data: `unknown` until they are submitted again, then `known`. */
   kept: byUnit,
+  /** The result of each unit's health check, and the invocation that it is about. */
+  health: v.optional(
+    v.record(
+      v.string(),
+      v.object({
+        invocation: v.string(),
+        health: v.object({ status: v.picklist(['starting', 'passing', 'failing']), text: v.optional(v.string()) }),
+      }),
+    ),
+  ),
 })
 
 const storedCheckpointSchema = v.pipe(v.string(), v.parseJson(), checkpointSchema)

@@ -3,6 +3,7 @@ import type { Controller, ControllerFactory } from '../controller.ts'
 import { createAgent } from './agent.ts'
 import { createAtMostOneClaims } from './claims.ts'
 import { createHandover } from './handover.ts'
+import { createHealthMonitor } from './health-monitor.ts'
 import { createUnitStatePublisher } from './publisher.ts'
 import { restartTtlSeconds } from './registration.ts'
 import { stopAllUnits } from './stop-all-units.ts'
@@ -11,7 +12,7 @@ const agentIntervalMs = 5000
 /** Time limit of `drainOnStop`. It exceeds systemd's default stop timeout of 90 s. */
 const drainTimeoutMs = 105_000
 
-/** The agent, the publisher of unit states, and the listener for systemd's signals. */
+/** The agent, the health checks, the publisher of unit states, and the listener for systemd's signals. */
 export const agentControllers: ControllerFactory = (context) => {
   const { config, registration, units, runtimeCache, events, clock } = context
   const claims = createAtMostOneClaims(context, (): void => agent.notify())
@@ -22,7 +23,8 @@ export const agentControllers: ControllerFactory = (context) => {
     intervalMs: agentIntervalMs,
     onActed: (): void => publisher.notify(),
   })
-  const publisher = createUnitStatePublisher(context, agent.summaries)
+  const healthMonitor = createHealthMonitor(context, (): void => publisher.notify())
+  const publisher = createUnitStatePublisher(context, agent.summaries, healthMonitor.read)
   const [stopAgent, stopped] = [new AbortController(), new AbortController()]
   const handover = createHandover(context, { claims, stopAgent: () => stopAgent.abort() })
 
@@ -64,11 +66,12 @@ export const agentControllers: ControllerFactory = (context) => {
       agent.notify()
       for await (const _names of units.changes(signal)) {
         runtimeCache.invalidate()
+        healthMonitor.notify()
         publisher.notify()
         agent.notify()
         handover.onUnitsChanged(signal).catch(events.agentFailed)
       }
     },
   }
-  return [agentController, publisherController, systemdListener]
+  return [agentController, { run: healthMonitor.run }, publisherController, systemdListener]
 }

@@ -2,6 +2,7 @@
  * Plans the publisher's writes: every state or heartbeat that has changed or will soon expire. Pure. Source:
  * docs/rules/fleet.md §7.
  */
+import { isUnitReady } from '@cluster/fleet-api/browser'
 import { encodeUnitState, type UnitState } from '../registry/codec.ts'
 
 export type StatePublishTask =
@@ -69,8 +70,9 @@ export function planStatePublishing(input: StatePublishInput): ReadonlyMap<strin
     if (state !== undefined) {
       const isDue = last?.state === undefined || nowMs - last.state.atMs >= refreshMs
       const isNews = last?.state === undefined || !isSameState(last.state.value, state)
-      if (isNews && (isDue || nextAllowedChangeAtMs(last) <= nowMs)) tasks.push({ kind: 'put-state', unit, state })
-      else if (isDue) tasks.push({ kind: 'refresh-state', unit, state })
+      if (isNews && (isDue || nextAllowedChangeAtMs(last) <= nowMs || stopsServing(last.state?.value, state))) {
+        tasks.push({ kind: 'put-state', unit, state })
+      } else if (isDue) tasks.push({ kind: 'refresh-state', unit, state })
     } else if (last?.state !== undefined) {
       tasks.push({ kind: 'remove-state', unit })
     }
@@ -90,6 +92,10 @@ export function planStatePublishing(input: StatePublishInput): ReadonlyMap<strin
   }
   return plan
 }
+
+/** Clients must learn this before the drain is over, so the rate limit does not delay it. The way back is limited. */
+const stopsServing = (before: UnitState | undefined, after: UnitState): boolean =>
+  before?.report?.ports !== undefined && isUnitReady(before) && !isUnitReady(after)
 
 export const isSameState = (one: UnitState, other: UnitState): boolean =>
   encodeUnitState(one) === encodeUnitState(other)

@@ -8,6 +8,7 @@ import type { ControllerContext } from '../controller.ts'
 import { forEachLimited } from '../for-each-limited.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { encodeCompletionRecord, type UnitCompletionRecord } from '../registry/codec.ts'
+import type { ReadUnitHealth } from './health-monitor.ts'
 import { createLogTails } from './log-tails.ts'
 import type { UnitSummary } from './managed-units.ts'
 import {
@@ -34,12 +35,13 @@ const stateTtlSeconds = 120
 export function createUnitStatePublisher(
   context: ControllerContext,
   summaries: () => ReadonlyMap<string, UnitSummary>,
+  readHealth: ReadUnitHealth,
 ) {
   const { here, registration, observed, units, runtimeCache, events, clock, random } = context
   const [{ machine }, registry] = [here, context.registry.agent]
   const trigger = createTrigger(clock)
   const refreshMs = ttlRefreshAfterMs(stateTtlSeconds)
-  const report = createUnitStateReporter(here, createLogTails(units, clock, trigger.notify))
+  const report = createUnitStateReporter(here, createLogTails(units, clock, trigger.notify), readHealth)
   const published = new Map<string, LastPublishedState>()
   /** Completion records (`job/N/ended`) that were written, but that the registry watch has not delivered yet. */
   const writtenEnds = new Map<string, string>()

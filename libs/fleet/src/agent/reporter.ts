@@ -6,6 +6,7 @@ import type { ClusterView } from '../registry/cluster-view.ts'
 import type { UnitCompletionRecord, UnitState } from '../registry/codec.ts'
 import { type MachineAndBootId, nextCompletionRecord } from './ended-runs.ts'
 import { type FailedRun, lastFailedRuns } from './failed-runs.ts'
+import type { ReadUnitHealth } from './health-monitor.ts'
 import type { LogTails } from './log-tails.ts'
 import type { UnitSummary } from './managed-units.ts'
 import type { StatePublishInput } from './publication-plan.ts'
@@ -22,7 +23,7 @@ export type UnitStatesReport = Pick<StatePublishInput, 'states' | 'undecided' | 
 }
 
 /** Returns the function that makes the report. It remembers failed runs, restarts and start checks from one call to the next. */
-export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTails) {
+export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTails, readHealth: ReadUnitHealth) {
   const { machine } = here
   let failed: ReadonlyMap<string, FailedRun> = new Map()
   let restartHistories: ReadonlyMap<string, RestartHistory> = new Map()
@@ -49,7 +50,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
   const stateOf = (
     runtime: UnitRuntimeState | undefined,
     summary: UnitSummary | undefined,
-    diagnosis: Pick<AgentUnitReport, 'reason' | 'hasEnded' | 'restartLoop'>,
+    diagnosis: Pick<AgentUnitReport, 'reason' | 'hasEnded' | 'restartLoop' | 'health' | 'ports'>,
     nowMs: number,
   ): UnitState | undefined => {
     const { problem, order, pendingUntilMs = 0 } = summary ?? {}
@@ -66,6 +67,9 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       reason: isPending ? undefined : (problem?.reason ?? diagnosis.reason),
       restartLoop: diagnosis.restartLoop,
       restarts: runtime?.restarts || undefined,
+      health: diagnosis.health,
+      ports: diagnosis.ports,
+      startedAtMs: runtime?.startedAtMs,
     }
     return { loadState, activeState, subState, machine, hash, report }
   }
@@ -110,12 +114,21 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       const hasEnded = typeof end === 'object'
       const reason = diagnosis.reason ?? (hasEnded ? end.reason : undefined)
       const restartLoop = runtime && history && restartLoopReason(history, runtime.activeState)
-      const state = stateOf(runtime, summary, { reason, hasEnded: hasEnded || undefined, restartLoop }, nowMs)
+      const findings = {
+        reason,
+        hasEnded: hasEnded || undefined,
+        restartLoop,
+        ...(runtime && readHealth(unit, runtime)),
+      }
+      const state = stateOf(runtime, summary, findings, nowMs)
       if (state === undefined) continue
       const options = stored?.options ?? []
       const isTargetLaunched = stored?.targetState === 'launched' && isScheduledHereOrGlobal(stored, machine)
       const startInput = { state, options, isTargetLaunched, launchedHash, startId, hasStepFailed, nowMs }
-      const check = checkStartOutcome(lastCheck, startInput)
+      const check = checkStartOutcome(lastCheck, {
+        ...startInput,
+        readyTimeoutMs: runtime?.healthCheck?.readyTimeoutMs,
+      })
       if (check !== undefined) checks.set(unit, check)
       states.set(unit, check === undefined ? state : withStart(state, check.start))
     }

@@ -2,7 +2,7 @@
  * Decides whether the latest start of a unit has succeeded, so that clients need no timers of their own. systemd's job
  * result is not enough: the start job of a `Type=simple` service is `done` as soon as the process is forked. Pure.
  */
-import type { UnitFailureReason, UnitStartResult } from '@cluster/fleet-api'
+import { isUnitReady, type UnitFailureReason, type UnitStartResult } from '@cluster/fleet-api/browser'
 import type { UnitOption } from '@cluster/unit-file'
 import { classifyActiveState, hasEnded } from '@cluster/unit-manager'
 import type { UnitState } from '../registry/codec.ts'
@@ -18,6 +18,8 @@ export type StartOutcomeCheck = {
   readonly run?: { readonly invocation: string | undefined; readonly sinceMs: number } | undefined
   /** When the first invocation of this start was seen to be over. */
   readonly firstExitAtMs?: number | undefined
+  /** When the unit was first seen active after this start. `ReadyTimeoutSec=` counts from then. */
+  readonly activeAtMs?: number | undefined
 }
 
 export type StartOutcomeInput = {
@@ -32,6 +34,8 @@ export type StartOutcomeInput = {
   readonly startId: number | undefined
   /** Whether the agent's last call to systemd for this unit has failed. */
   readonly hasStepFailed: boolean
+  /** `ReadyTimeoutSec=`, if the unit has a health check. */
+  readonly readyTimeoutMs?: number | undefined
   readonly nowMs: number
 }
 
@@ -65,18 +69,51 @@ export function checkStartOutcome(
   const key = `${state.hash} ${order} ${isAwaited ? 'awaited' : startId}`
   const before = previous?.key === key ? previous : { key, start: pending }
   if (before.start.status === 'succeeded') return before
-  const check = isAwaited ? checkRequest(key, input) : checkJob(before, input)
+  const check = isAwaited ? checkRequest(key, input) : checkReadiness(checkJob(before, input), before, input)
   if (check === undefined) return undefined
   const isFailed =
     check.start.status === 'failed' || (check.start.status === 'pending' && before.start.status === 'failed')
   if (!isFailed) return check
   // Keep the earlier failure reason, because systemd forgets it when it restarts the unit.
-  return { ...check, start: { status: 'failed', reason: reason ?? before.start.reason ?? check.start.reason } }
+  return { ...check, start: { status: 'failed', reason: reason ?? latestReason(before.start, check.start) } }
 }
 
 const pending: UnitStartResult = { status: 'pending' }
 const failed: UnitStartResult = { status: 'failed' }
 const succeeded = (outcome: UnitStartResult['outcome']): UnitStartResult => ({ status: 'succeeded', outcome })
+
+/** The text of a health check is kept up to date; any other reason stays. */
+const latestReason = (before: UnitStartResult, now: UnitStartResult): UnitFailureReason | undefined =>
+  before.reason?.kind === notReadyKind ? (now.reason ?? before.reason) : (before.reason ?? now.reason)
+
+const notReadyKind = 'not-ready'
+
+/** A unit with a health check has started only when the check passes. */
+function checkReadiness(
+  check: StartOutcomeCheck | undefined,
+  before: StartOutcomeCheck,
+  { state, readyTimeoutMs, nowMs }: StartOutcomeInput,
+): StartOutcomeCheck | undefined {
+  if (check === undefined || readyTimeoutMs === undefined) return check
+  const isUp = check.start.outcome === 'up'
+  const isActive = classifyActiveState(state.activeState) === 'running' && state.report?.job?.result !== 'running'
+  const activeAtMs = before.activeAtMs ?? (isUp || isActive ? nowMs : undefined)
+  if (activeAtMs === undefined) return check
+  const isDecided = !isUp && check.start.status !== 'pending'
+  if (isDecided || isUnitReady(state)) return { ...check, activeAtMs }
+  // The uptime that was seen so far still counts when the check passes.
+  const waiting = { ...(isUp ? before : check), activeAtMs }
+  const failAtMs = activeAtMs + readyTimeoutMs
+  if (nowMs < failAtMs)
+    return { ...waiting, start: pending, recheckAtMs: Math.min(check.recheckAtMs ?? failAtMs, failAtMs) }
+  const why = state.report?.health?.text ?? 'its health check has not passed'
+  const reason = {
+    kind: notReadyKind,
+    text: `it is not ready after ${readyTimeoutMs / 1000} s: ${why}`,
+    hint: 'check HealthCheck=, and that it listens on the address of the machine; a slow start needs a longer ReadyTimeoutSec=',
+  }
+  return { ...waiting, start: { status: 'failed', reason }, recheckAtMs: undefined }
+}
 
 /** Checks a start that systemd has not accepted yet. The unit's systemd states still describe an earlier run. */
 function checkRequest(key: string, { state, hasStepFailed }: StartOutcomeInput): StartOutcomeCheck | undefined {

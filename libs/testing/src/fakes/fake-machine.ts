@@ -1,6 +1,6 @@
 /** The state of the fake systemd's machine, and the lifecycle of its units: jobs, starts, stops and exits. */
 import type { Clock } from '@cluster/prelude'
-import type { UnitEvaluation } from '@cluster/unit-file'
+import type { FleetSettings, UnitEvaluation } from '@cluster/unit-file'
 import {
   createFencer,
   createJobQueue,
@@ -15,11 +15,17 @@ import {
   type UnitDefinition,
   type UnitExit,
   type UnitGraph,
+  type UnitPorts,
   unitTypeOf,
 } from '@cluster/unit-manager'
 
 export type FakeUnit = {
   file: LoadableUnit
+  settings: FleetSettings
+  ports: UnitPorts
+  /** The text at the last start. */
+  startedText?: string
+  startedAtMs?: number
   /** The unit file as of the last reload; undefined before the first one. */
   read: ParsedFakeUnitFile | undefined
   activeState: string
@@ -83,13 +89,17 @@ export function createFakeMachine(clock: Clock) {
   const fencer = createFencer({
     clock,
     hasEnded: (name) => hasEnded(requireUnit(name).activeState),
-    stop: (name) => jobs.ask(name, 'stop'),
+    stop: (name) => {
+      jobs.ask(name, 'stop')
+      if (isDraining(requireUnit(name))) terminate(name, requireUnit(name))
+    },
     kill: (name) => end(name, requireUnit(name), { kind: 'killed', signal: 9 }),
   })
 
   function change(name: string, unit: FakeUnit, to: Partial<FakeUnit>): void {
     const was = unit.activeState
     Object.assign(unit, to)
+    if (unit.activeState === 'active' && was !== 'active' && was !== 'reloading') unit.startedAtMs = clock.nowMs()
     hub.announce([name])
     if (unit.activeState !== was) {
       jobs.changed(name, { was, is: unit.activeState, hasFailed: unit.activeState === 'failed' })
@@ -118,6 +128,7 @@ export function createFakeMachine(clock: Clock) {
     invocations += 1
     const invocationId = invocations.toString(16).padStart(32, '0')
     logs.delete(name)
+    unit.startedText = unit.file.text
     change(name, unit, { invocationId, restarts, exit: undefined, wasStopped: false, result: 'success' })
     const start = startOf(name, definition)
     if (faults.failNextStart.delete(name)) return void end(name, unit, { kind: 'exited', status: 1 })
@@ -150,6 +161,18 @@ export function createFakeMachine(clock: Clock) {
   function halt(name: string, unit: FakeUnit): void {
     if (faults.refuseStop.has(name)) return void jobs.finish(name, 'failed')
     unit.wasStopped = true
+    if (isDraining(unit)) return
+    const { invocationId, settings } = unit
+    const drains = settings.drainMs > 0 && unitTypeOf(name) === 'service' && unit.activeState === 'active'
+    if (!drains || fencer.stateOf(name)?.wasInterrupted === true) return void terminate(name, unit)
+    change(name, unit, { activeState: 'deactivating', subState: 'stop' })
+    void clock.sleep(settings.drainMs).then(() => {
+      if (units.get(name)?.invocationId === invocationId && isDraining(unit)) terminate(name, unit)
+    })
+  }
+
+  /** Sends the stop signal. */
+  function terminate(name: string, unit: FakeUnit): void {
     if (faults.slowStop.has(name)) change(name, unit, { activeState: 'deactivating', subState: 'stop-sigterm' })
     else end(name, unit, undefined)
   }
@@ -188,6 +211,9 @@ function triggerRefusal(
     ? serviceAlreadyActiveMessage(triggered)
     : undefined
 }
+
+/** Whether the unit waits for the end of `DrainSec=`. */
+const isDraining = ({ subState }: FakeUnit): boolean => subState === 'stop'
 
 const hasFailed = { activeState: 'failed', subState: 'failed' } as const
 

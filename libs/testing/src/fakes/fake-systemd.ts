@@ -21,6 +21,8 @@ export type FakeSystemd = {
   readonly runtimeOf: (name: string) => UnitRuntimeState | undefined
   /** The text on disk; undefined when the unit is not loaded. */
   readonly textOf: (name: string) => string | undefined
+  /** The text that the current or last invocation was started from; undefined if the unit never ran. */
+  readonly startedTextOf: (name: string) => string | undefined
   /** Names of the units that are active or activating, sorted. */
   readonly upNames: () => readonly string[]
   /** All calls so far, except `list` and `changes`. */
@@ -67,6 +69,7 @@ export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Cl
       return unit === undefined ? undefined : readFakeUnitState(machine, name, unit)
     },
     textOf: (name) => units.get(name)?.file.text,
+    startedTextOf: (name) => units.get(name)?.startedText,
     upNames: () =>
       [...units]
         .filter(([, unit]) => !hasEnded(unit.activeState))

@@ -1,13 +1,24 @@
 /** The `UnitManager` of the fake systemd. */
-import { evaluateUnit, placeholderSpecifierContext, readAtMostOneFromText } from '@cluster/unit-file'
 import {
+  evaluateUnit,
+  type FleetSettings,
+  placeholderSpecifierContext,
+  readAtMostOneFromText,
+  readFleetSettings,
+  readOptionsOrEmpty,
+} from '@cluster/unit-file'
+import {
+  automaticPortRange,
   hasEnded,
+  isInAutomaticPortRange,
   type LoadableUnit,
   lastLogLines,
+  portsAndHealthCheck,
   readUnitDefinition,
   requireManageableName,
   SystemdError,
   type UnitManager,
+  type UnitPorts,
   type UnitRuntimeState,
   unitNameTakenError,
   unitTypeOf,
@@ -85,10 +96,29 @@ function load({ units, machineUnits, fencer, hub }: FakeMachine, name: string, f
     throw new SystemdError('systemd/refused', `enabling ${name}: the unit carries no install information`)
   }
   const unit = units.get(name)
-  if (unit !== undefined) unit.file = file
-  else units.set(name, { file, read: undefined, ...neverRan })
+  const settings = readFleetSettings(name, readOptionsOrEmpty(file.text))
+  const loaded = { file, settings, ports: assignPorts(settings, unit?.ports ?? {}, units) }
+  if (unit !== undefined) Object.assign(unit, loaded)
+  else units.set(name, { ...loaded, read: undefined, ...neverRan })
   fencer.define(name, readAtMostOneFromText(name, file.text))
   hub.announce([name])
+}
+
+/** An automatic port keeps its number; a new one gets the lowest that no unit has. */
+function assignPorts({ ports }: FleetSettings, before: UnitPorts, units: FakeMachine['units']): UnitPorts {
+  const assigned = new Map<string, number>()
+  const lowestFree = (): number => {
+    const taken = new Set([...units.values()].flatMap((unit) => Object.values(unit.ports)).concat(...assigned.values()))
+    let port: number = automaticPortRange.first
+    while (taken.has(port)) port += 1
+    return port
+  }
+  for (const { name, port } of ports) {
+    if (assigned.has(name)) continue
+    const kept = before[name] ?? 0
+    assigned.set(name, port !== 'auto' ? port : isInAutomaticPortRange(kept) ? kept : lowestFree())
+  }
+  return Object.fromEntries(assigned)
 }
 
 function run({ machineUnits, jobs, requireUnit }: FakeMachine, name: string, verb: 'start' | 'restart'): void {
@@ -164,6 +194,8 @@ export function readFakeUnitState(
     mainPid: unit.mainPid,
     invocationId: unit.invocationId,
     ...(unit.restarts > 0 && { restarts: unit.restarts }),
+    ...(unit.activeState === 'active' && { startedAtMs: unit.startedAtMs }),
+    ...portsAndHealthCheck(unit.settings, unit.ports),
     job,
     exit: unit.exit,
     ...(unit.wasStopped && hasEnded(unit.activeState) && { wasStopped: true }),

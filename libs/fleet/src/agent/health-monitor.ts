@@ -1,0 +1,136 @@
+/**
+ * Runs the health checks of this machine's units: one loop for each run, with one probe at a time. It needs no store.
+ * Results are kept in the checkpoint, so a restart of fleetd does not make a ready unit unready.
+ */
+
+import type { AgentUnitReport } from '@cluster/fleet-api'
+import { createTrigger, describeError } from '@cluster/prelude'
+import { classifyActiveState, type HealthProbe, type UnitRuntimeState } from '@cluster/unit-manager'
+import type { ControllerContext } from '../controller.ts'
+import { runReconcileLoop } from '../reconcile-loop.ts'
+import { sanitizeLine } from '../registry/stored-value.ts'
+import { beginHealthHistory, nextHealthHistory, type UnitHealth } from './health-history.ts'
+
+/** Gives the health and the ports to publish for a unit in this state. */
+export type ReadUnitHealth = (unit: string, runtime: UnitRuntimeState) => Pick<AgentUnitReport, 'health' | 'ports'>
+
+type Check = NonNullable<UnitRuntimeState['healthCheck']>
+
+/** One active invocation of a unit. It keeps the ports and the check that it began with when a new file is loaded. */
+type Run = Pick<UnitRuntimeState, 'invocationId' | 'ports'> & {
+  check: Check | undefined
+  health: UnitHealth
+  readonly stop: AbortController
+}
+
+/** The time between two probes until the first success. */
+const startingIntervalMs = 250
+/** The shortest pause after a probe, whatever the interval is. */
+const pauseMsMin = 100
+/** Every change in systemd triggers a round, so this interval only covers a lost signal. */
+const roundIntervalMs = 60_000
+
+const starting: UnitHealth = { status: 'starting' }
+
+/** @param onChange called when the health of a unit has changed */
+export function createHealthMonitor(context: ControllerContext, onChange: () => void) {
+  const { prober, machine, runtimeCache, checkpointer, events, clock, random } = context
+  const trigger = createTrigger(clock)
+  const runs = new Map<string, Run>()
+  const inherited = checkpointer.record().health ?? {}
+
+  const inheritedHealth = (unit: string, { invocationId }: UnitRuntimeState): UnitHealth => {
+    const known = inherited[unit]
+    return known !== undefined && known.invocation === invocationId ? known.health : starting
+  }
+
+  function saveCheckpoint(): void {
+    const known = [...runs].flatMap(([unit, { check, health, invocationId: invocation }]) =>
+      check === undefined || invocation === undefined ? [] : [[unit, { invocation, health }] as const],
+    )
+    checkpointer.update({ health: Object.fromEntries(known) })
+  }
+
+  async function probe(unit: string, check: Check, { ports, stop }: Run): Promise<string | undefined> {
+    const limit = { unit, timeoutMs: check.intervalMs }
+    if (check.kind === 'exec') return prober({ ...limit, kind: 'exec', command: check.command }, stop.signal)
+    const port = ports?.[check.port]
+    if (port === undefined) return `HealthCheck= names the port "${check.port}", but no Port= has this name`
+    // Not loopback: clients use the machine's address, and docker accepts on loopback even if nothing listens behind it.
+    const target = { ...limit, address: machine().publicIp || '127.0.0.1', port }
+    const request: HealthProbe =
+      check.kind === 'http' ? { ...target, kind: 'http', path: check.path } : { ...target, kind: 'tcp' }
+    return prober(request, stop.signal)
+  }
+
+  async function keepChecking(unit: string, run: Run): Promise<void> {
+    const { signal } = run.stop
+    let history = beginHealthHistory(run.health, clock.monotonicMs())
+    while (run.check !== undefined && !signal.aborted) {
+      const { check } = run
+      const beganAtMs = clock.monotonicMs()
+      const said = await probe(unit, check, run).catch((error: unknown) => describeError(error).join(': '))
+      if (signal.aborted) return
+      const nowMs = clock.monotonicMs()
+      const failure = said === undefined ? undefined : sanitizeLine(said)
+      history = nextHealthHistory(history, { failure, nowMs, readyTimeoutMs: check.readyTimeoutMs })
+      if (history.health !== run.health) {
+        if (history.health.status !== run.health.status) events.unitHealthChanged({ unit, ...history.health })
+        run.health = history.health
+        saveCheckpoint()
+        onChange()
+      }
+      const periodMs = Math.min(check.intervalMs, run.health.status === 'starting' ? startingIntervalMs : Infinity)
+      await clock.sleep(Math.max(pauseMsMin, beganAtMs + periodMs - nowMs), signal)
+    }
+  }
+
+  async function round(): Promise<number> {
+    const runtimes = await runtimeCache.list()
+    for (const [unit, run] of runs) {
+      const runtime = runtimes.get(unit)
+      if (runtime === undefined || !isRunOf(run, runtime)) {
+        run.stop.abort()
+        runs.delete(unit)
+      } else run.check = updatedCheck(run.check, runtime.healthCheck)
+    }
+    for (const [unit, runtime] of runtimes) {
+      if (runs.has(unit) || !isRunning(runtime)) continue
+      const { invocationId, ports, healthCheck: check } = runtime
+      const run = { invocationId, ports, check, health: inheritedHealth(unit, runtime), stop: new AbortController() }
+      runs.set(unit, run)
+      void keepChecking(unit, run)
+    }
+    return roundIntervalMs
+  }
+
+  const read: ReadUnitHealth = (unit, runtime) => {
+    const run = runs.get(unit)
+    if (run !== undefined && isRunOf(run, runtime)) return { health: run.check && run.health, ports: run.ports }
+    const health = isRunning(runtime) ? inheritedHealth(unit, runtime) : starting
+    return { health: runtime.healthCheck && health, ports: runtime.ports }
+  }
+
+  return {
+    read,
+    /** Call this when the state of a unit may have changed. */
+    notify: trigger.notify,
+    async run(signal: AbortSignal): Promise<void> {
+      await runReconcileLoop({ trigger, round, onFailure: events.agentFailed, random }, signal)
+      for (const { stop } of runs.values()) stop.abort()
+    },
+  }
+}
+
+const isRunning = ({ activeState }: UnitRuntimeState): boolean => classifyActiveState(activeState) === 'running'
+
+const isRunOf = (run: Run, runtime: UnitRuntimeState): boolean =>
+  isRunning(runtime) && run.invocationId === runtime.invocationId
+
+/** Takes over what can change without a restart: `ReadyTimeoutSec=`, and the paths of reloaded files in a command. */
+function updatedCheck(running: Check | undefined, loaded: Check | undefined): Check | undefined {
+  if (running === undefined || loaded === undefined) return running
+  return running.kind === 'exec' && loaded.kind === 'exec'
+    ? loaded
+    : { ...running, readyTimeoutMs: loaded.readyTimeoutMs }
+}
