@@ -150,6 +150,10 @@ export const agentUnitReportSchema = wireObject({
     v.optional(v.literal(true)),
     'The run still has an earlier text than that of the state: its restart or reload has not happened yet',
   ),
+  machineText: withOpenApiDescription(
+    "The hash of the text that an update gives a global unit on this machine, instead of the unit's own",
+    optionalString,
+  ),
   ports: withOpenApiDescription('The numbers of its ports, by name', v.optional(v.record(v.string(), v.number()))),
   reason: v.optional(unitReason),
   restartLoop: withOpenApiDescription(

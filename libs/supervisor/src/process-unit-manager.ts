@@ -161,6 +161,7 @@ export async function createProcessUnitManager(options: ProcessUnitManagerOption
       const { warnings = [] } = await ask({ method: 'load', name, unit })
       for (const warning of warnings) log.warn('option of a unit has no effect', { unit: name, warning })
     },
+    read: async (name) => (await ask({ method: 'read', name })).text,
     unload: async (name) => {
       requireManageableName(name)
       await ask({ method: 'unload', name, timeoutMs: stopTimeoutMs })

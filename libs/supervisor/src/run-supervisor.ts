@@ -85,6 +85,8 @@ export async function runProcessSupervisor(directory: string): Promise<void> {
         return { units: [...supervisor.list()] }
       case 'load':
         return { warnings: await supervisor.load(body.name, body.unit) }
+      case 'read':
+        return { text: await supervisor.read(body.name) }
       case 'unload':
         await supervisor.unload(body.name, body.timeoutMs)
         return {}

@@ -41,6 +41,7 @@ export type Supervisor = {
   readonly list: () => ReadonlyMap<string, UnitRuntimeState>
   /** Returns a warning for each option that is accepted but has no effect. */
   readonly load: (name: string, unit: LoadableUnit) => Promise<readonly string[]>
+  readonly read: (name: string) => Promise<string | undefined>
   readonly unload: (name: string, timeoutMs: number) => Promise<void>
   readonly reload: () => Promise<void>
   /** Queues a systemd-style job, such as start or stop. Its outcome appears in the unit's state from `list`. */
@@ -170,6 +171,7 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
   return {
     list: () => new Map([...units.values()].map((unit) => [unit.name, getUnitRuntimeState(unit, table)])),
     load,
+    read: files.read,
     unload,
     reload,
     ask: (name, kind) => {

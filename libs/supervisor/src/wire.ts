@@ -5,7 +5,7 @@ import * as v from 'valibot'
 import { tryParseJson } from './best-effort.ts'
 
 /** The socket protocol's version, which the supervisor and its client must share. Increment it when messages change. */
-export const protocolVersion = 6
+export const protocolVersion = 7
 
 /** The length limit of a message, far above that of any real unit file. */
 export const messageLengthMax = 16 * 1024 * 1024
@@ -28,7 +28,7 @@ const requestSchema = v.object({
     v.object({ method: v.picklist(['list', 'reload']) }),
     v.object({ method: v.literal('load'), name: v.string(), unit: v.object({ text: v.string(), hash: v.string() }) }),
     v.object({ method: v.literal('unload'), name: v.string(), timeoutMs: v.number() }),
-    v.object({ method: v.picklist(['start', 'stop', 'restart', 'reload-unit']), name: v.string() }),
+    v.object({ method: v.picklist(['start', 'stop', 'restart', 'reload-unit', 'read']), name: v.string() }),
     // Sets when a unit must be stopped and killed so that it never runs on two machines. Times are ms since boot.
     v.object({
       method: v.literal('set-fencing-deadline'),
@@ -47,6 +47,7 @@ const runtimeSchema = v.custom<UnitRuntimeState>((value) => v.is(statesSchema, v
 const replySchema = v.object({
   id: v.number(),
   units: v.optional(v.array(v.tuple([v.string(), runtimeSchema]))),
+  text: v.optional(v.string()),
   warnings: v.optional(v.pipe(v.array(v.string()), v.readonly())),
   error: v.optional(v.object({ code: v.string(), message: v.string(), hint: v.optional(v.string()) })),
 })

@@ -181,6 +181,7 @@ export async function openDbusUnitManager({
   return {
     list,
     load,
+    read: directory.read,
     unload,
     reload,
     start: (name) => run(name, 'start'),

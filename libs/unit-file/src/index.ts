@@ -75,6 +75,7 @@ export {
   type FleetSettings,
   fleetSettingKeys,
   type HealthCheck,
+  hashProcessOptions,
   type MaxUnavailable,
   readFleetSettings,
   type UnitPort,

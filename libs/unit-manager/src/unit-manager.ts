@@ -122,6 +122,12 @@ export interface UnitManager extends AsyncDisposable {
    */
   load(name: string, unit: LoadableUnit): Promise<void>
   /**
+   * The text that was last given to `load`; undefined for a unit that is not loaded.
+   *
+   * @throws SystemdError `systemd/directory`, `systemd/unavailable`
+   */
+  read(name: string): Promise<string | undefined>
+  /**
    * Stops the unit, waits for it with a timeout, then removes its link and file. Does nothing for a unit that is not
    * loaded. A host unit with the same name is not stopped.
    *

@@ -114,7 +114,8 @@ function healthOfState(
   state: FleetUnitState,
   hasActiveTrigger: (state: FleetUnitState) => boolean,
 ): UnitHealthState {
-  const { hash, isGlobal, isOneshot, remainsAfterExit } = traitsOf(unit)
+  const { hash: ownHash, isGlobal, isOneshot, remainsAfterExit } = traitsOf(unit)
+  const hash = state.report?.machineText ?? ownHash
   const { loadState, activeState, subState, report: { reason, restartLoop, job } = {} } = state
   if (state.hash !== hash && reason === undefined) return 'outdated'
   if (reason !== undefined && delayReasons.includes(reason.kind)) return 'waiting'

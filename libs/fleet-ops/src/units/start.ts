@@ -78,7 +78,7 @@ async function* ensureActive(
 }
 
 const isUnconfirmed = (state: FleetUnitState, hash: string): boolean =>
-  state.hash !== hash ||
+  state.hash !== (state.report?.machineText ?? hash) ||
   (isUnitRunning(state) && state.report !== undefined && state.report.start?.status !== 'succeeded')
 
 /** systemd reports a service as active once it is forked, so also wait for the agent's result of the start. */

@@ -46,7 +46,7 @@ export function createStartOutcomeChecker(expected: AwaitedStartRequest): StartO
   return (state, elapsedMs) => {
     const { report, loadState } = state
     if (report === undefined) return targetState === 'loaded' ? { kind: 'up' } : checkOriginal(state, elapsedMs)
-    if (expectedHash !== undefined && state.hash !== expectedHash) return undefined
+    if (expectedHash !== undefined && state.hash !== (report.machineText ?? expectedHash)) return undefined
     if (targetState === 'loaded') {
       if (loadState === 'loaded') return { kind: 'up' }
       return elapsedMs < staleStateGraceMs && isUnitStateUnchanged(before, state) ? undefined : { kind: 'failed' }

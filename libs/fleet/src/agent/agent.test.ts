@@ -43,6 +43,7 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
   const real: UnitManager = {
     list: () => manager.list(),
     load: (...given) => manager.load(...given),
+    read: (name) => manager.read(name),
     unload: (name) => manager.unload(name),
     reload: () => manager.reload(),
     start: (name) => manager.start(name),

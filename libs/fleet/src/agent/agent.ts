@@ -9,6 +9,7 @@
 
 import { createTrigger } from '@cluster/prelude'
 import { type MachineTargetUnits, type Policy, planMachine, type TargetUnit } from '@cluster/scheduler'
+import type { UnitRuntimeState } from '@cluster/unit-manager'
 import type { LocalMachineIdentity } from '../controller.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
@@ -18,6 +19,7 @@ import type { AtMostOneClaims } from './claims.ts'
 import { createDataLossGuard } from './data-loss-guard.ts'
 import { planDuplicateUnloads } from './duplicates.ts'
 import { hasRunToCompletion } from './ended-runs.ts'
+import { createLoadedTexts } from './loaded-texts.ts'
 import {
   createManagedUnits,
   isLoadedOrLoadFailed,
@@ -30,6 +32,8 @@ import type { RegistrationStatus } from './registration.ts'
 import { type AgentRoundPlan, machineOfWaitReasonKind, planAgentRound } from './round-plan.ts'
 import { createStepRunner, type StepRunnerOptions } from './step-runner.ts'
 import { currentUnitsFromSystemd, targetUnitsForMachine } from './target.ts'
+import { stepsForTask, type TextChange, textChangeOf } from './text-changes.ts'
+import type { ManagedUnit } from './unit-fsm.ts'
 
 export type AgentOptions = Omit<StepRunnerOptions, 'managed' | 'onSlowUnloadEnded'> & {
   readonly observed: Pick<ObservedCluster, 'view' | 'onChange'>
@@ -48,7 +52,12 @@ export function createAgent(options: AgentOptions) {
   const ownId = machine().id
   const here = { machine: ownId, bootId: checkpointer.record().bootId }
   const managed = createManagedUnits(checkpointer.record().orders)
-  const runSteps = createStepRunner({ ...options, managed, onSlowUnloadEnded: trigger.notify })
+  const { run: runSteps, writeCheckpoint } = createStepRunner({
+    ...options,
+    managed,
+    onSlowUnloadEnded: trigger.notify,
+  })
+  const texts = createLoadedTexts(options.units, managed, checkpointer)
   const dataLossGuard = createDataLossGuard(checkpointer, events)
   let refusedBefore: ReadonlySet<string> = new Set()
 
@@ -73,10 +82,27 @@ export function createAgent(options: AgentOptions) {
     !view.unreadableUnits.has(unit) && !dataLossGuard.protects(unit) && managed.get(unit).activity.kind !== 'unloading'
 
   /** Marks a service that has already run to completion, so that the planner loads it but does not run it again. */
-  const withEndedRun = (unit: TargetUnit, view: ClusterView): TargetUnit =>
-    managed.get(unit.name).lifecycle.kind === 'absent' && hasRunToCompletion(view.units.get(unit.name), here)
+  const withEndedRun = (unit: TargetUnit, view: ClusterView, change: TextChange | undefined): TargetUnit =>
+    (managed.get(unit.name).lifecycle.kind === 'absent' || change === 'restore') &&
+    hasRunToCompletion(view.units.get(unit.name), here)
       ? { ...unit, hasEnded: true }
       : unit
+
+  /** What each launched unit needs whose text has changed. Settings that are loaded already are adopted at once. */
+  const findTextChanges = (runtimes: ReadonlyMap<string, UnitRuntimeState>, view: ClusterView) => {
+    const changes = new Map<string, TextChange>()
+    for (const [unit, runtime] of runtimes) {
+      const stored = view.units.get(unit)
+      if (stored === undefined) continue
+      const change = textChangeOf({ stored, state: managed.get(unit), runtime, optionsOf: texts.optionsOf, here })
+      if (change === 'settings' && runtime.hash === stored.hash) {
+        managed.dispatch(unit, { type: 'text-adopted', hash: stored.hash })
+        writeCheckpoint()
+        onActed()
+      } else if (change !== undefined) changes.set(unit, change)
+    }
+    return changes
+  }
 
   const mayAwaitFollower = (unit: string): boolean => {
     const { activity } = managed.get(unit)
@@ -113,11 +139,15 @@ export function createAgent(options: AgentOptions) {
     markFencedUnits(managed, runtimes, view, claims.of)
     const target = targetUnitsForMachine(view, machine(), policy)
     logRefused(target)
-    const wanted = target.units.filter(({ name }) => isActionable(view, name)).map((unit) => withEndedRun(unit, view))
+    await texts.refresh(runtimes, view)
+    const changes = findTextChanges(runtimes, view)
+    const wanted = target.units
+      .filter(({ name }) => isActionable(view, name))
+      .map((unit) => withEndedRun(unit, view, changes.get(unit.name)))
     const current = currentUnitsFromSystemd(runtimes, managed.get).filter(({ name }) => isActionable(view, name))
     const tasks = planMachine({ units: wanted, isCertain: target.isCertain }, current, policy)
     const plan = planAgentRound({
-      tasks: tasks.filter((task) => task.kind !== 'reload'),
+      tasks: tasks.flatMap((task) => (task.kind === 'reload' ? [] : stepsForTask(task, changes.get(task.unit)))),
       orders: target.isCertain ? pendingUnitCommands(managed, wanted, view, ownId, clock.nowMs()) : [],
       wanted: new Set(wanted.map(({ name }) => name)),
       runtimes,
@@ -128,6 +158,8 @@ export function createAgent(options: AgentOptions) {
     })
     if (updateHolds(plan)) onActed()
     if (signal.aborted) return Number.POSITIVE_INFINITY
+    const loads = plan.steps.flatMap(({ kind, unit }) => (kind === 'load' ? [unit] : []))
+    await texts.saveBeforeLoad(loads, runtimes)
     const retryInMs = await runSteps(plan.steps, view, new Map(wanted.map((unit) => [unit.name, unit])))
     const isAwaitingFollower = [...plan.held.values()].some(({ kind }) => kind === machineOfWaitReasonKind)
     return isAwaitingFollower ? Math.min(retryInMs, unitBatchArrivalWindowMs / 2) : retryInMs
@@ -141,7 +173,11 @@ export function createAgent(options: AgentOptions) {
     summaries(): ReadonlyMap<string, UnitSummary> {
       const stored = observed.view()?.units
       const known = managed.entries().filter(([, unit]) => isLoadedOrLoadFailed(unit))
-      return new Map(known.map(([name, unit]) => [name, summarizeUnit(unit, stored?.get(name)?.hash)]))
+      const summaryOf = (name: string, unit: ManagedUnit): UnitSummary => ({
+        ...summarizeUnit(unit, stored?.get(name)?.hash),
+        updatedInvocation: checkpointer.record().updatedRuns[name]?.invocation,
+      })
+      return new Map(known.map(([name, unit]) => [name, summaryOf(name, unit)]))
     },
     run: (signal: AbortSignal): Promise<void> =>
       runReconcileLoop({ trigger, round, onFailure: events.agentFailed, random }, signal),

@@ -17,11 +17,14 @@ export type ChangeFilterInput = {
 export function affectsMachine({ units, keys, resync }: RegistryChange, input: ChangeFilterInput): boolean {
   const { view, ownId, isKnownHere, isWaiting } = input
   const isOurs = (unit: string): boolean => isKnownHere(unit) || isScheduledHereOrGlobal(view.units.get(unit), ownId)
+  const isOwnMachineText = (hash: string): boolean =>
+    [...view.records.machineText].some(([path, value]) => value === hash && path.endsWith(`/${ownId}`))
   const isRelevant = (key: ParsedKey): boolean => {
     if (isWaiting && keyWakesWatcher(key, 'waiting-agent')) return true
     if (!keyWakesWatcher(key, 'agent')) return false
     // A unit file may reach the registry after the units that refer to its hash; only then can they be read.
-    if (key.kind === 'unit-text') return [...units].some(isOurs)
+    if (key.kind === 'unit-text') return [...units].some(isOurs) || isOwnMachineText(key.hash)
+    if (key.kind === 'machine-text') return key.machine === ownId
     if ('unit' in key) return isOurs(key.unit)
     return !('machine' in key) || key.machine === ownId
   }

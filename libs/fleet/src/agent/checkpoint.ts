@@ -24,6 +24,13 @@ const checkpointSchema = v.object({
   presenceRevision: v.optional(v.number()),
   /** The units that the agent has started, each with the hash of its unit file at that time. */
   launched: byUnit,
+  /** By hash, the texts that units were launched with and that a load has overwritten. */
+  launchedTexts: v.optional(byUnit, {}),
+  /** The units whose text has changed during their present run, with the file sets of the earlier texts. */
+  updatedRuns: v.optional(
+    v.record(v.string(), v.object({ invocation: v.string(), fileSets: v.array(v.string()) })),
+    {},
+  ),
   /** The launched units whose start request may not have reached systemd. */
   starting: v.array(v.string()),
   /** For each unit, the ID of the last start, stop or restart command taken, so that none is carried out twice. */
@@ -65,7 +72,7 @@ export function createMemoryCheckpointStorage(): CheckpointStorage {
  */
 export async function openCheckpointer(store: CheckpointStorage, here: MachineAndBootId, log: Logger) {
   const { machine, bootId } = here
-  let record: Checkpoint = { machine, bootId, launched: {}, starting: [], orders: {}, kept: {} }
+  let record: Checkpoint = v.parse(checkpointSchema, { ...here, launched: {}, starting: [], orders: {}, kept: {} })
   try {
     const { success, output: found } = v.safeParse(storedCheckpointSchema, await store.read())
     if (success && found.bootId === bootId) {

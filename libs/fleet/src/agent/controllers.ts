@@ -1,5 +1,7 @@
 /** The controllers that every machine runs. */
 import type { Controller, ControllerFactory } from '../controller.ts'
+import type { ObservedCluster } from '../observed-cluster.ts'
+import { createMachineViewMapper } from '../registry/machine-view.ts'
 import { createAgent } from './agent.ts'
 import { createAtMostOneClaims } from './claims.ts'
 import { createHandover } from './handover.ts'
@@ -12,8 +14,21 @@ const agentIntervalMs = 5000
 /** Time limit of `drainOnStop`. It exceeds systemd's default stop timeout of 90 s. */
 const drainTimeoutMs = 105_000
 
+/** All parts of the agent see a global unit with the text that it should have on this machine. */
+function withMachineView(observed: ObservedCluster, machine: string): ObservedCluster {
+  const toMachineView = createMachineViewMapper(machine)
+  return {
+    ...observed,
+    view() {
+      const view = observed.view()
+      return view && toMachineView(view)
+    },
+  }
+}
+
 /** The agent, the health checks, the publisher of unit states, and the listener for systemd's signals. */
-export const agentControllers: ControllerFactory = (context) => {
+export const agentControllers: ControllerFactory = (shared) => {
+  const context = { ...shared, observed: withMachineView(shared.observed, shared.here.machine) }
   const { config, registration, units, runtimeCache, events, clock } = context
   const claims = createAtMostOneClaims(context, (): void => agent.notify())
   const agent = createAgent({

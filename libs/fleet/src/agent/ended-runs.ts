@@ -5,6 +5,7 @@
  */
 
 import type { UnitFailureReason } from '@cluster/fleet-api'
+import { hashProcessOptions } from '@cluster/unit-file'
 import { classifyActiveState, type UnitRuntimeState } from '@cluster/unit-manager'
 import { match, P } from 'ts-pattern'
 import type { RegistryUnit } from '../registry/cluster-view.ts'
@@ -48,7 +49,7 @@ export function nextCompletionRecord(input: CompletionRecordInput): UnitCompleti
     .with({ activity: P.union('running', 'starting') }, () => undefined)
     .with({ activity: P.union('stopping', 'unknown') }, () => 'as-is')
     .with({ wasStopped: true }, () => undefined)
-    .with({ hasRun: true }, () => ({ ...here, hash: unit.hash, reason, order }))
+    .with({ hasRun: true }, () => ({ ...here, hash: hashProcessOptions(unit.options), reason, order }))
     .with({ before: { machine: here.machine, bootId: here.bootId } }, ({ before }) => before)
     .with({ before: P.nonNullable }, ({ before }) => ({ ...before, bootId: ranElsewhere }))
     .otherwise(() => 'as-is')

@@ -48,6 +48,8 @@ export const isLoadedOrLoadFailed = ({ lifecycle, failure }: ManagedUnit): boole
 export type UnitSummary = {
   /** Hash of the unit file that the unit was launched with; `undefined` if it is not launched. */
   readonly launchedHash: string | undefined
+  /** The invocation that was under way, or was the last one, when the unit's text changed. */
+  readonly updatedInvocation?: string | undefined
   /** Changes with every start that systemd accepts. */
   readonly startId: number | undefined
   /** Whether the last call to systemd for this unit has failed. */

@@ -4,6 +4,7 @@ import type { AgentUnitReport, UnitFailureReason, UnitStartResult } from '@clust
 import { diagnose, explainContainerError, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { UnitCompletionRecord, UnitState } from '../registry/codec.ts'
+import { machineTextHash } from '../registry/machine-view.ts'
 import { type MachineAndBootId, nextCompletionRecord } from './ended-runs.ts'
 import { type FailedRun, lastFailedRuns } from './failed-runs.ts'
 import type { ReadUnitHealth } from './health-monitor.ts'
@@ -50,7 +51,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
   const stateOf = (
     runtime: UnitRuntimeState | undefined,
     summary: UnitSummary | undefined,
-    diagnosis: Pick<AgentUnitReport, 'reason' | 'hasEnded' | 'restartLoop' | 'health' | 'ports'>,
+    diagnosis: Pick<AgentUnitReport, 'reason' | 'hasEnded' | 'restartLoop' | 'health' | 'ports' | 'machineText'>,
     nowMs: number,
   ): UnitState | undefined => {
     const { problem, order, pendingUntilMs = 0 } = summary ?? {}
@@ -64,6 +65,8 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       job: job && { kind: job.kind, result: job.result },
       order,
       hasEnded: diagnosis.hasEnded,
+      isOutdated: isOutdated(runtime, summary) || undefined,
+      machineText: diagnosis.machineText,
       reason: isPending ? undefined : (problem?.reason ?? diagnosis.reason),
       restartLoop: diagnosis.restartLoop,
       restarts: runtime?.restarts || undefined,
@@ -110,7 +113,9 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
         runtime === undefined || stored?.machine !== machine
           ? 'as-is'
           : nextCompletionRecord({ unit: stored, runtime, isLaunched, reason: diagnosis.reason, order, here })
-      if (end !== 'as-is') ends.set(unit, end)
+      // The run may be of an earlier text, and its end must not count for the registry's text.
+      const isCurrent = runtime?.hash === stored?.hash && !isOutdated(runtime, summary)
+      if (end !== 'as-is' && (isCurrent || stored?.targetState !== 'launched')) ends.set(unit, end)
       const hasEnded = typeof end === 'object'
       const reason = diagnosis.reason ?? (hasEnded ? end.reason : undefined)
       const restartLoop = runtime && history && restartLoopReason(history, runtime.activeState)
@@ -118,6 +123,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
         reason,
         hasEnded: hasEnded || undefined,
         restartLoop,
+        machineText: machineTextHash(view, unit, machine),
         ...(runtime && readHealth(unit, runtime)),
       }
       const state = stateOf(runtime, summary, findings, nowMs)
@@ -141,6 +147,15 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
     ]
     return { states, undecided, launched, ends, changesAtMs: Math.min(...deadlines.filter((atMs) => atMs > nowMs)) }
   }
+}
+
+/** Whether the unit's run is still that of an earlier text than the one on disk: its restart is due or queued. */
+function isOutdated(runtime: UnitRuntimeState | undefined, summary: UnitSummary | undefined): boolean {
+  if (runtime === undefined || summary?.launchedHash === undefined) return false
+  const { hash, job, invocationId } = runtime
+  const isRestartQueued = job?.kind === 'restart' && job.result === 'running'
+  const isUpdatedRun = invocationId !== undefined && invocationId === summary.updatedInvocation
+  return summary.launchedHash !== hash || (isRestartQueued && isUpdatedRun)
 }
 
 type Diagnosis = { readonly reason?: UnitFailureReason }

@@ -14,8 +14,13 @@ import { installWantedBy, pulledInUnits } from './unit-dependencies.ts'
 
 type UnitTask = Exclude<MachineTask, { readonly kind: 'reload' }>
 
-/** An agent's task. `order` is the ID of the operator's start, stop or restart command that it carries out, if any. */
-export type AgentStep = UnitTask & { readonly order?: string }
+/** An agent's task. */
+export type AgentStep = UnitTask & {
+  /** The ID of the operator's start, stop or restart command that it carries out. */
+  readonly order?: string
+  /** For a load: only settings change, so the unit's run goes on as a run of the new text. */
+  readonly keepsRun?: true
+}
 
 export type PendingUnitCommand = Pick<OneTimeUnitCommand, 'kind'> & { readonly id: string; readonly unit: string }
 

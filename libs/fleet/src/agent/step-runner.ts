@@ -29,7 +29,7 @@ export type StepRunnerOptions = Pick<ControllerContext, 'units' | 'runtimeCache'
 /** Pairs of a unit name and either its file's hash or the ID of a start, stop or restart command. */
 type ByUnit = readonly (readonly [unit: string, value: string])[]
 
-/** Returns the function that runs a round's steps. It resolves to the time until the earliest retry, or `Infinity`. */
+/** `run` runs a round's steps. It resolves to the time until the earliest retry, or `Infinity`. */
 export function createStepRunner(options: StepRunnerOptions) {
   const { units, managed, runtimeCache, checkpointer, events, onActed, onSlowUnloadEnded, clock, random } = options
   let jobIds = 0
@@ -62,7 +62,7 @@ export function createStepRunner(options: StepRunnerOptions) {
     return managed.dispatch(unit, { type: 'step-failed', step, reason, target, nowMs, jitter: random.next() }).backOff
   }
 
-  return async (steps: readonly AgentStep[], view: ClusterView, targets: ReadonlyMap<string, TargetUnit>) => {
+  const run = async (steps: readonly AgentStep[], view: ClusterView, targets: ReadonlyMap<string, TargetUnit>) => {
     const nowMs = clock.monotonicMs()
     const delays = retryDelaysByUnit(steps, {
       remainingMs: (step) =>
@@ -94,6 +94,8 @@ export function createStepRunner(options: StepRunnerOptions) {
       onDone(step) {
         if (step.kind === 'reload') reloadBackOff = undefined
         else managed.dispatch(step.unit, doneEvent(step, targets.get(step.unit), view, ++jobIds))
+        const adopted = step.kind === 'load' && step.keepsRun ? targets.get(step.unit) : undefined
+        if (adopted !== undefined) managed.dispatch(adopted.name, { type: 'text-adopted', hash: adopted.hash })
         runtimeCache.invalidate()
         events.agentTask(step)
         onActed()
@@ -123,6 +125,7 @@ export function createStepRunner(options: StepRunnerOptions) {
     writeCheckpoint()
     return retryInMs
   }
+  return { run, writeCheckpoint: (): void => writeCheckpoint() }
 }
 
 function doneEvent(step: AgentStep, target: TargetUnit | undefined, view: ClusterView, jobId: number): UnitEvent {

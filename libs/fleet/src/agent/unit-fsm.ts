@@ -95,6 +95,8 @@ export type UnitEvent =
   | { readonly type: 'order-due'; readonly order: PendingUnitCommand | undefined }
   | { readonly type: 'held'; readonly reason: UnitFailureReason; readonly nowMs: number }
   | { readonly type: 'released' }
+  /** The run goes on, and now counts as a run of the text with this hash. */
+  | { readonly type: 'text-adopted'; readonly hash: string }
   | { readonly type: 'starting' }
   | { readonly type: 'round-ended' }
   // Events for the results of load, start, stop and unload calls.
@@ -154,6 +156,9 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
       return { ...unit, activity: { kind: 'held', reason, followerWaitSinceMs }, backOff: undefined }
     })
     .with({ type: 'released' }, () => leave(unit, 'held'))
+    .with({ type: 'text-adopted' }, ({ hash }) =>
+      unit.lifecycle.kind === 'launched' ? { ...unit, lifecycle: { ...unit.lifecycle, launchedHash: hash } } : unit,
+    )
     .with({ type: 'starting' }, () => ({ ...unit, activity: { kind: 'starting' } }))
     .with({ type: 'round-ended' }, () => leave(unit, 'starting'))
     .with({ type: 'loaded' }, (loaded) => ({

@@ -6,7 +6,7 @@
  * @see docs/decisions/021-machines-that-see-their-slice.md
  */
 
-import { createTrigger } from '@cluster/prelude'
+import { createTrigger, getOrCreate } from '@cluster/prelude'
 import type { ControllerContext } from '../controller.ts'
 import { forEachLimited } from '../for-each-limited.ts'
 import type { RegistryChange } from '../observed-cluster.ts'
@@ -17,7 +17,20 @@ import type { EngineWrites } from '../registry/engine-writes.ts'
 import { keyWakesWatcher } from '../registry/keys.ts'
 
 /** The revision of the last change of each unit and machine. One without an entry has not changed after `since`. */
-type Changes = { readonly since: number; readonly units: Map<string, number>; readonly machines: Map<string, number> }
+type Changes = {
+  readonly since: number
+  readonly units: Map<string, number>
+  readonly machines: Map<string, number>
+  /** By unit and machine: the changes of `text-MACHINE`, for which only that machine reads the unit again. */
+  readonly machineTexts: Map<string, Map<string, number>>
+}
+
+const noChanges = (since: number): Changes => ({
+  since,
+  units: new Map(),
+  machines: new Map(),
+  machineTexts: new Map(),
+})
 
 const writesAtOnce = 16
 /** How often the leader checks that the store still has the per-machine unit lists (assignments) that it wrote. */
@@ -29,20 +42,20 @@ export function runAssignmentWriter(context: ControllerContext, signal: AbortSig
   const [{ machine }, registry] = [context.here, context.registry.engine]
   const trigger = createTrigger(clock)
   let revision = observed.view()?.revision ?? Number.POSITIVE_INFINITY
-  let changes: Changes = { since: revision, units: new Map(), machines: new Map() }
+  let changes = noChanges(revision)
   let stored: Awaited<ReturnType<EngineWrites['readAssignments']>> = new Map()
   let checkAtMs = 0
-  let states: ClusterView['states'] = new Map()
+  let before: ClusterView | undefined
 
   observed.onChange((change) => {
     const view = observed.view()
     if (view === undefined) return
     // This is the first view, or the store was restored to an older revision.
-    if (view.revision < revision) changes = { since: view.revision, units: new Map(), machines: new Map() }
+    if (view.revision < revision) changes = noChanges(view.revision)
     revision = view.revision
     if (change.resync || view.lease?.machine !== machine) checkAtMs = 0
-    const news = change.resync ? newsOfResync(change, states, view) : change
-    states = view.states
+    const news = change.resync ? newsOfResync(change, before, view) : change
+    before = view
     if (noteChanges(changes, news, view) || checkAtMs === 0) trigger.notify()
   })
 
@@ -75,11 +88,15 @@ export function runAssignmentWriter(context: ControllerContext, signal: AbortSig
 }
 
 /** A full re-read of the registry reports all keys and no deletions, so derive the real changes from the views. */
-function newsOfResync(change: RegistryChange, before: ClusterView['states'], { states }: ClusterView): RegistryChange {
+function newsOfResync(change: RegistryChange, before: ClusterView | undefined, view: ClusterView): RegistryChange {
+  const { states, records } = view
   const keys = change.keys.filter(({ kind }) => ['order', 'unit-state', 'log-question'].includes(kind))
   for (const unit of change.units) keys.push({ kind: 'job-object', unit })
   for (const machine of change.machines) keys.push({ kind: 'machine', machine })
-  for (const [unit, byMachine] of before) {
+  for (const path of new Set([...(before?.records.machineText.keys() ?? []), ...records.machineText.keys()])) {
+    if (before?.records.machineText.get(path) !== records.machineText.get(path)) keys.push(machineTextKey(path))
+  }
+  for (const [unit, byMachine] of before?.states ?? []) {
     for (const machine of byMachine.keys()) {
       if (states.get(unit)?.has(machine) !== true) keys.push({ kind: 'unit-state', unit, machine })
     }
@@ -87,12 +104,23 @@ function newsOfResync(change: RegistryChange, before: ClusterView['states'], { s
   return { ...change, keys }
 }
 
+/** @param path a key of `view.records.machineText` */
+function machineTextKey(path: string) {
+  const [unit = '', machine = ''] = path.split('/')
+  return { kind: 'machine-text', unit, machine } as const
+}
+
 /** Records the revision of each changed unit and machine. Returns whether a machine's unit list may change. */
 function noteChanges(changes: Changes, { keys, units: touched }: RegistryChange, view: ClusterView): boolean {
   const units = new Set(keys.some(({ kind }) => kind === 'unit-text') ? touched : [])
   const machines = new Set<string>()
+  const machineTexts = keys.filter((key) => key.kind === 'machine-text')
   for (const key of keys) {
-    if (!keyWakesWatcher(key, 'assignments')) continue
+    if (!keyWakesWatcher(key, 'assignments') || key.kind === 'machine-text') continue
+    if (key.kind === 'unit-text') {
+      for (const [path, hash] of view.records.machineText)
+        if (hash === key.hash) machineTexts.push(machineTextKey(path))
+    }
     if (key.kind === 'unit-state') {
       // Skip state changes that no agent needs to reread: those that the unit's own machine has published, and those of
       // global units, whose starts never wait for another machine.
@@ -105,23 +133,29 @@ function noteChanges(changes: Changes, { keys, units: touched }: RegistryChange,
   for (const unit of units) {
     if (view.units.has(unit)) changes.units.set(unit, view.revision)
     else changes.units.delete(unit)
+    // Every machine reads this unit again anyway.
+    changes.machineTexts.delete(unit)
+  }
+  for (const { unit, machine } of machineTexts) {
+    if (view.units.has(unit)) getOrCreate(changes.machineTexts, unit, () => new Map()).set(machine, view.revision)
   }
   for (const id of machines) changes.machines.set(id, view.revision)
-  return units.size + machines.size > 0
+  return units.size + machines.size + machineTexts.length > 0
 }
 
 /**
  * For each machine with `agent_view = slice`, the encoded list of units to read: those scheduled on it, those that it
  * still reports, those that will follow one of its units by `MachineOf=`, and global units.
  */
-function assignmentsOf(view: ClusterView, { since, units, machines }: Changes): ReadonlyMap<string, string> {
+function assignmentsOf(view: ClusterView, changes: Changes): ReadonlyMap<string, string> {
+  const { since, units, machines, machineTexts } = changes
   const slices = new Map<string, Map<string, number>>()
   for (const { id, seesSlice } of view.machines.values()) if (seesSlice) slices.set(id, new Map())
   if (slices.size === 0) return new Map()
   for (const { name, machine, requirements } of view.units.values()) {
     const changedAt = units.get(name) ?? since
     if (requirements.global) {
-      for (const slice of slices.values()) slice.set(name, changedAt)
+      for (const [id, slice] of slices) slice.set(name, machineTexts.get(name)?.get(id) ?? changedAt)
       continue
     }
     const holders = [machine ?? '', ...(view.states.get(name)?.keys() ?? [])]

@@ -61,6 +61,8 @@ export type ClusterView = {
   readonly revision: Revision
   readonly units: ReadonlyMap<string, RegistryUnit>
   readonly unreadableUnits: ReadonlyMap<string, UnreadableUnit>
+  /** The stored unit files by hash. `unitOnMachine` finds the one that a global unit has during an update. */
+  readonly unitTexts: ReadonlyMap<string, Pick<RegistryUnit, 'text' | 'options'>>
   /** Orphaned keys under `job/NAME/`, by the name of a unit that does not exist (it has no `object` key). */
   readonly leftovers: ReadonlyMap<string, Leftovers>
   readonly machines: ReadonlyMap<string, RegistryMachine>

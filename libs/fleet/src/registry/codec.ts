@@ -275,7 +275,7 @@ export type UnitCompletionRecord = {
   readonly machine: string
   /** The boot in which it ran; empty if the unit has moved since. After a reboot it runs again, as with systemd alone. */
   readonly bootId: string
-  /** Hash of the unit file that ran, 40 hex digits. The record no longer applies once the unit file changes. */
+  /** `hashProcessOptions` of the unit file that ran. The record no longer applies once a change needs a new process. */
   readonly hash: string
   /** The diagnosis, if the exit was a problem. */
   readonly reason?: UnitFailureReason | undefined

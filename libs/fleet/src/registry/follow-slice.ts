@@ -22,6 +22,7 @@ import {
 import type { Clock, Random } from '@cluster/prelude'
 import { decodeJobObject, decodeMachineAssignment } from './codec.ts'
 import type { Keyspace } from './keyspace.ts'
+import { isValidKeySegment } from './stored-value.ts'
 
 export type FollowMachineKeysOptions = FollowOptions & {
   readonly machine: string
@@ -93,7 +94,14 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
       target === undefined
         ? [await kv.get(keyspace.unitState(name, machine), signal)]
         : (await kv.range(keyspace.unitStates(name), signal)).entries
-    const entries: (KvEntry | undefined)[] = [...job.entries, ...states]
+    const isOfOtherMachine = ({ key }: KvEntry): boolean => {
+      const meaning = keyspace.parse(key)
+      return meaning.kind === 'machine-text' && meaning.machine !== machine
+    }
+    const entries: (KvEntry | undefined)[] = [...job.entries.filter((entry) => !isOfOtherMachine(entry)), ...states]
+    const ownHash = stored(keyspace.machineText(name, machine))
+    if (ownHash !== undefined && isValidKeySegment(ownHash))
+      entries.push(await kv.get(keyspace.unitText(ownHash), signal))
     for (const state of states) {
       const meaning = state && keyspace.parse(state.key)
       if (meaning?.kind !== 'unit-state' || meaning.machine === machine) continue

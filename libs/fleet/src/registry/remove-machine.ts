@@ -59,7 +59,7 @@ export async function removeMachineRecords(
   })
   await kv.deletePrefix(keep === 'nothing' ? keyspace.machineKeys(machine) : keyspace.machine(machine), signal)
   if (keep === 'nothing') {
-    await remove(jobs.filter(({ key, value }) => value === machine && keyspace.parse(key).kind === 'target'))
+    await remove(jobs.filter((entry) => isAssignedTo(machine, keyspace, entry)))
   }
 
   const existing = new Set(jobs.map(({ key }) => key))
@@ -110,6 +110,12 @@ async function readUnitText(kv: Kv, keyspace: Keyspace, unit: string, signal: Ab
 async function isOneshot(kv: Kv, keyspace: Keyspace, unit: string, signal: AbortSignal | undefined): Promise<boolean> {
   const options = readOptionsOrEmpty((await readUnitText(kv, keyspace, unit, signal)) ?? '')
   return options.findLast(({ section, name }) => section === 'Service' && name === 'Type')?.value === 'oneshot'
+}
+
+/** Whether the entry places a unit on the machine, or gives a global unit a text on it. */
+function isAssignedTo(machine: string, keyspace: Keyspace, { key, value }: KvEntry): boolean {
+  const meaning = keyspace.parse(key)
+  return meaning.kind === 'machine-text' ? meaning.machine === machine : meaning.kind === 'target' && value === machine
 }
 
 /** Whether the entry is a heartbeat, a completion record or a legacy state that names the machine. */

@@ -140,6 +140,7 @@ function sanitizeUnitReport({
   fetch,
   health,
   isOutdated,
+  machineText,
   ports,
   startedAtMs,
 }: AgentUnitReport): AgentUnitReport {
@@ -147,6 +148,7 @@ function sanitizeUnitReport({
     fetch: fetch && { hash: sanitizeLine(fetch.hash), reason: fetch.reason && sanitizeReason(fetch.reason) },
     health: health && { status: health.status, text: lineOf(health.text) },
     isOutdated,
+    machineText: lineOf(machineText),
     ports: ports && Object.fromEntries(Object.entries(ports).map(([name, port]) => [sanitizeLine(name), port])),
     startedAtMs,
     invocation: lineOf(invocation),

@@ -21,7 +21,9 @@ const machine = (id: string, metadata: Readonly<Record<string, string>>): string
 const state = encodeUnitState({ loadState: 'l', activeState: 'a', subState: 's', machine: 'm1', hash: '' })
 
 const jobKeys = ['a.service', 'b.service'].flatMap((name) =>
-  ['object', 'target-state', 'target', 'job-state', 'ended', 'order', 'order-m1'].map((part) => `job/${name}/${part}`),
+  ['object', 'target-state', 'target', 'job-state', 'ended', 'order', 'order-m1', 'text-m1'].map(
+    (part) => `job/${name}/${part}`,
+  ),
 )
 const keys = [
   ...hashes.map((hash) => `unit/${hash}`),
@@ -39,6 +41,7 @@ const keys = [
   'foreign',
 ]
 const values = [
+  ...hashes,
   encodeUnitText('[Service]\nExecStart=/bin/true\n'),
   encodeUnitText('[Service]\nExecStart=/bin/true\n[X-Fleet]\nGlobal=true\n'),
   ...hashes.flatMap((hash) => ['a.service', 'b.service'].map((name) => encodeJobObject({ name, hash }))),
@@ -61,6 +64,7 @@ const changes = fc.array(
 const plain = (view: ClusterView): unknown => ({
   ...view,
   units: new Map(view.units),
+  unitTexts: new Map(view.unitTexts),
   unreadableUnits: new Map(view.unreadableUnits),
   machines: new Map(view.machines),
   dynamicMetadata: new Map(view.dynamicMetadata),

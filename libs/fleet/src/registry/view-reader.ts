@@ -51,6 +51,9 @@ export function createClusterViewReader(keyspace: Keyspace) {
       case 'ended':
       case 'came-from':
         return units.take(meaning, entry)
+      case 'machine-text':
+        records.take(meaning, entry)
+        return units.takeMachineText(meaning.unit, key, entry?.value)
       case 'unit-state':
       case 'order':
         return states.take(meaning, entry)

@@ -5,7 +5,14 @@
 import type { Key, KvEntry } from '@cluster/kv'
 import { err, excerpt, ok, type Result, SetMultimap } from '@cluster/prelude'
 import { createTriggerAffinity, isTargetState } from '@cluster/scheduler'
-import { checkUnitName, parseFleetName, readOptions, readRequirements, type UnitOption } from '@cluster/unit-file'
+import {
+  checkUnitName,
+  hashProcessOptions,
+  parseFleetName,
+  readOptions,
+  readRequirements,
+  type UnitOption,
+} from '@cluster/unit-file'
 import { forEachYielding, type YieldingComputation } from '../yielding.ts'
 import type { ClusterView, KeyRevision, RegistryUnit, UnreadableUnit } from './cluster-view.ts'
 import { decodeCompletionRecord, decodeJobObject, decodeUnitText } from './codec.ts'
@@ -27,6 +34,11 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
   const jobs = new Map<string, Job>()
   /** Parsed unit files by hash. The value is `undefined` if the file exists but cannot be parsed. */
   const texts = new Map<string, ParsedText | undefined>()
+  const readableTexts = createSnapshotMap<string, ParsedText>()
+  /** The `text-MACHINE` keys of each unit, and those that refer to each hash. */
+  const machineTextKeys = new SetMultimap<string, Key>()
+  const machineTextUsers = new SetMultimap<string, Key>()
+  const hashOfMachineText = new Map<Key, string>()
   /** The hash of the unit file that each unit refers to, and the units that refer to each hash. */
   const hashOfUnit = new Map<string, string>()
   const users = new SetMultimap<string, string>()
@@ -99,7 +111,7 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
       machine,
       heartbeat: job.get('heartbeat')?.value,
       cameFrom: cameFrom && sanitizeLine(cameFrom.value),
-      ended: ended?.hash === object.hash ? ended : undefined,
+      ended: ended && (ended.hash === object.hash || ended.hash === hashProcessOptions(options)) ? ended : undefined,
     }
   }
 
@@ -116,7 +128,7 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
     units.set(name, unit)
     if (unit === undefined) parsed.delete(name)
     unreadableUnits.set(name, found !== undefined && 'problem' in found ? found : undefined)
-    if (object === undefined && job !== undefined) leftoverUnits.add(name)
+    if (object === undefined && (job !== undefined || machineTextKeys.get(name).size > 0)) leftoverUnits.add(name)
     else leftoverUnits.delete(name)
   }
 
@@ -127,8 +139,22 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
       const { hash } = meaning
       if (entry === undefined) texts.delete(hash)
       else texts.set(hash, usable(entry, parseText))
+      readableTexts.set(hash, texts.get(hash))
       staleTexts.add(hash)
       for (const unit of users.get(hash)) stale.add(unit)
+    },
+    /** Applies a `text-MACHINE` key. It counts as a use of its text, and does not change the unit. */
+    takeMachineText(unit: string, key: Key, hash: string | undefined): void {
+      const before = hashOfMachineText.get(key)
+      setOrDelete(hashOfMachineText, key, hash)
+      if (before !== undefined) machineTextUsers.delete(before, key)
+      if (hash === undefined) machineTextKeys.delete(unit, key)
+      else {
+        machineTextKeys.add(unit, key)
+        machineTextUsers.add(hash, key)
+      }
+      for (const changed of [before, hash]) if (changed !== undefined) staleTexts.add(changed)
+      if (jobs.get(unit)?.has('job-object') !== true) stale.add(unit)
     },
     /** Rebuilds the units whose keys have changed, and returns their names. */
     *settle(batchSize: number): YieldingComputation<ReadonlySet<string>> {
@@ -144,13 +170,14 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
         touched.add(name)
       }
       for (const hash of staleTexts) {
-        if (texts.has(hash) && users.get(hash).size === 0) unusedTexts.add(hash)
+        if (texts.has(hash) && users.get(hash).size + machineTextUsers.get(hash).size === 0) unusedTexts.add(hash)
         else unusedTexts.delete(hash)
       }
       staleTexts = new Set()
       return touched
     },
-    snapshot: (): Pick<ClusterView, 'units' | 'unreadableUnits'> => ({
+    snapshot: (): Pick<ClusterView, 'units' | 'unreadableUnits' | 'unitTexts'> => ({
+      unitTexts: readableTexts.snapshot(),
       units: units.snapshot(),
       unreadableUnits: unreadableUnits.snapshot(),
     }),
@@ -159,7 +186,8 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
       new Map(
         Array.from(leftoverUnits, (unit) => {
           const job = jobs.get(unit)
-          const keys = leftoverKinds.flatMap((kind) => job?.get(kind) ?? []).map(({ key }) => at(key))
+          const own = leftoverKinds.flatMap((kind) => job?.get(kind)?.key ?? [])
+          const keys = [...own, ...[...machineTextKeys.get(unit)].sort()].map(at)
           return [unit, { machine: job?.get('target')?.value, keys }]
         }),
       ),

@@ -63,6 +63,10 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
       )
     },
     load: unitCall('load', load),
+    read: async (name) => {
+      requireOpen()
+      return units.get(name)?.file.text
+    },
     unload: unitCall('unload', unload),
     reload: async () => {
       requireConnection()

@@ -10,6 +10,7 @@ import { parseBoolean, parseTimeSpan } from '../values/scalars.ts'
 import { checkFleetUnitName } from './fleet-name.ts'
 import { expandFleetSpecifiers } from './fleet-specifiers.ts'
 import { joinContinuationLines } from './read-options.ts'
+import { hashOptions } from './unit-hash.ts'
 
 /** A port on the machine's address. With `auto`, the agent chooses the number. */
 export type UnitPort = { readonly name: string; readonly port: number | 'auto'; readonly protocol: 'tcp' | 'udp' }
@@ -189,6 +190,10 @@ export function classifyUnitChange(before: readonly UnitOption[], after: readonl
     oldFiles !== undefined && fileSet !== undefined && old.replaceAll(oldFiles, fileSet) === now
   return areOnlyFilesChanged && onFileChange === 'reload' ? 'reload' : 'restart'
 }
+
+/** The hash of a text without the keys whose change restarts nothing. It is the unit's hash if it has no such key. */
+export const hashProcessOptions = (options: readonly UnitOption[]): string =>
+  hashOptions(options.filter(affectsProcess))
 
 const affectsProcess = ({ section, name }: UnitOption): boolean =>
   section !== 'X-Fleet' || fleetSettingKeys[name]?.isLive !== true
