@@ -13,11 +13,12 @@ import { describeError, type Logger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { readProcessJournal } from '@cluster/supervisor'
 import { openDbusUnitManager, readBootId, readJournal, stopOrphanedContainers } from '@cluster/systemd'
-import type { UnitManager } from '@cluster/unit-manager'
+import type { ProbingUnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'
 import { createClusterInfoReader } from './cluster-info.ts'
 import { type FleetdConfig, rescheduleBrakePolicy, usesLocalStore, watchProbeIntervalMs } from './config.ts'
 import type { EmbeddedStoreOptions } from './embedded-store.ts'
+import { createHealthProber } from './health-prober.ts'
 import { chooseListeners, serveApi } from './listeners.ts'
 import { chooseMachineId } from './machine-id.ts'
 import { hasAgentRole } from './machine-role.ts'
@@ -79,6 +80,7 @@ export async function composeFleetd(
   const fleet = await createFleet({
     kv,
     units,
+    prober: createHealthProber(units),
     machine: { id, bootId, ...(await readMachineDetails(config)) },
     version,
     config: {
@@ -146,7 +148,12 @@ export async function composeFleetd(
 const recordPath = ({ unitManager, processDir, unitsDirectory }: FleetdConfig): string =>
   unitManager === 'process' ? join(processDir, 'fleetd.json') : join(unitsDirectory, '..', 'fleetd.json')
 
-function openUnits(config: FleetdConfig, id: string, process: FleetdEnvironment, log: Logger): Promise<UnitManager> {
+function openUnits(
+  config: FleetdConfig,
+  id: string,
+  process: FleetdEnvironment,
+  log: Logger,
+): Promise<ProbingUnitManager> {
   if (config.unitManager === 'process') {
     return openProcessSupervisor(config, { id, programFolder: process.programFolder, log, clock: systemClock })
   }

@@ -46,6 +46,7 @@ export {
   readText,
   textResponse,
 } from './handler.ts'
+export { probeHttpServer, probeTcpServer, type ServerProbe } from './health-probes.ts'
 export { serveExchanges } from './serve-fast.ts'
 export { type HttpListener, type ServeLimits, type ServeOptions, serve } from './serve-node.ts'
 export { fetchServerCertificates, type ServerCertificatesOptions } from './server-certificates.ts'

@@ -3,7 +3,11 @@ import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import { systemErrorCode } from './errors.ts'
 
-export type TcpProbeOptions = { readonly timeoutMs?: number | undefined; readonly localAddress?: string | undefined }
+export type TcpProbeOptions = {
+  readonly timeoutMs?: number | undefined
+  readonly localAddress?: string | undefined
+  readonly signal?: AbortSignal | undefined
+}
 
 /** Opens a TCP connection and closes it. Returns why that failed, such as `ECONNREFUSED`, or undefined. Never rejects. */
 export async function probeTcpPort(
@@ -13,13 +17,17 @@ export async function probeTcpPort(
 ): Promise<string | undefined> {
   const { timeoutMs = 4000, localAddress } = options
   const socket = connect({ host, port, ...(localAddress === undefined ? {} : { localAddress }) })
-  const signal = AbortSignal.timeout(timeoutMs)
+  const giveUp = (): void => void socket.destroy(new Error(`no answer within ${timeoutMs / 1000} s`))
+  const timer = setTimeout(giveUp, timeoutMs)
+  options.signal?.addEventListener('abort', giveUp)
   try {
-    await once(socket, 'connect', { signal })
+    await once(socket, 'connect')
     return undefined
   } catch (error) {
-    return signal.aborted ? `no answer within ${timeoutMs / 1000} s` : (systemErrorCode(error) ?? String(error))
+    return systemErrorCode(error) ?? (error instanceof Error ? error.message : String(error))
   } finally {
+    clearTimeout(timer)
+    options.signal?.removeEventListener('abort', giveUp)
     socket.on('error', () => undefined).destroy()
   }
 }

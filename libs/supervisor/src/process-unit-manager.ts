@@ -17,10 +17,10 @@ import {
   type JobKind,
   type JournalEntry,
   lastLogLines,
+  type ProbingUnitManager,
   requireManageableName,
   SystemdError,
   type SystemdErrorCode,
-  type UnitManager,
 } from '@cluster/unit-manager'
 import { tryOrUndefined } from './best-effort.ts'
 import type { HostIdentity } from './host-specifiers.ts'
@@ -60,7 +60,7 @@ export type ProcessUnitManagerOptions = {
 }
 
 /** A UnitManager that can also run `ExecReload=`. */
-export interface ProcessUnitManager extends UnitManager {
+export interface ProcessUnitManager extends ProbingUnitManager {
   /**
    * Runs the unit's `ExecReload=`; returns once it was started.
    *
@@ -184,6 +184,8 @@ export async function createProcessUnitManager(options: ProcessUnitManagerOption
       }
       return lastLogLines(said)
     },
+    probeExec: async ({ unit: name, command, timeoutMs }) =>
+      (await ask({ method: 'probe', name, command, timeoutMs })).probeFailure,
     changes: (signal) => hub.listen(signal),
     [Symbol.asyncDispose]: async () => {
       closing.abort()

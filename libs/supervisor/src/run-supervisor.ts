@@ -104,6 +104,8 @@ export async function runProcessSupervisor(directory: string): Promise<void> {
       case 'set-fencing-deadline':
         supervisor.setFencingDeadline(body.name, body.deadline)
         return {}
+      case 'probe':
+        return { probeFailure: await supervisor.probe(body.name, body.command, body.timeoutMs) }
       case 'end':
         await supervisor.stopAll(body.timeoutMs)
         return {}

@@ -3,8 +3,15 @@
 import { join } from 'node:path'
 import type { Logger } from '@cluster/prelude'
 import type { Environment } from '@cluster/unit-file'
-import { hasEnded, isTerminationSignal, type ServiceDefinition, type UnitExit } from '@cluster/unit-manager'
+import {
+  classifyActiveState,
+  hasEnded,
+  isTerminationSignal,
+  type ServiceDefinition,
+  type UnitExit,
+} from '@cluster/unit-manager'
 import { unitRuntimeDirectory } from './saved-state.ts'
+import { runExecProbe } from './service/exec-probe.ts'
 import { createServiceProcesses } from './service/service-processes.ts'
 import { initialServiceState, type ServiceState, subStateToActiveState } from './service/service-state.ts'
 import { msSinceBoot, newInvocationId, type UnitController, type UnitControllerDeps } from './unit-controller.ts'
@@ -14,6 +21,10 @@ export type ServiceController = UnitController & {
   /** Resets the start limit counter, like `systemctl reset-failed`. */
   readonly resetFailed: () => void
   readonly killAll: () => void
+  /** Ends or skips the wait of `DrainSec=` for the current invocation. */
+  readonly cancelDrain: () => void
+  /** Runs the command of a health check, after killing the previous one. Resolves to why it failed. */
+  readonly probe: (command: string, timeoutMs: number) => Promise<string | undefined>
   /** Runs `ExecReload=`. */
   readonly reload: () => void
 }
@@ -30,6 +41,8 @@ export function createServiceController(context: ServiceControllerDeps): Service
   const { name, log, directory, managerLog } = context
   let service: ServiceDefinition | undefined
   let output: UnitOutputPipe | undefined
+  let probing: AbortController | undefined
+  let startedAtMs: number | undefined
 
   const processes = createServiceProcesses({
     nowMs: msSinceBoot,
@@ -48,6 +61,7 @@ export function createServiceController(context: ServiceControllerDeps): Service
 
   function changed(before: ServiceState): void {
     const { subState, result, invocationId } = state()
+    noteActiveState()
     // Report `auto-restart` as the end of the invocation, so that a waiting start job and `BindsTo=` units react to it.
     const isOver = subState === 'auto-restart'
     const is = isOver ? (result === 'success' ? 'inactive' : 'failed') : activeState()
@@ -55,6 +69,16 @@ export function createServiceController(context: ServiceControllerDeps): Service
     if (hasEnded(is)) setImmediate(() => setImmediate(() => output?.flush()))
     const isShort = before.invocationId !== invocationId && hasEnded(is)
     context.onChange({ was: subStateToActiveState(before.subState), is, hasFailed: is === 'failed' }, isShort)
+  }
+
+  function noteActiveState(): void {
+    if (classifyActiveState(activeState()) === 'running') {
+      const nowMs = msSinceBoot()
+      startedAtMs ??= Math.round(Date.now() - nowMs + (state().upSinceMs ?? nowMs))
+    } else {
+      startedAtMs = undefined
+      probing?.abort()
+    }
   }
 
   function restart(): void {
@@ -83,7 +107,8 @@ export function createServiceController(context: ServiceControllerDeps): Service
       const { result, mainPid, invocationId, restarts, stopAsked, mainExit } = state()
       const isByOthers = stopAsked || (mainExit?.kind === 'killed' && isTerminationSignal(mainExit.signal))
       const wasStopped = hasEnded(activeState()) && isByOthers ? true : undefined
-      return { result, mainPid, restarts: restarts || undefined, invocationId, exit: exitOf(state()), wasStopped }
+      const exit = exitOf(state())
+      return { result, mainPid, restarts: restarts || undefined, invocationId, exit, wasStopped, startedAtMs }
     },
     define(definition) {
       if (definition.kind !== 'service') return
@@ -100,6 +125,15 @@ export function createServiceController(context: ServiceControllerDeps): Service
     },
     stop: () => processes.send({ type: 'stop' }),
     killAll: processes.killAll,
+    cancelDrain: processes.cancelDrain,
+    async probe(command, timeoutMs) {
+      if (service === undefined) return 'the unit is not loaded'
+      probing?.abort()
+      probing = new AbortController()
+      const pipePath = join(unitRuntimeDirectory(directory, name), 'check-output')
+      const baseEnvironment = context.baseEnvironment()
+      return await runExecProbe({ service, baseEnvironment, command, timeoutMs, pipePath }, probing.signal)
+    },
     resetFailed: () => processes.send({ type: 'reset-failed' }),
     reload: () => processes.send({ type: 'reload' }),
     savedState() {
@@ -109,8 +143,10 @@ export function createServiceController(context: ServiceControllerDeps): Service
     async adopt({ service: kept, leaders, program }) {
       if (kept !== initialServiceState && leaders.length > 0) await openOutput()
       processes.adopt({ state: kept, leaders, program })
+      noteActiveState()
     },
     close() {
+      probing?.abort()
       processes.close()
       output?.close()
       output = undefined

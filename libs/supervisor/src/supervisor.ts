@@ -50,6 +50,8 @@ export type Supervisor = {
   readonly setFencingDeadline: (name: string, deadline: FencingDeadline) => void
   /** Runs `ExecReload=`. */
   readonly reloadUnit: (name: string) => void
+  /** Runs the command of a service's health check. Resolves to why it failed, or to `undefined`. */
+  readonly probe: (name: string, command: string, timeoutMs: number) => Promise<string | undefined>
   /** Applies new settings: `%H` and `%m` change at the next reload, a unit's environment at its next start. */
   readonly configure: (settings: SupervisorSettings) => void
   /** Stops all units and waits for them, at most `timeoutMs`. */
@@ -118,8 +120,9 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
 
   async function reload(): Promise<void> {
     const found = await files.list()
-    for (const { name, hash, problem, atMostOne } of found) {
+    for (const { name, hash, problem, atMostOne, serving } of found) {
       const unit = unitOf(name)
+      unit.serving = serving
       unit.fileHash = hash
       unit.fileProblem = problem
       if (problem === undefined) fencer.define(name, atMostOne)
@@ -194,6 +197,12 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
         throw unitRefusedError(`reload of ${name}: it does not run`, 'start it first')
       }
       if ('reload' in run) run.reload()
+    },
+    probe: async (name, command, timeoutMs) => {
+      const { run } = requireStartable(units, name)
+      return 'probe' in run
+        ? await run.probe(command, timeoutMs)
+        : 'without systemd, only a service can have this check'
     },
     configure: (next) => {
       settings = next

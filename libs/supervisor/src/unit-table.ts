@@ -40,6 +40,8 @@ export type SupervisedUnit = {
   /** The unit file as parsed at the last daemon-reload; undefined before the first one. */
   read?: UnitLoadResult
   readHash?: string | undefined
+  /** The ports and the health check as of the last daemon-reload. */
+  serving?: Pick<UnitRuntimeState, 'ports' | 'healthCheck'> | undefined
   /** The condition or assertion that prevented the last start. */
   unmetCondition?: string | undefined
   leftInactiveMs?: number | undefined
@@ -204,6 +206,8 @@ const createUnitFencer = ({ jobs, unitOf, activeStateOf }: Pick<UnitTable, 'jobs
     hasEnded: (name) => hasEnded(activeStateOf(name)),
     stop: (name) => {
       unitOf(name).log.say('Stopping: it has AtMostOne=true, and its permit to run here has ended.', 4)
+      const { run } = unitOf(name)
+      if ('cancelDrain' in run) run.cancelDrain()
       jobs.ask(name, 'stop')
     },
     kill: (name, { containers }) => {
@@ -241,13 +245,14 @@ function saveState(
 }
 
 export function getUnitRuntimeState(
-  { name, run, read, readHash, fileHash, fileProblem, unmetCondition: unmet }: SupervisedUnit,
+  { name, run, read, readHash, fileHash, fileProblem, unmetCondition: unmet, serving }: SupervisedUnit,
   { jobs, fencer }: UnitTable,
 ): UnitRuntimeState {
   return {
     loadState: read?.loadState ?? 'loaded',
     ...run.states(),
     ...run.details(),
+    ...serving,
     hash: readHash ?? fileHash,
     problem: (read?.definition === undefined ? read?.problem : undefined) ?? fileProblem ?? jobs.failureReasonOf(name),
     job: jobs.lastRequested(name),

@@ -5,7 +5,7 @@ import * as v from 'valibot'
 import { tryParseJson } from './best-effort.ts'
 
 /** The socket protocol's version, which the supervisor and its client must share. Increment it when messages change. */
-export const protocolVersion = 7
+export const protocolVersion = 8
 
 /** The length limit of a message, far above that of any real unit file. */
 export const messageLengthMax = 16 * 1024 * 1024
@@ -35,6 +35,7 @@ const requestSchema = v.object({
       name: v.string(),
       deadline: v.object({ stopAtMs: v.number(), killAtMs: v.number() }),
     }),
+    v.object({ method: v.literal('probe'), name: v.string(), command: v.string(), timeoutMs: v.number() }),
     // Stops all units, then exits.
     v.object({ method: v.literal('end'), timeoutMs: v.number() }),
   ]),
@@ -48,6 +49,8 @@ const replySchema = v.object({
   id: v.number(),
   units: v.optional(v.array(v.tuple([v.string(), runtimeSchema]))),
   text: v.optional(v.string()),
+  /** Why the command of a health check failed. */
+  probeFailure: v.optional(v.string()),
   warnings: v.optional(v.pipe(v.array(v.string()), v.readonly())),
   error: v.optional(v.object({ code: v.string(), message: v.string(), hint: v.optional(v.string()) })),
 })

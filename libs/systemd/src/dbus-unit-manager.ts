@@ -15,14 +15,15 @@ import {
   type JobKind,
   type JournalEntry,
   lastLogLines,
+  type ProbingUnitManager,
   requireManageableName,
   SystemdError,
-  type UnitManager,
   type UnitRuntimeState,
   unitNameTakenError,
 } from '@cluster/unit-manager'
 import { openUnitDirectory } from '@cluster/unit-manager/unit-directory'
 import { noSuchUnitErrorName } from './bus-errors.ts'
+import { createExecProber } from './exec-probes.ts'
 import { createFencingGuards } from './fencing.ts'
 import { isImplicitSlice } from './host-unit-files.ts'
 import { readJournal } from './journal.ts'
@@ -61,7 +62,7 @@ export async function openDbusUnitManager({
   clock = systemClock,
   stopTimeoutMs = 100_000,
   callTimeoutMs = 25_000,
-}: DbusUnitManagerOptions = {}): Promise<UnitManager> {
+}: DbusUnitManagerOptions = {}): Promise<ProbingUnitManager> {
   const directory = await openUnitDirectory(unitsDirectory, log)
   const guards = createFencingGuards(resolve(unitsDirectory, '..', 'permits'), clock)
   for (const { name, atMostOne } of await directory.list()) guards.define(name, atMostOne)
@@ -101,10 +102,13 @@ export async function openDbusUnitManager({
     await watch.settled()
     connection()
     return new Map(
-      files.map(({ name, hash, problem }) => {
+      files.map(({ name, hash, problem, serving }) => {
         const seen = watch.runtimeOf(name) ?? inactiveUnitState
         const atMostOne = guards.stateOf(name)
-        return [name, { ...seen, hash, ...(atMostOne && { atMostOne }), ...(problem !== undefined && { problem }) }]
+        return [
+          name,
+          { ...seen, ...serving, hash, ...(atMostOne && { atMostOne }), ...(problem !== undefined && { problem }) },
+        ]
       }),
     )
   }
@@ -193,6 +197,7 @@ export async function openDbusUnitManager({
       for await (const entry of readJournal({ unit: name, invocationId, lines: 20 })) entries.push(entry)
       return lastLogLines(entries)
     },
+    probeExec: createExecProber(resolve(unitsDirectory, '..', 'checks'), systemd),
     changes: (signal) => hub.listen(signal),
     [Symbol.asyncDispose]: async () => {
       systemd.close()

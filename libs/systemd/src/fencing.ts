@@ -6,7 +6,7 @@
  * @see docs/decisions/020-at-most-one.md
  */
 import { createHash } from 'node:crypto'
-import { existsSync, readFileSync, rmSync } from 'node:fs'
+import { chmodSync, existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
 import type { Clock } from '@cluster/prelude'
@@ -23,6 +23,8 @@ export type FencingGuards = {
   readonly setDeadline: (name: string, deadline: FencingDeadline) => void
   /** Clears the record that fencing has stopped the unit (`wasInterrupted`). Called before the unit is started. */
   readonly clear: (name: string) => void
+  /** The path of that record. The unit's own user can see whether it exists. */
+  readonly markOf: (name: string) => string
   readonly stateOf: (name: string) => UnitRuntimeState['atMostOne']
 }
 
@@ -59,6 +61,7 @@ export function createFencingGuards(folder: string, clock: Clock): FencingGuards
   return {
     install() {
       write('guard.sh', guardScript)
+      chmodSync(folder, 0o711)
       const name = 'fleet-permit@.service'
       return { name, path: write(name, guardUnit(folder)) }
     },
@@ -80,6 +83,7 @@ export function createFencingGuards(folder: string, clock: Clock): FencingGuards
     clear(name) {
       if (units.has(name)) rmSync(markOf(name), { force: true })
     },
+    markOf,
     stateOf(name) {
       const rules = units.get(name)
       return rules && { graceMs: rules.graceMs, wasInterrupted: existsSync(markOf(name)) }

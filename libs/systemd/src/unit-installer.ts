@@ -69,7 +69,9 @@ export function createUnitInstaller(options: UnitInstallerOptions) {
       await enable(template.name, template.path, '')
       isStale = true
     }
-    await directory.write(name, rules === undefined ? text : withFencingGuard(name, text))
+    // When its permit has ended, the unit must stop at once, without a drain.
+    if (rules === undefined) await directory.write(name, text)
+    else await directory.write(name, withFencingGuard(name, text), guards.markOf(name))
     guards.define(name, rules)
   }
 

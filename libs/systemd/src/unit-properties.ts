@@ -5,6 +5,7 @@
  */
 
 import {
+  classifyActiveState,
   hasEnded,
   isImagePullCommand,
   isTerminationSignal,
@@ -17,7 +18,7 @@ import { dbusArrayItems } from './systemd-bus.ts'
 /** D-Bus properties by name. The Unit interface and the type's interface share one record; no names collide. */
 export type Properties = Readonly<Record<string, unknown>>
 
-/** The `org.freedesktop.systemd1.Unit` properties that we read besides the states. Times are monotonic microseconds. */
+/** The `org.freedesktop.systemd1.Unit` properties that we read besides the states. Times are microseconds. */
 export const unitPropertyNames = [
   'InvocationID',
   'ConditionResult',
@@ -25,6 +26,7 @@ export const unitPropertyNames = [
   'AssertResult',
   'AssertTimestampMonotonic',
   'InactiveExitTimestampMonotonic',
+  'ActiveEnterTimestamp',
   'ActiveEnterTimestampMonotonic',
   'ActiveExitTimestampMonotonic',
 ] as const
@@ -70,19 +72,24 @@ export function unitRuntimeFromProperties(
   name: string,
   properties: Properties,
   failedCommand: UnitExit | undefined,
-): Pick<UnitRuntimeState, 'activeState' | 'subState' | 'result' | 'mainPid' | 'restarts' | 'exit' | 'wasStopped'> {
+): Pick<
+  UnitRuntimeState,
+  'activeState' | 'subState' | 'result' | 'mainPid' | 'restarts' | 'exit' | 'wasStopped' | 'startedAtMs'
+> {
   const activeState = propertyAsString(properties['ActiveState']) ?? 'inactive'
   const result = propertyAsString(properties['Result'])
   const mainPid = propertyAsNumber(properties['MainPID'])
   const restarts = propertyAsNumber(properties['NRestarts'])
   const mainExit = mainPid > 0 ? undefined : mainExitOf(properties)
   const exit = failedCommand ?? mainExit
+  const startedAtMs = Math.floor(propertyAsNumber(properties['ActiveEnterTimestamp']) / 1000)
   return {
     activeState,
     subState: propertyAsString(properties['SubState']) ?? 'dead',
     ...(result !== undefined && { result }),
     ...(mainPid > 0 && { mainPid }),
     ...(restarts > 0 && { restarts }),
+    ...(startedAtMs > 0 && classifyActiveState(activeState) === 'running' && { startedAtMs }),
     ...(exit !== undefined && { exit }),
     ...(hasEnded(activeState) && wasStopped(name, properties, mainExit) && { wasStopped: true }),
   }

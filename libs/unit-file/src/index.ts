@@ -49,7 +49,7 @@ export { createUnitTree, type UnitTree, type UnitTreeEntry } from './systemd/uni
 
 // ---- For packages of this repository. Users need none of it, and it may change with any version. ----
 
-export { type AtMostOneSettings, readAtMostOne, readAtMostOneFromText } from './fleet/at-most-one.ts'
+export { type AtMostOneSettings, isStopTimeoutKey, readAtMostOne, readAtMostOneFromText } from './fleet/at-most-one.ts'
 export {
   checkFleetUnitName,
   fleetUnitTypes,

@@ -86,8 +86,8 @@ function cleanupLines(label: string, commands: readonly string[]): readonly stri
       const note = `mkdir -p ${restartPolicyRecordDirectory}; (cat /proc/sys/kernel/random/boot_id; echo ${client}) > ${file}`
       return [
         // Stop leftover containers and record this boot in `ExecCondition=`, which runs before the unit's own commands.
-        `ExecCondition=-+${shell(`[ ! -e ${file} ] || (${end}); ${note}; exit 0`)}`,
-        ...atEnd(`-+${shell(`${end} && rm -f ${file}`)}`),
+        `ExecCondition=-+${silentShellCommand(`[ ! -e ${file} ] || (${end}); ${note}; exit 0`)}`,
+        ...atEnd(`-+${silentShellCommand(`${end} && rm -f ${file}`)}`),
       ]
     }
     // A container that was started before fleet adopted its unit has no label. It is stopped by name, but only if the
@@ -96,9 +96,10 @@ function cleanupLines(label: string, commands: readonly string[]): readonly stri
     const names = [starts.map(([, , name]) => name), runs.map((run) => containerRunOptionValue(run, 'name'))].map(
       (all) => `"${all.filter((name = '') => /^[\w.%${}-]+$/.test(name)).join(' ')}"`,
     )
-    return atEnd(`-${shell(`${list}; ${stopScript(client)}`)} sh ${names.join(' ')}`)
+    return atEnd(`-${silentShellCommand(`${list}; ${stopScript(client)}`)} sh ${names.join(' ')}`)
   })
 }
 
 /** Wraps a script for `Exec…=` and discards its output, so that the log tail shows the unit's own output. */
-const shell = (script: string): string => `/bin/sh -c 'exec >/dev/null 2>&1; ${script.replaceAll('$', '$$$$')}'`
+export const silentShellCommand = (script: string): string =>
+  `/bin/sh -c 'exec >/dev/null 2>&1; ${script.replaceAll('$', '$$$$')}'`

@@ -1,4 +1,6 @@
 /** The port through which an agent runs the health checks of its units. */
+import { lastLogLines } from './log-tail.ts'
+import type { UnitManager } from './unit-manager.ts'
 
 /** One attempt of a health check. It fails if it takes longer than `timeoutMs`. */
 export type HealthProbe = { readonly unit: string; readonly timeoutMs: number } & (
@@ -17,3 +19,19 @@ export type HealthProber<Kind extends HealthProbe['kind'] = HealthProbe['kind']>
   probe: Extract<HealthProbe, { readonly kind: Kind }>,
   signal: AbortSignal,
 ) => Promise<string | undefined>
+
+/** A unit manager that can also run the command of `HealthCheck=exec`. */
+export interface ProbingUnitManager extends UnitManager {
+  /** At the time limit, all processes of the command are killed. */
+  readonly probeExec: HealthProber<'exec'>
+}
+
+/** The result of an `exec` probe whose command has exited. */
+export function describeExecProbe(status: number, output: string): string | undefined {
+  if (status === 0) return undefined
+  const line = lastLogLines([{ message: output }]).at(-1)
+  return `the check exited with status ${status}${line === undefined ? '' : `: ${line}`}`
+}
+
+/** The result of an `exec` probe that has reached its time limit. */
+export const describeExecTimeout = (timeoutMs: number): string => `the check was killed after ${timeoutMs / 1000} s`

@@ -11,7 +11,7 @@ export { defaultUnitsDirectory } from './defaults.ts'
 export { diagnose, diagnoseError } from './diagnose/diagnose.ts'
 export type { UnitFailureReason, UnitFailureReasonKind } from './diagnose/unit-reason.ts'
 export { SystemdError, type SystemdErrorCode } from './errors.ts'
-export type { HealthProbe, HealthProber } from './health-probe.ts'
+export type { HealthProbe, HealthProber, ProbingUnitManager } from './health-probe.ts'
 export type { HostUnit, HostUnitFile } from './host-unit.ts'
 export type { JournalEntry } from './journal-entry.ts'
 export { loadableUnit } from './loadable-unit.ts'
@@ -43,7 +43,9 @@ export {
   serviceAlreadyActiveMessage,
   triggerNotLoadedMessage,
 } from './diagnose/job-problem.ts'
+export { isDrainCommand } from './drain.ts'
 export { unitNameTakenError } from './errors.ts'
+export { describeExecProbe, describeExecTimeout } from './health-probe.ts'
 export { canPrePull, isImagePullCommand } from './image-pull.ts'
 export { lastLogLines } from './log-tail.ts'
 export { requireManageableName, unitTypeOf } from './manageable-name.ts'

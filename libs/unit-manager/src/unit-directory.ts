@@ -8,10 +8,21 @@ import { chmod, lstat, readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ensureDirectory, isAtomicWriteTempName, writeFileAtomic } from '@cluster/fs'
 import type { Logger } from '@cluster/prelude'
-import { type AtMostOneSettings, hashRenderedUnit, readAtMostOne, readOptions } from '@cluster/unit-file'
+import {
+  type AtMostOneSettings,
+  hashRenderedUnit,
+  readAtMostOne,
+  readFleetSettings,
+  readOptions,
+  readOptionsOrEmpty,
+} from '@cluster/unit-file'
 import { stripLocalUnitEdits, withContainerCleanup } from './container-cleanup.ts'
+import { withDrain } from './drain.ts'
 import { SystemdError } from './errors.ts'
-import { requireManageableName, unitNameProblem } from './manageable-name.ts'
+import { requireManageableName, unitNameProblem, unitTypeOf } from './manageable-name.ts'
+import { createPortAllocator } from './port-allocator.ts'
+import type { UnitRuntimeState } from './unit-manager.ts'
+import { portsAndHealthCheck, readUnitPorts, withPortVariables } from './unit-ports.ts'
 
 /** A unit file in the directory. `hash` is undefined if the file exists but cannot be read. */
 export type UnitDirectoryEntry = {
@@ -19,6 +30,8 @@ export type UnitDirectoryEntry = {
   readonly hash: string | undefined
   readonly problem?: string
   readonly atMostOne?: AtMostOneSettings | undefined
+  /** What the file says about serving clients; absent if the unit has neither ports nor a health check. */
+  readonly serving?: Pick<UnitRuntimeState, 'ports' | 'healthCheck'>
 }
 
 export type UnitDirectory = {
@@ -30,8 +43,13 @@ export type UnitDirectory = {
   readonly has: (name: string) => Promise<boolean>
   /** The text of a unit; undefined when there is none. */
   readonly read: (name: string) => Promise<string | undefined>
-  /** Replaces the file in one step, mode 0644. A reader sees the old text or the new one, also after a crash. */
-  readonly write: (name: string, text: string) => Promise<void>
+  /**
+   * Replaces the file in one step, mode 0644. A reader sees the old text or the new one, also after a crash. A service
+   * gets its ports and its drain.
+   *
+   * @param drainCancelPath while this file exists, the service does not drain
+   */
+  readonly write: (name: string, text: string, drainCancelPath?: string) => Promise<void>
   /** Removes the file, if it exists. */
   readonly remove: (name: string) => Promise<void>
 }
@@ -43,6 +61,7 @@ export type UnitDirectory = {
  */
 export async function openUnitDirectory(path: string, log: Logger): Promise<UnitDirectory> {
   const reported = new Set<string>()
+  const ports = createPortAllocator(path)
   // Cached by inode, size and mtime, so that `list` does not read and hash every file again.
   const known = new Map<string, { stamp: string; unit: UnitDirectoryEntry | undefined }>()
 
@@ -83,7 +102,12 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
     const own = stripLocalUnitEdits(bytes)
     const options = readOptions(own)
     // Hash the stored bytes, not the parsed options: the program that wrote the file may parse differently.
-    if (options.ok) return { name, hash: hashRenderedUnit(own), atMostOne: readAtMostOne(name, options.value) }
+    if (options.ok) {
+      const settings = readFleetSettings(name, options.value)
+      const serving = portsAndHealthCheck(settings, readUnitPorts(Buffer.from(bytes).toString(), settings.ports))
+      const entry = { name, hash: hashRenderedUnit(own), atMostOne: readAtMostOne(name, options.value) }
+      return Object.keys(serving).length === 0 ? entry : { ...entry, serving }
+    }
     reportOnce(name, `line ${options.error.line}: ${options.error.message}`)
     return undefined
   }
@@ -101,11 +125,15 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
     return [...candidates].map(describe).filter((unit) => unit !== undefined)
   }
 
-  async function write(name: string, text: string): Promise<void> {
+  async function write(name: string, text: string, drainCancelPath?: string): Promise<void> {
     const file = pathOf(name)
-    await onDisk('write', file, () =>
-      writeFileAtomic(file, withContainerCleanup(name, text), { mode: 0o644, fsync: true }),
-    )
+    let local = withContainerCleanup(name, text)
+    if (unitTypeOf(name) === 'service') {
+      const settings = readFleetSettings(name, readOptionsOrEmpty(text))
+      const assigned = await ports.assign(name, settings.ports, describe(name)?.serving?.ports ?? {})
+      local = withDrain(withPortVariables(local, assigned), settings.drainMs, drainCancelPath)
+    }
+    await onDisk('write', file, () => writeFileAtomic(file, local, { mode: 0o644, fsync: true }))
   }
 
   async function has(name: string): Promise<boolean> {
@@ -126,6 +154,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
     const file = pathOf(name)
     await onDisk('remove', file, () => rm(file, { force: true }))
     known.delete(name)
+    await ports.keep(name, {})
   }
 
   await onDisk('make', path, async () => {
@@ -136,6 +165,7 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
       if (entry.isFile() && isAtomicWriteTempName(entry.name)) await rm(join(path, entry.name))
     }
   })
+  for (const { name, serving } of await list()) await ports.keep(name, serving?.ports ?? {})
   return { path, pathOf, list, has, read, write, remove }
 }
 

@@ -1,5 +1,6 @@
 /** What `Port=` and `HealthCheck=` mean for a unit manager. Pure. */
-import type { FleetSettings } from '@cluster/unit-file'
+import type { FleetSettings, UnitPort } from '@cluster/unit-file'
+import { appendedBlockMarker } from './container-cleanup.ts'
 import type { UnitPorts, UnitRuntimeState } from './unit-manager.ts'
 
 /** The range of `Port=auto`. It lies below the kernel's ephemeral ports, so no outgoing connection takes one. */
@@ -17,3 +18,26 @@ export const portsAndHealthCheck = (
   ...(Object.keys(ports).length > 0 && { ports }),
   ...(healthCheck !== undefined && { healthCheck: { ...healthCheck, readyTimeoutMs } }),
 })
+
+const heading = `${appendedBlockMarker}the numbers of its ports.\n`
+
+const variableOf = (name: string): string => `PORT_${name.toUpperCase().replaceAll('-', '_')}`
+
+/** Adds `$PORT` and `$PORT_NAME` to the text of a service. The file is also the only record of the automatic ports. */
+export function withPortVariables(text: string, ports: UnitPorts): string {
+  const [firstPort] = Object.values(ports)
+  if (firstPort === undefined) return text
+  const named = Object.entries(ports).map(([name, port]) => ` ${variableOf(name)}=${port}`)
+  return `${text}${heading}[Service]\nEnvironment=PORT=${firstPort}${named.join('')}\n`
+}
+
+/** The ports of a unit, from its file as `withPortVariables` wrote it. An automatic port without a number is left out. */
+export function readUnitPorts(file: string, wanted: readonly UnitPort[]): UnitPorts {
+  const variables = file.split(heading)[1] ?? ''
+  const ports = new Map<string, number>()
+  for (const { name, port } of wanted) {
+    const number = port === 'auto' ? Number(new RegExp(` ${variableOf(name)}=(\\d+)`).exec(variables)?.[1]) : port
+    if (number > 0 && !ports.has(name)) ports.set(name, number)
+  }
+  return Object.fromEntries(ports)
+}

@@ -5,6 +5,7 @@
  * @see docs/decisions/002-stopping-the-daemon-keeps-its-units.md
  */
 import { createTrigger } from '@cluster/prelude'
+import { readFleetSettings } from '@cluster/unit-file'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ControllerContext } from '../controller.ts'
 import type { AtMostOneClaims } from './claims.ts'
@@ -37,14 +38,20 @@ export function createHandover(context: ControllerContext, { stopAgent, claims }
   let isComplete = false
   let checkedAtMs = Number.NEGATIVE_INFINITY
 
-  /** Global units do not move, so they are left to systemd. A device never stops. */
+  /** A device never stops. */
   const isHandedOver = (unit: string, globals: ReadonlySet<string>): boolean =>
     !globals.has(unit) && !unit.endsWith('.device')
 
   /** Stops the scheduled units, and releases the claim of each when it has stopped. Returns those that are left. */
   async function stopUnits(signal: AbortSignal): Promise<readonly string[] | 'unknown'> {
     const stored = [...(observed.view()?.units.values() ?? [])]
-    const globals = new Set(stored.flatMap(({ name, requirements }) => (requirements.global ? [name] : [])))
+    // Global units do not move, so they are left to systemd. But one that drains needs fleetd to report that, and to
+    // keep the network up until it has stopped.
+    const globals = new Set(
+      stored.flatMap(({ name, requirements, options }) =>
+        requirements.global && readFleetSettings(name, options).drainMs === 0 ? [name] : [],
+      ),
+    )
     const asked = new Set<string>()
     let [listedAtMs, progressAtMs, extendedAtMs] = [clock.monotonicMs(), clock.monotonicMs(), Number.NEGATIVE_INFINITY]
     while (!signal.aborted) {

@@ -6,7 +6,7 @@
 import { backoffMs } from '@cluster/prelude'
 import { timerMsMax } from '@cluster/prelude/system'
 import type { Environment } from '@cluster/unit-file'
-import type { ServiceDefinition } from '@cluster/unit-manager'
+import { isDrainCommand, type ServiceDefinition } from '@cluster/unit-manager'
 import { match } from 'ts-pattern'
 import { tryOrUndefined } from '../best-effort.ts'
 import type { UnitLog } from '../unit-log.ts'
@@ -47,6 +47,8 @@ export type ServiceProcesses = {
   readonly send: (event: ServiceEvent) => void
   /** Sends SIGKILL to every process, regardless of `KillMode=`. */
   readonly killAll: () => void
+  /** Ends or skips the wait of `DrainSec=` for the current invocation. */
+  readonly cancelDrain: () => void
   /** Takes over the state of a dead supervisor. Its processes are not our children, so they are polled. */
   readonly adopt: (kept: ServiceProcessesSnapshot) => void
   /** Cancels the timers. The processes keep running. */
@@ -69,6 +71,7 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
   let deadline: NodeJS.Timeout | undefined
   let poll: NodeJS.Timeout | undefined
   let polls = 0
+  let invocationWithoutDrain: string | undefined
 
   function send(event: ServiceEvent): void {
     events.push(event)
@@ -107,6 +110,9 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
     const command = definition?.commands[key][index]
     if (definition === undefined || command === undefined) {
       // A daemon-reload removed this `Exec…=` command in mid-sequence; treat it as having succeeded.
+      return void events.push({ type: 'exited', role, exit: { kind: 'exited', status: 0 } })
+    }
+    if (isDrainCommand(command) && invocationWithoutDrain === state.invocationId) {
       return void events.push({ type: 'exited', role, exit: { kind: 'exited', status: 0 } })
     }
     const outcome = spawnCommand({
@@ -171,6 +177,12 @@ export function createServiceProcesses(options: ServiceProcessesOptions): Servic
     },
     send,
     killAll: () => void kill({ type: 'kill', signal: 9, hangUp: false, everyone: true }),
+    cancelDrain: () => {
+      const { invocationId, controlCommand: place, controlPid } = state
+      invocationWithoutDrain = invocationId
+      const command = place && definition?.commands[place.key][place.index]
+      if (command !== undefined && isDrainCommand(command) && controlPid !== undefined) signal(-controlPid, 9)
+    },
     adopt: (kept) => {
       const before = state
       state = kept.state

@@ -5,6 +5,8 @@ import {
   expandSpecifiers,
   parseExecLine,
   placeholderSpecifierContext,
+  readFleetSettings,
+  readOptionsOrEmpty,
   readSections,
   type SystemdAssignment,
   unitNameParts,
@@ -55,7 +57,9 @@ export function readUnitLines(unitName: string, text: string) {
       const commands = inForce([key]).flatMap((assignment) =>
         parseExecLine(assignment.value, expand).commands.map(({ path }) => ({ line: lineOf(assignment), path })),
       )
-      return commands[index]
+      // On the machine, the wait of `DrainSec=` comes before the unit's own `ExecStop=`.
+      const isShifted = key === 'ExecStop' && readFleetSettings(unitName, readOptionsOrEmpty(text)).drainMs > 0
+      return commands[isShifted ? index - 1 : index]
     },
     /** A line whose value contains `word`. A requirement such as `Requires=db.service` is preferred over an ordering. */
     mentioning: (word: string) => {

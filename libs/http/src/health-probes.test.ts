@@ -1,0 +1,79 @@
+import { getEventListeners, once } from 'node:events'
+import { createServer, type Socket } from 'node:net'
+import { expect, it, onTestFinished } from 'vitest'
+import { probeHttpServer, probeTcpServer } from './health-probes.ts'
+
+const never = new AbortController().signal
+
+/** A server that answers each request as it is told. `closed` resolves when its first connection has ended. */
+async function serverThat(answer: (socket: Socket, request: string) => void) {
+  const server = createServer((socket) => {
+    socket.on('error', () => undefined).once('data', (request) => answer(socket, String(request)))
+  }).listen(0, '127.0.0.1')
+  const closed = new Promise((resolve) => server.once('connection', (socket) => socket.on('close', resolve)))
+  await once(server, 'listening')
+  onTestFinished(() => void server.close())
+  const address = server.address()
+  const port = typeof address === 'object' ? (address?.port ?? 0) : 0
+  return { server, closed, probe: { address: '127.0.0.1', port, path: '/healthz', timeoutMs: 60_000 } }
+}
+
+const endlessly = (first: string, repeated: string) => (socket: Socket) => {
+  const more = (): void => void (socket.destroyed || socket.write(repeated.repeat(100), () => setImmediate(more)))
+  socket.write(first, more)
+}
+
+it.each([
+  [200, undefined],
+  [302, undefined],
+  [399, undefined],
+  [400, 'GET /healthz: 400'],
+  [503, 'GET /healthz: 503'],
+])('status %i gives %s, and no redirect is followed', async (status, result) => {
+  const requests: string[] = []
+  const { probe } = await serverThat((socket, request) => {
+    requests.push(request)
+    socket.end(`HTTP/1.1 ${status} X\r\nLocation: /other\r\nContent-Length: 2\r\n\r\nok`)
+  })
+  expect(await probeHttpServer(probe, never)).toBe(result)
+  expect(requests).toEqual([expect.stringMatching(/^GET \/healthz HTTP\/1.1\r\n/)])
+  expect(getEventListeners(never, 'abort')).toEqual([])
+})
+
+const invalid = 'GET /healthz: the answer is not valid HTTP'
+const cutOff = 'GET /healthz: the connection was closed without an answer'
+
+it.each<[string, (socket: Socket) => void, string | undefined]>([
+  ['an endless body', endlessly('HTTP/1.1 200 OK\r\n\r\n', 'body '), undefined],
+  ['a body that never comes', (socket) => socket.write('HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n'), undefined],
+  ['endless headers', endlessly('HTTP/1.1 200 OK\r\n', 'A: b\r\n'), invalid],
+  ['endless interim answers', endlessly('', 'HTTP/1.1 102 Processing\r\n\r\n'), invalid],
+  ['endless empty lines', endlessly('', '\r\n'), invalid],
+  ['another protocol', (socket) => socket.write('SSH-2.0-OpenSSH\r\n'), invalid],
+  ['an upgrade', (socket) => socket.write('HTTP/1.1 101 X\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\n'), cutOff],
+  ['a reset', (socket) => socket.resetAndDestroy(), cutOff],
+])('%s ends the probe and its connection', async (_, answer, result) => {
+  const { probe, closed } = await serverThat(answer)
+  expect(await probeHttpServer(probe, never)).toBe(result)
+  await closed
+})
+
+it('a server that never answers fails at the time limit', async () => {
+  const { probe } = await serverThat(() => undefined)
+  expect(await probeHttpServer({ ...probe, timeoutMs: 50 }, never)).toBe('GET /healthz: no answer within 0.05 s')
+})
+
+it('the signal ends a probe', async () => {
+  const stop = new AbortController()
+  const { probe, closed } = await serverThat(() => stop.abort())
+  expect(await probeHttpServer(probe, stop.signal)).toBe('GET /healthz: canceled')
+  await closed
+})
+
+it('a TCP probe passes while the port is open, and both kinds name a closed port', async () => {
+  const { probe, server } = await serverThat(() => undefined)
+  expect(await probeTcpServer(probe, never)).toBeUndefined()
+  server.close()
+  expect(await probeTcpServer(probe, never)).toBe(`TCP 127.0.0.1:${probe.port}: connection refused`)
+  expect(await probeHttpServer(probe, never)).toBe(`GET /healthz: connection refused by 127.0.0.1:${probe.port}`)
+})

@@ -1,0 +1,69 @@
+/** Health probes of servers that are not trusted: whatever the server does, a probe costs bounded time and memory. */
+import { request } from 'node:http'
+import { systemErrorCode } from './errors.ts'
+import { probeTcpPort } from './tcp-ports.ts'
+
+export type ServerProbe = { readonly address: string; readonly port: number; readonly timeoutMs: number }
+
+/** The body is read only so that an ordinary server sees an orderly close, and only within these limits. */
+const bytesMax = 64 * 1024
+const bodyMsMax = 200
+
+const errorTexts: Readonly<Record<string, string>> = {
+  ECONNREFUSED: 'connection refused',
+  ECONNRESET: 'the connection was closed without an answer',
+}
+
+const describeCode = (code: string): string =>
+  errorTexts[code] ?? (code.startsWith('HPE_') ? 'the answer is not valid HTTP' : code)
+
+const hostAndPort = ({ address, port }: ServerProbe): string =>
+  `${address.includes(':') ? `[${address}]` : address}:${port}`
+
+/** Opens a connection and closes it. Resolves to why that failed, or to `undefined`. */
+export async function probeTcpServer(probe: ServerProbe, signal: AbortSignal): Promise<string | undefined> {
+  const failure = await probeTcpPort(probe.address, probe.port, { timeoutMs: probe.timeoutMs, signal })
+  return failure && `TCP ${hostAndPort(probe)}: ${describeCode(failure)}`
+}
+
+/** Sends a GET on a new connection, and follows no redirect. Resolves to why it failed, or to `undefined` for 200 to 399. */
+export function probeHttpServer(
+  probe: ServerProbe & { readonly path: string },
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const { address: host, port, path, timeoutMs } = probe
+  return new Promise((resolve) => {
+    let status: number | undefined
+    let failure: string | undefined
+    const outgoing = request({ host, port, path, agent: false, headers: { 'user-agent': 'fleetd-health-check' } })
+    const end = (why?: string): void => {
+      failure ??= why
+      outgoing.destroy()
+    }
+    const abort = (): void => end('canceled')
+    signal.addEventListener('abort', abort)
+    let timer = setTimeout(end, timeoutMs, `no answer within ${timeoutMs / 1000} s`)
+    outgoing.on('socket', (socket) =>
+      socket.on('data', () => {
+        if (socket.bytesRead > bytesMax) end('the answer is not valid HTTP')
+      }),
+    )
+    outgoing.on('response', (response) => {
+      status = response.statusCode
+      clearTimeout(timer)
+      timer = setTimeout(end, bodyMsMax)
+      response.on('error', () => undefined).resume()
+    })
+    outgoing.on('error', (error) => {
+      const code = systemErrorCode(error) ?? error.message
+      end(code === 'ECONNREFUSED' ? `${describeCode(code)} by ${hostAndPort(probe)}` : describeCode(code))
+    })
+    outgoing.on('close', () => {
+      clearTimeout(timer)
+      signal.removeEventListener('abort', abort)
+      const isSuccess = status !== undefined && status >= 200 && status < 400
+      resolve(isSuccess ? undefined : `GET ${path}: ${status ?? failure ?? describeCode('ECONNRESET')}`)
+    })
+    outgoing.end()
+  })
+}
