@@ -55,6 +55,7 @@ const commands: readonly CommandEntry<CommandContext>[] = [
     ['restart', 'Stop running units and start them again', () => import('./commands/restart.ts')],
     ['status', 'Show how units are doing, or the whole cluster', () => import('./commands/status.ts')],
     ['journal', 'Show the log of a unit', () => import('./commands/journal.ts')],
+    ['events', 'Show what happened to units, applications and machines', () => import('./commands/events.ts')],
     ['why', 'Explain why a unit runs where it runs, or nowhere', () => import('./commands/why.ts')],
     ['list-units', 'List units that machines have, with their state', () => import('./commands/list-units.ts')],
     ['list-unit-files', 'List all units of the cluster, running or not', () => import('./commands/list-unit-files.ts')],

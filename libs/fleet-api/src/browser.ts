@@ -5,6 +5,8 @@
 import { createFleetClient, type FleetClient, type FleetClientOptions } from './client.ts'
 import { FleetApiError } from './errors.ts'
 
+export type { EventQuery, RecordedEvent } from './event-log-schema.ts'
+
 export { canAcknowledge, failureTolerance } from './failure-tolerance.ts'
 
 import { decodeWarningHeader } from './warning.ts'

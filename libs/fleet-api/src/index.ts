@@ -25,6 +25,7 @@ export {
   type FleetErrorResponse,
   isFleetApiError,
 } from './errors.ts'
+export type { EventQuery, RecordedEvent } from './event-log-schema.ts'
 export { canAcknowledge, failureTolerance } from './failure-tolerance.ts'
 export { hasAgentAcceptedOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'

@@ -4,6 +4,7 @@
  * `@cluster/fleet`. A 405 reply lists the methods of a path in the order of this table (docs/rules/fleet.md §8).
  */
 import * as v from 'valibot'
+import { eventList, eventQuery } from './event-log-schema.ts'
 import { route } from './route.ts'
 import * as schema from './schema.ts'
 import { singleFieldObject, wireObject, withOpenApiDescription, withWireConversion, withWireName } from './wire.ts'
@@ -184,6 +185,13 @@ export const routes = {
     summary: 'Changes of units, states and machines as server-sent events; resume with Last-Event-ID',
     query: wireObject({ after: withOpenApiDescription('The same as Last-Event-ID', schema.optionalString) }),
     reply: 'text/event-stream',
+  }),
+  /** The event log. With `after`, the reply may take five seconds. */
+  listEvents: route('GET', '/fleet/v1/events', 'read', {
+    summary: 'What happened to units, applications and machines, and why',
+    query: eventQuery,
+    timeoutMs: 20_000,
+    reply: eventList,
   }),
   whatIf: route('POST', '/fleet/v1/what-if', 'read', {
     summary: 'What the engine would do after a change; changes nothing',

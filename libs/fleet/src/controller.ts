@@ -9,6 +9,7 @@ import type { Checkpointer } from './agent/checkpoint.ts'
 import type { MachineAndBootId } from './agent/ended-runs.ts'
 import type { Registration } from './agent/registration.ts'
 import type { SystemdStateCache } from './agent/runtime-cache.ts'
+import type { EventWriter } from './event-log/event-writer.ts'
 import type { FleetEvents } from './events.ts'
 import type { ObservedCluster } from './observed-cluster.ts'
 import type { Keyspace } from './registry/keyspace.ts'
@@ -89,7 +90,10 @@ export type ControllerContext = {
   readonly shutdown?: MachineShutdown | undefined
   readonly runtimeCache: SystemdStateCache
   readonly checkpointer: Checkpointer
+  /** Log lines and metrics. */
   readonly events: FleetEvents
+  /** The event log in the store. */
+  readonly eventWriter: EventWriter
   readonly clock: Clock
   readonly random: Random
 }

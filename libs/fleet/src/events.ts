@@ -1,4 +1,4 @@
-/** Log lines and metrics of the service: one function per event. */
+/** Log lines and metrics of the service: one function per event. `fleetctl events` is in `event-log/`. */
 
 import { createStoreOutageLog } from '@cluster/kv'
 import {
@@ -167,6 +167,11 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
     publishFailed: failure('state not published'),
     textRemoved: (fields: { hash: string }): void => log.debug('text of no unit removed', fields),
     leftoversRemoved: (fields: { unit: string }): void => log.debug('keys of no unit removed', fields),
+    eventNotWritten: (error: unknown): void =>
+      log.warn('the event log cannot be updated', {
+        ...errorFields(error),
+        hint: "if the store has users, give fleetd's user the right to read and write PREFIX-data/",
+      }),
     apiFailed: failure('request failed'),
   }
 }

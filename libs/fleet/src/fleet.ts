@@ -26,6 +26,7 @@ import {
   runControllers,
 } from './controller.ts'
 import { engineControllers } from './engine/controllers.ts'
+import { createEventWriter } from './event-log/event-writer.ts'
 import { createFleetEvents } from './events.ts'
 import { createObservedCluster } from './observed-cluster.ts'
 import type { ClusterView } from './registry/cluster-view.ts'
@@ -111,7 +112,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   let machine = options.machine
   const context = await createContext(options, () => machine)
   const { observed, registration, checkpointer, clock } = context
-  const controllers = controllerFactories.flatMap((create) => create(context))
+  const controllers = [...controllerFactories.flatMap((create) => create(context)), context.eventWriter]
 
   return {
     ...createApis(options, context),
@@ -193,6 +194,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   })
   return {
     ...shared,
+    eventWriter: createEventWriter(shared),
     shutdown: options.shutdown,
     prober: options.prober ?? (async () => 'this fleetd cannot run health checks'),
     config,
@@ -231,6 +233,7 @@ function createApis(
     readView,
     tokenLimit: config.tokenLimit,
     nowMs: clock.nowMs,
+    recordEvent: config.isAgent ? undefined : context.eventWriter.record,
     feed: config.seesSlice ? undefined : createChangeFeed(observed, clock),
     logs: readLog && createRemoteLogs(context, readLog),
     logins: createRegistryLoginLimiter(registry, clock),

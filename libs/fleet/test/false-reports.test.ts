@@ -86,7 +86,8 @@ it.each([
     await removeMachineRecords(cluster.store, keyspace, hostile, { keep: 'nothing' })
     await cluster.clock.advance(1000)
     expect(cluster.runsOn(unit)).toEqual([0])
-    const { entries } = await cluster.store.range('/')
+    // Events name the machine on purpose, and decide nothing.
+    const entries = (await cluster.store.range('/')).entries.filter(({ key }) => !key.includes('-data/events/'))
     expect(entries.filter(({ key, value }) => (key + value).includes(hostile) && !key.endsWith('came-from'))).toEqual(
       [],
     )

@@ -88,6 +88,7 @@ const requests: readonly Ask[] = [
   ['GET', '/fleet/v1/units/{name}/why', 'waits.service'],
   ['GET', '/fleet/v1/units/{name}/log', 'a.service'],
   ['PUT', '/fleet/v1/units/{name}/order', 'a.service', { kind: 'restart' }],
+  ['GET', '/fleet/v1/events'],
   ['GET', '/fleet/v1/inventory'],
   ['DELETE', '/fleet/v1/inventory/{name}', machineIdAt(7)],
   ['GET', '/fleet/v1/cordons'],

@@ -32,13 +32,14 @@ const withAuthority =
   }
 
 const revokeMachine = withAuthority<'revokeMachine'>(
-  async ({ authority, store, clusterInfo }, { name, input, request, noteChange }) => {
+  async ({ authority, store, clusterInfo }, { name, input, request, noteChange, noteRequest }) => {
     if (name === authority.machine) {
       const message = 'a member cannot revoke itself: use another member'
       return errorReply(request.peer.kind === 'tcp' ? 503 : 409, message)
     }
     const { keep = 'nothing' } = input
     noteChange(keep === 'identity' ? 'revoke, for a successor' : 'revoke')
+    noteRequest('machine', name, 'revoke')
     // The member is removed first: the store may need its vote to commit the removal.
     // `list` waits for a member that is down, which would slow down the revocation of many agents.
     const mayBeMember = (await clusterInfo?.())?.members.some(({ machineId }) => machineId === name) !== false

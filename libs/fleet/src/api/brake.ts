@@ -7,6 +7,7 @@ import type { HttpHeaders } from '@cluster/http/portable'
 import { renderBrakeReason } from '@cluster/scheduler'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { RescheduleBrakeState } from '../registry/codec.ts'
+import { clusterSubject } from '../registry/event-codec.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
 
@@ -22,11 +23,12 @@ export const getRescheduleBrake: RouteHandler<'brake'> = async ({ readView }, { 
 /**
  * Resumes paused rescheduling for the machines that are lost now. A later mass loss of machines pauses it again.
  */
-export const releaseBrake: RouteHandler<'releaseBrake'> = async ({ registry, readView }, { signal }) => {
+export const releaseBrake: RouteHandler<'releaseBrake'> = async ({ registry, readView }, { signal, noteRequest }) => {
   const view = await readView(1, signal)
   const brake = activeRescheduleBrake(view)
   if (brake === undefined) return errorReply(409, 'the brake does not hold')
   const machines = [...new Set([...(view.brakeRelease?.machines ?? []), ...brake.lostMachines])].sort()
+  noteRequest(clusterSubject.subjectKind, clusterSubject.subject, 'release of the brake')
   await registry.api.releaseBrake(machines)
   return undefined
 }

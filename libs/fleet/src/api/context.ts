@@ -2,10 +2,13 @@ import type { FleetAccess } from '@cluster/auth'
 import type { FleetCertificate, FleetClusterInfo, FleetStoreMember } from '@cluster/fleet-api'
 import type { RouteInput, RouteName, RouteResponseBody, Routes } from '@cluster/fleet-api/internal'
 import type { HttpBody, HttpRequest } from '@cluster/http/portable'
+import type { Clock } from '@cluster/prelude'
 import type { Policy } from '@cluster/scheduler'
+import type { EventWriter } from '../event-log/event-writer.ts'
 import type { FleetEvents } from '../events.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { AccessRules } from '../registry/codec.ts'
+import type { EventSubject } from '../registry/event-codec.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { RemoteLogs } from '../remote-logs.ts'
 import type { AuthorityPort } from './authority-port.ts'
@@ -50,7 +53,10 @@ export type ApiContext = {
   readonly policy: Policy
   /** Wall-clock time, in milliseconds since 1970. */
   readonly nowMs: () => number
+  readonly clock: Pick<Clock, 'sleep'>
   readonly events: FleetEvents
+  /** Adds to the event log. Absent on an agent, and when the API runs without a daemon. */
+  readonly recordEvent?: EventWriter['record'] | undefined
   readonly logins: LoginLimiter
   /** Reads the users and roles from the store. The result is never older than the call. */
   readonly readAccess: () => Promise<AccessRules>
@@ -97,6 +103,8 @@ export type RouteRequest<Input = unknown> = {
   readonly guard: AccessCheck
   /** Adds the requested change to the audit entry, where method and path do not show it. Never pass a secret. */
   readonly noteChange: (change: string) => void
+  /** If the request succeeds, the subject gets the event "`action` requested by USER". */
+  readonly noteRequest: (subjectKind: EventSubject['subjectKind'], subject: string, action: string) => void
 }
 
 type HandlerInput<Of> = Of extends { isOriginal: true; body: unknown } ? undefined : RouteInput<Of>

@@ -7,6 +7,7 @@ import { authorityHandlers } from './authority.ts'
 import { getRescheduleBrake, releaseBrake } from './brake.ts'
 import type { RouteHandler } from './context.ts'
 import { getDiscoveryDocument } from './discovery.ts'
+import { listEvents } from './event-log.ts'
 import { forgetMachine, listKnownMachines } from './inventory.ts'
 import { readLog } from './log.ts'
 import { listMachines, patchMachines } from './machines.ts'
@@ -42,6 +43,7 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   order: postUnitCommand,
   readLog,
   watch: watchCluster,
+  listEvents,
   whatIf,
   listKnownMachines,
   forgetMachine,
@@ -50,10 +52,12 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
     const byId = [...cordons].sort(([one], [other]) => (one < other ? -1 : 1))
     return byId.map(([machineId, { drain }]) => ({ machineId, drain }))
   },
-  async cordon({ registry }, { name, input: { drain = false } }) {
+  async cordon({ registry }, { name, input: { drain = false }, noteRequest }) {
+    noteRequest('machine', name, drain ? 'drain' : 'cordon')
     await registry.api.setCordon(name, { drain })
   },
-  async uncordon({ registry }, { name }) {
+  async uncordon({ registry }, { name, noteRequest }) {
+    noteRequest('machine', name, 'uncordon')
     await registry.api.setCordon(name, undefined)
   },
   brake: getRescheduleBrake,

@@ -24,10 +24,13 @@ export const toCordonState = (cordon: RegistryMachine['cordon']): FleetMachine['
  * Validates all changes before it makes the first, and makes all of them even if the client hangs up. If the store
  * fails in the middle, the earlier changes stay.
  */
-export const patchMachines: RouteHandler<'changeMetadata'> = async ({ registry }, { request }) => {
+export const patchMachines: RouteHandler<'changeMetadata'> = async ({ registry }, { request, noteRequest }) => {
   const changes = parseMetadataPatch(await readText(request.body, { sizeBytesMax: 1024 * 1024 }))
   if (!changes.ok) return changes.error
-  for (const { machine, name, value } of changes.value) await registry.api.setMetadata(machine, name, value)
+  for (const { machine, name, value } of changes.value) {
+    noteRequest('machine', machine, value === '' ? `removal of the label ${name}` : `label ${name}=${value}`)
+    await registry.api.setMetadata(machine, name, value)
+  }
   return customReply(undefined, { headers: [jsonContentType] })
 }
 

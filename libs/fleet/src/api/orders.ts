@@ -16,9 +16,10 @@ const attemptsMax = 10
 
 export const postUnitCommand: RouteHandler<'order'> = async (
   { registry, nowMs },
-  { name, input, signal, noteChange },
+  { name, input, signal, noteChange, noteRequest },
 ) => {
   noteChange(input.kind)
+  noteRequest('unit', name, input.machineId === undefined ? input.kind : `${input.kind} on ${input.machineId}`)
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     const stored = await lookUpUnit(registry, name, signal)
     if (stored === undefined) return unitNotFoundReply()

@@ -45,13 +45,16 @@ export const putUnitText: RouteHandler<'putUnitText'> = async (context, call) =>
   return outcome.ok ? outcome.value : outcome.error
 }
 
+/** The command that sets each target state, for the event log. */
+const verbs = { inactive: 'submit', loaded: 'load', launched: 'start' } as const
+
 async function writeUnit(
   context: ApiContext,
   call: RouteRequest,
   { options, targetState: stateText }: UnitRequest,
 ): Promise<Result<PutUnitResult, ErrorReply>> {
   const { registry } = context
-  const { name, signal, guard, noteChange } = call
+  const { name, signal, guard, noteChange, noteRequest } = call
   const stored = await registry.readUnit(name, signal)
   const storedHash = stored?.units.get(name)?.hash
   const state = `state ${stateText.slice(0, 20) || 'not given'}`
@@ -61,6 +64,9 @@ async function writeUnit(
     if (stateText === '') return err(errorReply(409, 'must provide DesiredState to update existing unit'))
     const targetState = checkTargetState(name, stateText)
     if (!targetState.ok) return targetState
+    const before = stored?.units.get(name)?.targetState
+    const action = before === 'launched' && targetState.value === 'loaded' ? 'stop' : verbs[targetState.value]
+    if (before !== targetState.value) noteRequest('unit', name, action === 'submit' ? 'unload' : action)
     await registry.api.setTargetState(name, targetState.value, stored?.units.get(name), signal)
     return ok({ kind: 'updated', hash: storedHash, warnings: [] })
   }
@@ -77,6 +83,7 @@ async function writeUnit(
   if (denial !== undefined) return err(denial)
   const targetState = checkTargetState(name, stateText)
   if (!targetState.ok) return targetState
+  noteRequest('unit', name, `${verbs[targetState.value]}${stored === undefined ? '' : ' --replace'}`)
   // No abort signal is passed: these writes belong together, so they must finish even if the client hangs up.
   if (stored === undefined) await registry.api.createUnit(content, targetState.value)
   else await registry.api.replaceUnit(content, targetState.value)

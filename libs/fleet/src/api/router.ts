@@ -93,7 +93,10 @@ async function authorizeAndHandle(options: ApiContext, request: HttpRequest, ent
   const noteChange = (text: string): void => {
     change = text
   }
-  const call = { name, request, signal: request.signal, noteChange }
+  const atMs = options.nowMs()
+  const requested: Parameters<RouteRequest['noteRequest']>[] = []
+  const noteRequest: RouteRequest['noteRequest'] = (...noted) => void requested.push(noted)
+  const call = { name, request, signal: request.signal, noteChange, noteRequest }
   const needed = accessOf[entry.route.right](name)
   if (needed === undefined) return handle(options, entry, { ...call, guard: () => undefined })
   const caller = await authenticate(options, request)
@@ -114,12 +117,18 @@ async function authorizeAndHandle(options: ApiContext, request: HttpRequest, ent
   const denial = guard(needed)
   const response = denial === undefined ? await handle(options, entry, { ...call, guard }) : errorResponse(denial)
   const { status } = response
+  const user = principalName(caller)
+  for (const [subjectKind, subject, action] of status < 400 ? requested : [])
+    options.recordEvent?.(
+      { subjectKind, subject },
+      { atMs, kind: 'requested', text: `${action} requested by ${user}`, user },
+    )
   // A request that failed with 5xx, or whose client hung up, may have changed the store all the same.
   const mayHaveChanged = entry.route.right !== 'read' && (status < 400 || status >= 500)
   if (isAccessDenied(status) || mayHaveChanged) {
     const { method, path, peer } = request
     const address = peer.kind === 'tcp' ? peer.address : undefined
-    options.audit?.({ user: principalName(caller), address, method, path, change, status, rule })
+    options.audit?.({ user, address, method, path, change, status, rule })
   }
   return response
 }

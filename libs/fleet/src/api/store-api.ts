@@ -30,6 +30,7 @@ export function createStoreApi({ kv, prefix, version, clock, onFailure }: StoreA
     tokenLimit: 65_535,
     policy: defaultPolicy,
     nowMs: clock.nowMs,
+    clock,
     events: { ...createFleetEvents(silentLogger, silentMeter, clock), apiFailed: onFailure },
     logins: createRegistryLoginLimiter(registry, clock),
     readAccess: createAccessReader(registry),

@@ -61,11 +61,12 @@ export const getUnit: RouteHandler<'getUnit'> = async ({ registry }, { name, req
 }
 
 /** Also destroys an unreadable unit, since there may be no other way to remove it. */
-export const deleteUnit: RouteHandler<'deleteUnit'> = async ({ registry }, { name, signal, guard }) => {
+export const deleteUnit: RouteHandler<'deleteUnit'> = async ({ registry }, { name, signal, guard, noteRequest }) => {
   const stored = await lookUpUnit(registry, name, signal)
   if (stored === undefined) return unitNotFoundReply()
   const refusal = await authorizeUnitSubmit(guard, registry, name, stored.units.get(name)?.hash)
   if (refusal !== undefined) return refusal
+  noteRequest('unit', name, 'destroy')
   await registry.api.destroyUnit(name, signal)
   return undefined
 }

@@ -26,8 +26,11 @@ const leftoverGraceMs = 60_000
 /** How long the engine waits for its last write to appear in the view before it plans again anyway. */
 const catchUpMs = 1000
 
-/** Creates the engine's controller. It keeps the lease when `run` ends, and releases it in `close`. */
-export function createEngine(context: ControllerContext): Controller {
+/**
+ * Creates the engine's controller. It keeps the lease when `run` ends, and releases it in `close`.
+ * @param onTask called with each task that was written
+ */
+export function createEngine(context: ControllerContext, onTask: (task: EngineTask) => void): Controller {
   const { config, observed, health, policy, events, clock, random } = context
   const [{ machine }, registry, intervalMs] = [context.here, context.registry.engine, config.engineIntervalMs]
   const trigger = createTrigger(clock)
@@ -109,6 +112,7 @@ export function createEngine(context: ControllerContext): Controller {
       wrote(revision)
       if (task.kind === 'unschedule') brakes.moved(view, task.machine, clock.monotonicMs())
       events.engineTask(task)
+      onTask(task)
       // Renew the leader lease between tasks, because thousands of tasks take longer than its TTL.
       await election.renew(signal)
     }

@@ -8,6 +8,7 @@ import type { AgentAuthContext, AgentStorePermission } from '@cluster/auth'
 import { err, excerpt, ok, type Result } from '@cluster/prelude'
 import * as applicationCodecs from './application-codecs.ts'
 import * as codec from './codec.ts'
+import { eventLogCodec } from './event-codec.ts'
 import { compileKeyTemplate } from './key-path.ts'
 import { agentValueLimits, type DecodeError } from './stored-value.ts'
 
@@ -292,6 +293,8 @@ export const registryKeys = {
   },
   /** A file, a file set's manifest or a revision, under the SHA-256 of its bytes. */
   blob: { kind: 'blob', path: '-data/blobs/{sha256}', codec: applicationCodecs.blob, writers: ['api', 'engine'] },
+  /** The last events of a unit, an application, a machine or the cluster: see `event-store.ts`. */
+  eventLog: { kind: 'event-log', path: '-data/events/{of}/{name}', codec: eventLogCodec, writers: ['api', 'engine'] },
   /** Users and roles of the API. */
   access: {
     kind: 'access',
@@ -346,6 +349,8 @@ export const registryDirectories = {
   logQuestions: { path: '/log/{machine}' },
   passwords: { path: '-passwords' },
   blobs: { path: '-data/blobs', agentMayRead: true },
+  eventLogs: { path: '-data/events' },
+  eventLogsOfKind: { path: '-data/events/{of}' },
   slices: { path: '-slices' },
   slice: { path: '-slices/{machine}', agentMayRead: true },
   /** The root of `@cluster/trust`'s keys. */

@@ -10,6 +10,7 @@ import { createAtMostOneClaimWrites } from './claim-writes.ts'
 import type { ClusterView } from './cluster-view.ts'
 import { type AccessRules, decodeAccessRules, decodeJobObject } from './codec.ts'
 import { createEngineWrites } from './engine-writes.ts'
+import { createEventStore } from './event-store.ts'
 import type { Keyspace } from './keyspace.ts'
 import { removeMachineRecords } from './remove-machine.ts'
 import { registryRangeOptions } from './stored-value.ts'
@@ -88,6 +89,7 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
     api,
     engine: createEngineWrites(kv, keyspace),
     agent: createAgentWrites(kv, keyspace, hasLegacyStates),
+    eventLog: createEventStore(kv, keyspace),
     claims: createAtMostOneClaimWrites(kv, keyspace),
   }
 }

@@ -1,0 +1,132 @@
+/** `fleetctl events`: what happened to a unit, an application or a machine, and why. Not in the original. */
+import { booleanFlag, exitCodes, type Invocation, outputFlag, printTable, stringFlag } from '@cluster/cli'
+import type { EventQuery, RecordedEvent } from '@cluster/fleet-api'
+import {
+  findMachine,
+  followEvents,
+  type MachinesById,
+  machineLabel,
+  parseUnitArguments,
+  readKnownMachines,
+  suggestUnitNames,
+  withMachineLabels,
+} from '@cluster/fleet-ops'
+import { parseSince } from '../arguments/since.ts'
+import type { FleetContext } from '../context.ts'
+import { unitCompletionArgs } from '../flags.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { formatLocalTime } from '../print/local-time.ts'
+import { printErrorLines, printStderr, printUsage, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
+
+const eventsFlags = {
+  follow: booleanFlag({ short: 'f', help: 'Keep printing new events; in JSON, one object per line' }),
+  machine: stringFlag({ placeholder: 'MACHINE', help: 'Show only what happened to or on this machine' }),
+  output: outputFlag,
+  since: stringFlag({ placeholder: 'TIME', help: 'Leave out older events: yesterday, 2h, 02:10, "2026-01-02 02:10"' }),
+}
+
+export const command = defineFleetCommand({
+  usage: '[--machine MACHINE] [--since TIME] [--follow] [UNIT | TEMPLATE | APPLICATION/]',
+  description:
+    'Shows what happened, oldest first, with the reason of that moment. Repeats are counted.\n' +
+    'The cluster keeps the last 40 events of each unit, application and machine, and 14 days longer than they exist.',
+  examples: [
+    { line: 'fleetctl events --since yesterday', about: 'What happened last night?' },
+    { line: 'fleetctl events web@2', about: 'One unit; web@ shows all instances' },
+    { line: 'fleetctl events --follow shop/', about: 'An application and its units, as it happens' },
+  ],
+  flags: eventsFlags,
+  completionsFrom: unitCompletionArgs,
+  isEndless: ({ follow }) => follow,
+  errorPrefix: 'Error reading events: ',
+  run,
+})
+
+async function run(context: FleetContext, { args, flags }: Invocation<typeof eventsFlags>): Promise<number> {
+  const { io, fleet, clock, signal } = context
+  const [given] = args
+  if (args.length > 1) return printUsage(context, 'Give one unit, template or application.', 'events web@')
+  const sinceMs = flags.since === '' ? 0 : parseSince(flags.since, clock.nowMs())
+  if (sinceMs === undefined) {
+    const message = `--since is "${flags.since}": expected today, yesterday, 2h, 02:10 or "2026-01-02 02:10"`
+    return printUsage(context, message, 'events --since yesterday')
+  }
+  let machines = await readKnownMachines(context)
+  const application = /([^/]+)\/+$/.exec(given ?? '')?.[1]
+  const [unit] = application === undefined ? parseUnitArguments(args) : []
+  const query: EventQuery = {
+    unit: unit?.name,
+    application,
+    machineId: flags.machine === '' ? undefined : resolveMachine(flags.machine, machines),
+    sinceMs: Math.max(0, Math.floor(sinceMs)),
+  }
+  const print = (events: readonly RecordedEvent[]): void =>
+    printTable(io, flags.output, {
+      heading: [],
+      withoutHeading: true,
+      rows: events.map((event) => rowOf(event, machines)),
+      json: events.map(jsonOf),
+    })
+
+  if (flags.follow) {
+    const follow = async (): Promise<void> => {
+      for await (const events of followEvents(context, query)) {
+        const isUnknown = ({ subjectKind, subject }: RecordedEvent) =>
+          subjectKind === 'machine' && !machines.has(subject)
+        if (events.some(isUnknown)) machines = await readKnownMachines(context).catch(() => machines)
+        if (flags.output !== 'json') print(events)
+        else for (const event of events) io.stdout.write(`${JSON.stringify(jsonOf(event))}\n`)
+      }
+    }
+    await requireSupportedRoute('show events', follow())
+    return exitCodes.done
+  }
+  const { events, isTruncated } = await requireSupportedRoute('show events', fleet.listEvents(query, signal))
+  print(events)
+  if (isTruncated) printStderr(context, `Only the newest ${events.length} events are shown; name a unit for more.`)
+  if (events.length > 0) return exitCodes.done
+  const isFiltered = flags.since !== '' || flags.machine !== ''
+  const subject = { unit: query.unit, application }
+  const hasAny = given === undefined || (isFiltered && (await fleet.listEvents(subject, signal)).events.length > 0)
+  if (hasAny || (unit !== undefined && (await fleet.getUnit(unit.name, signal)) !== undefined)) {
+    if (flags.output !== 'json') printStderr(context, 'No events.')
+    return exitCodes.done
+  }
+  if (unit === undefined) return printErrorLines(context, `There are no events of an application ${given}`)
+  const asMachine = findMachine(unit.typed, machines).ok
+    ? `For the machine: fleetctl events --machine ${given}`
+    : undefined
+  const hint = asMachine ?? (await suggestUnitNames(context, unit))
+  return printErrorLines(context, `Unit ${unit.name} does not exist, and has no events.`, hint)
+}
+
+/** A machine that was revoked or forgotten still has events, under its full ID. */
+const resolveMachine = (text: string, machines: MachinesById): string =>
+  /^[\da-f]{32}$/.test(text) ? text : unwrapOrThrow('Cannot show events: ', findMachine(text, machines)).id
+
+function rowOf(event: RecordedEvent, machines: MachinesById): readonly string[] {
+  const { atMs, subjectKind, subject, machineId, isOnManyMachines, lastLine, count, lastAtMs } = event
+  const names = { unit: subject, application: `${subject}/`, machine: 'machine', cluster: 'cluster' }
+  const where = isOnManyMachines ? 'several' : machineLabel(subjectKind === 'machine' ? subject : machineId, machines)
+  const time = formatLocalTime(atMs)
+  const until = lastAtMs === undefined ? '' : `, until ${formatLocalTime(lastAtMs).replace(time.slice(0, 11), '')}`
+  const details = [lastLine && `; last line: ${lastLine}`, count !== undefined && ` (${count} times${until})`]
+  return [time, names[subjectKind], where, withMachineLabels(event.text, machines) + details.filter(Boolean).join('')]
+}
+
+/** An event for `--output json`. Scripts rely on these keys. */
+function jsonOf({ atMs, lastAtMs = atMs, subjectKind, subject, kind, text, ...event }: RecordedEvent): unknown {
+  const nameIf = (wanted: typeof subjectKind) => (subjectKind === wanted ? subject : undefined)
+  return {
+    time: new Date(atMs).toISOString(),
+    kind,
+    unit: nameIf('unit') ?? null,
+    application: nameIf('application') ?? event.application ?? null,
+    machine: nameIf('machine') ?? event.machineId ?? null,
+    text,
+    user: event.user ?? null,
+    lastLine: event.lastLine ?? null,
+    count: event.count ?? 1,
+    until: new Date(lastAtMs).toISOString(),
+  }
+}

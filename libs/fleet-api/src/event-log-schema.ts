@@ -1,0 +1,45 @@
+/** The entities of the event log, an extension of fleet's API: what happened to units, applications and machines. */
+import * as v from 'valibot'
+import { machineIdSchema, optionalString } from './schema.ts'
+import { type DecodedValue, wireObject, withOpenApiDescription, withWireConversion, withWireName } from './wire.ts'
+
+const recordedEvent = wireObject({
+  atMs: withOpenApiDescription('When it first happened, in milliseconds since 1970', v.number()),
+  subjectKind: v.picklist(['unit', 'application', 'machine', 'cluster']),
+  subject: withOpenApiDescription("The name of the unit or application, the machine's ID, or leader", v.string()),
+  application: withOpenApiDescription('The application that owns or last owned the unit', optionalString),
+  kind: withOpenApiDescription('A stable code; programs match on it, not on the text', v.string()),
+  text: withOpenApiDescription('One sentence, with the reason of that moment', v.string()),
+  machineId: withWireName('machineID', optionalString, 'Where it happened'),
+  isOnManyMachines: withWireName('manyMachines', v.optional(v.literal(true)), 'The repeats are of several machines'),
+  user: withOpenApiDescription('Who asked for it', optionalString),
+  lastLine: withOpenApiDescription("The last line of the unit's log", optionalString),
+  count: withOpenApiDescription('How often it happened; absent for once', v.optional(v.number())),
+  lastAtMs: withOpenApiDescription('With count: when it last happened', v.optional(v.number())),
+})
+
+/** Extension: one entry of the event log. Repeats of one kind and text are one entry with a count. */
+export type RecordedEvent = DecodedValue<typeof recordedEvent>
+
+const wholeNumber = (message: string) =>
+  v.optional(withWireConversion(v.pipe(v.string(), v.regex(/^\d{1,15}$/, message)), Number, String))
+
+export const eventQuery = wireObject({
+  unit: withOpenApiDescription('Only of this unit, or of the instances of this template', optionalString),
+  application: withOpenApiDescription('Only of this application and its units', optionalString),
+  machineId: withWireName('machineID', v.optional(machineIdSchema()), 'Only those that name this machine'),
+  sinceMs: withWireName('since', wholeNumber('"since" is a time in milliseconds since 1970'), 'Only from this time on'),
+  after: withOpenApiDescription(
+    'The cursor of an earlier reply. Waits up to 5 s, and returns all events of the subjects that have new ones',
+    wholeNumber('"after" is the cursor of an earlier reply'),
+  ),
+})
+
+/** Selects entries of the event log. All given conditions must hold. */
+export type EventQuery = DecodedValue<typeof eventQuery>
+
+export const eventList = wireObject({
+  events: withOpenApiDescription('Oldest first', v.array(recordedEvent)),
+  isTruncated: withWireName('truncated', v.optional(v.literal(true)), 'Only the newest 10,000 are listed'),
+  cursor: v.number(),
+})

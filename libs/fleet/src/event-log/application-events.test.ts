@@ -1,0 +1,29 @@
+import type { Application, ApplicationState, RevisionRecord } from '@cluster/rollout'
+import { expect, it } from 'vitest'
+import { deriveApplicationEvents } from './application-events.ts'
+
+const first: RevisionRecord = { number: 1, sha256: '', atMs: 0, user: 'anna', cause: 'apply' }
+const second = { ...first, number: 2, user: 'ben' }
+const failed = { ...second, failure: { unit: 'web@4.service', text: 'not ready after 120 s' } }
+const at = (state: ApplicationState, ...revisions: RevisionRecord[]): Application => ({ state, revisions, scale: {} })
+
+it('tells who committed each revision, each state, and a failure once', () => {
+  const values = [
+    undefined,
+    at('done', first),
+    at('rolling', first, second),
+    at('rolling', first, second),
+    at('rolling-back', first, failed),
+    at('rolled-back', first, failed),
+    undefined,
+  ]
+  const events = values.slice(1).flatMap((after, index) => deriveApplicationEvents(values[index], after))
+  expect(events.map(({ text }) => text)).toEqual([
+    'revision 1 by anna: apply',
+    'revision 1 is done',
+    'revision 2 by ben: apply',
+    'revision 2 is rolling back: web@4.service: not ready after 120 s',
+    'revision 2 is rolled back',
+    'destroyed',
+  ])
+})

@@ -1,0 +1,69 @@
+import type { AgentUnitReport } from '@cluster/fleet-api'
+import { expect, it } from 'vitest'
+import { deriveRunEvents, type RunMemory } from './run-events.ts'
+
+type Spec = readonly [states: string, report: AgentUnitReport]
+
+function textsOf(specs: readonly Spec[]): readonly string[] {
+  let memory: RunMemory | undefined
+  return specs.flatMap(([states, report]) => {
+    const [activeState = '', subState = ''] = states.split('/')
+    const derived = deriveRunEvents(memory, {
+      loadState: 'loaded',
+      activeState,
+      subState,
+      machine: 'm',
+      hash: '',
+      report,
+    })
+    memory = derived.memory
+    return derived.events.map(({ text }) => text)
+  })
+}
+
+const reason = { kind: 'exit', text: 'status 7' }
+const failing = { status: 'failing', text: 'GET /healthz: 500' } as const
+const stop = { kind: 'stop', result: 'done' } as const
+
+it.each<readonly [string, readonly Spec[], readonly string[]]>([
+  ['a unit that is only loaded', [['inactive/dead', {}]], []],
+  [
+    'a health check',
+    [
+      ['active', { invocation: '1', health: { status: 'starting' } }],
+      ['active', { invocation: '1', health: { status: 'passing' } }],
+      ['active', { invocation: '1', health: failing }],
+      ['active', { invocation: '1', health: failing, ports: { main: 1 } }],
+      ['active', { invocation: '1', health: { status: 'passing' } }],
+      ['reloading', { invocation: '1', health: { status: 'passing' } }],
+      ['inactive', { invocation: '1', job: stop }],
+    ],
+    ['ready', 'not ready: GET /healthz: 500', 'ready again', 'stopped'],
+  ],
+  [
+    'a unit that never comes up, whose reason stays through the next start',
+    [
+      ['activating/auto-restart', { invocation: '1', reason }],
+      ['activating/start', { invocation: '2', reason, restarts: 1 }],
+      ['activating/auto-restart', { invocation: '2', reason, restarts: 1 }],
+      ['failed', { invocation: '2', reason, restarts: 1, hasEnded: true }],
+    ],
+    ['ended: status 7', 'restarted by systemd', 'ended: status 7'],
+  ],
+  [
+    'runs of a timer that are too short to be seen',
+    [
+      ['inactive', {}],
+      ['inactive', { invocation: '1' }],
+      ['inactive', { invocation: '2' }],
+      ['failed', { invocation: '3', reason }],
+    ],
+    ['ended with success', 'ended with success', 'ended: status 7'],
+  ],
+  [
+    'a start that the agent postpones',
+    [['inactive', { job: { kind: 'start', result: 'running' }, reason: { kind: 'at-most-one', text: 'waits until' } }]],
+    ['waits until'],
+  ],
+  ['a unit that cannot be loaded', [['inactive', { reason }]], ['failed: status 7']],
+])('%s', (_, specs, texts) => expect(textsOf(specs)).toEqual(texts))
