@@ -92,7 +92,10 @@ function restore(model: ClusterModel, entry: UnitEntry, machine: string | undefi
   // If the previous machine is lost, the unit stays assigned to it in the registry copy, but is pending in the plan.
   const isThere =
     machine !== undefined &&
-    (entry.isGlobal || model.machines.byId(machine) !== undefined || model.stored.mayBeAlive(machine))
+    (entry.isGlobal ||
+      entry.unit.constraints?.isHeld === true ||
+      model.machines.byId(machine) !== undefined ||
+      model.stored.mayBeAlive(machine))
   model.move(entry, isThere ? machine : undefined)
   model.store(entry, machine)
 }

@@ -56,7 +56,9 @@ export {
   type MachineTask,
   type TargetUnit,
   targetStates,
+  type UnitMove,
 } from './model.ts'
+export { agentKeys, readPlacementSettings } from './placement-settings.ts'
 export { createPlannerYielding } from './planner.ts'
 export { defaultPolicy, fleetPolicy, type Policy } from './policy.ts'
 export {
@@ -70,6 +72,14 @@ export {
   renderBrakeReason,
 } from './rules/brake.ts'
 export { checkPlacement, checkPlan, type PlanViolation } from './rules/check-plan.ts'
+export {
+  deriveConstraints,
+  indexCompanions,
+  ownHomeOf,
+  type PlacementFacts,
+  replacedMachineId,
+  withConstraints,
+} from './rules/constraints.ts'
 export { isNotDrained, machineDrainChanges, withoutDrainedMachines } from './rules/drain.ts'
 export { type MissingMetadata, metadataWarnings } from './rules/metadata.ts'
 export type { MachineVerdict, PlacementVerdict } from './rules/placement-rules.ts'

@@ -18,6 +18,49 @@ export type Machine = {
   readonly isCordoned?: boolean | undefined
   /** A drained machine's units are moved to other machines; see `withoutDrainedMachines`. */
   readonly isDrained?: boolean | undefined
+  /** The [X-Fleet] keys that its fleetd is too old to implement. Absent: none. */
+  readonly unsupportedKeys?: readonly string[] | undefined
+}
+
+/** What a unit's text says about its placement, beyond its requirements: see `readPlacementSettings`. */
+export type PlacementSettings = {
+  /** The text has an [X-Fleet] key that engines of version 1 do not know. */
+  readonly hasKeys: boolean
+  /** The text declares data on the machine: see `findLocalData` of @cluster/unit-file. */
+  readonly keepsData: boolean
+  readonly sticky?: boolean | undefined
+  /** The text has `MaxUnavailable=`. */
+  readonly hasBudget: boolean
+  /** `machine`, or a key of the machines' metadata. */
+  readonly spread?: string | undefined
+  /** The fixed ports of `Port=`: `80/tcp`. */
+  readonly ports: readonly string[]
+  /** The host ports that its containers publish: `80/tcp`, `127.0.0.1:80/tcp`. */
+  readonly publishedPorts: readonly string[]
+  /** The keys that the machine's fleetd must implement. */
+  readonly agentKeys: readonly string[]
+}
+
+/**
+ * A unit on `from` moves, with its companions, if `to` or else a machine outside `avoid` fits them all. For a unit
+ * without a machine these are only preferences, so a move never keeps a unit waiting.
+ */
+export type UnitMove = {
+  readonly from?: string | undefined
+  /** May lead away from the unit's home. */
+  readonly to?: string | undefined
+  readonly avoid?: readonly string[] | undefined
+}
+
+/** Constraints that depend on other units and on the registry: see `deriveConstraints`. */
+export type UnitConstraints = {
+  /** The unit runs on this machine or nowhere, because `unit` (itself or a companion) has its data there. */
+  readonly home?: { readonly machine: string; readonly unit: string } | undefined
+  /** The unit stays on its drained machine until `move` takes it away. */
+  readonly isHeld?: true | undefined
+  readonly move?: UnitMove | undefined
+  /** A temporary instance, which `Spread=` does not count. */
+  readonly isSpare?: true | undefined
 }
 
 /** A unit as the registry has it. */
@@ -30,6 +73,8 @@ export type Unit = {
   /** fleet's hash of the text (`hashOptions` of @cluster/unit-file). Agents load a unit again when it changes. */
   readonly hash: string
   readonly requirements: FleetRequirements
+  readonly settings?: PlacementSettings | undefined
+  readonly constraints?: UnitConstraints | undefined
   /** The machine the unit is placed on, as the registry says; it may be gone. */
   readonly machine?: string | undefined
 }

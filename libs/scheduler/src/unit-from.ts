@@ -2,6 +2,7 @@
 import { checkUnitName, parseFleetName, readUnit, type UnitParserDialect } from '@cluster/unit-file'
 import { SchedulerError } from './errors.ts'
 import type { TargetState, Unit } from './model.ts'
+import { readPlacementSettings } from './placement-settings.ts'
 
 /** The properties of a unit that are not in its file. */
 export type UnitRegistryFields = {
@@ -31,7 +32,8 @@ export function unitFromText(
     })
   }
   const { hash, requirements } = read.value
-  return unitOf(name, { hash, requirements }, options)
+  const settings = rules === 'fleet' ? undefined : readPlacementSettings(name, read.value.options)
+  return unitOf(name, { hash, requirements, ...(settings && { settings }) }, options)
 }
 
 /** A unit's placement requirements as data. Names and globs include the suffix: `web@*.service`. */
@@ -64,7 +66,7 @@ export function unitFromData(name: string, spec: UnitRequirementsSpec = {}, opti
 
 function unitOf(
   name: string,
-  content: Pick<Unit, 'hash' | 'requirements'>,
+  content: Pick<Unit, 'hash' | 'requirements' | 'settings'>,
   { targetState = parseFleetName(name)?.isTemplate === true ? 'inactive' : 'launched', machine }: UnitRegistryFields,
 ): Unit {
   const checked = checkUnitName(name)

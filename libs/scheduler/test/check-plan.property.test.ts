@@ -8,6 +8,7 @@ import {
   type PlanViolation,
   planCluster,
   type Unit,
+  unitFromText,
 } from '@cluster/scheduler'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
@@ -89,6 +90,24 @@ const injections: Readonly<Record<PlanViolation['rule'], Injection>> = {
     state: { ...state, orphanTargets: [{ unit: 'nobody.service', machine: 'spare' }] },
     tasks: [],
     found: { unit: 'nobody.service', machine: 'spare' },
+  }),
+  home: (state, unit) => ({
+    state: put(state, { ...unit, constraints: { home: { machine: 'another', unit: unit.name } } }),
+    tasks: [],
+    found: { unit: unit.name, machine: unit.machine },
+  }),
+  held: (state) => ({
+    state: put(state, { ...bare, machine: 'drained', constraints: { isHeld: true } }),
+    tasks: [task('unschedule', 'bare.service', 'drained'), task('schedule', 'bare.service', 'spare')],
+    found: { unit: 'bare.service', machine: 'drained' },
+  }),
+  unsupported: (state) => ({
+    state: put(
+      { ...state, machines: [...state.machines, { ...spare, id: 'old', unsupportedKeys: ['Port'] }] },
+      unitFromText('bare.service', '[X-Fleet]\nPort=80\n', { machine: 'old' }),
+    ),
+    tasks: [],
+    found: { unit: 'bare.service', machine: 'old', other: 'Port' },
   }),
   'machine-id': (state, unit) => ({
     state: put(state, requiring(unit, { machineId: 'another' })),

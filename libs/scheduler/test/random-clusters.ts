@@ -15,6 +15,7 @@ const machine = fc
     id: fc.constantFrom(...machineIds),
     metadata,
     isCordoned: fc.integer({ min: 0, max: 7 }).map((dice) => dice === 0),
+    unsupportedKeys: seldom(fc.constant(['Port'])),
   })
   .map(({ isCordoned, ...rest }): Machine => (isCordoned ? { ...rest, isCordoned } : rest))
 
@@ -55,6 +56,39 @@ const unit = fc
     }),
   )
 
+const anyMachineId = fc.constantFrom(...machineIds, 'gone')
+
+const constrainedUnit = fc
+  .tuple(
+    unit,
+    seldom(
+      fc.record({
+        hasKeys: fc.constant(true),
+        keepsData: fc.constant(false),
+        hasBudget: fc.constant(false),
+        spread: seldom(fc.constantFrom('machine', 'az')),
+        ports: rarely(fc.constantFrom('80/tcp', '80/udp')),
+        publishedPorts: fc.subarray(['80/tcp', '127.0.0.1:80/tcp', '10.0.0.1:80/tcp'], { maxLength: 1 }),
+        agentKeys: fc.subarray(['Port']),
+      }),
+    ),
+    seldom(
+      fc.record({
+        home: seldom(fc.record({ machine: anyMachineId, unit: fc.constant('a.service') })),
+        isHeld: seldom(fc.constant(true as const)),
+        isSpare: seldom(fc.constant(true as const)),
+        move: seldom(fc.record({ from: anyMachineId, to: seldom(anyMachineId), avoid: rarely(anyMachineId) })),
+      }),
+    ),
+  )
+  .map(
+    ([plain, settings, constraints]): Unit => ({
+      ...plain,
+      settings,
+      constraints: plain.requirements.global ? undefined : constraints,
+    }),
+  )
+
 /** Up to four machines, eleven units with every kind of requirement, and leftovers. */
 export const clusters: fc.Arbitrary<ClusterState> = fc.record({
   machines: fc.uniqueArray(machine, { selector: ({ id }: Machine) => id, maxLength: 4 }),
@@ -68,6 +102,11 @@ export const clusters: fc.Arbitrary<ClusterState> = fc.record({
   ),
   unconfirmedMachines: fc.subarray(['gone', 'd4']),
 })
+
+/** Like `clusters`, with ports, spread, homes, holds and moves, none of which fleet 1.0 has. */
+export const constrainedClusters: fc.Arbitrary<ClusterState> = fc
+  .tuple(clusters, fc.uniqueArray(constrainedUnit, { selector: ({ name }: Unit) => name, maxLength: 11 }))
+  .map(([cluster, units]) => ({ ...cluster, units }))
 
 /** Every combination of fields. */
 export const policies: fc.Arbitrary<Policy> = fc.record({
@@ -107,6 +146,16 @@ export const events: fc.Arbitrary<RandomEvent> = fc.oneof(
     }),
   ),
 )
+
+/** `events` for `constrainedClusters`. */
+export const constrainedEvents: fc.Arbitrary<RandomEvent> = fc.oneof(
+  events,
+  constrainedUnit.map((each): RandomEvent => ({ kind: 'edit', unit: each })),
+)
+
+function seldom<T>(value: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> {
+  return fc.option(value, { nil: undefined, freq: 2 })
+}
 
 function rarely<T>(value: fc.Arbitrary<T>): fc.Arbitrary<readonly T[]> {
   return fc.oneof(

@@ -13,9 +13,18 @@ import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { applyChange } from './apply-change.ts'
-import { clusters, events, policies, type RandomEvent } from './random-clusters.ts'
+import {
+  clusters,
+  constrainedClusters,
+  constrainedEvents,
+  events,
+  policies,
+  type RandomEvent,
+} from './random-clusters.ts'
 
 const history = fc.array(events, { minLength: 1, maxLength: 30 })
+
+const constrainedHistory = fc.array(constrainedEvents, { minLength: 1, maxLength: 30 })
 
 /** Goes through a history with a held planner and, beside it, from scratch. */
 function compare(start: ClusterState, steps: readonly RandomEvent[], policy: Policy): void {
@@ -64,9 +73,37 @@ describe('createPlanner', () => {
     fc.assert(fc.property(clusters, history, policy, compare), { numRuns: sampleSize(numRuns) })
   })
 
-  it('has nothing left to do after any change, and breaks no rule', () => {
+  it('plans each change as planning from scratch does, with homes, ports, spread and moves', () => {
     fc.assert(
-      fc.property(clusters, history, (start, steps) => {
+      fc.property(constrainedClusters, constrainedHistory, fc.constantFrom(defaultPolicy, fleetPolicy), compare),
+      {
+        numRuns: sampleSize(600),
+      },
+    )
+  })
+
+  it('is unchanged by a dry run, and then does what the dry run said, with homes, ports, spread and moves', () => {
+    fc.assert(
+      fc.property(constrainedClusters, constrainedHistory, (start, steps) => {
+        const planner = createPlanner(start, defaultPolicy)
+        for (const step of steps) {
+          const change =
+            step.kind === 'change' ? step.change : { kind: 'put-unit' as const, unit: edited(planner, step.unit) }
+          const { tasks } = planner.attempt([change])
+          expect(planner.round().tasks).toEqual([])
+          expect(planner.apply(change).tasks).toEqual(tasks)
+        }
+      }),
+      { numRuns: sampleSize(300) },
+    )
+  })
+
+  it.each([
+    ["fleet's requirements", clusters, history],
+    ['homes, ports, spread and moves', constrainedClusters, constrainedHistory],
+  ])('has nothing left to do after any change, and breaks no rule, with %s', (_, starts, histories) => {
+    fc.assert(
+      fc.property(starts, histories, (start, steps) => {
         const planner = createPlanner(start, defaultPolicy)
         for (const step of steps) {
           const change =

@@ -67,6 +67,7 @@ export {
 export { expandFleetSpecifiers } from './fleet/fleet-specifiers.ts'
 export { matchGlob } from './fleet/go-glob.ts'
 export { findLocalData, type LocalData } from './fleet/local-data.ts'
+export { findPublishedPorts } from './fleet/published-ports.ts'
 export { readOptions, readOptionsOrEmpty, type UnitParserDialect } from './fleet/read-options.ts'
 export { checkStandaloneUnit, checkUnitName, checkUnitSize, renderUnitProblem } from './fleet/read-unit.ts'
 export { checkRequirements, readRequirements } from './fleet/requirements.ts'

@@ -46,6 +46,7 @@ export function explain(
         ? unknown(planner, unitName)
         : situationOf(planner, unit, { from: before?.machine, verdicts, drained: drained.map(({ id }) => id) }),
     machines: lineOf ? verdicts.map((each) => ({ ...each, line: lineOf(unitName, each.verdict) })) : verdicts,
+    home: unit?.constraints?.home,
     peers: (unit?.requirements.machineOf ?? []).map((peer) => peerState(unitByName, peer, planner.policy)),
     cycle: planner.isUnplaced(unitName) ? cycleAhead(unitByName, unitName) : undefined,
   }
@@ -83,7 +84,9 @@ function situationOf(planner: Planner, unit: Unit, { from, verdicts, drained }: 
   }
   const { machine } = unit
   if (machine === from && machine !== undefined) {
-    if (drained.includes(machine)) return { kind: 'placed', machine, isConfirmed: true, isDrained: true }
+    if (drained.includes(machine)) {
+      return { kind: 'placed', machine, isConfirmed: true, isDrained: true, isHeld: unit.constraints?.isHeld }
+    }
     const isConfirmed = planner.loadOf(machine) !== undefined
     if (isConfirmed || !planner.isUnplaced(unit.name)) return { kind: 'placed', machine, isConfirmed }
     return { kind: 'waiting', lost: machine }

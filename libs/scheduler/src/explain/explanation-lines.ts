@@ -14,6 +14,14 @@ export function verdictText(verdict: PlacementVerdict): string {
       return 'the machine is not alive'
     case 'cordoned':
       return 'the machine is cordoned, it takes no further units'
+    case 'home':
+      return `the data of ${verdict.unit} is on ${verdict.machine}`
+    case 'port':
+      return `port ${verdict.port} is taken by ${verdict.unit}, which is here`
+    case 'unsupported':
+      return `its fleetd is too old for ${verdict.keys.map((key) => `${key}=`).join(', ')}; upgrade it`
+    case 'avoided':
+      return 'the unit was moved off it, or it refused the unit; it is used only if no other machine fits'
     case 'machine-id':
       return verdict.required === ''
         ? 'MachineID is empty, which no machine meets'
@@ -57,14 +65,21 @@ export function explanationLines(facts: Facts): Pick<Explanation, 'summary' | 'l
   const verdicts = facts.machines
     .filter(({ machine }) => machine !== here)
     .map(({ machine, verdict, line }) => `${machine}: ${verdictText(verdict)}${lineText(line)}`)
-  const notes = here === undefined ? [...facts.peers.map(peerLine), ...cycleLine(facts.cycle)] : []
+  const waits = here === undefined ? [...facts.peers.map(peerLine), ...cycleLine(facts.cycle)] : []
+  const notes = [...homeLine(facts), ...waits]
   return { summary: [head, ...notes], lines: [head, ...verdicts, ...notes] }
+}
+
+function homeLine({ unit, home }: Facts): readonly string[] {
+  if (home === undefined) return []
+  const whose = home.unit === unit ? 'its data' : `it is tied by MachineOf= to ${home.unit}, whose data`
+  return [`sticky: ${whose} is on ${home.machine}, so it runs there or nowhere`]
 }
 
 const lineText = (line: DecidingUnitFileLine | undefined): string =>
   line === undefined ? '' : ` (${renderDecidingLine(line)})`
 
-function headLine({ unit, situation, targetState, machines }: Facts): string {
+function headLine({ unit, situation, targetState, machines, home }: Facts): string {
   const machineCount = machines.length
   const count = (some: number): string => `${some} of ${machineCount} machine${machineCount === 1 ? '' : 's'}`
   switch (situation.kind) {
@@ -77,8 +92,10 @@ function headLine({ unit, situation, targetState, machines }: Facts): string {
     case 'global':
       return `${unit}: global, on ${count(situation.machines.length)}`
     case 'placed':
-      if (situation.isDrained === true)
-        return `${unit}: on ${situation.machine}, which is drained; it stays until another machine fits`
+      if (situation.isDrained === true) {
+        const until = situation.isHeld ? 'another machine fits and its budget allows a step' : 'another machine fits'
+        return `${unit}: on ${situation.machine}, which is drained; it stays ${home ? 'with its data' : `until ${until}`}`
+      }
       return situation.isConfirmed
         ? `${unit}: on ${situation.machine}, ${targetState ?? 'scheduled'}`
         : `${unit}: stays on ${situation.machine}, which is not heard of, until its loss is certain`

@@ -1,5 +1,5 @@
 /** The types that `explain` returns. */
-import type { TargetState } from '../model.ts'
+import type { TargetState, UnitConstraints } from '../model.ts'
 import type { Policy } from '../policy.ts'
 import type { MachineVerdict } from '../rules/placement-rules.ts'
 import type { DecidingUnitFileLine, UnitTextLookup } from './rule-line.ts'
@@ -12,12 +12,13 @@ export type PlacementStatus =
   | { readonly kind: 'not-wanted'; readonly reason: 'inactive' | 'target-state-missing' | 'target-state-unknown' }
   /** A global unit, which runs on every machine that fits. */
   | { readonly kind: 'global'; readonly machines: readonly string[] }
-  /** The unit has a machine. `isDrained`: that machine is drained, but the unit fits nowhere else. */
+  /** The unit has a machine. `isDrained`: that machine is drained, but the unit fits nowhere else or `isHeld`. */
   | {
       readonly kind: 'placed'
       readonly machine: string
       readonly isConfirmed: boolean
       readonly isDrained?: boolean | undefined
+      readonly isHeld?: true | undefined
     }
   /** The next plan schedules the unit on `machine`. `from` is its current machine, and `reason` the task's reason. */
   | {
@@ -63,6 +64,7 @@ export type Explanation = {
   readonly situation: PlacementStatus
   /** The verdict for each machine after the plan is done, in ID order. */
   readonly machines: readonly MachineExplanation[]
+  readonly home?: UnitConstraints['home']
   readonly peers: readonly MachineOfPeerState[]
   /** A `MachineOf=` cycle that the unit is part of or waits for. */
   readonly cycle?: readonly string[] | undefined

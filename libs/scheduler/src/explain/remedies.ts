@@ -171,6 +171,10 @@ function ideaFor(unit: Unit, verdict: PlacementVerdict, machine: Machine, { unit
       const { required } = verdict
       return { kind: 'drop-machine-id', unit: unit.name, required, ...edit(unit, { machineId: undefined }) }
     }
+    case 'home':
+    case 'port':
+    case 'unsupported':
+    case 'avoided':
     case 'replace':
     case 'fits':
     case 'machine-gone':

@@ -2,6 +2,8 @@
 
 import { getOrCreate } from '@cluster/prelude'
 import { type FleetRequirements, matchGlob, parseUnitFile, readRequirements } from '@cluster/unit-file'
+import type { PlacementSettings } from '../model.ts'
+import { readPlacementSettings } from '../placement-settings.ts'
 import type { PlacementVerdict } from '../rules/placement-rules.ts'
 
 /** The `[X-Fleet]` line of a unit file that decides whether a machine can run a unit. */
@@ -32,20 +34,22 @@ export function createDecidingLineFinder(
   }
 }
 
-type StatedLine = { readonly at: DecidingUnitFileLine; readonly states: FleetRequirements }
+type StatedLine = { readonly at: DecidingUnitFileLine; readonly states: Stated }
+type Stated = FleetRequirements & Partial<PlacementSettings>
 
 /** The `[X-Fleet]` lines of a unit file, each with the requirements that it states. */
 const statedLines = (unit: string, text: string): readonly StatedLine[] =>
   parseUnitFile(text).blocks.flatMap((block) => {
     if (block.kind !== 'assignment' || block.section !== 'X-Fleet') return []
-    const states = readRequirements(unit, [{ section: 'X-Fleet', name: block.key, value: block.value }])
+    const options = [{ section: 'X-Fleet', name: block.key, value: block.value }]
+    const states = { ...readRequirements(unit, options), ...readPlacementSettings(unit, options) }
     return [{ at: { unit, line: block.line, text: block.text }, states }]
   })
 
 /** Renders a line with its location: `web.service:7: Conflicts=web@*.service`. */
 export const renderDecidingLine = ({ unit, line, text }: DecidingUnitFileLine): string => `${unit}:${line}: ${text}`
 
-type Rule = { readonly unit: string; readonly isStatedBy: (requirements: FleetRequirements) => boolean }
+type Rule = { readonly unit: string; readonly isStatedBy: (stated: Stated) => boolean }
 
 function ruleOf(unit: string, verdict: PlacementVerdict): Rule | undefined {
   switch (verdict.kind) {
@@ -63,6 +67,13 @@ function ruleOf(unit: string, verdict: PlacementVerdict): Rule | undefined {
       return verdict.direction === 'replaces'
         ? globRule('replaces', unit, verdict.unit)
         : globRule('replaces', verdict.unit, unit)
+    case 'home':
+      return { unit: verdict.unit, isStatedBy: ({ sticky }) => sticky === true }
+    case 'port':
+      return { unit, isStatedBy: ({ ports = [] }) => ports.includes(verdict.port) }
+    case 'unsupported':
+      return { unit, isStatedBy: ({ agentKeys = [] }) => agentKeys.some((key) => verdict.keys.includes(key)) }
+    case 'avoided':
     case 'fits':
     case 'cordoned':
     case 'machine-gone':

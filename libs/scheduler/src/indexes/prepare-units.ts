@@ -3,6 +3,7 @@ import { SchedulerError } from '../errors.ts'
 import type { ClusterState, Unit } from '../model.ts'
 import { compareUtf8 } from '../order.ts'
 import type { Policy } from '../policy.ts'
+import { portKeysMatching } from '../rules/ports.ts'
 import { shouldBeScheduled } from '../rules/target-state.ts'
 import type { UnitEntry } from './entries.ts'
 import { type GlobIndex, indexGlobs } from './glob-index.ts'
@@ -43,7 +44,7 @@ export function* buildUnitEntriesYielding(
   // A separate function, because the loop inside the generator was the slowest part in a profile of `explain`.
   const prepareSome = (some: readonly Unit[]): void => {
     for (const unit of some) {
-      const shape = shapes.acquire(unit, globs.idOf, globs.matching(unit.name))
+      const shape = shapes.acquire(unit, globs.idOf, globsMatching(unit, globs))
       entries.push(createUnitEntry(unit, entries.length, shape, policy))
     }
   }
@@ -56,11 +57,19 @@ export function* buildUnitEntriesYielding(
 
 function globsOf(units: readonly Unit[]): GlobIndex {
   const globs = indexGlobs()
-  for (const { requirements } of units) {
-    for (const glob of requirements.conflicts) globs.acquire(glob)
-    for (const glob of requirements.replaces) globs.acquire(glob)
+  for (const unit of units) {
+    for (const glob of unit.requirements.conflicts) globs.acquire(glob)
+    for (const glob of unit.requirements.replaces) globs.acquire(glob)
+    if (unit.settings !== undefined) for (const key of portKeysMatching(unit)) globs.acquire(key)
   }
   return globs
+}
+
+/** IDs of the globs that match the unit's name, and of the keys of its ports. */
+export function globsMatching(unit: Unit, globs: GlobIndex): readonly number[] {
+  const byName = globs.matching(unit.name)
+  if (unit.settings === undefined) return byName
+  return [...byName, ...portKeysMatching(unit).flatMap((key) => globs.idOf(key) ?? [])]
 }
 
 export function createUnitEntry(unit: Unit, rank: number, shape: InternedRequirements, policy: Policy): UnitEntry {

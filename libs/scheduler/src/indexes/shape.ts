@@ -3,16 +3,17 @@
  * shape fit the same machines, so one result serves all of them. Instances of a template usually share a shape.
  */
 import type { Unit } from '../model.ts'
+import { portKeysDeclared } from '../rules/ports.ts'
 
 export type InternedRequirements = {
   readonly machineId: string | undefined
   readonly machineOf: readonly string[]
   readonly metadata: MetadataRequirement | undefined
-  /** IDs of the unit's `Conflicts=` globs. */
+  /** IDs of the unit's `Conflicts=` globs, and of the keys of its ports. */
   readonly conflicts: readonly number[]
   /** IDs of the unit's `Replaces=` globs. */
   readonly replaces: readonly number[]
-  /** IDs of all globs, from any unit, that match this unit's name. */
+  /** IDs of all globs, from any unit, that match this unit's name, and of the port keys that match it. */
   readonly matchedBy: readonly number[]
   /** The map key under which these requirements are interned. */
   readonly key: string
@@ -30,17 +31,20 @@ export function createRequirementsInterner() {
   return {
     /** Interns the unit's requirements and increments their reference count. `idOf` must know the unit's globs. */
     acquire(
-      { requirements }: Unit,
+      unit: Unit,
       idOf: (glob: string) => number | undefined,
       matchedBy: readonly number[],
     ): InternedRequirements {
+      const { requirements } = unit
       const { machineId, machineOf } = requirements
-      if (isPlain(requirements) && matchedBy.length === 0) return plain
-      const conflicts = idsOf(requirements.conflicts, idOf)
+      const restrictions = keyOfRestrictions(unit)
+      if (isPlain(requirements) && matchedBy.length === 0 && restrictions === '') return plain
+      const declared = unit.settings ? [...requirements.conflicts, ...portKeysDeclared(unit)] : requirements.conflicts
+      const conflicts = idsOf(declared, idOf)
       const replaces = idsOf(requirements.replaces, idOf)
       const metadataKey = keyOfMetadata(requirements.metadata)
       const named = machineId === undefined && machineOf.length === 0 ? '' : keyOfNames(machineId, machineOf)
-      const key = `${keyOfNumbers(conflicts)};${keyOfNumbers(replaces)};${keyOfNumbers(matchedBy)};${named};${metadataKey}`
+      const key = `${keyOfNumbers(conflicts)};${keyOfNumbers(replaces)};${keyOfNumbers(matchedBy)};${named};${metadataKey}${restrictions}`
       const known = shapes.get(key)
       if (known !== undefined) {
         known.uses++
@@ -111,6 +115,13 @@ function idsOf(patterns: readonly string[], idOf: (glob: string) => number | und
 
 const keyOfNames = (machineId: string | undefined, machineOf: readonly string[]): string =>
   `${machineId === undefined ? '' : keyOfText(machineId)},${keyOfTexts(machineOf)}`
+
+/** The home and the keys that need the agent. Like the requirements, they decide which machines fit. */
+function keyOfRestrictions({ settings, constraints }: Unit): string {
+  if (constraints?.home === undefined && !settings?.agentKeys.length) return ''
+  const homes = constraints?.home === undefined ? [] : [constraints.home.machine, constraints.move?.to ?? '']
+  return `;${keyOfTexts(homes)};${keyOfTexts(settings?.agentKeys ?? [])}`
+}
 
 function keyOfMetadata(required: Unit['requirements']['metadata']): string {
   if (required.size === 0) return ''

@@ -3,9 +3,10 @@
 import { getOrCreate } from '@cluster/prelude'
 import type { Unit } from '../model.ts'
 import type { Policy } from '../policy.ts'
+import { portKeysMatching } from '../rules/ports.ts'
 import type { UnitEntry } from './entries.ts'
 import { literalPrefix } from './glob-index.ts'
-import { type BuiltUnitEntries, createUnitEntry } from './prepare-units.ts'
+import { type BuiltUnitEntries, createUnitEntry, globsMatching } from './prepare-units.ts'
 import type { InternedRequirements } from './shape.ts'
 import { createSortedUnitSet } from './sorted-entries.ts'
 
@@ -22,14 +23,21 @@ export function createUnitTable(
   const inOrder = createSortedUnitSet(entries)
   const followers = new Map<string, Set<UnitEntry>>()
 
-  const follow = (entry: UnitEntry): void => {
+  const moving = new Set<UnitEntry>()
+  let unitsWithSettings = 0
+
+  const index = (entry: UnitEntry): void => {
+    if (entry.unit.settings !== undefined) unitsWithSettings++
+    if (entry.unit.constraints?.move !== undefined) moving.add(entry)
     for (const peer of entry.shape.machineOf) {
       const group = getOrCreate(followers, peer, () => new Set()).add(entry)
       const leader = byName.get(peer)
       if (leader !== undefined) leader.followers = group
     }
   }
-  const unfollow = (entry: UnitEntry): void => {
+  const unindex = (entry: UnitEntry): void => {
+    if (entry.unit.settings !== undefined) unitsWithSettings--
+    moving.delete(entry)
     for (const peer of entry.shape.machineOf) {
       const group = followers.get(peer)
       group?.delete(entry)
@@ -46,7 +54,7 @@ export function createUnitTable(
     const exact = byName.get(glob)
     const candidates = prefix === undefined ? (exact === undefined ? [] : [exact]) : [...inOrder.withPrefix(prefix)]
     for (const entry of candidates) {
-      const matchedBy = globs.matching(entry.unit.name)
+      const matchedBy = globsMatching(entry.unit, globs)
       const before = entry.shape
       if (matchedBy.length === before.matchedBy.length) continue
       reshape(entry, before, () => {
@@ -55,34 +63,41 @@ export function createUnitTable(
       })
     }
   }
-  const changeGlobs = ({ requirements }: Unit, change: (glob: string) => boolean): boolean => {
-    const changed = [...requirements.conflicts, ...requirements.replaces].filter(change)
+  const changeGlobs = (unit: Unit, change: (glob: string) => boolean): boolean => {
+    const { conflicts, replaces } = unit.requirements
+    const changed = [...conflicts, ...replaces, ...portKeysMatching(unit)].filter(change)
     for (const glob of changed) rematch(glob)
     return changed.length > 0
   }
 
-  for (const entry of entries) follow(entry)
+  for (const entry of entries) index(entry)
 
   return {
     byName: (name: string): UnitEntry | undefined => byName.get(name),
+    /** The units whose names begin with the prefix, in name order. */
+    withPrefix: (prefix: string): Iterable<UnitEntry> => inOrder.withPrefix(prefix),
+    /** The units that have `UnitConstraints.move`. */
+    moving,
+    /** Whether any unit has placement settings. */
+    hasSettings: (): boolean => unitsWithSettings > 0,
     /** Iterates over all units in name order. */
     [Symbol.iterator]: (): Iterator<UnitEntry> => inOrder[Symbol.iterator](),
     /** Adds a unit. The caller must call `acquireGlobs` first. */
     add(unit: Unit): UnitEntry {
       const { name } = unit
-      const shape = shapes.acquire(unit, globs.idOf, globs.matching(name))
+      const shape = shapes.acquire(unit, globs.idOf, globsMatching(unit, globs))
       const entry = createUnitEntry(unit, inOrder.before(name)?.rank ?? -1, shape, policy)
       entry.followers = followers.get(name)
       byName.set(name, entry)
       inOrder.add(entry)
-      follow(entry)
+      index(entry)
       return entry
     },
     /** Removes an entry from all indexes. */
     remove(entry: UnitEntry): void {
       byName.delete(entry.unit.name)
       inOrder.delete(entry)
-      unfollow(entry)
+      unindex(entry)
     },
     /** Registers the unit's globs. Returns whether any of them is new. */
     acquireGlobs: (unit: Unit): boolean => changeGlobs(unit, globs.acquire),

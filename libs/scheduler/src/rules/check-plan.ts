@@ -31,12 +31,18 @@ export type PlanViolation = {
     | 'global'
     /** The registry has a placement for a unit that does not exist, although the policy clears such placements. */
     | 'orphan-target'
+    /** The unit has a home, and is on another machine. */
+    | 'home'
+    /** A task takes a held unit off its drained machine, and no move asks for that. */
+    | 'held'
+    /** The machine's fleetd does not implement the key `other`. */
+    | 'unsupported'
     | 'machine-id'
     /** The machine lacks required metadata; `other` is the key. */
     | 'metadata'
     /** A `MachineOf=` peer is not on the machine; `other` is its name. */
     | 'peer-missing'
-    /** The unit shares its machine with `other`, which `Conflicts=` forbids. */
+    /** The unit shares its machine with `other`, which `Conflicts=` or a fixed port forbids. */
     | 'conflict'
     /** The unit `other` on the same machine names this unit in `Replaces=`, and another machine fits this one. */
     | 'replaced'
@@ -56,8 +62,29 @@ export function checkPlan(
   tasks: readonly EngineTask[],
   policy: Policy = defaultPolicy,
 ): readonly PlanViolation[] {
-  return [...checkTasks(state, tasks), ...checkPlacement(applyTasks(state, tasks), policy)]
+  const after = applyTasks(state, tasks)
+  return [...checkTasks(state, tasks), ...checkHeld(state, tasks, policy), ...checkPlacement(after, policy)]
 }
+
+function checkHeld(state: ClusterState, tasks: readonly EngineTask[], policy: Policy): readonly PlanViolation[] {
+  const live = new Set(state.machines.map(({ id }) => id))
+  const moving = new Set(state.units.flatMap(({ constraints }) => constraints?.move?.from ?? []))
+  const held = new Set(
+    state.units.flatMap((unit) => {
+      const { name, machine = '', constraints } = unit
+      const mustStay = constraints?.isHeld && shouldBeScheduled(unit, policy) && isAllowedByHome(unit, machine)
+      return mustStay && !live.has(machine) && !moving.has(machine) ? name : []
+    }),
+  )
+  return tasks.flatMap(({ kind, unit, machine }) =>
+    kind === 'unschedule' && held.has(unit)
+      ? { unit, rule: 'held' as const, machine, message: `${unit} is held on ${machine}` }
+      : [],
+  )
+}
+
+const isAllowedByHome = ({ constraints: { home, move } = {} }: Unit, machine: string): boolean =>
+  home === undefined || [home.machine, move?.to].includes(machine)
 
 function checkTasks(state: ClusterState, tasks: readonly EngineTask[]): readonly PlanViolation[] {
   const orphans = state.orphanTargets ?? []
@@ -108,8 +135,9 @@ export function checkPlacement(state: ClusterState, policy: Policy = defaultPoli
     const here = scene.get(id)
     if (here !== undefined)
       return [...checkUnit(unit, here, broken), ...checkReplaced(unit, here, scene, policy, broken)]
+    if (!isAllowedByHome(unit, id)) return broken('home', 'that is not its home')
     // This checker does not verify that no other machine would fit a unit that stays on a lost one.
-    const isSpared = policy.lostPlaces === 'kept-until-another-fits' || spared.has(id)
+    const isSpared = policy.lostPlaces === 'kept-until-another-fits' || spared.has(id) || unit.constraints?.isHeld
     return isSpared ? [] : broken('machine-gone', 'that machine is not alive')
   })
   return [...ofOrphans, ...ofUnits].sort((one, other) => compareUtf8(one.unit, other.unit))
@@ -163,6 +191,10 @@ function withGlobals(machine: Machine, scheduled: readonly Unit[], globals: read
 function checkUnit(unit: Unit, { machine, scheduled, present }: Place, broken: Report): readonly PlanViolation[] {
   const { machineId, metadata } = unit.requirements
   return [
+    ...(isAllowedByHome(unit, machine.id) ? [] : broken('home', 'that is not its home')),
+    ...(unit.settings?.agentKeys ?? [])
+      .filter((key) => machine.unsupportedKeys?.includes(key))
+      .flatMap((key) => broken('unsupported', `that fleetd does not implement ${key}=`, key)),
     ...(machineId === undefined || matchesMachineId(machineId, machine.id)
       ? []
       : broken('machine-id', `it requires machine ${machineId}`)),
@@ -213,7 +245,9 @@ function takesAll(place: Place, group: readonly Unit[]): boolean {
 }
 
 function fits(unit: Unit, place: Place): boolean {
-  if (place.machine.isCordoned === true) return false
+  const { id, isCordoned } = place.machine
+  const { from, to, avoid = [] } = unit.constraints?.move ?? {}
+  if (isCordoned === true || (to === undefined ? [from, ...avoid].includes(id) : to !== id)) return false
   if (checkUnit(unit, place, (rule, message) => [{ unit: unit.name, rule, message }]).length > 0) return false
   return !place.present.some((other) => isConflict(unit, other) || isReplacing(unit, other) || isReplacing(other, unit))
 }

@@ -1,11 +1,13 @@
 /** Matches `Conflicts=` and `Replaces=` of two units without an index, for occasional checks outside the planner. */
 import { matchGlob } from '@cluster/unit-file'
 import type { Unit } from '../model.ts'
+import { findSharedPort, reservedPorts } from './ports.ts'
 
-/** Whether the `Conflicts=` of either unit matches the other. */
+/** Whether the `Conflicts=` of either unit matches the other, or they have the same fixed port. */
 export const isConflict = (one: Unit, other: Unit): boolean =>
   one.name !== other.name &&
-  (one.requirements.conflicts.some((glob) => matchGlob(glob, other.name)) ||
+  (findSharedPort(reservedPorts(one), reservedPorts(other)) !== undefined ||
+    one.requirements.conflicts.some((glob) => matchGlob(glob, other.name)) ||
     other.requirements.conflicts.some((glob) => matchGlob(glob, one.name)))
 
 /** Whether the first unit replaces the second. It does not if each replaces the other. */

@@ -4,6 +4,7 @@
  */
 import { type MachineEntry, machineOfDependents, type UnitEntry } from '../indexes/entries.ts'
 import type { DraftPlan, PlanStep } from './draft.ts'
+import { moveRequestedUnits } from './move.ts'
 import { selectMachine } from './place.ts'
 import {
   conflictVerdict,
@@ -25,12 +26,13 @@ export function planUntilConverged(draft: DraftPlan): readonly PlanStep[] {
   if (model.policy.replacement === 'whichever-is-found') {
     displaceReplacedUnits(draft)
     evictUnable(draft)
-    placeWaiting(draft)
+    do placeWaiting(draft)
+    while (moveRequestedUnits(draft))
     return netSteps(draft)
   }
-  // Scheduling never frees a machine, so a pending unit needs another try only after replaced units have moved.
+  // Scheduling never frees a machine, so a pending unit needs another try only after other units have moved.
   do placeWaiting(draft)
-  while (moveReplacedUnits(draft))
+  while (moveReplacedUnits(draft) || moveRequestedUnits(draft))
   return netSteps(draft)
 }
 

@@ -3,6 +3,7 @@ import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { UnitEntry } from '../indexes/entries.ts'
 import type { EngineTask } from '../model.ts'
 import { compareUtf8 } from '../order.ts'
+import { isAwayFromHome } from './constraints.ts'
 import { planUntilConverged } from './converge.ts'
 import { createDraftPlan, type PlanStep } from './draft.ts'
 import { verdictOnCurrentMachine } from './placement-rules.ts'
@@ -74,6 +75,8 @@ function withoutFutileMoves(model: ClusterModel, steps: readonly PlanStep[]): re
     task.kind === 'schedule' ||
     entry.machine !== undefined ||
     !entry.isWanted ||
+    // The machine would start the unit if it returned.
+    isAwayFromHome(entry.unit, task.machine) ||
     model.machines.byId(task.machine) !== undefined
   if (steps.every(isMove)) return steps
   const placed = new Set(steps.flatMap(({ task, entry }) => (task.kind === 'schedule' ? [entry] : [])))

@@ -2,12 +2,31 @@
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
 import { placementPenalty } from './placement-rules.ts'
+import { rankingFor, selectRanked } from './ranking.ts'
+
+/** The best machine for the unit; `undefined` if none can run it. */
+export function selectMachine(model: ClusterModel, entry: UnitEntry): MachineEntry | undefined {
+  const candidates = candidatesFor(model, entry)
+  const ranking = candidates === 'all' || candidates.length > 1 ? rankingFor(model, entry) : undefined
+  const found =
+    ranking === undefined
+      ? selectLeastLoaded(model, entry, candidates)
+      : selectRanked(
+          candidates === 'all' ? model.machines.inOrder : candidates,
+          (machine) => placementPenalty(model, entry, machine),
+          ranking,
+        )
+  if (found === undefined) model.dirty.waiting.sleep(entry.shape)
+  return found
+}
+
+type Candidates = 'all' | readonly MachineEntry[]
 
 /**
  * The least loaded of the machines with the lowest `placementPenalty`; `undefined` if none can run the unit. Machines
  * are tried in order of load, and the search stops at the first one without a penalty.
  */
-export function selectMachine(model: ClusterModel, entry: UnitEntry): MachineEntry | undefined {
+function selectLeastLoaded(model: ClusterModel, entry: UnitEntry, candidates: Candidates): MachineEntry | undefined {
   let fallback: MachineEntry | undefined
   let lowestPenalty = Number.POSITIVE_INFINITY
   const isGood = (machine: MachineEntry): boolean => {
@@ -19,18 +38,15 @@ export function selectMachine(model: ClusterModel, entry: UnitEntry): MachineEnt
     }
     return false
   }
-  const candidates = candidatesFor(model, entry)
   const best =
     candidates === 'all'
       ? model.machines.leastLoaded(entry.shape.metadata, isGood)
       : [...candidates].sort(byLoad).find((machine) => isGood(machine))
-  const found = best ?? fallback
-  if (found === undefined) model.dirty.waiting.sleep(entry.shape)
-  return found
+  return best ?? fallback
 }
 
 /** Narrows the search to the only machines that can fit; `all` if it cannot be narrowed. */
-function candidatesFor(model: ClusterModel, entry: UnitEntry): 'all' | readonly MachineEntry[] {
+function candidatesFor(model: ClusterModel, entry: UnitEntry): Candidates {
   const named = namedByRules(model, entry)
   const awake = model.dirty.waiting.candidatesOf(entry.shape)
   if (awake === 'unknown') return named
@@ -40,7 +56,11 @@ function candidatesFor(model: ClusterModel, entry: UnitEntry): 'all' | readonly 
 
 const byLoad = (one: MachineEntry, other: MachineEntry): number => one.load - other.load || one.rank - other.rank
 
-function namedByRules(model: ClusterModel, { shape }: UnitEntry): 'all' | readonly MachineEntry[] {
+function namedByRules(model: ClusterModel, { shape, unit: { constraints } }: UnitEntry): Candidates {
+  if (constraints?.home !== undefined && constraints.move?.to === undefined) {
+    const home = model.machines.byId(constraints.home.machine)
+    return home === undefined ? [] : [home]
+  }
   if (shape.machineId !== undefined) {
     const machine = model.machines.byId(shape.machineId)
     // Several machines may have the same short ID.

@@ -12,7 +12,10 @@ import {
   replacesRelation,
   type UnitEntry,
 } from '../indexes/entries.ts'
+import type { Machine, Unit } from '../model.ts'
+import { isAnchored, isAwayFromHome } from './constraints.ts'
 import { type MissingMetadata, missingMetadata } from './metadata.ts'
+import { findSharedPort, reservedPorts } from './ports.ts'
 
 /** Whether a machine can run a unit: `fits`, or the first rule that objects, with its details. */
 export type PlacementVerdict =
@@ -26,6 +29,14 @@ export type PlacementVerdict =
   | { readonly kind: 'conflict'; readonly unit: string; readonly declaredBy: 'this-unit' | 'other-unit' }
   /** The unit fits, but `Replaces=` would then evict either `unit` (`replaces`) or this one (`replaced-by`). */
   | { readonly kind: 'replace'; readonly unit: string; readonly direction: 'replaces' | 'replaced-by' }
+  /** The unit runs only on `machine`, where `unit` (itself or a companion) has its data. */
+  | { readonly kind: 'home'; readonly machine: string; readonly unit: string }
+  /** `unit`, which is on the machine, has the same fixed port. */
+  | { readonly kind: 'port'; readonly port: string; readonly unit: string }
+  /** The machine's fleetd is too old for these [X-Fleet] keys of the unit. */
+  | { readonly kind: 'unsupported'; readonly keys: readonly string[] }
+  /** The unit moves off this machine, or the machine has refused it. It is used only if no other one fits. */
+  | { readonly kind: 'avoided' }
   /** The machine takes no further units. */
   | { readonly kind: 'cordoned' }
   /** The machine is not alive. */
@@ -46,6 +57,27 @@ const cordonFilter: Filter = {
   // A cordon does not apply to global units, or to units that are already on the machine.
   passes: (_, entry, { machine }) => machine.isCordoned !== true || entry.isGlobal || entry.machine === machine.id,
   explain: () => ({ kind: 'cordoned' }),
+}
+
+const homeFilter: Filter = {
+  passes: (_, { unit }, { machine }) => !isAwayFromHome(unit, machine.id),
+  explain: (_, { unit }) => homeVerdict(unit),
+}
+
+/** The verdict on a unit for every machine but its home. */
+export const homeVerdict = ({ constraints }: Unit): PlacementVerdict | undefined =>
+  constraints?.home && { kind: 'home', ...constraints.home }
+
+/** The keys of the unit that the machine's fleetd does not implement. */
+export const unsupportedKeysOf = ({ settings }: Unit, { unsupportedKeys = [] }: Machine): readonly string[] =>
+  settings?.agentKeys.filter((key) => unsupportedKeys.includes(key)) ?? []
+
+const agentFilter: Filter = {
+  passes: (_, { unit }, { machine }) =>
+    unit.settings === undefined ||
+    machine.unsupportedKeys === undefined ||
+    unsupportedKeysOf(unit, machine).length === 0,
+  explain: (_, { unit }, { machine }) => ({ kind: 'unsupported', keys: unsupportedKeysOf(unit, machine) }),
 }
 
 const machineIdFilter: Filter = {
@@ -96,16 +128,46 @@ const replacesScore: Score = {
   },
 }
 
+const isAvoided = ({ unit }: UnitEntry, { machine: { id } }: MachineEntry): boolean => {
+  const move = unit.constraints?.move
+  return move !== undefined && id !== move.to && (id === move.from || move.avoid?.includes(id) === true)
+}
+
+/** Penalises the machines that a move leaves or avoids (8), and the others that are not its destination (4). */
+const moveScore: Score = {
+  penalty(_, entry, machine) {
+    const move = entry.unit.constraints?.move
+    if (move === undefined) return 0
+    if (isAvoided(entry, machine)) return 8
+    return move.to === undefined || move.to === machine.machine.id ? 0 : 4
+  },
+  explain: (_, entry, machine) =>
+    isAvoided(entry, machine) && entry.liveMachine !== machine ? { kind: 'avoided' } : undefined,
+}
+
 /** The filters that a scheduled unit must keep passing, or it is evicted. For conflicts see `evictingConflict`. */
-const requirementFilters: readonly Filter[] = [machineIdFilter, metadataFilter, machineOfFilter]
-const filters: readonly Filter[] = [cordonFilter, ...requirementFilters, conflictsFilter]
-const scores: readonly Score[] = [replacesScore]
+const requirementFilters: readonly Filter[] = [
+  homeFilter,
+  machineIdFilter,
+  metadataFilter,
+  agentFilter,
+  machineOfFilter,
+]
+/** The home comes first: no other objection to a machine matters then. */
+const filters: readonly Filter[] = [...new Set([homeFilter, cordonFilter, ...requirementFilters, conflictsFilter])]
+const scores: readonly Score[] = [replacesScore, moveScore]
+/** For units with neither settings nor constraints, the rules of fleet are enough. */
+const plainFilters = filters.filter((filter) => filter !== homeFilter && filter !== agentFilter)
+const plainScores = scores.filter((score) => score !== moveScore)
 
 /** How badly a machine suits a unit: 0 is ideal, and `Infinity` means that a filter rules it out. */
 export function placementPenalty(model: ClusterModel, entry: UnitEntry, machine: MachineEntry): number {
-  for (const filter of filters) if (!filter.passes(model, entry, machine)) return Number.POSITIVE_INFINITY
+  const isPlain = entry.unit.settings === undefined && entry.unit.constraints === undefined
+  for (const filter of isPlain ? plainFilters : filters) {
+    if (!filter.passes(model, entry, machine)) return Number.POSITIVE_INFINITY
+  }
   let sum = 0
-  for (const score of scores) sum += score.penalty(model, entry, machine)
+  for (const score of isPlain ? plainScores : scores) sum += score.penalty(model, entry, machine)
   return sum
 }
 
@@ -147,22 +209,27 @@ function scoreVerdict(model: ClusterModel, entry: UnitEntry, machine: MachineEnt
 }
 
 /** The verdict on a unit that conflicts with `other`. */
-export const conflictVerdict = (entry: UnitEntry, other: UnitEntry): PlacementVerdict => ({
-  kind: 'conflict',
-  unit: other.unit.name,
-  declaredBy: conflictBetween(entry, other) === 'other' ? 'other-unit' : 'this-unit',
-})
+export function conflictVerdict(entry: UnitEntry, other: UnitEntry): PlacementVerdict {
+  const unit = other.unit.name
+  const port = findSharedPort(reservedPorts(entry.unit), reservedPorts(other.unit))
+  if (port !== undefined) return { kind: 'port', port, unit }
+  return { kind: 'conflict', unit, declaredBy: conflictBetween(entry, other) === 'other' ? 'other-unit' : 'this-unit' }
+}
+
+/** Orders scheduled units by which of them stays in a conflict: one with a home, then the smaller name. */
+export const compareByPrecedence = (one: UnitEntry, other: UnitEntry): number =>
+  Number(isAnchored(other.unit)) - Number(isAnchored(one.unit)) || compareByName(one, other)
 
 /**
  * The conflicting unit that evicts this one from its machine, if any. With `scheduled-first` only a scheduled unit with
- * a smaller name does, so that engine and agent agree on which of the two leaves (docs/rules/fleet.md trap 10).
+ * precedence does, so that engine and agent agree on which of the two leaves (docs/rules/fleet.md trap 10).
  */
 export function evictingConflict({ policy }: ClusterModel, entry: UnitEntry, { units }: MachineEntry) {
   if (policy.conflicts === 'each-its-own') return units.firstConflict(entry)
   if (!units.hasConflict(entry)) return undefined
   return findFirstUnitByName(
     units.members,
-    (other) => !other.isGlobal && compareByName(other, entry) < 0 && conflictBetween(entry, other) !== undefined,
+    (other) => !other.isGlobal && compareByPrecedence(other, entry) < 0 && conflictBetween(entry, other) !== undefined,
   )
 }
 

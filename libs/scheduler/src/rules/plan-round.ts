@@ -2,9 +2,11 @@
 
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
+import { isAwayFromHome } from './constraints.ts'
 import type { DraftPlan, PlanStep } from './draft.ts'
+import { moveRequestedUnits } from './move.ts'
 import { selectMachine } from './place.ts'
-import { verdictOnCurrentMachine } from './placement-rules.ts'
+import { homeVerdict, verdictOnCurrentMachine } from './placement-rules.ts'
 import { scheduleReason, unableToRunReason, unscheduleInactiveReason } from './reason.ts'
 import { moveReplacedUnits } from './replace.ts'
 import { storedTargetState } from './target-state.ts'
@@ -15,6 +17,7 @@ export function planRound(draft: DraftPlan): readonly PlanStep[] {
   draft.forEachToReview((entry) => reviewPlace(draft, entry))
   draft.endFirstPhase()
   if (model.policy.replacement === 'replaced-unit-if-it-fits') moveReplacedUnits(draft)
+  moveRequestedUnits(draft)
   model.dirty.waiting.inOrder((entry) => {
     if (!isPending(entry)) return
     const machine = selectMachine(model, entry)
@@ -27,14 +30,16 @@ export function planRound(draft: DraftPlan): readonly PlanStep[] {
 export const isPending = ({ role, machine }: UnitEntry): boolean => role === 'scheduled' && machine === undefined
 
 /**
- * Why a unit must be unscheduled regardless of its requirements: it is inactive, or its machine is lost. `undefined`
- * otherwise, and also while the loss is not confirmed.
+ * Why a unit must be unscheduled regardless of its requirements: it is inactive, it is not at its home, or its
+ * machine is lost. `undefined` otherwise, and also while the loss is not confirmed or the unit is held.
  */
 export function unscheduleReason(model: ClusterModel, entry: UnitEntry): string | undefined {
   const { machine: id } = entry
   if (entry.isGlobal || id === undefined) return undefined
   if (!entry.isWanted) return unscheduleInactiveReason
-  if (entry.liveMachine !== undefined) return undefined
+  const away = isAwayFromHome(entry.unit, id) ? homeVerdict(entry.unit) : undefined
+  if (away !== undefined) return unableToRunReason(entry.unit.name, id, away)
+  if (entry.liveMachine !== undefined || entry.unit.constraints?.isHeld === true) return undefined
   if (model.machines.byId(id) !== undefined || model.stored.mayBeAlive(id)) return undefined
   return unableToRunReason(entry.unit.name, id, { kind: 'machine-gone' })
 }
@@ -47,7 +52,7 @@ function reviewPlace(draft: DraftPlan, entry: UnitEntry): void {
   const machine = entry.liveMachine
   if (machine === undefined) return
   const verdict = verdictOnCurrentMachine(model, entry, machine)
-  if (verdict.kind === 'fits') return
+  if (verdict.kind === 'fits' || verdict.kind === 'avoided') return
   const unable = unableToRunReason(entry.unit.name, machine.machine.id, verdict)
   if (verdict.kind !== 'replace') draft.unschedule(entry, unable)
   else if (model.policy.replacement === 'whichever-is-found') displace(draft, machine, verdict.unit, unable)
@@ -60,7 +65,7 @@ function reviewPlace(draft: DraftPlan, entry: UnitEntry): void {
 function displace(draft: DraftPlan, machine: MachineEntry, name: string, reason: string): void {
   const { model } = draft
   const displaced = model.units.byName(name)
-  if (displaced === undefined) return
+  if (displaced === undefined || displaced.unit.constraints?.home !== undefined) return
   const other = model.machines.leastLoaded(
     undefined,
     (candidate) => candidate !== machine && candidate.machine.isCordoned !== true,

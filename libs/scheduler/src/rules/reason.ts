@@ -13,6 +13,14 @@ export function unableToRunReason(unit: string, machine: string, verdict: Placem
     // Not used for a task: a cordon never evicts a unit.
     case 'cordoned':
       return unable('the machine is cordoned')
+    case 'avoided':
+      return requestedMoveReason(machine)
+    case 'home':
+      return unable(`the data of Unit(${verdict.unit}) is on Machine(${verdict.machine})`)
+    case 'port':
+      return unable(`port ${verdict.port} is taken by locally-scheduled Unit(${verdict.unit})`)
+    case 'unsupported':
+      return unable(`its fleetd does not implement ${verdict.keys.join(', ')}`)
     case 'machine-id':
       return unable(`agent ID ${goQuote(machine)} does not match required ${goQuote(verdict.required)}`)
     case 'metadata':
@@ -31,6 +39,9 @@ export function unableToRunReason(unit: string, machine: string, verdict: Placem
       return verdict satisfies never
   }
 }
+
+/** The logged reason for a move that `UnitConstraints.move` asks for. fleet never does that. */
+export const requestedMoveReason = (from: string): string => `unit is moved off Machine(${from})`
 
 export const unscheduleInactiveReason = 'target state inactive'
 

@@ -5,7 +5,7 @@ import { buildUnitEntries } from '../indexes/prepare-units.ts'
 import type { ClusterState, Machine, TargetUnit, Unit } from '../model.ts'
 import { defaultPolicy, type Policy } from '../policy.ts'
 import { hasMetadata } from './metadata.ts'
-import { conflictVerdict, type PlacementVerdict } from './placement-rules.ts'
+import { compareByPrecedence, conflictVerdict, type PlacementVerdict } from './placement-rules.ts'
 
 /** The agent's own machine, as its registry entry says. */
 export type LocalMachine = Machine & {
@@ -72,7 +72,10 @@ function belongsOn(unit: Unit, own: Machine): boolean {
 /** Sorts by precedence in a conflict: by name in fleet, else scheduled units first (docs/rules/fleet.md trap 10). */
 function inOrderOfClaim(entries: readonly UnitEntry[], { conflicts }: Policy): readonly UnitEntry[] {
   if (conflicts === 'each-its-own') return entries
-  return [...entries.filter(({ isGlobal }) => !isGlobal), ...entries.filter(({ isGlobal }) => isGlobal)]
+  return [
+    ...entries.filter(({ isGlobal }) => !isGlobal).sort(compareByPrecedence),
+    ...entries.filter(({ isGlobal }) => isGlobal),
+  ]
 }
 
 /** In fleet, an inactive unit still blocks units that conflict with it (docs/rules/fleet.md traps 8 and 10). */

@@ -36,6 +36,8 @@ export function findContainerRunCommands(
   value: string,
   verbs: readonly string[] = ['run'],
 ): readonly ContainerRunCommand[] {
+  // Every fleetd asks this for every unit, and most have no container.
+  if (!/docker|podman|nerdctl/.test(value)) return []
   const { words } = wordsUntilError(value, relaxedEscapeWordSyntax)
   return words.flatMap((word, index) => {
     if (/\s/.test(word)) return word === value ? [] : findContainerRunCommands(word, verbs)

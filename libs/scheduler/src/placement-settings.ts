@@ -1,0 +1,43 @@
+/** Reads what a unit's text says about its placement, beyond the requirements of fleet 1.0. */
+import {
+  findLocalData,
+  findPublishedPorts,
+  fleetSettingKeys,
+  readFleetSettings,
+  type UnitOption,
+} from '@cluster/unit-file'
+import type { PlacementSettings } from './model.ts'
+
+/** The [X-Fleet] keys that work only if the agent implements them. A machine publishes those that its fleetd has. */
+export const agentKeys = ['DrainSec', 'FileSet', 'HealthCheck', 'Port', 'StartAfter'] as const
+
+/** The placement settings of a unit; `undefined` if it has no key of `fleetSettingKeys`, no data and no published port. */
+export function readPlacementSettings(name: string, options: readonly UnitOption[]): PlacementSettings | undefined {
+  const hasKeys = options.some(
+    ({ section, name: key }) => section === 'X-Fleet' && Object.hasOwn(fleetSettingKeys, key),
+  )
+  const keepsData = findLocalData(options).length > 0
+  const publishedPorts = findPublishedPorts(name, options)
+  if (!hasKeys && !keepsData && publishedPorts.length === 0) return undefined
+  const { ports, drainMs, fileSet, healthCheck, startAfter, spread, sticky, maxUnavailable } = readFleetSettings(
+    name,
+    options,
+  )
+  const needs = {
+    DrainSec: drainMs > 0,
+    FileSet: fileSet !== undefined,
+    HealthCheck: healthCheck !== undefined,
+    Port: ports.length > 0,
+    StartAfter: startAfter.length > 0,
+  }
+  return {
+    hasKeys,
+    keepsData,
+    sticky,
+    hasBudget: maxUnavailable !== undefined,
+    spread,
+    ports: ports.flatMap(({ port, protocol }) => (port === 'auto' ? [] : `${port}/${protocol}`)),
+    publishedPorts,
+    agentKeys: agentKeys.filter((key) => needs[key]),
+  }
+}

@@ -1,0 +1,86 @@
+/** Moves units that are tied by `MachineOf=` as a whole: to a machine that fits all of them, or not at all. */
+import type { ClusterModel } from '../indexes/cluster-model.ts'
+import { compareByName, type MachineEntry, machineOfDependents, type UnitEntry } from '../indexes/entries.ts'
+import type { DraftPlan } from './draft.ts'
+import { findMissingMachineOfPeer, placementPenalty } from './placement-rules.ts'
+import { rankingFor, selectRanked } from './ranking.ts'
+import { requestedMoveReason } from './reason.ts'
+
+/**
+ * Carries out the moves of `UnitConstraints.move` that fit, in name order. A unit on a machine that is not known to be
+ * alive is left to the rules for lost machines.
+ * @returns whether any unit moved
+ */
+export function moveRequestedUnits(draft: DraftPlan): boolean {
+  const { model } = draft
+  if (model.units.moving.size === 0) return false
+  let moved = false
+  for (const entry of [...model.units.moving].sort(compareByName)) {
+    const { machine: from, liveMachine, unit } = entry
+    if (entry.role !== 'scheduled' || from === undefined || from !== unit.constraints?.move?.from) continue
+    if (liveMachine === undefined && unit.constraints.isHeld !== true) continue
+    if (moveGroup(draft, withCompanions(model, entry), from, () => requestedMoveReason(from))) moved = true
+  }
+  return moved
+}
+
+/** The unit, then its companions on the same machine. */
+function withCompanions({ units }: ClusterModel, entry: UnitEntry): readonly UnitEntry[] {
+  const group = new Set([entry])
+  for (const member of group) {
+    const peers = member.shape.machineOf.flatMap((name) => units.byName(name) ?? [])
+    for (const other of [...peers, ...machineOfDependents(member)]) {
+      if (other.role === 'scheduled' && other.machine === entry.machine) group.add(other)
+    }
+  }
+  return [...group]
+}
+
+/** Moves all these units off the machine `from`, if another one fits them all. Returns whether it did. */
+export function moveGroup(
+  draft: DraftPlan,
+  group: readonly UnitEntry[],
+  from: string,
+  reasonOf: (member: UnitEntry) => string,
+): boolean {
+  const to = draft.model.dirty.untracked(() => destinationOf(draft.model, group, from))
+  if (to === undefined) return false
+  for (const member of group) draft.unschedule(member, reasonOf(member))
+  for (const member of group) draft.schedule(member, to, reasonOf(member))
+  return true
+}
+
+/** The best other machine that fits all these units; none if their move breaks another unit's `MachineOf=`. */
+function destinationOf(model: ClusterModel, group: readonly UnitEntry[], fromId: string): MachineEntry | undefined {
+  const from = model.machines.byId(fromId)
+  for (const member of group) model.move(member, undefined)
+  // Once the group has left `from`, another global unit may fit there and displace a global unit that a remaining unit
+  // names in `MachineOf=`.
+  const remainComplete =
+    from === undefined ||
+    ![...from.units.members].some((entry) => findMissingMachineOfPeer(model, entry, from) !== undefined)
+  const fits = (machine: MachineEntry): boolean => machine !== from && takesAll(model, group, machine)
+  const select = (): MachineEntry | undefined => {
+    const ranking = group.map((member) => rankingFor(model, member)).find((each) => each !== undefined)
+    if (ranking === undefined) return model.machines.leastLoaded(group[0]?.shape.metadata, fits)
+    return selectRanked(model.machines.inOrder.filter(fits), () => 0, ranking)
+  }
+  const to = remainComplete ? select() : undefined
+  for (const member of group) model.move(member, fromId)
+  return to
+}
+
+/** Whether all the units fit on the machine if each is added after its `MachineOf=` peers. Restores the model. */
+function takesAll(model: ClusterModel, group: readonly UnitEntry[], machine: MachineEntry): boolean {
+  const entered = new Set<UnitEntry>()
+  for (let before = -1; before < entered.size && entered.size < group.length; ) {
+    before = entered.size
+    for (const member of group) {
+      if (entered.has(member) || placementPenalty(model, member, machine) > 0) continue
+      model.move(member, machine.machine.id)
+      entered.add(member)
+    }
+  }
+  for (const member of entered) model.move(member, undefined)
+  return entered.size === group.length
+}

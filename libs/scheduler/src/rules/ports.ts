@@ -1,0 +1,32 @@
+/**
+ * Fixed ports keep units apart. The planner indexes them like `Conflicts=`: a unit declares a key for each of its ports,
+ * and is matched by the keys of all ports that it would collide with.
+ */
+import type { Unit } from '../model.ts'
+
+const none: readonly string[] = []
+
+/** The ports of `Port=`, and all that its containers publish. */
+export const declaredPorts = ({ settings }: Unit): readonly string[] =>
+  settings === undefined ? none : [...settings.ports, ...settings.publishedPorts]
+
+/** The ports that no other unit may have on its machine. A stopped container frees its port, as it does in docker. */
+export const reservedPorts = (unit: Unit): readonly string[] =>
+  unit.targetState === 'launched' ? declaredPorts(unit) : (unit.settings?.ports ?? none)
+
+const withoutAddress = (port: string): string => port.slice(port.lastIndexOf(':') + 1)
+
+/** The first of `some` that collides with one of `others`. A port without an address is taken on all addresses. */
+export const findSharedPort = (some: readonly string[], others: readonly string[]): string | undefined =>
+  some.find((one) =>
+    others.some((other) => one === other || one === withoutAddress(other) || withoutAddress(one) === other),
+  )
+
+/** The keys that a unit declares. They begin with a slash, so as globs they match the name of no unit. */
+export const portKeysDeclared = (unit: Unit): readonly string[] => reservedPorts(unit).map((port) => `/${port}`)
+
+/** The keys that match a unit, without duplicates. They include those that it declares. */
+export const portKeysMatching = (unit: Unit): readonly string[] =>
+  unit.settings === undefined
+    ? none
+    : [...new Set(reservedPorts(unit).flatMap((port) => [`/${port}`, `/${withoutAddress(port)}`]))]

@@ -1,0 +1,71 @@
+/**
+ * Ranks the machines that can run a unit with placement settings: first by whether its `MachineOf=` dependents can
+ * follow, then by `Spread=`, then by load. The ranking never rules a machine out.
+ */
+import { parseFleetName } from '@cluster/unit-file'
+import type { ClusterModel } from '../indexes/cluster-model.ts'
+import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
+import { unsupportedKeysOf } from './placement-rules.ts'
+import { declaredPorts, findSharedPort } from './ports.ts'
+
+/** A machine's rank. Lower numbers are better, and earlier ones count more. */
+type Ranking = (machine: MachineEntry) => readonly number[]
+
+/** The ranking for a unit that has no machine; `undefined` if only the load counts. */
+export function rankingFor(model: ClusterModel, entry: UnitEntry): Ranking | undefined {
+  if (!model.units.hasSettings()) return undefined
+  const together = new Set([entry])
+  for (const member of together) for (const follower of member.followers ?? []) together.add(follower)
+  const ports = [...together].flatMap(({ unit }) => declaredPorts(unit))
+  const needy = [...together].filter((member) => member !== entry && member.unit.settings?.agentKeys.length)
+  const spread = [...together].map((member) => spreadOf(model, member)).find((ranking) => ranking !== undefined)
+  if (ports.length === 0 && needy.length === 0 && spread === undefined) return undefined
+  // Ports of stopped containers count here, so that a later start finds its port free.
+  const isPortTaken = ({ units }: MachineEntry): boolean =>
+    ports.length > 0 &&
+    units.members.some((other) => !together.has(other) && findSharedPort(ports, declaredPorts(other.unit)))
+  return (machine) => [
+    Number(needy.some(({ unit }) => unsupportedKeysOf(unit, machine.machine).length > 0) || isPortTaken(machine)),
+    ...(spread?.(machine) ?? []),
+  ]
+}
+
+/** Counts the members of the unit's group with the machine's value of `Spread=`, and on the machine. Spares do not count. */
+function spreadOf(model: ClusterModel, { unit }: UnitEntry): Ranking | undefined {
+  const key = unit.settings?.spread
+  const template = key === undefined ? undefined : parseFleetName(unit.name)?.template
+  if (key === undefined || !template) return undefined
+  // Machines that lack the key count as one value.
+  const valueAt = ({ machine: { id, metadata } }: MachineEntry): string =>
+    key === 'machine' ? id : Object.hasOwn(metadata, key) ? `=${metadata[key]}` : ''
+  const [byValue, byMachine] = [new Map<string, number>(), new Map<MachineEntry, number>()]
+  const [prefix = '', suffix = ''] = template.split('@')
+  for (const { unit: member, liveMachine } of model.units.withPrefix(`${prefix}@`)) {
+    if (liveMachine === undefined || member.constraints?.isSpare || !member.name.endsWith(suffix)) continue
+    const value = valueAt(liveMachine)
+    byValue.set(value, (byValue.get(value) ?? 0) + 1)
+    byMachine.set(liveMachine, (byMachine.get(liveMachine) ?? 0) + 1)
+  }
+  return (machine) => [byValue.get(valueAt(machine)) ?? 0, byMachine.get(machine) ?? 0]
+}
+
+/** The machine with the lowest finite penalty, then the best rank, then the lowest load, then the smallest ID. */
+export function selectRanked(
+  machines: readonly MachineEntry[],
+  penaltyOf: (machine: MachineEntry) => number,
+  ranking: Ranking,
+): MachineEntry | undefined {
+  let best: { readonly machine: MachineEntry; readonly rank: readonly number[] } | undefined
+  for (const machine of machines) {
+    const penalty = penaltyOf(machine)
+    if (penalty === Number.POSITIVE_INFINITY) continue
+    const rank = [penalty, ...ranking(machine), machine.load, machine.rank]
+    if (best === undefined || isLower(rank, best.rank)) best = { machine, rank }
+  }
+  return best?.machine
+}
+
+function isLower(one: readonly number[], other: readonly number[]): boolean {
+  const at = one.findIndex((value, index) => value !== other[index])
+  return (one[at] ?? 0) < (other[at] ?? 0)
+}
