@@ -57,7 +57,7 @@ type CustomMethods = {
   /** The state of a unit, or `undefined` if none is published. For a global unit, the state on one of its machines. */
   readonly getState: (name: string, signal?: AbortSignal) => Promise<FleetUnitState | undefined>
   /** Keeps new scheduled units off a machine. With `drain`, its units move away as far as they fit elsewhere. */
-  readonly cordon: (cordon: FleetCordon, signal?: AbortSignal) => Promise<'done'>
+  readonly cordon: (cordon: FleetCordon & RouteInput<Routes['cordon']>, signal?: AbortSignal) => Promise<'done'>
   /** Replaces a user's roles. An empty list removes the user, with token and password. */
   readonly setRoles: (user: string, roles: readonly string[], signal?: AbortSignal) => Promise<'done'>
   /** Replaces a user's password. */
@@ -110,7 +110,7 @@ export function createFleetClient(
     deleteUnit: async (name, signal) => (await methods.deleteUnit(name, signal)) === 'done',
     // Avoids `GET state/NAME`: the original fleetd drops the connection if there is none (docs/rules/fleet.md trap 14).
     getState: async (unit, signal) => (await methods.listStates({ unit }, signal))[0],
-    cordon: ({ machineId, drain }, signal) => methods.cordon(machineId, { drain }, signal),
+    cordon: ({ machineId, ...cordon }, signal) => methods.cordon(machineId, cordon, signal),
     async setRoles(user, roles, signal) {
       await (roles.length === 0 ? methods.deleteUser(user, signal) : methods.putUser(user, { roles }, signal))
       return 'done'

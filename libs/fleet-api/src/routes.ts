@@ -163,6 +163,24 @@ export const routes = {
       withOpenApiDescription('Agents report this ID after they have taken the order', v.string()),
     ),
   }),
+  /**
+   * Asks the leader to move or restart a unit within its group's budget. `listSteps` shows the request, and then its
+   * step. A move also needs the `manage` permission; the handler checks that.
+   */
+  requestStep: route('PUT', '/fleet/v1/units/{name}/step-request', 'run', {
+    summary: "Move or restart a unit as a step, within its group's budget",
+    body: schema.stepRequest,
+    reply: schema.stepRequestResult,
+    outcomes: { 404: 'no-such-unit' },
+  }),
+  listSteps: route('GET', '/fleet/v1/steps', 'read', {
+    summary: 'List the steps that are under way, and the requests for steps',
+    reply: schema.steps,
+  }),
+  listHomes: route('GET', '/fleet/v1/homes', 'read', {
+    summary: 'List the machines on which units have data',
+    reply: schema.homes,
+  }),
   /** The unit's log, from the machine that has the unit or from `machineId`. */
   readLog: route('GET', '/fleet/v1/units/{name}/log', 'read', {
     summary: 'The log of a unit, from the machine that runs it',
@@ -219,7 +237,13 @@ export const routes = {
     summary: 'Place no new units on a machine; with drain, move its units away',
     isIdempotent: true,
     name: schema.machineIdSchema(),
-    body: wireObject({ drain: v.optional(v.boolean(invalidDrain)) }, invalidDrain),
+    body: wireObject(
+      {
+        drain: v.optional(v.boolean(invalidDrain)),
+        isForced: withWireName('force', v.optional(v.boolean()), 'Members that are unavailable already do not count'),
+      },
+      invalidDrain,
+    ),
   }),
   /** Removes a cordon and ends a drain. Succeeds if there was none. */
   uncordon: route('DELETE', '/fleet/v1/cordons/{name}', 'manage-machine', {

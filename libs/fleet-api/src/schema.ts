@@ -244,6 +244,7 @@ export const knownMachine = wireObject({
   role: withOpenApiDescription('As the machine reports it', v.optional(v.picklist(['member', 'agent']))),
   state: v.picklist(['up', 'cordoned', 'draining', 'drained', 'shutting-down', 'shut-down', 'lost']),
   units: withOpenApiDescription('Units that are placed on it, and global units that it has loaded', v.number()),
+  unsupportedKeys: withOpenApiDescription('The [X-Fleet] keys that its fleetd is too old for', v.optional(stringArray)),
   version: withOpenApiDescription('Of its fleetd', optionalString),
 })
 
@@ -281,6 +282,77 @@ export const machineCordon = wireObject({
 
 /** Extension: a machine, up or not, that gets no new scheduled units. With `drain`, its units move away. */
 export type FleetCordon = DecodedValue<typeof machineCordon>
+
+const invalidStepRequest = 'expect an object with "move" or "restart" under "kind"'
+const requestKind = v.picklist(['move', 'restart'], invalidStepRequest)
+
+export const stepRequest = wireObject(
+  {
+    kind: requestKind,
+    machineId: withWireName(
+      'machineID',
+      v.optional(machineIdSchema()),
+      "restart: the machine of a global unit's member",
+    ),
+    to: withOpenApiDescription('move: the ID of the new machine; absent: any that fits', v.optional(machineIdSchema())),
+    isForced: withWireName('force', v.optional(v.boolean()), 'Members that are unavailable already do not count'),
+    leavesData: withWireName(
+      'leaveData',
+      v.optional(v.boolean()),
+      "move: go ahead although the unit's data stays behind",
+    ),
+  },
+  invalidStepRequest,
+)
+
+export const stepRequestResult = wireObject({
+  companions: withOpenApiDescription(
+    'move: the units that are tied to it by MachineOf=, and move with it',
+    stringArray,
+  ),
+  from: withOpenApiDescription('move: its machine, or its home', optionalString),
+  to: withOpenApiDescription(
+    'move: where it would go now; absent if a destroyed unit has only lost its home',
+    optionalString,
+  ),
+})
+
+const stepFields = {
+  unit: v.string(),
+  machineId: withWireName('machineID', optionalString, "The machine that a unit leaves, or of a global unit's member"),
+  to: optionalString,
+}
+
+export const steps = wireObject({
+  groups: v.array(
+    wireObject({
+      group: withOpenApiDescription('A template, or a single unit', v.string()),
+      steps: v.array(wireObject({ kind: v.picklist(['update', 'move', 'restart']), ...stepFields, cause: v.string() })),
+      waitsFor: withOpenApiDescription("Why the group's next step waits", optionalString),
+    }),
+  ),
+  requests: withOpenApiDescription(
+    'Not yet turned into steps',
+    v.array(wireObject({ kind: requestKind, ...stepFields })),
+  ),
+})
+
+/** Extension: the steps that are under way, each until its member has passed, and the requests that wait for one. */
+export type FleetSteps = DecodedValue<typeof steps>
+
+export const homes = wireObject({
+  homes: withOpenApiDescription(
+    'The machine of each sticky unit, also of destroyed ones. " (replaced)" follows the ID if a new machine has taken it',
+    v.array(wireObject({ unit: v.string(), machineId: withWireName('machineID', v.string()) })),
+  ),
+  dataLocations: withOpenApiDescription(
+    'The machines on which a unit with data and without Sticky= has been, oldest first',
+    v.array(wireObject({ unit: v.string(), machineIds: withWireName('machineIDs', stringArray) })),
+  ),
+})
+
+/** Extension: the machines on which units have data. */
+export type FleetHomes = DecodedValue<typeof homes>
 
 const released = withOpenApiDescription('IDs of lost machines whose units an operator allowed to move', stringArray)
 
@@ -494,7 +566,10 @@ export const unitLog = wireObject({ lines: v.array(logLine), machineId: withWire
 export type FleetLog = DecodedValue<typeof unitLog>
 
 const verdict: Schema<PlacementVerdict> = v.variant('kind', [
-  v.object({ kind: v.picklist(['fits', 'cordoned', 'machine-gone']) }),
+  v.object({ kind: v.picklist(['fits', 'cordoned', 'machine-gone', 'avoided']) }),
+  v.object({ kind: v.literal('home'), machine: v.string(), unit: v.string() }),
+  v.object({ kind: v.literal('port'), port: v.string(), unit: v.string() }),
+  v.object({ kind: v.literal('unsupported'), keys: stringArray }),
   v.object({ kind: v.literal('machine-id'), required: v.string() }),
   v.object({
     kind: v.literal('metadata'),

@@ -7,7 +7,7 @@ import type { FleetClient } from '@cluster/fleet-api'
 import type { Handler } from '@cluster/http/portable'
 import type { Kv } from '@cluster/kv'
 import type { Clock, Logger, Meter, Random } from '@cluster/prelude'
-import { defaultBrakePolicy, defaultPolicy, type Policy } from '@cluster/scheduler'
+import { agentKeys, defaultBrakePolicy, defaultPolicy, type Policy } from '@cluster/scheduler'
 import type { HealthProber, UnitManager } from '@cluster/unit-manager'
 import { type CheckpointStorage, createMemoryCheckpointStorage, openCheckpointer } from './agent/checkpoint.ts'
 import { agentControllers } from './agent/controllers.ts'
@@ -186,7 +186,8 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     ...shared,
     machine: () => {
       const { publicIp, metadata, hostName } = machine()
-      return { id, publicIp, metadata, engineDisabled, isAgent, version, hostName, seesSlice: seesSlice || undefined }
+      const abilities = { engineDisabled, isAgent, seesSlice: seesSlice || undefined, agentKeys }
+      return { id, publicIp, metadata, version, hostName, ...abilities }
     },
     ttlSeconds: config.agentTtlSeconds,
     checkpointer,

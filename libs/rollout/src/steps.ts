@@ -20,6 +20,8 @@ export type GroupSteps = {
   readonly steps: readonly Step[]
   /** One sentence: "web@3 is not ready, and MaxUnavailable=1". */
   readonly waitsFor?: string | undefined
+  /** The instances above the group's count. The scheduler does not count them for `Spread=`. */
+  readonly spares?: readonly string[] | undefined
 }
 
 /** An operator's request for a step. */
@@ -30,6 +32,8 @@ export type StepRequest = {
   readonly to?: string | undefined
   /** `--force`: members that are unavailable already do not count against the budget. */
   readonly isForced?: true | undefined
+  /** `move --leave-data`: the step may take a sticky unit from its home to `to`. */
+  readonly leavesData?: true | undefined
 }
 
 /** The name of a unit's group: its template, or the unit itself. */

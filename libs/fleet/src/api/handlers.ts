@@ -16,6 +16,7 @@ import { putUnit, putUnitText } from './put-unit.ts'
 import { customReply, errorReply } from './reply.ts'
 import { createLoginCode, createSession, deleteSession, getClusterInfo } from './sessions.ts'
 import { getUnitState, listStates } from './states.ts'
+import { listHomes, listSteps, requestStep } from './steps.ts'
 import { addStoreMember, getStoreStatus, removeStoreMember } from './store.ts'
 import { deleteUnit, getUnit, listUnits } from './units.ts'
 import { watchCluster } from './watch.ts'
@@ -41,6 +42,9 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   putUnitText,
   why: explainPlacement,
   order: postUnitCommand,
+  requestStep,
+  listSteps,
+  listHomes,
   readLog,
   watch: watchCluster,
   listEvents,
@@ -52,9 +56,9 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
     const byId = [...cordons].sort(([one], [other]) => (one < other ? -1 : 1))
     return byId.map(([machineId, { drain }]) => ({ machineId, drain }))
   },
-  async cordon({ registry }, { name, input: { drain = false }, noteRequest }) {
+  async cordon({ registry }, { name, input: { drain = false, isForced }, noteRequest }) {
     noteRequest('machine', name, drain ? 'drain' : 'cordon')
-    await registry.api.setCordon(name, { drain })
+    await registry.api.setCordon(name, { drain, isForced: isForced || undefined })
   },
   async uncordon({ registry }, { name, noteRequest }) {
     noteRequest('machine', name, 'uncordon')

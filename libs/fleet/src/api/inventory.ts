@@ -1,6 +1,6 @@
 /** The `inventory` routes, an extension of fleet's API: all machines that the cluster knows, also those that are down. */
 import type { FleetKnownMachine } from '@cluster/fleet-api'
-import { type ClusterView, mergeMetadata } from '../registry/cluster-view.ts'
+import { type ClusterView, mergeMetadata, unsupportedAgentKeys } from '../registry/cluster-view.ts'
 import type { RouteHandler } from './context.ts'
 import { toCordonState } from './machines.ts'
 import { pagedReply } from './pages.ts'
@@ -48,6 +48,7 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
       role: (live ?? record) && (isAgent ? 'agent' : 'member'),
       state: stateOf(),
       version,
+      unsupportedKeys: live && unsupportedAgentKeys(live),
       units: (placed.get(id) ?? 0) + (live === undefined ? 0 : (global.get(id) ?? 0)),
       downSinceMs: live === undefined ? record?.downSinceMs : undefined,
     }

@@ -4,6 +4,7 @@ import { createEventRecorder, runEventRetention } from '../event-log/event-recor
 import { runAssignmentWriter } from './assignments.ts'
 import { createEngine } from './engine.ts'
 import { runMachineRecorder } from './machine-records.ts'
+import { runRefusalRecorder } from './refusals.ts'
 
 /** The engine, the writers of events and machine records, and the loop that tells machines with `agent_view = slice` what to read. */
 export const engineControllers: ControllerFactory = (context) => {
@@ -14,6 +15,7 @@ export const engineControllers: ControllerFactory = (context) => {
     eventRecorder,
     { run: (signal) => runEventRetention(context, signal) },
     { run: (signal) => runMachineRecorder(context, signal) },
+    { run: (signal) => runRefusalRecorder(context, signal) },
     { run: (signal) => runAssignmentWriter(context, signal) },
   ]
 }

@@ -10,13 +10,16 @@ import type { EngineTask } from '@cluster/scheduler'
 import type { Controller, ControllerContext } from '../controller.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { engineVersion } from '../registry/codec.ts'
+import { baseEngineVersion, engineVersion } from '../registry/codec.ts'
 import type { EngineWrites } from '../registry/engine-writes.ts'
+import { swapDataRecord } from '../registry/key-client.ts'
 import { keyWakesWatcher } from '../registry/keys.ts'
+import type { DataRecordWrite } from '../registry/placement-codecs.ts'
 import { runYielding } from '../yielding.ts'
 import { createRescheduleBrakeReporter } from './brake-reporter.ts'
 import { createRescheduleBrakeTracker } from './brake-tracker.ts'
 import { createRegistryChangeBuffer } from './change-buffer.ts'
+import { homesBeforeTask, planDataRecords } from './data-records.ts'
 import { createGarbageCollector } from './garbage-collector.ts'
 import { createIncrementalPlan, type PlacedUnitCounts } from './incremental-plan.ts'
 import { createLeaderElection } from './leader-election.ts'
@@ -44,6 +47,7 @@ export function createEngine(context: ControllerContext, onTask: (task: EngineTa
   const brakes = createRescheduleBrakeTracker(config.brake)
   let didLead = false
   let wasTooOld = false
+  let neededVersion = baseEngineVersion
   let lastWrite: { readonly revision: Revision; readonly atMs: number } | undefined
   let conflictedBefore: ReadonlySet<string> = new Set()
 
@@ -61,13 +65,14 @@ export function createEngine(context: ControllerContext, onTask: (task: EngineTa
     const touched = changeBuffer.take(view)
     brakes.observe(view, touched.machines, clock.monotonicMs())
     held.note(touched)
-    if (view.engineVersion > engineVersion) {
-      if (!wasTooOld) events.engineVersionTooNew({ found: view.engineVersion, ours: engineVersion })
+    if (neededVersion < engineVersion && needsCurrentEngine(view, touched.units)) neededVersion = engineVersion
+    if (view.engineVersion > neededVersion) {
+      if (!wasTooOld) events.engineVersionTooNew({ found: view.engineVersion, ours: neededVersion })
       wasTooOld = true
       return intervalMs
     }
     wasTooOld = false
-    if (view.engineVersion < engineVersion) await registry.raiseEngineVersion(view.engineVersion, signal)
+    if (view.engineVersion < neededVersion) await registry.raiseEngineVersion(view.engineVersion, neededVersion, signal)
 
     const didLeadBefore = didLead
     await campaign(view, signal)
@@ -84,6 +89,8 @@ export function createEngine(context: ControllerContext, onTask: (task: EngineTa
 
     const startedMs = clock.monotonicMs()
     const placed = held.look(view)
+    // Before the plan, because a task may take a unit off the machine that has to be recorded.
+    await storeDataRecords(planDataRecords(view, held.unitsWithSettings(), clock.nowMs()), signal)
     const absent = absentMachines(context, view, placed.on, startedMs)
     const verdict = brakes.evaluate({
       view,
@@ -99,7 +106,9 @@ export function createEngine(context: ControllerContext, onTask: (task: EngineTa
     const conflicted = new Set<string>()
     for (const task of tasks) {
       if (signal.aborted || !election.holds()) break
-      const revision = await executeTask(registry, task, signal)
+      const homes = homesBeforeTask(view, task, held.unitByName(task.unit))
+      const isHomeStored = homes.length === 0 || (await storeDataRecords(homes, signal))
+      const revision = isHomeStored ? await executeTask(registry, task, signal) : undefined
       if (revision === undefined) {
         events.engineTaskConflicted(task)
         const what = `${task.kind} ${task.unit}`
@@ -121,6 +130,19 @@ export function createEngine(context: ControllerContext, onTask: (task: EngineTa
     await collectGarbage(view, signal)
     events.engineRound({ seconds: (clock.monotonicMs() - startedMs) / 1000, tasks: tasks.length })
     return Math.min(intervalMs, absent.lookAgainInMs)
+  }
+
+  /** Returns whether all the records have their new values. */
+  const storeDataRecords = async (writes: readonly DataRecordWrite[], signal: AbortSignal): Promise<boolean> => {
+    let isComplete = true
+    for (const write of writes) {
+      if (signal.aborted || !election.holds()) return false
+      const outcome = await swapDataRecord(registry.keys, write, signal)
+      if (outcome.ok) wrote(outcome.value)
+      else if (outcome.error.found?.value !== write.after) isComplete = false
+      await election.renew(signal)
+    }
+    return isComplete
   }
 
   const campaign = async (view: ClusterView, signal: AbortSignal): Promise<void> => {
@@ -170,6 +192,11 @@ async function executeTask(registry: EngineWrites, { kind, unit, machine }: Engi
   const { found } = outcome.error
   return kind === 'schedule' && found?.value === machine ? found.revision : undefined
 }
+
+/** Whether an engine of version 1 would do harm: it knows no homes, no budgets and no applications. */
+const needsCurrentEngine = ({ units, records }: ClusterView, changedUnits: ReadonlySet<string>): boolean =>
+  records.neededEngineVersion.size + records.application.size + records.home.size > 0 ||
+  [...changedUnits].some((name) => units.get(name)?.settings?.hasKeys)
 
 /** The unregistered machines that still have units, split by whether their loss is confirmed. */
 function absentMachines(context: ControllerContext, view: ClusterView, unitsOn: PlacedUnitCounts['on'], nowMs: number) {

@@ -9,6 +9,7 @@ import {
   type ClusterChange,
   type ClusterState,
   createPlannerYielding,
+  deriveConstraints,
   type EngineTask,
   isNotDrained,
   type Machine,
@@ -25,6 +26,7 @@ import {
   toSchedulerState,
 } from '../registry/cluster-view.ts'
 import { setOrDelete } from '../registry/snapshot-map.ts'
+import { placementFactsOf } from '../registry/view-constraints.ts'
 import type { ChangedUnitsAndMachines } from '../registry/view-reader.ts'
 import type { YieldingComputation } from '../yielding.ts'
 
@@ -50,6 +52,22 @@ export function createIncrementalPlan(policy: Policy) {
   const dirtyUnits = new Set<string>()
   const places = new Map<string, string>()
   const unitsOn = new Map<string, number>()
+  const withSettings = new Set<string>()
+  let constraints: ReturnType<typeof deriveConstraints> = new Map()
+
+  /** Constraints depend on other units and keys, so they are derived anew, unless no unit can have any. */
+  const updateConstraints = (now: ClusterView): void => {
+    const { home, steps, refusals } = now.records
+    const before = constraints
+    if (withSettings.size + home.size + steps.size + refusals.size + before.size === 0) return
+    constraints = deriveConstraints(now.units, placementFactsOf(now))
+    for (const name of before.keys()) if (!constraints.has(name)) dirtyUnits.add(name)
+    for (const [name, derived] of constraints) if (!isSameJson(before.get(name), derived)) dirtyUnits.add(name)
+  }
+  const constrainedUnit = (now: ClusterView, name: string): Unit | undefined => {
+    const unit = now.units.get(name)
+    return unit !== undefined && constraints.has(name) ? { ...unit, constraints: constraints.get(name) } : unit
+  }
 
   const count = (machine: string, by: number): void => {
     const units = (unitsOn.get(machine) ?? 0) + by
@@ -77,7 +95,7 @@ export function createIncrementalPlan(policy: Policy) {
   }
 
   const unitChange = (now: ClusterView, held: Planner, name: string): ClusterChange | undefined => {
-    const unit = now.units.get(name)
+    const unit = constrainedUnit(now, name)
     const before = held.unitByName(name)
     if (unit === undefined) return before === undefined ? undefined : { kind: 'remove-unit', unit: name }
     return before !== undefined && isSameUnit(before, unit) ? undefined : { kind: 'put-unit', unit }
@@ -115,13 +133,22 @@ export function createIncrementalPlan(policy: Policy) {
       if (planner === undefined) {
         places.clear()
         unitsOn.clear()
+        withSettings.clear()
       }
       view = now
       for (const name of planner === undefined ? now.units.keys() : dirtyUnits) {
-        notePlace(name, now.units.get(name)?.machine)
+        const unit = now.units.get(name)
+        notePlace(name, unit?.machine)
+        if (unit?.settings === undefined) withSettings.delete(name)
+        else withSettings.add(name)
       }
+      updateConstraints(now)
       return { count: places.size, on: unitsOn }
     },
+    /** The names of the units of the last view that have placement settings. */
+    unitsWithSettings: (): ReadonlySet<string> => withSettings,
+    /** A unit of the last view, with its constraints. */
+    unitByName: (name: string): Unit | undefined => constrainedUnit(lookedAt(), name),
     /** Dry run of `plan`. */
     preview(mayBeAlive: ReadonlySet<string>): readonly EngineTask[] {
       const now = lookedAt()
@@ -165,6 +192,7 @@ export function createIncrementalPlan(policy: Policy) {
       planner = undefined
       view = undefined
       told = new Map()
+      constraints = new Map()
       places.clear()
       unitsOn.clear()
       dirtyMachines.clear()
@@ -177,7 +205,7 @@ const withoutOrphans = ({ orphanTargets: _, ...state }: ClusterState): ClusterSt
 
 function isSameMachine(one: Machine | 'away' | undefined, other: Machine): boolean {
   if (one === undefined || one === 'away') return false
-  if (one.isCordoned !== other.isCordoned) return false
+  if (one.isCordoned !== other.isCordoned || !isSameJson(one.unsupportedKeys, other.unsupportedKeys)) return false
   const [before, now] = [Object.entries(one.metadata), Object.entries(other.metadata)]
   return before.length === now.length && before.every(([key, value]) => other.metadata[key] === value)
 }
@@ -188,4 +216,8 @@ const isSameUnit = (one: Unit, other: Unit): boolean =>
   one.requirements.machineOf.join(' ') === other.requirements.machineOf.join(' ') &&
   one.targetState === other.targetState &&
   one.unknownTargetState === other.unknownTargetState &&
-  one.machine === other.machine
+  one.machine === other.machine &&
+  isSameJson(one.constraints, other.constraints)
+
+const isSameJson = (one: unknown, other: unknown): boolean =>
+  one === other || JSON.stringify(one) === JSON.stringify(other)

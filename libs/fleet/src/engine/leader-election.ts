@@ -6,7 +6,7 @@
 import type { Revision } from '@cluster/kv'
 import type { ControllerContext } from '../controller.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { engineVersion } from '../registry/codec.ts'
+import { baseEngineVersion } from '../registry/codec.ts'
 
 /** A lease with a longer TTL, or none, is not from an engine. It is replaced, because it would block scheduling. */
 const leaseSecondsMax = 3600
@@ -64,14 +64,14 @@ export function createLeaderElection({ config, here: { machine }, observed, cloc
       } else if (!isOfAnEngine(lease)) {
         const current = await registry.readLease(signal)
         if (current !== undefined && !isOfAnEngine(current)) await replace(current.revision, ttlSeconds, signal)
-      } else if (lease.version < engineVersion) {
+      } else if (lease.version < baseEngineVersion) {
         const current = await registry.readLease(signal)
         const remainingSeconds = current?.ttlSeconds ?? ttlSeconds
-        if (current !== undefined && current.version < engineVersion) {
+        if (current !== undefined && current.version < baseEngineVersion) {
           actsFromMs = clock.monotonicMs() + remainingSeconds * 1000
           await replace(current.revision, ttlSeconds + remainingSeconds, signal)
         }
-      } else if (lease.version === engineVersion && (lease.machine === machine || isLost(lease.machine))) {
+      } else if (lease.version === baseEngineVersion && (lease.machine === machine || isLost(lease.machine))) {
         // The lease is this machine's own, from before a restart or from a write with an unknown outcome, or its holder
         // is lost.
         await replace(lease.revision, ttlSeconds, signal)

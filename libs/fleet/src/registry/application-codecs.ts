@@ -13,7 +13,8 @@ import {
 import * as v from 'valibot'
 import { type DecodeError, parseStoredJson } from './stored-value.ts'
 
-const jsonCodec = <Value>(schema: v.GenericSchema<unknown, Value>) => ({
+/** The codec of a JSON value with this schema. */
+export const jsonCodec = <Value>(schema: v.GenericSchema<unknown, Value>) => ({
   // Parsing puts the fields into the schema's order, so equal values have equal texts, as compare-and-set needs.
   encode: (value: Value): string => JSON.stringify(v.parse(schema, value)),
   decode: (text: string, lengthMax?: number): Result<Value, DecodeError> => parseStoredJson(schema, text, lengthMax),
@@ -63,11 +64,18 @@ export const groupSteps = jsonCodec<GroupSteps>(
       }),
     ),
     waitsFor: optionalText,
+    spares: v.optional(v.array(v.string())),
   }),
 )
 
 export const stepRequest = jsonCodec<StepRequest>(
-  v.object({ kind: v.picklist(['move', 'restart']), machine: optionalText, to: optionalText, isForced: flag }),
+  v.object({
+    kind: v.picklist(['move', 'restart']),
+    machine: optionalText,
+    to: optionalText,
+    isForced: flag,
+    leavesData: flag,
+  }),
 )
 
 /** Base64, because etcd's v2 API stores only text. */

@@ -5,7 +5,15 @@
  */
 
 import type { Key, KvEntry, Revision } from '@cluster/kv'
-import type { ClusterState, Machine, Placement, TargetState, Unit } from '@cluster/scheduler'
+import {
+  agentKeys,
+  type ClusterState,
+  type Machine,
+  type Placement,
+  type TargetState,
+  type Unit,
+  withConstraints,
+} from '@cluster/scheduler'
 import type { UnitOption } from '@cluster/unit-file'
 import {
   type Cordon,
@@ -19,6 +27,7 @@ import {
   type UnitState,
 } from './codec.ts'
 import type { DecodedValuesByKind } from './keys.ts'
+import { placementFactsOf } from './view-constraints.ts'
 
 /** The scheduler's `Unit`, with its text and its other keys from the registry. */
 export type RegistryUnit = Unit & {
@@ -107,19 +116,29 @@ export function toSchedulerState(view: ClusterView, unconfirmedMachines: readonl
   const orphanTargets = placementsOfMissingUnits(view)
   return {
     machines: [...view.machines.values()].map(toSchedulerMachine),
-    units: [...view.units.values()],
+    units: withConstraints([...view.units.values()], placementFactsOf(view)),
     ...(orphanTargets.length === 0 ? {} : { orphanTargets }),
     ...(unconfirmedMachines.length === 0 ? {} : { unconfirmedMachines }),
   }
 }
 
 /** Converts a machine into the scheduler's form. A machine that is drained or shuts down is also cordoned. */
-export const toSchedulerMachine = ({ id, effectiveMetadata, cordon, shutdown }: RegistryMachine): Machine => ({
-  id,
-  metadata: effectiveMetadata,
-  isCordoned: cordon !== undefined || shutdown !== undefined,
-  isDrained: cordon?.drain === true || shutdown === 'draining',
-})
+export function toSchedulerMachine(machine: RegistryMachine): Machine {
+  const { id, effectiveMetadata, cordon, shutdown } = machine
+  return {
+    id,
+    metadata: effectiveMetadata,
+    isCordoned: cordon !== undefined || shutdown !== undefined,
+    isDrained: cordon?.drain === true || shutdown === 'draining',
+    unsupportedKeys: unsupportedAgentKeys(machine),
+  }
+}
+
+/** The [X-Fleet] keys that need the agent, and that this machine's fleetd does not implement; `undefined` if none. */
+export function unsupportedAgentKeys(machine: MachineObject): readonly string[] | undefined {
+  const missing = agentKeys.filter((key) => !machine.agentKeys?.includes(key))
+  return missing.length === 0 ? undefined : missing
+}
 
 /** The states of a unit on all registered machines. States from lost machines are ignored. */
 export const unitStatesOnLiveMachines = ({ states, machines }: StatesView, unit: string): readonly UnitState[] =>

@@ -57,6 +57,8 @@ export type MachineObject = {
   readonly isStale?: true | undefined
   /** The machine is shutting down. `announced`: it gets no new units. `draining`: its units move away, too. */
   readonly shutdown?: 'announced' | 'draining' | undefined
+  /** Those of the scheduler's `agentKeys` that its fleetd implements. Absent if it is older than all of them. */
+  readonly agentKeys?: readonly string[] | undefined
 }
 
 /** What the cluster remembers of a machine, also while it is down. The leader writes it. Not in fleet. */
@@ -179,6 +181,7 @@ export const encodeMachine = (machine: MachineObject): string =>
     SeesSlice: machine.seesSlice,
     Shutdown: machine.shutdown,
     Stale: machine.isStale,
+    AgentKeys: machine.agentKeys,
   })
 
 const machineSchema = caseInsensitiveObjectSchema({
@@ -192,6 +195,7 @@ const machineSchema = caseInsensitiveObjectSchema({
   seesSlice: absentIfInvalid(v.literal(true)),
   shutdown: absentIfInvalid(v.picklist(['announced', 'draining'])),
   stale: absentIfInvalid(v.literal(true)),
+  agentKeys: absentIfInvalid(v.array(v.string())),
 })
 
 export function decodeMachine(value: string): Decoded<MachineObject> {
@@ -306,7 +310,13 @@ export const decodeCompletionRecord = (value: string): Decoded<UnitCompletionRec
   }))
 
 /** The version of this engine. If the registry has a higher one, this engine does not schedule. */
-export const engineVersion = 1
+export const engineVersion = 2
+
+/**
+ * The version of fleet 1.0's engine. The registry keeps it until an application or a unit needs more, so that older
+ * daemons may lead until then. The lease always has it: `engine/version` alone makes an older leader stand down.
+ */
+export const baseEngineVersion = 1
 
 /** Higher than any real engine version, so that all engines pause during a migration to another store. */
 export const migrationEngineVersion = 999
@@ -323,12 +333,19 @@ export function decodeLease(value: string): EngineLease {
 }
 
 /** Marks a machine as unschedulable. With `drain`, its units also move away if they fit elsewhere. Not in fleet. */
-export type Cordon = { readonly drain: boolean }
+export type Cordon = {
+  readonly drain: boolean
+  /** `drain --force`: members that are unavailable already do not count against a budget. */
+  readonly isForced?: true | undefined
+}
 
 /** Encodes the value of `cordon/ID`. */
-export const encodeCordon = ({ drain }: Cordon): string => renderGoJson({ drain })
+export const encodeCordon = ({ drain, isForced }: Cordon): string => renderGoJson({ drain, isForced })
 
-const cordonSchema = caseInsensitiveObjectSchema({ drain: booleanOrFalseSchema })
+const cordonSchema = caseInsensitiveObjectSchema({
+  drain: booleanOrFalseSchema,
+  isForced: absentIfInvalid(v.literal(true)),
+})
 
 export const decodeCordon = (value: string): Decoded<Cordon> => parseStoredJson(cordonSchema, value)
 

@@ -5,7 +5,7 @@
 import type { Kv, KvEntry, Precondition, Revision } from '@cluster/kv'
 import { brakeReleaseTtlSeconds } from './api-writes.ts'
 import { decodeEngineLeaseEntry, type KeyRevision } from './cluster-view.ts'
-import { engineVersion, type RescheduleBrakeRelease } from './codec.ts'
+import { baseEngineVersion, type RescheduleBrakeRelease } from './codec.ts'
 import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 
@@ -34,15 +34,19 @@ export function createEngineWrites(kv: Kv, keyspace: Keyspace) {
     readLease: async (signal?: AbortSignal) => decodeEngineLeaseEntry(await kv.get(keyspace.engineLease, signal)),
     /** Takes or renews the lease if its revision is still `before`, or if it is absent for `undefined`. */
     takeLease: (machine: string, ttlSeconds: number, before: Revision | undefined, signal?: AbortSignal) =>
-      keys.engineLease().put({ machine, version: engineVersion }, { onlyIf: atRevision(before), ttlSeconds, signal }),
+      keys
+        .engineLease()
+        .put({ machine, version: baseEngineVersion }, { onlyIf: atRevision(before), ttlSeconds, signal }),
     releaseLease: (revision: Revision, signal?: AbortSignal) =>
       keys.engineLease().delete({ onlyIf: atRevision(revision), signal }),
-    /** Raises the stored engine version from `present` (0 if the key is absent) to this engine's. */
-    async raiseEngineVersion(present: number, signal?: AbortSignal): Promise<void> {
+    /** Raises the stored engine version from `present` (0 if the key is absent) to `needed`. */
+    async raiseEngineVersion(present: number, needed: number, signal?: AbortSignal): Promise<void> {
+      if (needed > baseEngineVersion)
+        await keys.neededEngineVersion().put(needed, { onlyIf: { kind: 'absent' }, signal })
       const key = keys.engineVersion()
-      const raised = await key.put(engineVersion, { onlyIf: key.holds(present), signal })
+      const raised = await key.put(needed, { onlyIf: key.holds(present), signal })
       if (raised.ok || raised.error.found !== undefined) return
-      await key.put(engineVersion, { onlyIf: { kind: 'absent' }, signal })
+      await key.put(needed, { onlyIf: { kind: 'absent' }, signal })
     },
 
     /**

@@ -4,6 +4,7 @@ import type { Kv, Precondition } from '@cluster/kv'
 import { compileKeyTemplate, type PathArgs } from './key-path.ts'
 import { type Codec, type DecodedKeyValue, type KeyWriterRole, keyDeclarations, type RegistryKeys } from './keys.ts'
 import type { Keyspace } from './keyspace.ts'
+import type { DataRecordWrite } from './placement-codecs.ts'
 
 type KeyHandle<Value> = ReturnType<typeof handleOf<Value>>
 
@@ -27,6 +28,19 @@ export function createKeyClient<Writer extends KeyWriterRole>(
     return [name, (...args: readonly string[]) => handleOf(kv, keyOf(...args), codec as Codec<never>)]
   })
   return Object.fromEntries(handles)
+}
+
+/** Carries out a compare-and-set of a unit's home or data locations. */
+export function swapDataRecord(
+  keys: Pick<KeyClient<'api'>, DataRecordWrite['key']>,
+  write: DataRecordWrite,
+  signal?: AbortSignal,
+) {
+  const swap = <Value>(key: KeyHandle<Value>, before: Value | undefined, after: Value | undefined) =>
+    key.set(after, { onlyIf: key.holds(before), signal })
+  return write.key === 'home'
+    ? swap(keys.home(write.unit), write.before, write.after)
+    : swap(keys.dataLocations(write.unit), write.before, write.after)
 }
 
 /** One key in the store. All methods throw the store's KvErrors. */

@@ -10,6 +10,7 @@ import * as applicationCodecs from './application-codecs.ts'
 import * as codec from './codec.ts'
 import { eventLogCodec } from './event-codec.ts'
 import { compileKeyTemplate } from './key-path.ts'
+import * as placementCodecs from './placement-codecs.ts'
 import { agentValueLimits, type DecodeError } from './stored-value.ts'
 
 /** The part of fleetd that writes a key. */
@@ -227,6 +228,18 @@ export const registryKeys = {
     wakes: ['engine'],
     isRecord: true,
   },
+  /**
+   * The engine version that this cluster's applications and units have needed. It is written before `engineVersion` is
+   * raised above 1, and tells our version 2 from that of an unknown engine, to which fleet 1.0 gives way.
+   */
+  neededEngineVersion: {
+    kind: 'needed-engine-version',
+    path: '/engine/needed-version',
+    codec: { encode: (version: number) => String(version), decode: decodeEngineVersion },
+    writers: ['engine'],
+    wakes: ['engine'],
+    isRecord: true,
+  },
   /** Present while the engine keeps units from moving because too many machines were lost at once. */
   brake: {
     kind: 'brake',
@@ -250,7 +263,7 @@ export const registryKeys = {
     path: '/apps/{application}',
     codec: applicationCodecs.application,
     writers: ['api', 'engine'],
-    wakes: ['rollout'],
+    wakes: ['engine', 'rollout'],
     isRecord: true,
   },
   /** Name of the application that owns the unit. */
@@ -289,6 +302,24 @@ export const registryKeys = {
     codec: plainText,
     writers: ['api', 'engine'],
     wakes: ['engine', 'rollout'],
+    isRecord: true,
+  },
+  /** Where a unit with data and without `Sticky=` has been. It binds nothing, and outlives a destroy. */
+  dataLocations: {
+    kind: 'data-locations',
+    path: '/data-locations/{unit}',
+    codec: placementCodecs.dataLocations,
+    writers: ['api', 'engine'],
+    wakes: ['engine'],
+    isRecord: true,
+  },
+  /** IDs of the machines that have lately refused the unit. It has a TTL. */
+  refusals: {
+    kind: 'refusals',
+    path: '/refusals/{unit}',
+    codec: placementCodecs.machineIds,
+    writers: ['engine'],
+    wakes: ['engine'],
     isRecord: true,
   },
   /** A file, a file set's manifest or a revision, under the SHA-256 of its bytes. */
@@ -340,6 +371,8 @@ export const registryDirectories = {
   states: { path: '/states' },
   legacyUnitStates: { path: '/state' },
   allClaims: { path: '/claims' },
+  homes: { path: '/homes' },
+  allDataLocations: { path: '/data-locations' },
   /** All keys of a unit except its unit file, published states and `AtMostOne` locks. */
   job: { path: '/job/{unit}' },
   unitStates: { path: '/states/{unit}' },

@@ -2,6 +2,7 @@
 import { trustStoreKeyPaths } from '@cluster/auth'
 import type { Kv, KvEntry } from '@cluster/kv'
 import { assert } from '@cluster/prelude'
+import { replacedMachineId } from '@cluster/scheduler'
 import { readAtMostOneFromText, readOptionsOrEmpty } from '@cluster/unit-file'
 import { forEachLimited } from '../for-each-limited.ts'
 import { claimTtlSeconds } from './claim-writes.ts'
@@ -48,6 +49,7 @@ export async function removeMachineRecords(
     })
 
   if (keep === 'identity') await pinMetadata(kv, keyspace, machine, signal)
+  if (keep === 'identity') await markDataReplaced(kv, keyspace, machine, signal)
   // Completion records go before the presence, so that the next machine of a unit does not inherit them.
   const jobs = await list(keyspace.jobs)
   const reports = jobs.filter((entry) => isReportOf(machine, keyspace, entry))
@@ -96,6 +98,32 @@ async function pinMetadata(
   for (const [name, value] of Object.entries(record?.metadata ?? {})) {
     if (isValidKeySegment(name))
       await kv.put(keyspace.machineMetadata(machine, name), value, { onlyIf: { kind: 'absent' }, signal })
+  }
+}
+
+/** The successor has an empty disk. So sticky units must not start on it, and `status` must tell of the others. */
+async function markDataReplaced(kv: Kv, keyspace: Keyspace, machine: string, signal: AbortSignal | undefined) {
+  const keys = createKeyClient(kv, keyspace, 'engine')
+  const replaced = replacedMachineId(machine)
+  for (const directory of [keyspace.homes, keyspace.allDataLocations]) {
+    for (const { key, value } of (await kv.range(directory, signal)).entries) {
+      const meaning = keyspace.parse(key)
+      if (meaning.kind === 'home' && (value === machine || value === replaced)) {
+        await keys.home(meaning.unit).put(replaced, { onlyIf: { kind: 'value', value }, signal })
+        await keys.target(meaning.unit).delete({ onlyIf: { kind: 'value', value: machine }, signal })
+      } else if (meaning.kind === 'data-locations' && value.includes(machine)) {
+        const record = keys.dataLocations(meaning.unit)
+        // The engine rewrites this record when the unit fails over.
+        for (
+          let before = await record.get(signal);
+          before?.machines.includes(machine);
+          before = await record.get(signal)
+        ) {
+          const machines = [...new Set(before.machines.map((id) => (id === machine ? replaced : id)))]
+          await record.put({ ...before, machines }, { onlyIf: record.holds(before), signal })
+        }
+      }
+    }
   }
 }
 

@@ -4,7 +4,7 @@
  */
 import type { Key, KvEntry } from '@cluster/kv'
 import { err, excerpt, ok, type Result, SetMultimap } from '@cluster/prelude'
-import { createTriggerAffinity, isTargetState } from '@cluster/scheduler'
+import { createTriggerAffinity, isTargetState, readPlacementSettings } from '@cluster/scheduler'
 import {
   checkUnitName,
   hashProcessOptions,
@@ -46,7 +46,7 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
   const unusedTexts = new Set<string>()
   const units = createSnapshotMap<string, RegistryUnit>()
   /** Each unit's explicit scheduling requirements, cached until its unit file changes. */
-  const parsed = new Map<string, Pick<RegistryUnit, 'options' | 'requirements'>>()
+  const parsed = new Map<string, Pick<RegistryUnit, 'options' | 'requirements' | 'settings'>>()
   const affinity = createTriggerAffinity()
   const unreadableUnits = createSnapshotMap<string, UnreadableUnit>()
   let stale = new Set<string>()
@@ -97,8 +97,11 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
     }
     const before = parsed.get(name)
     const { options } = text
-    const requirements = before?.options === options ? before.requirements : readRequirements(name, options)
-    parsed.set(name, { options, requirements })
+    const { requirements, settings } =
+      before?.options === options
+        ? before
+        : { requirements: readRequirements(name, options), settings: readPlacementSettings(name, options) }
+    parsed.set(name, { options, requirements, settings })
     const [endedEntry, cameFrom] = [job.get('ended'), job.get('came-from')]
     const ended = endedEntry && usable(endedEntry, decodeCompletionRecord)
     return {
@@ -107,6 +110,7 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
       text: text.text,
       options,
       requirements,
+      settings,
       ...readTargetState(isTemplate && targetState !== undefined ? 'inactive' : targetState?.value),
       machine,
       heartbeat: job.get('heartbeat')?.value,

@@ -1,0 +1,139 @@
+/**
+ * Decides what `fleetctl move` writes. A unit on a live machine moves in a step, and the engine rewrites its home only
+ * then, so a home is right even if the step never comes. A sticky unit that runs nowhere gets its new home at once. Pure.
+ */
+import { err, ok, type Result } from '@cluster/prelude'
+import type { StepRequest } from '@cluster/rollout'
+import {
+  type ClusterChange,
+  createPlanner,
+  deriveConstraints,
+  type Policy,
+  type Unit,
+  verdictText,
+} from '@cluster/scheduler'
+import { unitsWithOwnHome } from '../engine/data-records.ts'
+import { companionsOf, findMoveDestination } from '../engine/placement-queries.ts'
+import { type ClusterView, toSchedulerState } from '../registry/cluster-view.ts'
+import type { DataRecordWrite } from '../registry/placement-codecs.ts'
+import { placementFactsOf } from '../registry/view-constraints.ts'
+import { type ErrorReply, errorReply } from './reply.ts'
+import { unitNotFoundReply } from './units.ts'
+
+export type MovePlan = {
+  /** The unit's machine, or its home. */
+  readonly from?: string | undefined
+  /** Absent if a destroyed unit only loses its home. */
+  readonly to?: string | undefined
+  readonly companions: readonly string[]
+  readonly request?: StepRequest | undefined
+  readonly writes: readonly DataRecordWrite[]
+}
+
+type Asked = { readonly to: string | undefined; readonly leavesData: boolean }
+
+/** How many machines a refusal gives the reason for. */
+const objectionsMax = 3
+
+export function planMove(view: ClusterView, policy: Policy, name: string, asked: Asked): Result<MovePlan, ErrorReply> {
+  const { to, leavesData } = asked
+  const refuse = (message: string) => err(errorReply(409, message))
+  const [unit, stored] = [view.units.get(name), view.records.home.get(name)]
+  if (unit === undefined && stored === undefined) return err(unitNotFoundReply())
+  if (unit?.requirements.global) return refuse(`${name} is global: it runs on every machine that fits`)
+  if (to !== undefined && !view.machines.has(to)) return refuse(`there is no machine ${to}, or it is down`)
+  const home =
+    unit === undefined ? stored : deriveConstraints(view.units, placementFactsOf(view)).get(name)?.home?.machine
+  const companions = companionsOf(view, name)
+  const machine = view.machines.has(unit?.machine ?? '') ? unit?.machine : undefined
+  const from = home ?? machine
+  if (from === undefined) return refuse(`no machine has ${name}: "fleetctl why ${name}" shows the reason`)
+  const locations = [name, ...companions].flatMap((each) => {
+    const before = view.records.dataLocations.get(each)
+    return before === undefined ? [] : { key: 'dataLocations' as const, unit: each, before }
+  })
+  if (to === from) {
+    const accepted = locations.map((each) => ({ ...each, after: { machines: [to], sinceMs: each.before.sinceMs } }))
+    return ok({ from, to, companions, writes: leavesData ? accepted : [] })
+  }
+  if (home !== undefined && !leavesData) {
+    return refuse(
+      `${name} is sticky, and a move does not take its data along from ${home}; add --leave-data to go ahead`,
+    )
+  }
+  const nowhere = () => refuse(`${name} ${objections(view, policy, [name, ...companions], from, to)}`)
+  if (machine === from) {
+    const destination = home === undefined || to !== undefined ? to : findNewHome(view, policy, name, from, undefined)
+    const found = findMoveDestination(view, policy, name, { to: destination })
+    if (found === undefined) return nowhere()
+    const request = { kind: 'move', machine, to: destination, leavesData: leavesData || undefined } as const
+    // To send a unit back to a machine that has its data is to choose that copy.
+    const writes = locations
+      .filter(({ before }) => leavesData || before.machines.includes(to ?? ''))
+      .map((each) => ({ ...each, after: { ...each.before, leaving: machine } }))
+    return ok({ from, to: found, companions, request, writes })
+  }
+  const after = unit === undefined ? to : findNewHome(view, policy, name, from, to)
+  if (unit !== undefined && after === undefined) return nowhere()
+  const homes = unitsWithOwnHome(view, name).map((each) => ({ unit: each, before: view.records.home.get(each), after }))
+  const writes = [
+    ...homes.map((each) => ({ key: 'home' as const, ...each })),
+    ...locations.map((each) => ({ ...each, after: undefined })),
+  ]
+  return ok({ from, to: after, companions, writes })
+}
+
+/** A planner in which these units have neither a machine nor a home, and are not placed. */
+function plannerWithout(view: ClusterView, policy: Policy, group: readonly string[]) {
+  const state = toSchedulerState(view)
+  const free = (unit: Unit): Unit => ({ ...unit, machine: undefined, constraints: undefined })
+  const units = state.units.map((unit) =>
+    group.includes(unit.name) ? { ...free(unit), targetState: 'inactive' as const } : unit,
+  )
+  return {
+    planner: createPlanner({ ...state, units }, policy),
+    members: state.units.filter(({ name }) => group.includes(name)).map(free),
+  }
+}
+
+/** The machine other than `from` on which most of the unit's companions would run with it, if all were started. */
+function findNewHome(view: ClusterView, policy: Policy, name: string, from: string, to: string | undefined) {
+  const group = [name, ...companionsOf(view, name)]
+  const { planner, members } = plannerWithout(view, policy, group)
+  let best: { readonly machine: string; readonly placed: number } | undefined
+  for (const candidate of to === undefined ? [undefined, ...view.machines.keys()] : [to]) {
+    const constraints = { move: { from, to: candidate } }
+    const changes = members.map(
+      (unit): ClusterChange => ({ kind: 'put-unit', unit: { ...unit, targetState: 'launched', constraints } }),
+    )
+    const moves = planner.attempt(changes).moves.filter(({ unit }) => group.includes(unit))
+    const machine = moves.find(({ unit }) => unit === name)?.to
+    if (machine === undefined || machine === from || (candidate !== undefined && machine !== candidate)) continue
+    if (moves.length > (best?.placed ?? 0)) best = { machine, placed: moves.length }
+    if (moves.length === members.length) break
+  }
+  return best?.machine
+}
+
+/** Says why the units do not fit on `to`, or on any other machine. */
+function objections(view: ClusterView, policy: Policy, group: readonly string[], from: string, to: string | undefined) {
+  const { planner } = plannerWithout(view, policy, group)
+  const reasons = new Map<string, string>()
+  for (const unit of group) {
+    for (const { machine, verdict } of planner.ableToRun(unit)) {
+      const isOwnPeer = verdict.kind === 'peer-missing' && group.includes(verdict.peer)
+      if (
+        machine === from ||
+        (to ?? machine) !== machine ||
+        verdict.kind === 'fits' ||
+        isOwnPeer ||
+        reasons.has(machine)
+      )
+        continue
+      reasons.set(machine, `${unit === group[0] ? '' : `for its companion ${unit}, `}${verdictText(verdict)}`)
+    }
+  }
+  if (to !== undefined) return `does not fit on ${to}${reasons.has(to) ? `: ${reasons.get(to)}` : ''}`
+  const some = [...reasons].slice(0, objectionsMax).map(([machine, reason]) => `; ${machine}: ${reason}`)
+  return `fits on no other machine${some.join('')}`
+}

@@ -1,0 +1,101 @@
+/** `steps` and `units/N/step-request`, extensions of fleet's API: the leader's steps, and an operator's requests for one. */
+import type { StepRequest } from '@cluster/rollout'
+import type { ClusterView } from '../registry/cluster-view.ts'
+import { swapDataRecord } from '../registry/key-client.ts'
+import type { Registry } from '../registry/registry.ts'
+import type { RouteHandler } from './context.ts'
+import { planMove } from './plan-move.ts'
+import { type ErrorReply, errorReply } from './reply.ts'
+import { requireReadableUnit, unitNotFoundReply } from './units.ts'
+
+const byKey = <Value>(map: ReadonlyMap<string, Value>) => [...map].sort(([one], [other]) => (one < other ? -1 : 1))
+
+export const listSteps: RouteHandler<'listSteps'> = async ({ readView }, { signal }) => {
+  const { records } = await readView(1, signal)
+  return {
+    groups: byKey(records.steps).map(([group, { steps, waitsFor }]) => ({
+      group,
+      steps: steps.map(({ kind, unit, machine, to, cause }) => ({ kind, unit, machineId: machine, to, cause })),
+      waitsFor,
+    })),
+    requests: byKey(records.stepRequest).map(([unit, { kind, machine, to }]) => ({
+      kind,
+      unit,
+      machineId: machine,
+      to,
+    })),
+  }
+}
+
+export const listHomes: RouteHandler<'listHomes'> = async ({ readView }, { signal }) => {
+  const { records } = await readView(1, signal)
+  return toHomes(records)
+}
+
+/** The API form of the homes and data locations, by unit name. */
+export const toHomes = ({ home, dataLocations }: ClusterView['records']) => ({
+  homes: byKey(home).map(([unit, machineId]) => ({ unit, machineId })),
+  dataLocations: byKey(dataLocations).map(([unit, { machines }]) => ({ unit, machineIds: machines })),
+})
+
+export const requestStep: RouteHandler<'requestStep'> = async ({ registry, readView, policy }, call) => {
+  const { name, input, signal, guard, noteChange, noteRequest } = call
+  const isForced = input.isForced || undefined
+  const change = [input.kind, input.to && `to ${input.to}`, input.leavesData && '--leave-data']
+    .filter(Boolean)
+    .join(' ')
+  noteChange(change)
+  noteRequest('unit', name, change)
+  const denial = input.kind === 'move' ? guard({ action: 'manage' }) : undefined
+  if (denial !== undefined) return denial
+  const view = await readView(1, signal)
+  if (view.unreadableUnits.has(name)) requireReadableUnit(view, name)
+  if (input.kind === 'restart') {
+    const { machineId: machine } = input
+    const refusal =
+      checkRestart(view, name, machine) ??
+      (await storeRequest(registry, view, name, { kind: 'restart', machine, isForced }))
+    return refusal ?? { companions: [] }
+  }
+  const plan = planMove(view, policy, name, { to: input.to, leavesData: input.leavesData === true })
+  if (!plan.ok) return plan.error
+  const { request, writes, ...move } = plan.value
+  // No abort signal is passed: these writes belong together. The request comes first, because the engine withdraws
+  // `leaving` from a data location if no move is under way.
+  const refusal = request && (await storeRequest(registry, view, name, { ...request, isForced }))
+  if (refusal !== undefined) return refusal
+  for (const write of writes) {
+    if (!(await swapDataRecord(registry.api.keys, write)).ok)
+      return errorReply(409, `${write.unit} has just moved; try again`)
+  }
+  return move
+}
+
+function checkRestart(
+  { units, states }: ClusterView,
+  name: string,
+  machine: string | undefined,
+): ErrorReply | undefined {
+  const unit = units.get(name)
+  if (unit === undefined) return unitNotFoundReply()
+  if (machine === undefined) {
+    if (unit.requirements.global) return errorReply(400, `${name} is global: name a machine under "machineID"`)
+    return unit.machine === undefined
+      ? errorReply(409, `no machine has ${name}: "fleetctl why ${name}" shows the reason`)
+      : undefined
+  }
+  const hasIt = unit.requirements.global ? states.get(name)?.has(machine) : unit.machine === machine
+  return hasIt ? undefined : errorReply(409, `${name} is not on machine ${machine}`)
+}
+
+/** A request replaces an earlier one of its kind for the same member, and no other. */
+async function storeRequest(registry: Registry, { records }: ClusterView, name: string, request: StepRequest) {
+  const [key, before] = [registry.api.keys.stepRequest(name), records.stepRequest.get(name)]
+  const isOther = before !== undefined && (before.kind !== request.kind || before.machine !== request.machine)
+  if (!isOther) {
+    const written = await key.put(request, { onlyIf: key.holds(before) })
+    // The leader may have just taken the earlier request.
+    if (written.ok || (await key.put(request, { onlyIf: key.holds(undefined) })).ok) return undefined
+  }
+  return errorReply(409, `${name} waits for a requested ${before?.kind ?? 'step'} already; try again after that`)
+}
