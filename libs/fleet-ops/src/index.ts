@@ -142,7 +142,6 @@ export {
 
 // Unit names and files, as an operator gives them.
 
-export { selectDropIns } from './files/drop-ins.ts'
 export { isQuadletArgument, quadletSuffix, quadletTypes } from './files/quadlet-types.ts'
 export { createMemoryFileReader, expandFileGlobs, readUnitFiles, type UnitFileReader } from './files/read-unit-files.ts'
 export {

@@ -2,11 +2,21 @@
  * Converts podman's Quadlet files into cluster units. Units that depend on each other are kept on one machine. Local
  * files that they reference are shipped by an extra unit, which writes them on that machine.
  */
-import { hasFleetUnitType, hashOptions, matchGlob, readOptionsOrEmpty, type UnitOption } from '@cluster/unit-file'
-import { type ClusterUnits, checkAgainstClusterUnits, sourceDirectoryKey, unitOptionValue } from './existing-units.ts'
+import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
+import { asPeer, checkColocation, colocationLines, placementLines, stickyLines } from './colocation.ts'
+import {
+  type ClusterUnits,
+  checkAgainstClusterUnits,
+  ownerOfUnit,
+  sourceDirectoryKey,
+  unitOptionValue,
+} from './existing-units.ts'
 import { type LocalFile, renderFileWriterService } from './files-unit.ts'
+import type { FolderUnit } from './folder-unit.ts'
 import { fileError, type QuadletProblem } from './problem.ts'
-import { type QuadletFile, type QuadletService, translateQuadlet } from './translate.ts'
+import { isCopyOfSharedNetwork, linkSharedResources, standInsFor } from './shared-resources.ts'
+import { isQuadletFile, type QuadletFile, type QuadletService, translateQuadlet } from './translate.ts'
+import { fileNameOf, isDropInPath, selectUnitSources, systemdDropInsOf } from './unit-sources.ts'
 
 export type QuadletFileSet = {
   /** Names the directory under /var/lib/fleet/files on the machines. Taken from the local directory or single file. */
@@ -15,6 +25,8 @@ export type QuadletFileSet = {
   readonly files: readonly QuadletFile[]
   /** Selects one file and its dependencies. If absent, the whole directory is used and kept on one machine. */
   readonly only?: string | undefined
+  /** The cluster's units. With them, the files may name the networks, volumes and pods of other directories. */
+  readonly cluster?: ClusterUnits | undefined
 }
 
 /** A generated unit and its source file. The unit that writes the local files has no `path`. */
@@ -29,22 +41,39 @@ export type TranslatedQuadletSet = {
   readonly beside: readonly string[]
 }
 
-const placeOf = ({ name }: QuadletFileSet): string => `/var/lib/fleet/files/${name}`
+/** The directory on the machines at which the relative paths of a set's files start. */
+export const placeOf = ({ name }: Pick<QuadletFileSet, 'name'>): string => `/var/lib/fleet/files/${name}`
 
 /** Translates Quadlet files for podman 4.3 (Debian 12), and lists the local files that the caller must read. */
 export function translateQuadletSet(set: QuadletFileSet): TranslatedQuadletSet {
   const place = placeOf(set)
   const fromFolder = (path: string): string => path.slice(place.length + 1)
-  const files = set.files.map(({ path, text }) => ({ path: `${place}/${path}`, text }))
+  const { cluster = new Map() } = set
+  const sources = selectUnitSources(set.files)
+  const standIns = standInsFor(sources, cluster, set.name)
+  const files = [...sources, ...standIns].map(({ path, text }) => ({ path: `${place}/${path}`, text }))
   const translated = translateQuadlet(files, { oldestPodman: '4.3' })
-  const units = set.files.filter(({ path }) => hasFleetUnitType(path) && !path.includes('.d/'))
-  const all = [
-    ...translated.services.map((service) => ({ ...service, path: fromFolder(service.path) })),
-    ...units.map(({ path, text }) => ({ name: path.slice(path.lastIndexOf('/') + 1), text, path, needs: [] })),
-  ]
-  const services = inDependencyOrder(all, set.only)
-  const twice = units.filter((unit) => translated.services.some(({ name }) => unit.path === name))
-  const sameName = 'a Quadlet file makes a unit of the same name'
+  const generated = translated.services.map((service) => ({ ...service, path: fromFolder(service.path) }))
+  const copies = generated.filter(
+    (service) => service.path !== set.only && isCopyOfSharedNetwork(service, cluster, set.name),
+  )
+  const isStandIn = ({ path }: { readonly path: string }): boolean => standIns.some((file) => file.path === path)
+  const foreign = new Set([...copies, ...generated.filter(isStandIn)].map(({ name }) => name))
+  const own = generated.filter(({ name }) => !foreign.has(name))
+  const units = sources
+    .filter(({ path }) => !isQuadletFile(path) && !isDropInPath(path))
+    .map(({ path, text }) => ({ name: fileNameOf(path), text, path, needs: [] }))
+  const merged = [...own, ...units].map((service) => {
+    const texts = [service, ...systemdDropInsOf(sources, service.name, service.path)].map(({ text }) => text)
+    return { ...service, text: texts.join('\n\n') }
+  })
+  const linked = linkSharedResources(merged, foreign, cluster, sources)
+  const services = inDependencyOrder(linked.services, set.only)
+  const twice = units.flatMap(({ name, path }) => {
+    const other = [...generated, ...units].find((each) => each.name === name)?.path ?? path
+    const message = isQuadletFile(other) ? 'a Quadlet file makes a unit of the same name' : `${other} has the same name`
+    return other === path ? [] : [fileError('duplicate-service', path, 1, message, 'rename one of the two files')]
+  })
   const paths = new Set([...services.map(({ path }) => path), ...(set.only === undefined ? [] : [set.only])])
   const isMeant = (path: string): boolean =>
     set.only === undefined || paths.has(path) || paths.has(path.replace(/\.d\/[^/]*$/, ''))
@@ -52,12 +81,29 @@ export function translateQuadletSet(set: QuadletFileSet): TranslatedQuadletSet {
     set,
     services,
     problems: [
-      ...translated.problems.map((problem) => ({ ...problem, path: fromFolder(problem.path) })),
-      ...twice.map(({ path }) => fileError('duplicate-service', path, 1, sameName, 'rename one of the two files')),
-      ...set.files.flatMap(outsideOf),
-    ].filter(({ path }) => isMeant(path)),
+      ...translated.problems
+        .map((problem) => ({ ...problem, path: fromFolder(problem.path) }))
+        .map((problem) => ({ ...problem, message: problem.message.replaceAll(`${place}/`, '') }))
+        .map((problem) => ({ ...problem, remedy: problem.remedy.replaceAll(`${place}/`, '') }))
+        .flatMap((problem) => (problem.kind === 'hidden-file' ? refuseHiddenFile(problem, sources) : [problem])),
+      ...twice,
+      ...linked.problems,
+      ...copies.map(({ name, path }): QuadletProblem => {
+        const message = `${ownerOfUnit(cluster, name)}/ has this network already, and the containers of both share it`
+        const remedy = 'to keep them apart, rename the file; otherwise it can be removed'
+        return { severity: 'warning', kind: 'hidden-file', path, line: 1, message, remedy }
+      }),
+      ...sources.flatMap(outsideOf),
+    ].filter((problem) => isMeant(problem.path) && !isStandIn(problem)),
     beside: [...new Set(services.flatMap((service) => localPathsOf(service, place)))].sort(),
   }
+}
+
+/** podman reads only the first of several files with one name. That loses nothing if they are copies of a network. */
+function refuseHiddenFile({ path }: QuadletProblem, files: readonly QuadletFile[]): readonly QuadletProblem[] {
+  const same = files.filter((file) => fileNameOf(file.path) === fileNameOf(path))
+  if (path.endsWith('.network') && same.every(({ text }) => text === same[0]?.text)) return []
+  return [fileError('duplicate-service', path, 1, `${same[0]?.path} has the same name`, 'rename one of the two files')]
 }
 
 /** All services, or the file `only` and its dependencies, ordered after their volumes, networks, images and pod. */
@@ -84,7 +130,7 @@ function inDependencyOrder(all: readonly QuadletService[], only: string | undefi
 }
 
 /** The paths that a service references, relative to the machine's directory `place`. Spaces are escaped as `\x20`. */
-const localPathsOf = ({ text }: { readonly text: string }, place: string): readonly string[] =>
+export const localPathsOf = ({ text }: { readonly text: string }, place: string): readonly string[] =>
   text
     .split(place)
     .slice(1)
@@ -97,9 +143,11 @@ const outsideOf = ({ path, text }: QuadletFile): readonly QuadletProblem[] =>
   text.split('\n').flatMap((line, index): readonly QuadletProblem[] => {
     const [, named] =
       /^\s*(?:Volume|EnvironmentFile|Yaml|ConfigMap)\s*=\s*"?(\.\.(?:\/[^\s:"]*)?)(?:[\s:"]|$)/.exec(line) ?? []
+    const depth = path.split('/').length - (isDropInPath(path) ? 2 : 1)
+    const isInside = (named?.match(/(?:^|\/)\.\.(?=\/|$)/g)?.length ?? 0) <= depth
     const message = `${named} lies outside the folder, and does not come along`
     const remedy = 'put it into the folder, or name a path of the machine'
-    return named === undefined ? [] : [fileError('missing-file', path, index + 1, message, remedy)]
+    return isInside ? [] : [fileError('missing-file', path, index + 1, message, remedy)]
   })
 
 /**
@@ -119,6 +167,7 @@ export function buildClusterUnits(
     ...(problems.some(isError)
       ? []
       : checkAgainstClusterUnits(cluster, set.only === undefined ? set.name : undefined, services)),
+    ...checkColocation(services.map(toFolderUnit), set.files),
     ...beside.flatMap((path) => {
       const remedy = 'put it there, or name a path of the machine'
       return found.has(path) ? [] : [problemOf(set, path, `${path} is not in the folder`, remedy)]
@@ -170,9 +219,8 @@ function colocate(
   only: string | undefined,
   cluster: ClusterUnits,
 ): readonly QuadletUnit[] {
-  const members = units.map((unit) => ({ unit, own: fleetLines(readOptionsOrEmpty(unit.text)) }))
+  const members = units.map(toFolderUnit)
   const names = units.map(({ name }) => name)
-  const ofAll = [...new Set(members.flatMap(({ own }) => own))].filter((line) => !namesAny(line, names))
   // A dependency that already exists in the cluster keeps its placement: it may hold data or have other users.
   const shared = units.filter(({ name, path }) => path !== undefined && path !== only && cluster.has(name))
   // Candidates for the leader. A single Quadlet's file-writing unit is excluded: it is destroyed with that Quadlet.
@@ -182,16 +230,24 @@ function colocate(
   const first = (free.find((unit) => shared.includes(unit)) ?? free[0])?.name ?? ''
   const followed = unitOptionValue(cluster.get(first), 'MachineOf') ?? ''
   const leader = names.includes(followed) ? followed : first
-  return members.map(({ unit, own }) => {
-    const anew = unit.name === leader || ofAll.includes('Global=true') ? ofAll : [`MachineOf=${asPeer(leader)}`]
-    const wanted = shared.includes(unit) ? fleetLines(cluster.get(unit.name)) : anew
-    const missing = wanted.filter((line) => !own.includes(line))
-    return withLines(unit, 'X-Fleet', missing)
+  const [placement, sticky] = [colocationLines(members, leader), stickyLines(members, leader)]
+  return units.map((unit) => {
+    const stickiness = sticky.get(unit.name) ?? []
+    if (!shared.includes(unit)) return withLines(unit, 'X-Fleet', [...(placement.get(unit.name) ?? []), ...stickiness])
+    const [own, stored] = [readOptionsOrEmpty(unit.text), cluster.get(unit.name)]
+    const missing = placementLines(stored).filter((line) => !placementLines(own).includes(line))
+    const before = unitOptionValue(own, 'Sticky') === undefined ? unitOptionValue(stored, 'Sticky') : undefined
+    const kept = before === undefined ? [] : stickiness.includes('Sticky=no') ? stickiness : [`Sticky=${before}`]
+    return withLines(unit, 'X-Fleet', [...missing, ...kept])
   })
 }
 
-/** For a template, refers to the instance with the same name (`%i`). */
-const asPeer = (unit: string): string => unit.replace('@.', '@%i.')
+/** Parses the text of a unit. */
+export const toFolderUnit = ({ name, path, text }: QuadletUnit): FolderUnit => ({
+  name,
+  path,
+  options: readOptionsOrEmpty(text),
+})
 
 /** A problem with a referenced path, located at the first line that mentions it. */
 function problemOf({ files }: QuadletFileSet, named: string, message: string, remedy: string): QuadletProblem {
@@ -206,14 +262,3 @@ const withLines = ({ name, path, text }: QuadletUnit, section: string, lines: re
   path,
   text: lines.length === 0 ? text : `${text.trimEnd()}\n\n[${section}]\n${lines.join('\n')}\n`,
 })
-
-/** The options of the [X-Fleet] section, as `Key=value` lines. */
-const fleetLines = (options: readonly UnitOption[] = []): readonly string[] =>
-  options.filter(({ section }) => section === 'X-Fleet').map(({ name, value }) => `${name}=${value}`)
-
-/** Whether an [X-Fleet] line, such as `MachineOf=` or `Conflicts=`, matches one of the units. */
-const namesAny = (line: string, units: readonly string[]): boolean =>
-  line
-    .slice(line.indexOf('=') + 1)
-    .split(/\s+/)
-    .some((pattern) => units.some((unit) => matchGlob(pattern, unit)))

@@ -16,6 +16,13 @@ export const sourceDirectoryKey = 'X-Folder'
 export const sourceDirectoryOfUnit = (cluster: ClusterUnits, unit: string): string | undefined =>
   unitOptionValue(cluster.get(unit), sourceDirectoryKey)
 
+/** The [Unit] key in which `apply` records the application that a network belongs to. */
+export const applicationKey = 'X-Application'
+
+/** The directory or application that a cluster unit was made from, if the unit says so. */
+export const ownerOfUnit = (cluster: ClusterUnits, unit: string): string | undefined =>
+  sourceDirectoryOfUnit(cluster, unit) ?? unitOptionValue(cluster.get(unit), applicationKey)
+
 /** The cluster units that were submitted from a directory, even if their files no longer exist. */
 export const unitsFromSourceDirectory = (cluster: ClusterUnits, folder: string): readonly string[] =>
   [...cluster.keys()].filter((unit) => sourceDirectoryOfUnit(cluster, unit) === folder)

@@ -23,3 +23,22 @@ export {
   type TranslationResult,
   translateQuadlet,
 } from './translate.ts'
+
+// ---- The rules for a directory that `@cluster/rollout` shares. They may change with any version. ----
+
+export { localPathsOf, placeOf, toFolderUnit } from './cluster-units.ts'
+export { asPeer, checkColocation, colocationLines, findStickyUnits, stickyLines } from './colocation.ts'
+export { applicationKey } from './existing-units.ts'
+export { renderFileWriterService } from './files-unit.ts'
+export { type FolderUnit, isOneshot, isResourceUnit, unitsNamedBy, valuesOfKey } from './folder-unit.ts'
+export { describeManualUnit, findLoadOnlyUnits } from './load-only.ts'
+export {
+  directoryOf,
+  fileNameOf,
+  findSourceLine,
+  isDropInPath,
+  isSkippedName,
+  isUnitSourcePath,
+  selectUnitSources,
+  systemdDropInsOf,
+} from './unit-sources.ts'

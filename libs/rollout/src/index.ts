@@ -10,6 +10,10 @@ export {
   type RevisionRecord,
   type UpdateFailure,
 } from './application.ts'
+export { type BuiltRevision, buildRevision, type RevisionSource } from './build/build-revision.ts'
+export { encodeRevision, sha256Hex } from './build/encoding.ts'
+export type { SourceProblem } from './build/problem.ts'
+export { createSourceTree, type FileContent, type SourceEntry, type SourceTree } from './build/source-tree.ts'
 export {
   type FileEntry,
   type FileSet,

@@ -74,10 +74,12 @@ export { checkRequirements, readRequirements } from './fleet/requirements.ts'
 export {
   classifyUnitChange,
   type FleetSettings,
+  filesPlaceholder,
   fleetSettingKeys,
   type HealthCheck,
   hashProcessOptions,
   type MaxUnavailable,
+  portVariable,
   readFleetSettings,
   type UnitPort,
   type UnitTextChange,
@@ -105,6 +107,7 @@ export { findDropIns } from './systemd/drop-ins.ts'
 export type { UnitCondition, UnitEnvironmentFile } from './systemd/evaluate-unit.ts'
 export { indexUnitFiles } from './systemd/find-unit.ts'
 export { readSections, type SystemdAssignment } from './systemd/read-systemd.ts'
+export { selectDropIns } from './systemd/select-drop-ins.ts'
 export { systemSearchPath, type UnitSearchPath } from './systemd/unit-search-path.ts'
 export { type ContainerRunCommand, containerRunOptionValue, findContainerRunCommands } from './values/container-run.ts'
 export {

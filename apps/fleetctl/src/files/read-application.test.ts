@@ -1,0 +1,85 @@
+import { execFileSync } from 'node:child_process'
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { readApplication } from './read-application.ts'
+
+let top: string
+const at = (path: string): string => join(top, 'shop', path)
+
+function write(path: string, content: string | Uint8Array, mode = 0o644): void {
+  writeFileSync(at(path), content)
+  chmodSync(at(path), mode)
+}
+
+beforeEach(() => {
+  top = mkdtempSync(join(tmpdir(), 'read-application-'))
+  mkdirSync(at('conf'), { recursive: true })
+  chmodSync(at('conf'), 0o755)
+  write('web@.service', '[Service]\nExecStart=/bin/web %i\n[X-Fleet]\nReplicas=1\nFile=conf\n')
+})
+afterEach(() => rmSync(top, { recursive: true }))
+
+it('reads bytes, modes and links within the directory, and names the application after it', () => {
+  write('conf/run', new Uint8Array([0, 255]), 0o755)
+  symlinkSync('run', at('conf/alias'))
+  symlinkSync('web@.service', at('web@eu.service'))
+  symlinkSync('/dev/null', at('masked.service'))
+  symlinkSync('/etc', at('.hidden'))
+  expect(readApplication(`${at('')}/.`)).toMatchObject({
+    value: {
+      name: 'shop',
+      revision: {
+        groups: [{ name: 'web@.service', instances: [{ instance: 'eu' }] }],
+        sources: [
+          { path: 'conf/alias', isExecutable: true },
+          { path: 'conf/run', isExecutable: true },
+          { path: 'web@.service', isExecutable: undefined },
+          { path: 'web@eu.service' },
+        ],
+      },
+    },
+  })
+})
+
+it('names the application of a single file after the file, and ignores its neighbours', () => {
+  symlinkSync('/etc', at('other'))
+  write('other.service', 'broken')
+  expect(readApplication(at('web@.service'))).toMatchObject({ value: { name: 'web' } })
+  expect(readApplication(at('web@.service'), 'blog')).toMatchObject({ value: { name: 'blog' } })
+})
+
+it.each<[string, () => unknown, string]>([
+  ['a link that leaves the directory', () => symlinkSync('/etc/passwd', at('conf/x')), 'leaves the directory'],
+  ['a link to the parent directory', () => symlinkSync('../..', at('conf/x')), 'leaves the directory'],
+  ['a link to itself', () => symlinkSync('x', at('conf/x')), 'lead in a circle'],
+  ['a link to its own directory', () => symlinkSync('.', at('conf/x')), 'a directory that contains it'],
+  ['a dangling link', () => symlinkSync('y', at('conf/x')), 'leads to no file'],
+  ['a pipe', () => execFileSync('mkfifo', [at('conf/x')]), 'a pipe'],
+  ['a private file', () => write('conf/x', 'PASSWORD=a', 0o640), 'it is private'],
+  ['a file in a private directory', () => [write('conf/x', 'a'), chmodSync(at('conf'), 0o700)], 'conf is private'],
+])('refuses %s at the line that names it', (_what, arrange, message) => {
+  arrange()
+  expect(readApplication(at(''))).toMatchObject({
+    error: [{ path: at('web@.service'), line: 5, message: expect.stringContaining(message) }],
+  })
+})
+
+it('refuses a link that leaves the directory, also if no unit names it', () => {
+  symlinkSync('/etc/passwd', at('x'))
+  expect(readApplication(at(''))).toMatchObject({ error: [{ path: at('x'), line: 1 }] })
+})
+
+it('accepts a private file after the remedy', () => {
+  write('conf/x', 'a', 0o600)
+  const refused = readApplication(at(''))
+  execFileSync('sh', ['-c', /"(.*)"/.exec(refused.ok ? '' : (refused.error[0]?.remedy ?? ''))?.[1] ?? 'false'], {
+    cwd: at(''),
+  })
+  expect(readApplication(at('')).ok).toBe(true)
+})
+
+it('refuses a path that does not exist', () => {
+  expect(readApplication(at('nothing'))).toMatchObject({ error: [{ message: 'there is no such file or directory' }] })
+})

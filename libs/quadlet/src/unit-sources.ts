@@ -1,0 +1,68 @@
+/** Decides which files of a directory define units. `start DIR/` and `apply` both read a directory by these rules. */
+import { hasFleetUnitType, selectDropIns } from '@cluster/unit-file'
+import { isQuadletFile, type QuadletFile } from './translate.ts'
+
+/** The directory of a relative path, with a trailing slash; empty at the top. */
+export const directoryOf = (path: string): string => path.slice(0, path.lastIndexOf('/') + 1)
+
+export const fileNameOf = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
+
+const isUnitName = (name: string): boolean => isQuadletFile(name) || hasFleetUnitType(name)
+
+/** Whether a path is `NAME.TYPE.d/*.conf` or `TYPE.d/*.conf`, for a type of systemd or of Quadlet. */
+export const isDropInPath = (path: string): boolean =>
+  isUnitName(`.${/([^/]+)\.d\/[^/]+\.conf$/.exec(path)?.[1] ?? ''}`)
+
+/** Whether the search for units skips a directory or file of this name. */
+export const isSkippedName = (name: string): boolean => /^\.|^node_modules$|\.(?:wants|requires|upholds)$/.test(name)
+
+/** Whether a relative path has the name of a unit file, a Quadlet file or a drop-in. */
+export const isUnitSourcePath = (path: string): boolean =>
+  !path.split('/').some(isSkippedName) && (isDropInPath(path) || (isUnitName(path) && !path.includes('.d/')))
+
+/**
+ * The files that define units, in subdirectories too. A directory that a unit mounts or names in `File=` is content:
+ * avahi's `services/ssh.service` is not a unit.
+ */
+export function selectUnitSources<File extends QuadletFile>(files: readonly File[]): readonly File[] {
+  const named = files.filter(({ path }) => isUnitSourcePath(path))
+  const contents = named.flatMap(({ path, text }) => {
+    const own = directoryOf(isDropInPath(path) ? directoryOf(path).slice(0, -1) : path)
+    const mounted = [...text.matchAll(/^\s*(?:Volume\s*=\s*|Mount\s*=.*\b(?:source|src)=)\.\/([^:,\n]+)/gm)]
+    const shipped = [...text.matchAll(/^\s*File\s*=(.*)/gm)].flatMap(([, paths = '']) => paths.trim().split(/\s+/))
+    return [...mounted.map(([, source]) => `${own}${source}`), ...shipped.map((each) => each.replace(/^\.\//, ''))]
+      .map((each) => each.replace(/\/*$/, '/'))
+      .filter((directory) => !path.startsWith(directory))
+  })
+  return named
+    .filter(({ path }) => !contents.some((directory) => path.startsWith(directory)))
+    .sort((one, other) => (one.path < other.path ? -1 : 1))
+}
+
+/** systemd's drop-ins for the unit `name` that is made from the file `path`: those beside it or in a parent. */
+export function systemdDropInsOf(files: readonly QuadletFile[], name: string, path: string): readonly QuadletFile[] {
+  const visible = files
+    .filter((file) => isDropInPath(file.path))
+    .map((file) => ({ file, base: directoryOf(directoryOf(file.path).slice(0, -1)) }))
+    .filter(({ base }) => path.startsWith(base))
+    .sort((one, other) => one.base.length - other.base.length)
+  const byPath = new Map(visible.map(({ file, base }) => [file.path.slice(base.length), file]))
+  return byPath.size === 0 ? [] : selectDropIns([...byPath.keys()], name).flatMap((each) => byPath.get(each.path) ?? [])
+}
+
+/** The first line that contains `text`, in a unit's file or else in a drop-in. Line 1 of the file if there is none. */
+export function findSourceLine(
+  files: readonly QuadletFile[],
+  path: string,
+  text: string | RegExp,
+): { readonly path: string; readonly line: number } {
+  const matches = (line: string): boolean => (typeof text === 'string' ? line.includes(text) : text.test(line))
+  const own = files.filter((file) => file.path === path)
+  const dropIns = files.filter((file) => isDropInPath(file.path))
+  const ofUnit = dropIns.filter((file) => file.path.includes(`${fileNameOf(path).replace(/\.\w+$/, '')}.`))
+  for (const file of [...own, ...ofUnit, ...dropIns]) {
+    const line = file.text.split('\n').findIndex((each) => !/^\s*[#;]/.test(each) && matches(each)) + 1
+    if (line > 0) return { path: file.path, line }
+  }
+  return { path, line: 1 }
+}

@@ -1,0 +1,487 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables of unit files
+import { ok } from '@cluster/prelude'
+import { readOptionsOrEmpty } from '@cluster/unit-file'
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import { type FileSet, fileSetDirectory } from '../revision.ts'
+import { type BuiltRevision, buildRevision, type RevisionSource } from './build-revision.ts'
+import { encodeRevision, sha256Hex } from './encoding.ts'
+import { createSourceTree } from './source-tree.ts'
+
+type Files = Parameters<typeof createSourceTree>[0]
+
+const service = (fleet = '', lines = ''): string => `[Service]\nExecStart=/bin/serve\n${lines}\n[X-Fleet]\n${fleet}\n`
+const container = (lines = ''): string => `[Container]\nImage=docker.io/library/nginx:1\n${lines}\n`
+const timer = '[Timer]\nOnCalendar=daily\n'
+const job = '[Service]\nType=oneshot\n'
+
+const attempt = (files: Files, more: Partial<RevisionSource> = {}) =>
+  buildRevision({ name: 'shop', files: createSourceTree(files), ...more })
+
+function build(files: Files, more?: Partial<RevisionSource>): BuiltRevision {
+  const built = attempt(files, more)
+  if (!built.ok) throw new Error(JSON.stringify(built.error, undefined, 2))
+  return built.value
+}
+
+function errorsOf(files: Files, more?: Partial<RevisionSource>): readonly string[] {
+  const built = attempt(files, more)
+  const errors = built.ok ? [] : built.error.filter(({ severity }) => severity === 'error')
+  return errors.map(({ path, line, message }) => `${path}:${line}: ${message}`)
+}
+
+const textOf = ({ revision }: BuiltRevision, unit: string): string =>
+  revision.groups.find(({ name }) => name === unit)?.text ?? ''
+
+/** The lines of each unit whose key matches, joined by blanks. */
+const linesOf = ({ revision }: BuiltRevision, keys: string): Readonly<Record<string, string>> =>
+  Object.fromEntries(
+    revision.groups.map(({ name, text }) => [name, text.match(new RegExp(`^(?:${keys})=.*$`, 'gm'))?.join(' ') ?? '']),
+  )
+
+const fileSetHashOf = (built: BuiltRevision, unit: string): string =>
+  /^FileSet=(.*)$/m.exec(textOf(built, unit))?.[1] ?? ''
+
+const fileSetOf = (built: BuiltRevision, unit: string): FileSet =>
+  JSON.parse(new TextDecoder().decode(built.blobs.get(fileSetHashOf(built, unit))))
+
+const clusterOf = ({ revision }: BuiltRevision) =>
+  new Map(revision.groups.map(({ name, text }) => [name, readOptionsOrEmpty(text)]))
+
+const file = (text: string, more: { readonly isExecutable?: true; readonly privateAt?: string }) =>
+  ({ kind: 'file', sizeBytes: text.length, read: () => ok(new TextEncoder().encode(text)), ...more }) as const
+
+describe('defaults', () => {
+  const keys = 'MaxUnavailable|MaxSurge|AutoRollback|Recover|Sticky|Spread'
+
+  it.each([
+    [
+      'web@.service',
+      service('Replicas=3\nPort=auto'),
+      'MaxUnavailable=1 MaxSurge=1 AutoRollback=yes Recover=move Spread=machine',
+    ],
+    ['web@.service', service('Replicas=3'), 'MaxUnavailable=1 AutoRollback=yes Recover=move Spread=machine'],
+    [
+      'web@.service',
+      service('Replicas=3\nPort=80\nAtMostOne=true'),
+      'MaxUnavailable=1 AutoRollback=yes Recover=move Spread=machine',
+    ],
+    [
+      'db@.service',
+      service('Replicas=3\nPort=80', 'StateDirectory=db'),
+      'Sticky=true MaxUnavailable=1 AutoRollback=no Recover=restart Spread=machine',
+    ],
+    [
+      'db.service',
+      service('Sticky=no', 'StateDirectory=db'),
+      'Sticky=no MaxUnavailable=1 AutoRollback=yes Recover=move Spread=machine',
+    ],
+    ['log.service', service('Global=true', 'StateDirectory=log'), 'MaxUnavailable=1 AutoRollback=yes Recover=restart'],
+    [
+      'own.service',
+      service('MaxUnavailable=50%\nRecover=no\nSpread=zone\nAutoRollback=no'),
+      'MaxUnavailable=50% Recover=no Spread=zone AutoRollback=no',
+    ],
+  ])('are written into the text of %s (%#)', (name, text, lines) => {
+    expect(linesOf(build({ [name]: text }), keys)).toEqual({ [name]: lines })
+  })
+
+  it.each([
+    ['PublishPort=8080:80', 'Port=8080'],
+    ['PublishPort=53:53/udp\nPublishPort=53:53\nPublishPort=80', 'Port=53/udp Port=tcp53:53'],
+    ['PublishPort=${PORT}:80', 'Port=auto'],
+    ['PublishPort=${PORT_ADMIN}:81\nPublishPort=${PORT}:80', 'Port=auto Port=admin:auto'],
+    ['PublishPort=${PORT}:80\n[X-Fleet]\nPort=http:auto', 'Port=http:auto'],
+    ['PublishPort=8080:80\n[X-Fleet]\nHealthCheck=http /up', 'HealthCheck=http /up Port=8080'],
+    ['PublishPort=8080:80\n[X-Fleet]\nPort=', 'Port='],
+    ['PublishPort=127.0.0.1:8080:80', 'Port=8080 HealthCheck=none'],
+    ['HealthCmd=curl -f localhost', 'HealthCheck=exec /usr/bin/podman healthcheck run systemd-%N'],
+    ['HealthCmd=none', ''],
+  ])('come from %j of a container', (lines, expected) => {
+    expect(linesOf(build({ 'web.container': container(lines) }), 'Port|HealthCheck')).toEqual({
+      'web.service': expected,
+    })
+  })
+})
+
+describe('groups', () => {
+  it('keeps the count out of the text, so that scaling restarts nothing', () => {
+    const [three, five] = [3, 5].map(
+      (count) => build({ 'web@.service': service(`Replicas=${count}`) }).revision.groups[0],
+    )
+    expect(five).toEqual({ ...three, replicas: 5 })
+  })
+
+  it('takes instances from links, files and drop-ins', () => {
+    const template = service('Replicas=2')
+    const built = build({
+      'web@.service': template,
+      'web@.service.d/10.conf': '[Service]\nNice=1\n',
+      'web@eu.service': template,
+      'web@us.service': service('MachineMetadata=zone=us'),
+      'web@2.service.d/20.conf': '[Service]\nNice=2\n',
+    })
+    expect(built.revision.groups).toMatchObject([{ name: 'web@.service', replicas: 2, source: 'web@.service' }])
+    expect(built.revision.groups[0]?.instances).toEqual([
+      { instance: '2', text: expect.stringContaining('Nice=1\nNice=2\n') },
+      { instance: 'eu' },
+      { instance: 'us', text: expect.stringContaining('zone=us') },
+    ])
+  })
+
+  it('gives a sidekick the instances of its peer, and warns of a template without any', () => {
+    const built = build({
+      'web@.service': service('Replicas=2'),
+      'side@.service': service('MachineOf=web@%i.service'),
+      'idle@.service': service(),
+    })
+    expect(built.revision.groups.map(({ replicas }) => replicas)).toEqual([undefined, 2, 2])
+    expect(built.warnings.map(({ message }) => message)).toContain('idle@.service has no instances, so it does not run')
+  })
+
+  it('loads what a timer starts and jobs that nothing wants, and launches hooks', () => {
+    const built = build({
+      'web.container': container('[X-Fleet]\nStartAfter=migrate.service'),
+      'migrate.container': container(job),
+      'backup.container': container(job),
+      'backup.timer': timer,
+      'wipe.container': container(job),
+    })
+    const loaded = built.revision.groups.filter(({ targetState }) => targetState === 'loaded')
+    expect(loaded.map(({ name }) => name)).toEqual(['backup.service', 'wipe.service'])
+    expect(built.warnings).toMatchObject([{ path: 'wipe.container', remedy: 'to run it: fleetctl start wipe.service' }])
+  })
+
+  it('takes a single file with what it needs, whatever is wrong with its neighbours', () => {
+    const files = {
+      'web.container': container(`Volume=a.volume:/a\n${job}`),
+      'a.volume': '[Volume]\n',
+      'bad.service': 'x',
+    }
+    const { groups, sources } = build(files, { only: 'web.container' }).revision
+    expect(groups.map(({ name, targetState }) => `${name} ${targetState}`)).toEqual([
+      'a-volume.service launched',
+      'web.service launched',
+    ])
+    expect(sources.map(({ path }) => path)).toEqual(['a.volume', 'web.container'])
+  })
+})
+
+describe('placement', () => {
+  const keys = 'MachineOf|MachineMetadata|MachineID|Global|Sticky'
+
+  it('places each file by itself with what it needs, and makes the network of a template global', () => {
+    const built = build({
+      'web@.container': container('Network=n.network\n[X-Fleet]\nReplicas=2\nMachineMetadata=podman=yes'),
+      'db.container': container('Network=n.network\nVolume=data.volume:/data\n[X-Fleet]\nMachineMetadata=podman=yes'),
+      'cache.container': container('Network=n.network\n[X-Fleet]\nMachineMetadata=podman=yes'),
+      'alone.container': container(),
+      'data.volume': '[Volume]\n',
+      'n.network': '[Network]\n',
+    })
+    expect(linesOf(built, keys)).toEqual({
+      'alone.service': '',
+      'cache.service': 'MachineMetadata=podman=yes MachineOf=data-volume.service',
+      'data-volume.service': 'MachineMetadata=podman=yes Sticky=true',
+      'db.service': 'MachineMetadata=podman=yes MachineOf=data-volume.service Sticky=true',
+      'n-network.service': 'Global=true MachineMetadata=podman=yes',
+      'web@.service': 'MachineMetadata=podman=yes',
+    })
+  })
+
+  it('keeps a subdirectory of Quadlet files on one machine, and no other', () => {
+    const files = {
+      'a/x.container': container(),
+      'a/more/y.container': container(),
+      'b/p.service': service(),
+      'b/q.service': service(),
+    }
+    expect(linesOf(build(files), keys)).toEqual({
+      'p.service': '',
+      'q.service': '',
+      'x.service': '',
+      'y.service': 'MachineOf=x.service',
+    })
+  })
+
+  it('keeps a timer with its service, also on every machine', () => {
+    const built = build({
+      'a.service': service('', 'Type=oneshot'),
+      'a.timer': `${timer}[X-Fleet]\nMachineMetadata=disk=ssd\n`,
+      'b.service': service('Global=true', 'Type=oneshot'),
+      'b.timer': timer,
+    })
+    expect(linesOf(built, keys)).toEqual({
+      'a.service': 'MachineMetadata=disk=ssd',
+      'a.timer': 'MachineMetadata=disk=ssd MachineOf=a.service',
+      'b.service': 'Global=true',
+      'b.timer': 'Global=true',
+    })
+  })
+
+  it('keeps containers with the data that another one writes', () => {
+    const built = build({
+      'app.container': container('Volume=media:/m\nVolume=./state:/s'),
+      'web.container': container('Volume=media:/m:ro'),
+      'backup.container': container('Volume=./state:/s:ro'),
+      state: { kind: 'directory', names: [] },
+    })
+    expect(linesOf(built, keys)).toEqual({
+      'app.service': 'Sticky=true',
+      'backup.service': 'MachineOf=app.service',
+      'web.service': 'MachineOf=app.service',
+    })
+    expect(textOf(built, 'backup.service')).toContain('-v /var/lib/fleet/files/shop/state:/s:ro')
+  })
+
+  it('lets a new volume follow the unit that leads already', () => {
+    const first = { 'db.container': container('Volume=old.volume:/old'), 'old.volume': '[Volume]\n' }
+    const second = {
+      ...first,
+      'db.container': container('Volume=old.volume:/old\nVolume=a.volume:/a'),
+      'a.volume': '[Volume]\n',
+    }
+    const built = build(second, { cluster: clusterOf(build(first)) })
+    expect(linesOf(built, 'MachineOf')).toMatchObject({
+      'a-volume.service': 'MachineOf=old-volume.service',
+      'old-volume.service': '',
+    })
+    expect(build(second, { cluster: clusterOf(built) }).revision).toEqual(built.revision)
+  })
+
+  it('lets each instance create its own volume, so that any count works', () => {
+    const built = build({
+      'db@.container': container('Volume=data@.volume:/data\n[X-Fleet]\nReplicas=2'),
+      'data@.volume': '[Volume]\n',
+    })
+    expect(linesOf(built, 'Requires|ExecStartPre|Sticky')).toEqual({
+      'db@.service':
+        'ExecStartPre=-/usr/bin/podman volume create systemd-data-%i ExecStartPre=/usr/bin/podman volume exists systemd-data-%i Sticky=true',
+    })
+  })
+
+  it.each([
+    ['its file name', { 'app.container': container('Network=front.network') }],
+    ["podman's name", { 'app.container': container('Network=systemd-front') }],
+    ['a copy of the file', { 'app.container': container('Network=front.network'), 'front.network': '[Network]\n' }],
+  ])('joins the network of another application by %s', (_how, files) => {
+    const proxy = build(
+      { 'caddy.container': container('Network=front.network'), 'front.network': '[Network]\n' },
+      { name: 'proxy' },
+    )
+    const built = build(files, { cluster: clusterOf(proxy) })
+    expect(linesOf(built, 'Requires|Wants|MachineOf')).toEqual({
+      'app.service': 'Wants=front-network.service MachineOf=front-network.service',
+    })
+    expect(textOf(built, 'app.service')).toContain('--network systemd-front ')
+  })
+})
+
+describe('files', () => {
+  const shop = {
+    'web.service': service('File=conf run.sh', 'ExecStartPre=${FLEET_FILES}/run.sh'),
+    'db.service': service(),
+    'run.sh': file('echo', { isExecutable: true }),
+    'conf/.htaccess': 'a',
+    'conf/logo.png': new Uint8Array([0x89, 0, 0xff]),
+    'conf/empty': { kind: 'directory', names: [] },
+    'conf/avahi.service': '<xml/>',
+  } as const
+
+  it('ships bytes, the executable bit and empty directories', () => {
+    const built = build(shop)
+    expect(fileSetOf(built, 'web.service').files).toEqual([
+      { path: 'conf/.htaccess', sha256: expect.any(String) },
+      { path: 'conf/avahi.service', sha256: expect.any(String) },
+      { path: 'conf/empty' },
+      { path: 'conf/logo.png', sha256: sha256Hex(shop['conf/logo.png']) },
+      { path: 'run.sh', sha256: expect.any(String), isExecutable: true },
+    ])
+    expect(built.blobs.get(sha256Hex(shop['conf/logo.png']))).toEqual(shop['conf/logo.png'])
+    expect(textOf(built, 'web.service')).toContain(
+      `ExecStartPre=${fileSetDirectory(fileSetHashOf(built, 'web.service'))}/run.sh\n`,
+    )
+  })
+
+  it('changes the text of only the units that name a changed file', () => {
+    const [before, after] = [build(shop), build({ ...shop, 'conf/.htaccess': 'b' })]
+    expect(textOf(after, 'web.service')).not.toBe(textOf(before, 'web.service'))
+    expect(textOf(after, 'db.service')).toBe(textOf(before, 'db.service'))
+  })
+
+  it('leaves out what no unit names, and hidden files at the top', () => {
+    const more = { 'README.md': 'a', '.git/x.service': 'a', '.env': 'a', id_rsa: file('a', { privateAt: 'id_rsa' }) }
+    expect(build({ ...shop, ...more })).toEqual(build(shop))
+    const whole = build({ 'a.service': service('File=.'), '.git/config': 'a', '.env': 'a' })
+    expect(fileSetOf(whole, 'a.service').files.map(({ path }) => path)).toEqual(['a.service'])
+  })
+
+  it('ships the read-only paths of a container, and keeps its writable ones in one place', () => {
+    const built = build({
+      'app/web.container': container('Volume=./my pages:/www:ro\nEnvironmentFile=../web.env\nVolume=./data:/data'),
+      'app/my pages/index.html': 'hello',
+      'app/data/settings.ini': 'a=1',
+      'web.env': 'A=1',
+    })
+    const directory = fileSetDirectory(fileSetHashOf(built, 'web.service'))
+    const text = textOf(built, 'web.service')
+    expect(text).toContain(
+      `-v "${directory}/app/my\\x20pages:/www:ro" -v /var/lib/fleet/files/shop/app/data:/data --env-file ${directory}/web.env `,
+    )
+    expect(text).toContain(`ExecStartPre=/bin/sh -e ${directory}/.fleet-seed.sh\n`)
+    expect(text).toContain('Sticky=true\n')
+    expect(fileSetOf(built, 'web.service').files.map(({ path }) => path)).toEqual([
+      '.fleet-seed.sh',
+      'app/my pages/index.html',
+      'web.env',
+    ])
+  })
+})
+
+describe('refusals', () => {
+  const withFile = { 'a.service': service('File=x') }
+  const megabyte = (fill: number) => new Uint8Array(2 ** 20).fill(fill)
+
+  it.each<[string, Files, string]>([
+    ['a lint error', { 'a.service': service('', 'Restart=on-fail') }, 'a.service:3: '],
+    ['a lint error in a Quadlet file', { 'a.container': container('[Service]\nRestart=on-fail') }, 'a.container:4: '],
+    [
+      'a lint error in a drop-in',
+      { 'a.service': service(), 'a.service.d/1.conf': '[X-Fleet]\nSticky=ja\n' },
+      'a.service.d/1.conf:2: ',
+    ],
+    ['a missing file', withFile, 'a.service:5: x is not in the directory'],
+    [
+      'a missing file of a container',
+      { 'a.container': container('EnvironmentFile=a.env') },
+      'a.container:3: a.env is not in',
+    ],
+    [
+      'a path outside the directory',
+      { 'a.container': container('Volume=../x:/x') },
+      'a.container:3: ../x lies outside',
+    ],
+    [
+      'a private key',
+      { ...withFile, x: `-----BEGIN EC ${'PRIVATE'} KEY-----\nMHcC\n` },
+      'a.service:5: x: it holds a private key',
+    ],
+    ['a private file', { ...withFile, x: file('a', { privateAt: 'x' }) }, 'a.service:5: x: it is private'],
+    ['a large file', { ...withFile, x: new Uint8Array(2 ** 20 + 1) }, 'a.service:5: x: it has more than 1 MiB'],
+    [
+      'too many bytes',
+      { ...withFile, ...Object.fromEntries(Array.from({ length: 16 }, (_, at) => [`x/${at}`, megabyte(at)])) },
+      'a.service:5: with x/9, the files have more than 16 MiB',
+    ],
+    [
+      'the files variable without files',
+      { 'a.service': service('', 'EnvironmentFile=${FLEET_FILES}/x') },
+      'a.service:3: ${FLEET_FILES} is used',
+    ],
+    [
+      'a path that is not shipped',
+      { 'a.service': service('File=x', 'EnvironmentFile=${FLEET_FILES}/y'), x: '' },
+      'a.service:3: ${FLEET_FILES}/y is not among',
+    ],
+    ['a generated key', { 'a.service': service('RestartGeneration=1') }, 'a.service:5: fleetctl apply writes'],
+    [
+      'two units of one name',
+      { 'a.service': service(), 'b/a.service': service() },
+      'b/a.service:1: a.service has the same name',
+    ],
+    [
+      'a global unit that requires a single one',
+      { 'a.service': service('Global=true', '[Unit]\nRequires=b.service'), 'b.service': service() },
+      'a.service:4: a.service runs on every machine',
+    ],
+    [
+      'a move of a unit with data',
+      { 'a.service': service('Recover=move', 'StateDirectory=a') },
+      'a.service:5: Recover=move cannot move a sticky unit',
+    ],
+    ['no units', { 'README.md': '' }, ':1: there is no unit file'],
+  ])('names the line of %s', (_what, files, start) => {
+    expect(errorsOf(files).map((error) => error.slice(0, start.length))).toEqual([start])
+  })
+
+  it('finds a cycle of StartAfter= across unit files and Quadlet files', () => {
+    const files = {
+      'a.service': service('StartAfter=b.service'),
+      'b.container': container('[X-Fleet]\nStartAfter=a.service'),
+    }
+    expect(errorsOf(files)).toEqual([
+      expect.stringMatching(/^a.service:5: .*cycle/),
+      expect.stringMatching(/^b.container:4: .*cycle/),
+    ])
+  })
+
+  it('reports all problems at once', () => {
+    const files = { 'a.service': service('File=x y', 'Restart=on-fail'), 'b.container': container('Imag=x') }
+    expect(errorsOf(files, { name: 'my shop' }).map((error) => error.split(': ')[0])).toEqual([
+      ':1',
+      'a.service:3',
+      'a.service:5',
+      'a.service:5',
+      'b.container:3',
+    ])
+  })
+})
+
+describe('any directory', () => {
+  const line = fc.constantFrom(
+    ...[
+      'Volume=v.volume:/v',
+      'Volume=./d:/d',
+      'Volume=./d:/d:ro',
+      'Network=n.network',
+      'PublishPort=80:80',
+      'Pod=p.pod',
+    ],
+    ...['[Unit]\nRequires=a.container\n[Container]', '[Service]\nType=oneshot\n[Container]'],
+    ...['Global=true', 'Sticky=no', 'MachineID=12345678', 'Conflicts=x.service', 'File=d'].map(
+      (key) => `[X-Fleet]\n${key}\n[Container]`,
+    ),
+  )
+  const text = fc.array(line, { maxLength: 3 }).map((lines) => container(lines.join('\n')))
+  const directory = fc
+    .record({
+      'a.container': fc.constant(container()),
+      'b.container': text,
+      'c@.container': text,
+      'e.container': text,
+      'd/1': fc.uint8Array(),
+      'd/2': fc.string(),
+    })
+    .map((files) =>
+      Object.entries({ ...files, 'v.volume': '[Volume]\n', 'n.network': '[Network]\n', 'p.pod': '[Pod]\n' }),
+    )
+
+  it('gives the same hash, whatever the order of its files', () => {
+    const orders = directory.chain((files) =>
+      fc.tuple(fc.constant(files), fc.shuffledSubarray(files, { minLength: files.length })),
+    )
+    fc.assert(
+      fc.property(orders, (both) => {
+        const [one, other] = both.map((files) => {
+          const built = attempt(Object.fromEntries(files))
+          return built.ok ? sha256Hex(encodeRevision(built.value.revision)) : built.error
+        })
+        expect(other).toEqual(one)
+      }),
+      { numRuns: 40 },
+    )
+  })
+
+  it('gives the same revision again once the cluster has its units', () => {
+    fc.assert(
+      fc.property(directory, (entries) => {
+        const built = attempt(Object.fromEntries(entries))
+        if (built.ok)
+          expect(build(Object.fromEntries(entries), { cluster: clusterOf(built.value) }).revision).toEqual(
+            built.value.revision,
+          )
+      }),
+      { numRuns: 40 },
+    )
+  })
+})

@@ -1,0 +1,174 @@
+/** Turns a directory of unit files, Quadlet files and plain files into a revision. See docs/deploying.md. */
+import { err, groupBy, ok, type Result } from '@cluster/prelude'
+import {
+  applicationKey,
+  type ClusterUnits,
+  describeManualUnit,
+  findLoadOnlyUnits,
+  findSourceLine,
+  isResourceUnit,
+  placeOf,
+} from '@cluster/quadlet'
+import { checkUnit, parseFleetName, readFleetSettings, renderOptions } from '@cluster/unit-file'
+import { type Revision, type RevisionGroup, revisionLimits } from '../revision.ts'
+import { groupOf } from '../steps.ts'
+import { withUpdateDefaults } from './defaults.ts'
+import { type Draft, hasFleetKey, isFleetKey, isInstantiated, withLines } from './draft.ts'
+import { encodeRevision, sortedBy } from './encoding.ts'
+import { attachFiles, createBlobCollector } from './file-sets.ts'
+import { type PlacedDraft, placeDrafts } from './placement.ts'
+import { errorAt, type LineFinder, type SourceProblem, warningAt } from './problem.ts'
+import { readUnits } from './read-units.ts'
+import type { SourceTree } from './source-tree.ts'
+
+export type RevisionSource = {
+  /** The name of the application. */
+  readonly name: string
+  readonly files: SourceTree
+  /** The name of one file at the top of `files`. Then only that unit is taken, with what it needs. */
+  readonly only?: string | undefined
+  /**
+   * The options of the cluster's units. With them, Quadlet files may name the networks and volumes of other
+   * applications, and units that share a machine keep following the same one of them.
+   */
+  readonly cluster?: ClusterUnits | undefined
+}
+
+export type BuiltRevision = {
+  readonly revision: Revision
+  /** The files and file sets that the revision names, by SHA-256. */
+  readonly blobs: ReadonlyMap<string, Uint8Array>
+  readonly warnings: readonly SourceProblem[]
+}
+
+const wholeDirectory = { path: '', line: 1 }
+
+/**
+ * Builds a revision. The same files give the same revision, and files that no unit needs play no part.
+ *
+ * @returns on failure all errors and warnings, sorted by file and line
+ */
+export function buildRevision(source: RevisionSource): Result<BuiltRevision, readonly SourceProblem[]> {
+  const { name, files: tree, only, cluster = new Map() } = source
+  const nameProblems = checkName(name)
+  const usableName = nameProblems.length === 0 ? name : 'app'
+  const read = readUnits({ name: usableName, files: tree, only, cluster })
+  const problems = [...nameProblems, ...read.problems]
+  const lineOf: LineFinder = ({ path }, text) => findSourceLine(read.sources, path, text)
+  const collector = createBlobCollector(problems)
+  for (const { path } of read.sources) {
+    const entry = tree.get(path)
+    if (entry?.kind === 'file') collector.addSource({ path, entry }, { path, line: 1 })
+  }
+  problems.push(...read.drafts.flatMap((draft) => refuseGeneratedKeys(draft, lineOf)))
+  if (read.drafts.length === 0 && ![...read.problems, ...read.unusable].some(isError)) problems.push(noUnits(only))
+
+  const owned = read.drafts.map((draft) =>
+    draft.path.endsWith('.network') ? withLines(draft, 'Unit', [`${applicationKey}=${name}`]) : draft,
+  )
+  const withFiles = attachFiles(owned, { tree, place: placeOf({ name: usableName }), collector, lineOf, problems })
+  problems.push(...read.unusable.filter(({ path }) => !collector.refused.has(path)))
+  const placed = placeDrafts(withFiles, { cluster, sources: read.sources, lineOf, problems })
+  const groups = toGroups(placed, only, problems)
+  const refused = new Set(problems.filter(isError).map(({ path }) => path))
+  for (const group of groups) if (!refused.has(group.source)) problems.push(...checkStoredTexts(group, lineOf))
+
+  const revision = { groups, sources: sortedBy(collector.sources.values(), ({ path }) => path) }
+  if (encodeRevision(revision).length > revisionLimits.fileBytesMax) {
+    const message = `the unit texts and file names have more than ${revisionLimits.fileBytesMax / 2 ** 20} MiB together`
+    problems.push(errorAt(wholeDirectory, message, 'split the application'))
+  }
+  const distinct = new Map(problems.map((each) => [`${each.path}\0${`${each.line}`.padStart(9)}${each.message}`, each]))
+  const sorted = sortedBy(distinct, ([key]) => key).map(([, problem]) => problem)
+  return sorted.some(isError) ? err(sorted) : ok({ revision, blobs: collector.blobs, warnings: sorted })
+}
+
+const isError = ({ severity }: SourceProblem): boolean => severity === 'error'
+
+function checkName(name: string): readonly SourceProblem[] {
+  // podman takes the files below a directory `NAME.d` for drop-ins.
+  if (applicationNamePattern.test(name) && !name.endsWith('.d')) return []
+  const remedy =
+    'choose one with --name: up to 63 letters, digits, "-", "_" and ".", which start with a letter or digit'
+  return [errorAt(wholeDirectory, `“${name}” cannot be the name of an application`, remedy)]
+}
+
+const applicationNamePattern = /^[A-Za-z0-9][\w.-]{0,62}$/
+
+function noUnits(only: string | undefined): SourceProblem {
+  const remedy =
+    'unit files end in .service, .timer, .socket, .path or .mount; Quadlet files in .container, .pod or .kube'
+  return only === undefined
+    ? errorAt(wholeDirectory, 'there is no unit file in this directory', remedy)
+    : errorAt({ path: only, line: 1 }, 'it is not a unit file', remedy)
+}
+
+const refuseGeneratedKeys = (draft: Draft, lineOf: LineFinder): readonly SourceProblem[] =>
+  ['FileSet', 'RestartGeneration']
+    .filter((key) => hasFleetKey(draft, key))
+    .map((key) => errorAt(lineOf(draft, `${key}=`), `fleetctl apply writes ${key}= itself`, 'remove the line'))
+
+type Instances = { readonly replicas: number | undefined; readonly named: readonly string[] }
+
+function toGroups(
+  drafts: readonly PlacedDraft[],
+  only: string | undefined,
+  problems: SourceProblem[],
+): readonly RevisionGroup[] {
+  const loadOnly = findLoadOnlyUnits(drafts)
+  const members = groupBy(
+    sortedBy(drafts, ({ name }) => name),
+    ({ name }) => groupOf(name),
+  )
+  const ownInstancesOf = (group: string): Instances => {
+    const all = members.get(group) ?? []
+    const template = all.find(({ name }) => name === group)
+    return {
+      replicas: template && readFleetSettings(group, template.options).replicas,
+      named: all.flatMap(({ name }) => parseFleetName(name)?.instance || []),
+    }
+  }
+  const hasAny = ({ replicas, named }: Instances): boolean => replicas !== undefined || named.length > 0
+  return sortedBy(members, ([name]) => name).flatMap(([name, all]) => {
+    const main = all.find((draft) => draft.name === name) ?? all[0]
+    if (main === undefined) return []
+    // A template without instances of its own, such as a sidekick or the service of a timer, gets those of its peer.
+    const candidates = isInstantiated(name) ? [name, ...main.companions.filter(isInstantiated)] : []
+    const { replicas, named } = candidates.map(ownInstancesOf).find(hasAny) ?? { replicas: undefined, named: [] }
+    const textOf = (draft: PlacedDraft): string =>
+      renderOptions(withUpdateDefaults(draft, replicas).options.filter((option) => !isFleetKey(option, 'Replicas')))
+    const text = textOf(main)
+    const instances = named.map((instance) => {
+      const own = textOf(all.find((draft) => parseFleetName(draft.name)?.instance === instance) ?? main)
+      return own === text ? { instance } : { instance, text: own }
+    })
+    const reason = all.flatMap((draft) => (draft.path === only ? [] : (loadOnly.get(draft.name) ?? [])))[0]
+    const at = { path: main.path, line: 1 }
+    if (isInstantiated(name) && !hasAny({ replicas, named }) && !isResourceUnit(main))
+      problems.push(warningAt(at, `${name} has no instances, so it does not run`, 'add Replicas=1 to [X-Fleet]'))
+    else if (reason === 'manual') problems.push(warningAt(at, ...describeManualUnit(name)))
+    const targetState = reason === undefined ? 'launched' : 'loaded'
+    return [
+      {
+        name,
+        text,
+        targetState,
+        replicas,
+        instances: instances.length > 0 ? instances : undefined,
+        source: main.path,
+      } as const,
+    ]
+  })
+}
+
+/** Checks the finished texts as fleetd will: a line of the user's may clash with one that was added. */
+function checkStoredTexts(group: RevisionGroup, lineOf: LineFinder): readonly SourceProblem[] {
+  const texts = [group.text, ...(group.instances ?? []).flatMap(({ text }) => text ?? [])]
+  return texts.flatMap((text) => {
+    const checked = checkUnit(group.name, [{ path: group.name, text }])
+    if (checked.ok) return []
+    const { place, message, remedy } = checked.error
+    const line = text.split('\n')[(place?.line ?? 0) - 1] ?? ''
+    return [errorAt(lineOf({ path: group.source }, line.slice(0, line.indexOf('=') + 1)), message, remedy)]
+  })
+}

@@ -1,0 +1,220 @@
+/** Collects the files that travel with each unit, and writes their directory on the machines into its text. */
+import { err } from '@cluster/prelude'
+import { isQuadletFile, type LocalFile, localPathsOf, renderFileWriterService } from '@cluster/quadlet'
+import {
+  filesPlaceholder,
+  findLocalData,
+  readFleetSettings,
+  readOptionsOrEmpty,
+  renderOptions,
+} from '@cluster/unit-file'
+import { type FileEntry, fileSetDirectory, revisionLimits } from '../revision.ts'
+import { type Draft, withLines } from './draft.ts'
+import { encodeFileSet, sha256Hex } from './encoding.ts'
+import { errorAt, type LineFinder, type SourceLine, type SourceProblem, warningAt } from './problem.ts'
+import { type FileContent, type FoundEntry, type SourceEntry, type SourceTree, walkTree } from './source-tree.ts'
+
+/** The blobs of a revision, and the user's files that they came from. */
+export function createBlobCollector(problems: SourceProblem[]) {
+  const blobs = new Map<string, Uint8Array>()
+  const sources = new Map<string, FileEntry>()
+  const refused = new Set<string>()
+  let totalBytes = 0
+  const add = (bytes: Uint8Array): string => {
+    const sha256 = sha256Hex(bytes)
+    if (!blobs.has(sha256)) totalBytes += bytes.length
+    blobs.set(sha256, bytes)
+    return sha256
+  }
+  const isFull = (): boolean => totalBytes > revisionLimits.totalBytesMax
+  /** Adds one of the user's files, or reports at the line `at` why it may not leave this computer. */
+  const addSource = ({ path, entry }: FoundEntry, at: SourceLine): FileEntry | undefined => {
+    if (sources.has(path) || isFull()) return sources.get(path)
+    const content = readShareable(path, entry)
+    if (!content.ok) {
+      const { why, remedy } = content.error
+      refused.add(path)
+      problems.push(errorAt(at, at.path === path ? why : `${path}: ${why}`, remedy))
+      return undefined
+    }
+    const isExecutable = (entry.kind === 'file' && entry.isExecutable) || undefined
+    sources.set(path, { path, sha256: add(content.value), isExecutable })
+    const tooMuch = `with ${path}, the files have more than ${revisionLimits.totalBytesMax / 2 ** 20} MiB`
+    if (isFull()) problems.push(errorAt(at, tooMuch, largeFilesRemedy))
+    return sources.get(path)
+  }
+  return { blobs, sources, refused, add, addSource }
+}
+
+type BlobCollector = ReturnType<typeof createBlobCollector>
+
+const largeFilesRemedy = 'put large files into an image or a package'
+
+const privateKey =
+  /-----BEGIN [A-Z0-9 ]*PRIVATE KEY(?: BLOCK)?-----(?:\s|\\[nr])+[\w+/:-]{4}|AGE-SECRET-KEY-1[A-Z0-9]{50}|PuTTY-User-Key-File-\d: /
+
+/** Reads a file that is within the size limit. */
+export function readContent(entry: SourceEntry): FileContent {
+  if (entry.kind === 'unusable') return err(entry)
+  if (entry.kind !== 'file') return err({ why: 'the link leaves the directory', remedy: 'replace it by a file' })
+  return entry.sizeBytes > revisionLimits.fileBytesMax
+    ? err({ why: `it has more than ${revisionLimits.fileBytesMax / 2 ** 20} MiB`, remedy: largeFilesRemedy })
+    : entry.read()
+}
+
+/** Reads a file that every machine of the cluster, and every user there, may see. */
+function readShareable(path: string, entry: SourceEntry): FileContent {
+  const content = readContent(entry)
+  if (!content.ok || entry.kind !== 'file') return content
+  const secrets = 'put the secret on the machines yourself, and name it by its absolute path'
+  if (privateKey.test(new TextDecoder().decode(content.value)))
+    return err({ why: 'it holds a private key, and every machine of the cluster could read it', remedy: secrets })
+  if (entry.privateAt === undefined) return content
+  return err({
+    why: `${entry.privateAt === path ? 'it' : entry.privateAt} is private, but on the machines every user could read it`,
+    remedy: `if it is no secret, run "chmod o+rX ${entry.privateAt}" in the directory; otherwise ${secrets}`,
+  })
+}
+
+/** Stands for `${FLEET_FILES}` while Quadlet files are translated, so that it counts as an absolute path. */
+export const pendingFileSetDirectory = fileSetDirectory('0'.repeat(64))
+
+/** Replaces `${FLEET_FILES}`, also where its `$` is doubled for a shell. */
+export const replaceFilesPlaceholder = (text: string, directory: string): string =>
+  text.replace(/\$?\$\{FLEET_FILES\}/g, directory)
+
+type FileContext = {
+  readonly tree: SourceTree
+  /** The directory on the machines at which the relative paths of Quadlet files start. It holds what is writable. */
+  readonly place: string
+  readonly collector: BlobCollector
+  readonly lineOf: LineFinder
+  readonly problems: SourceProblem[]
+}
+
+/**
+ * Gives each unit its file set: the paths of `File=`, and the relative paths of a Quadlet file. A relative path that a
+ * unit mounts writable is data: it stays below `place`, and is seeded before each start.
+ */
+export function attachFiles(drafts: readonly Draft[], context: FileContext): readonly Draft[] {
+  const data = drafts.flatMap(({ options }) =>
+    findLocalData(options).flatMap(({ text }) => localPathsOf({ text: text.replaceAll(' ', '\\x20') }, context.place)),
+  )
+  const isData = (path: string): boolean => data.some((each) => isWithin(path, each))
+  return drafts.map((draft) => withFileSet(draft, isData, context))
+}
+
+const isWithin = (path: string, directory: string): boolean =>
+  directory === '.' || path === directory || path.startsWith(`${directory}/`)
+
+/** Holds the script that seeds a unit's data. Hidden files at the top are not the user's, unless a unit names them. */
+const seedScriptPath = '.fleet-seed.sh'
+
+function withFileSet(draft: Draft, isData: (path: string) => boolean, context: FileContext): Draft {
+  const { place, collector, lineOf, problems } = context
+  const text = replaceFilesPlaceholder(renderOptions(draft.options), pendingFileSetDirectory)
+  const relative = isQuadletFile(draft.path) ? [...new Set(localPathsOf({ text }, place))] : []
+  const { files: named, onFileChange } = readFleetSettings('', draft.options)
+  const shipped = [...named, ...relative.filter((path) => !isData(path))]
+  const before = problems.length
+  const files = new Map(shipped.flatMap((path) => collect(draft, path, context)).map((file) => [file.path, file]))
+  if (problems.length === before) problems.push(...checkReferences(draft, text, shipped, [...files.keys()], lineOf))
+  const seeds = relative.filter(isData).flatMap((path) => collect(draft, path, context, 'with-directories'))
+  if (seeds.length > 0) {
+    const script = renderSeedScript(place, seeds, collector.blobs)
+    if (script.length > revisionLimits.fileBytesMax) {
+      const message = 'the files in the writable volumes of this unit are too large'
+      problems.push(errorAt(lineOf(draft, 'Volume=.'), message, `mount them with :ro, or ${largeFilesRemedy}`))
+    }
+    files.set(seedScriptPath, { path: seedScriptPath, sha256: collector.add(script) })
+  }
+  if (shipped.length + seeds.length === 0) return draft
+  if (onFileChange === 'reload' && isQuadletFile(draft.path)) {
+    const message = 'a container keeps the mounts that it was started with, so a reload does not show it new files'
+    problems.push(warningAt(lineOf(draft, 'OnFileChange='), message, 'remove the line'))
+  }
+  const manifest = encodeFileSet({ files: [...files.values()] })
+  if (manifest.length > revisionLimits.fileBytesMax)
+    problems.push(errorAt(lineOf(draft, 'File='), `${files.size} files are too many for a unit`, largeFilesRemedy))
+  const fileSet = collector.add(manifest)
+  const directory = fileSetDirectory(fileSet)
+  const [head = '', ...tails] = isQuadletFile(draft.path) ? text.split(place) : [text]
+  const moved = tails.map((tail) => {
+    const [path] = localPathsOf({ text: `${place}${tail}` }, place)
+    return `${path === undefined || isData(path) ? place : directory}${tail}`
+  })
+  const options = readOptionsOrEmpty([head, ...moved].join('').replaceAll(pendingFileSetDirectory, directory))
+  if (seeds.length > 0) {
+    const seed = { section: 'Service', name: 'ExecStartPre', value: `/bin/sh -e ${directory}/${seedScriptPath}` }
+    const first = options.findIndex(({ section }) => section === 'Service')
+    return withLines({ ...draft, options: options.toSpliced(first, 0, seed) }, 'X-Fleet', [`FileSet=${fileSet}`])
+  }
+  return withLines({ ...draft, options }, 'X-Fleet', [`FileSet=${fileSet}`])
+}
+
+/** The files and empty directories at a path that a unit names. */
+function collect(
+  draft: Draft,
+  named: string,
+  context: FileContext,
+  directories?: 'with-directories',
+): readonly FileEntry[] {
+  const { tree, collector, lineOf, problems } = context
+  const parts = named.split('/').filter((part) => part !== '' && part !== '.')
+  const at = lineOf(draft, lineNaming(parts.at(-1)))
+  const found = walkTree(tree, parts.join('/'), (name, parent) => name === '.git' || (parent === '' && name[0] === '.'))
+  if (found.length === 0) {
+    const remedy = /[%$]/.test(named)
+      ? 'specifiers and variables are not replaced here: name the directory that holds the files'
+      : 'create it, correct the name, or name an absolute path of the machine'
+    problems.push(errorAt(at, `${named} is not in the directory`, remedy))
+  }
+  return found.flatMap(({ path, entry }): readonly FileEntry[] => {
+    if (entry.kind !== 'directory') return [collector.addSource({ path, entry }, at) ?? []].flat()
+    if (path === '') return directories === undefined ? [] : [{ path: '.' }]
+    return entry.names.every((name) => name === '.git') ? [{ path }] : []
+  })
+}
+
+/** Matches a line of `File=`, or of a Quadlet key with a path, that has this file name as a whole word. */
+function lineNaming(fileName: string | undefined): RegExp {
+  if (fileName === undefined) return /^\s*(?:File|Volume|Mount|SetWorkingDirectory)\s*=/
+  const word = fileName.replace(/[^\w]/g, '\\$&')
+  return new RegExp(`^\\s*(?:\\w*File|Volume|Mount|Yaml|ConfigMap)\\s*=(?:.*[\\s/="])?${word}(?![\\w.-])`)
+}
+
+/** Reports `${FLEET_FILES}` without files, and with a path that is not among them. */
+function checkReferences(
+  draft: Draft,
+  text: string,
+  shipped: readonly string[],
+  paths: readonly string[],
+  lineOf: LineFinder,
+): readonly SourceProblem[] {
+  if (shipped.length === 0) {
+    const message = `${filesPlaceholder} is used, but the unit has no files`
+    const remedy = 'name them in [X-Fleet], such as File=app.conf'
+    return text.includes(pendingFileSetDirectory) ? [errorAt(lineOf(draft, 'FLEET_FILES'), message, remedy)] : []
+  }
+  // A path after `-` is optional. One with other characters may be a pattern, or depend on the instance.
+  const references = new RegExp(`(?<!=-)${pendingFileSetDirectory}/(\\w[\\w./-]*?)/?(?=[\\s:;,"']|$)`, 'g')
+  return [...text.matchAll(references)].flatMap(([, path = '']) => {
+    if (path.includes('./') || paths.some((each) => isWithin(each, path) || each.startsWith(`${path} `))) return []
+    const message = `${filesPlaceholder}/${path} is not among the files of the unit`
+    return [errorAt(lineOf(draft, `/${path}`), message, `correct the path, or add File=${path} to [X-Fleet]`)]
+  })
+}
+
+function renderSeedScript(
+  place: string,
+  seeds: readonly FileEntry[],
+  blobs: ReadonlyMap<string, Uint8Array>,
+): Uint8Array {
+  const found = seeds.map(({ path, sha256 }): [string, LocalFile] => [
+    path,
+    sha256 === undefined ? { kind: 'folder' } : { kind: 'text', text: new TextDecoder().decode(blobs.get(sha256)) },
+  ])
+  const lines = readOptionsOrEmpty(renderFileWriterService(place, new Map(found)))
+  const script = lines.flatMap(({ name, value }) => (name === 'StandardInputData' ? atob(value) : [])).join('')
+  return Uint8Array.from(script, (character) => character.charCodeAt(0))
+}

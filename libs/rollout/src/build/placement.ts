@@ -1,0 +1,282 @@
+/**
+ * Decides which units of an application share a machine, and which run on all. Each unit is placed by itself with what
+ * it needs; a subdirectory with Quadlet files stays on one machine.
+ */
+import { groupBy, SetMultimap } from '@cluster/prelude'
+import {
+  asPeer,
+  type ClusterUnits,
+  checkColocation,
+  colocationLines,
+  findStickyUnits,
+  isQuadletFile,
+  isResourceUnit,
+  type QuadletFile,
+  stickyLines,
+  unitsNamedBy,
+} from '@cluster/quadlet'
+import { findLocalData, parseFleetName, readRequirements, renderOptions, triggeredUnitName } from '@cluster/unit-file'
+import { groupOf } from '../steps.ts'
+import { type Draft, isInstantiated, withLines } from './draft.ts'
+import { errorAt, type LineFinder, type SourceProblem, warningAt } from './problem.ts'
+
+/** A draft with its placement and `Sticky=` lines. */
+export type PlacedDraft = Draft & {
+  /** The groups that share its machine, with its own. */
+  readonly companions: readonly string[]
+  /** It has data of its own. */
+  readonly keepsData: boolean
+  /** It cannot leave its machine, because it or a companion has data there. */
+  readonly isAnchored: boolean
+}
+
+type PlacementContext = {
+  readonly cluster: ClusterUnits
+  readonly sources: readonly QuadletFile[]
+  readonly lineOf: LineFinder
+  readonly problems: SourceProblem[]
+}
+
+/** The draft that stands for each group: its template, or else its first instance. */
+type Groups = ReadonlyMap<string, Draft>
+
+export function placeDrafts(given: readonly Draft[], context: PlacementContext): readonly PlacedDraft[] {
+  const drafts = inlineInstanceResources(given)
+  const members = groupBy(drafts, ({ name }) => groupOf(name))
+  const groups: Groups = new Map(
+    Array.from(members, ([name, all]) => {
+      const main = all.find((each) => each.name === name) ?? all.reduce((first) => first)
+      return [name, { ...main, name, needs: all.flatMap(({ needs }) => needs) }]
+    }),
+  )
+  const global = findGlobalGroups(groups, context)
+  const placed = new Map<string, Omit<PlacedDraft, keyof Draft> & { readonly lines: readonly string[] }>()
+  const withData = findStickyUnits([...groups.values()])
+  for (const name of global)
+    placed.set(name, { lines: globalLines(name, groups), companions: [], keepsData: false, isAnchored: false })
+  for (const tied of findCompanions(groups, global)) {
+    const units = tied.map((unit) => withLines(unit, 'X-Fleet', instancePeerLines(unit, groups)))
+    const leader = chooseLeader(units, withData, context.cluster)
+    const [placement, sticky] = [colocationLines(units, leader), stickyLines(units, leader)]
+    // Units that the user has tied keep their text, so that taking them over restarts nothing.
+    const isTiedByUser =
+      units.every(({ name }) => name === leader || placement.get(name)?.length === 0) &&
+      units.every((unit) => !isQuadletFile(unit.path))
+    context.problems.push(...checkColocation(units, context.sources), ...warnOfTiedTemplates(units, leader))
+    for (const unit of tied) {
+      const { name } = unit
+      const lines = [
+        ...instancePeerLines(unit, groups),
+        ...((isTiedByUser ? [] : placement.get(name)) ?? []),
+        ...(sticky.get(name) ?? []),
+      ]
+      const isAnchored = units.some((each) => withData.has(each.name))
+      placed.set(name, { lines, companions: units.map((each) => each.name), keepsData: withData.has(name), isAnchored })
+    }
+  }
+  return drafts.map((draft) => {
+    const { lines = [], ...facts } = placed.get(groupOf(draft.name)) ?? {
+      companions: [],
+      keepsData: false,
+      isAnchored: false,
+    }
+    // An instance with a file of its own may differ from its template in its data and in `Sticky=`.
+    const own = draft.name === groupOf(draft.name) ? [] : (stickyLines([draft], draft.name).get(draft.name) ?? [])
+    const isSaid = draft.options.some(({ name }) => name === 'Sticky')
+    const all = [...lines.filter((line) => !isSaid || !line.startsWith('Sticky='))]
+    const isOwnData = own.includes('Sticky=true') && !all.some((line) => /^(?:Sticky|Global)=/.test(line))
+    const result = withLines(draft, 'X-Fleet', isOwnData ? [...all, ...own] : all)
+    return isOwnData ? { ...result, ...facts, keepsData: true, isAnchored: true } : { ...result, ...facts }
+  })
+}
+
+/**
+ * Lets each instance create its own volume or network (`data@.volume`) before it starts. As separate units, they would
+ * need the same count of instances after every `scale`.
+ */
+function inlineInstanceResources(drafts: readonly Draft[]): readonly Draft[] {
+  const needed = new Set(drafts.flatMap(({ name, needs }) => (isInstantiated(name) ? needs : [])))
+  const inlined = drafts.filter(
+    ({ name, path, needs }) => /@\.(?:volume|network)$/.test(path) && needed.has(name) && needs.length === 0,
+  )
+  return drafts
+    .filter((draft) => !inlined.includes(draft))
+    .map((draft) => {
+      const own = inlined.filter(({ name }) => draft.needs.includes(name))
+      const isOwn = (unit: string): boolean => own.some(({ name }) => name === unit)
+      const commands = own
+        .flatMap(({ options }) => options.filter(({ name }) => /^ExecStart(?:Post)?$/.test(name)))
+        .map((option) => ({ ...option, name: 'ExecStartPre' }))
+      const options = draft.options.filter(({ section, value }) => section !== 'Unit' || !isOwn(value))
+      const first = options.findIndex(({ section }) => section === 'Service')
+      return {
+        ...draft,
+        options: options.toSpliced(first, 0, ...commands),
+        needs: draft.needs.filter((name) => !isOwn(name)),
+      }
+    })
+}
+
+/** The units that systemd must find on the machine of this one. */
+const requiredBy = (unit: Draft): readonly string[] => [
+  ...unit.needs,
+  ...unitsNamedBy(unit, /^(?:Requires|Requisite|BindsTo)$/),
+  ...[triggeredUnitName(unit.name, unit.options) ?? []].flat(),
+]
+
+/** Like `start web.container`, a Quadlet file also brings what it only wants. */
+const usedBy = (unit: Draft): readonly string[] => [
+  ...requiredBy(unit),
+  ...unitsNamedBy(
+    unit,
+    isQuadletFile(unit.path) ? /^(?:Wants|Upholds|OnFailure|OnSuccess)$/ : /^On(?:Failure|Success)$/,
+  ),
+]
+
+const isGlobal = ({ name, options }: Draft): boolean => readRequirements(name, options).global
+
+/** The first part of the path, if that subdirectory holds Quadlet files. */
+function quadletDirectoryOf({ path }: Draft, groups: Groups): string | undefined {
+  const directory = path.slice(0, path.indexOf('/') + 1)
+  const hasQuadlet = [...groups.values()].some((each) => each.path.startsWith(directory) && isQuadletFile(each.path))
+  return directory !== '' && hasQuadlet ? directory : undefined
+}
+
+/** The groups that say `Global=true`, the networks and images of templates, and what these need. */
+function findGlobalGroups(groups: Groups, { problems, lineOf }: PlacementContext): ReadonlySet<string> {
+  const all = [...groups.values()]
+  const directories = new Set(all.filter(isGlobal).flatMap((unit) => quadletDirectoryOf(unit, groups) ?? []))
+  const global = new Set(
+    all.filter((unit) => isGlobal(unit) || [...directories].some((each) => unit.path.startsWith(each))),
+  )
+  for (const unit of all) {
+    if (!isInstantiated(unit.name) || quadletDirectoryOf(unit, groups) !== undefined) continue
+    for (const used of usedBy(unit).flatMap((name) => groups.get(name) ?? []))
+      if (/[^@]\.(?:network|image|build|artifact)$/.test(used.path)) global.add(used)
+  }
+  // `global` grows during the loop.
+  for (const unit of global) {
+    const triggerOf = (each: Draft) => triggeredUnitName(each.name, each.options)
+    for (const other of all) {
+      const isTriggerPair = triggerOf(unit) === other.name || triggerOf(other) === unit.name
+      const isInPod = unit.path.endsWith('.pod') && other.needs.includes(unit.name)
+      if (isTriggerPair || isInPod || (isResourceUnit(other) && usedBy(unit).includes(other.name))) global.add(other)
+    }
+  }
+  for (const unit of global) {
+    for (const other of requiredBy(unit).flatMap((name) => groups.get(name) ?? [])) {
+      if (global.has(other)) continue
+      const message = `${unit.name} runs on every machine and requires ${other.name}, which runs on one`
+      const remedy = `write StartAfter=${other.name} in [X-Fleet] instead, or Global=true in ${other.path}`
+      problems.push(errorAt(lineOf(unit, other.name.replace(/\w+$/, '')), message, remedy))
+    }
+  }
+  return new Set(Array.from(global, ({ name }) => name))
+}
+
+/** Makes a unit global, on the machines whose metadata allows one of its users: others may have no podman. */
+function globalLines(name: string, groups: Groups): readonly string[] {
+  const unit = groups.get(name)
+  if (unit === undefined || isGlobal(unit)) return []
+  const [first, ...others] = [...groups.values()]
+    .filter((user) => usedBy(user).includes(name) || (usedBy(unit).includes(user.name) && isGlobal(user)))
+    .map(({ options }) => readRequirements('', options).metadata)
+  const pairs = [...(first ?? [])].flatMap(([key, own]) => {
+    const values = [...new Set([own, ...others.map((metadata) => metadata.get(key) ?? ['%'])].flat())]
+    return values.some((value) => value.includes('%')) ? [] : values.map((value) => `${key}=${value}`)
+  })
+  return ['Global=true', ...pairs.map((pair) => `MachineMetadata=${/\s/.test(pair) ? `"${pair}"` : pair}`)]
+}
+
+/** Splits the groups that are not global into sets that must share a machine. */
+function findCompanions(groups: Groups, global: ReadonlySet<string>): readonly (readonly Draft[])[] {
+  const local = [...groups.values()].filter(({ name }) => !global.has(name))
+  /** Units are tied if they have a key in common. */
+  const keysOf = (unit: Draft): readonly string[] => {
+    const used = [...usedBy(unit), ...unitsNamedBy(unit, /^(?:X-Condition)?MachineOf$/)].flatMap(
+      (name) => groups.get(name) ?? [],
+    )
+    // Containers find each other by name only on one machine, also if a template has made their network global.
+    const isTie = (other: Draft): boolean =>
+      !global.has(other.name) || (other.path.endsWith('.network') && !isGlobal(other) && !isInstantiated(unit.name))
+    const directory = quadletDirectoryOf(unit, groups)
+    return [
+      unit.name,
+      ...used.filter(isTie).map(({ name }) => name),
+      ...(directory === undefined ? [] : [directory]),
+      ...sharedData(unit, local),
+    ]
+  }
+  const keys = new Map(local.map((unit) => [unit, keysOf(unit)]))
+  const byKey = new SetMultimap<string, Draft>()
+  for (const [unit, own] of keys) for (const key of own) byKey.add(key, unit)
+  const seen = new Set<Draft>()
+  return local.flatMap((start) => {
+    if (seen.has(start)) return []
+    const tied = new Set([start])
+    for (const unit of tied) for (const key of keys.get(unit) ?? []) for (const other of byKey.get(key)) tied.add(other)
+    for (const unit of tied) seen.add(unit)
+    return [local.filter((unit) => tied.has(unit))]
+  })
+}
+
+/** The named volumes and paths that another container writes and this one mounts, as keys of that container. */
+function sharedData(unit: Draft, all: readonly Draft[]): readonly string[] {
+  if (!isQuadletFile(unit.path)) return []
+  const text = renderOptions(unit.options.filter(({ name }) => name.startsWith('ExecStart')))
+  const isMounted = (source: string): boolean =>
+    // Files of the machine such as /etc/localtime are often mounted without `:ro`, and each machine has its own.
+    !/%|^\/etc\//.test(source) && [` ${source}:`, ` ${source}/`, `=${source},`].some((word) => text.includes(word))
+  return all
+    .filter((other) => other !== unit && isQuadletFile(other.path) && findStickyUnits([other]).size > 0)
+    .filter(({ options }) => findLocalData(options).some(({ text }) => isMounted(text.replace(/^volume /, ''))))
+    .map(({ name }) => name)
+}
+
+/** A unit that requires one instance of a template follows that instance, and leaves the others alone. */
+const instancePeerLines = (unit: Draft, groups: Groups): readonly string[] =>
+  requiredBy(unit)
+    .filter((name) => parseFleetName(name)?.isInstance === true && groupOf(name) !== unit.name)
+    .filter((name) => [groups.get(groupOf(name)) ?? []].flat().some((template) => !isGlobal(template)))
+    .filter((name) => !unitsNamedBy(unit, /MachineOf$/).includes(name))
+    .map((name) => `MachineOf=${name}`)
+
+/**
+ * The unit that the others follow. One that leads in the cluster stays the leader: a new one could be placed away from
+ * their data. Otherwise it is one that starts first, because its followers are not placed before it exists.
+ */
+function chooseLeader(units: readonly Draft[], withData: ReadonlySet<string>, cluster: ClusterUnits): string {
+  const names = new Set(units.flatMap(({ name }) => [name, asPeer(name)]))
+  const follows = (options: Draft['options']) => readRequirements('', options).machineOf.some((peer) => names.has(peer))
+  const rankOf = (unit: Draft): string => {
+    const stored = [...cluster].find(([name]) => groupOf(name) === unit.name)?.[1]
+    const drawbacks = [
+      isInstantiated(unit.name),
+      follows(unit.options),
+      stored === undefined || follows(stored),
+      triggeredUnitName(unit.name, unit.options) !== undefined,
+      unitsNamedBy(unit, /^(?:After|StartAfter)$/).some((name) => names.has(name)),
+      !withData.has(unit.name),
+    ]
+    return drawbacks.map(Number).join('')
+  }
+  const [best = ''] = units.map((unit) => `${rankOf(unit)} ${unit.name}`).sort()
+  return best.slice(best.indexOf(' ') + 1)
+}
+
+function warnOfTiedTemplates(units: readonly Draft[], leader: string): readonly SourceProblem[] {
+  return units
+    .filter((unit) => isInstantiated(unit.name) && !isInstantiated(leader) && !isResourceUnit(unit))
+    .filter((unit) => unitsNamedBy(unit, /MachineOf$/).length === 0 && !isTriggeredOrTrigger(unit, units))
+    .map(({ name, path }) => {
+      const remedy =
+        'to spread them, use StartAfter= instead of Requires=, share no volume, and keep the file at the top of the directory'
+      return warningAt({ path, line: 1 }, `all instances of ${name} run on the machine of ${leader}`, remedy)
+    })
+}
+
+const isTriggeredOrTrigger = (unit: Draft, units: readonly Draft[]): boolean =>
+  units.some(({ name, options }) => {
+    const started = triggeredUnitName(name, options)
+    return started !== undefined && (name === unit.name || groupOf(started) === unit.name)
+  })

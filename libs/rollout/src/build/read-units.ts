@@ -1,0 +1,136 @@
+/** Finds the unit files of a directory, checks them, and translates them into drafts. */
+import { ok } from '@cluster/prelude'
+import {
+  type ClusterUnits,
+  directoryOf,
+  fileNameOf,
+  findSourceLine,
+  isDropInPath,
+  isQuadletFile,
+  isSkippedName,
+  isUnitSourcePath,
+  type QuadletFile,
+  selectUnitSources,
+  systemdDropInsOf,
+  translateQuadletSet,
+} from '@cluster/quadlet'
+import {
+  decodeBytes,
+  filesPlaceholder,
+  parseFleetName,
+  readOptionsOrEmpty,
+  triggeredUnitName,
+} from '@cluster/unit-file'
+import { groupOf } from '../steps.ts'
+import { withQuadletSettings } from './defaults.ts'
+import type { Draft } from './draft.ts'
+import { pendingFileSetDirectory, readContent, replaceFilesPlaceholder } from './file-sets.ts'
+import { lintDrafts } from './lint-units.ts'
+import { errorAt, type SourceProblem } from './problem.ts'
+import { type SourceTree, walkTree } from './source-tree.ts'
+
+export type UnitSource = {
+  readonly name: string
+  readonly files: SourceTree
+  readonly only?: string | undefined
+  readonly cluster: ClusterUnits
+}
+
+export type ReadUnits = {
+  readonly drafts: readonly Draft[]
+  /** The unit files and drop-ins that the drafts are made from. */
+  readonly sources: readonly QuadletFile[]
+  readonly problems: readonly SourceProblem[]
+  /** The errors for entries that cannot be used, whether or not a unit names them. */
+  readonly unusable: readonly SourceProblem[]
+}
+
+export function readUnits({ name, files: tree, only, cluster }: UnitSource): ReadUnits {
+  // A single file may be in a large directory, of which only its neighbours and their drop-ins matter.
+  const isForeign = (entry: string, parent: string) =>
+    !isUnitSourcePath(`${parent && `${parent}/`}${entry}`) && (parent !== '' || !entry.endsWith('.d'))
+  const found = walkTree(tree, '', only === undefined ? isSkippedName : isForeign)
+  const contents = found.flatMap(({ path, entry }) => {
+    if (entry.kind === 'masked') return isDropInPath(path) ? [{ path, content: ok(new Uint8Array()) }] : []
+    const isRead = entry.kind === 'unusable' || (entry.kind === 'file' && isUnitSourcePath(path))
+    return isRead ? [{ path, content: readContent(entry) }] : []
+  })
+  const all = selectUnitSources(
+    contents.flatMap(({ path, content }) => (content.ok ? [{ path, text: decodeBytes(content.value) }] : [])),
+  )
+  const instances = impliedInstances(all)
+  const files = [...all, ...instances].map(({ path, text }) => ({
+    path,
+    text: replaceFilesPlaceholder(text, pendingFileSetDirectory),
+  }))
+  const translated = (only === undefined ? [undefined] : withTriggeredFile(only, all)).map((each) =>
+    translateQuadletSet({ name, files, only: each, cluster }),
+  )
+  const services = [
+    ...new Map(translated.flatMap(({ services }) => services).map((each) => [each.name, each])).values(),
+  ]
+  const templatePathOf = (path: string): string => instances.find((each) => each.path === path)?.template ?? path
+  const drafts = services.map(({ name, path, needs, text }) =>
+    withQuadletSettings({ name, path: templatePathOf(path), needs, options: readOptionsOrEmpty(text) }),
+  )
+  const used = new Set(drafts.flatMap(({ name, path }) => [path, ...dropInsOf(all, name, path)]))
+  const sources = all.filter(({ path }) => only === undefined || used.has(path))
+  const unusable = contents.flatMap(({ path, content }) =>
+    !content.ok && (only === undefined || path === only || isDropInPath(path))
+      ? [errorAt({ path, line: 1 }, content.error.why, content.error.remedy)]
+      : [],
+  )
+  const known = new Set(contents.map(({ path }) => fileNameOf(path).replace(/\.(?:container|kube)$/, '.service')))
+  const problems = [
+    ...translated
+      .flatMap(({ problems }) => problems)
+      .map((problem) => ({ ...problem, path: templatePathOf(problem.path) })),
+    ...lintDrafts(drafts, sources, {
+      lineOf: ({ path }, text) => findSourceLine(sources, path, text),
+      exists: (unit) => known.has(unit) || cluster.has(unit),
+    }),
+  ].map(({ path, line, severity, message, remedy }) => ({
+    path,
+    line,
+    severity,
+    message: message.replaceAll(pendingFileSetDirectory, filesPlaceholder),
+    remedy: remedy.replaceAll(pendingFileSetDirectory, filesPlaceholder),
+  }))
+  return { drafts, sources, problems, unusable }
+}
+
+/** The drop-ins that may apply to a unit: systemd's, and for a Quadlet file all of its type. */
+const dropInsOf = (files: readonly QuadletFile[], name: string, path: string): readonly string[] =>
+  [
+    ...systemdDropInsOf(files, name, path),
+    ...files.filter(
+      (file) =>
+        isQuadletFile(path) &&
+        [fileNameOf(path), path.replace(/.*\./, '')].includes(file.path.split('/').at(-2)?.slice(0, -2) ?? ''),
+    ),
+  ].map((file) => file.path)
+
+/** A timer, socket or path cannot run without its service. */
+function withTriggeredFile(only: string, files: readonly QuadletFile[]): readonly string[] {
+  const started = triggeredUnitName(only, readOptionsOrEmpty(files.find(({ path }) => path === only)?.text ?? ''))
+  return [
+    only,
+    ...files.flatMap(({ path }) => (path.replace(/\.(?:container|kube)$/, '.service') === started ? [path] : [])),
+  ]
+}
+
+/** Copies of templates, for the instances that have only drop-ins, and for those that a timer, socket or path starts. */
+function impliedInstances(files: readonly QuadletFile[]): readonly (QuadletFile & { readonly template: string })[] {
+  const names = files.flatMap(({ path, text }) => {
+    if (isDropInPath(path)) return [fileNameOf(directoryOf(path).slice(0, -'.d/'.length))]
+    const started = triggeredUnitName(fileNameOf(path), readOptionsOrEmpty(text)) ?? ''
+    return [started, started.replace(/\.service$/, '.container')]
+  })
+  return [...new Set(names)].flatMap((name) => {
+    if (parseFleetName(name)?.isInstance !== true || files.some(({ path }) => fileNameOf(path) === name)) return []
+    const template = files.find(({ path }) => fileNameOf(path) === groupOf(name))
+    return template === undefined
+      ? []
+      : [{ path: `${directoryOf(template.path)}${name}`, text: template.text, template: template.path }]
+  })
+}

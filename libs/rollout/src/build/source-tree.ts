@@ -1,0 +1,74 @@
+/** The directory that a revision is built from. Only the files that units need are read. */
+import { getOrCreate, ok, type Result } from '@cluster/prelude'
+import { isSkippedName } from '@cluster/quadlet'
+
+/** Why a file cannot be used, and what to do. */
+export type FileRefusal = { readonly why: string; readonly remedy: string }
+
+export type FileContent = Result<Uint8Array, FileRefusal>
+
+/** What a path leads to, after symbolic links. */
+export type SourceEntry =
+  | {
+      readonly kind: 'file'
+      readonly sizeBytes: number
+      readonly read: () => FileContent
+      readonly isExecutable?: boolean | undefined
+      /** The path of the file, or of a directory above it, that other users may not read. */
+      readonly privateAt?: string | undefined
+    }
+  | { readonly kind: 'directory'; readonly names: readonly string[] }
+  /** A link to /dev/null, which disables a unit or a drop-in. */
+  | { readonly kind: 'masked' }
+  /** A special file, a link that leaves the directory or loops, a directory that cannot be read. */
+  | ({ readonly kind: 'unusable' } & FileRefusal)
+
+/** A directory. Paths are relative, and `''` is the directory itself. */
+export type SourceTree = {
+  /** Returns `undefined` if nothing has this path. */
+  readonly get: (path: string) => SourceEntry | undefined
+}
+
+/** A directory in memory, from the contents of its files by path. */
+export function createSourceTree(files: Readonly<Record<string, string | Uint8Array | SourceEntry>>): SourceTree {
+  const entries = new Map<string, SourceEntry>([['', { kind: 'directory', names: [] }]])
+  const children = new Map<string, Set<string>>()
+  for (const [path, file] of Object.entries(files)) {
+    const bytes = typeof file === 'string' ? new TextEncoder().encode(file) : file
+    entries.set(path, 'kind' in bytes ? bytes : { kind: 'file', sizeBytes: bytes.length, read: () => ok(bytes) })
+    const parts = path.split('/')
+    for (const [at, part] of parts.entries())
+      getOrCreate(children, parts.slice(0, at).join('/'), () => new Set()).add(part)
+  }
+  for (const [path, names] of children) entries.set(path, { kind: 'directory', names: [...names] })
+  return entries
+}
+
+/** A walk ends here, because links can make a small directory very large. */
+const entriesMax = 20_000
+
+const tooMany: SourceEntry = {
+  kind: 'unusable',
+  why: `the directory has more than ${entriesMax} entries`,
+  remedy: 'keep only the units and their files in the directory',
+}
+
+export type FoundEntry = { readonly path: string; readonly entry: SourceEntry }
+
+/** The entry at `start` and all below it, sorted, without those that `isSkipped` names. */
+export function walkTree(
+  tree: SourceTree,
+  start: string,
+  isSkipped: (name: string, directory: string) => boolean = isSkippedName,
+): readonly FoundEntry[] {
+  const found: FoundEntry[] = []
+  const open = [start]
+  for (let path = open.pop(); path !== undefined; path = open.pop()) {
+    if (found.length >= entriesMax) return [{ path: start, entry: tooMany }]
+    const entry = tree.get(path)
+    if (entry !== undefined) found.push({ path, entry })
+    const names = entry?.kind === 'directory' ? entry.names.toSorted().reverse() : []
+    for (const name of names) if (!isSkipped(name, path)) open.push(path === '' ? name : `${path}/${name}`)
+  }
+  return found
+}
