@@ -14,6 +14,7 @@ import type { FleetEvents } from './events.ts'
 import type { ObservedCluster } from './observed-cluster.ts'
 import type { Keyspace } from './registry/keyspace.ts'
 import type { Registry } from './registry/registry.ts'
+import type { RemoteLogs } from './remote-logs.ts'
 import type { StoreHealth } from './store-health.ts'
 
 /** One loop of fleetd, with its hooks. */
@@ -88,6 +89,8 @@ export type ControllerContext = {
   readonly units: UnitManager
   readonly prober: HealthProber
   readonly shutdown?: MachineShutdown | undefined
+  /** Reads the logs of units on any machine. Absent if this fleetd serves no logs. */
+  readonly logs?: RemoteLogs | undefined
   readonly runtimeCache: SystemdStateCache
   readonly checkpointer: Checkpointer
   /** Log lines and metrics. */

@@ -10,6 +10,7 @@ import {
   type Logger,
   type Meter,
 } from '@cluster/prelude'
+import type { Step } from '@cluster/rollout'
 import type { EngineTask, MachineTask } from '@cluster/scheduler'
 import { migrationEngineVersion } from './registry/codec.ts'
 
@@ -140,6 +141,19 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
       taskFailures.add({ type: task.kind })
       roundFailures.add({ type: 'schedule' })
       log.info('somebody else changed the unit, deciding anew', { unit: task.unit, task: task.kind })
+    },
+    rolloutFailed: failure('rollout round failed', () => roundFailures.add({ type: 'rollout' })),
+    revisionMissing: (fields: { application: string; sha256: string }): void =>
+      tell(
+        'revision',
+        (all) => log.error('a revision is missing from the store, or damaged; its application waits', all),
+        fields,
+      ),
+    applicationChanged: (fields: { application: string; state: string; reason?: string | undefined }): void =>
+      log.info('application changed its state', fields),
+    stepBegan({ kind, unit, machine, cause }: Step): void {
+      tasks.add({ type: `${kind}-step` })
+      log.info('step began', { kind, unit, machine, cause })
     },
     agentTask(task: MachineTask): void {
       agentTasks.add({ type: task.kind })

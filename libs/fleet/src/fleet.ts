@@ -110,7 +110,8 @@ const shutdownTimeoutMs = 5000
 /** Connects the parts of one fleetd. Nothing runs until `run` is called. */
 export async function createFleet(options: FleetOptions): Promise<Fleet> {
   let machine = options.machine
-  const context = await createContext(options, () => machine)
+  const base = await createContext(options, () => machine)
+  const context = { ...base, logs: options.readLog && createRemoteLogs(base, options.readLog) }
   const { observed, registration, checkpointer, clock } = context
   const controllers = [...controllerFactories.flatMap((create) => create(context)), context.eventWriter]
 
@@ -212,10 +213,9 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
 
 function createApis(
   options: FleetOptions,
-  context: Awaited<ReturnType<typeof createContext>>,
+  context: Awaited<ReturnType<typeof createContext>> & Pick<ApiContext, 'logs'>,
 ): Pick<Fleet, 'api' | 'cachedClient'> {
   const { config, here, registry, observed, registration, clock } = context
-  const { readLog } = options
   let pageView: { readonly view: ClusterView; readonly readMs: number } | undefined
   let lastSeenAccess: AccessRules | undefined
   observed.onChange(() => {
@@ -236,7 +236,7 @@ function createApis(
     nowMs: clock.nowMs,
     recordEvent: config.isAgent ? undefined : context.eventWriter.record,
     feed: config.seesSlice ? undefined : createChangeFeed(observed, clock),
-    logs: readLog && createRemoteLogs(context, readLog),
+    logs: context.logs,
     logins: createRegistryLoginLimiter(registry, clock),
     readAccess: createAccessReader(registry),
     lastSeenAccess: () => lastSeenAccess,

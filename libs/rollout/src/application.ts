@@ -36,6 +36,8 @@ export type RevisionRecord = {
   /** Absent while it is under way. `superseded`: a newer revision took over first. */
   readonly outcome?: 'done' | 'rolled-back' | 'halted' | 'superseded' | undefined
   readonly failure?: UpdateFailure | undefined
+  /** The groups that had been started by hand before this revision. A rollback leaves them as they are. */
+  readonly takenOver?: readonly string[] | undefined
 }
 
 export type Application = {
@@ -50,6 +52,11 @@ export type Application = {
   readonly isPromoted?: true | undefined
   /** `--force`: members that are unavailable already do not count against the budget. */
   readonly isForced?: true | undefined
+  /**
+   * The members that were stopped or failing at the last `apply`, and that the leader has yet to start. A commit leaves it
+   * out, and the leader then lists them.
+   */
+  readonly unitsToStart?: readonly string[] | undefined
   /** Why a rollback has failed, too. */
   readonly rollbackFailure?: UpdateFailure | undefined
 }

@@ -10,10 +10,15 @@ export {
   type RevisionRecord,
   type UpdateFailure,
 } from './application.ts'
+export { unavailableLimit } from './budget.ts'
 export { type BuiltRevision, buildRevision, type RevisionSource } from './build/build-revision.ts'
 export { encodeRevision, sha256Hex } from './build/encoding.ts'
 export type { SourceProblem } from './build/problem.ts'
 export { createSourceTree, type FileContent, type SourceEntry, type SourceTree } from './build/source-tree.ts'
+export type { Observation, ObservedMachine, Problem, Run, StoredUnit, UnitText } from './planner/observation.ts'
+export { activeRecords, planApplication } from './planner/plan-application.ts'
+export { planGroup } from './planner/plan-group.ts'
+export type { Decision, Round, Timers, Write } from './planner/round.ts'
 export {
   type FileEntry,
   type FileSet,

@@ -5,14 +5,34 @@ import { parseFleetName } from '@cluster/unit-file'
 export type Step = {
   readonly kind: 'update' | 'move' | 'restart'
   readonly unit: string
-  /** The machine of a global unit's member, and the machine that a moving unit leaves. */
+  /** The member's machine when the step was written; a moving unit leaves it. */
   readonly machine?: string | undefined
+  /** `update`: the hash of the text that the member gets. */
+  readonly hash?: string | undefined
+  /** `restart`: the ID of the order. */
+  readonly order?: string | undefined
+  /** Other units that go down with the member. The step counts in their groups, too. */
+  readonly interrupts?: readonly string[] | undefined
   /** `move`: the machine that the operator has named. */
   readonly to?: string | undefined
   /** `move`: further machines that the unit must not go to, because it has failed there. */
   readonly avoid?: readonly string[] | undefined
   /** For events and progress: `revision 8`, `drain of m2`, `Recover=move: not ready for 120 s`. */
   readonly cause: string
+}
+
+/** What `Recover=` has tried for one member. */
+export type Recovery = {
+  /** The unit's name, followed by `/MACHINE` for a global unit. */
+  readonly member: string
+  /** The text that has failed. A new text begins a new record. */
+  readonly hash: string
+  /** The pause before the next attempt doubles with each one. */
+  readonly attempts: number
+  /** The machine on which the last attempt has restarted it. */
+  readonly restartedOn?: string | undefined
+  /** The machines that it has been moved off within the last hour. `atMs`: milliseconds since 1970. */
+  readonly failedOn: readonly { readonly machine: string; readonly atMs: number }[]
 }
 
 /** The stored state of a group: its steps, and why its next step has to wait. Absent if there is nothing to store. */
@@ -22,6 +42,7 @@ export type GroupSteps = {
   readonly waitsFor?: string | undefined
   /** The instances above the group's count. The scheduler does not count them for `Spread=`. */
   readonly spares?: readonly string[] | undefined
+  readonly recoveries?: readonly Recovery[] | undefined
 }
 
 /** An operator's request for a step. */
@@ -30,6 +51,8 @@ export type StepRequest = {
   /** `move`: the machine that the unit is on. `restart`: the machine of a global unit's member. */
   readonly machine?: string | undefined
   readonly to?: string | undefined
+  /** `restart`: the ID of its order, which the leader adds. */
+  readonly order?: string | undefined
   /** `--force`: members that are unavailable already do not count against the budget. */
   readonly isForced?: true | undefined
   /** `move --leave-data`: the step may take a sticky unit from its home to `to`. */

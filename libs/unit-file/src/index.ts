@@ -66,6 +66,7 @@ export {
 } from './fleet/fleet-options.ts'
 export { expandFleetSpecifiers } from './fleet/fleet-specifiers.ts'
 export { matchGlob } from './fleet/go-glob.ts'
+export { listedUnits } from './fleet/listed-units.ts'
 export { findLocalData, type LocalData } from './fleet/local-data.ts'
 export { findPublishedPorts } from './fleet/published-ports.ts'
 export { readOptions, readOptionsOrEmpty, type UnitParserDialect } from './fleet/read-options.ts'

@@ -55,6 +55,22 @@ export function nextCompletionRecord(input: CompletionRecordInput): UnitCompleti
     .otherwise(() => 'as-is')
 }
 
+/**
+ * The end that a rollback gives back to a oneshot, while this machine has still launched another text. The agent writes it,
+ * and not the leader, because the agent may be about to record the end of the failed run.
+ */
+export function restoredCompletionRecord(
+  unit: RegistryUnit | undefined,
+  launchedHash: string | undefined,
+  order: string | undefined,
+  here: MachineAndBootId,
+): UnitCompletionRecord | undefined {
+  if (!unit?.skipsRun || unit.machine !== here.machine || unit.targetState !== 'launched') return undefined
+  return (launchedHash ?? unit.hash) === unit.hash
+    ? undefined
+    : { ...here, hash: hashProcessOptions(unit.options), order }
+}
+
 /** With exit codes 200 to 243, systemd failed before it ran the program, so the unit may run again if it moves. */
 const isBeforeTheProgram = ({ exit }: UnitRuntimeState): boolean =>
   exit?.kind === 'exited' && exit.status >= 200 && exit.status <= 243

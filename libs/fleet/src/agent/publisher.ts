@@ -63,6 +63,7 @@ export function createUnitStatePublisher(
     for (const meaning of keys) {
       if (meaning.kind === 'ended') writtenEnds.delete(meaning.unit)
       if (meaning.kind === 'machine-text' && meaning.machine === machine) trigger.notify()
+      if (meaning.kind === 'job-object' && view.units.get(meaning.unit)?.skipsRun) trigger.notify()
       if (meaning.kind !== 'unit-state' || meaning.machine !== machine) continue
       if (view.states.get(meaning.unit)?.has(machine) === true) continue
       const last = published.get(meaning.unit)

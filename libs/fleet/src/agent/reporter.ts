@@ -5,7 +5,7 @@ import { diagnose, explainContainerError, type UnitRuntimeState } from '@cluster
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { UnitCompletionRecord, UnitState } from '../registry/codec.ts'
 import { machineTextHash } from '../registry/machine-view.ts'
-import { type MachineAndBootId, nextCompletionRecord } from './ended-runs.ts'
+import { type MachineAndBootId, nextCompletionRecord, restoredCompletionRecord } from './ended-runs.ts'
 import { type FailedRun, lastFailedRuns } from './failed-runs.ts'
 import type { ReadUnitHealth } from './health-monitor.ts'
 import type { LogTails } from './log-tails.ts'
@@ -116,6 +116,8 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       // The run may be of an earlier text, and its end must not count for the registry's text.
       const isCurrent = runtime?.hash === stored?.hash && !isOutdated(runtime, summary)
       if (end !== 'as-is' && (isCurrent || stored?.targetState !== 'launched')) ends.set(unit, end)
+      const restoredEnd = restoredCompletionRecord(stored, launchedHash, order, here)
+      if (restoredEnd !== undefined) ends.set(unit, restoredEnd)
       const hasEnded = typeof end === 'object'
       const reason = diagnosis.reason ?? (hasEnded ? end.reason : undefined)
       const restartLoop = runtime && history && restartLoopReason(history, runtime.activeState)

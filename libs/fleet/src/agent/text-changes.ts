@@ -11,8 +11,9 @@ import { type ManagedUnit, unitFileHashAtLaunch } from './unit-fsm.ts'
  * - `settings`: the run goes on, and counts as a run of the new text.
  * - `restore`: the registry has the end of a run of the new text, as after the rollback of a oneshot. The unit is loaded
  *   afresh, so that systemd forgets the other run, and it does not run.
+ * - `await-end`: a rollback forbids a run, and the reporter has yet to record that end.
  */
-export type TextChange = 'settings' | 'restore' | 'restart'
+export type TextChange = 'settings' | 'restore' | 'await-end' | 'restart'
 
 export type TextChangeInput = {
   readonly stored: RegistryUnit
@@ -29,6 +30,9 @@ export function textChangeOf({ stored, state, runtime, optionsOf, here }: TextCh
   const before = optionsOf(launchedHash)
   const change = before === undefined ? 'restart' : classifyUnitChange(before, stored.options)
   if (change === 'none' || change === 'settings') return 'settings'
+  // A oneshot that remains active must not be unloaded: that would stop the units that require it.
+  if (stored.skipsRun && runtime.subState === 'exited') return 'settings'
+  if (stored.skipsRun) return hasRunToCompletion(stored, here) ? 'restore' : 'await-end'
   return hasEnded(runtime.activeState) && hasRunToCompletion(stored, here) ? 'restore' : 'restart'
 }
 
@@ -36,6 +40,7 @@ export function textChangeOf({ stored, state, runtime, optionsOf, here }: TextCh
 export function stepsForTask(task: AgentStep, change: TextChange | undefined): readonly AgentStep[] {
   if (change === 'settings' && task.kind === 'load') return [{ ...task, keepsRun: true }]
   if (change === 'settings' && task.kind === 'restart') return []
+  if (change === 'await-end' && (task.kind === 'load' || task.kind === 'restart')) return []
   if (change === 'restore' && task.kind === 'load') return []
   if (change === 'restore' && task.kind === 'restart') {
     const step = { unit: task.unit, reason: 'the unit has already run to its end with this text' }

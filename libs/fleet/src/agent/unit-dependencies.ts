@@ -1,6 +1,6 @@
 /** Reads dependencies and triggers from unit files, so the agent can predict what a start or stop affects. Pure. */
 
-import { expandFleetSpecifiers, triggeredUnitName, type UnitOption } from '@cluster/unit-file'
+import { listedUnits, triggeredUnitName, type UnitOption } from '@cluster/unit-file'
 import type { UnitRuntimeState } from '@cluster/unit-manager'
 
 const typeOf = (name: string): string => name.slice(name.lastIndexOf('.') + 1)
@@ -35,13 +35,7 @@ export const requiredUnits = (name: string, options: readonly UnitOption[]): rea
 
 /** The units that pull this one in through its `[Install]` section, which the agent enables at load. */
 export const installWantedBy = (name: string, options: readonly UnitOption[]): readonly string[] =>
-  unitsIn(name, options, 'Install', ['WantedBy', 'RequiredBy', 'UpheldBy'])
+  listedUnits(name, options, 'Install', ['WantedBy', 'RequiredBy', 'UpheldBy'])
 
 const withTriggered = (name: string, options: readonly UnitOption[], keys: readonly string[]): readonly string[] =>
-  unitsIn(name, options, 'Unit', keys).concat(triggeredUnitName(name, options) ?? [])
-
-const unitsIn = (name: string, options: readonly UnitOption[], section: string, keys: readonly string[]): string[] =>
-  options
-    .filter((option) => option.section === section && keys.includes(option.name))
-    .flatMap(({ value }) => expandFleetSpecifiers(name, value).split(/\s+/))
-    .filter((other) => other !== '')
+  listedUnits(name, options, 'Unit', keys).concat(triggeredUnitName(name, options) ?? [])

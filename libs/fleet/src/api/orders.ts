@@ -5,8 +5,8 @@
 
 import type { OneTimeUnitCommand } from '@cluster/fleet-api'
 import type { ClusterView, RegistryUnit, RegistryUnitCommand } from '../registry/cluster-view.ts'
+import { nextOrderId } from '../registry/order-id.ts'
 import type { Registry } from '../registry/registry.ts'
-import { isCommandTimePlausible, isTakenCommandPlausible } from '../registry/stored-value.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
 import { lookUpUnit, requireReadableUnit, unitNotFoundReply } from './units.ts'
@@ -61,12 +61,4 @@ async function whyUndeliverable(
   // A unit that is loaded somewhere but has no placement is being moved; its next machine runs the command.
   for (const id of reportingMachines) if (await isListed(id)) return undefined
   return `no machine has ${name}: "fleetctl why ${name}" shows the reason`
-}
-
-/** The ID for a new start, stop or restart command: the current time, or higher if an earlier ID is in the future. */
-function nextOrderId(unit: string, { states, orders }: ClusterView, nowMs: number): string {
-  const given = (orders.get(unit) ?? []).map(({ id }) => id).filter((id) => isCommandTimePlausible(id, nowMs))
-  const taken = [...(states.get(unit)?.values() ?? [])].map(({ report }) => report?.order ?? '')
-  const latest = Math.max(0, ...[...given, ...taken.filter((id) => isTakenCommandPlausible(id, nowMs))].map(Number))
-  return String(Math.max(Math.floor(nowMs), latest + 1)).padStart(13, '0')
 }

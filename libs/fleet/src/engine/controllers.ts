@@ -1,17 +1,20 @@
 /** The controllers of a machine that may become leader. They write only while it holds the engine lease. */
 import type { ControllerFactory } from '../controller.ts'
 import { createEventRecorder, runEventRetention } from '../event-log/event-recorder.ts'
+import { createRolloutController } from '../rollout/controller.ts'
 import { runAssignmentWriter } from './assignments.ts'
 import { createEngine } from './engine.ts'
 import { runMachineRecorder } from './machine-records.ts'
 import { runRefusalRecorder } from './refusals.ts'
 
-/** The engine, the writers of events and machine records, and the loop that tells machines with `agent_view = slice` what to read. */
+/** The engine, the rollout controller, the writers of events and machine records, and the loop that tells machines with `agent_view = slice` what to read. */
 export const engineControllers: ControllerFactory = (context) => {
   if (context.config.engineDisabled) return []
   const eventRecorder = createEventRecorder(context)
+  const engine = createEngine(context, eventRecorder.onTask)
   return [
-    createEngine(context, eventRecorder.onTask),
+    engine,
+    createRolloutController(context, engine.holdsLease),
     eventRecorder,
     { run: (signal) => runEventRetention(context, signal) },
     { run: (signal) => runMachineRecorder(context, signal) },

@@ -33,7 +33,10 @@ const catchUpMs = 1000
  * Creates the engine's controller. It keeps the lease when `run` ends, and releases it in `close`.
  * @param onTask called with each task that was written
  */
-export function createEngine(context: ControllerContext, onTask: (task: EngineTask) => void): Controller {
+export function createEngine(
+  context: ControllerContext,
+  onTask: (task: EngineTask) => void,
+): Controller & { readonly holdsLease: () => boolean } {
   const { config, observed, health, policy, events, clock, random } = context
   const [{ machine }, registry, intervalMs] = [context.here, context.registry.engine, config.engineIntervalMs]
   const trigger = createTrigger(clock)
@@ -178,6 +181,7 @@ export function createEngine(context: ControllerContext, onTask: (task: EngineTa
   return {
     run: (signal) => runReconcileLoop({ trigger, round, onFailure: events.engineFailed, random }, signal),
     close: election.release,
+    holdsLease: election.holds,
   }
 }
 

@@ -25,11 +25,15 @@ export function createLeaderElection({ config, here: { machine }, observed, cloc
   const replace = async (revision: Revision | undefined, seconds: number, signal: AbortSignal): Promise<void> => {
     // The deadline counts from before the request, because the store cannot have started the TTL earlier.
     const askedMs = clock.monotonicMs()
-    held = undefined
-    const outcome = await registry.takeLease(machine, seconds, revision, signal)
-    if (!outcome.ok) return
-    held = { revision: outcome.value, renewedMs: askedMs, untilMs: askedMs + seconds * 1000 }
-    observed.wrote(outcome.value)
+    let next: typeof held
+    try {
+      const outcome = await registry.takeLease(machine, seconds, revision, signal)
+      if (outcome.ok) next = { revision: outcome.value, renewedMs: askedMs, untilMs: askedMs + seconds * 1000 }
+    } finally {
+      // The old lease holds while its renewal is in flight, so that the leader's other loops need not pause.
+      held = next
+    }
+    if (next !== undefined) observed.wrote(next.revision)
   }
 
   const holds = (): boolean => {

@@ -26,7 +26,7 @@ export type UnitContent = JobObject & { readonly text: string }
 export const brakeReleaseTtlSeconds = 600
 
 /** Start, stop and restart commands expire, so that a machine that returns after a long outage runs no stale ones. */
-const orderTtlSeconds = 30
+export const orderTtlSeconds = 30
 
 /** The unit as it was read before a change. */
 type UnitBefore = Pick<RegistryUnit, 'targetState' | 'ended'>

@@ -41,12 +41,14 @@ export const application = jsonCodec<Application>(
         cause: v.string(),
         outcome: v.optional(v.picklist(['done', 'rolled-back', 'halted', 'superseded'])),
         failure,
+        takenOver: v.optional(v.array(v.string())),
       }),
     ),
     good: v.optional(count),
     scale: v.record(v.string(), count),
     isPromoted: flag,
     isForced: flag,
+    unitsToStart: v.optional(v.array(v.string())),
     rollbackFailure: failure,
   }),
 )
@@ -58,6 +60,9 @@ export const groupSteps = jsonCodec<GroupSteps>(
         kind: v.picklist(['update', 'move', 'restart']),
         unit: v.string(),
         machine: optionalText,
+        hash: optionalText,
+        order: optionalText,
+        interrupts: v.optional(v.array(v.string())),
         to: optionalText,
         avoid: v.optional(v.array(v.string())),
         cause: v.string(),
@@ -65,6 +70,17 @@ export const groupSteps = jsonCodec<GroupSteps>(
     ),
     waitsFor: optionalText,
     spares: v.optional(v.array(v.string())),
+    recoveries: v.optional(
+      v.array(
+        v.object({
+          member: v.string(),
+          hash: v.string(),
+          attempts: count,
+          restartedOn: optionalText,
+          failedOn: v.array(v.object({ machine: v.string(), atMs: v.number() })),
+        }),
+      ),
+    ),
   }),
 )
 
@@ -73,6 +89,7 @@ export const stepRequest = jsonCodec<StepRequest>(
     kind: v.picklist(['move', 'restart']),
     machine: optionalText,
     to: optionalText,
+    order: optionalText,
     isForced: flag,
     leavesData: flag,
   }),

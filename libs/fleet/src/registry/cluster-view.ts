@@ -40,6 +40,8 @@ export type RegistryUnit = Unit & {
   readonly cameFrom?: string | undefined
   /** Present if the unit, with its current unit file, has exited by itself. */
   readonly ended?: UnitCompletionRecord | undefined
+  /** A rollback has given this oneshot its text. A machine that has launched another text loads it without a run. */
+  readonly skipsRun?: boolean | undefined
 }
 
 /** A one-time start, stop or restart command. Without `machine` it is for all machines that have the unit. */

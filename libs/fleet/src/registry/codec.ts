@@ -37,7 +37,12 @@ const isByte = (value: unknown): boolean => typeof value === 'number' && (value 
 const requiredText = (message: string) => v.pipe(v.string(message), v.nonEmpty(message))
 
 /** The value of fleet's `job/NAME/object` key: a unit's name, and the hash of its unit file in 40 hex digits. */
-export type JobObject = { readonly name: string; readonly hash: string }
+export type JobObject = {
+  readonly name: string
+  readonly hash: string
+  /** A rollback has given a oneshot this text, and the change must not run it. Not in fleet. */
+  readonly skipsRun?: boolean | undefined
+}
 
 /** The value that a machine publishes under its machine key. */
 export type MachineObject = {
@@ -148,8 +153,12 @@ export const decodeUnitText = (value: string): Decoded<string> =>
   map(parseStoredJson(unitTextSchema, value, registryLimits.unitLengthMax), ({ raw }) => raw)
 
 /** Encodes the value of `job/N/object`. */
-export const encodeJobObject = ({ name, hash }: JobObject): string =>
-  renderGoJson({ Name: name, UnitHash: (hash.match(/../g) ?? []).map((digits) => Number.parseInt(digits, 16)) })
+export const encodeJobObject = ({ name, hash, skipsRun }: JobObject): string =>
+  renderGoJson({
+    Name: name,
+    UnitHash: (hash.match(/../g) ?? []).map((digits) => Number.parseInt(digits, 16)),
+    SkipsRun: skipsRun || undefined,
+  })
 
 /** Lookup table from byte to hex digits, for speed: a full read of the registry converts the hash of every unit. */
 const hexBytes = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'))
@@ -157,12 +166,14 @@ const hexBytes = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padS
 const jobObjectSchema = caseInsensitiveObjectSchema({
   name: requiredText('"Name" is missing or no text'),
   unitHash: v.custom<number[]>((bytes) => Array.isArray(bytes) && bytes.length === 20 && bytes.every(isByte), notAHash),
+  skipsRun: v.unknown(),
 })
 
 export const decodeJobObject = (value: string): Decoded<JobObject> =>
-  map(parseStoredJson(jobObjectSchema, value), ({ name, unitHash }) => ({
+  map(parseStoredJson(jobObjectSchema, value), ({ name, unitHash, skipsRun }) => ({
     name,
     hash: unitHash.map((byte) => hexBytes[byte]).join(''),
+    ...(skipsRun === true && { skipsRun }),
   }))
 
 const sortedByKey = (metadata: MachineObject['metadata']) =>

@@ -12,7 +12,7 @@ import type { Keyspace } from './keyspace.ts'
 export type EngineWrites = ReturnType<typeof createEngineWrites>
 
 /** The precondition that a key is still at this revision, or absent for `undefined`. */
-const atRevision = (revision: Revision | undefined): Precondition =>
+export const atRevision = (revision: Revision | undefined): Precondition =>
   revision === undefined ? { kind: 'absent' } : { kind: 'revision', revision }
 
 export function createEngineWrites(kv: Kv, keyspace: Keyspace) {

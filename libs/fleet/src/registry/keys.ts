@@ -74,7 +74,7 @@ export const registryKeys = {
     codec: { encode: codec.encodeMachine, decode: codec.decodeMachine },
     writers: ['agent'],
     agentMay: { put: expires, delete: always, only: expiring, valueBytesMax: agentValueLimits.recordBytesMax },
-    wakes: ['engine', 'agent', 'waiting-agent', 'assignments'],
+    wakes: ['engine', 'agent', 'waiting-agent', 'assignments', 'rollout'],
   },
   /** Outlives the machine's key, until an operator revokes or forgets the machine. */
   machineRecord: {
@@ -82,7 +82,7 @@ export const registryKeys = {
     path: '/machines/{machine}/record',
     codec: { encode: codec.encodeMachineRecord, decode: codec.decodeMachineRecord },
     writers: ['engine'],
-    wakes: ['engine', 'assignments'],
+    wakes: ['engine', 'assignments', 'rollout'],
     isRecord: true,
   },
   /** A second machine with this ID, which is kept out of the cluster. */
@@ -99,7 +99,7 @@ export const registryKeys = {
     path: '/machines/{machine}/metadata/{name}',
     codec: plainText,
     writers: ['api'],
-    wakes: ['engine', 'agent', 'assignments'],
+    wakes: ['engine', 'agent', 'assignments', 'rollout'],
   },
   /** A unit file, stored under its hash and shared by all units with that text. */
   unitText: {
@@ -107,22 +107,22 @@ export const registryKeys = {
     path: '/unit/{hash}',
     codec: { encode: codec.encodeUnitText, decode: codec.decodeUnitText },
     writers: ['api', 'engine'],
-    wakes: ['engine', 'agent', 'assignments'],
+    wakes: ['engine', 'agent', 'assignments', 'rollout'],
   },
   /** The unit's name and hash. The unit exists while this key does. */
   jobObject: {
     kind: 'job-object',
     path: '/job/{unit}/object',
     codec: { encode: codec.encodeJobObject, decode: codec.decodeJobObject },
-    writers: ['api'],
-    wakes: ['engine', 'agent', 'assignments'],
+    writers: ['api', 'engine'],
+    wakes: ['engine', 'agent', 'assignments', 'rollout'],
   },
   targetState: {
     kind: 'target-state',
     path: '/job/{unit}/target-state',
     codec: plainText,
-    writers: ['api'],
-    wakes: ['engine', 'agent', 'assignments'],
+    writers: ['api', 'engine'],
+    wakes: ['engine', 'agent', 'assignments', 'rollout'],
   },
   /** ID of the machine that the unit is scheduled on. */
   target: {
@@ -130,7 +130,7 @@ export const registryKeys = {
     path: '/job/{unit}/target',
     codec: plainText,
     writers: ['engine'],
-    wakes: ['engine', 'agent', 'assignments'],
+    wakes: ['engine', 'agent', 'assignments', 'rollout'],
   },
   /** ID of the machine that the unit was on before. */
   cameFrom: { kind: 'came-from', path: '/job/{unit}/came-from', codec: plainText, writers: ['engine'] },
@@ -139,8 +139,8 @@ export const registryKeys = {
     kind: 'order',
     path: '/job/{unit}/order[-{machine}]',
     codec: { encode: codec.encodeUnitCommand, decode: codec.decodeUnitCommand },
-    writers: ['api'],
-    wakes: ['agent', 'assignments'],
+    writers: ['api', 'engine'],
+    wakes: ['agent', 'assignments', 'rollout'],
   },
   unitState: {
     kind: 'unit-state',
@@ -155,7 +155,7 @@ export const registryKeys = {
       only: `for a unit that exists or whose state it still has, ${expiring}`,
       valueBytesMax: agentValueLimits.recordBytesMax,
     },
-    wakes: ['waiting-agent', 'assignments'],
+    wakes: ['waiting-agent', 'assignments', 'rollout'],
   },
   /** One state per unit, from the machine that wrote last. Written for old fleet clients; no view shows it. */
   legacyUnitState: { kind: 'legacy-unit-state', path: '/state/{unit}', codec: unitState, writers: ['agent'] },
@@ -178,7 +178,7 @@ export const registryKeys = {
     kind: 'ended',
     path: '/job/{unit}/ended',
     codec: { encode: codec.encodeCompletionRecord, decode: codec.decodeCompletionRecord },
-    writers: ['agent', 'api'],
+    writers: ['agent', 'api', 'engine'],
     agentMay: {
       put: (put, facts, unit) => isPlacedHere(put, facts, unit) && isOwnOrInheritedRecord(put, facts),
       delete: isPlacedHere,
@@ -189,7 +189,7 @@ export const registryKeys = {
         return record.ok ? record.value.machine : undefined
       },
     },
-    wakes: ['agent', 'assignments'],
+    wakes: ['agent', 'assignments', 'rollout'],
   },
   /** The machine may be running this `AtMostOne=true` unit. Outside `job/`, because it must outlive a destroy. */
   claim: {
@@ -211,21 +211,21 @@ export const registryKeys = {
     codec: { encode: codec.encodeCordon, decode: codec.decodeCordon },
     writers: ['api'],
     agentMay: { put: always, delete: always },
-    wakes: ['engine'],
+    wakes: ['engine', 'rollout'],
   },
   engineLease: {
     kind: 'engine-lease',
     path: '/lease/engine-leader',
     codec: { encode: codec.encodeLease, decode: (text) => ok(codec.decodeLease(text)) },
     writers: ['engine'],
-    wakes: ['engine'],
+    wakes: ['engine', 'rollout'],
   },
   engineVersion: {
     kind: 'engine-version',
     path: '/engine/version',
     codec: { encode: (version: number) => String(version), decode: decodeEngineVersion },
     writers: ['engine'],
-    wakes: ['engine'],
+    wakes: ['engine', 'rollout'],
     isRecord: true,
   },
   /**
@@ -267,7 +267,14 @@ export const registryKeys = {
     isRecord: true,
   },
   /** Name of the application that owns the unit. */
-  owner: { kind: 'owner', path: '/job/{unit}/app', codec: plainText, writers: ['engine'], isRecord: true },
+  owner: {
+    kind: 'owner',
+    path: '/job/{unit}/app',
+    codec: plainText,
+    writers: ['engine'],
+    wakes: ['rollout'],
+    isRecord: true,
+  },
   /** Hash of the text that a global unit has on one machine during an update, instead of that in its `object`. */
   machineText: {
     kind: 'machine-text',

@@ -13,6 +13,7 @@ import { createEngineWrites } from './engine-writes.ts'
 import { createEventStore } from './event-store.ts'
 import type { Keyspace } from './keyspace.ts'
 import { removeMachineRecords } from './remove-machine.ts'
+import { createRolloutWrites } from './rollout-writes.ts'
 import { registryRangeOptions } from './stored-value.ts'
 import { createClusterViewReader } from './view-reader.ts'
 
@@ -88,6 +89,7 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
 
     api,
     engine: createEngineWrites(kv, keyspace),
+    rollout: createRolloutWrites(kv, keyspace),
     agent: createAgentWrites(kv, keyspace, hasLegacyStates),
     eventLog: createEventStore(kv, keyspace),
     claims: createAtMostOneClaimWrites(kv, keyspace),

@@ -114,6 +114,7 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
       ...readTargetState(isTemplate && targetState !== undefined ? 'inactive' : targetState?.value),
       machine,
       heartbeat: job.get('heartbeat')?.value,
+      ...(object.skipsRun && { skipsRun: true }),
       cameFrom: cameFrom && sanitizeLine(cameFrom.value),
       ended: ended && (ended.hash === object.hash || ended.hash === hashProcessOptions(options)) ? ended : undefined,
     }

@@ -1,0 +1,161 @@
+/**
+ * Carries out the writes that `@cluster/rollout` plans. Each reads its key, checks that the value still means what the
+ * plan has seen, and writes with the key's revision as precondition. So a deposed leader overwrites nothing, and a value
+ * that was damaged or reformatted by hand blocks nothing.
+ */
+import type { Key, Kv, KvEntry, Revision } from '@cluster/kv'
+import type { UnitText, Write } from '@cluster/rollout'
+import { orderTtlSeconds } from './api-writes.ts'
+import type { ClusterView } from './cluster-view.ts'
+import { decodeJobObject, decodeUnitCommand, encodeJobObject, encodeUnitCommand, encodeUnitText } from './codec.ts'
+import { atRevision } from './engine-writes.ts'
+import { type Codec, registryKeys } from './keys.ts'
+import type { Keyspace } from './keyspace.ts'
+
+/**
+ * Returns a function that makes the writer for the plans of one view. The writer resolves to the revision of its write,
+ * or to `undefined` for a conflict, and throws the store's KvErrors.
+ */
+export const createRolloutWrites = (kv: Kv, keyspace: Keyspace) => (view: ClusterView, signal: AbortSignal) => {
+  const storedTexts = new Set<string>()
+
+  /** Replaces or deletes a key that is as `entry` shows it. */
+  async function replace(key: Key, entry: KvEntry | undefined, value: string | undefined, ttlSeconds?: number) {
+    const onlyIf = atRevision(entry?.revision)
+    const outcome = await (value === undefined
+      ? kv.delete(key, { onlyIf, signal })
+      : kv.put(key, value, { onlyIf, ttlSeconds, signal }))
+    return outcome.ok ? outcome.value : undefined
+  }
+
+  async function swap(
+    key: Key,
+    isExpected: (text: string | undefined) => boolean,
+    value: string | undefined,
+    ttlSeconds?: number,
+  ) {
+    const entry = await kv.get(key, signal)
+    return isExpected(entry?.value) ? await replace(key, entry, value, ttlSeconds) : undefined
+  }
+
+  /** A value that cannot be decoded counts as absent, as it does in the view. */
+  function swapValue<Value>(
+    key: Key,
+    { encode, decode }: Codec<Value>,
+    before: Value | undefined,
+    after: Value | undefined,
+  ) {
+    const textOf = (value: Value | undefined) => (value === undefined ? undefined : encode(value))
+    const isExpected = (text: string | undefined): boolean => {
+      const found = text === undefined ? undefined : decode(text)
+      return textOf(found?.ok ? found.value : undefined) === textOf(before)
+    }
+    return swap(key, isExpected, textOf(after))
+  }
+
+  /** An unused text is written again: its new revision makes a deletion by the garbage collector fail. */
+  async function storeText({ hash, text }: UnitText): Promise<void> {
+    if (storedTexts.has(hash) || (view.unitTexts.has(hash) && !view.unreferencedTexts.has(hash))) return
+    await kv.put(keyspace.unitText(hash), encodeUnitText(text), { signal })
+    storedTexts.add(hash)
+  }
+
+  /** Whether a unit's object has this hash. `undefined` stands for no unit, and for one that the view cannot read. */
+  const hasHash =
+    (unit: string, hash: string | undefined) =>
+    (text: string | undefined): boolean => {
+      if (hash === undefined) return text === undefined || view.unreadableUnits.has(unit)
+      const object = decodeJobObject(text ?? '')
+      return object.ok && object.value.hash === hash
+    }
+
+  const forgetEnd = (unit: string) => swap(keyspace.ended(unit), (text) => text !== undefined, undefined)
+
+  /** The object comes last, because readers ignore the other keys until it exists. */
+  async function create({ unit, text, targetState }: Extract<Write, { kind: 'create' }>) {
+    const object = await kv.get(keyspace.jobObject(unit), signal)
+    if (!hasHash(unit, undefined)(object?.value)) return undefined
+    await storeText(text)
+    if (view.leftovers.has(unit)) await forgetEnd(unit)
+    if ((await swap(keyspace.targetState(unit), () => true, targetState)) === undefined) return undefined
+    return await replace(keyspace.jobObject(unit), object, encodeJobObject({ name: unit, hash: text.hash }))
+  }
+
+  /** As in the API, the record of the unit's end does not disappear while the unit is launched. */
+  async function setTargetState({ unit, before, after }: Extract<Write, { kind: 'target-state' }>) {
+    if (after === 'launched' && before !== undefined) await forgetEnd(unit)
+    const isInvalid = view.units.get(unit)?.unknownTargetState !== undefined
+    const written = await swap(keyspace.targetState(unit), (text) => isInvalid || text === before, after)
+    return written !== undefined && after !== 'launched' ? ((await forgetEnd(unit)) ?? written) : written
+  }
+
+  /** The object goes first and the owner last, so that the next leader knows what is left to delete. */
+  async function destroy({ unit, before }: Extract<Write, { kind: 'destroy' }>) {
+    const [objectKey, ownerKey] = [keyspace.jobObject(unit), keyspace.owner(unit)]
+    const { entries } = await kv.range(keyspace.job(unit), signal)
+    const [object, owner] = [objectKey, ownerKey].map((key) => entries.find((entry) => entry.key === key))
+    if (owner === undefined || owner.value !== view.records.owner.get(unit) || !hasHash(unit, before)(object?.value))
+      return undefined
+    if (object !== undefined && (await replace(objectKey, object, undefined)) === undefined) return undefined
+    // A key that the engine or an agent changes meanwhile is left to the garbage collector.
+    for (const entry of entries) if (entry !== object && entry !== owner) await replace(entry.key, entry, undefined)
+    return await replace(ownerKey, owner, undefined)
+  }
+
+  return async (write: Write): Promise<Revision | undefined> => {
+    switch (write.kind) {
+      case 'application':
+        return await swapValue(
+          keyspace.application(write.name),
+          registryKeys.application.codec,
+          write.before,
+          write.after,
+        )
+      case 'steps':
+        return await swapValue(keyspace.steps(write.group), registryKeys.steps.codec, write.before, write.after)
+      case 'request':
+        return await swapValue(
+          keyspace.stepRequest(write.unit),
+          registryKeys.stepRequest.codec,
+          write.before,
+          write.after,
+        )
+      case 'owner':
+        return await swap(keyspace.owner(write.unit), (text) => text === write.before, write.after)
+      case 'create':
+        return await create(write)
+      case 'text': {
+        const { unit, before, after, skipsRun } = write
+        await storeText(after)
+        return await swap(
+          keyspace.jobObject(unit),
+          hasHash(unit, before),
+          encodeJobObject({ name: unit, hash: after.hash, skipsRun }),
+        )
+      }
+      case 'machine-text':
+        if (write.after !== undefined) await storeText(write.after)
+        return await swap(
+          keyspace.machineText(write.unit, write.machine),
+          (text) => text === write.before,
+          write.after?.hash,
+        )
+      case 'target-state':
+        return await setTargetState(write)
+      case 'restart': {
+        const order = encodeUnitCommand({ id: write.order, kind: 'restart' })
+        const isOlder = (text: string | undefined): boolean => {
+          const stored = decodeUnitCommand(text ?? '')
+          return !stored.ok || view.orders.get(write.unit)?.some(({ id }) => id === stored.value.id) === true
+        }
+        return await swap(keyspace.order(write.unit, write.machine), isOlder, order, orderTtlSeconds)
+      }
+      case 'forget-end':
+        return await forgetEnd(write.unit)
+      case 'destroy':
+        return await destroy(write)
+      default:
+        return write satisfies never
+    }
+  }
+}

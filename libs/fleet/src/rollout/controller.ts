@@ -1,0 +1,145 @@
+/**
+ * The leader's loop for applications and steps: it observes the registry, plans with `@cluster/rollout`, and writes. It
+ * keeps nothing but timers and indexes, so the next leader goes on from the store alone.
+ */
+import type { Revision as StoreRevision } from '@cluster/kv'
+import { createTrigger } from '@cluster/prelude'
+import { planApplication, planGroup, type Round, type Timers, type Write } from '@cluster/rollout'
+import type { Controller, ControllerContext } from '../controller.ts'
+import { forEachLimited } from '../for-each-limited.ts'
+import { runReconcileLoop } from '../reconcile-loop.ts'
+import type { ClusterView } from '../registry/cluster-view.ts'
+import { engineVersion } from '../registry/codec.ts'
+import { forEachYielding, runYielding } from '../yielding.ts'
+import { createAgenda, nameOfScope, type Scope } from './agenda.ts'
+import { withLogTail } from './failure-log.ts'
+import { createObservation, type Topic } from './observation.ts'
+import { createRevisionCache } from './revision-cache.ts'
+
+const idleMs = 3_600_000
+/** How soon the loop looks again while it waits for something that sends no event. */
+const recheckMs = 250
+/** How soon a scope is planned again after a conflict or an error, unless the registry changes before. */
+const retryMs = 1000
+/** A large application makes this many writes at a time, and then lets the others have their turn. */
+const writesPerRoundMax = 64
+const scopesAtOnce = 8
+
+/** An unbroken time as leader with a healthy store. Deadlines count only within one. */
+type Term = {
+  readonly healthySinceMs: number
+  readonly agenda: ReturnType<typeof createAgenda>
+  readonly timers: Timers
+}
+
+/**
+ * Creates the rollout controller.
+ * @param holdsLease whether this machine certainly still holds the engine's lease
+ */
+export function createRolloutController(context: ControllerContext, holdsLease: () => boolean): Controller {
+  const { observed, registry, health, policy, here, events, clock, random } = context
+  const trigger = createTrigger(clock)
+  let term: Term | undefined
+  let lastWrite: StoreRevision | undefined
+  const revisions = createRevisionCache(context, (name) => {
+    term?.agenda.wakeAt(`application ${name}`, 0)
+    trigger.notify()
+  })
+  observed.onChange((change) => {
+    if (change.resync) term = undefined
+    // A unit becomes readable or unreadable with its text.
+    if (change.keys.some(({ kind }) => kind === 'unit-text')) term?.agenda.noteUnits(change.units)
+    const isRelevant = term?.agenda.note(change) ?? observed.view()?.lease?.machine === here.machine
+    if (isRelevant || lastWrite !== undefined) trigger.notify()
+  })
+
+  /** Plans the scopes from one view, and returns their writes. */
+  function* plan({ agenda, timers, healthySinceMs }: Term, view: ClusterView) {
+    const [nowMs, wallMs] = [clock.monotonicMs(), Math.floor(clock.nowMs())]
+    const scopes = yield* agenda.takeDue(view, nowMs)
+    const plans: (readonly [Scope, readonly Write[]])[] = []
+    let read = new Set<Topic>()
+    let lossAtMs = Number.POSITIVE_INFINITY
+    const isLost = (machine: string): boolean => {
+      const atMs = observed.losses.confirmedAtMs(machine, healthySinceMs) ?? Number.POSITIVE_INFINITY
+      if (atMs > nowMs) lossAtMs = Math.min(lossAtMs, atMs)
+      return atMs <= nowMs
+    }
+    const input = { view, placementView: agenda.placementView(), index: agenda.index, policy, isLost, wallMs }
+    const cluster = createObservation({ ...input, onRead: (topic) => read.add(topic) })
+    const round: Round = { cluster, timers, nowMs, wallMs, plannedSteps: new Map() }
+    yield* forEachYielding(scopes, 128, (scope) => {
+      const name = nameOfScope(scope)
+      read = new Set([scope])
+      try {
+        const isApplication = scope.startsWith('application ')
+        if (isApplication && revisions.isLoading(view, name))
+          return agenda.planned(scope, read, Number.POSITIVE_INFINITY)
+        const { writes, wakeAtMs } = isApplication
+          ? planApplication(round, name, revisions.get)
+          : planGroup(round, name)
+        agenda.planned(scope, read, Math.min(wakeAtMs, lossAtMs))
+        if (writes.length > 0) plans.push([scope, writes.slice(0, writesPerRoundMax)])
+      } catch (error) {
+        // One application that cannot be planned must not hold up the others.
+        events.rolloutFailed(error, { scope })
+        agenda.planned(scope, read, nowMs + 30 * retryMs)
+      }
+    })
+    return plans
+  }
+
+  const announce = (write: Write): void => {
+    if (write.kind === 'steps') {
+      for (const step of write.after?.steps ?? []) if (!write.before?.steps.includes(step)) events.stepBegan(step)
+    } else if (write.kind === 'application' && write.after?.state !== write.before.state) {
+      const { state = 'destroyed', revisions: history, rollbackFailure } = write.after ?? {}
+      const failure = rollbackFailure ?? history?.at(-1)?.failure
+      events.applicationChanged({
+        application: write.name,
+        state,
+        reason: failure && `${failure.unit}: ${failure.text}`,
+      })
+    }
+  }
+
+  const round = async (signal: AbortSignal): Promise<number> => {
+    const [view, healthySinceMs] = [observed.view(), health.healthySinceMs()]
+    const hasLease = view?.lease?.machine === here.machine
+    if (!hasLease || !holdsLease() || healthySinceMs === undefined || view.engineVersion > engineVersion) {
+      term = undefined
+      lastWrite = undefined
+      return hasLease ? recheckMs : idleMs
+    }
+    // A plan from a view without this loop's last write could spend a budget twice.
+    if (lastWrite !== undefined && view.revision < lastWrite) return recheckMs
+    lastWrite = undefined
+    if (term?.healthySinceMs !== healthySinceMs)
+      term = { healthySinceMs, agenda: createAgenda(view), timers: new Map() }
+    const current = term
+    const execute = registry.rollout(view, signal)
+    await forEachLimited(await runYielding(plan(current, view)), scopesAtOnce, async ([scope, writes]) => {
+      try {
+        for (const planned of writes) {
+          const write = await withLogTail(context, view, planned, signal)
+          const revision = term === current && holdsLease() && !signal.aborted ? await execute(write) : undefined
+          if (revision === undefined) break
+          if (lastWrite === undefined || revision > lastWrite) lastWrite = revision
+          observed.wrote(revision)
+          announce(write)
+        }
+      } catch (error) {
+        if (!signal.aborted) events.rolloutFailed(error, { scope })
+      }
+      current.agenda.wakeAt(scope, clock.monotonicMs() + retryMs)
+    })
+    return Math.min(idleMs, current.agenda.nextWakeAtMs() - clock.monotonicMs())
+  }
+
+  return {
+    async run(signal) {
+      await runReconcileLoop({ trigger, round, onFailure: events.rolloutFailed, random }, signal)
+      await revisions.close()
+    },
+  }
+}

@@ -1,0 +1,140 @@
+/** Decides which of the wanted steps the budgets allow. A step counts in every group that it interrupts. */
+import { getOrCreate, groupBy } from '@cluster/prelude'
+import type { MaxUnavailable } from '@cluster/unit-file'
+import { unavailableLimit } from '../budget.ts'
+import { groupOf, type Step } from '../steps.ts'
+import { describeMember, isDown, type Member, observeMembers } from './members.ts'
+import type { Round } from './round.ts'
+
+/** A step that a member should take. `isForced`: members that are unavailable already do not count. */
+export type Candidate = { readonly member: Member; readonly step: Step; readonly isForced?: boolean | undefined }
+
+export type AdmissionInput = {
+  readonly group: string
+  /** The members without the spares. */
+  readonly members: readonly Member[]
+  /** The group's steps that go on. */
+  readonly steps: readonly Step[]
+  readonly spares: readonly Member[]
+  /** Set while a spare has not passed: only members that are down take a step then. */
+  readonly spareWait: string | undefined
+}
+
+/** Keeps the stored value of a group far below the size limit. Further steps wait for these to end. */
+const stepsMax = 250
+
+/** The members of one group that count, and those of them that are away: in a step, not ready, or without a machine. */
+type Ledger = {
+  readonly members: ReadonlyMap<string, Member>
+  readonly away: Set<string>
+  readonly inStep: Set<string>
+  readonly passedSpares: number
+}
+
+/** The candidates that may begin now, members that are down first, and why the first of the others has to wait. */
+export function admitSteps(round: Round, input: AdmissionInput, candidates: readonly Candidate[]) {
+  const { group, spareWait } = input
+  const admitted: Candidate[] = []
+  let waitsFor: string | undefined
+  if (candidates.length === 0) return { admitted, waitsFor }
+
+  const others = [...stepsOfOtherGroups(round, group)]
+  const interrupted = new Set([...input.steps, ...others].flatMap(keysOf))
+  const moving = new Set(others.flatMap((step) => (step.kind === 'move' ? keysOf(step) : [])))
+  const passedSpares = input.spares.filter(({ hasPassed, key }) => hasPassed && !interrupted.has(key)).length
+  const ledgers = new Map([[group, openLedger(input.members, interrupted, passedSpares)]])
+  const ledgerOf = (name: string) =>
+    getOrCreate(ledgers, name, () => openLedger(observeMembers(round, name), interrupted, 0))
+
+  /** Why the budget of a group does not allow a step that interrupts these members of it. */
+  const objection = (name: string, hit: readonly Member[], isForced = false): string | undefined => {
+    const { members, away, inStep, passedSpares } = ledgerOf(name)
+    const serving = hit.filter((member) => !isDown(member))
+    const { maxUnavailable } = serving[0]?.settings ?? {}
+    if (serving.length === 0 || (isForced && inStep.size === 0)) return undefined
+    const added = serving.filter(({ key }) => !away.has(key)).length
+    if (away.size + added <= unavailableLimit(maxUnavailable, members.size, passedSpares)) return undefined
+    const [first] = away
+    const other = members.get(first ?? '')
+    if (other === undefined) return `the step would take ${added} of ${name} down, and ${renderBudget(maxUnavailable)}`
+    const why = inStep.has(other.key) ? `${other.unit.name} is in a step` : describeMember(round, other)
+    return `${why}, and ${renderBudget(maxUnavailable)}`
+  }
+
+  const tryToAdmit = ({ member, step, isForced }: Candidate): string | undefined => {
+    if (input.steps.length + admitted.length >= stepsMax) return `${stepsMax} steps are under way`
+    if (moving.has(member.key)) return `${member.unit.name} moves with another unit`
+    const own = isDown(member) ? undefined : (spareWait ?? objection(group, [member], isForced))
+    if (own !== undefined) return own
+    const interrupts = interruptedUnits(round, member, step)
+    const hit = [member, ...interrupts.flatMap((unit) => membersOn(ledgerOf(groupOf(unit)), unit, member.machine))]
+    for (const [name, members] of groupBy(hit, ({ unit }) => groupOf(unit.name))) {
+      const found = objection(name, members, isForced)
+      if (found !== undefined) return found
+    }
+    for (const each of hit) takeAway(ledgerOf(groupOf(each.unit.name)), each)
+    admitted.push({ member, step: interrupts.length === 0 ? step : { ...step, interrupts } })
+    return undefined
+  }
+
+  for (const candidate of candidates.toSorted((one, other) => rank(one.member) - rank(other.member))) {
+    const refusal = tryToAdmit(candidate)
+    waitsFor ??= refusal
+  }
+  return { admitted, waitsFor }
+}
+
+/** Broken members first. Members without data last, because their step cannot end until they report again. */
+function rank(member: Member): number {
+  if (isDown(member)) return 0
+  if (member.availability !== 'ready') return 3
+  return member.step === undefined ? 2 : 1
+}
+
+function* stepsOfOtherGroups({ cluster, plannedSteps }: Round, group: string): Iterable<Step> {
+  for (const [name, { steps }] of cluster.allSteps()) if (name !== group && !plannedSteps.has(name)) yield* steps
+  for (const [name, steps] of plannedSteps) if (name !== group) yield* steps
+}
+
+/** The possible keys of the members that a step interrupts: each unit may be scheduled or global. */
+const keysOf = ({ unit, machine, interrupts = [] }: Step): readonly string[] =>
+  [unit, ...interrupts].flatMap((name) => [name, `${name}/${machine}`])
+
+function openLedger(all: readonly Member[], interrupted: ReadonlySet<string>, passedSpares: number): Ledger {
+  const members = new Map(
+    all.flatMap((member) => (member.availability === 'stopped' ? [] : [[member.key, member] as const])),
+  )
+  const ledger: Ledger = { members, away: new Set(), inStep: new Set(), passedSpares }
+  for (const member of members.values()) {
+    if (interrupted.has(member.key)) takeAway(ledger, member)
+    else if (member.availability !== 'ready') ledger.away.add(member.key)
+  }
+  return ledger
+}
+
+function takeAway({ members, away, inStep }: Ledger, { key, availability }: Member): void {
+  if (!members.has(key)) return
+  away.add(key)
+  // A step on a lost machine may never end, and must not hold up `--force`.
+  if (availability !== 'lost') inStep.add(key)
+}
+
+const membersOn = ({ members }: Ledger, unit: string, machine: string | undefined): readonly Member[] =>
+  [members.get(unit) ?? members.get(`${unit}/${machine}`)].filter((member) => member !== undefined)
+
+/** The other units that a step takes down: the companions of a move, or the units that systemd restarts with this one. */
+function interruptedUnits({ cluster }: Round, { unit, machine }: Member, { kind }: Step): readonly string[] {
+  if (kind === 'move') return cluster.companionsOf(unit.name).filter((name) => name !== unit.name)
+  const found = new Set([unit.name])
+  for (const name of found) {
+    for (const dependent of cluster.dependentsOf(name)) {
+      const other = cluster.unit(dependent)
+      if (machine !== undefined && (other?.requirements.global === true || other?.machine === machine))
+        found.add(dependent)
+    }
+  }
+  return [...found].slice(1)
+}
+
+const renderBudget = (budget: MaxUnavailable | undefined): string =>
+  `MaxUnavailable=${budget !== undefined && 'percent' in budget ? `${budget.percent}%` : budget?.count}`

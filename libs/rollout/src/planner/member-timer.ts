@@ -1,0 +1,80 @@
+/**
+ * The leader's timers for one member. They are not stored: they begin again under a new leader, after an outage, and
+ * whenever the member's state is missing, so that missing data never fails a member.
+ */
+import type { Problem, Run } from './observation.ts'
+
+export type MemberTimer = {
+  /** The text, machine and order that the times are about. */
+  readonly attempt: string
+  readonly step: string | undefined
+  /** Since when `ReadyTimeoutSec=` counts. Absent while the member has passed, is held or fetches. */
+  readonly notPassedSinceMs: number | undefined
+  /** Since when this invocation has been ready with the right text. */
+  readonly readySinceMs: number | undefined
+  readonly fetchingSinceMs: number | undefined
+  readonly failedSinceMs: number | undefined
+  readonly invocation: string | undefined
+  /** systemd's count of restarts: as last seen, when the member had last passed, and when the update began. */
+  readonly restarts: { readonly now: number; readonly atPass: number; readonly atUpdate: number } | undefined
+  /** When the count of restarts last rose. */
+  readonly restartedAtMs: number | undefined
+  readonly update: string | undefined
+  /** The last known problem. systemd forgets it when it begins the next run. */
+  readonly problem: Problem | undefined
+}
+
+export type TimerInput = {
+  readonly attempt: string
+  /** Identifies the member's step. A new step begins the times again; the end of a step does not. */
+  readonly step: string | undefined
+  /** Identifies the application's update. */
+  readonly update: string | undefined
+  /** Absent if the member has no machine. */
+  readonly run: Run | undefined
+  /** Whether the run has the right text, and is the result of the member's step. */
+  readonly isCurrent: boolean
+  readonly isFetching: boolean
+  readonly minReadyMs: number
+  readonly nowMs: number
+}
+
+/** The timer after one more observation. */
+export function nextMemberTimer(last: MemberTimer | undefined, input: TimerInput): MemberTimer {
+  const { attempt, step, update, run, isCurrent, isFetching, minReadyMs, nowMs } = input
+  const before = last?.attempt === attempt && (step === undefined || step === last.step) ? last : undefined
+  const current = isCurrent ? run : undefined
+  const isReady = current?.status === 'ready' || current?.status === 'succeeded'
+  const sameRun = before?.invocation === current?.invocation ? before : undefined
+  const readySinceMs = isReady ? (sameRun?.readySinceMs ?? nowMs) : undefined
+  const hasPassed =
+    current?.status === 'succeeded' || (readySinceMs !== undefined && nowMs >= readySinceMs + minReadyMs)
+  const count = current?.restarts
+  const counted =
+    count !== undefined && before?.restarts !== undefined && before.restarts.now <= count ? before.restarts : undefined
+  return {
+    attempt,
+    step,
+    notPassedSinceMs:
+      hasPassed || isFetching || run?.status === 'held' ? undefined : (before?.notPassedSinceMs ?? nowMs),
+    readySinceMs,
+    fetchingSinceMs: isFetching ? (before?.fetchingSinceMs ?? nowMs) : undefined,
+    failedSinceMs: current?.status === 'failed' ? (before?.failedSinceMs ?? nowMs) : undefined,
+    invocation: current?.invocation,
+    restarts:
+      count === undefined
+        ? before?.restarts
+        : {
+            now: count,
+            atPass: hasPassed ? count : (counted?.atPass ?? count),
+            atUpdate: before?.update === update ? (counted?.atUpdate ?? count) : count,
+          },
+    restartedAtMs: counted !== undefined && counted.now !== count ? nowMs : before?.restartedAtMs,
+    update,
+    problem: betterProblem(before?.problem, current?.problem),
+  }
+}
+
+/** The check of a process that has just crashed says "connection refused", which must not hide the crash and its log. */
+const betterProblem = (before: Problem | undefined, now: Problem | undefined): Problem | undefined =>
+  now === undefined || (now.log === undefined && before?.log !== undefined) ? before : now

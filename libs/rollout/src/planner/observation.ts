@@ -1,0 +1,90 @@
+/** What the planner reads of a cluster. All lookups are synchronous, and describe one moment. */
+import type { Unit } from '@cluster/scheduler'
+import type { UnitOption } from '@cluster/unit-file'
+import type { Application } from '../application.ts'
+import type { GroupSteps, StepRequest } from '../steps.ts'
+
+/** A unit file in its stored form. */
+export type UnitText = { readonly hash: string; readonly text: string; readonly options: readonly UnitOption[] }
+
+/** A unit as the registry has it. `ended` is the record of a run that has ended by itself. */
+export type StoredUnit = Unit & UnitText & { readonly ended?: { readonly machine: string } | undefined }
+
+/** Why a unit is not ready: one sentence, and its last log lines. */
+export type Problem = { readonly text: string; readonly log?: readonly string[] | undefined }
+
+/** What an agent reports about one unit. */
+export type Run = {
+  /** The hash of the text that the machine has loaded. */
+  readonly hash: string
+  /**
+   * - `succeeded`: it has run to its end with success, which counts as ready.
+   * - `held`: its start waits for `StartAfter=`.
+   * - `failed`: systemd has given it up.
+   * - `stopped`: an operator has stopped it on this machine. `skipped`: a `Condition…=` does not hold there.
+   */
+  readonly status: 'ready' | 'succeeded' | 'unready' | 'held' | 'failed' | 'stopped' | 'skipped'
+  /** A restart or reload is due or queued, so `status` describes the run before it. */
+  readonly isOutdated?: boolean | undefined
+  readonly invocation?: string | undefined
+  /** systemd's count of automatic restarts. */
+  readonly restarts: number
+  /** The ID of the last order that the agent has taken. */
+  readonly order?: string | undefined
+  readonly problem?: Problem | undefined
+  /** The agent prepares the text with this hash: it fetches files or an image, or reloads. `problem`: that has failed. */
+  readonly pending?: { readonly hash: string; readonly problem?: Problem | undefined } | undefined
+}
+
+export type ObservedMachine = {
+  /** For messages. */
+  readonly name: string
+  /** `missing`: it is not registered, but its loss is not confirmed, as after an outage of the store. */
+  readonly status: 'up' | 'draining' | 'missing' | 'lost'
+  readonly metadata: Readonly<Record<string, string>>
+  /** `drain --force`. */
+  readonly isDrainForced?: boolean | undefined
+}
+
+/** The planner's view of a cluster. */
+export type Observation = {
+  readonly application: (name: string) => Application | undefined
+  readonly unit: (name: string) => StoredUnit | undefined
+  /** The application that has claimed a unit's name. The unit need not exist. */
+  readonly owner: (unit: string) => string | undefined
+  /** The names in a group that have a unit, an owner or a request, the template included. */
+  readonly unitsOf: (group: string) => Iterable<string>
+  /** The groups in which an application has claimed a name. */
+  readonly groupsOf: (application: string) => Iterable<string>
+  /** The hashes that a global unit has instead of its own, by machine. */
+  readonly machineTexts: (unit: string) => ReadonlyMap<string, string>
+  readonly run: (unit: string, machine: string) => Run | undefined
+  /** Whether a registered machine reports a state of the unit. */
+  readonly isLoaded: (unit: string) => boolean
+  readonly steps: (group: string) => GroupSteps | undefined
+  readonly allSteps: () => ReadonlyMap<string, GroupSteps>
+  readonly request: (unit: string) => StepRequest | undefined
+  /** The ID of the newest stored order for the unit on this machine. */
+  readonly order: (unit: string, machine: string) => string | undefined
+  /** An ID that is higher than that of every earlier order of the unit. */
+  readonly nextOrder: (unit: string) => string
+
+  readonly machine: (id: string) => ObservedMachine
+  /** Whether any machine is `missing`. An answer that a unit fits nowhere is then not final. */
+  readonly isAnyMachineMissing: () => boolean
+  /** The registered machines that run a global unit, and all `missing` ones. */
+  readonly machinesOf: (unit: StoredUnit) => readonly string[]
+  /** The home of a sticky unit. */
+  readonly home: (unit: string) => string | undefined
+  /** Whether the scheduler finds another machine for a unit and its companions. */
+  readonly canMove: (
+    unit: string,
+    where: { readonly to?: string | undefined; readonly avoid?: readonly string[] | undefined },
+  ) => boolean
+  /** Whether the scheduler finds a machine for this unit, without taking one that another unit needs. */
+  readonly canPlace: (name: string, text: UnitText) => boolean
+  /** The units that move with a unit, because `MachineOf=` ties them to it. */
+  readonly companionsOf: (unit: string) => readonly string[]
+  /** The units that systemd restarts with this one if they share its machine: they name it in `Requires=` or the like. */
+  readonly dependentsOf: (unit: string) => Iterable<string>
+}

@@ -1,0 +1,58 @@
+/** A revision with its texts parsed and its groups ordered. It is computed once for each revision. */
+import { getOrCreate } from '@cluster/prelude'
+import { readRequirements, triggeredUnitName } from '@cluster/unit-file'
+import type { Application } from '../application.ts'
+import type { Revision, RevisionGroup } from '../revision.ts'
+import { groupMembers } from '../revision-members.ts'
+import { groupOf } from '../steps.ts'
+import { type GroupOrder, orderGroups } from './group-order.ts'
+import type { UnitText } from './observation.ts'
+import { parseUnitText } from './unit-text.ts'
+
+/** One group of a revision, at the application's present count. */
+export type GroupSpec = Pick<RevisionGroup, 'name' | 'targetState' | 'replicas'> & {
+  /** The text of the single unit or of the template. */
+  readonly text: UnitText
+  readonly members: ReadonlyMap<string, UnitText>
+  /** Another group cannot start until this one is loaded beside it: it names it in `MachineOf=`, or triggers it. */
+  readonly isAnchor: boolean
+}
+
+export type ParsedRevision = { readonly groups: ReadonlyMap<string, GroupSpec>; readonly order: GroupOrder }
+
+const cache = new WeakMap<Revision, { readonly scale: string; readonly parsed: ParsedRevision }>()
+
+/** Parses a revision, with the counts of `scale`. */
+export function parseRevision(revision: Revision, scale: Application['scale']): ParsedRevision {
+  const [cached, key] = [cache.get(revision), JSON.stringify(scale)]
+  if (cached?.scale === key) return cached.parsed
+  const texts = new Map<string, UnitText>()
+  const textOf = (source: string): UnitText => getOrCreate(texts, source, () => parseUnitText(source))
+  const files = revision.groups.flatMap((group) =>
+    groupMembers({ ...group, replicas: group.replicas === undefined ? undefined : 1 }, {}).map(({ name, text }) => ({
+      name,
+      ...textOf(text),
+    })),
+  )
+  const anchors = new Set(
+    files
+      .flatMap(({ name, options }) => [
+        ...readRequirements(name, options).machineOf,
+        triggeredUnitName(name, options) ?? '',
+      ])
+      .map(groupOf),
+  )
+  const groups = revision.groups.map(
+    (group): GroupSpec => ({
+      name: group.name,
+      targetState: group.targetState,
+      replicas: group.replicas,
+      text: textOf(group.text),
+      members: new Map(groupMembers(group, scale).map(({ name, text }) => [name, textOf(text)])),
+      isAnchor: anchors.has(group.name),
+    }),
+  )
+  const parsed = { groups: new Map(groups.map((group) => [group.name, group])), order: orderGroups(files) }
+  cache.set(revision, { scale: key, parsed })
+  return parsed
+}

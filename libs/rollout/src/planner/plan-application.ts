@@ -1,0 +1,253 @@
+/**
+ * The state machine of an application. There is no cursor: each call compares the revisions with the cluster.
+ *
+ *     rolling ⇄ paused      rolling → done      rolling, paused → rolling-back → rolled-back
+ *                                               rolling, paused, rolling-back → halted
+ */
+import type { Application, RevisionRecord, UpdateFailure } from '../application.ts'
+import type { Revision } from '../revision.ts'
+import { type ApplicationContext, type GroupProgress, type GroupSpecs, observeGroup } from './group-progress.ts'
+import { type ParsedRevision, parseRevision } from './parsed-revision.ts'
+import { planGroup } from './plan-group.ts'
+import { planRemoval } from './removal.ts'
+import { type Decision, earliestAfter, type Round, type Write } from './round.ts'
+import { settingsOf } from './unit-text.ts'
+import { needsStart, updateGroup } from './update-group.ts'
+
+/** The content of an application's newest revision and of its good one. */
+type Contents = { readonly last: ParsedRevision; readonly good: ParsedRevision | undefined }
+
+/** The records whose content `planApplication` needs: the newest and the good one. */
+export const activeRecords = ({ revisions, good, state }: Application): readonly RevisionRecord[] =>
+  state === 'destroying' ? [] : revisions.filter(({ number }, at) => number === good || at === revisions.length - 1)
+
+/**
+ * The next writes for an application and all its groups.
+ *
+ * @param revisionOf the content of a revision by its SHA-256. While one of `activeRecords` is missing, the update waits,
+ *   and only drains, requests and recoveries go on.
+ */
+export function planApplication(
+  round: Round,
+  name: string,
+  revisionOf: (sha256: string) => Revision | undefined,
+): Decision {
+  const { cluster } = round
+  const application = cluster.application(name)
+  if (application === undefined) return only()
+  const owned = [...cluster.groupsOf(name)].sort()
+  const change = (after: Application | undefined): Write => ({ kind: 'application', name, before: application, after })
+  const planPlainly = (groups: readonly string[]) => groups.map((group) => planGroup(round, group))
+  if (application.state === 'destroying') {
+    return merge(round, [
+      ...planPlainly(owned),
+      only(...(owned.length === 0 ? [change(undefined)] : planRemoval(round, name, owned))),
+    ])
+  }
+  const contents = readContents(application, revisionOf)
+  if (contents === undefined) return merge(round, planPlainly(owned))
+
+  const context = contextOf(name, application)
+  const specs = groupSpecs(application, contents)
+  const foreign = new Map(
+    specs.flatMap((group) => foreignUnit(round, name, group).map((failure) => [group.name, failure])),
+  )
+  const groups = specs.filter((group) => !foreign.has(group.name)).map((group) => observeGroup(round, context, group))
+  const [taken] = context.isRolling ? foreign : []
+  if (taken !== undefined) return only(change(fail(application, contents, ...taken)))
+  if (application.unitsToStart === undefined) return only(change(begin(round, name, application, groups)))
+  const claims = groups.flatMap((group) => claimUnits(round, name, group))
+  if (claims.length > 0) return only(...claims)
+  const broken = groups.find(({ failure }) => failure !== undefined)
+  if (broken?.failure !== undefined) return only(change(fail(application, contents, broken.name, broken.failure)))
+
+  const { order } = application.state === 'rolling-back' ? (contents.good ?? contents.last) : contents.last
+  const unfinished = new Set(
+    context.isUpdating ? groups.filter(({ isUpdated }) => !isUpdated).map((group) => group.name) : [],
+  )
+  const blockerOf = (group: string) =>
+    [...(context.isRollback ? order.later : order.earlier).get(group)].find((other) => unfinished.has(other))
+  const isRemovalDue = unfinished.size === 0 && application.state !== 'halted'
+  const updates = groups.map((group) =>
+    updateGroup(round, context, group, { blockedBy: blockerOf(group.name), isRemovalDue }),
+  )
+  const leaving = owned.filter((group) => !specs.some((spec) => spec.name === group))
+  const decision = merge(round, [
+    ...updates,
+    ...planPlainly(leaving),
+    only(...(isRemovalDue ? planRemoval(round, name, leaving) : [])),
+  ])
+  if (decision.writes.length > 0) return decision
+
+  // The state changes only when the store shows everything that it claims.
+  const started = new Set(updates.flatMap((update) => update.started))
+  if (started.size > 0)
+    return only(change({ ...application, unitsToStart: application.unitsToStart.filter((unit) => !started.has(unit)) }))
+  if (
+    context.isUpdating &&
+    isRemovalDue &&
+    leaving.length === 0 &&
+    groups.every(({ waitsFor }) => waitsFor === undefined)
+  ) {
+    return only(change(finish(application, contents)))
+  }
+  const open = groups.filter((group) => unfinished.has(group.name) && blockerOf(group.name) === undefined)
+  const isPaused = application.state === 'rolling' && open.length > 0 && open.every(({ isAtCanary }) => isAtCanary)
+  return isPaused ? only(change({ ...application, state: 'paused' })) : decision
+}
+
+const only = (...writes: readonly Write[]): Decision => ({ writes, wakeAtMs: Number.POSITIVE_INFINITY })
+
+const merge = ({ nowMs }: Round, decisions: readonly Decision[]): Decision => ({
+  writes: decisions.flatMap(({ writes }) => writes),
+  wakeAtMs: earliestAfter(
+    nowMs,
+    decisions.map(({ wakeAtMs }) => wakeAtMs),
+  ),
+})
+
+function readContents(
+  application: Application,
+  revisionOf: (sha256: string) => Revision | undefined,
+): Contents | undefined {
+  const parsed = new Map<number, ParsedRevision>()
+  for (const { number, sha256 } of activeRecords(application)) {
+    const revision = revisionOf(sha256)
+    if (revision === undefined) return undefined
+    parsed.set(number, parseRevision(revision, application.scale))
+  }
+  const [last, good] = [[...parsed.values()].at(-1), parsed.get(application.good ?? -1)]
+  // Without its good revision, a rollback would take every unit for one that has to go.
+  return last === undefined || (good === undefined && isBack(application)) ? undefined : { last, good }
+}
+
+const isBack = ({ state }: Application): boolean => state === 'rolling-back' || state === 'rolled-back'
+
+function contextOf(name: string, application: Application): ApplicationContext {
+  const { state, revisions, good } = application
+  const isRolling = state === 'rolling' || state === 'paused'
+  const isUpdating = isRolling || state === 'rolling-back'
+  const last = revisions.at(-1)
+  const isRollback = state === 'rolling-back' || (isRolling && last?.cause.startsWith('rollback') === true)
+  const revision = `revision ${isBack(application) ? good : last?.number}`
+  const cause =
+    state === 'rolling-back' ? `rollback to ${revision}` : isUpdating ? revision : `differs from ${revision}`
+  return { name, application, isRolling, isUpdating, isRollback, cause }
+}
+
+/** The groups that the application is to have. Its other groups are removed. */
+function groupSpecs(application: Application, contents: Contents): readonly GroupSpecs[] {
+  const { last, good } = contents
+  const hasFailed = isBack(application) || application.state === 'halted'
+  const names = new Set([...last.groups.keys(), ...((hasFailed && good?.groups.keys()) || [])])
+  return [...names].flatMap((name): readonly GroupSpecs[] => {
+    const [inLast, inGood] = [last.groups.get(name), good?.groups.get(name)]
+    if (!hasFailed) return [{ name, goal: inLast, good: inGood }]
+    if (application.state === 'halted' || !mayRollBack(application, contents, name))
+      return [{ name, goal: undefined, good: inGood, failed: inLast }]
+    return inGood === undefined ? [] : [{ name, goal: inGood, good: inGood }]
+  })
+}
+
+/** A group that ran before the application took it over has no text to go back to, and must not be removed. */
+function mayRollBack({ revisions, good = 0 }: Application, contents: Contents, group: string): boolean {
+  const spec = contents.last.groups.get(group)
+  if (spec === undefined) return true
+  const wasTakenOver = revisions.some(({ number, takenOver }) => number > good && takenOver?.includes(group))
+  return settingsOf(spec.text).autoRollback && !wasTakenOver
+}
+
+const namesOf = ({ name, goal, good, failed }: GroupSpecs): ReadonlySet<string> =>
+  new Set([
+    name,
+    ...(goal === undefined ? [good, failed] : [goal]).flatMap((spec) => [...(spec?.members.keys() ?? [])]),
+  ])
+
+/** The first application that claims a name keeps it for as long as it exists. The other leaves the whole group alone. */
+function foreignUnit({ cluster }: Round, application: string, group: GroupSpecs): readonly UpdateFailure[] {
+  for (const unit of namesOf(group)) {
+    const owner = cluster.owner(unit)
+    if (owner === undefined || owner === application || cluster.application(owner) === undefined) continue
+    return [{ unit, text: `it belongs to the application ${owner}` }]
+  }
+  return []
+}
+
+/** Claims the name of the group, and takes over the members that exist. A failed update takes nothing more. */
+function claimUnits({ cluster }: Round, application: string, group: GroupProgress): readonly Write[] {
+  const names = group.goal === undefined && group.good === undefined ? [] : [...namesOf(group)]
+  return names
+    .filter((unit) => cluster.owner(unit) !== application && (unit === group.name || cluster.unit(unit) !== undefined))
+    .map((unit) => ({ kind: 'owner', unit, before: cluster.owner(unit), after: application }))
+}
+
+/** Notes what the update finds when it begins. A member that an operator stops from now on stays stopped. */
+function begin(
+  { cluster }: Round,
+  name: string,
+  application: Application,
+  groups: readonly GroupProgress[],
+): Application {
+  const unitsToStart = groups.flatMap(({ goal, members }) => {
+    const idle = new Set(members.filter(needsStart).map(({ unit }) => unit.name))
+    return [...(goal?.members.keys() ?? [])].filter((unitName) => {
+      const unit = cluster.unit(unitName)
+      return unit === undefined
+        ? goal?.isAnchor && goal.targetState === 'launched'
+        : unit.targetState !== goal?.targetState || idle.has(unitName)
+    })
+  })
+  const takenOver = groups
+    .filter(
+      ({ good, members, memberNames }) =>
+        good === undefined &&
+        members.some(({ unit }) => memberNames.has(unit.name) && cluster.owner(unit.name) !== name),
+    )
+    .map((group) => group.name)
+  return { ...(takenOver.length === 0 ? application : withLastRecord(application, { takenOver })), unitsToStart }
+}
+
+function fail(application: Application, contents: Contents, group: string, failure: UpdateFailure): Application {
+  const { last, good } = contents
+  if (application.state === 'rolling-back') {
+    return { ...withLastRecord(application, { outcome: 'halted' }), state: 'halted', rollbackFailure: failure }
+  }
+  if (good === undefined || !mayRollBack(application, contents, group)) {
+    return { ...withLastRecord(application, { outcome: 'halted', failure }), state: 'halted' }
+  }
+  // The failed revision may have changed the target states of these groups, or begun to remove them.
+  const changed = [...good.groups.values()].filter(
+    ({ name, targetState }) => last.groups.get(name)?.targetState !== targetState,
+  )
+  const unitsToStart = [
+    ...new Set([...(application.unitsToStart ?? []), ...changed.flatMap(({ members }) => [...members.keys()])]),
+  ]
+  return { ...withLastRecord(application, { failure }), state: 'rolling-back', unitsToStart }
+}
+
+function finish(application: Application, { last }: Contents): Application {
+  const { revisions, scale, good } = application
+  if (application.state === 'rolling-back') {
+    return {
+      state: 'rolled-back',
+      revisions: withLastRecord(application, { outcome: 'rolled-back' }).revisions,
+      good,
+      scale,
+      unitsToStart: [],
+    }
+  }
+  return {
+    state: 'done',
+    revisions: withLastRecord(application, { outcome: 'done' }).revisions,
+    good: revisions.at(-1)?.number,
+    scale: Object.fromEntries(Object.entries(scale).filter(([group]) => last.groups.has(group))),
+    unitsToStart: [],
+  }
+}
+
+const withLastRecord = (application: Application, change: Partial<RevisionRecord>): Application => ({
+  ...application,
+  revisions: application.revisions.map((record, at, all) =>
+    at === all.length - 1 ? { ...record, ...change } : record,
+  ),
+})

@@ -1,0 +1,186 @@
+/**
+ * Plans the steps of one group: ends those that are over, admits new ones, stores them, and only then acts. The action of a
+ * step follows from the stored step, so any leader can finish it.
+ */
+
+import type { GroupSteps, Step } from '../steps.ts'
+import { admitSteps, type Candidate } from './admission.ts'
+import { isDown, keepTimers, type Member, observeMembers } from './members.ts'
+import type { UnitText } from './observation.ts'
+import { planRecovery } from './recovery.ts'
+import { cannotMove, drainCandidates, planRequests } from './requested-steps.ts'
+import { type Decision, earliestAfter, type Round, type Write } from './round.ts'
+import type { SparesPlan } from './spares.ts'
+
+/** What an application adds to the planning of its group. */
+export type GroupDemands = {
+  /** The members without the instances above the count. */
+  readonly members: readonly Member[]
+  readonly surplus: readonly Member[]
+  /** The text that a member is being updated to. */
+  readonly goalOf: (member: Member) => UnitText | undefined
+  readonly candidates: readonly Candidate[]
+  /** Whether a failure of the member fails the update, instead of being recovered. */
+  readonly isJudged: (member: Member) => boolean
+  readonly planSpares: (steps: { readonly doStepsWait: boolean; readonly areStepsUnderWay: boolean }) => SparesPlan
+  readonly waitsFor?: string | undefined
+}
+
+/** Plans a group that no application updates: its requests, drains and recoveries. */
+export function planGroup(round: Round, group: string): Decision {
+  const members = observeMembers(round, group)
+  const decision = planSteps(round, group, {
+    members,
+    surplus: [],
+    goalOf: () => undefined,
+    candidates: [],
+    isJudged: () => false,
+    planSpares: () => ({ spares: [], writes: [] }),
+  })
+  const needsTimers = members.some(({ step, settings }) => step !== undefined || settings.recover !== 'no')
+  keepTimers(round, group, needsTimers ? members : [])
+  return needsTimers ? decision : { ...decision, wakeAtMs: Number.POSITIVE_INFINITY }
+}
+
+/** Plans the steps of a group. */
+export function planSteps(round: Round, group: string, demands: GroupDemands): Decision {
+  const { members, surplus, goalOf } = demands
+  const all = [...members, ...surplus]
+  const before = round.cluster.steps(group)
+  const going = new Map<Member, Step>()
+  for (const member of all) {
+    if (member.step !== undefined && !isOver(round, member, member.step, goalOf(member))) going.set(member, member.step)
+  }
+
+  const requests = planRequests(round, group, all)
+  const asked = onePerMember([...demands.candidates, ...requests.candidates, ...drainCandidates(round, members)], going)
+  const {
+    spares,
+    spareWait,
+    removalWait,
+    writes: spareWrites,
+  } = demands.planSpares({
+    doStepsWait: asked.some(({ member }) => !isDown(member) && !surplus.includes(member)),
+    areStepsUnderWay: members.some((member) => going.has(member)),
+  })
+  const busy = new Set([...going.keys(), ...asked.filter(({ member }) => isDown(member)).map(({ member }) => member)])
+  const eligible = [...members, ...spares].filter(
+    (member) => !busy.has(member) && member.step === undefined && !demands.isJudged(member),
+  )
+  const recovery = planRecovery(round, all, eligible, before?.recoveries ?? [])
+  const candidates = onePerMember([...asked, ...recovery.candidates], going)
+  const { admitted, waitsFor } = admitSteps(
+    round,
+    { group, members, steps: [...going.values()], spares, spareWait },
+    candidates,
+  )
+  for (const { member, step } of admitted) going.set(member, step)
+  const records = new Map(recovery.records)
+  for (const { member, step, record } of recovery.candidates) {
+    if (going.get(member)?.cause === step.cause) records.set(member.key, record)
+  }
+
+  const steps = [...going.values()]
+  round.plannedSteps.set(group, steps)
+  // A step under way is explanation enough, and a reason that changed with each step would double the writes.
+  const isProgressing = [...going.keys()].some(
+    ({ availability }) => availability !== 'lost' && availability !== 'unplaced',
+  )
+  const created = spareWrites.flatMap((write) => (write.kind === 'create' ? write.unit : []))
+  const after = storedSteps({
+    steps,
+    waitsFor: isProgressing ? undefined : (waitsFor ?? demands.waitsFor ?? removalWait),
+    spares: [...new Set([...surplus.map(({ unit }) => unit.name), ...created])],
+    recoveries: [...records.values()],
+  })
+  const writes: readonly Write[] = [
+    ...(isSame(before, after) ? [] : [{ kind: 'steps', group, before, after } as const]),
+    ...[...going].flatMap(([member, step]) => actionOf(round, member, step, goalOf(member))),
+    ...requests.writes,
+    ...spareWrites,
+  ]
+  return {
+    writes,
+    wakeAtMs: earliestAfter(round.nowMs, [recovery.wakeAtMs, ...all.map(({ changesAtMs }) => changesAtMs)]),
+  }
+}
+
+/** A step ends when its member has passed or is failing, and when its action is no longer wanted or possible. */
+function isOver(round: Round, member: Member, step: Step, goal: UnitText | undefined): boolean {
+  const { unit, machine, hash, availability, isCurrent } = member
+  if (step.kind === 'move' && machine === step.machine) return cannotMove(round, step)
+  if (step.kind === 'update' && hash !== step.hash) return goal?.hash !== step.hash
+  if (unit.targetState !== 'launched' || (availability === 'stopped' && isCurrent)) return true
+  // A restart on a lost machine is pointless, and its order would be written again for ever.
+  if (step.kind === 'restart' && availability === 'lost') return true
+  return member.hasPassed || member.failing !== undefined || member.run?.pending?.problem !== undefined
+}
+
+/** The first candidate of each member. A member in a step takes only an update, or a move instead of a restart. */
+function onePerMember(candidates: readonly Candidate[], going: ReadonlyMap<Member, Step>): readonly Candidate[] {
+  const chosen = new Map<Member, Candidate>()
+  for (const candidate of candidates) {
+    const { member, step } = candidate
+    const current = going.get(member)
+    const isWaitingToMove = current?.kind === 'move' && current.machine === member.machine
+    const mayReplace =
+      step.kind === 'update'
+        ? current?.hash !== step.hash && !isWaitingToMove
+        : step.kind === 'move' && current?.kind === 'restart'
+    if (!chosen.has(member) && (current === undefined || mayReplace)) chosen.set(member, candidate)
+  }
+  return [...chosen.values()]
+}
+
+/** The write that carries out a step, if it is still to be made. The engine carries out a move. */
+function actionOf({ cluster }: Round, member: Member, step: Step, goal: UnitText | undefined): readonly Write[] {
+  const { unit, machine, hash, run } = member
+  if (step.kind === 'update')
+    return hash === step.hash || goal === undefined ? [] : [giveText(member, goal, cluster.machineTexts(unit.name))]
+  if (step.kind === 'move') {
+    const hasLeft = machine !== undefined && machine !== step.machine
+    return hasLeft && step.avoid !== undefined && unit.ended?.machine === step.machine
+      ? [{ kind: 'forget-end', unit: unit.name }]
+      : []
+  }
+  if (machine === undefined || machine !== step.machine || run === undefined || step.order === undefined) return []
+  const { order } = step
+  const isGiven = [run.order, cluster.order(unit.name, machine)].some((given = '') => given >= order)
+  return isGiven ? [] : [{ kind: 'restart', unit: unit.name, machine, order }]
+}
+
+/** The write that gives one member a text. */
+export function giveText({ unit, machine }: Member, after: UnitText, machineTexts: ReadonlyMap<string, string>): Write {
+  if (!unit.requirements.global || machine === undefined)
+    return { kind: 'text', unit: unit.name, before: unit.hash, after }
+  const before = machineTexts.get(machine)
+  return { kind: 'machine-text', unit: unit.name, machine, before, after: after.hash === unit.hash ? undefined : after }
+}
+
+/** The stored form has no empty lists but `steps`, and is absent if it would say nothing. */
+function storedSteps({ steps, waitsFor, spares, recoveries }: GroupSteps): GroupSteps | undefined {
+  const more = { waitsFor, spares: nonEmpty(spares), recoveries: nonEmpty(recoveries) }
+  return steps.length === 0 && Object.values(more).every((value) => value === undefined)
+    ? undefined
+    : { steps, ...more }
+}
+
+const nonEmpty = <Item>(items: readonly Item[] | undefined) => (items?.length === 0 ? undefined : items)
+
+/** A step that goes on is the stored object itself. */
+function isSame(one: GroupSteps | undefined, other: GroupSteps | undefined): boolean {
+  if (one === undefined || other === undefined) return one === other
+  const steps = new Set(one.steps)
+  return (
+    steps.size === other.steps.length &&
+    other.steps.every((step) => steps.has(step)) &&
+    summaryOf(one) === summaryOf(other)
+  )
+}
+
+const summaryOf = ({ waitsFor, spares, recoveries = [] }: GroupSteps): string =>
+  JSON.stringify([
+    waitsFor,
+    spares,
+    recoveries.map(({ member, attempts, failedOn }) => [member, attempts, failedOn.length]),
+  ])

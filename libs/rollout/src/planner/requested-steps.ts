@@ -1,0 +1,77 @@
+/** The steps that operators ask for: by a request to move or restart a unit, and by draining a machine. */
+import { groupBy } from '@cluster/prelude'
+import type { Step, StepRequest } from '../steps.ts'
+import type { Candidate } from './admission.ts'
+import type { Member } from './members.ts'
+import type { Round, Write } from './round.ts'
+
+/** A step that restarts a member where it is. */
+export const restartStep = (
+  { cluster }: Round,
+  { unit, machine }: Member,
+  cause: string,
+  order = cluster.nextOrder(unit.name),
+): Step => ({
+  kind: 'restart',
+  unit: unit.name,
+  machine,
+  order,
+  cause,
+})
+
+/** Whether a move is impossible for good, and not only because machines have yet to register again. */
+export const cannotMove = ({ cluster }: Round, { unit, to, avoid }: Pick<Step, 'unit' | 'to' | 'avoid'>): boolean =>
+  !cluster.canMove(unit, { to, avoid }) && !cluster.isAnyMachineMissing()
+
+/** A move for each member with a budget that is on a draining machine and fits elsewhere. Others do not wait for a step. */
+export function drainCandidates({ cluster }: Round, members: readonly Member[]): readonly Candidate[] {
+  return members.flatMap((member) => {
+    const { unit, machine, settings, step } = member
+    if (unit.requirements.global || machine === undefined || settings.maxUnavailable === undefined) return []
+    const { status, name, isDrainForced } = cluster.machine(machine)
+    if (status !== 'draining' || step?.kind === 'move' || !cluster.canMove(unit.name, {})) return []
+    return [
+      { member, step: { kind: 'move', unit: unit.name, machine, cause: `drain of ${name}` }, isForced: isDrainForced },
+    ]
+  })
+}
+
+/** The steps that a group's requests ask for, and the deletion of each request that is fulfilled or impossible. */
+export function planRequests(round: Round, group: string, members: readonly Member[]) {
+  const candidates: Candidate[] = []
+  const writes: Write[] = []
+  let byUnit: ReadonlyMap<string, readonly Member[]> | undefined
+  for (const unit of round.cluster.unitsOf(group)) {
+    const before = round.cluster.request(unit)
+    if (before === undefined) continue
+    byUnit ??= groupBy(members, (member) => member.unit.name)
+    const open = (byUnit.get(unit) ?? []).filter((member) => isOpen(round, before, member))
+    if (open.length === 0) writes.push({ kind: 'request', unit, before, after: undefined })
+    else if (before.kind === 'restart' && before.order === undefined) {
+      // The ID of the order tells every leader which members have been restarted for this request.
+      writes.push({ kind: 'request', unit, before, after: { ...before, order: round.cluster.nextOrder(unit) } })
+    } else {
+      for (const member of open) {
+        const { kind, to, order, isForced } = before
+        const step: Step =
+          kind === 'move'
+            ? { kind, unit, machine: member.machine, to, cause: 'move' }
+            : restartStep(round, member, 'restart', order)
+        if (kind === 'restart' || round.cluster.canMove(unit, { to })) candidates.push({ member, step, isForced })
+      }
+    }
+  }
+  return { candidates, writes }
+}
+
+function isOpen(round: Round, request: StepRequest, { unit, machine, step, run }: Member): boolean {
+  if (machine === undefined) return false
+  if (request.kind === 'move') {
+    if (unit.requirements.global || machine !== (request.machine ?? machine) || machine === request.to) return false
+    const isWritten = step?.kind === 'move' && (request.machine === undefined || step.machine === machine)
+    return !isWritten && !cannotMove(round, { unit: unit.name, to: request.to })
+  }
+  if (unit.targetState !== 'launched' || (unit.requirements.global && machine !== (request.machine ?? machine)))
+    return false
+  return request.order === undefined || [step?.order, run?.order].every((order = '') => order < (request.order ?? ''))
+}

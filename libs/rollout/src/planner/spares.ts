@@ -1,0 +1,110 @@
+/**
+ * The instances above a group's count. While steps wait, `MaxSurge=` of them are spares: they try the text first, and stand
+ * in for members. The others are removed when the group can do without them, which is also how `scale` goes down.
+ */
+
+import { instanceName } from '../revision-members.ts'
+import { describeMember, isDown, type Member } from './members.ts'
+import type { UnitText } from './observation.ts'
+import type { Round, Write } from './round.ts'
+import { settingsOf } from './unit-text.ts'
+
+export type SparesInput = {
+  readonly application: string
+  readonly group: string
+  readonly members: readonly Member[]
+  /** The names of all members, also of those that do not exist yet. */
+  readonly memberNames: ReadonlySet<string>
+  readonly surplus: readonly Member[]
+  /** The text of a spare. Absent if the group has no numbered instances. */
+  readonly text: UnitText | undefined
+  /** Whether a member that serves waits for a step. */
+  readonly doStepsWait: boolean
+  readonly areStepsUnderWay: boolean
+  /** Whether an instance must stay although it is no spare. */
+  readonly isRetained: (instance: Member) => boolean
+}
+
+export type SparesPlan = {
+  readonly spares: readonly Member[]
+  readonly writes: readonly Write[]
+  /** Set while steps must wait for a spare. */
+  readonly spareWait?: string | undefined
+  /** Set while instances must wait for their removal. */
+  readonly removalWait?: string | undefined
+}
+
+/** The writes that create a unit of an application. The owner comes first, so that no unit is ever without it. */
+export const createUnit = (
+  { cluster }: Round,
+  application: string,
+  unit: string,
+  text: UnitText,
+  targetState: 'inactive' | 'loaded' | 'launched',
+): readonly Write[] => [
+  ...(cluster.owner(unit) === application
+    ? []
+    : [{ kind: 'owner', unit, before: cluster.owner(unit), after: application } as const]),
+  { kind: 'create', unit, text, targetState },
+]
+
+/** Chooses the spares among the instances above the count, creates the missing ones, and removes what is not needed. */
+export function planSpares(round: Round, input: SparesInput): SparesPlan {
+  const { cluster } = round
+  const { members, surplus, text, doStepsWait, areStepsUnderWay } = input
+  const count = text !== undefined && (doStepsWait || areStepsUnderWay) ? settingsOf(text).maxSurge : 0
+  if (count === 0 && surplus.length === 0) return { spares: [], writes: [] }
+  const isSure = !cluster.isAnyMachineMissing()
+  const isStranded = ({ unit, availability }: Member): boolean =>
+    isSure && (availability === 'unplaced' || availability === 'lost') && !cluster.canPlace(unit.name, unit)
+  const isUsable = (instance: Member): boolean =>
+    instance.hash === text?.hash &&
+    instance.availability !== 'stopped' &&
+    !isStranded(instance) &&
+    !isDraining(round, instance)
+  const spares = surplus.filter(isUsable).slice(0, count)
+
+  // A member that fits nowhere gets the machine of an instance above the count.
+  const isMemberStranded = members.some(isStranded)
+  const yielding = isMemberStranded
+    ? surplus.findLast((each) => each.machine !== undefined && each.availability !== 'lost')
+    : undefined
+  if (yielding !== undefined)
+    return { spares: [], writes: [destroy(yielding)], spareWait: `${yielding.unit.name} gives up its machine` }
+
+  const needed = members.find(({ availability, hasPassed }) => availability !== 'stopped' && !hasPassed)
+  const isComplete = needed === undefined && !areStepsUnderWay && [...input.memberNames].every(cluster.unit)
+  const unwanted = surplus.filter((instance) => !spares.includes(instance) && !input.isRetained(instance))
+  const removed = unwanted.filter((instance) => isComplete || isDown(instance) || instance.availability === 'lost')
+  const removalWait = needed && removed.length < unwanted.length ? describeMember(round, needed) : undefined
+  const plan = { spares, writes: removed.map(destroy), removalWait }
+
+  // A failing spare fails an update. Other steps go on without it.
+  const pending = spares.find(({ hasPassed, failing }) => !hasPassed && failing === undefined)
+  const spareWait = pending && `the spare ${describeMember(round, pending)}`
+  if (text === undefined || !doStepsWait || spares.length >= count || isMemberStranded) return { ...plan, spareWait }
+  // One change at a time: the next round sees which names and machines are free.
+  if (removed.length > 0 || spares.some(({ machine }) => machine === undefined))
+    return { ...plan, spareWait: spareWait ?? 'a spare is being started' }
+  const name = freeInstanceName(round, input)
+  if (!cluster.canPlace(name, text))
+    return { ...plan, spareWait: spareWait ?? (isSure ? undefined : 'machines have yet to register again') }
+  return {
+    ...plan,
+    writes: createUnit(round, input.application, name, text, 'launched'),
+    spareWait: `the spare ${name} is being started`,
+  }
+}
+
+const destroy = ({ unit }: Member): Write => ({ kind: 'destroy', unit: unit.name, before: unit.hash })
+
+const isDraining = ({ cluster }: Round, { machine }: Member): boolean =>
+  machine !== undefined && cluster.machine(machine).status === 'draining'
+
+/** The lowest number that is free. A name that a machine still reports is not, because that state would mislead. */
+function freeInstanceName({ cluster }: Round, { group, memberNames }: SparesInput): string {
+  for (let number = 1; ; number++) {
+    const name = instanceName(group, number)
+    if (!memberNames.has(name) && cluster.unit(name) === undefined && !cluster.isLoaded(name)) return name
+  }
+}

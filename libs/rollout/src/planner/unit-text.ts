@@ -1,0 +1,52 @@
+/** What the planner reads from unit files. Each result is cached, because all members of a group share one text. */
+import { getOrCreate } from '@cluster/prelude'
+import {
+  classifyUnitChange,
+  type FleetRequirements,
+  type FleetSettings,
+  hashOptions,
+  readFleetSettings,
+  readOptionsOrEmpty,
+  readRequirements,
+  renderOptions,
+  type UnitOption,
+  type UnitTextChange,
+} from '@cluster/unit-file'
+import type { UnitText } from './observation.ts'
+
+type Options = readonly UnitOption[]
+
+const settings = new WeakMap<Options, FleetSettings>()
+const changes = new WeakMap<Options, WeakMap<Options, UnitTextChange>>()
+const requirements = new WeakMap<Options, Map<string, FleetRequirements>>()
+
+/** Parses a unit file into its stored form. */
+export function parseUnitText(source: string): UnitText {
+  const options = readOptionsOrEmpty(source)
+  return { hash: hashOptions(options), text: renderOptions(options), options }
+}
+
+/** The settings of a text. Specifiers are not expanded, so this is not for settings that name units. */
+export const settingsOf = ({ options }: Pick<UnitText, 'options'>): FleetSettings =>
+  getOrCreate(settings, options, () => readFleetSettings('', options))
+
+/** Whether a member needs a step to get from one text to the other. An unknown text counts as different. */
+export function needsStep(before: UnitText | undefined, after: UnitText): boolean {
+  if (before === undefined) return true
+  if (before.hash === after.hash) return false
+  const from = getOrCreate(changes, before.options, () => new WeakMap())
+  const change = getOrCreate(from, after.options, () => classifyUnitChange(before.options, after.options))
+  return change === 'restart' || change === 'reload'
+}
+
+/** Whether the unit is a job such as a migration. A oneshot with `ExecStop=` is not: it keeps something running. */
+export function isJob({ options }: UnitText): boolean {
+  const last = (key: string) => options.findLast(({ section, name }) => section === 'Service' && name === key)?.value
+  return last('Type') === 'oneshot' && !last('ExecStop')
+}
+
+/** The placement requirements of a unit with this text. */
+export function requirementsOf(name: string, { options }: UnitText): FleetRequirements {
+  const byName = getOrCreate(requirements, options, () => new Map())
+  return getOrCreate(byName, name, () => readRequirements(name, options))
+}

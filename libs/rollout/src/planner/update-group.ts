@@ -1,0 +1,210 @@
+/** Brings one group of an application to its goal: creates units, changes texts that need no step, and asks for the steps. */
+import type { Candidate } from './admission.ts'
+import type { ApplicationContext, GroupProgress } from './group-progress.ts'
+import { isDown, type Member } from './members.ts'
+import type { StoredUnit, UnitText } from './observation.ts'
+import { giveText, planSteps } from './plan-group.ts'
+import { setTargetState } from './removal.ts'
+import { restartStep } from './requested-steps.ts'
+import type { Decision, Round, Write } from './round.ts'
+import { createUnit, planSpares } from './spares.ts'
+import { isJob, needsStep, requirementsOf } from './unit-text.ts'
+
+export type GroupTurn = {
+  /** A group that must be updated before this one begins. */
+  readonly blockedBy: string | undefined
+  /** Whether all groups are updated, so that what the revision has dropped may go. */
+  readonly isRemovalDue: boolean
+}
+
+/** Plans one group of an application. `started` are the units of `unitsToStart` that need nothing more. */
+export function updateGroup(
+  round: Round,
+  context: ApplicationContext,
+  group: GroupProgress,
+  { blockedBy, isRemovalDue }: GroupTurn,
+) {
+  const { name, goal, good, members, surplus, memberNames, outdated } = group
+  const isOpen = goal !== undefined && blockedBy === undefined
+  const direct = isOpen ? directWrites(round, context, group) : []
+  const starts = isOpen ? planStarts(round, context, group) : { writes: [], candidates: [], started: [] }
+  const written = new Set(direct.flatMap((write) => (write.kind === 'text' ? write.unit : [])))
+  const updates = updateCandidates(context, group, isOpen).filter(({ member }) => !written.has(member.unit.name))
+  const isTryingGoal =
+    updates.length > 0 ||
+    members.some((member) => member.step?.hash !== undefined && member.step.hash === goal?.text.hash)
+  const spareSpec = isTryingGoal ? goal : specOfNewUnits(group, isOpen)
+  const steps = planSteps(round, name, {
+    members,
+    surplus,
+    goalOf: group.goalOf,
+    isJudged: group.isJudged,
+    candidates: [...updates, ...starts.candidates],
+    waitsFor: blockedBy !== undefined && !group.isUpdated ? `${blockedBy} is updated first` : group.waitsFor,
+    planSpares: (demand) =>
+      planSpares(round, {
+        ...demand,
+        application: context.name,
+        group: name,
+        members,
+        memberNames,
+        surplus,
+        text: spareSpec?.replicas !== undefined && spareSpec.targetState === 'launched' ? spareSpec.text : undefined,
+        isRetained: ({ unit, hash }) =>
+          context.isRolling &&
+          // A rollback would need the instance, or the steps that wait for an earlier group will need it as their spare.
+          ((!isRemovalDue && good?.members.has(unit.name) === true) ||
+            (!isOpen && outdated.length > 0 && hash === goal?.text.hash)),
+      }),
+  })
+  const writes = [
+    ...creations(round, context, group, isOpen),
+    ...direct,
+    ...starts.writes,
+    ...steps.writes,
+    ...leftovers(round, context, group),
+  ]
+  const decision: Decision = { writes, wakeAtMs: steps.wakeAtMs }
+  return { ...decision, started: starts.started }
+}
+
+/** A new unit gets the good text while its group waits for its turn or for `promote`, and after a failure. */
+function specOfNewUnits({ goal, good, failed, canaryRoom, members }: GroupProgress, isOpen: boolean) {
+  if (isOpen && canaryRoom === Number.POSITIVE_INFINITY) return goal
+  // A group that the failed update has not reached stays absent.
+  return good ?? (members.length > 0 ? failed : undefined)
+}
+
+function creations(round: Round, context: ApplicationContext, group: GroupProgress, isOpen: boolean): readonly Write[] {
+  const { name, goal, memberNames } = group
+  const spec = specOfNewUnits(group, isOpen)
+  return [...new Set([name, ...memberNames])].flatMap((unit) => {
+    if (round.cluster.unit(unit) !== undefined) return []
+    if (!memberNames.has(unit))
+      return spec === undefined ? [] : createUnit(round, context.name, unit, spec.text, 'inactive')
+    const text = spec?.members.get(unit)
+    if (spec !== undefined && text !== undefined) return createUnit(round, context.name, unit, text, spec.targetState)
+    // An earlier group may need this unit beside it, so it is loaded before its turn.
+    const early =
+      goal !== undefined &&
+      (goal.targetState === 'loaded' || (goal.isAnchor && context.application.unitsToStart?.includes(unit)))
+        ? goal.members.get(unit)
+        : undefined
+    return early === undefined ? [] : createUnit(round, context.name, unit, early, 'loaded')
+  })
+}
+
+/** The changes of text that interrupt no member, and the last write of a global unit's update. */
+function directWrites(round: Round, context: ApplicationContext, group: GroupProgress): readonly Write[] {
+  const { cluster } = round
+  const { name, goal, memberNames, outdated } = group
+  const template = memberNames.has(name) ? undefined : cluster.unit(name)
+  const isThrough =
+    outdated.every(({ member }) => member.availability === 'stopped') &&
+    group.isProven &&
+    group.canaryRoom === Number.POSITIVE_INFINITY
+  const writes: Write[] = []
+  if (template !== undefined && goal !== undefined && template.hash !== goal.text.hash && isThrough) {
+    writes.push({ kind: 'text', unit: name, before: template.hash, after: goal.text })
+  }
+  for (const [unitName, after] of goal?.members ?? []) {
+    const unit = cluster.unit(unitName)
+    if (unit === undefined || unit.hash === after.hash) continue
+    const { global } = unit.requirements
+    const skipsRun = context.isRollback && !global && isJob(after) && needsStep(unit, after)
+    const isReplacedWhole = unit.targetState !== 'launched' || global !== requirementsOf(unitName, after).global
+    if (skipsRun || isReplacedWhole || !needsStep(unit, after) || (global && isThrough)) {
+      writes.push({ kind: 'text', unit: unitName, before: unit.hash, after, skipsRun })
+    }
+  }
+  for (const { member, text } of outdated) {
+    if (member.hash === member.unit.hash || needsStep(textOf(member, group), text)) continue
+    writes.push(giveText(member, text, cluster.machineTexts(member.unit.name)))
+  }
+  return writes
+}
+
+function textOf({ unit, hash }: Member, { good }: GroupProgress): UnitText | undefined {
+  return [unit, good?.members.get(unit.name)].find((text) => text?.hash === hash)
+}
+
+function updateCandidates(context: ApplicationContext, group: GroupProgress, isOpen: boolean): readonly Candidate[] {
+  const { cause, application, isRollback } = context
+  const candidates = group.outdated.flatMap(({ member, text }): readonly Candidate[] => {
+    const { unit, machine, availability, step } = member
+    const isStopped = unit.requirements.global ? availability === 'stopped' : unit.targetState !== 'launched'
+    if (isStopped || step?.hash === text.hash || !needsStep(textOf(member, group), text)) return []
+    // On the way back, a broken member does not wait for its turn: the groups before it may need it to pass.
+    if (!isOpen && !(isRollback && isDown(member) && !isJob(text))) return []
+    return [
+      {
+        member,
+        step: { kind: 'update', unit: unit.name, machine, hash: text.hash, cause },
+        isForced: application.isForced,
+      },
+    ]
+  })
+  if (candidates.length <= group.canaryRoom) return candidates
+  const rank = ({ member }: Candidate): number => (isDown(member) ? 0 : member.availability === 'ready' ? 1 : 2)
+  return candidates.toSorted((one, other) => rank(one) - rank(other)).slice(0, group.canaryRoom)
+}
+
+/** Starts the units that were stopped or failing when the revision was committed, once they have its text. */
+function planStarts(round: Round, { application, cause }: ApplicationContext, { goal, members }: GroupProgress) {
+  const plan = { writes: [] as Write[], candidates: [] as Candidate[], started: [] as string[] }
+  for (const name of application.unitsToStart ?? []) {
+    const [unit, text] = [round.cluster.unit(name), goal?.members.get(name)]
+    if (goal === undefined || unit === undefined || text === undefined) continue
+    const own = members.filter((member) => member.unit === unit)
+    if (unit.targetState !== goal.targetState) {
+      if (unit.hash === text.hash || goal.targetState === 'loaded')
+        plan.writes.push(setTargetState(unit, goal.targetState))
+      continue
+    }
+    // A member with another text gets a new process from its update.
+    const idle = own.filter(
+      (member) =>
+        needsStart(member) && member.step === undefined && !needsStep(member.hash === text.hash ? text : unit, text),
+    )
+    for (const member of idle) plan.candidates.push({ member, step: restartStep(round, member, cause) })
+    if (idle.length === 0) plan.started.push(name)
+  }
+  return plan
+}
+
+/** Whether `apply` starts a member of a launched unit again. */
+export const needsStart = ({ run, failing, availability }: Member): boolean =>
+  run?.status === 'stopped' || (failing !== undefined && availability === 'unready')
+
+/** Repairs and deletes keys that no longer mean anything: an invalid target state, `text-MACHINE`, the owner of no unit. */
+function leftovers({ cluster }: Round, context: ApplicationContext, group: GroupProgress): readonly Write[] {
+  const { name, goal, good, members, memberNames } = group
+  return [...cluster.unitsOf(name)].flatMap((unitName): readonly Write[] => {
+    if (cluster.owner(unitName) !== context.name) return []
+    const unit = cluster.unit(unitName)
+    if (unit === undefined)
+      return unitName === name || memberNames.has(unitName)
+        ? []
+        : [{ kind: 'destroy', unit: unitName, before: undefined }]
+    const spec = goal ?? good
+    if (unit.targetState === undefined && spec?.members.has(unitName)) return [setTargetState(unit, spec.targetState)]
+    return staleMachineTexts(unit, cluster.machineTexts(unitName), members, goal?.members.get(unitName))
+  })
+}
+
+function staleMachineTexts(
+  unit: StoredUnit,
+  texts: ReadonlyMap<string, string>,
+  members: readonly Member[],
+  goal: UnitText | undefined,
+): readonly Write[] {
+  if (texts.size === 0) return []
+  const running = new Set(
+    members.flatMap((each) =>
+      each.unit === unit && unit.requirements.global && each.availability !== 'stopped' ? each.machine : [],
+    ),
+  )
+  return [...texts]
+    .filter(([machine, hash]) => hash === unit.hash || (unit.hash === goal?.hash && !running.has(machine)))
+    .map(([machine, before]) => ({ kind: 'machine-text', unit: unit.name, machine, before, after: undefined }))
+}

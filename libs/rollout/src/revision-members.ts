@@ -1,0 +1,42 @@
+/** The units that a revision asks for, and the revision that an application asks for. */
+import type { Application, RevisionRecord } from './application.ts'
+import type { Revision, RevisionGroup } from './revision.ts'
+
+/** One unit of a revision. */
+export type RevisionMember = { readonly name: string; readonly text: string; readonly group: RevisionGroup }
+
+/** The name of an instance: `web@.service` and `2` give `web@2.service`. */
+export const instanceName = (template: string, instance: string | number): string =>
+  template.replace(/@(?=\.\w+$)/, () => `@${instance}`)
+
+/** How many numbered instances a group has: the count of `scale`, or else `Replicas=`. Absent without that line. */
+export const replicaCount = ({ name, replicas }: RevisionGroup, scale: Application['scale']): number | undefined =>
+  replicas === undefined ? undefined : (scale[name] ?? replicas)
+
+/** The members of a group, without its spares. */
+export function groupMembers(group: RevisionGroup, scale: Application['scale']): readonly RevisionMember[] {
+  if (instanceName(group.name, 1) === group.name) return [{ name: group.name, text: group.text, group }]
+  const numbered = Array.from({ length: replicaCount(group, scale) ?? 0 }, (_, at) => [`${at + 1}`, undefined] as const)
+  const texts = new Map([
+    ...numbered,
+    ...(group.instances ?? []).map(({ instance, text }) => [instance, text] as const),
+  ])
+  return Array.from(texts, ([instance, text = group.text]) => ({
+    name: instanceName(group.name, instance),
+    text,
+    group,
+  }))
+}
+
+/** The members of all groups, by name. */
+export const revisionMembers = (
+  revision: Revision | undefined,
+  scale: Application['scale'],
+): ReadonlyMap<string, RevisionMember> =>
+  new Map(revision?.groups.flatMap((group) => groupMembers(group, scale)).map((member) => [member.name, member]))
+
+/** The revision that the members are to have: the newest, or the good one if the newest is rolled back. */
+export const wantedRecord = ({ state, revisions, good }: Application): RevisionRecord | undefined =>
+  state === 'rolling-back' || state === 'rolled-back'
+    ? revisions.find(({ number }) => number === good)
+    : revisions.at(-1)
