@@ -299,6 +299,19 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       result: /Active: active \(running\)\n.*Reason: systemd has restarted it 3 times/,
     },
   ],
+  'not-ready': [
+    {
+      when: 'an active unit fails its health check',
+      async cause({ put, cluster }) {
+        await put('web.service', `${on(1)}Port=80\nHealthCheck=http /healthz\n`)
+        await cluster.clock.advance(2000)
+        cluster.machine(1).failCheck('web.service', 'GET /healthz: 500')
+        await cluster.clock.advance(7000)
+      },
+      says: /web.service is not ready on m2: GET \/healthz: 500/,
+      result: /Active: active \(running\)\n.*Ready: no: GET \/healthz: 500/,
+    },
+  ],
   stopped: [
     {
       when: 'a unit was stopped on its machine',

@@ -69,7 +69,7 @@ groups:
         # All kinds but those of units and the failure tolerance, which have their own rules. Maintenance may take a while.
         expr: |
           max by (job, kind) (fleet_problems{
-            kind!~"store-tolerance|store-quorum|unreadable|failed|restarting|stopped|stray|outdated|not-loaded|starting|waiting"
+            kind!~"store-tolerance|store-quorum|unreadable|failed|restarting|not-ready|stopped|stray|outdated|not-loaded|starting|waiting"
           }) > 0
         for: 30m
         labels: { severity: warning }

@@ -52,6 +52,7 @@ export {
   deriveUnitFailureReason,
   isActiveOrChanging,
   isUnitRunning,
+  notReadyReason,
   primaryUnitState,
   type UnitStatus,
 } from './wait/unit-status.ts'

@@ -137,6 +137,17 @@ it('a unit that is stopped is not ready at once, and gets its signal after Drain
   expect(cluster.runsOn('web.service')).toEqual([])
 })
 
+it('in a shutdown, fleetd stays until a global unit has drained', async () => {
+  await using cluster = await startCluster({ size: 2 })
+  await cluster.put('web.service', web('Global=true', 'DrainSec=20'))
+  await cluster.clock.advance(5000)
+  const shutDown = cluster.machine(1).shutDown()
+  await cluster.clock.advance(15_000)
+  const states = await cluster.wait(cluster.client.listStates({ unit: 'web.service' }))
+  expect(states.map(({ activeState }) => activeState)).toEqual(['active', 'deactivating'])
+  await cluster.wait(shutDown)
+})
+
 it('an idle cluster with health checks writes no more than one without', async () => {
   const idleWrites = async (text: string): Promise<number> => {
     await using cluster = await startCluster({ size: 2 })

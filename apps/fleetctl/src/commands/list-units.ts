@@ -1,10 +1,11 @@
 /** `fleetctl list-units`: lists systemd's state of each unit on each machine, and the reasons for failures. */
 
 import { printTable, renderLines } from '@cluster/cli'
-import type { FleetUnitState } from '@cluster/fleet-api'
+import { type FleetUnitState, isUnitReady } from '@cluster/fleet-api/browser'
 import {
   type MachinesById,
   machineLabel,
+  notReadyReason,
   readKnownMachines,
   renderFailureReasons,
   systemdStates,
@@ -12,19 +13,32 @@ import {
 import { shortHash } from '@cluster/unit-file'
 import type { FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'
+import { hasPortsOrCheck, renderPorts, renderReady, renderUptime } from '../print/readiness.ts'
 import { machineFormatFor } from '../print/text-style.ts'
 import { buildListTable, defineListCommand, filterUnitRows, type ListColumns, unitListFlags } from '../shared/lists.ts'
 
-const reasonOf = ({ report }: FleetUnitState) => report?.reason ?? report?.restartLoop
+const reasonOf = (state: FleetUnitState) => state.report?.reason ?? state.report?.restartLoop ?? notReadyReason(state)
 
-const columnsFor = (machines: MachinesById, full: boolean, format = machineLabel): ListColumns<FleetUnitState> => ({
+const originalFields = ['unit', 'machine', 'active', 'sub']
+const readinessFields = ['ready', 'ports', 'uptime', 'restarts']
+
+type ColumnStyle = { readonly full?: boolean; readonly format?: typeof machineLabel; readonly nowMs?: number }
+
+const columnsFor = (
+  machines: MachinesById,
+  { full = false, format = machineLabel, nowMs = 0 }: ColumnStyle,
+): ListColumns<FleetUnitState> => ({
   unit: ({ name }) => name,
   machine: ({ machineId }) => format(machineId, machines, { full }),
   host: ({ machineId }) => machines.get(machineId)?.hostName ?? '-',
+  ip: ({ machineId }) => machines.get(machineId)?.primaryIp || '-',
   load: ({ loadState }) => loadState || '-',
   active: ({ activeState }) => activeState || '-',
   sub: ({ subState }) => subState || '-',
   hash: ({ hash }) => (full ? hash : shortHash(hash)) || '-',
+  ready: renderReady,
+  ports: renderPorts,
+  uptime: (state) => renderUptime(state, nowMs),
   restarts: ({ report }) => String(report?.restarts ?? 0),
   reason: (state) => reasonOf(state)?.text ?? '-',
 })
@@ -33,6 +47,7 @@ export const command = defineListCommand({
   usage: '[--state STATE] [--machine MACHINE] [UNIT|PATTERN]...',
   description:
     'Shows one line for each unit and machine, and below the list why units are in trouble.\n' +
+    'READY, PORTS, UPTIME and RESTARTS are added on a terminal, and in a pipe if a unit has a port or a check.\n' +
     'Units without a machine are not listed: see "list-unit-files".',
   examples: [
     { line: 'fleetctl list-units --state failed', about: 'What is broken, and why' },
@@ -40,27 +55,39 @@ export const command = defineListCommand({
     { line: 'fleetctl list-units --output json', about: 'For a script' },
   ],
   flags: unitListFlags(
-    'unit,machine,active,sub',
-    'Columns: unit, machine, host, load, active, sub, hash, restarts, reason',
-    'Show only this state: active, failed, running, ...',
+    originalFields.join(),
+    `Columns: ${Object.keys(columnsFor(new Map(), {})).join(', ')}`,
+    'Show only this state: active, failed, running, ready, not-ready, ...',
   ),
   completionsFrom: unitCompletionArgs,
-  columns: columnsFor(new Map(), false),
+  columns: columnsFor(new Map(), {}),
   run: async (context, invocation) => {
     const { io, fleet, signal } = context
-    const { flags } = invocation
-    const fields = flags.fields.split(',')
+    const { flags, given } = invocation
     const [all, machines] = await Promise.all([fleet.listStates({}, signal), readKnownMachines(context)])
     const { rows, exitCode } = filterUnitRows(context, invocation, all, {
       command: 'list-units',
       machines,
-      knownStates: systemdStates,
-      statesOf: ({ loadState, activeState, subState }) => [loadState, activeState, subState],
+      knownStates: [...systemdStates, 'ready', 'not-ready'],
+      statesOf: (state) => [
+        state.loadState,
+        state.activeState,
+        state.subState,
+        isUnitReady(state) ? 'ready' : 'not-ready',
+      ],
       missing: (unit) => `No machine has ${unit}`,
     })
     if (rows === undefined) return exitCode
+    // Scripts for the original fleetctl rely on its four columns, and an original fleetd can fill no others.
+    const isScript = flags.noLegend || flags.full || flags.output === 'plain'
+    const isTerminal = io.stdout.isTerminal && flags.output !== 'plain'
+    const showsReadiness = isTerminal
+      ? rows.some(({ report }) => report !== undefined)
+      : !isScript && rows.some(hasPortsOrCheck)
+    const fields = !given.fields && showsReadiness ? [...originalFields, ...readinessFields] : flags.fields.split(',')
+    const style = { full: flags.full, format: machineFormatFor(context), nowMs: context.clock.nowMs() }
     printTable(io, flags.output, {
-      ...buildListTable(columnsFor(machines, flags.full, machineFormatFor(context)), fields, rows),
+      ...buildListTable(columnsFor(machines, style), fields, rows),
       withoutHeading: flags.noLegend,
       json: rows.map((state) => ({
         unit: state.name,
@@ -71,6 +98,11 @@ export const command = defineListCommand({
         active: state.activeState,
         sub: state.subState,
         hash: state.hash,
+        ready: isUnitReady(state),
+        health: state.report?.health ?? null,
+        ports: state.report?.ports ?? {},
+        // `toJSON` gives null for an absent or impossible time.
+        startedAt: new Date(state.report?.startedAtMs ?? Number.NaN).toJSON(),
         restarts: state.report?.restarts ?? 0,
         reason: reasonOf(state) ?? null,
       })),

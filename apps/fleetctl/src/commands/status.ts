@@ -17,7 +17,12 @@ import {
 import type { FleetContext } from '../context.ts'
 import { sshPortFlag, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { findSupervisorDir, printReportedUnitStatus, renderUnitFailureReason } from '../machines/published-status.ts'
+import {
+  findSupervisorDir,
+  printReportedUnitStatus,
+  readinessRows,
+  renderUnitFailureReason,
+} from '../machines/published-status.ts'
 import { runOnMachine } from '../machines/run-on-machine.ts'
 import { fetchUnitLogViaApi } from '../machines/unit-log.ts'
 import { printClusterStatus } from '../print/cluster-status.ts'
@@ -114,6 +119,8 @@ async function printStatusOn(context: FleetContext, unit: FleetUnit, machineId: 
   // Add the failure reason from the agent: `systemctl status` does not show every start that systemd refused.
   const [state] = await fleet.listStates({ unit: name, machineId }, signal)
   if (state?.subState === 'pulling') io.stdout.write('fleetd: pulling the image of its container\n')
+  for (const [label, value] of readinessRows(state, context.clock.nowMs()))
+    io.stdout.write(`fleetd: ${label}: ${value}\n`)
   const [text, ...details] = renderUnitFailureReason(unit, state)
   if (text !== undefined) io.stdout.write(renderLines([`fleetd: ${text}`, ...details.map((line) => `  ${line}`)]))
   return exitCode

@@ -7,11 +7,13 @@ import {
   isUnitRunning,
   machineLabel,
   machinesById,
+  notReadyReason,
   renderFailureDetails,
   storedUnitSource,
   type UnitLogLine,
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
+import { hasPortsOrCheck, renderPorts, renderReady, renderUptime } from '../print/readiness.ts'
 
 /** The state directory of a machine's process supervisor (used instead of systemd), if `--process-dir` lists it. */
 export async function findSupervisorDir(
@@ -36,7 +38,7 @@ type PublishedStatus = {
 
 /** Prints the unit's published state and latest log lines, in the layout of `systemctl status`. */
 export async function printReportedUnitStatus(
-  { io, fleet, signal }: FleetContext,
+  { io, fleet, clock, signal }: FleetContext,
   { unit, machineId, description: filledIn, manager }: PublishedStatus,
   log: AsyncIterable<UnitLogLine> | Iterable<UnitLogLine>,
 ): Promise<number> {
@@ -53,6 +55,7 @@ export async function printReportedUnitStatus(
     ['Loaded', state?.loadState ?? 'unknown: its machine has published nothing yet'],
     ['Active', state === undefined ? 'unknown' : `${state.activeState} (${state.subState})`],
     ...(text === '' ? [] : [['Reason', text], ...details.map((detail) => ['', detail])]),
+    ...readinessRows(state, clock.nowMs()),
     ['Machine', machineLabel(machineId, machinesById(machines))],
     ...(manager === undefined ? [] : [['Manager', manager]]),
   ]
@@ -67,6 +70,22 @@ export async function printReportedUnitStatus(
     isFirst = false
   }
   return isActive ? 0 : notActive
+}
+
+/** The labels and values that `status` adds for a unit with `Port=` or `HealthCheck=`. */
+export function readinessRows(
+  state: FleetUnitState | undefined,
+  nowMs: number,
+): readonly (readonly [string, string])[] {
+  if (state === undefined || !hasPortsOrCheck(state)) return []
+  const why = notReadyReason(state)
+  const rows = {
+    Ready: why === undefined ? renderReady(state) : `no: ${why.text}`,
+    Ports: renderPorts(state),
+    Uptime: renderUptime(state, nowMs),
+    Restarts: String(state.report?.restarts ?? '-'),
+  }
+  return Object.entries(rows).filter(([, value]) => value !== '-')
 }
 
 /** Formats the agent's reason why the unit failed or waits, without log lines: `status` prints those itself. */

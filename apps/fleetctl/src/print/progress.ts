@@ -4,6 +4,7 @@ import { exitCodes, isInterruption, type Progress, startProgress } from '@cluste
 import {
   type MachinesById,
   machineLabel,
+  notReadyReason,
   pluralize,
   primaryUnitState,
   readKnownMachinesOrNone,
@@ -55,7 +56,7 @@ export async function runWithProgress<Event extends { readonly kind: string }, V
 function delayText(status: UnitStatus): string {
   const state = primaryUnitState(status)
   if (state !== undefined)
-    return `: ${state.report?.reason?.text ?? `systemd says ${state.activeState} (${state.subState})`}`
+    return `: ${(state.report?.reason ?? notReadyReason(state))?.text ?? `systemd says ${state.activeState} (${state.subState})`}`
   return status.unit !== undefined && status.unit.machineId === undefined ? ': no machine has it yet' : ''
 }
 

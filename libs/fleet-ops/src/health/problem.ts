@@ -19,6 +19,7 @@ export const problemKinds = [
   'unreadable',
   'failed',
   'restarting',
+  'not-ready',
   'stopped',
   'stray',
   'outdated',

@@ -39,6 +39,8 @@ function problemOf(facts: ClusterFacts, unit: UnitHealth): ClusterProblem | unde
       return problem(health, `failed on ${machineId}${why()}`, fleetctl('status'))
     case 'restarting':
       return problem(health, `keeps restarting on ${machineId}${why()}`, fleetctl('status'))
+    case 'not-ready':
+      return problem(health, `is not ready on ${machineId}${why()}`, fleetctl('status'))
     case 'stopped':
       return problem(health, `does not run on ${machineId}${why()}`, fleetctl('start'))
     case 'stray':

@@ -7,7 +7,7 @@ import { groupBy } from '@cluster/prelude'
 import { computeTargetUnits, isTargetState } from '@cluster/scheduler'
 import { hashOptions, parseBoolean, triggeredUnitName, type UnitOption } from '@cluster/unit-file'
 import { isGlobalUnit, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
-import { isActiveOrChanging, isUnitRunning } from '../wait/unit-status.ts'
+import { isActiveOrChanging, isUnitRunning, notReadyReason } from '../wait/unit-status.ts'
 import type { ClusterFacts } from './facts.ts'
 
 /** The positive list. */
@@ -29,6 +29,8 @@ export const unitHealthStates = [
   'unreadable',
   'failed',
   'restarting',
+  /** Active, and its health check does not pass. */
+  'not-ready',
   'stopped',
   /** Active on a machine that should not have it, so it may run twice. */
   'stray',
@@ -123,7 +125,7 @@ function healthOfState(
   const hasFailureReason = reason !== undefined && !cleanEndReasons.includes(reason.kind)
   if (hasFailureReason || activeState === 'failed' || loadState !== 'loaded') return 'failed'
   if (state.hash !== hash) return 'outdated'
-  if (isUnitRunning(state)) return 'running'
+  if (isUnitRunning(state)) return notReadyReason(state) === undefined ? 'running' : 'not-ready'
   if (subState.startsWith('auto-restart')) return 'restarting'
   if (unit.targetState === 'loaded') return 'loaded'
   if (subState === 'pulling') return 'pulling'

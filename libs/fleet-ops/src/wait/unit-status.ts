@@ -1,5 +1,5 @@
 /** One unit as the API shows it at one moment, and predicates on systemd's states. */
-import type { FleetUnit, FleetUnitState, UnitFailureReason } from '@cluster/fleet-api/browser'
+import { type FleetUnit, type FleetUnitState, isUnitReady, type UnitFailureReason } from '@cluster/fleet-api/browser'
 
 export type UnitStatus = {
   /** Absent: the cluster has no such unit. */
@@ -20,10 +20,16 @@ export const isActiveOrChanging = ({ activeState }: Pick<FleetUnitState, 'active
 export const isUnitRunning = ({ activeState }: Pick<FleetUnitState, 'activeState'>): boolean =>
   activeState === 'active' || activeState === 'reloading'
 
+/** Why a running unit does not pass its health check; `undefined` for every other unit. */
+export function notReadyReason(state: FleetUnitState): UnitFailureReason | undefined {
+  if (!isUnitRunning(state) || isUnitReady(state)) return undefined
+  return { kind: 'not-ready', text: state.report?.health?.text ?? 'its health check has not passed yet' }
+}
+
 /** Why a unit failed or has not started: the reason that the agent reported, or one derived from systemd's states. */
 export function deriveUnitFailureReason(state: FleetUnitState): UnitFailureReason {
   const { loadState, activeState, subState, report } = state
-  const reported = report?.reason ?? report?.restartLoop
+  const reported = report?.reason ?? report?.restartLoop ?? notReadyReason(state)
   if (reported !== undefined) return reported
   if (report?.job?.result === 'skipped')
     return { kind: 'condition', text: 'it was skipped: a condition of the unit is not met' }

@@ -51,6 +51,17 @@ describe('what is published', () => {
     ['a unit whose text cannot be read', { launched, published: fresh }, ['remove-state']],
   ])('of %s', (_what, change, expected) => expect(plan(change)).toEqual(expected))
 
+  const serving = { ...value, report: { ports: { main: 80 }, health: { status: 'passing' } } } as const
+  const draining = { ...serving, activeState: 'deactivating' }
+  const throttled = (state: typeof value) =>
+    new Map([['a.service', { state: { value: state, atMs: 9000 }, busyUntilMs: 14_001 }]])
+
+  it('of a unit that stops serving is not delayed by the rate limit or by its log, but its return is', () => {
+    expect(plan({ states: new Map([['a.service', draining]]), published: throttled(serving) })).toEqual(['put-state'])
+    expect(plan({ undecided, published: throttled(serving) })).toEqual(['put-state'])
+    expect(plan({ states: new Map([['a.service', serving]]), published: throttled(draining) })).toEqual([])
+  })
+
   it.each([
     [120, 96_000],
     [30, 24_000],

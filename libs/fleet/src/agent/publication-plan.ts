@@ -66,7 +66,7 @@ export function planStatePublishing(input: StatePublishInput): ReadonlyMap<strin
   for (const unit of new Set([...published.keys(), ...states.keys(), ...launched])) {
     const tasks: StatePublishTask[] = []
     const last = published.get(unit)
-    const state = undecided.has(unit) ? last?.state?.value : states.get(unit)
+    const state = undecided.has(unit) ? withoutPassingCheck(last?.state?.value) : states.get(unit)
     if (state !== undefined) {
       const isDue = last?.state === undefined || nowMs - last.state.atMs >= refreshMs
       const isNews = last?.state === undefined || !isSameState(last.state.value, state)
@@ -92,6 +92,12 @@ export function planStatePublishing(input: StatePublishInput): ReadonlyMap<strin
   }
   return plan
 }
+
+/** The new state of a unit that has died waits for its log. Its readiness must not. */
+const withoutPassingCheck = (state: UnitState | undefined): UnitState | undefined =>
+  state?.report?.health?.status === 'passing'
+    ? { ...state, report: { ...state.report, health: { status: 'starting' } } }
+    : state
 
 /** Clients must learn this before the drain is over, so the rate limit does not delay it. The way back is limited. */
 const stopsServing = (before: UnitState | undefined, after: UnitState): boolean =>

@@ -1,0 +1,81 @@
+/** `start`, `restart`, `list-units` and `status` for units with ports and health checks. */
+import { expect, it } from 'vitest'
+import { renderUptime } from '../src/print/readiness.ts'
+import { service } from './running-world.ts'
+import { advance, fleetctlIn, type World, worldWith } from './world.ts'
+
+const files = {
+  'web@.service': service('[X-Fleet]', 'Port=http:auto', 'HealthCheck=http /healthz', 'ReadyTimeoutSec=10'),
+  'plain.service': service(),
+}
+
+function failCheck({ cluster }: World, unit: string, text: string | undefined): void {
+  for (const machine of cluster.machines) machine.failCheck(unit, text)
+}
+
+const cells = (table: string) => table.match(/.+/g)?.map((line) => line.trim().split(/\s+/))
+
+it.each(['start', 'restart'])('%s waits until the unit is ready', async (verb) => {
+  const world = await worldWith(files)
+  if (verb === 'restart') await fleetctlIn(world, ['start', 'web@1'])
+  failCheck(world, 'web@1.service', 'GET /healthz: 503')
+  const readyAtMs = world.cluster.clock.monotonicMs() + 9000
+  world.meanwhile = () => world.cluster.clock.monotonicMs() >= readyAtMs && failCheck(world, 'web@1.service', undefined)
+  expect(await fleetctlIn(world, [verb, 'web@1'])).toMatchObject({ exit: 0 })
+  expect(world.cluster.clock.monotonicMs()).toBeGreaterThanOrEqual(readyAtMs)
+})
+
+it.each([
+  ['start', 'new'],
+  ['start', 'running'],
+  ['restart', 'running'],
+])("%s of a %s unit fails with the check's text after ReadyTimeoutSec=", async (verb, before) => {
+  const world = await worldWith(files)
+  if (before === 'running') await fleetctlIn(world, ['start', 'web@1'])
+  failCheck(world, 'web@1.service', 'GET /healthz: 500')
+  await advance(world, 7000)
+  const { exit, stderr } = await fleetctlIn(world, [verb, 'web@1'])
+  expect(stderr).toMatch(/web@1.service failed on .*: it is not ready after 10 s: GET \/healthz: 500/)
+  expect(exit).toBe(1)
+})
+
+it('list-units shows which members are ready, and where they serve', async () => {
+  const world = await worldWith(files)
+  await fleetctlIn(world, ['start', 'web@1', 'web@2', 'plain'])
+  failCheck(world, 'web@2.service', 'GET /healthz: 500')
+  await advance(world, 7000)
+  const list = (...args: string[]) => fleetctlIn(world, ['list-units', ...args])
+  const [machine, uptime] = [expect.any(String), expect.stringMatching(/^\d+[dhms]/)]
+  const all = await list()
+  expect(cells(all.stdout)).toEqual([
+    ['UNIT', 'MACHINE', 'ACTIVE', 'SUB', 'READY', 'PORTS', 'UPTIME', 'RESTARTS'],
+    ['plain.service', machine, 'active', 'running', 'yes', '-', uptime, '0'],
+    ['web@1.service', machine, 'active', 'running', 'yes', 'http:20000', uptime, '0'],
+    ['web@2.service', machine, 'active', 'running', 'no', 'http:20000', uptime, '0'],
+  ])
+  expect(all.stderr).toMatch(/web@2.service on .*: GET \/healthz: 500/)
+  expect(JSON.parse((await list('web@*', '--state=ready', '--output=json')).stdout)).toMatchObject([
+    { unit: 'web@1.service', ip: expect.stringMatching(/^10\./), ready: true, ports: { http: 20_000 } },
+  ])
+  const ready = await list('web@*', '--state=ready', '--no-legend', '--fields=ip,ports')
+  expect(ready.stdout).toMatch(/^10[\d.]+\s+http:20000\n$/)
+})
+
+it.each([
+  [-5, '0s'],
+  [59, '59s'],
+  [61, '1m1s'],
+  [3600, '1h0m'],
+  [3 * 86_400 + 4 * 3600 + 59, '3d4h'],
+])('an uptime of %i s is printed as %s', (seconds, text) => {
+  expect(renderUptime({ report: { startedAtMs: 10_000 } }, 10_000 + seconds * 1000)).toBe(text)
+})
+
+it("list-units keeps fleet's four columns for scripts, and adds the others on a terminal", async () => {
+  const world = await worldWith(files)
+  await fleetctlIn(world, ['start', 'web@1', 'plain'])
+  const columns = async (args: string[], isTerminal = false) =>
+    cells((await fleetctlIn(world, ['list-units', ...args], { isTerminal })).stdout)?.at(-1)?.length
+  expect([await columns(['plain']), await columns(['--no-legend']), await columns(['--full'])]).toEqual([4, 4, 4])
+  expect(await columns(['plain'], true)).toBe(8)
+})
