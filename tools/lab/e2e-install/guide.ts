@@ -8,6 +8,7 @@ import { labNames } from '../src/names.ts'
 import { ensurePackage } from '../src/package-cache.ts'
 import { bringUpPlain } from '../src/plain-machines.ts'
 import { streamProgress } from '../src/progress.ts'
+import type { RootfsKind } from '../src/root.ts'
 import type { ContainerEngine } from '../src/state.ts'
 import { until } from '../src/until.ts'
 
@@ -31,6 +32,7 @@ export async function openGuideLab(
   machines: number,
   versions: readonly string[],
   engine?: ContainerEngine,
+  rootfs?: RootfsKind,
 ): Promise<GuideLab> {
   const names = labNames(process.env, 'install')
   const progress = streamProgress(process.stderr)
@@ -43,7 +45,7 @@ export async function openGuideLab(
     for (const version of versions) {
       for (const file of await ensurePackage(process.env, version)) copyFileSync(file, join(downloads, basename(file)))
     }
-    const lab = await bringUpPlain(names, { machines, environment: process.env, downloads, engine }, progress)
+    const lab = await bringUpPlain(names, { machines, environment: process.env, downloads, engine, rootfs }, progress)
     const sh: GuideLab['sh'] = (machine, script) =>
       lab.run(machine, ['bash', '--norc', '-euo', 'pipefail', '-c', `cd\n${script}`], { timeoutMs: 300_000 })
     const type: GuideLab['type'] = (machine, mark, blocks = guide) => {
@@ -67,14 +69,21 @@ export type ClusterShape = {
   readonly spare?: number
   /** With it, the machines also have that container engine. */
   readonly engine?: ContainerEngine
+  readonly rootfs?: RootfsKind
 }
 
 /**
  * A cluster made as docs/getting-started.md says. The machines are `m1` (172.30.0.11, host name `node1`), `m2`, …:
  * first the members, then the agents, then the spare ones.
  */
-export async function openPackagedCluster({ members, agents = 0, spare = 0, engine }: ClusterShape): Promise<GuideLab> {
-  const guideLab = await openGuideLab(members + agents + spare, ['0.1.0'], engine)
+export async function openPackagedCluster({
+  members,
+  agents = 0,
+  spare = 0,
+  engine,
+  rootfs,
+}: ClusterShape): Promise<GuideLab> {
+  const guideLab = await openGuideLab(members + agents + spare, ['0.1.0'], engine, rootfs)
   const { lab, sh, type } = guideLab
   const machines = lab.machines.map(({ name }) => name)
   try {

@@ -1,6 +1,6 @@
 /**
- * The demonstration behind `npm start`: runs the units of examples/ on three machines, and prints the commands and
- * their output. All output is real: unit states, HTTP answers and keys from the store.
+ * The demonstration behind `npm start`: deploys examples/shop on three machines, and prints the commands and their
+ * output. All output is real: unit states and HTTP answers.
  */
 import { createTerminalColors, type Io, type TerminalColors } from '@cluster/cli'
 import type { CommandResult } from './command.ts'
@@ -8,23 +8,19 @@ import { LabError } from './errors.ts'
 import { formatSeconds, indented } from './terminal-lines.ts'
 import { until } from './until.ts'
 
-/** The TTL that web-discovery@.service asks for. */
-const announcementTtlSeconds = 6
-
 /** The target times in milliseconds. The demonstration fails if `moveMs` is exceeded. */
 const aims = { startMs: 500, moveMs: 12_000 } as const
 
 export type DemoMachine = {
   /** The name shown in the demo's shell prompt. */
   readonly name: string
-  readonly address: string
 }
 
 /** The cluster that the demo runs on: three machines and a store, either systemd containers or local processes. */
 export type DemoCluster<Machine extends DemoMachine> = {
   readonly machines: readonly Machine[]
-  /** Runs fleetctl with these arguments, the example units in the working directory. */
-  readonly fleetctl: (args: readonly string[], on: Machine) => Promise<CommandResult>
+  /** Runs a shell command that can use `fleetctl` and `node`, in a writable copy of examples/. stderr goes to stdout. */
+  readonly shell: (command: string, on: Machine) => Promise<CommandResult>
   /** The error hint for a command that failed on this machine. */
   readonly hint: (on: Machine) => string
   /** The reachable machines on which the unit is active now. */
@@ -32,10 +28,6 @@ export type DemoCluster<Machine extends DemoMachine> = {
   /** The clock of `becameActiveMs` and of `lose`. */
   readonly nowMs: () => number
   readonly becameActiveMs: (unit: string, on: Machine) => Promise<number>
-  /** The values below a directory of the store, by the last part of their keys; empty while it is not there. */
-  readonly valuesBelow: (directory: string) => Promise<ReadonlyMap<string, string>>
-  /** Fetches the URL from a running machine, and returns the response body. */
-  readonly fetchText: (url: string) => Promise<string>
   /** Kills a machine without warning, and resolves with the time. */
   readonly lose: (machine: Machine) => Promise<number>
   /** Restarts a machine after `lose`; resolves when the other machines list it. */
@@ -52,14 +44,23 @@ export type DemoCluster<Machine extends DemoMachine> = {
 
 export type DemoOptions = { readonly io: Io; readonly signal: AbortSignal }
 
+type TypeOptions<Machine> = {
+  /** Default: the first machine. */
+  readonly on?: Machine
+  /** The exit code that the command must have. Default 0. */
+  readonly exitCode?: number
+  /** The command is repeated until its output passes. */
+  readonly isReady?: (output: string) => boolean
+}
+
 type Telling<Machine extends DemoMachine> = {
   readonly stage: DemoCluster<Machine>
   readonly signal: AbortSignal
   readonly paint: TerminalColors
   readonly say: (text?: string) => void
   readonly heading: (text: string) => void
-  /** Runs a command on a machine (default: the first) until its output passes `isReady`, and prints both. */
-  readonly type: (command: string, on?: Machine, isReady?: (output: string) => boolean) => Promise<void>
+  /** Runs a command on a machine, and prints it and its output. */
+  readonly type: (command: string, options?: TypeOptions<Machine>) => Promise<void>
 }
 
 /** Prints a section heading of the demo. */
@@ -88,88 +89,57 @@ export async function runDemoSteps<Machine extends DemoMachine>(
   }
   const { heading, type } = telling
   await type('fleetctl list-machines')
-  const startMs = await startOne(telling)
 
-  heading('Web servers that never share a machine, each with a sidekick that announces it')
-  await type('fleetctl submit web@.service web-discovery@.service')
-  await type('fleetctl start web@1.service web@2.service')
-  await type('fleetctl start web-discovery@1.service web-discovery@2.service')
-  heading('One on every machine; a timer with its service; one that fits nowhere')
-  await type('fleetctl start monitor.service')
-  await type('fleetctl load backup.service')
-  await type('fleetctl start backup.timer')
-  await type('fleetctl start --no-block gpu.service')
-  await everyMachineRuns(telling, 'monitor.service')
-  await runningPlace(telling, 'backup.timer')
-  await type('fleetctl list-units')
-  await type('fleetctl why gpu.service')
+  heading('Deploy a folder: two web servers, a unit on every machine, and a timer')
+  await type('fleetctl apply --yes shop/')
 
-  heading('The web servers answer, found through the store')
-  say()
-  for (const [instance, url] of await announced(telling, ['1', '2'])) await sayAnswer(telling, instance, url)
-  await stopOne(telling)
+  heading('Update it under load')
+  await type("echo 'Shop 2' > shop/page.txt")
+  await type('node under-load.mjs www@ fleetctl apply --yes shop/')
 
+  heading('A bad version fails on the spare, and is rolled back')
+  await type('sed -i s/page.txt/paeg.txt/ shop/server.mjs')
+  await type('node under-load.mjs www@ fleetctl apply --yes shop/', { exitCode: 1 })
+  await type('sed -i s/paeg.txt/page.txt/ shop/server.mjs && fleetctl apply --yes shop/')
+
+  const startMs = await startSingleUnits(telling)
   const moveMs = losesMachine ? await loseOne(telling) : undefined
   sayTimings(telling, startMs, moveMs)
   if (moveMs !== undefined && moveMs > aims.moveMs) {
     throw new LabError(
       'lab/timeout',
-      `web@1 came back after ${formatSeconds(moveMs)} s; it must not take more than 12 s`,
+      `www@1 came back after ${formatSeconds(moveMs)} s; it must not take more than 12 s`,
     )
   }
 }
 
 /** Gives how long hello.service took from the command to its being active. */
-async function startOne<M extends DemoMachine>(telling: Telling<M>): Promise<number> {
+async function startSingleUnits<M extends DemoMachine>(telling: Telling<M>): Promise<number> {
   const { stage, paint, say, heading, type } = telling
-  heading('Start a unit: the cluster finds it a machine')
+  heading('Single units: one that runs, and one that fits nowhere')
   const requestedMs = stage.nowMs()
   await type('fleetctl start hello.service')
   const place = await runningPlace(telling, 'hello.service')
   const startMs = (await stage.becameActiveMs('hello.service', place)) - requestedMs
   say(`\n  ${place.name} runs it ${paint.good(`${formatSeconds(startMs, 2)} s`)} after the command was typed.`)
-  await type('fleetctl journal --output cat hello.service', place)
+  await type('fleetctl journal --output cat hello.service', { on: place })
+  await type('fleetctl start --no-block gpu.service')
+  await type('fleetctl why gpu.service')
   return startMs
 }
 
-/** Stops web@2, and shows that its service discovery key disappears from the store. */
-async function stopOne<M extends DemoMachine>(telling: Telling<M>): Promise<void> {
-  const { stage, paint, say, heading, type, signal } = telling
-  heading(`Stop a server: its announcement ends with it (TTL ${announcementTtlSeconds} s)`)
-  const stoppedMs = stage.nowMs()
-  await type('fleetctl stop web@2.service')
-  await until(() => announcements(stage), {
-    what: 'the announcement of web@2 gone from the store',
-    is: (found) => !found.has('2'),
-    signal,
-  })
-  say(
-    `\n  /services/web/2 is gone from the store after ${paint.good(`${formatSeconds(stage.nowMs() - stoppedMs)} s`)}.`,
-  )
-  await type('fleetctl start web@2.service')
-  await type('fleetctl restart web-discovery@2.service')
-  await announced(telling, ['1', '2'])
-}
-
-/** Kills the machine that runs web@1, and restarts it later. Returns the downtime of web@1. */
+/** Kills the machine that runs www@1, and restarts it later. Returns the downtime of www@1. */
 async function loseOne<M extends DemoMachine>(telling: Telling<M>): Promise<number> {
-  const { stage, paint, say, heading, type, signal } = telling
-  const lost = await runningPlace(telling, 'web@1.service')
+  const { stage, paint, say, heading, type } = telling
+  const lost = await runningPlace(telling, 'www@1.service')
   const others = stage.machines.filter((machine) => machine !== lost)
-  heading(`${stage.words.lost(lost.name)}; web@1 was there`)
+  heading(`${stage.words.lost(lost.name)}; www@1 was there`)
   say()
   const lostMs = await stage.lose(lost)
-  const place = await runningPlace(telling, 'web@1.service', { among: others })
-  const moveMs = (await stage.becameActiveMs('web@1.service', place)) - lostMs
-  say(`  ${place.name} runs web@1 now, ${paint.good(`${formatSeconds(moveMs)} s`)} after ${stage.words.event}.`)
-  const found = await until(() => announcements(stage), {
-    what: 'the announcement of web@1 at its new place',
-    is: (all) => all.get('1')?.includes(`//${place.address}:`) === true,
-    signal,
-  })
-  await sayAnswer(telling, '1', found.get('1') ?? '')
-  await type('fleetctl list-machines', place)
-  await type('fleetctl list-units', place)
+  const place = await runningPlace(telling, 'www@1.service', { among: others })
+  const moveMs = (await stage.becameActiveMs('www@1.service', place)) - lostMs
+  say(`  ${place.name} runs www@1 now, ${paint.good(`${formatSeconds(moveMs)} s`)} after ${stage.words.event}.`)
+  await type('fleetctl list-machines', { on: place })
 
   heading(`${lost.name} comes back, as after a boot`)
   say()
@@ -177,11 +147,12 @@ async function loseOne<M extends DemoMachine>(telling: Telling<M>): Promise<numb
   await stage.bringBack(lost)
   await everyMachineRuns(telling, 'monitor.service')
   const tookMs = stage.nowMs() - returnedMs
-  say(`  ${lost.name} runs its global unit ${paint.good(`${formatSeconds(tookMs)} s`)} later; web@1 stays.`)
-  // The agent publishes the state shortly after the unit becomes active, so wait until the list shows it.
-  const hasAll = (list: string): boolean =>
-    list.match(/^monitor\.service.*\sactive$/gm)?.length === stage.machines.length
-  await type('fleetctl list-units --fields unit,machine,active', lost, hasAll)
+  say(`  ${lost.name} runs its global unit ${paint.good(`${formatSeconds(tookMs)} s`)} later; www@1 stays.`)
+  // The machine's states from before its loss are listed until its agent has replaced them.
+  const isCurrent = (list: string): boolean =>
+    list.match(/^monitor\.service.*\sactive\s/gm)?.length === stage.machines.length &&
+    list.match(/^www@/gm)?.length === 2
+  await type('fleetctl list-units', { on: lost, isReady: isCurrent })
   return moveMs
 }
 
@@ -210,20 +181,19 @@ function typist<M extends DemoMachine>(
   signal: AbortSignal,
 ): Telling<M>['type'] {
   const [first] = stage.machines
-  return async (command, on = first, isReady = () => true) => {
+  return async (command, { on = first, exitCode = 0, isReady = () => true } = {}) => {
     if (on === undefined) return
     signal.throwIfAborted()
     io.stdout.write(`\n  ${paint.dim(`${on.name} $`)} ${command}\n`)
-    const [, ...args] = command.split(' ')
-    const result = await until(() => stage.fleetctl(args, on), {
+    const result = await until(() => stage.shell(command, on), {
       what: `the answer to "${command}"`,
       is: ({ code, stdout }) => code !== 0 || isReady(stdout),
       signal,
     })
     signal.throwIfAborted()
-    const output = `${result.stdout}${result.stderr}`.trimEnd()
+    const output = result.stdout.trimEnd()
     if (output !== '') io.stdout.write(output.split('\n').map(indented).join(''))
-    if (result.code === 0) return
+    if (result.code === exitCode) return
     throw new LabError('lab/command-failed', `"${command}" ended with code ${result.code}`, { hint: stage.hint(on) })
   }
 }
@@ -252,31 +222,4 @@ async function everyMachineRuns<M extends DemoMachine>({ stage, signal }: Tellin
     is: ({ length }) => length === stage.machines.length,
     signal,
   })
-}
-
-const announcements = <M extends DemoMachine>(stage: DemoCluster<M>): Promise<ReadonlyMap<string, string>> =>
-  stage.valuesBelow('/services/web')
-
-/** Waits until all instances have registered their URLs in the store, and returns the URLs by instance. */
-const announced = <M extends DemoMachine>(
-  { stage, signal }: Telling<M>,
-  instances: readonly string[],
-): Promise<ReadonlyMap<string, string>> =>
-  until(() => announcements(stage), {
-    what: `announcements of web ${instances.join(', ')}`,
-    is: (found) => instances.every((instance) => found.has(instance)),
-    signal,
-  })
-
-async function sayAnswer<M extends DemoMachine>(
-  { stage, say, signal }: Telling<M>,
-  instance: string,
-  url: string,
-): Promise<void> {
-  const text = await until(() => stage.fetchText(url), {
-    what: `${url} answering for web ${instance}`,
-    is: (said) => said.startsWith(`web ${instance} `),
-    signal,
-  })
-  say(`  web@${instance}  GET ${url}  "${text.trim()}"`)
 }

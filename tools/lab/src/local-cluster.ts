@@ -6,11 +6,8 @@
 import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { request as requestPlain } from 'node:http'
-import { request as requestSecure } from 'node:https'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
-import { json } from 'node:stream/consumers'
 import { freePort, threeFreePorts } from '@cluster/testing/support/free-port'
 import { runOrThrow } from './command.ts'
 import { LabError } from './errors.ts'
@@ -224,20 +221,6 @@ export async function machinesRunning(asked: LocalMachine, unit: string): Promis
 /** fleetd's machine ID; only known once it has started. */
 export const machineIdOf = (machine: LocalMachine): string => readFileSync(machineIdFile(machine), 'utf8').trim()
 const machineIdFile = ({ folder }: LocalMachine): string => join(folder, 'state', 'machine-id')
-
-/** Sends a GET to the machine's store URL, and returns the parsed JSON response. */
-export function getFromStore({ storeUrl, trustFolder }: LocalMachine, path: string): Promise<unknown> {
-  const file = (name: string): Buffer | undefined =>
-    trustFolder === undefined ? undefined : readFileSync(join(trustFolder, name))
-  const request = trustFolder === undefined ? requestPlain : requestSecure
-  const tls = { ca: file('ca.crt'), cert: file('machine.crt'), key: file('machine.key') }
-  return new Promise((resolve, reject) => {
-    const options = { ...tls, agent: false, timeout: 2000 }
-    const asked = request(`${storeUrl}${path}`, options, (answer) => json(answer).then(resolve, reject))
-    asked.on('timeout', () => asked.destroy(new Error(`${storeUrl} does not answer`)))
-    asked.on('error', reject).end()
-  })
-}
 
 /** When a machine's process manager last said that it had started the unit, in milliseconds since 1970. */
 export function startedAtMs({ processFolder }: LocalMachine, unit: string): number | undefined {

@@ -2,12 +2,13 @@
  * The demonstration on this computer alone, whose machines are processes: states come from fleetd, times from the
  * process managers' own logs.
  */
+import { cpSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { runCommand } from './command.ts'
 import { type DemoCluster, type DemoOptions, printHeading, runDemoSteps } from './demo-story.ts'
 import {
   bringUpLocal,
   fleetctlEnvironment,
-  getFromStore,
   killMachine,
   type LocalCluster,
   type LocalMachine,
@@ -39,6 +40,7 @@ export async function demonstrateLocally(options: LocalDemoOptions): Promise<Loc
   )
   io.stdout.write('\n')
   const cluster = await bringUpLocal(folder, programs, streamProgress(process.stdout, '  '), signal)
+  cpSync(programs.examples, join(folder, 'examples'), { recursive: true })
   await runDemoSteps(localStage(cluster, programs, signal), { io, signal, losesMachine })
   return cluster
 }
@@ -50,12 +52,16 @@ function localStage(cluster: LocalCluster, programs: LocalPrograms, signal: Abor
   const isUp = (machine: LocalMachine): boolean => !gone.has(machine)
   return {
     machines,
-    fleetctl: (args, on) =>
-      runCommand(process.execPath, [programs.fleetctl, ...args], {
-        cwd: programs.examples,
-        env: fleetctlEnvironment(cluster, on),
-        signal,
-      }),
+    shell: (command, on) =>
+      runCommand(
+        'sh',
+        ['-c', `exec 2>&1; PATH="$0:$PATH"; ${command}`, `${cluster.folder}/bin:${dirname(process.execPath)}`],
+        {
+          cwd: join(cluster.folder, 'examples'),
+          env: fleetctlEnvironment(cluster, on),
+          signal,
+        },
+      ),
     hint: ({ folder }) => readLogTail(`${folder}/fleetd.log`),
     activeOn: async (unit) => {
       const asked = machines.find(isUp)
@@ -67,11 +73,6 @@ function localStage(cluster: LocalCluster, programs: LocalPrograms, signal: Abor
     },
     nowMs: Date.now,
     becameActiveMs: async (unit, on) => startedAtMs(on, unit) ?? Date.now(),
-    valuesBelow: async (directory) => {
-      const asked = machines.find(isUp)
-      return asked === undefined ? new Map() : valuesBelow(asked, directory)
-    },
-    fetchText: async (url) => (await fetch(url, { signal: AbortSignal.timeout(2000) })).text(),
     lose: async (machine) => {
       const lostMs = Date.now()
       gone.add(machine)
@@ -97,33 +98,19 @@ function localStage(cluster: LocalCluster, programs: LocalPrograms, signal: Abor
   }
 }
 
-async function valuesBelow(asked: LocalMachine, directory: string): Promise<ReadonlyMap<string, string>> {
-  const node = fieldOf(await getFromStore(asked, `/v2/keys${directory}?sorted=true`), 'node')
-  const nodes = fieldOf(node, 'nodes')
-  if (!Array.isArray(nodes)) return new Map()
-  return new Map(
-    nodes.flatMap((entry: unknown) => {
-      const [key, value] = [fieldOf(entry, 'key'), fieldOf(entry, 'value')]
-      return typeof key === 'string' && typeof value === 'string' ? [[key.replace(/.*\//, ''), value] as const] : []
-    }),
-  )
-}
-
-const fieldOf = (value: unknown, name: string): unknown =>
-  typeof value === 'object' && value !== null ? Object.entries(value).find(([key]) => key === name)?.[1] : undefined
-
 /** The help text with commands to try while the local cluster is up. */
 export const localNextStepsText = ({ folder }: LocalCluster): string => `
 The cluster stays up until Ctrl-C. In another terminal:
 
-  . ${folder}/env
-  fleetctl list-units
-  fleetctl status hello.service
+  . ${folder}/env && cd ${folder}/examples
+  fleetctl status shop/
+  fleetctl scale www@ 3
+  echo 'Shop 3' > shop/page.txt && fleetctl apply shop/
+  fleetctl events shop/
   fleetctl journal --follow hello.service
   fleetctl why gpu.service
   machine lose node3            kill -9 of its fleetd and its units; then list-units again
   machine return node3          starts it again
-  curl -s -K ${folder}/curlrc "$CLUSTER_STORE/v2/keys/services?recursive=true"
 
 Its logs: ${folder}/node*/fleetd.log
 

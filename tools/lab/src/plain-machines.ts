@@ -7,7 +7,7 @@ import { hostAddress, type LabEnvironment, type LabNames, machineIdentities } fr
 import type { Progress } from './progress.ts'
 import { programs } from './repository.ts'
 import { checkRequirements } from './requirements.ts'
-import { ensureRootfs } from './root.ts'
+import { ensureRootfs, type RootfsKind } from './root.ts'
 import type { ContainerEngine } from './state.ts'
 
 export type PlainOptions = {
@@ -17,6 +17,8 @@ export type PlainOptions = {
   readonly downloads: string
   /** With it, the machines also have that container engine, and the lab's images. */
   readonly engine?: ContainerEngine | undefined
+  /** Default: `containers` with an engine, else `plain`. */
+  readonly rootfs?: RootfsKind | undefined
 }
 
 /** Machines use the default route to find their public address. */
@@ -25,12 +27,12 @@ const defaultRoute = `ExecStart=/usr/sbin/ip route replace default via ${hostAdd
 /** Boots the machines, after taking down any lab of the same name. Installed software survives a power cut. */
 export async function bringUpPlain(
   names: LabNames,
-  { machines, environment, downloads, engine }: PlainOptions,
+  { machines, environment, downloads, engine, rootfs = engine === undefined ? 'plain' : 'containers' }: PlainOptions,
   progress: Progress,
 ): Promise<Lab> {
   await checkRequirements('kvd')
   await takeDown(names, progress)
-  const root = await ensureRootfs(environment, progress, undefined, engine === undefined ? 'plain' : 'containers')
+  const root = await ensureRootfs(environment, progress, undefined, rootfs)
   const states = machineIdentities(machines).map((identity) => {
     const write = (name: string, text: string, mode?: number): string =>
       writeBindFile(names, identity.name, name, text, mode)

@@ -44,8 +44,15 @@ const files: Readonly<Record<string, string>> = {
 const sshPackages = ['openssh-server']
 const sshMaskedUnits = ['ssh.service']
 
-/** The variant of the root file system. `containers` adds docker and podman, which take half a gigabyte. */
-export type RootfsKind = 'plain' | 'containers'
+/** What each variant of the root file system adds. docker and podman take half a gigabyte. */
+const variants = {
+  plain: { packages: [], maskedUnits: [] },
+  containers: { packages: containerPackages, maskedUnits: containerMaskedUnits },
+  /** The programs of the application in docs/deploying.md. */
+  shop: { packages: ['busybox', 'git', 'redis-server'], maskedUnits: ['redis-server.service'] },
+} as const
+
+export type RootfsKind = keyof typeof variants
 
 export type RootfsRecipe = {
   readonly suite: string
@@ -60,14 +67,14 @@ export function rootfsRecipe(suite: string, kind: RootfsKind = 'plain'): RootfsR
   const packages = [
     ...basePackages,
     ...sshPackages,
-    ...(kind === 'plain' ? [] : containerPackages),
+    ...variants[kind].packages,
     // Since Debian 13, the docker command is a package of its own.
     ...(isNewer && kind === 'containers' ? ['docker-cli'] : []),
   ]
   const maskedUnits = [
     ...baseMaskedUnits,
     ...sshMaskedUnits,
-    ...(kind === 'plain' ? [] : containerMaskedUnits),
+    ...variants[kind].maskedUnits,
     // Since Debian 13, systemd itself lists modules to load, which a container cannot do.
     ...(isNewer ? ['systemd-modules-load.service'] : []),
   ]

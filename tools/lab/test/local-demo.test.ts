@@ -41,7 +41,7 @@ async function endOf(child: ChildProcess): Promise<{ exit: number | null; stdout
   return await new Promise((resolve) => child.on('close', (exit) => resolve({ exit, stdout, stderr })))
 }
 
-it('places, runs, serves, loses a machine and gets it back; nothing is left behind', async () => {
+it('deploys, updates, rolls back, loses a machine and gets it back; nothing is left behind', async () => {
   const { exit, stdout, stderr } = await run('--exit').ended
   expect([exit, stderr]).toEqual([0, ''])
   for (const line of [
@@ -49,13 +49,13 @@ it('places, runs, serves, loses a machine and gets it back; nothing is left behi
     /fleetd: each lists 3 machines/,
     /Unit hello\.service launched on /,
     /Hello from node[123]/,
-    /Triggered global unit monitor\.service start/,
+    /\d+ requests, \d+ failed: \d+ × "Shop 1", \d+ × "Shop 2"/,
+    /revision 3 failed/,
+    /\d+ requests, 0 failed: \d+ × "Shop 2"\n/,
     /gpu\.service: waits, 0 of 3 machines can run it/,
-    /web@1 {2}GET http:\/\/127\.0\.0\.10[123]:\d+ {2}"web 1 on node[123]"/,
-    /\/services\/web\/2 is gone from the store/,
-    /== kill -9 of node[123], its fleetd and every process of its units; web@1 was there/,
-    /node[123] runs web@1 now, \d+\.\d s after the loss/,
-    /node[123] runs its global unit \d+\.\d s later; web@1 stays/,
+    /== kill -9 of node[123], its fleetd and every process of its units; www@1 was there/,
+    /node[123] runs www@1 now, \d+\.\d s after the loss/,
+    /node[123] runs its global unit \d+\.\d s later; www@1 stays/,
     /machine lost → active elsewhere/,
   ]) {
     expect(stdout).toMatch(line)
