@@ -20,7 +20,7 @@ import { type FleetdConfig, rescheduleBrakePolicy, usesLocalStore, watchProbeInt
 import type { EmbeddedStoreOptions } from './embedded-store.ts'
 import { createHealthProber } from './health-prober.ts'
 import { chooseListeners, serveApi } from './listeners.ts'
-import { chooseMachineId } from './machine-id.ts'
+import { chooseMachineId, readHostId } from './machine-id.ts'
 import { hasAgentRole } from './machine-role.ts'
 import { openProcessSupervisor } from './process-units.ts'
 import { createCheckpointFile } from './record-file.ts'
@@ -48,7 +48,7 @@ export async function composeFleetd(
   const trustModule = given.trustDir === '' ? undefined : await import('./trust.ts')
   const config = trustModule?.withTrustDirTlsDefaults(given) ?? given
   const listeners = chooseListeners(config, process)
-  const [id, bootId] = await Promise.all([chooseMachineId(config), readBootId()])
+  const [id, bootId, hostId] = await Promise.all([chooseMachineId(config), readBootId(), readHostId(config)])
   const metrics = await createProcessMetrics()
   const auditLog = config.auditLog === '' ? undefined : createAuditLog(config.auditLog, clock, log)
   // Registered first, so that it runs after the listeners have closed.
@@ -81,7 +81,7 @@ export async function composeFleetd(
     kv,
     units,
     prober: createHealthProber(units),
-    machine: { id, bootId, ...(await readMachineDetails(config)) },
+    machine: { id, bootId, hostId, ...(await readMachineDetails(config)) },
     version,
     config: {
       prefix: config.etcdKeyPrefix,

@@ -31,6 +31,10 @@ export async function chooseMachineId(
   }
 }
 
+/** /etc/machine-id, if `machine_id` overrides it, as on the successor of a machine. */
+export const readHostId = async ({ machineId }: Pick<FleetdConfig, 'machineId'>): Promise<string | undefined> =>
+  machineId === '' ? undefined : await readMachineId().catch(() => undefined)
+
 /** Reads a directory's machine ID, or generates it if missing. If two processes race, both use the first one's ID. */
 async function keepMachineId(directory: string): Promise<string> {
   const path = join(directory, 'machine-id')

@@ -61,6 +61,8 @@ export type ControllerConfig = {
 
 export type LocalMachineIdentity = {
   readonly id: string
+  /** See `FleetMachine.hostId`. */
+  readonly hostId?: string | undefined
   /** The metadata from this machine's configuration. Metadata that is set through the API overrides it. */
   readonly metadata: Readonly<Record<string, string>>
 }

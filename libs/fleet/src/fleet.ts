@@ -42,6 +42,8 @@ export type FleetMachine = {
   readonly id: string
   /** Changes with every boot. A checkpoint from another boot is ignored. */
   readonly bootId: string
+  /** The host's own ID, if `id` is another one: it tells a successor from the machine whose ID it has taken. */
+  readonly hostId?: string | undefined
   /** Address to publish; `''` for none. */
   readonly publicIp: string
   /** Published, so that fleetctl accepts it as the machine's name. */
@@ -157,7 +159,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   const { kv, units, version, clock, random, log, meter, policy = defaultPolicy } = options
   const config = withDefaults(options.config)
   const { isAgent, engineDisabled, seesSlice } = config
-  const { id, bootId } = machine()
+  const { id, bootId, hostId } = machine()
   const ttlMs = config.agentTtlSeconds * 1000
   const keyspace = createKeyspace(config.prefix)
   const registry = createRegistry(kv, keyspace, { hasLegacyStates: !isAgent })
@@ -181,7 +183,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     stallTimeoutMs: ttlMs,
     loadedUnits: seesSlice ? loadedUnits : undefined,
   })
-  const here = { machine: id, bootId }
+  const here = { machine: id, bootId, hostId }
   const checkpointer = await openCheckpointer(options.records ?? createMemoryCheckpointStorage(), here, log)
   const registration = createRegistration({
     ...shared,

@@ -50,7 +50,7 @@ export function createAgent(options: AgentOptions) {
   const { events, onActed, clock, random } = options
   const trigger = createTrigger(clock)
   const ownId = machine().id
-  const here = { machine: ownId, bootId: checkpointer.record().bootId }
+  const here = { machine: ownId, bootId: checkpointer.record().bootId, hostId: machine().hostId }
   const managed = createManagedUnits(checkpointer.record().orders)
   const { run: runSteps, writeCheckpoint } = createStepRunner({
     ...options,

@@ -11,7 +11,11 @@ import { match, P } from 'ts-pattern'
 import type { RegistryUnit } from '../registry/cluster-view.ts'
 import type { UnitCompletionRecord } from '../registry/codec.ts'
 
-export type MachineAndBootId = { readonly machine: string; readonly bootId: string }
+export type MachineAndBootId = {
+  readonly machine: string
+  readonly bootId: string
+  readonly hostId?: string | undefined
+}
 
 /**
  * Placeholder boot ID for a unit that has moved since it completed, so that no reboot runs it again. The record keeps the
@@ -20,10 +24,11 @@ export type MachineAndBootId = { readonly machine: string; readonly bootId: stri
 const ranElsewhere = ''
 
 /** Whether the agent must not start a launched unit, because the unit has already run to its end. */
-export const hasRunToCompletion = (unit: RegistryUnit | undefined, { machine, bootId }: MachineAndBootId): boolean =>
-  unit?.ended !== undefined &&
-  unit.targetState === 'launched' &&
-  (unit.ended.machine !== machine || unit.ended.bootId === bootId || unit.ended.bootId === ranElsewhere)
+export const hasRunToCompletion = (unit: RegistryUnit | undefined, here: MachineAndBootId): boolean =>
+  unit?.ended !== undefined && unit.targetState === 'launched' && !isFromEarlierBoot(unit.ended, here)
+
+const isFromEarlierBoot = ({ machine, hostId, bootId }: UnitCompletionRecord, here: MachineAndBootId): boolean =>
+  machine === here.machine && hostId === here.hostId && bootId !== here.bootId && bootId !== ranElsewhere
 
 export type CompletionRecordInput = {
   readonly unit: RegistryUnit

@@ -290,6 +290,8 @@ export type UnitCompletionRecord = {
   readonly machine: string
   /** The boot in which it ran; empty if the unit has moved since. After a reboot it runs again, as with systemd alone. */
   readonly bootId: string
+  /** `FleetMachine.hostId` of the machine. The first boot of a successor with the same ID is no reboot. */
+  readonly hostId?: string | undefined
   /** `hashProcessOptions` of the unit file that ran. The record no longer applies once a change needs a new process. */
   readonly hash: string
   /** The diagnosis, if the exit was a problem. */
@@ -299,16 +301,17 @@ export type UnitCompletionRecord = {
 }
 
 /** Encodes the value of `job/N/ended`. */
-export const encodeCompletionRecord = ({ machine, bootId, hash, ...report }: UnitCompletionRecord): string =>
+export const encodeCompletionRecord = ({ machine, bootId, hostId, hash, ...report }: UnitCompletionRecord): string =>
   report.reason === undefined && report.order === undefined
-    ? renderGoJson({ bootId, hash, machine })
+    ? renderGoJson({ bootId, hash, hostId, machine })
     : encodeWithReport(report, (fitted) =>
-        renderGoJson({ bootId, hash, machine, report: encodeAgentUnitReport(fitted) }),
+        renderGoJson({ bootId, hash, hostId, machine, report: encodeAgentUnitReport(fitted) }),
       )
 
 const endedRunSchema = caseInsensitiveObjectSchema({
   machine: sanitizedLineSchema,
   bootId: sanitizedLineSchema,
+  hostId: v.optional(sanitizedLineSchema),
   hash: v.pipe(sanitizedLineSchema, v.nonEmpty('"hash" is missing or no text')),
   report: unitReportSchema,
 })
