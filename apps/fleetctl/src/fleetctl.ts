@@ -59,6 +59,7 @@ const commands: readonly CommandEntry<CommandContext>[] = [
     ['why', 'Explain why a unit runs where it runs, or nowhere', () => import('./commands/why.ts')],
     ['list-units', 'List units that machines have, with their state', () => import('./commands/list-units.ts')],
     ['list-unit-files', 'List all units of the cluster, running or not', () => import('./commands/list-unit-files.ts')],
+    ['list-timers', 'List timers, with their last and next runs', () => import('./commands/list-timers.ts')],
     ['adopt', 'Take over services that run on this computer, without a restart', () => import('./commands/adopt.ts')],
     ['cat', 'Print the text of a unit as the cluster has it', () => import('./commands/cat.ts')],
     ['submit', 'Send units to the cluster without starting them', () => import('./commands/submit.ts')],

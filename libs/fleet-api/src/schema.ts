@@ -172,6 +172,10 @@ export const agentUnitReportSchema = wireObject({
     'When this run became active, in milliseconds since 1970',
     v.optional(v.number()),
   ),
+  timer: withOpenApiDescription(
+    'Of a timer: when it last elapsed and when it will next, in milliseconds since 1970',
+    v.optional(wireObject({ lastTriggerMs: v.optional(v.number()), nextElapseMs: v.optional(v.number()) })),
+  ),
 })
 
 /** Extension: what an agent reports about a unit beyond systemd's three states. */

@@ -96,6 +96,7 @@ export {
   statesForUnit,
 } from './cluster/read-snapshot.ts'
 export { derivePeerUrl, findStoreMembers, pollStoreMembership } from './cluster/store-members.ts'
+export { listTimers, type TimerStatus } from './cluster/timers.ts'
 
 // The health of a cluster.
 

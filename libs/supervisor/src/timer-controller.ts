@@ -29,11 +29,15 @@ export type TimerControllerDeps = UnitControllerDeps & {
 type TimerDefinition = Extract<UnitDefinition, { readonly kind: 'timer' }>['timer']
 
 export function createTimerController(context: TimerControllerDeps): TimerController {
+  // Read once, so that a reported time does not change from one call to the next.
+  const bootMs = Date.now() - msSinceBoot()
+  const toWallClock = (ms: number | undefined) => (ms === undefined ? undefined : Math.round(bootMs + ms))
   const { log, onChange, onDetail, random } = context
   let timer: TimerDefinition | undefined
   let state = initialSavedState.timer
   let invocationId: string | undefined
   let alarm: NodeJS.Timeout | undefined
+  let elapsesAtMs: number | undefined
 
   const activeState = (): string =>
     state.subState === 'dead' ? 'inactive' : state.subState === 'failed' ? 'failed' : 'active'
@@ -52,6 +56,7 @@ export function createTimerController(context: TimerControllerDeps): TimerContro
     } else {
       state = { ...state, subState: 'waiting' }
       const waitMs = Math.max(0, next - msSinceBoot()) + random.next() * rules.randomizedDelayMs
+      elapsesAtMs = msSinceBoot() + waitMs
       alarm = waitMs > timerMsMax ? setTimeout(wait, timerMsMax) : setTimeout(() => elapse(unit), Math.ceil(waitMs))
     }
     onDetail()
@@ -75,6 +80,10 @@ export function createTimerController(context: TimerControllerDeps): TimerContro
     details: () => ({
       result: state.subState === 'failed' ? 'resources' : 'success',
       invocationId,
+      timer: {
+        nextElapseMs: state.subState === 'waiting' ? toWallClock(elapsesAtMs) : undefined,
+        lastTriggerMs: toWallClock(state.lastTriggerMs),
+      },
       wasStopped:
         (activeState() !== 'active' && invocationId !== undefined && state.lastTriggerMs === undefined) || undefined,
     }),

@@ -10,7 +10,7 @@ export type UnitController = {
   /** Details of the current or last invocation. */
   readonly details: () => Pick<
     UnitRuntimeState,
-    'result' | 'mainPid' | 'restarts' | 'invocationId' | 'exit' | 'wasStopped' | 'startedAtMs'
+    'result' | 'mainPid' | 'restarts' | 'invocationId' | 'exit' | 'wasStopped' | 'timer' | 'startedAtMs'
   >
   /** Replaces the unit's settings after a reload. */
   readonly define: (definition: UnitDefinition) => void

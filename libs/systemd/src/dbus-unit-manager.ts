@@ -31,6 +31,7 @@ import { createNameConflictChecker } from './name-conflicts.ts'
 import { stopAndWait } from './stop-and-wait.ts'
 import { managerCallForUnit } from './systemd-bus.ts'
 import { createSystemdClient } from './systemd-client.ts'
+import { advanceTimerStamp } from './timer-stamp.ts'
 import { createUnitInstaller } from './unit-installer.ts'
 import { createUnitWatch } from './unit-watch.ts'
 import { inactiveUnitState } from './watched-unit.ts'
@@ -192,6 +193,9 @@ export async function openDbusUnitManager({
     restart: (name) => run(name, 'restart'),
     stop,
     setFencingDeadline: async (name, deadline) => guards.setDeadline(name, deadline),
+    advanceTimerStamp: async (name, atMs) => {
+      if (await isLoaded(name)) await advanceTimerStamp(name, atMs)
+    },
     lastLines: async (name, invocationId) => {
       const entries: JournalEntry[] = []
       for await (const entry of readJournal({ unit: name, invocationId, lines: 20 })) entries.push(entry)

@@ -42,6 +42,14 @@ export const servicePropertyNames = [
   'NRestarts',
 ] as const
 
+/** The properties of `org.freedesktop.systemd1.Timer` that we read besides `Result`. */
+export const timerPropertyNames = [
+  'NextElapseUSecRealtime',
+  'NextElapseUSecMonotonic',
+  'LastTriggerUSec',
+  'LastTriggerUSecMonotonic',
+] as const
+
 /** For each unit type with a `Result` property, the D-Bus interface that has it. */
 export const dbusInterfaceByUnitType: ReadonlyMap<string, string> = new Map(
   ['Service', 'Socket', 'Timer', 'Path', 'Mount', 'Automount'].map((type) => [
@@ -92,6 +100,23 @@ export function unitRuntimeFromProperties(
     ...(startedAtMs > 0 && classifyActiveState(activeState) === 'running' && { startedAtMs }),
     ...(exit !== undefined && { exit }),
     ...(hasEnded(activeState) && wasStopped(name, properties, mainExit) && { wasStopped: true }),
+  }
+}
+
+/** When a timer elapses next, and when it last did. A time that is not set is 0 or the largest 64-bit number. */
+export function timerFromProperties(properties: Properties): UnitRuntimeState['timer'] {
+  const at = (key: string): number => {
+    const microseconds = propertyAsNumber(properties[key])
+    return microseconds > 0 && Number.isSafeInteger(microseconds) ? microseconds : Number.NaN
+  }
+  const toMs = (microseconds: number) => (Number.isFinite(microseconds) ? Math.floor(microseconds / 1000) : undefined)
+  // One moment on both clocks converts monotonic times, with the same result at every call.
+  const offset = at('ActiveEnterTimestamp') - at('ActiveEnterTimestampMonotonic')
+  const next = [at('NextElapseUSecRealtime'), at('NextElapseUSecMonotonic') + offset].filter(Number.isFinite)
+  return {
+    nextElapseMs: properties['SubState'] === 'waiting' ? toMs(Math.min(...next)) : undefined,
+    // Without the monotonic time, the value comes from the stamp file, and may not be that of a run.
+    lastTriggerMs: at('LastTriggerUSecMonotonic') > 0 ? toMs(at('LastTriggerUSec')) : undefined,
   }
 }
 

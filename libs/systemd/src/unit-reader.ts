@@ -11,6 +11,7 @@ import {
   propertyAsNumber,
   propertyAsString,
   servicePropertyNames,
+  timerPropertyNames,
   unitPropertyNames,
 } from './unit-properties.ts'
 import { applyProperties, createWatchedUnit, inactiveUnitState, type WatchedUnit } from './watched-unit.ts'
@@ -28,6 +29,11 @@ export type UnitReaderOptions = {
 
 /** A `ListUnitsByNames` row, with the unit's D-Bus signal count and job before the call, to detect a stale row. */
 type ListedState = ListedUnit & Pick<WatchedUnit, 'signalCount' | 'job'>
+
+const propertyNamesByType: Readonly<Record<string, readonly string[]>> = {
+  service: servicePropertyNames,
+  timer: timerPropertyNames,
+}
 
 export function createUnitReader(options: UnitReaderOptions) {
   const { units, connection, ownerOf, queued, settle, publish } = options
@@ -119,8 +125,7 @@ export function createUnitReader(options: UnitReaderOptions) {
 
   async function readRun(unit: WatchedUnit): Promise<Record<string, unknown>> {
     const hasResult = dbusInterfaceByUnitType.has(unitTypeOf(unit.name))
-    const ofItsType =
-      unitTypeOf(unit.name) === 'service' ? ['Result', ...servicePropertyNames] : hasResult ? ['Result'] : []
+    const ofItsType = hasResult ? ['Result', ...(propertyNamesByType[unitTypeOf(unit.name)] ?? [])] : []
     const values = await Promise.all([
       ...unitPropertyNames.map((key) => ofUnit(unit, key)),
       ...ofItsType.map((key) => ofType(unit, key)),

@@ -7,6 +7,8 @@ import {
   type Properties,
   propertyAsString,
   servicePropertyNames,
+  timerFromProperties,
+  timerPropertyNames,
   unitPropertyNames,
   unitRuntimeFromProperties,
 } from './unit-properties.ts'
@@ -57,6 +59,7 @@ const trackedProperties: ReadonlySet<string> = new Set([
   'Result',
   ...unitPropertyNames,
   ...servicePropertyNames,
+  ...timerPropertyNames,
 ])
 
 export const createWatchedUnit = (name: string): WatchedUnit => ({
@@ -103,6 +106,7 @@ export function watchedUnitState(unit: WatchedUnit): WatchedUnitState {
   const problem = owner !== undefined ? unitNameTakenError(name, owner).message : (loadError ?? job?.why)
   return {
     ...(isHostUnit ? inactiveUnitState : unitRuntimeFromProperties(name, unit.properties, run.failedCommand)),
+    ...(name.endsWith('.timer') && !isHostUnit && { timer: timerFromProperties(unit.properties) }),
     ...(unit.isPulling && !isHostUnit && { subState: 'pulling' }),
     loadState: owner === undefined ? loadState : 'error',
     ...(problem !== undefined && { problem }),

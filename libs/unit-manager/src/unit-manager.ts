@@ -77,6 +77,10 @@ export type UnitRuntimeState = {
   readonly wasStopped?: true | undefined
   /** The condition or assertion that kept the unit from starting, as written: `ConditionPathExists=/srv/data`. */
   readonly unmetCondition?: string | undefined
+  /** Of a timer, in milliseconds since 1970: when it elapses next, and when it last did since it was started. */
+  readonly timer?:
+    | { readonly nextElapseMs?: number | undefined; readonly lastTriggerMs?: number | undefined }
+    | undefined
   /** Present if the unit has `AtMostOne=true`: it may run only until its fencing deadline. */
   readonly atMostOne?:
     | {
@@ -164,6 +168,14 @@ export interface UnitManager extends AsyncDisposable {
    * @throws SystemdError `systemd/directory`, `systemd/unavailable`
    */
   setFencingDeadline(name: string, deadline: FencingDeadline): Promise<void>
+  /**
+   * Makes a `Persistent=true` timer count its missed runs from this time at its next start, unless the machine knows a
+   * later run. Absent on a manager that refuses such timers.
+   *
+   * @param atMs milliseconds since 1970
+   * @throws SystemdError `systemd/directory`
+   */
+  advanceTimerStamp?(name: string, atMs: number): Promise<void>
   /**
    * The last output of the unit's processes in one invocation, oldest first: at most 3 lines of 200 characters, without
    * control characters. Empty if there was no output or the log no longer has it.

@@ -27,6 +27,7 @@ import { runOnMachine } from '../machines/run-on-machine.ts'
 import { fetchUnitLogViaApi } from '../machines/unit-log.ts'
 import { printClusterStatus } from '../print/cluster-status.ts'
 import { printErrorLines, printFailure, printHint, printStderr } from '../print/messages.ts'
+import { readTimerRows } from '../print/timers.ts'
 
 const statusFlags = {
   output: choiceFlag({
@@ -119,8 +120,8 @@ async function printStatusOn(context: FleetContext, unit: FleetUnit, machineId: 
   // Add the failure reason from the agent: `systemctl status` does not show every start that systemd refused.
   const [state] = await fleet.listStates({ unit: name, machineId }, signal)
   if (state?.subState === 'pulling') io.stdout.write('fleetd: pulling the image of its container\n')
-  for (const [label, value] of readinessRows(state, context.clock.nowMs()))
-    io.stdout.write(`fleetd: ${label}: ${value}\n`)
+  const rows = [...readinessRows(state, context.clock.nowMs()), ...(await readTimerRows(context, unit, machineId))]
+  for (const [label, value] of rows) io.stdout.write(`fleetd: ${label}: ${value}\n`)
   const [text, ...details] = renderUnitFailureReason(unit, state)
   if (text !== undefined) io.stdout.write(renderLines([`fleetd: ${text}`, ...details.map((line) => `  ${line}`)]))
   return exitCode

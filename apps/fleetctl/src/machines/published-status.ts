@@ -14,6 +14,7 @@ import {
 } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
 import { hasPortsOrCheck, renderPorts, renderReady, renderUptime } from '../print/readiness.ts'
+import { readTimerRows } from '../print/timers.ts'
 
 /** The state directory of a machine's process supervisor (used instead of systemd), if `--process-dir` lists it. */
 export async function findSupervisorDir(
@@ -38,10 +39,11 @@ type PublishedStatus = {
 
 /** Prints the unit's published state and latest log lines, in the layout of `systemctl status`. */
 export async function printReportedUnitStatus(
-  { io, fleet, clock, signal }: FleetContext,
+  context: FleetContext,
   { unit, machineId, description: filledIn, manager }: PublishedStatus,
   log: AsyncIterable<UnitLogLine> | Iterable<UnitLogLine>,
 ): Promise<number> {
+  const { io, fleet, clock, signal } = context
   const { name, options } = unit
   const [[state], machines] = await Promise.all([
     fleet.listStates({ unit: name, machineId }, signal),
@@ -56,6 +58,7 @@ export async function printReportedUnitStatus(
     ['Active', state === undefined ? 'unknown' : `${state.activeState} (${state.subState})`],
     ...(text === '' ? [] : [['Reason', text], ...details.map((detail) => ['', detail])]),
     ...readinessRows(state, clock.nowMs()),
+    ...(await readTimerRows(context, unit, machineId)),
     ['Machine', machineLabel(machineId, machinesById(machines))],
     ...(manager === undefined ? [] : [['Manager', manager]]),
   ]

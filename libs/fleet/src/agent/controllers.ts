@@ -9,6 +9,7 @@ import { createHealthMonitor } from './health-monitor.ts'
 import { createUnitStatePublisher } from './publisher.ts'
 import { restartTtlSeconds } from './registration.ts'
 import { stopAllUnits } from './stop-all-units.ts'
+import { createTimerStamps } from './timer-stamps.ts'
 
 const agentIntervalMs = 5000
 /** Time limit of `drainOnStop`. It exceeds systemd's default stop timeout of 90 s. */
@@ -31,8 +32,10 @@ export const agentControllers: ControllerFactory = (shared) => {
   const context = { ...shared, observed: withMachineView(shared.observed, shared.here.machine) }
   const { config, registration, units, runtimeCache, events, clock } = context
   const claims = createAtMostOneClaims(context, (): void => agent.notify())
+  const timerStamps = createTimerStamps(context)
   const agent = createAgent({
     ...context,
+    units: timerStamps.units,
     registrationStatus: registration.registrationStatus,
     claims,
     intervalMs: agentIntervalMs,
@@ -81,6 +84,7 @@ export const agentControllers: ControllerFactory = (shared) => {
       agent.notify()
       for await (const _names of units.changes(signal)) {
         runtimeCache.invalidate()
+        timerStamps.notify()
         healthMonitor.notify()
         publisher.notify()
         agent.notify()
@@ -88,5 +92,5 @@ export const agentControllers: ControllerFactory = (shared) => {
       }
     },
   }
-  return [agentController, { run: healthMonitor.run }, publisherController, systemdListener]
+  return [agentController, { run: healthMonitor.run }, { run: timerStamps.run }, publisherController, systemdListener]
 }

@@ -5,6 +5,7 @@ import { diagnose, explainContainerError, type UnitRuntimeState } from '@cluster
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { UnitCompletionRecord, UnitState } from '../registry/codec.ts'
 import { machineTextHash } from '../registry/machine-view.ts'
+import type { TimerStamp } from '../registry/timer-codec.ts'
 import { type MachineAndBootId, nextCompletionRecord, restoredCompletionRecord } from './ended-runs.ts'
 import { type FailedRun, lastFailedRuns } from './failed-runs.ts'
 import type { ReadUnitHealth } from './health-monitor.ts'
@@ -51,7 +52,10 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
   const stateOf = (
     runtime: UnitRuntimeState | undefined,
     summary: UnitSummary | undefined,
-    diagnosis: Pick<AgentUnitReport, 'reason' | 'hasEnded' | 'restartLoop' | 'health' | 'ports' | 'machineText'>,
+    diagnosis: Pick<
+      AgentUnitReport,
+      'reason' | 'hasEnded' | 'restartLoop' | 'health' | 'ports' | 'machineText' | 'timer'
+    >,
     nowMs: number,
   ): UnitState | undefined => {
     const { problem, order, pendingUntilMs = 0 } = summary ?? {}
@@ -72,6 +76,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       restarts: runtime?.restarts || undefined,
       health: diagnosis.health,
       ports: diagnosis.ports,
+      timer: diagnosis.timer,
       startedAtMs: runtime?.startedAtMs,
     }
     return { loadState, activeState, subState, machine, hash, report }
@@ -126,6 +131,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
         hasEnded: hasEnded || undefined,
         restartLoop,
         machineText: machineTextHash(view, unit, machine),
+        timer: runtime?.timer && withEarlierTrigger(runtime.timer, view.records.timerStamp.get(unit)),
         ...(runtime && readHealth(unit, runtime)),
       }
       const state = stateOf(runtime, summary, findings, nowMs)
@@ -159,6 +165,12 @@ function isOutdated(runtime: UnitRuntimeState | undefined, summary: UnitSummary 
   const isUpdatedRun = invocationId !== undefined && invocationId === summary.updatedInvocation
   return summary.launchedHash !== hash || (isRestartQueued && isUpdatedRun)
 }
+
+/** A timer that has not elapsed since its start reports its last run before that, also one on another machine. */
+const withEarlierTrigger = (timer: NonNullable<UnitRuntimeState['timer']>, stamp: TimerStamp | undefined) => ({
+  ...timer,
+  lastTriggerMs: timer.lastTriggerMs ?? (stamp?.hasElapsed ? stamp.atMs : undefined),
+})
 
 type Diagnosis = { readonly reason?: UnitFailureReason }
 

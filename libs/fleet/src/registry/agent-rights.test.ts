@@ -8,6 +8,7 @@ const stored = new Map([
   ...['mine', 'theirs', 'global'].map((unit) => [`/f/job/${unit}/object`, '{}'] as const),
   ['/f/job/mine/target', 'me'],
   ['/f/job/theirs/target', 'you'],
+  ['/f/job/global/came-from', 'me'],
   ['/f/states/destroyed/me', '{}'],
   ['/f/log/me/mine', '{}'],
   ['/f/log/you/theirs', '{}'],
@@ -24,7 +25,7 @@ const facts: AgentAuthContext = {
   },
 }
 
-const endedBy = (machine: string): string => JSON.stringify({ machine, hash: 'ab' })
+const endedBy = (machine: string): string => JSON.stringify({ machine, hash: 'ab', atMs: 1, hasElapsed: true })
 
 it('docs/security.md shows the table that decides', () => {
   const rows = agentRights.map((right) => {
@@ -49,6 +50,7 @@ function mayNaively(request: Exclude<StoreRequest, { kind: 'route' }>): boolean 
     return false
   if (is('/f/cordon/me')) return true
   if (is('/f/job/mine/ended')) return request.kind === 'delete' || request.value === endedBy('me')
+  if (is('/f/job/(mine|global)/timer-stamp')) return request.kind === 'put' && request.value === endedBy('me')
   const wasMine = request.replaces === 'me'
   if (request.kind === 'delete') {
     if (is('/f/job/[^/]+/job-state|/net/subnets/[^/]+')) return wasMine

@@ -12,6 +12,7 @@ import { eventLogCodec } from './event-codec.ts'
 import { compileKeyTemplate } from './key-path.ts'
 import * as placementCodecs from './placement-codecs.ts'
 import { agentValueLimits, type DecodeError } from './stored-value.ts'
+import { timerStampCodec } from './timer-codec.ts'
 
 /** The part of fleetd that writes a key. */
 export type KeyWriterRole = 'api' | 'engine' | 'agent'
@@ -190,6 +191,21 @@ export const registryKeys = {
       },
     },
     wakes: ['agent', 'assignments', 'rollout'],
+  },
+  /** The last run of a `Persistent=true` timer: see `agent/timer-stamps.ts`. */
+  timerStamp: {
+    kind: 'timer-stamp',
+    path: '/job/{unit}/timer-stamp',
+    codec: timerStampCodec,
+    writers: ['agent'],
+    agentMay: {
+      put: (put, facts, unit) =>
+        timerStampOwner(put.value) === facts.machine &&
+        (isPlacedHere(put, facts, unit) || storedValue(facts, 'cameFrom', unit) === facts.machine),
+      only: 'with its own ID, for a unit that is placed on it or has come from it',
+      ownerOf: timerStampOwner,
+    },
+    isRecord: true,
   },
   /** The machine may be running this `AtMostOne=true` unit. Outside `job/`, because it must outlive a destroy. */
   claim: {
@@ -430,10 +446,15 @@ function decodeEngineVersion(text: string): Result<number, DecodeError> {
 
 function storedValue(
   { fleet, valueAt }: AgentAuthContext,
-  name: 'jobObject' | 'target' | 'logQuestion',
+  name: 'jobObject' | 'target' | 'cameFrom' | 'logQuestion',
   ...args: readonly string[]
 ): string | undefined {
   return valueAt(compileKeyTemplate(fleet, registryKeys[name].path)(...args))
+}
+
+function timerStampOwner(value: string): string | undefined {
+  const stamp = timerStampCodec.decode(value)
+  return stamp.ok ? stamp.value.machine : undefined
 }
 
 function isPlacedHere(_request: unknown, facts: AgentAuthContext, unit: string): boolean {

@@ -143,6 +143,7 @@ function sanitizeUnitReport({
   machineText,
   ports,
   startedAtMs,
+  timer,
 }: AgentUnitReport): AgentUnitReport {
   return {
     fetch: fetch && { hash: sanitizeLine(fetch.hash), reason: fetch.reason && sanitizeReason(fetch.reason) },
@@ -151,6 +152,7 @@ function sanitizeUnitReport({
     machineText: lineOf(machineText),
     ports: ports && Object.fromEntries(Object.entries(ports).map(([name, port]) => [sanitizeLine(name), port])),
     startedAtMs,
+    timer,
     invocation: lineOf(invocation),
     job: job && { kind: job.kind, result: sanitizeLine(job.result) },
     order: order !== undefined && isUnitCommandId(order) ? order : undefined,

@@ -37,6 +37,8 @@ export type FakeUnit = {
   exit: UnitExit | undefined
   wasStopped: boolean
   unmetCondition: string | undefined
+  /** Of a timer: when it last elapsed since its start. */
+  lastTriggerMs?: number | undefined
 }
 
 export type ParsedFakeUnitFile = {
@@ -65,6 +67,8 @@ export function createFakeMachine(clock: Clock) {
     slowStop: new Set<string>(),
     refuseStop: new Set<string>(),
   }
+  /** The stamps of timers. They survive a reboot and an unload. */
+  const timerStamps = new Map<string, number>()
   const bus = { isConnected: true }
   const stopWaiters = new Set<() => void>()
   let graph: UnitGraph = new Map()
@@ -128,6 +132,7 @@ export function createFakeMachine(clock: Clock) {
     invocations += 1
     const invocationId = invocations.toString(16).padStart(32, '0')
     logs.delete(name)
+    unit.lastTriggerMs = undefined
     unit.startedText = unit.file.text
     change(name, unit, { invocationId, restarts, exit: undefined, wasStopped: false, result: 'success' })
     const start = startOf(name, definition)
@@ -191,7 +196,7 @@ export function createFakeMachine(clock: Clock) {
     ])
   }
 
-  const state = { units, machineUnits, hub, calls, logs, faults, bus, stopWaiters, jobs, fencer }
+  const state = { units, machineUnits, hub, calls, logs, timerStamps, faults, bus, stopWaiters, jobs, fencer }
   return { ...state, launch, settle, end, requireUnit, updateGraph, wakeStopWaiters }
 }
 

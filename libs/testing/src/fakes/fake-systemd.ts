@@ -1,8 +1,8 @@
 /**
  * One machine's systemd in memory, for tests and simulations. As in real systemd, a start needs a reload, unit files
  * are parsed by systemd's rules, jobs have results, propagate along dependencies and are skipped by conditions, and
- * units keep running when the manager is closed. Paths below `/nonexistent` do not exist; all others do. Timers never
- * fire, and drop-ins are not read.
+ * units keep running when the manager is closed. Paths below `/nonexistent` do not exist; all others do. Timers elapse
+ * only when a test says so, and drop-ins are not read.
  */
 import type { Clock } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
@@ -38,6 +38,10 @@ export type FakeSystemd = {
   readonly finish: (name: string) => void
   /** Starts the unit from outside the manager, as a timer, a socket connection or `systemctl start` would. */
   readonly activate: (name: string) => void
+  /** Lets a timer elapse now: it gets a new stamp, and starts its unit if that is loaded. */
+  readonly elapse: (name: string) => void
+  /** The time from which systemd would count the missed runs of a `Persistent=true` timer. */
+  readonly timerStampOf: (name: string) => number | undefined
   /** Adds a line to the log of the unit's current or last invocation. */
   readonly say: (name: string, line: string) => void
   /** Every load, start and stop of the unit throws `systemd/refused`, until allowed again. */
@@ -97,6 +101,15 @@ export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Cl
       requireUnit(name)
       jobs.pull(name)
     },
+    elapse: (name) => {
+      const unit = requireUnit(name)
+      const definition = unit.read?.definition
+      unit.lastTriggerMs = clock.nowMs()
+      machine.timerStamps.set(name, unit.lastTriggerMs)
+      hub.announce([name])
+      if (definition?.kind === 'timer' && units.has(definition.timer.unit)) jobs.pull(definition.timer.unit)
+    },
+    timerStampOf: (name) => machine.timerStamps.get(name),
     say: (name, line) => void logs.set(name, [...(logs.get(name) ?? []), line]),
     refuse: (name) => void faults.refuse.add(name),
     allow: (name) => {

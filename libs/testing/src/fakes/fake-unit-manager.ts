@@ -82,6 +82,9 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
       requireOpen()
       fencer.setDeadline(name, deadline)
     },
+    advanceTimerStamp: async (name, atMs) => {
+      machine.timerStamps.set(name, Math.max(atMs, machine.timerStamps.get(name) ?? 0))
+    },
     lastLines: async (name, invocationId) => {
       requireOpen()
       const lines = units.get(name)?.invocationId === invocationId ? (logs.get(name) ?? []) : []
@@ -204,6 +207,7 @@ export function readFakeUnitState(
     exit: unit.exit,
     ...(unit.wasStopped && hasEnded(unit.activeState) && { wasStopped: true }),
     unmetCondition: unit.unmetCondition,
+    ...(unitTypeOf(name) === 'timer' && { timer: { lastTriggerMs: unit.lastTriggerMs } }),
     atMostOne: fencer.stateOf(name),
   }
 }

@@ -1,0 +1,22 @@
+/** The cells that `list-timers` and `status` show for a timer. */
+import type { FleetUnit } from '@cluster/fleet-api'
+import { listTimers, type TimerStatus } from '@cluster/fleet-ops'
+import type { FleetContext } from '../context.ts'
+import { formatLocalTime } from './local-time.ts'
+
+export const timerCells = {
+  next: ({ nextMs }: TimerStatus): string => (nextMs === undefined ? '-' : formatLocalTime(nextMs)),
+  last: ({ lastMs }: TimerStatus): string => (lastMs === undefined ? '-' : formatLocalTime(lastMs)),
+  result: ({ result }: TimerStatus): string => result ?? '-',
+}
+
+/** The labels and values that `status` adds for a timer; none for another unit. */
+export async function readTimerRows({ fleet, signal }: FleetContext, unit: FleetUnit, machineId: string) {
+  if (!unit.name.endsWith('.timer')) return []
+  const states = await fleet.listStates({ machineId }, signal)
+  const [timer] = listTimers([{ ...unit, machineId }], states)
+  // An original fleetd publishes no times.
+  if (timer === undefined || states.every(({ report }) => report === undefined)) return []
+  const result = `${timerCells.result(timer)} (${timer.activates})${timer.reason === undefined ? '' : `: ${timer.reason}`}`
+  return Object.entries({ Next: timerCells.next(timer), Last: timerCells.last(timer), Result: result })
+}

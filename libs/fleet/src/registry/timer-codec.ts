@@ -1,0 +1,20 @@
+/** The value of `job/N/timer-stamp`. Not in fleet. */
+import type { Result } from '@cluster/prelude'
+import * as v from 'valibot'
+import { type DecodeError, epochMsSchema, parseStoredJson } from './stored-value.ts'
+
+/** The time up to which a `Persistent=true` timer has missed no run, in milliseconds since 1970. */
+export type TimerStamp = {
+  readonly atMs: number
+  /** The timer elapsed at that time. Otherwise it was first started then. */
+  readonly hasElapsed: boolean
+  /** The machine that wrote the stamp, whose quota it counts for. */
+  readonly machine: string
+}
+
+const timerStampSchema = v.object({ atMs: epochMsSchema, hasElapsed: v.boolean(), machine: v.string() })
+
+export const timerStampCodec = {
+  encode: ({ atMs, hasElapsed, machine }: TimerStamp): string => JSON.stringify({ atMs, hasElapsed, machine }),
+  decode: (text: string): Result<TimerStamp, DecodeError> => parseStoredJson(timerStampSchema, text),
+}

@@ -1,0 +1,58 @@
+/** `Persistent=true` timers on the package, where fleetd runs in its sandbox and one machine is only an agent. */
+import { setTimeout } from 'node:timers/promises'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { until } from '../src/until.ts'
+import { type GuideLab, openPackagedCluster } from './guide.ts'
+
+let cluster: GuideLab
+beforeAll(async () => {
+  cluster = await openPackagedCluster({ members: 1, agents: 1 })
+}, 600_000)
+afterAll(() => cluster?.[Symbol.asyncDispose]())
+
+const sh = (script: string): Promise<string> => cluster.sh('m1', script)
+
+type Listed = { next: string | null; last: string | null; result: string | null }
+const untilListed = (what: string, is: (timer: Listed) => boolean): Promise<Listed> =>
+  until(async (): Promise<Listed> => JSON.parse(await sh('fleetctl list-timers --output json bill'))[0], {
+    what,
+    is,
+    timeoutMs: 120_000,
+  })
+
+const runs = async (): Promise<readonly number[]> =>
+  await Promise.all(
+    ['m1', 'm2'].map(async (name) => Number(await cluster.sh(name, 'touch /var/runs; wc -l < /var/runs'))),
+  )
+
+it('a timer runs once for each of its times: when it moves back, and when its time falls into a failover', async () => {
+  const start = Math.ceil(Date.now() / 1000) + 30
+  const times = [start, start + 35, start + 85, start + 86_400].map((seconds) => new Date(seconds * 1000))
+  const calendar = times.map((time) => `OnCalendar=${time.toISOString().slice(0, 19).replace('T', ' ')} UTC`)
+  const isNext = (index: number) => (timer: Listed) => timer.next === times[index]?.toISOString()
+  await sh(`printf '[Service]\\nType=oneshot\\nExecStart=/bin/sh -c "date >> /var/runs"\\n' > bill.service
+    printf '[Timer]\\n${calendar.join('\\n')}\\nAccuracySec=1ms\\nPersistent=true\\n' > bill.timer
+    fleetctl cordon node1; fleetctl load bill.service; fleetctl start bill.timer; fleetctl uncordon node1`)
+  await untilListed('the first run', (timer) => isNext(1)(timer) && timer.result === 'success')
+  await sh('fleetctl drain --yes node2; fleetctl uncordon node2')
+  const second = await untilListed('the second run', (timer) => isNext(2)(timer) && timer.result === 'success')
+
+  await sh('fleetctl drain --yes node1')
+  expect(await untilListed('the timer is back', isNext(2))).toMatchObject({ last: second.last, result: null })
+  expect(await runs()).toEqual([1, 1])
+  expect(await sh('fleetctl status bill.timer')).toMatch(/Next: \d{4}-.*\n +Last: \d{4}-/)
+
+  // The other machine stays cordoned until the third time has passed, so the timer is nowhere then.
+  await cluster.sh('m2', 'systemctl poweroff --no-block')
+  await setTimeout(Number(times[2]) + 1000 - Date.now())
+  await sh('fleetctl uncordon node1')
+  await untilListed('the missed run', (timer) => isNext(3)(timer) && timer.result === 'success')
+  expect(await sh('wc -l < /var/runs')).toBe('2\n')
+
+  const events = await sh('fleetctl events --since 1h')
+  expect(events).toMatch(/bill.timer\s+node1\s+moved from node2 to node1: node2 is drained/)
+  expect(events).toMatch(/bill.service\s+node2\s+ended with success/)
+  expect(events).toMatch(/machine\s+node2\s+shut down/)
+  const follow = 'timeout 12 fleetctl events --follow bill.timer > followed & sleep 7; fleetctl stop bill.timer; wait'
+  expect((await sh(`${follow}; cat followed`)).match(/stop requested by local/g)).toHaveLength(1)
+})
