@@ -4,11 +4,16 @@ import { commandFiles, lazyFiles } from '../../tools/config/tsup.program.config.
 
 const commands = readdirSync('src/commands').map((name) => `src/commands/${name}`)
 const rarelyNeeded = [
+  'applications/application-argument',
+  'applications/application-status',
+  'applications/destroy-application',
+  'applications/text-diff',
   'connect',
   'connect-with-failover',
   'files/glob-files',
   'files/machine-crl',
   'files/quadlet-files',
+  'files/read-application',
   'machines/forward',
   'machines/host-units',
   'machines/process-log',

@@ -6,6 +6,7 @@ import type { UnitFileReader } from '@cluster/fleet-ops'
 import type { Clock } from '@cluster/prelude'
 import type { ProcessJournalQuery } from '@cluster/supervisor'
 import type { HostUnit, JournalEntry } from '@cluster/unit-manager'
+import type { readApplication } from './files/read-application.ts'
 import type { GlobalFlagSources, GlobalFlagValues } from './global-flags.ts'
 
 /** The computer that fleetctl runs on. */
@@ -16,6 +17,10 @@ type Host = {
   readonly homeFolder: string
   /** Whether stdin and stdout are both a terminal. */
   readonly hasTerminal: () => Promise<boolean>
+  /** Builds the revision of a directory, or of one file. */
+  readonly readApplication: (
+    ...given: Parameters<typeof readApplication>
+  ) => Promise<ReturnType<typeof readApplication>>
   /** Reads units of the local systemd by name; without names, all active services. @throws SystemdError */
   readonly readHostUnits: (names: readonly string[]) => Promise<readonly HostUnit[]>
   /** Replaces a running unit's own files by fleetd's file, without a restart. @throws SystemdError */

@@ -19,8 +19,12 @@ import { printFailure, printHint, printStderr } from './print/messages.ts'
 type FleetCommandDeclaration<F extends Flags> = CommandDeclaration<FleetContext, F> & {
   /** Printed before an error that `run` throws: `Error reading the engine: `. */
   readonly errorPrefix?: string | ((invocation: Invocation<F>) => string)
+  /** The exit code if the client cannot be opened, or if `run` throws. Default 1. */
+  readonly errorExitCode?: number
   /** Which generated units a podman Quadlet file argument expands to. Absent: the command takes no such files. */
   readonly quadlet?: QuadletCommandKind
+  /** Runs in place of `run` for an argument that names an application, such as `shop/`. */
+  readonly runForApplication?: (context: FleetContext, name: string, flags: FlagValues<F>) => Promise<number>
   /** Whether the command runs until it is interrupted or the reader of its output goes away. */
   readonly isEndless?: (flags: FlagValues<F>) => boolean
 }
@@ -28,8 +32,10 @@ type FleetCommandDeclaration<F extends Flags> = CommandDeclaration<FleetContext,
 /** Declares a command whose `run` receives a client of fleetd. */
 export const defineFleetCommand = <F extends Flags = Record<never, never>>({
   errorPrefix = '',
+  errorExitCode = exitCodes.failed,
   quadlet,
   isEndless = () => false,
+  runForApplication,
   run,
   ...declaration
 }: FleetCommandDeclaration<F>): Command<CommandContext> =>
@@ -37,20 +43,27 @@ export const defineFleetCommand = <F extends Flags = Record<never, never>>({
     ...declaration,
     run: async (context, given) => {
       const opened = await context.openFleet(context).catch((error: unknown) => printOpenFailure(context, error))
-      if (typeof opened === 'number') return opened
+      if (typeof opened === 'number') return errorExitCode
       await using fleet = opened
-      const expanded = await withQuadlet({ ...context, fleet }, quadlet, given).catch(
+      const ofApplications = await runForApplications({ ...context, fleet }, given, runForApplication).catch(
+        (error: unknown) => ({ exitCode: printFailure(context, '', error), others: [] }),
+      )
+      const { exitCode = exitCodes.done, others = given.args } = ofApplications ?? {}
+      if (ofApplications !== undefined && others.length === 0) return exitCode
+      const expanded = await withQuadlet({ ...context, fleet }, quadlet, { ...given, args: others }).catch(
         (error: unknown) => void printFailure(context, '', error),
       )
       if (expanded === undefined) return exitCodes.failed
       const invocation = { ...given, args: expanded.args }
       const runWith = (signal: AbortSignal): Promise<number> =>
-        run({ ...context, files: expanded.files, fleet, signal }, invocation).catch((error: unknown) =>
-          printFailure(context, typeof errorPrefix === 'string' ? errorPrefix : errorPrefix(invocation), error),
-        )
-      return await (isEndless(given.flags)
+        run({ ...context, files: expanded.files, fleet, signal }, invocation).catch((error: unknown) => {
+          printFailure(context, typeof errorPrefix === 'string' ? errorPrefix : errorPrefix(invocation), error)
+          return errorExitCode
+        })
+      const running = isEndless(given.flags)
         ? runUntilStdoutCloses(context.io, context.signal, runWith)
-        : runWith(context.signal))
+        : runWith(context.signal)
+      return (await running) || exitCode
     },
   })
 
@@ -77,6 +90,23 @@ function printOpenFailure(context: CommandContext, error: unknown): number {
   printStderr(context, `${prefix}${error.message}`)
   printHint(context, error.hint)
   return exitCodes.failed
+}
+
+/** Runs `run` for the arguments that name applications, and returns the others; `undefined` if none can. */
+async function runForApplications<F extends Flags>(
+  context: FleetContext,
+  { args, flags }: Invocation<F>,
+  run: FleetCommandDeclaration<F>['runForApplication'],
+): Promise<{ readonly exitCode: number; readonly others: readonly string[] } | undefined> {
+  if (run === undefined || !args.some((arg) => arg.endsWith('/'))) return undefined
+  const { findApplicationArguments } = await import('./applications/application-argument.ts')
+  const { applications, others } = await findApplicationArguments(context, args)
+  let exitCode: number = exitCodes.done
+  for (const { name } of applications) {
+    exitCode = (await run(context, name, flags)) || exitCode
+    if (exitCode === exitCodes.interrupted) return { exitCode, others: [] }
+  }
+  return { exitCode, others }
 }
 
 /** Replaces Quadlet arguments by their units. Prints any problems, and returns `undefined` if one is an error. */

@@ -6,7 +6,10 @@ import { version } from './version.ts'
 
 /** The names that systemctl, kubectl, docker and others have for a command. The usage error suggests ours. */
 const synonyms: Readonly<Record<string, readonly string[]>> = {
-  start: ['run', 'up', 'create', 'apply', 'enable', 'deploy', 'launch'],
+  start: ['run', 'up', 'create', 'enable', 'launch'],
+  apply: ['deploy', 'update', 'upgrade', 'rollout'],
+  rollback: ['undo', 'revert'],
+  'list-apps': ['apps', 'list-applications'],
   stop: ['down', 'kill', 'disable'],
   restart: ['reload', 'try-restart', 'reload-or-restart'],
   status: ['describe', 'health', 'is-active', 'info', 'inspect'],
@@ -49,6 +52,16 @@ const listed = (
   })
 
 const commands: readonly CommandEntry<CommandContext>[] = [
+  // Scripts for the original abbreviate its commands, such as `r` and `d`.
+  ...listed({ section: 'Applications', needsFullName: true }, [
+    ['apply', 'Deploy a directory of units and files, by a rolling update', () => import('./commands/apply.ts')],
+    ['diff', 'Show what "apply" would change', () => import('./commands/diff.ts')],
+    ['list-apps', 'List the applications, with their state', () => import('./commands/list-apps.ts')],
+    ['history', 'List the revisions of an application', () => import('./commands/history.ts')],
+    ['rollback', 'Go back to an earlier revision', () => import('./commands/rollback.ts')],
+    ['promote', 'Continue an update that is paused for its canary', () => import('./commands/promote.ts')],
+    ['scale', 'Set the number of instances of a template', () => import('./commands/scale.ts')],
+  ]),
   ...listed({ section: 'Units' }, [
     ['start', 'Run units somewhere in the cluster', () => import('./commands/start.ts')],
     ['stop', 'Stop units; they stay on their machines', () => import('./commands/stop.ts')],
@@ -122,6 +135,7 @@ export const fleetctl: CommandLine<CommandContext, typeof globalFlags> = {
   version,
   summary: 'fleetctl runs systemd units on a cluster of machines.',
   examples: [
+    { line: 'fleetctl apply shop/', about: 'Deploy or update the application in this directory' },
     { line: 'fleetctl start hello.service', about: 'Run the unit in this file on some machine' },
     { line: 'fleetctl list-units --state failed', about: 'See what is broken, and why' },
     { line: 'fleetctl journal -f hello.service', about: 'Follow its log' },

@@ -57,6 +57,28 @@ function certifyAll({ ports }: FaultyCluster, differences: Record<number, Partia
   Object.assign(ports, { certificates: async () => certificates })
 }
 
+/** Commits a revision of `shop` with one unit, and lets the leader work on it. */
+async function commitShop({ cluster }: FaultyCluster, basedOn: number, ...lines: string[]): Promise<void> {
+  const text = [
+    '[Service]',
+    `ExecStart=/bin/web ${basedOn}`,
+    '[X-Fleet]',
+    'MinReadySec=1',
+    'ReadyTimeoutSec=5',
+    ...lines,
+    '',
+  ].join('\n')
+  const groups = [{ name: 'web.service', text, targetState: 'launched', source: 'web.service' } as const]
+  await cluster.client.commitApplication('shop', { revision: { groups, sources: [] }, basedOn, isForced: true })
+  await cluster.clock.advance(12_000)
+}
+
+async function failUpdate(faulty: FaultyCluster, autoRollback: string): Promise<void> {
+  await commitShop(faulty, 0)
+  for (const machine of faulty.cluster.machines) machine.failCheck('web.service', 'connection refused')
+  await commitShop(faulty, 1, 'Port=auto', 'DrainSec=0', `AutoRollback=${autoRollback}`)
+}
+
 const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]>> = {
   'store-quorum': [
     {
@@ -90,6 +112,31 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       cause: async ({ members }) => members.push({ index: 3, votes: false, isBroken: false }),
       says: /m4 at \S+ does not vote/,
       result: /10.0.0.4:2380\s+gets the data/,
+    },
+  ],
+  application: [
+    {
+      when: 'an update is halted',
+      cause: (faulty) => failUpdate(faulty, 'no'),
+      says: /application shop: the update to revision 2 is halted\n.*connection refused/,
+      result: 'gone',
+    },
+    {
+      when: 'an update was rolled back',
+      cause: (faulty) => failUpdate(faulty, 'yes'),
+      says: /application shop: revision 2 failed, and was rolled back/,
+      result: 'gone',
+    },
+    {
+      when: 'an update waits for the lost home of a member',
+      async cause(faulty) {
+        const lines = ['Sticky=yes', `MachineID=${testMachineId(3)}`]
+        await commitShop(faulty, 0, ...lines)
+        await lose(faulty, 3)
+        await commitShop(faulty, 1, ...lines)
+      },
+      says: /application shop: the update to revision 2 is waiting/,
+      result: /web.service waits: .*lost/,
     },
   ],
   'store-tolerance': [

@@ -1,7 +1,10 @@
 /** Runs fleetctl in one process against any cluster, with virtual time and files in memory. */
 
+import { basename } from 'node:path'
 import { memoryIo, runCommandLine } from '@cluster/cli'
 import type { FileReadResult, UnitFileReader } from '@cluster/fleet-ops'
+import { err, ok } from '@cluster/prelude'
+import { buildRevision, createSourceTree, type SourceProblem } from '@cluster/rollout'
 import type { HostUnit, JournalEntry } from '@cluster/unit-manager'
 import type { CommandContext } from '../src/context.ts'
 import { selectDropIns } from '../src/files/drop-in-files.ts'
@@ -124,6 +127,16 @@ export async function fleetctlWith(
       machineId: async () => world.machineId,
       homeFolder: '/home/core',
       hasTerminal: async () => isTerminal,
+      async readApplication(path, name = basename(path), cluster) {
+        const inside = [...world.files].flatMap(([file, text]) =>
+          file.startsWith(path) && typeof text === 'string' ? [[file.slice(path.length), text]] : [],
+        )
+        const built = buildRevision({ name, files: createSourceTree(Object.fromEntries(inside)), cluster })
+        const asTyped = (problem: SourceProblem) => ({ ...problem, path: `${path}${problem.path}` })
+        return built.ok
+          ? ok({ ...built.value, name, warnings: built.value.warnings.map(asTyped) })
+          : err(built.error.map(asTyped))
+      },
       readHostUnits: async (names) => world.ownUnits.filter(({ name }) => names.length === 0 || names.includes(name)),
       takeOver: async (unit, text) => {
         world.ownUnits.splice(world.ownUnits.indexOf(unit), 1, {

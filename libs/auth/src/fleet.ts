@@ -1,17 +1,24 @@
 /**
  * The authorization rules of fleet's API. A role is a name (`operator`), optionally with a scope (`operator:web@*`). A
- * unit scope limits what the user can change, but not what the user can read.
+ * unit scope limits what the user can change, but not what the user can read. It is a glob, or an application (`shop/`).
  */
 import type { AuthorizationRules } from './decide.ts'
+
+type UnitSubject = {
+  /** `undefined`: the right for any one unit is enough. */
+  readonly unit: string | undefined
+  /** The application that owns the unit or, if the name is free, that is about to make it. */
+  readonly application?: string | undefined
+}
 
 /** The access that a request needs. */
 export type FleetAccess =
   /** Read units, machines and their states. With `logOf`, read the logs of that machine. */
   | { readonly action: 'read'; readonly logOf?: string | undefined }
   /** Start, stop or restart a unit that is already submitted. */
-  | { readonly action: 'run'; readonly unit: string }
+  | ({ readonly action: 'run' } & UnitSubject)
   /** Create or change a unit file. This allows running any command as root. */
-  | { readonly action: 'submit'; readonly unit: string }
+  | ({ readonly action: 'submit' } & UnitSubject)
   /** Change one machine. Without `machine`, change cluster settings, users or roles. */
   | { readonly action: 'manage'; readonly machine?: string | undefined }
 
@@ -61,7 +68,10 @@ function covers(kind: RoleKind, scope: string | undefined, access: FleetAccess):
   if (scope === undefined) return true
   if (access.action === 'read') return kind.scope !== 'machine' || (access.logOf ?? scope) === scope
   if (access.action === 'manage') return kind.scope === 'machine' && access.machine === scope
-  return kind.scope === 'units' && matches(scope, access.unit)
+  if (kind.scope !== 'units') return false
+  if (access.unit === undefined) return true
+  if (!scope.endsWith('/')) return matches(scope, access.unit)
+  return access.application !== undefined && matches(scope, `${access.application}/`)
 }
 
 /** Glob matching in which `*` matches any text, and no other character is special. */

@@ -11,6 +11,12 @@ export { canAcknowledge, failureTolerance } from './failure-tolerance.ts'
 
 import { decodeWarningHeader } from './warning.ts'
 
+export type {
+  ApplicationHistoryEntry,
+  ApplicationMember,
+  ApplicationPlan,
+  ApplicationStatus,
+} from './application-schema.ts'
 export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts'
 export { defaultConfigFile, defaultStoreEndpoint, newMachineIdCommand } from './defaults.ts'
 export {

@@ -5,6 +5,12 @@
  * @packageDocumentation
  */
 
+export type {
+  ApplicationHistoryEntry,
+  ApplicationMember,
+  ApplicationPlan,
+  ApplicationStatus,
+} from './application-schema.ts'
 export type { FleetClient, FleetClientOptions, FleetLogQuery } from './client.ts'
 export { type ConnectFleetOptions, type ConnectionOptions, connectFleet } from './connect.ts'
 export {
@@ -24,6 +30,7 @@ export {
   type FleetApiErrorCode,
   type FleetErrorResponse,
   isFleetApiError,
+  isTransientError,
 } from './errors.ts'
 export type { EventQuery, RecordedEvent } from './event-log-schema.ts'
 export { canAcknowledge, failureTolerance } from './failure-tolerance.ts'

@@ -3,6 +3,12 @@
  * too. These names may change in any release.
  * @packageDocumentation
  */
+export {
+  failure as updateFailureSchema,
+  fileEntries as fileEntriesSchema,
+  revision as revisionSchema,
+  sha256 as sha256Schema,
+} from './application-schema.ts'
 export { createFleetClient } from './client.ts'
 export { createInProcessTransport } from './handler-transport.ts'
 export { openApiDocument } from './openapi.ts'

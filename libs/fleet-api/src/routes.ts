@@ -4,6 +4,7 @@
  * `@cluster/fleet`. A 405 reply lists the methods of a path in the order of this table (docs/rules/fleet.md §8).
  */
 import * as v from 'valibot'
+import * as applications from './application-schema.ts'
 import { eventList, eventQuery } from './event-log-schema.ts'
 import { route } from './route.ts'
 import * as schema from './schema.ts'
@@ -125,8 +126,96 @@ const userName = v.pipe(
 )
 const roleList = v.optional(v.array(v.string(invalidRoles), invalidRoles))
 
+const ofApplication = { name: applications.applicationName } as const
+const noSuchApplication = { ...ofApplication, outcomes: { 404: 'no-such-application' } } as const
+/** A commit writes once for each new unit name and each file. */
+const commitTimeoutMs = 60_000
+
+/** Applications and their files. A refusal has status 409, and a message with the reason and the remedy. */
+const applicationRoutes = {
+  listApplications: route('GET', '/fleet/v1/apps', 'read', {
+    summary: 'List the applications',
+    reply: singleFieldObject('applications', v.array(applications.status)),
+  }),
+  getApplication: route('GET', '/fleet/v1/apps/{name}', 'read', {
+    summary: 'The state of an application and of its members',
+    ...noSuchApplication,
+    reply: applications.status,
+  }),
+  /** Needs `submit` for every unit that it affects. Upload the blobs first. */
+  commitApplication: route('PUT', '/fleet/v1/apps/{name}', 'submit-some', {
+    summary: 'Commit a revision; the leader then updates the units',
+    ...ofApplication,
+    isIdempotent: true,
+    timeoutMs: commitTimeoutMs,
+    body: applications.commitRequest,
+    bodyBytesMax: unitBodyBytesMax,
+    reply: applications.plan,
+    outcomes: { 424: 'missing-blobs' },
+  }),
+  destroyApplication: route('DELETE', '/fleet/v1/apps/{name}', 'submit-some', {
+    summary: 'Remove the units of an application, and then its history',
+    ...noSuchApplication,
+    isIdempotent: true,
+  }),
+  planApplication: route('POST', '/fleet/v1/apps/{name}/plan', 'read', {
+    summary: 'What the commit of a revision would do; changes nothing',
+    ...ofApplication,
+    isIdempotent: true,
+    body: applications.planRequest,
+    bodyBytesMax: unitBodyBytesMax,
+    reply: applications.plan,
+  }),
+  applicationHistory: route('GET', '/fleet/v1/apps/{name}/history', 'read', {
+    summary: 'The revisions of an application, oldest first',
+    ...noSuchApplication,
+    reply: singleFieldObject('revisions', v.array(applications.historyEntry)),
+  }),
+  rollBackApplication: route('POST', '/fleet/v1/apps/{name}/rollback', 'submit-some', {
+    summary: 'Commit the texts and files of an earlier revision',
+    ...noSuchApplication,
+    timeoutMs: commitTimeoutMs,
+    body: applications.rollbackRequest,
+    reply: applications.plan,
+  }),
+  promoteApplication: route('POST', '/fleet/v1/apps/{name}/promotion', 'run-some', {
+    summary: "End a canary's pause",
+    ...noSuchApplication,
+    isIdempotent: true,
+    reply: singleFieldObject('revision', v.number()),
+  }),
+  scaleApplication: route('PUT', '/fleet/v1/apps/{name}/scale', 'run-some', {
+    summary: 'Set the number of instances of a template',
+    ...noSuchApplication,
+    isIdempotent: true,
+    body: applications.scaleRequest,
+    reply: applications.plan,
+  }),
+  findMissingBlobs: route('POST', '/fleet/v1/blobs', 'read', {
+    summary: 'Which of these blobs the store lacks; changes nothing',
+    isIdempotent: true,
+    body: singleFieldObject('blobs', v.array(applications.sha256)),
+    reply: singleFieldObject('missing', schema.stringArray),
+  }),
+  getBlob: route('GET', '/fleet/v1/blobs/{name}', 'read', {
+    summary: 'A file of an application, by its SHA-256',
+    name: applications.sha256,
+    reply: singleFieldObject('base64', v.string()),
+    outcomes: { 404: 'no-such-blob' },
+  }),
+  putBlob: route('PUT', '/fleet/v1/blobs/{name}', 'submit-some', {
+    summary: 'Store a file of at most 1 MiB; it is deleted unless a revision names it within ten minutes',
+    name: applications.sha256,
+    isIdempotent: true,
+    timeoutMs: commitTimeoutMs,
+    body: singleFieldObject('base64', v.string()),
+    bodyBytesMax: 2 * 1024 * 1024,
+  }),
+}
+
 export const routes = {
   ...originalRoutes,
+  ...applicationRoutes,
   /** The health check. The client throws `fleet-api/unavailable` while the daemon is not ready to serve requests. */
   health: route('ANY', '/health', 'none', {
     summary: 'Whether this fleetd serves',

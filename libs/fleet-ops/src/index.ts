@@ -58,6 +58,18 @@ export {
 } from './wait/unit-status.ts'
 export { type RemovalWaitOptions, waitForRemoval } from './wait/wait-for-removal.ts'
 
+// Applications.
+
+export { type CommitOptions, commitRevision, type RevisionContent, readBlob } from './applications/commit-revision.ts'
+export { countReady, renderApplicationOutcome, renderUpdateFailure } from './applications/outcome-text.ts'
+export {
+  type ApplicationEvent,
+  type ApplicationGoal,
+  type ApplicationOutcome,
+  membersOf,
+  watchApplication,
+} from './applications/watch-application.ts'
+
 // The cluster and its machines.
 
 export { watchClusterChanges } from './cluster/changes.ts'

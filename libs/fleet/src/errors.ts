@@ -5,6 +5,8 @@ export type FleetErrorCode =
   | 'fleet/machine-id-in-use'
   /** The unit's object or text in the registry cannot be decoded. */
   | 'fleet/unreadable-unit'
+  /** The key of an application cannot be decoded. */
+  | 'fleet/unreadable-application'
   /** A listener would be open to the network. */
   | 'fleet/insecure-listener'
   /** The checkpoint file cannot be read or written. */

@@ -180,6 +180,7 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
     agentFailed: failure('agent round failed'),
     publishFailed: failure('state not published'),
     textRemoved: (fields: { hash: string }): void => log.debug('text of no unit removed', fields),
+    blobRemoved: (fields: { sha256: string }): void => log.debug('blob of no revision removed', fields),
     leftoversRemoved: (fields: { unit: string }): void => log.debug('keys of no unit removed', fields),
     eventNotWritten: (error: unknown): void =>
       log.warn('the event log cannot be updated', {

@@ -48,7 +48,8 @@ function wrongIn(value: unknown, schema: Schema, at = ''): readonly string[] {
     return schema.oneOf.some((option) => wrongIn(value, option).length === 0) ? [] : [`${at}: matches no option`]
   }
   if (schema.const !== undefined && schema.const !== value) return [`${at}: ${value}`]
-  const type = Array.isArray(value) ? 'array' : typeof value
+  const isInteger = schema.type === 'integer' && Number.isInteger(value)
+  const type = Array.isArray(value) ? 'array' : isInteger ? 'integer' : typeof value
   if (schema.type !== undefined && schema.type !== type) return [`${at}: ${type} in place of ${schema.type}`]
   if (schema.enum !== undefined && !schema.enum.includes(value)) return [`${at}: ${value}`]
   if (Array.isArray(value)) return value.flatMap((item, index) => wrongIn(item, schema.items ?? {}, `${at}[${index}]`))
@@ -64,6 +65,20 @@ function wrongIn(value: unknown, schema: Schema, at = ''): readonly string[] {
 }
 
 type Ask = readonly [method: string, path: string, name?: string | undefined, body?: unknown]
+
+const revisionOf = (seconds: number) => ({
+  groups: [
+    {
+      name: 'web@.service',
+      text: `[Service]\nExecStart=/bin/sleep ${seconds}\n`,
+      targetState: 'launched',
+      replicas: 1,
+      source: 'web@.service',
+    },
+  ],
+  sources: [],
+})
+const emptyBlob = 'e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855'
 
 const requests: readonly Ask[] = [
   ['GET', '/health'],
@@ -92,6 +107,19 @@ const requests: readonly Ask[] = [
   ['PUT', '/fleet/v1/units/{name}/step-request', 'a.service', { kind: 'restart' }],
   ['GET', '/fleet/v1/steps'],
   ['GET', '/fleet/v1/homes'],
+  ['POST', '/fleet/v1/blobs', undefined, { blobs: [emptyBlob] }],
+  ['PUT', '/fleet/v1/blobs/{name}', emptyBlob, { base64: '' }],
+  ['GET', '/fleet/v1/blobs/{name}', emptyBlob],
+  ['POST', '/fleet/v1/apps/{name}/plan', 'shop', { revision: revisionOf(1) }],
+  ['PUT', '/fleet/v1/apps/{name}', 'shop', { revision: revisionOf(1), basedOn: 0 }],
+  ['PUT', '/fleet/v1/apps/{name}', 'shop', { revision: revisionOf(2), basedOn: 1 }],
+  ['POST', '/fleet/v1/apps/{name}/rollback', 'shop', { to: 1 }],
+  ['POST', '/fleet/v1/apps/{name}/promotion', 'shop'],
+  ['PUT', '/fleet/v1/apps/{name}/scale', 'shop', { group: 'web@.service', count: 2 }],
+  ['GET', '/fleet/v1/apps'],
+  ['GET', '/fleet/v1/apps/{name}', 'shop'],
+  ['GET', '/fleet/v1/apps/{name}/history', 'shop'],
+  ['DELETE', '/fleet/v1/apps/{name}', 'shop'],
   ['GET', '/fleet/v1/inventory'],
   ['DELETE', '/fleet/v1/inventory/{name}', machineIdAt(7)],
   ['GET', '/fleet/v1/cordons'],

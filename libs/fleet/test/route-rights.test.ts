@@ -40,9 +40,11 @@ function mayNaively(roles: readonly string[], route: string, name: string, isNew
     const { sees, runs, submits, manages } = documented.get(kind) ?? {}
     // A backup and its key give control of the cluster.
     if (route.includes('/backup')) return manages
-    if (route.startsWith('GET') || route.endsWith('/what-if') || route.includes('/sessions/'))
+    if (route.startsWith('GET') || /\/(what-if|plan|blobs)$/.test(route) || route.includes('/sessions/'))
       return sees || kind === 'agent'
     if (kind === 'agent') return route.includes('/cordons/') && name === scope
+    // The scope is checked for each unit that is affected: see application-api.test.ts.
+    if (/\/(apps|blobs)\//.test(route)) return /\/(scale|promotion)$/.test(route) ? runs : submits
     if (!route.includes('/units/')) return manages
     return (
       (isNewContent ? submits : runs) &&

@@ -28,3 +28,31 @@ export {
   revisionLimits,
 } from './revision.ts'
 export { type GroupSteps, groupOf, type Step, type StepRequest } from './steps.ts'
+
+// From an operator's command to the next stored state.
+
+export {
+  type ApplyOptions,
+  commitProposal,
+  newestNumber,
+  type Proposal,
+  promoteApplication,
+  proposeApply,
+  proposeRollback,
+  proposeScale,
+  type Refusal,
+  type StoredApplication,
+  wantedRevision,
+} from './commit.ts'
+export {
+  changedSources,
+  foreignUnitRefusals,
+  type GroupPlan,
+  isMemberAffected,
+  type MemberPlan,
+  type Plan,
+  type PlanCluster,
+  planProposal,
+  type SourceChange,
+} from './plan.ts'
+export { groupMembers, instanceName, replicaCount, revisionMembers, wantedRecord } from './revision-members.ts'

@@ -50,6 +50,7 @@ export { createUnitTree, type UnitTree, type UnitTreeEntry } from './systemd/uni
 // ---- For packages of this repository. Users need none of it, and it may change with any version. ----
 
 export { type AtMostOneSettings, isStopTimeoutKey, readAtMostOne, readAtMostOneFromText } from './fleet/at-most-one.ts'
+export { findApplyOnlySettings } from './fleet/check-settings.ts'
 export {
   checkFleetUnitName,
   fleetUnitTypes,

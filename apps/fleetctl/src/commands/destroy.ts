@@ -21,13 +21,21 @@ import { blockTimeoutMs, createMachineLabelCache, printAbortedWait, runWithProgr
 import { createUnitResultCollector, printUnitsNotFound } from '../print/results.ts'
 
 export const command = defineUnitsCommand({
-  usage: '[--no-block | --block-attempts N] UNIT|PATTERN...',
-  description: 'Waits until the machines have stopped them. Local files stay.',
+  usage: '[--no-block | --block-attempts N] UNIT|PATTERN|APPLICATION/...',
+  description: 'Waits until the machines have stopped them. Local files stay, and so does the data on the machines.',
   examples: [
     { line: 'fleetctl destroy hello.service web@1', about: 'Two units' },
     { line: "fleetctl destroy 'web-*'", about: 'All units with a matching name' },
+    { line: 'fleetctl destroy shop/', about: 'An application: its units and its history' },
   ],
   flags: { blockAttempts: blockAttemptsFlag, noBlock: noBlockFlag, output: outputFlag },
+  runForApplication: async (context, name, flags) => {
+    const { destroyApplication } = await import('../applications/destroy-application.ts')
+    return await destroyApplication(context, name, {
+      ...flags,
+      timeout: (blockTimeoutMs(flags.blockAttempts) ?? 0) / 1000,
+    })
+  },
   run: async (context, { args, flags }) => {
     const { io, fleet, signal } = context
     const named = await resolveUnits(context, args, { templates: true })

@@ -1,6 +1,7 @@
 /** Predicts fleetd's authorization decision for a user, like `kubectl auth can-i`. */
 import { decideAccess, type FleetAccess, fleetAccessRules } from '@cluster/auth'
 import type { FleetAccessRules } from '@cluster/fleet-api/browser'
+import { groupOf } from '@cluster/rollout'
 import { parseFleetName, withDefaultServiceSuffix } from '@cluster/unit-file'
 import type { OpsContext } from '../context.ts'
 
@@ -36,10 +37,17 @@ export async function checkAccess(
   } = users.find(({ name }) => name === user) ?? {}
   // While enforcement is off, only users with a client certificate may do everything.
   if (!isOn && !hasToken && !hasPassword && sessionCount === 0) return { isAllowed: true }
-  const isRun = access.action === 'submit' && verb !== 'replace' && (await followsTemplate(context, access.unit))
-  const needed: FleetAccess = isRun ? { ...access, action: 'run' } : access
+  const unit = withDefaultServiceSuffix(subject ?? '')
+  const isRun = access.action === 'submit' && verb !== 'replace' && (await followsTemplate(context, unit))
+  const application = roles.some((role) => role.endsWith('/')) ? await ownerOf(context, unit) : undefined
+  const needed: FleetAccess = 'unit' in access ? { action: isRun ? 'run' : access.action, unit, application } : access
   const { kind, rule } = decideAccess({ kind: 'user', name: user, roles }, needed, fleetAccessRules)
   return { isAllowed: kind === 'allow', rule }
+}
+
+async function ownerOf({ fleet, signal }: OpsContext, unit: string): Promise<string | undefined> {
+  const applications = await fleet.listApplications(signal)
+  return applications.find(({ groups }) => groups.some(({ name }) => name === groupOf(unit)))?.name
 }
 
 /** Whether the unit is an unmodified instance of a stored template; the `run` right may create and destroy those. */

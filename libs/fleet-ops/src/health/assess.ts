@@ -1,6 +1,7 @@
 /** Decides whether a cluster is healthy. `fleetctl status` and fleetd's metrics both use this judgement. Pure. */
 import type { FleetCertificate, FleetKnownMachine, FleetStoreMembership } from '@cluster/fleet-api/browser'
 import type { MachinesById } from '../cluster/machine-label.ts'
+import { applicationProblems } from './application-checks.ts'
 import { authorityProblems, backupProblems, certificateProblems } from './certificate-checks.ts'
 import type { ClusterFacts, StoreFacts } from './facts.ts'
 import {
@@ -76,6 +77,7 @@ const checks: readonly ((facts: ClusterFacts, units: readonly UnitHealth[]) => r
   shutdownProblems,
   addressProblems,
   hostNameProblems,
+  applicationProblems,
   unitProblems,
 ]
 

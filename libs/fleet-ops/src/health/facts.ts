@@ -1,5 +1,6 @@
 /** Reads everything from fleetd that the health of a cluster depends on. */
 import {
+  type ApplicationStatus,
   catchUnsupportedRoute,
   type FleetAnomalies,
   type FleetCertificate,
@@ -40,6 +41,7 @@ export type ClusterFacts = StoreFacts & {
   readonly anomalies: FleetAnomalies | undefined
   /** Also of machines that are down. */
   readonly certificates: readonly FleetCertificate[]
+  readonly applications: readonly ApplicationStatus[]
 }
 
 /**
@@ -62,21 +64,37 @@ export async function readClusterFacts(context: OpsContext): Promise<ClusterFact
 
   const store = await ask('the members of the store', fleet.store(signal).catch(undefinedIfNotFound))
   if (store !== undefined && store.mayFail < 0) return { store, unanswered }
-  const [lists, knownMachines = [], engine, brake, anomalies, certificates = []] = await Promise.all([
-    Promise.all([fleet.listMachines(signal), fleet.listUnits(signal), fleet.listStates({}, signal)]).catch(
-      (error: unknown) => (store === undefined ? Promise.reject(error) : note(listsSubject, error)),
-    ),
-    ask('the machines that are down', fleet.listKnownMachines(signal)),
-    ask("the engine's leader", fleet.engine(signal)),
-    ask('the state of the brake', fleet.brake(signal)),
-    ask('the anomalies of the registry', fleet.anomalies(signal)),
-    ask('the certificates of machines', fleet.certificates(signal)),
-  ])
+  const [lists, knownMachines = [], engine, brake, anomalies, certificates = [], applications = []] = await Promise.all(
+    [
+      Promise.all([fleet.listMachines(signal), fleet.listUnits(signal), fleet.listStates({}, signal)]).catch(
+        (error: unknown) => (store === undefined ? Promise.reject(error) : note(listsSubject, error)),
+      ),
+      ask('the machines that are down', fleet.listKnownMachines(signal)),
+      ask("the engine's leader", fleet.engine(signal)),
+      ask('the state of the brake', fleet.brake(signal)),
+      ask('the anomalies of the registry', fleet.anomalies(signal)),
+      ask('the certificates of machines', fleet.certificates(signal)),
+      ask('the applications', fleet.listApplications(signal)),
+    ],
+  )
   if (lists === undefined) return { store, unanswered: unanswered.filter(({ subject }) => subject === listsSubject) }
   const [listed, units, states] = lists
   const machines = machinesById(listed)
   const nowMs = clock.nowMs()
-  return { nowMs, store, machines, knownMachines, units, states, engine, brake, anomalies, certificates, unanswered }
+  return {
+    nowMs,
+    store,
+    machines,
+    knownMachines,
+    units,
+    states,
+    engine,
+    brake,
+    anomalies,
+    certificates,
+    applications,
+    unanswered,
+  }
 }
 
 const listsSubject = 'the machines and units'

@@ -16,6 +16,7 @@ export const problemKinds = [
   'backup',
   'stale',
   'machine',
+  'application',
   'unreadable',
   'failed',
   'restarting',

@@ -13,20 +13,27 @@ export type PollOptions<Event> = {
   readonly pauseMsMax: number
   /** How long to keep polling. Absent: no limit. */
   readonly timeoutMs?: number | undefined
+  /** How long failed rounds are retried: fleetd may be restarting, or the store may be electing a leader. Default 30 s. */
+  readonly outageMsMax?: number
 }
-
-/** Retry failed rounds for this long: fleetd may be restarting, or the store may be electing a leader. */
-const outageMsMax = 30_000
 
 /**
  * Repeats `attempt` until it returns true.
  *
  * @returns false on timeout
- * @throws the last error after 30 s of failed rounds; the signal's reason on abort
+ * @throws the last error after `outageMsMax` of failed rounds; the signal's reason on abort
  */
 export async function* poll<Event>(
   { clock = systemClock, signal }: OpsContext,
-  { attempt, progress, isRetryable, firstPauseMs, pauseMsMax, timeoutMs = Infinity }: PollOptions<Event>,
+  {
+    attempt,
+    progress,
+    isRetryable,
+    firstPauseMs,
+    pauseMsMax,
+    timeoutMs = Infinity,
+    outageMsMax = 30_000,
+  }: PollOptions<Event>,
 ): AsyncGenerator<Event, boolean> {
   const startedMs = clock.monotonicMs()
   const elapsedMs = (): number => clock.monotonicMs() - startedMs

@@ -3,7 +3,17 @@ import { openApiDocument, type RouteName } from '@cluster/fleet-api/internal'
 import { renderGoJson } from '@cluster/go-text'
 import { deleteUser, getAccessRules, putUser, setAccessControlEnabled } from './access.ts'
 import { getAnomalies } from './anomalies.ts'
+import {
+  commitApplication,
+  destroyApplication,
+  planApplication,
+  promote,
+  rollBackApplication,
+  scaleApplication,
+} from './application-commands.ts'
+import { getApplication, getApplicationHistory, listApplications } from './application-status.ts'
 import { authorityHandlers } from './authority.ts'
+import { findMissingBlobs, getBlob, putBlob } from './blobs.ts'
 import { getRescheduleBrake, releaseBrake } from './brake.ts'
 import type { RouteHandler } from './context.ts'
 import { getDiscoveryDocument } from './discovery.ts'
@@ -33,6 +43,18 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   getUnit,
   putUnit,
   deleteUnit,
+  listApplications,
+  getApplication,
+  commitApplication,
+  destroyApplication,
+  planApplication,
+  applicationHistory: getApplicationHistory,
+  rollBackApplication,
+  promoteApplication: promote,
+  scaleApplication,
+  findMissingBlobs,
+  getBlob,
+  putBlob,
   health: ({ isServing }) =>
     isServing()
       ? { status: 'ok' }

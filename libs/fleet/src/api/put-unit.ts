@@ -5,7 +5,7 @@ import { encodeWarningHeader, routes } from '@cluster/fleet-api/internal'
 import { getHeader, readText } from '@cluster/http/portable'
 import { err, ok, type Result } from '@cluster/prelude'
 import { findMachineOfCycles } from '@cluster/scheduler'
-import { checkUnit, renderUnitProblem } from '@cluster/unit-file'
+import { checkUnit, findApplyOnlySettings, renderUnitProblem, type UnitOption } from '@cluster/unit-file'
 import { toSchedulerState } from '../registry/cluster-view.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { customReply, type ErrorReply, errorReply } from './reply.ts'
@@ -16,7 +16,7 @@ import {
   type UnitRequest,
   validateUnitContent,
 } from './unit-request.ts'
-import { authorizeUnitSubmit } from './units.ts'
+import { authorizeUnitSubmit, refuseMember } from './units.ts'
 
 export const putUnit: RouteHandler<'putUnit'> = async (context, call) => {
   const { headers, body } = call.request
@@ -81,6 +81,8 @@ async function writeUnit(
   noteChange(`${state}; content ${content.hash}`)
   const denial = await authorizeUnitSubmit(guard, registry, name, content.hash)
   if (denial !== undefined) return err(denial)
+  const refusal = (await refuseMember(registry, name, stored, signal)) ?? refuseApplyOnlyKey(options)
+  if (refusal !== undefined) return err(refusal)
   const targetState = checkTargetState(name, stateText)
   if (!targetState.ok) return targetState
   noteRequest('unit', name, `${verbs[targetState.value]}${stored === undefined ? '' : ' --replace'}`)
@@ -94,6 +96,11 @@ async function writeUnit(
     warningKinds: [...warnings.map(({ kind }) => kind), ...cycles.map(() => 'machine-of-cycle')],
     warnings: [...warnings.map(renderUnitProblem), ...cycles],
   })
+}
+
+function refuseApplyOnlyKey(options: readonly UnitOption[]): ErrorReply | undefined {
+  const [found] = findApplyOnlySettings(options.map((option) => ({ ...option, name: option.name.trim() })))
+  return found && errorReply(400, `${found.message}: ${found.remedy}`)
 }
 
 /** Warns of `MachineOf=` cycles, whose units can never be placed. The request is accepted: each unit is valid alone. */

@@ -15,6 +15,7 @@ import {
   readText,
 } from '@cluster/http/portable'
 import { describeError, err, isClusterError, ok, type Result } from '@cluster/prelude'
+import { checkUnitName } from '@cluster/unit-file'
 import {
   agentOnlyDenialMessage,
   agentPrincipal,
@@ -38,6 +39,8 @@ const accessOf: Readonly<Record<RoutePermission, (name: string) => FleetAccess |
   read: () => ({ action: 'read' }),
   'own-session': () => ({ action: 'read' }),
   run: (unit) => ({ action: 'run', unit }),
+  'run-some': () => ({ action: 'run', unit: undefined }),
+  'submit-some': () => ({ action: 'submit', unit: undefined }),
   manage: () => ({ action: 'manage' }),
   'manage-machine': (machine) => ({ action: 'manage', machine }),
 }
@@ -98,10 +101,18 @@ async function authorizeAndHandle(options: ApiContext, request: HttpRequest, ent
   const noteRequest: RouteRequest['noteRequest'] = (...noted) => void requested.push(noted)
   const call = { name, request, signal: request.signal, noteChange, noteRequest }
   const needed = accessOf[entry.route.right](name)
-  if (needed === undefined) return handle(options, entry, { ...call, guard: () => undefined })
+  if (needed === undefined) return handle(options, entry, { ...call, user: 'guest', guard: () => undefined })
   const caller = await authenticate(options, request)
+  // Only a role such as `operator:shop/` needs the owner of the unit in the path, which costs a read.
+  const needsOwner =
+    entry.route.right === 'run' && caller.kind === 'user' && caller.roles.some((role) => role.endsWith('/'))
+  const application =
+    needsOwner && checkUnitName(name).ok
+      ? await options.registry.applications.readOwner(name, request.signal)
+      : undefined
   let rule = ''
-  const guard: AccessCheck = (access) => {
+  const guard: AccessCheck = (asked) => {
+    const access = 'unit' in asked && asked.unit === name ? { application, ...asked } : asked
     const decision = decideAccess(caller, access, fleetAccessRules)
     rule = decision.rule
     if (decision.kind === 'deny') return denialReply(caller, access, rule)
@@ -115,7 +126,10 @@ async function authorizeAndHandle(options: ApiContext, request: HttpRequest, ent
     return errorReply(403, agentOnlyDenialMessage)
   }
   const denial = guard(needed)
-  const response = denial === undefined ? await handle(options, entry, { ...call, guard }) : errorResponse(denial)
+  const response =
+    denial === undefined
+      ? await handle(options, entry, { ...call, user: principalName(caller), guard })
+      : errorResponse(denial)
   const { status } = response
   const user = principalName(caller)
   for (const [subjectKind, subject, action] of status < 400 ? requested : [])

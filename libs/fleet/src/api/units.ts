@@ -64,11 +64,38 @@ export const getUnit: RouteHandler<'getUnit'> = async ({ registry }, { name, req
 export const deleteUnit: RouteHandler<'deleteUnit'> = async ({ registry }, { name, signal, guard, noteRequest }) => {
   const stored = await lookUpUnit(registry, name, signal)
   if (stored === undefined) return unitNotFoundReply()
-  const refusal = await authorizeUnitSubmit(guard, registry, name, stored.units.get(name)?.hash)
+  const denial = await authorizeUnitSubmit(guard, registry, name, stored.units.get(name)?.hash)
+  const refusal = denial ?? (await refuseMember(registry, name, stored, signal))
   if (refusal !== undefined) return refusal
   noteRequest('unit', name, 'destroy')
   await registry.api.destroyUnit(name, signal)
   return undefined
+}
+
+/**
+ * Refuses to destroy or replace a member of an application, and to create an instance of one of its templates. The
+ * leader would undo it.
+ *
+ * @param stored the view of the unit; `undefined` if it does not exist
+ */
+export async function refuseMember(
+  { applications }: Registry,
+  name: string,
+  stored: ClusterView | undefined,
+  signal: AbortSignal,
+): Promise<ErrorReply | undefined> {
+  const { isInstance = false, template = '' } = parseFleetName(name) ?? {}
+  const isNewInstance = stored === undefined && isInstance
+  const owner = isNewInstance
+    ? (await applications.readGroupOwners(signal)).get(template)
+    : stored?.records.owner.get(name)
+  // A unit whose application's key was deleted in the store could otherwise never be removed.
+  if (owner === undefined || !(await applications.exists(owner, signal))) return undefined
+  const scale = isInstance
+    ? `, or the number of instances with "fleetctl scale ${template.replace(/\.service$/, '')} N"`
+    : ''
+  const remedy = `change its directory and run "fleetctl apply"${scale}`
+  return errorReply(409, `${name} belongs to the application ${owner}: ${remedy}`)
 }
 
 /**

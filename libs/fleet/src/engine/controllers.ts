@@ -3,6 +3,7 @@ import type { ControllerFactory } from '../controller.ts'
 import { createEventRecorder, runEventRetention } from '../event-log/event-recorder.ts'
 import { createRolloutController } from '../rollout/controller.ts'
 import { runAssignmentWriter } from './assignments.ts'
+import { runBlobCollector } from './blob-collector.ts'
 import { createEngine } from './engine.ts'
 import { runMachineRecorder } from './machine-records.ts'
 import { runRefusalRecorder } from './refusals.ts'
@@ -20,5 +21,6 @@ export const engineControllers: ControllerFactory = (context) => {
     { run: (signal) => runMachineRecorder(context, signal) },
     { run: (signal) => runRefusalRecorder(context, signal) },
     { run: (signal) => runAssignmentWriter(context, signal) },
+    { run: (signal) => runBlobCollector(context, signal) },
   ]
 }

@@ -177,16 +177,27 @@ async function isSameStore(
 async function compare({ from, to, keyspace, prefixes }: StoreMigrationOptions, signal?: AbortSignal) {
   const read = async (store: Kv, prefix: Key): Promise<readonly KvEntry[]> => {
     const { entries } = await store.range(prefix, signal)
-    return prefix === keyspace.prefix ? entries.filter((entry) => isLasting(entry, keyspace)) : entries
+    const isOwn = prefix === keyspace.prefix || prefix === keyspace.data
+    return isOwn ? entries.filter((entry) => isLasting(entry, keyspace)) : entries
   }
   // Copy password hashes only if there are any, because the store's user may not be allowed to read their prefix.
   const { users } = decodeAccessRules((await from.get(keyspace.access, signal))?.value)
   const passwords = [...users.values()].some(({ passwordId }) => passwordId !== undefined) ? [keyspace.passwords] : []
+  const data = (await mayLackData(from, keyspace, signal)) ? [] : [keyspace.data]
   return Promise.all(
-    [keyspace.prefix, ...passwords, ...prefixes].map(async (prefix) => {
+    [keyspace.prefix, ...data, ...passwords, ...prefixes].map(async (prefix) => {
       const [source, target] = await Promise.all([read(from, prefix), read(to, prefix)])
       return { entries: source.length, plan: planCopy(source, target) }
     }),
+  )
+}
+
+/** Whether the store's user may not read `PREFIX-data`, and no application needs it. */
+async function mayLackData(from: Kv, keyspace: Keyspace, signal?: AbortSignal): Promise<boolean> {
+  if ((await from.range(keyspace.applications, signal)).entries.length > 0) return false
+  return await from.range(keyspace.blobIndexes, signal).then(
+    () => false,
+    (error: unknown) => isClusterError(error, 'kv/refused') || Promise.reject(error),
   )
 }
 

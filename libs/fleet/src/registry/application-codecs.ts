@@ -1,5 +1,6 @@
 /** Codecs for the values of applications, steps and blobs. None of them is in fleet. */
 
+import { fileEntriesSchema, revisionSchema, sha256Schema, updateFailureSchema } from '@cluster/fleet-api/internal'
 import { err, ok, type Result } from '@cluster/prelude'
 import {
   type Application,
@@ -23,11 +24,6 @@ export const jsonCodec = <Value>(schema: v.GenericSchema<unknown, Value>) => ({
 const optionalText = v.optional(v.string())
 const flag = v.optional(v.literal(true))
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
-const sha256 = v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/))
-
-const failure = v.optional(
-  v.object({ unit: v.string(), machine: optionalText, text: v.string(), log: v.optional(v.array(v.string())) }),
-)
 
 export const application = jsonCodec<Application>(
   v.object({
@@ -35,13 +31,13 @@ export const application = jsonCodec<Application>(
     revisions: v.array(
       v.object({
         number: count,
-        sha256,
+        sha256: sha256Schema,
         atMs: v.number(),
         user: v.string(),
         cause: v.string(),
         outcome: v.optional(v.picklist(['done', 'rolled-back', 'halted', 'superseded'])),
-        failure,
         takenOver: v.optional(v.array(v.string())),
+        failure: updateFailureSchema,
       }),
     ),
     good: v.optional(count),
@@ -49,7 +45,7 @@ export const application = jsonCodec<Application>(
     isPromoted: flag,
     isForced: flag,
     unitsToStart: v.optional(v.array(v.string())),
-    rollbackFailure: failure,
+    rollbackFailure: updateFailureSchema,
   }),
 )
 
@@ -102,33 +98,8 @@ export const blob = {
     /^[A-Za-z0-9+/]*={0,2}$/.test(text) ? ok(Buffer.from(text, 'base64')) : err({ message: 'not base64' }),
 }
 
-const isInside = (path: string): boolean => path.split('/').every((part) => !/^\.{0,2}$|\0/.test(part))
-
-const fileEntries = v.array(
-  v.object({
-    path: v.pipe(v.string(), v.check(isInside, 'a path leaves its directory')),
-    sha256: v.optional(sha256),
-    isExecutable: flag,
-  }),
-)
-
-const fileSet = jsonCodec<FileSet>(v.object({ files: fileEntries }))
-
-const revision = jsonCodec<Revision>(
-  v.object({
-    groups: v.array(
-      v.object({
-        name: v.string(),
-        text: v.string(),
-        targetState: v.picklist(['loaded', 'launched']),
-        replicas: v.optional(count),
-        instances: v.optional(v.array(v.object({ instance: v.string(), text: optionalText }))),
-        source: v.string(),
-      }),
-    ),
-    sources: fileEntries,
-  }),
-)
+const fileSet = jsonCodec<FileSet>(v.object({ files: fileEntriesSchema }))
+const revision = jsonCodec<Revision>(revisionSchema)
 
 /** Decodes the blob that `FileSet=` names. */
 export const decodeFileSet = (bytes: Uint8Array): Result<FileSet, DecodeError> =>

@@ -349,6 +349,10 @@ export const registryKeys = {
   blob: { kind: 'blob', path: '-data/blobs/{sha256}', codec: applicationCodecs.blob, writers: ['api', 'engine'] },
   /** The last events of a unit, an application, a machine or the cluster: see `event-store.ts`. */
   eventLog: { kind: 'event-log', path: '-data/events/{of}/{name}', codec: eventLogCodec, writers: ['api', 'engine'] },
+  /** The size of a blob, or a mark that it is being written or deleted: see `blobs.ts`. */
+  blobIndex: { kind: 'blob-index', path: '-data/blob-index/{sha256}', codec: plainText, writers: ['api', 'engine'] },
+  /** The application that is committing a revision with this new group. It has a TTL. */
+  reservation: { kind: 'reservation', path: '-data/reservations/{group}', codec: plainText, writers: ['api'] },
   /** Users and roles of the API. */
   access: {
     kind: 'access',
@@ -404,6 +408,10 @@ export const registryDirectories = {
   machineKeys: { path: '/machines/{machine}' },
   logQuestions: { path: '/log/{machine}' },
   passwords: { path: '-passwords' },
+  applications: { path: '/apps' },
+  /** What is too large, or changes too often, for every machine to follow it. */
+  data: { path: '-data' },
+  blobIndexes: { path: '-data/blob-index' },
   blobs: { path: '-data/blobs', agentMayRead: true },
   eventLogs: { path: '-data/events' },
   eventLogsOfKind: { path: '-data/events/{of}' },

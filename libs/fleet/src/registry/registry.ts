@@ -3,12 +3,17 @@
  * another has a precondition. Source: docs/rules/fleet.md §4.
  */
 import type { Kv, KvEntry } from '@cluster/kv'
+import { getOrCreate } from '@cluster/prelude'
+import type { TargetState } from '@cluster/scheduler'
+import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
 import { runYielding } from '../yielding.ts'
 import { createAgentWrites } from './agent-writes.ts'
 import { createApiWrites } from './api-writes.ts'
+import { createApplicationStore } from './application-store.ts'
+import { createBlobStore } from './blobs.ts'
 import { createAtMostOneClaimWrites } from './claim-writes.ts'
 import type { ClusterView } from './cluster-view.ts'
-import { type AccessRules, decodeAccessRules, decodeJobObject } from './codec.ts'
+import { type AccessRules, decodeAccessRules, decodeJobObject, encodeJobObject, encodeUnitText } from './codec.ts'
 import { createEngineWrites } from './engine-writes.ts'
 import { createEventStore } from './event-store.ts'
 import type { Keyspace } from './keyspace.ts'
@@ -26,6 +31,7 @@ const machineReadsMax = 8
 export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = true } = {}) {
   const reader = createClusterViewReader(keyspace)
   const api = createApiWrites(kv, keyspace)
+  const blobs = createBlobStore(kv, keyspace)
   let lastRead: Promise<unknown> = Promise.resolve()
   return {
     /** Reads the whole registry from the store. */
@@ -40,6 +46,23 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
       const reading = lastRead.then(read, read)
       lastRead = reading
       return await reading
+    },
+    /** Reads the view that the registry would give with these units created or replaced. Writes nothing. */
+    async readViewWith(
+      units: readonly { readonly name: string; readonly text: string; readonly targetState: TargetState }[],
+      signal?: AbortSignal,
+    ): Promise<ClusterView> {
+      const { entries, revision } = await kv.range(keyspace.prefix, signal, registryRangeOptions)
+      const byKey = new Map(entries.map((entry) => [entry.key, entry]))
+      const put = (key: string, value: string) => byKey.set(key, { key, value, revision })
+      const hashes = new Map<string, string>()
+      for (const { name, text, targetState } of units) {
+        const hash = getOrCreate(hashes, text, () => hashOptions(readOptionsOrEmpty(text)))
+        put(keyspace.jobObject(name), encodeJobObject({ name, hash }))
+        put(keyspace.targetState(name), targetState)
+      }
+      for (const [text, hash] of hashes) put(keyspace.unitText(hash), encodeUnitText(text))
+      return await runYielding(createClusterViewReader(keyspace).readYielding(byKey.values(), revision))
     },
     /** Reads a view of one unit, with its machine, states and orders; `undefined` if there is no such unit. */
     async readUnit(name: string, signal?: AbortSignal): Promise<ClusterView | undefined> {
@@ -88,6 +111,8 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
       removeMachineRecords(kv, keyspace, machine, { keep: 'nothing', keepsCompletions: true }),
 
     api,
+    blobs,
+    applications: createApplicationStore(kv, keyspace, blobs),
     engine: createEngineWrites(kv, keyspace),
     rollout: createRolloutWrites(kv, keyspace),
     agent: createAgentWrites(kv, keyspace, hasLegacyStates),

@@ -66,6 +66,15 @@ export function kvContract({ name, open, supports }: KvContractOptions): void {
     }
 
     describe('reading', () => {
+      it('returns the base64 of a file of 1 MiB, also if every character is escaped on the wire', async () => {
+        const { kv, at } = start()
+        const value = '+/'.repeat(2 * Math.ceil(2 ** 20 / 3))
+        for (const name of ['a', 'b', 'c', 'd']) await put(kv, `${at}/${name}`, value)
+        expect((await kv.get(`${at}/a`))?.value === value).toBe(true)
+        expect((await kv.range(at)).entries.map((entry) => entry.value === value)).toEqual([true, true, true, true])
+        await kv.deletePrefix(at)
+      })
+
       it('returns no entries and the current revision for a prefix that does not exist', async () => {
         const { kv, at } = start()
         const before = await put(kv, `${at}-other/a`, '1')

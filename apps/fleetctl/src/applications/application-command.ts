@@ -1,0 +1,207 @@
+/** What the commands of applications share: flags, refusals, and the progress and the end of an update. */
+import {
+  booleanFlag,
+  choiceFlag,
+  exitCodes,
+  type FlagValues,
+  isInterruption,
+  numberFlag,
+  printJson,
+  renderLines,
+  startProgress,
+} from '@cluster/cli'
+import {
+  type ApplicationMember,
+  type ApplicationPlan,
+  type ApplicationStatus,
+  isFleetApiError,
+} from '@cluster/fleet-api'
+import {
+  type ApplicationEvent,
+  type ApplicationGoal,
+  type ApplicationOutcome,
+  countReady,
+  type MachinesById,
+  machineLabel,
+  readKnownMachinesOrNone,
+  renderApplicationOutcome,
+  renderUpdateFailure,
+  runOperation,
+  watchApplication,
+  withMachineLabels,
+} from '@cluster/fleet-ops'
+import { escapeControlCharacters, nearestWord } from '@cluster/prelude'
+import type { SourceProblem } from '@cluster/rollout'
+import type { FleetContext } from '../context.ts'
+import { noBlockFlag } from '../flags.ts'
+import {
+  describeFailure,
+  FleetctlError,
+  printErrorLines,
+  printStderr,
+  requireSupportedRoute,
+} from '../print/messages.ts'
+
+export const textOrJsonFlag = choiceFlag({
+  choices: ['text', 'json'],
+  default: 'text',
+  placeholder: 'FORM',
+  help: 'Form of the answer: text or json',
+})
+
+/** The flags of every command that commits and then watches. */
+export const watchFlags = {
+  noBlock: noBlockFlag,
+  output: textOrJsonFlag,
+  timeout: numberFlag({ placeholder: 'SECONDS', default: 0, help: 'Watch at most this long (0 = no limit)' }),
+}
+
+export const forceFlag = booleanFlag({
+  help: 'Go on although a member fits on no machine, or members are unavailable already',
+})
+
+/** Arguments with which fleetctl lists applications for shell completion. */
+export const applicationCompletionArgs = 'list-apps --quiet'
+
+/** Lines from the cluster, made fit for a terminal: machines by name, and no control characters. */
+export const forTerminal = (lines: readonly string[], machines: MachinesById): readonly string[] =>
+  lines.map((line) => escapeControlCharacters(withMachineLabels(line, machines)))
+
+/**
+ * Awaits a request about an application.
+ *
+ * @throws FleetctlError `fleetctl/refused` if there is no such application, or with fleetd's reason for a refusal
+ */
+export async function askAbout<Value>(context: FleetContext, name: string, request: Promise<Value>) {
+  const reply = await requireSupportedRoute('manage applications', request).catch(async (error: unknown) => {
+    const { status = 500, message = '' } = (isFleetApiError(error) && error.answer) || {}
+    if (status >= 500 || message === '') throw error
+    const lines = forTerminal(`Nothing done: ${message}`.split('\n'), await readKnownMachinesOrNone(context))
+    throw new FleetctlError('fleetctl/refused', lines.join('\n'))
+  })
+  // The cast is safe, but the compiler does not narrow a type parameter.
+  if (reply !== 'no-such-application') return reply as Exclude<Value, 'no-such-application'>
+  const near = nearestWord(
+    name,
+    (await context.fleet.listApplications(context.signal)).map((each) => each.name),
+  )
+  const hint = near === undefined ? '"fleetctl list-apps" shows all.' : `Did you mean ${near}/?`
+  throw new FleetctlError('fleetctl/refused', `There is no application ${name}. ${hint}`)
+}
+
+/** The result of a command for `--output json`. Scripts rely on these keys. */
+export const printResultJson = (
+  { io }: FleetContext,
+  application: string | null,
+  outcome: ApplicationOutcome['kind'] | 'committed' | 'refused' | 'interrupted' | 'unknown',
+  {
+    plan,
+    status,
+    problems,
+  }: {
+    plan?: ApplicationPlan | undefined
+    status?: ApplicationStatus | undefined
+    problems?: readonly SourceProblem[]
+  },
+): void => printJson(io, { application, outcome, plan: plan ?? null, status: status ?? null, problems })
+
+/** Shows the progress of a commit, and then its outcome. Returns the exit code. */
+export async function followApplication(
+  context: FleetContext,
+  name: string,
+  goal: ApplicationGoal,
+  {
+    noBlock,
+    output,
+    timeout,
+  }: Pick<FlagValues<typeof watchFlags>, 'noBlock' | 'timeout'> & { readonly output: string },
+): Promise<number> {
+  const { io, clock } = context
+  const [isJson, plan] = [output === 'json', 'plan' in goal ? goal.plan : undefined]
+  const goesOn = `The cluster goes on; to see how far it is: fleetctl status ${name}/`
+  if (noBlock) {
+    if (isJson) printResultJson(context, name, 'committed', { plan })
+    else io.stdout.write(`Committed. ${goesOn}\n`)
+    return exitCodes.done
+  }
+  const progress = startProgress(io, clock)
+  try {
+    const machines = await readKnownMachinesOrNone(context)
+    const describe = createEventDescriber(machines)
+    const watching = watchApplication(context, name, goal, { timeoutMs: timeout > 0 ? timeout * 1000 : undefined })
+    const outcome = await runOperation(watching, (event) => {
+      if (event.kind === 'application-progress') return progress.show(progressText(event.status))
+      if (event.kind === 'waiting') return progress.show('waiting for the removed units to stop')
+      const lines = isJson ? [] : describe(event)
+      if (lines.length > 0) progress.clear()
+      io.stdout.write(renderLines(forTerminal(lines, machines)))
+    }).finally(progress.clear)
+    const [heading, ...details] = renderApplicationOutcome(name, outcome)
+    const lines = forTerminal([heading, ...details.map((line) => `  ${line}`)], machines)
+    const isSuccess = goal.kind === 'destroy' ? outcome.kind === 'destroyed' : ['done', 'paused'].includes(outcome.kind)
+    if (isJson) printResultJson(context, name, outcome.kind, { plan, status: outcome.status })
+    else if (isSuccess) io.stdout.write(renderLines(lines))
+    return isSuccess ? exitCodes.done : printErrorLines(context, ...lines)
+  } catch (error) {
+    if (isJson) printResultJson(context, name, isInterruption(error) ? 'interrupted' : 'unknown', { plan })
+    if (isInterruption(error)) {
+      printStderr(context, `Interrupted. ${goesOn}`)
+      return exitCodes.interrupted
+    }
+    const { message, more } = describeFailure(error)
+    return printErrorLines(context, `Error watching ${name}: ${message}`, ...more, goesOn)
+  }
+}
+
+function progressText(status: ApplicationStatus | undefined): string {
+  if (status === undefined) return 'the cluster does not answer; trying again'
+  const { ready, size } = countReady(status)
+  return status.state === 'destroying'
+    ? 'removing units'
+    : `${status.state.replace('-', ' ')}: ${ready} of ${size} ready`
+}
+
+/** A member's phase, with the reason if it is not ready. */
+export function memberPhaseText({ phase, detail, unit }: ApplicationMember): string {
+  const texts: Readonly<Record<string, string>> = {
+    missing: 'not created yet',
+    unplaced: `waits for a machine (fleetctl why ${unit})`,
+    lost: 'its machine is lost',
+    fetching: 'fetching its files or its image',
+    'not-ready': 'not ready',
+  }
+  return `${texts[phase] ?? phase}${detail === undefined ? '' : `: ${detail}`}`
+}
+
+/** Gives a line for each change that an operator cares about, and none for a change that would read the same again. */
+function createEventDescriber(machines: MachinesById) {
+  const lastTexts = new Map<string, string>()
+  return (event: Exclude<ApplicationEvent, { kind: 'application-progress' | 'waiting' }>): readonly string[] => {
+    if (event.kind === 'group-waits') return [`${event.group} waits: ${event.reason}`]
+    if (event.kind === 'rolling-back') {
+      const { name, newest, good } = event.status
+      return [
+        `${name}: rolling back to revision ${good}: ${renderUpdateFailure(newest.failure)[0] ?? 'a member has failed'}`,
+      ]
+    }
+    const { member } = event
+    const spare = member.role === 'spare' ? ' (spare)' : ''
+    const subject = `${member.unit}${spare}${member.machine === undefined ? '' : ` on ${machineLabel(member.machine, machines)}`}`
+    const text = event.kind === 'member-removed' ? 'removed' : memberChangeText(member, event.before)
+    if (text === undefined || lastTexts.get(subject) === text) return []
+    lastTexts.set(subject, text)
+    return [`${subject}: ${text}`]
+  }
+}
+
+function memberChangeText(member: ApplicationMember, before: ApplicationMember | undefined): string | undefined {
+  const { phase, step, revision, isReady, role } = member
+  // Every new unit is without a machine for a moment. If that lasts, its group says what it waits for.
+  if (phase === 'missing' || phase === 'unplaced' || role === 'leaving') return undefined
+  if (!isReady || phase === 'fetching') return memberPhaseText(member)
+  const isSameRun = before?.isReady === true && before.phase === phase && before.revision === revision
+  if (isSameRun && before.step !== undefined && step === undefined) return 'passed'
+  // The text of a member that was left alone is that of the good revision too, so its number changes at a rollback.
+  const isLeftAlone = before?.isReady === true && step === undefined && before.step === undefined
+  return isSameRun || isLeftAlone || revision === undefined ? undefined : `${phase} with revision ${revision}`
+}

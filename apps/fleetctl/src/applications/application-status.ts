@@ -1,0 +1,48 @@
+/** `fleetctl status shop/`: the state of an application, and each of its members. */
+import { exitCodes, printJson, renderLines, renderTable } from '@cluster/cli'
+import { countReady, machineLabel, membersOf, readKnownMachines, renderApplicationOutcome } from '@cluster/fleet-ops'
+import type { FleetContext } from '../context.ts'
+import { askAbout, forTerminal, memberPhaseText } from './application-command.ts'
+
+/** Returns exit code 1 if the last update has failed, or if a member is not ready while no update is under way. */
+export async function printApplicationStatus(
+  context: FleetContext,
+  name: string,
+  form: 'text' | 'json',
+): Promise<number> {
+  const { io, fleet, signal } = context
+  const [status, machines] = await Promise.all([
+    askAbout(context, name, fleet.getApplication(name, signal)),
+    readKnownMachines(context),
+  ])
+  const { state, newest, good, groups } = status
+  const { ready, size } = countReady(status)
+  const isWell = state === 'done' ? ready === size : state !== 'halted' && state !== 'rolled-back'
+  if (form === 'json') printJson(io, status)
+  else {
+    const verbs = {
+      rolling: `rolling out revision ${newest.number}`,
+      'rolling-back': `revision ${newest.number} failed; rolling back to revision ${good}`,
+    }
+    const [heading, ...details] =
+      state === 'rolling' || state === 'rolling-back'
+        ? [`${name}: ${verbs[state]}; ${ready} of ${size} ready`]
+        : renderApplicationOutcome(name, { kind: state === 'destroying' ? 'destroyed' : state, status })
+    const rows = membersOf(status).map((member) => {
+      const { unit, machine, revision, role, step } = member
+      const notes = [role === 'member' ? undefined : role, step && `${step} under way`].filter(
+        (note) => note !== undefined,
+      )
+      const text = `${memberPhaseText(member)}${notes.length === 0 ? '' : ` (${notes.join(', ')})`}`
+      return [unit, machineLabel(machine, machines), `${revision ?? '-'}`, text]
+    })
+    const waits = groups.flatMap((group) =>
+      group.waitsFor === undefined ? [] : [`${group.name} waits: ${group.waitsFor}`],
+    )
+    io.stdout.write(
+      renderLines([...forTerminal([heading, ...[...details, ...waits].map((line) => `  ${line}`)], machines), '']),
+    )
+    io.stdout.write(renderTable([['UNIT', 'MACHINE', 'REVISION', 'STATE'], ...rows]))
+  }
+  return isWell ? exitCodes.done : exitCodes.failed
+}

@@ -1,0 +1,17 @@
+/** `fleetctl destroy shop/`: the leader removes the units, dependants first, and then the history. Data and homes stay. */
+import { membersOf } from '@cluster/fleet-ops'
+import type { FleetContext } from '../context.ts'
+import { askAbout, followApplication } from './application-command.ts'
+
+/** Returns the exit code. */
+export async function destroyApplication(
+  context: FleetContext,
+  name: string,
+  flags: Parameters<typeof followApplication>[3],
+): Promise<number> {
+  const { fleet, signal } = context
+  // The leader can be quicker than the first look of the watch, which must still wait for these units to stop.
+  const units = membersOf(await askAbout(context, name, fleet.getApplication(name, signal))).map(({ unit }) => unit)
+  await askAbout(context, name, fleet.destroyApplication(name, signal))
+  return await followApplication(context, name, { kind: 'destroy', units }, flags)
+}

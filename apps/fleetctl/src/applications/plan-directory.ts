@@ -1,0 +1,84 @@
+/** The first half of `apply`, and all of `diff`: reads a directory, asks for its plan, and shows it. Writes nothing. */
+import { renderLines, stringFlag } from '@cluster/cli'
+import type { ApplicationPlan } from '@cluster/fleet-api'
+import { type CommitOptions, type RevisionContent, readKnownMachinesOrNone } from '@cluster/fleet-ops'
+import { err, escapeControlCharacters, ok, type Result } from '@cluster/prelude'
+import type { SourceProblem } from '@cluster/rollout'
+import type { FleetContext } from '../context.ts'
+import { detectTextStyle } from '../print/text-style.ts'
+import { askAbout, forTerminal } from './application-command.ts'
+import { renderPlan } from './plan-text.ts'
+import { renderManualChanges, renderSourceChanges } from './source-diff.ts'
+
+export const nameFlag = stringFlag({ placeholder: 'NAME', help: "The application's name; default: the directory's" })
+
+export type PlannedDirectory = {
+  readonly content: RevisionContent
+  readonly plan: ApplicationPlan
+  /** The directory as it was typed, with a slash at its end; `''` for the working directory. */
+  readonly directory: string
+}
+
+/** Prints warnings and errors with their file and line, and returns the errors as its own. */
+export async function planDirectory(
+  context: FleetContext,
+  path: string,
+  { name, ...options }: CommitOptions & { readonly name: string },
+): Promise<Result<PlannedDirectory, readonly SourceProblem[]>> {
+  const { io, host, files, fleet, signal } = context
+  const cluster = new Map((await fleet.listUnits(signal)).map((unit) => [unit.name, unit.options]))
+  const read = await host.readApplication(path, name.replace(/\/$/, '') || undefined, cluster)
+  const lines = (read.ok ? read.value.warnings : read.error).flatMap((problem) => [
+    `${problem.path}${problem.path === path ? '' : `:${problem.line}`}: ${problem.severity}: ${problem.message}`,
+    `  ${problem.remedy}`,
+  ])
+  io.stderr.write(renderLines(lines.map(escapeControlCharacters)))
+  if (!read.ok) return err(read.error)
+  const { name: application, revision, blobs } = read.value
+  const request = fleet.planApplication(application, { ...options, isNamed: name !== '', revision }, signal)
+  const isDirectory = path.endsWith('/') || (await files.isFolder(path))
+  const directory = isDirectory ? path.replace(/\/*$/, '/') : path.slice(0, path.lastIndexOf('/') + 1)
+  return ok({ content: { revision, blobs }, plan: await askAbout(context, application, request), directory })
+}
+
+/** Prints the plan, and up to `linesMax` changed lines of each file. The files of a new application are not shown. */
+export async function printPlan(
+  context: FleetContext,
+  { plan, content }: PlannedDirectory,
+  stream: 'stdout' | 'stderr',
+  linesMax: number,
+): Promise<void> {
+  const style = { ...detectTextStyle(context, stream, await readKnownMachinesOrNone(context)), linesMax }
+  const sources = await renderSourceChanges(context, plan.basedOn === 0 ? [] : plan.sources, content.blobs, style)
+  context.io[stream].write(
+    renderPlan(plan, style) + sources + (await renderManualChanges(context, plan, content, style)),
+  )
+}
+
+/** Prints each refusal with its file and line, its reasons and its remedy. */
+export async function printRefusals(
+  context: FleetContext,
+  { content, directory }: PlannedDirectory,
+  refusals: ApplicationPlan['refusals'],
+): Promise<void> {
+  const lines = refusals.flatMap(({ source, line, text, reasons = [], hint }) => [
+    `${source === undefined ? directory || '.' : `${directory}${locate(content, source, line)}`}: error: ${text}`,
+    ...[line, ...reasons, hint].flatMap((detail) => (detail ? `  ${detail}` : [])),
+  ])
+  if (lines.length > 0) context.io.stderr.write(renderLines(forTerminal(lines, await readKnownMachinesOrNone(context))))
+}
+
+/** Finds a line of a stored text in the unit's file or in a drop-in. fleetd knows only the stored text. */
+function locate({ revision, blobs }: RevisionContent, source: string, line: string | undefined): string {
+  const candidates = [
+    ...revision.sources.filter(({ path }) => path === source),
+    ...revision.sources.filter(({ path }) => path.startsWith(`${source}.d/`)),
+    ...revision.sources.filter(({ path }) => /\.d\/[^/]+\.conf$/.test(path)),
+  ]
+  for (const { path, sha256 = '' } of candidates) {
+    const lines = new TextDecoder().decode(blobs.get(sha256)).split('\n')
+    const at = lines.findIndex((each) => each.trim().replace(/\s*=\s*/, '=') === line)
+    if (at >= 0) return `${path}:${at + 1}`
+  }
+  return `${source}:1`
+}

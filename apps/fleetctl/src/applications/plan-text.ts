@@ -1,0 +1,104 @@
+/** The plan of an `apply`, a rollback or a `scale`: a heading, and a line for each group. */
+import { renderLines } from '@cluster/cli'
+import type { ApplicationPlan } from '@cluster/fleet-api'
+import { joinTruncated, machineLabel, pluralize } from '@cluster/fleet-ops'
+import { escapeControlCharacters } from '@cluster/prelude'
+import { isMemberAffected } from '@cluster/rollout'
+import type { TextStyle } from '../print/text-style.ts'
+
+type Group = ApplicationPlan['groups'][number]
+type Member = Group['members'][number]
+
+/** Whether a commit would do anything. */
+export const hasDifferences = ({ basedOn, revision, groups }: ApplicationPlan): boolean =>
+  revision !== basedOn || groups.some(({ members }) => members.some(isMemberAffected))
+
+/** `+` added, `-` removed, `~` changed, `=` unchanged. */
+export function renderPlan(plan: ApplicationPlan, style: TextStyle): string {
+  const { application, basedOn, revision, groups } = plan
+  const { paint } = style
+  const heading =
+    revision === basedOn
+      ? `revision ${revision} has this content already`
+      : basedOn === 0
+        ? 'new application'
+        : `revision ${basedOn} -> ${revision}`
+  const width = Math.max(...groups.map(({ name }) => name.length))
+  const colours = { '+': paint.good, '-': paint.bad, '~': paint.bold, '=': paint.dim }
+  const lines = groups.flatMap((group) => {
+    const [first = 'unchanged', ...more] = [...actionsOf(group), ...notesOf(group, style)].map(escapeControlCharacters)
+    const mark = markOf(group)
+    return [
+      `  ${colours[mark](`${mark} ${group.name.padEnd(width)}`)}  ${first}`,
+      ...more.map((line) => `${' '.repeat(width + 6)}${line}`),
+    ]
+  })
+  return renderLines([paint.bold(`${application}: ${heading}`), ...lines])
+}
+
+function markOf({ members, source }: Group): '+' | '-' | '~' | '=' {
+  if (source === undefined) return '-'
+  if (!members.some(isMemberAffected)) return '='
+  return members.every(({ change }) => change === 'add') ? '+' : '~'
+}
+
+function actionsOf(group: Group): readonly string[] {
+  const { name, members, isGlobal } = group
+  const line = (action: string, has: (member: Member) => boolean | undefined): readonly string[] => {
+    const units = members.filter(has).map(({ unit }) => unit)
+    if (units.length === 0) return []
+    if (units[0] === name) return [action]
+    const subject = units.length === members.length ? pluralize(units.length, 'instance') : joinTruncated(units, 4)
+    return [`${subject}: ${action}`]
+  }
+  return [
+    ...line(isGlobal ? 'add, on every machine that fits' : 'add', ({ change }) => change === 'add'),
+    ...line('take over (it was started by hand)', ({ isTakenOver }) => isTakenOver),
+    ...line('changed by hand', ({ isEdited }) => isEdited),
+    ...line('stopped by hand: start again', ({ isStopped }) => isStopped),
+    ...line(`restart${paceOf(group)}`, ({ change }) => change === 'restart'),
+    ...line(`reload${paceOf(group)}`, ({ change }) => change === 'reload'),
+    ...line('new settings, no restart', ({ change }) => change === 'settings'),
+    ...line('start', ({ targetState }) => targetState === 'launched'),
+    ...line('load, but do not start', ({ targetState }) => targetState === 'loaded'),
+    ...line('remove, when all others are ready', ({ change }) => change === 'remove'),
+    ...(members.some(isMemberAffected) ? [] : ['unchanged']),
+  ]
+}
+
+function paceOf({ members, isGlobal, maxUnavailable, spare, canary }: Group): string {
+  const isSingle = members.length === 1 && !isGlobal
+  const count = maxUnavailable === '1' || maxUnavailable === '0' ? 'one' : maxUnavailable
+  const noRoom =
+    maxUnavailable === '0' ? 'waits: a spare fits nowhere, and MaxUnavailable=0' : 'without a spare (it fits nowhere)'
+  return [
+    isSingle || count === undefined ? undefined : `${count}${isGlobal && count === 'one' ? ' machine' : ''} at a time`,
+    spare && (spare === 'first' ? 'a spare first' : noRoom),
+    canary && `pause after ${canary} until "promote"`,
+  ]
+    .map((part) => (part ? `, ${part}` : ''))
+    .join('')
+}
+
+function notesOf(
+  { members, data, scaled, replicas, others, source }: Group,
+  { machines }: TextStyle,
+): readonly string[] {
+  const homes = (list: readonly Member[]) =>
+    joinTruncated(
+      [...new Set(list.flatMap(({ home }) => (home === undefined ? [] : [machineLabel(home, machines)])))],
+      4,
+    )
+  const [staying, left] = [
+    homes(members.filter(({ change }) => change !== 'remove')),
+    homes(members.filter(({ change }) => change === 'remove')),
+  ]
+  const sticky = staying === '' ? 'sticky: stays on the machine that gets it' : `sticky on ${staying}`
+  return [
+    data && `${sticky} (${data.length === 0 ? 'Sticky=yes' : joinTruncated(data, 3)})`,
+    left !== '' && `${source === undefined ? 'its' : 'their'} data stays on ${left}`,
+    scaled?.isReset === false && `scaled to ${scaled.count}, which holds (Replicas=${replicas})`,
+    scaled?.isReset && `was scaled to ${scaled.count}; the changed line Replicas= sets the count again`,
+    others && `left alone (started by hand): ${joinTruncated(others, 4)}`,
+  ].filter((note) => typeof note === 'string')
+}

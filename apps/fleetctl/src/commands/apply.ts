@@ -1,0 +1,104 @@
+/** `fleetctl apply`: shows the plan for a directory, asks, commits with one write, and watches. Not in the original. */
+import { booleanFlag, exitCodes, isInterruption } from '@cluster/cli'
+import { type ApplicationPlan, isTransientError } from '@cluster/fleet-api'
+import { commitRevision, joinTruncated } from '@cluster/fleet-ops'
+import {
+  askAbout,
+  followApplication,
+  forceFlag,
+  printResultJson,
+  watchFlags,
+} from '../applications/application-command.ts'
+import { nameFlag, planDirectory, printPlan, printRefusals } from '../applications/plan-directory.ts'
+import { hasDifferences } from '../applications/plan-text.ts'
+import type { FleetContext } from '../context.ts'
+import { yesFlag } from '../flags.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { printErrorLines, printFailure, printStderr, printUsage } from '../print/messages.ts'
+
+/** The plan shows this many changed lines of each file. */
+const diffLinesMax = 60
+
+export const command = defineFleetCommand({
+  usage: '[--name NAME] [--yes] [--prune] DIRECTORY|FILE',
+  description:
+    'Checks the unit files, Quadlet files and plain files of a directory, shows the plan, and asks at a terminal.\n' +
+    'The cluster then updates a few members at a time, and rolls back if one fails. The same content again\n' +
+    'changes nothing, but starts members that were stopped by hand.\n' +
+    'Exits with 0 when the update is done or paused for a canary, and with 1 if it is refused, rolled back or\n' +
+    'halted. Ctrl-C stops the watching, not the update.',
+  examples: [
+    { line: 'fleetctl apply shop/', about: 'Deploy or update the application "shop"' },
+    { line: 'git pull && fleetctl apply --yes --prune shop/', about: 'From a timer, to follow a repository' },
+    { line: 'fleetctl apply --restart shop/', about: 'Restart all members, a few at a time' },
+  ],
+  flags: {
+    force: forceFlag,
+    name: nameFlag,
+    prune: booleanFlag({ help: 'Remove the units that are no longer in the directory, without asking' }),
+    restart: booleanFlag({ help: 'Restart all members, also those that have not changed' }),
+    retry: booleanFlag({ help: 'Try content again that has failed before' }),
+    yes: yesFlag,
+    ...watchFlags,
+  },
+  errorPrefix: 'Error, nothing was changed: ',
+  run: async (context, { args: [path, ...rest], flags }) => {
+    if (path === undefined || rest.length > 0)
+      return printUsage(context, 'Name one directory, or one file', 'apply shop/')
+    const isJson = flags.output === 'json'
+    const options = { isForced: flags.force, isRestart: flags.restart, isRetry: flags.retry }
+    const planned = await planDirectory(context, path, { ...options, name: flags.name })
+    if (!planned.ok) {
+      if (isJson) printResultJson(context, flags.name || null, 'refused', { problems: planned.error })
+      return printErrorLines(context, 'Nothing done')
+    }
+    const { plan, content } = planned.value
+    const name = plan.application
+    const mayAsk = !flags.yes && hasDifferences(plan) && (await context.host.hasTerminal())
+    const refusals = plan.refusals.length > 0 || mayAsk || flags.prune ? plan.refusals : pruneRefusals(plan)
+    if (plan.refusals.length === 0 && (!isJson || mayAsk))
+      await printPlan(context, planned.value, isJson ? 'stderr' : 'stdout', diffLinesMax)
+    await printRefusals(context, planned.value, refusals)
+    if (refusals.length > 0 || (mayAsk && !(await confirm(context, plan)))) {
+      if (isJson) printResultJson(context, name, 'refused', { plan: { ...plan, refusals } })
+      return printErrorLines(context, 'Nothing done')
+    }
+    const committing = commitRevision(context, plan, content, {
+      ...options,
+      isNamed: flags.name !== '',
+      mayPrune: mayAsk || flags.prune,
+    })
+    const committed = await askAbout(context, name, committing).catch((error: unknown) => {
+      const isUnknown = isInterruption(error) || isTransientError(error)
+      if (isJson) printResultJson(context, name, isUnknown ? 'unknown' : 'refused', { plan })
+      if (!isUnknown) throw error
+      const exitCode = isInterruption(error)
+        ? exitCodes.interrupted
+        : printFailure(context, 'Error committing: ', error)
+      printStderr(context, 'The revision may have been committed. Run the same command again: it does nothing twice.')
+      return exitCode
+    })
+    if (typeof committed === 'number') return committed
+    if (!isJson && hasDifferences(committed)) context.io.stdout.write('\n')
+    return await followApplication(
+      context,
+      name,
+      { kind: 'revision', revision: committed.revision, plan: committed },
+      flags,
+    )
+  },
+})
+
+const pruneRefusals = ({ pruned }: ApplicationPlan): ApplicationPlan['refusals'] =>
+  pruned.length === 0
+    ? []
+    : [{ kind: 'needs-prune', text: `this would remove ${joinTruncated(pruned, 10)}`, hint: 'add --prune to do that' }]
+
+async function confirm({ io, ask }: FleetContext, { pruned }: ApplicationPlan): Promise<boolean> {
+  const removal = pruned.length === 0 ? '' : `, and remove ${joinTruncated(pruned, 3)}`
+  const answer = await ask(`\nApply${removal}? [y/N] `).catch((error: unknown) => {
+    io.stderr.write('\nNothing done\n')
+    throw error
+  })
+  return /^y(es)?$/i.test(answer.trim())
+}

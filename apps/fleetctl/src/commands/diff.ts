@@ -1,0 +1,33 @@
+/** `fleetctl diff`: the plan of `apply` alone, with the exit codes of diff(1). Not in the original. */
+import { printJson } from '@cluster/cli'
+import { textOrJsonFlag } from '../applications/application-command.ts'
+import { nameFlag, planDirectory, printPlan, printRefusals } from '../applications/plan-directory.ts'
+import { hasDifferences } from '../applications/plan-text.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { printUsage } from '../print/messages.ts'
+
+const diffExitCodes = { same: 0, different: 1, error: 2 } as const
+
+export const command = defineFleetCommand({
+  usage: '[--name NAME] DIRECTORY|FILE',
+  description:
+    'Shows the plan of "apply", the changed lines of your files, and what was changed or stopped by hand.\n' +
+    'Changes nothing. Exits with 0 if nothing differs, with 1 if something does, and with 2 on an error.',
+  examples: [{ line: 'fleetctl diff shop/', about: 'Does the cluster run what this directory says?' }],
+  flags: { name: nameFlag, output: textOrJsonFlag },
+  errorExitCode: diffExitCodes.error,
+  run: async (context, { args: [path, ...rest], flags }) => {
+    if (path === undefined || rest.length > 0)
+      return printUsage(context, 'Name one directory, or one file', 'diff shop/')
+    const planned = await planDirectory(context, path, { name: flags.name })
+    if (!planned.ok) return diffExitCodes.error
+    const { plan } = planned.value
+    // A diff needs only the right to read.
+    const refusals = plan.refusals.filter(({ kind }) => kind !== 'forbidden')
+    if (flags.output === 'json') printJson(context.io, { ...plan, refusals, differs: hasDifferences(plan) })
+    else await printPlan(context, planned.value, 'stdout', Infinity)
+    await printRefusals(context, planned.value, refusals)
+    if (refusals.some(({ kind }) => kind !== 'failed-before')) return diffExitCodes.error
+    return hasDifferences(plan) ? diffExitCodes.different : diffExitCodes.same
+  },
+})

@@ -1,0 +1,70 @@
+/** `fleetctl history`: the revisions of an application, or the changes of one. Not in the original. */
+import { exitCodes, outputFlag, printJson, printTable, renderLines } from '@cluster/cli'
+import type { ApplicationHistoryEntry } from '@cluster/fleet-api'
+import { formatUtcMinute, joinTruncated, readKnownMachinesOrNone, renderUpdateFailure } from '@cluster/fleet-ops'
+import { applicationNameOf } from '../applications/application-argument.ts'
+import { applicationCompletionArgs, askAbout, forTerminal } from '../applications/application-command.ts'
+import { renderSourceChanges } from '../applications/source-diff.ts'
+import { noLegendFlag } from '../flags.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { printErrorLines, printUsage } from '../print/messages.ts'
+import { detectTextStyle } from '../print/text-style.ts'
+
+const timeOf = ({ atMs }: ApplicationHistoryEntry): string => formatUtcMinute(new Date(atMs).toISOString())
+const outcomeOf = ({ outcome = 'under way', isGood }: ApplicationHistoryEntry) => `${outcome}${isGood ? ' (good)' : ''}`
+
+export const command = defineFleetCommand({
+  usage: 'APPLICATION/ [REVISION]',
+  description: 'The cluster keeps the last 20 revisions, and always the good one: the last that was done.',
+  examples: [
+    { line: 'fleetctl history shop/', about: 'When, who, what, and the outcome' },
+    { line: 'fleetctl history shop/ 7', about: 'The changed lines of revision 7, and why it failed' },
+  ],
+  flags: { noLegend: noLegendFlag, output: outputFlag },
+  completionsFrom: applicationCompletionArgs,
+  errorPrefix: 'Error reading the history: ',
+  run: async (context, { args: [arg, number, ...rest], flags }) => {
+    const { io, fleet, signal } = context
+    if (arg === undefined || rest.length > 0 || !/^\d+$/.test(number ?? '0'))
+      return printUsage(context, 'Name one application, and optionally the number of a revision', 'history shop/ 7')
+    const name = applicationNameOf(arg)
+    const history = await askAbout(context, name, fleet.applicationHistory(name, signal))
+    if (number === undefined) {
+      const rows = history.map((entry) => {
+        const files = joinTruncated(
+          entry.sources.map(({ path }) => path),
+          3,
+        )
+        return [
+          `${entry.number}`,
+          timeOf(entry),
+          entry.user,
+          outcomeOf(entry),
+          `${entry.cause}${files && `: ${files}`}`,
+        ]
+      })
+      printTable(io, flags.output, {
+        heading: ['REVISION', 'TIME', 'BY', 'OUTCOME', 'CHANGE'],
+        rows,
+        withoutHeading: flags.noLegend,
+        json: history,
+      })
+      return exitCodes.done
+    }
+    const entry = history.find((each) => each.number === Number(number))
+    if (entry === undefined)
+      return printErrorLines(
+        context,
+        `${name} has no revision ${number}. It has ${history.map((each) => each.number).join(', ')}.`,
+      )
+    if (flags.output === 'json') printJson(io, entry)
+    else {
+      const heading = `${name}: revision ${entry.number}, ${entry.cause} by ${entry.user} at ${timeOf(entry)}: ${outcomeOf(entry)}`
+      const lines = [heading, ...renderUpdateFailure(entry.failure).map((line) => `  ${line}`)]
+      io.stdout.write(renderLines(forTerminal(lines, await readKnownMachinesOrNone(context))))
+      const style = { ...detectTextStyle(context, 'stdout'), linesMax: Infinity }
+      io.stdout.write(await renderSourceChanges(context, entry.sources, new Map(), style))
+    }
+    return exitCodes.done
+  },
+})

@@ -1,0 +1,46 @@
+/** `fleetctl list-apps`: lists the applications. Not in the original. */
+import { booleanFlag, exitCodes, outputFlag, printTable, renderLines } from '@cluster/cli'
+import { countReady, formatUtcMinute } from '@cluster/fleet-ops'
+import { noLegendFlag } from '../flags.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { printHint, printUsage, requireSupportedRoute } from '../print/messages.ts'
+
+export const command = defineFleetCommand({
+  usage: '[--quiet]',
+  description: 'REVISION is the one that the members are to have. "fleetctl status NAME/" shows the members.',
+  examples: [{ line: 'fleetctl list-apps', about: 'What is deployed, and is it ready?' }],
+  flags: {
+    noLegend: noLegendFlag,
+    output: outputFlag,
+    quiet: booleanFlag({ short: 'q', help: 'Print only the names' }),
+  },
+  errorPrefix: 'Error listing applications: ',
+  run: async (context, { args, flags }) => {
+    const { io, fleet, signal } = context
+    if (args.length > 0) return printUsage(context, 'list-apps takes no arguments', 'status shop/')
+    const applications = await requireSupportedRoute('list applications', fleet.listApplications(signal))
+    const rows = applications.map((status) => {
+      const { name, state, wanted, newest } = status
+      const { ready, size } = countReady(status)
+      return [
+        `${name}/`,
+        state,
+        `${wanted}`,
+        `${ready}/${size}`,
+        formatUtcMinute(new Date(newest.atMs).toISOString()),
+        newest.user,
+      ]
+    })
+    if (flags.quiet) io.stdout.write(renderLines(rows.map(([name]) => name)))
+    else {
+      printTable(io, flags.output, {
+        heading: ['APPLICATION', 'STATE', 'REVISION', 'READY', 'APPLIED', 'BY'],
+        rows,
+        withoutHeading: flags.noLegend,
+        json: applications.map((status) => ({ ...status, ...countReady(status) })),
+      })
+    }
+    if (rows.length === 0) printHint(context, 'There is no application yet: fleetctl apply DIRECTORY')
+    return exitCodes.done
+  },
+})

@@ -1,0 +1,44 @@
+/** `fleetctl rollback`: makes a new revision from an earlier one, and watches the update. Not in the original. */
+import { integerFlag } from '@cluster/cli'
+import { readKnownMachinesOrNone } from '@cluster/fleet-ops'
+import { applicationNameOf } from '../applications/application-argument.ts'
+import {
+  applicationCompletionArgs,
+  askAbout,
+  followApplication,
+  forceFlag,
+  watchFlags,
+} from '../applications/application-command.ts'
+import { renderPlan } from '../applications/plan-text.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { printUsage } from '../print/messages.ts'
+import { detectTextStyle } from '../print/text-style.ts'
+
+export const command = defineFleetCommand({
+  usage: '[--to REVISION] APPLICATION/',
+  description:
+    'Makes a new revision with the unit texts and files of an earlier one, and with the numbers of instances that\n' +
+    'hold now. Members are updated as by "apply", without a pause for a canary. Data is not rolled back.',
+  examples: [
+    { line: 'fleetctl rollback shop/', about: 'To the last revision before the newest that was done' },
+    { line: 'fleetctl rollback --to 5 shop/', about: 'To a revision from "fleetctl history shop/"' },
+  ],
+  flags: {
+    force: forceFlag,
+    to: integerFlag({ placeholder: 'REVISION', help: 'Go back to this revision' }),
+    ...watchFlags,
+  },
+  completionsFrom: applicationCompletionArgs,
+  errorPrefix: 'Error rolling back: ',
+  run: async (context, { args: [arg, ...rest], flags }) => {
+    const { io, fleet, signal } = context
+    if (arg === undefined || rest.length > 0 || flags.to < 0)
+      return printUsage(context, 'Name one application', 'rollback --to 5 shop/')
+    const name = applicationNameOf(arg)
+    const machines = await readKnownMachinesOrNone(context)
+    const request = { to: flags.to || undefined, isForced: flags.force }
+    const plan = await askAbout(context, name, fleet.rollBackApplication(name, request, signal))
+    if (flags.output === 'text') io.stdout.write(`${renderPlan(plan, detectTextStyle(context, 'stdout', machines))}\n`)
+    return await followApplication(context, name, { kind: 'revision', revision: plan.revision, plan }, flags)
+  },
+})

@@ -1,0 +1,49 @@
+/** `fleetctl scale`: sets the number of instances of an application's template. Not in the original. */
+import { booleanFlag } from '@cluster/cli'
+import { pluralize } from '@cluster/fleet-ops'
+import { nearestWord } from '@cluster/prelude'
+import { withDefaultServiceSuffix } from '@cluster/unit-file'
+import { askAbout, followApplication, watchFlags } from '../applications/application-command.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { printErrorLines, printUsage, requireSupportedRoute } from '../print/messages.ts'
+
+export const command = defineFleetCommand({
+  usage: 'TEMPLATE COUNT',
+  description:
+    'For a template with Replicas= in an application. The count holds until a revision changes that line.\n' +
+    'Waits until the new instances are ready, or the surplus ones have stopped. No other instance restarts.',
+  examples: [{ line: 'fleetctl scale web@ 5', about: 'Run web@1 to web@5' }],
+  flags: { force: booleanFlag({ help: 'Go on although an instance fits on no machine' }), ...watchFlags },
+  errorPrefix: 'Error scaling: ',
+  run: async (context, { args: [arg, count = '', ...rest], flags }) => {
+    const { io, fleet, signal } = context
+    if (arg === undefined || rest.length > 0 || !/^\d{1,4}$/.test(count))
+      return printUsage(context, 'Name a template, and a count from 0 to 9999', 'scale web@ 5')
+    const applications = await requireSupportedRoute('scale', fleet.listApplications(signal))
+    const owners = new Map(
+      applications.flatMap(({ name, groups }) => groups.map((group) => [group.name, name] as const)),
+    )
+    const typed = withDefaultServiceSuffix(arg)
+    const group = [typed, typed.replace(/(?=\.\w+$)/, '@')].find((name) => owners.has(name)) ?? typed
+    const name = owners.get(group)
+    if (name === undefined) {
+      const near = nearestWord(
+        typed,
+        [...owners.keys()].filter((each) => each.includes('@')),
+      )
+      const hint =
+        near === undefined
+          ? 'Give a template Replicas= in [X-Fleet], and deploy it with "fleetctl apply".'
+          : `Did you mean ${near}?`
+      return printErrorLines(context, `No application has ${typed}. ${hint}`)
+    }
+    const plan = await askAbout(
+      context,
+      name,
+      fleet.scaleApplication(name, { group, count: Number(count), isForced: flags.force }, signal),
+    )
+    if (flags.output === 'text')
+      io.stdout.write(`${name}: ${group} is to have ${pluralize(Number(count), 'instance')}\n`)
+    return await followApplication(context, name, { kind: 'scale', plan }, flags)
+  },
+})

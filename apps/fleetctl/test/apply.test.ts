@@ -1,0 +1,431 @@
+/** `apply` and the other commands of applications, as an operator types them, against the real leader and agents. */
+import { describe, expect, it } from 'vitest'
+import type { FleetctlOptions } from './run-fleetctl.ts'
+import { advance, fleetctlIn, unitsIn, type World, worldWith } from './world.ts'
+
+const web = (program = 'web', ...fleet: string[]): string =>
+  [
+    '[Service]',
+    `ExecStart=/bin/${program}`,
+    '',
+    '[X-Fleet]',
+    'Replicas=2',
+    'Port=auto',
+    'DrainSec=0',
+    'MinReadySec=2',
+    'ReadyTimeoutSec=10',
+    ...fleet,
+    '',
+  ].join('\n')
+const db = (program = 'db'): string =>
+  `[Service]\nExecStart=/bin/${program}\nStateDirectory=shop\n\n[X-Fleet]\nMinReadySec=1\n`
+const mail = '[Service]\nExecStart=/bin/mail\n\n[X-Fleet]\nMinReadySec=1\n'
+
+const type = (world: World, line: string, options?: FleetctlOptions) => fleetctlIn(world, line.split(' '), options)
+
+async function deployed(files: Readonly<Record<string, string>> = { 'shop/web@.service': web() }): Promise<World> {
+  const world = await worldWith(files)
+  expect(await type(world, 'apply shop/')).toMatchObject({ exit: 0 })
+  return world
+}
+
+/** The program of each instance of web@ that runs. */
+const running = ({ cluster }: World): readonly string[] =>
+  cluster.machines
+    .flatMap(({ systemd }) =>
+      systemd.upNames().map((unit) => `${unit} ${/\/bin\/(\w+)/.exec(systemd.startedTextOf(unit) ?? '')?.[1]}`),
+    )
+    .map((line) => line.replace('.service', ''))
+    .sort()
+
+const lastingKeys = async ({ cluster }: World) =>
+  (await cluster.store.range('/')).entries.filter(
+    ({ key, ttlSeconds }) => ttlSeconds === undefined && !key.includes('/events/'),
+  )
+
+/** Types the last `fleetctl …` that an output proposes. */
+const typeRemedy = (world: World, output: string) =>
+  type(world, [...output.matchAll(/fleetctl (.*)/g)].at(-1)?.[1] ?? '')
+
+describe('apply', () => {
+  it('shows the plan with the changed lines, and each step', async () => {
+    const world = await worldWith({
+      'shop/web@.service': web('web', 'File=shop.toml'),
+      'shop/shop.toml': 'tax = 7\n',
+      'shop/db.service': db(),
+      'shop/mail.service': mail,
+    })
+    expect((await type(world, 'apply shop/')).stdout).toMatchInlineSnapshot(`
+      "shop: new application
+        + db.service    add
+                        sticky: stays on the machine that gets it (StateDirectory=shop)
+        + mail.service  add
+        + web@.service  2 instances: add
+
+      db.service on m1: ready with revision 1
+      mail.service on m2: ready with revision 1
+      web@1.service on m3: ready with revision 1
+      web@2.service on m1: ready with revision 1
+      db.service waits: db.service has not passed yet
+      mail.service waits: mail.service has not passed yet
+      web@.service waits: web@1.service has not passed yet
+      shop: revision 1 is done; 4 of 4 ready
+      "
+    `)
+    world.files.set('shop/shop.toml', 'tax = 19\n').delete('shop/mail.service')
+    const { exit, stdout, stderr } = await type(world, 'apply --prune shop/')
+    expect([exit, stderr]).toEqual([0, ''])
+    expect(stdout).toMatchInlineSnapshot(`
+      "shop: revision 1 -> 2
+        = db.service    unchanged
+                        sticky on m1 (StateDirectory=shop)
+        ~ web@.service  2 instances: restart, one at a time, a spare first
+        - mail.service  remove, when all others are ready
+
+      mail.service (removed)
+
+      shop.toml
+      @@ -1,1 +1,1 @@
+      -tax = 7
+      +tax = 19
+
+      web@.service waits: the spare web@3.service is being started
+      web@3.service (spare) on m2: ready with revision 2
+      web@.service waits: the spare web@3.service has not passed yet
+      web@1.service on m3: ready with revision 2
+      web@1.service on m3: passed
+      web@2.service on m1: ready with revision 2
+      web@2.service on m1: passed
+      web@3.service (spare) on m2: removed
+      mail.service on m2: removed
+      shop: revision 2 is done; 3 of 3 ready
+      "
+    `)
+    expect(running(world)).toEqual(['db db', 'web@1 web', 'web@2 web'])
+    const reports = [
+      await type(world, 'status shop/'),
+      await type(world, 'list-apps'),
+      await type(world, 'history shop/'),
+      await type(world, 'history shop/ 2'),
+    ]
+    expect(reports.map((report) => report.stdout).join('\n')).toMatchInlineSnapshot(`
+      "shop: revision 2 is done; 3 of 3 ready
+
+      UNIT		MACHINE	REVISION	STATE
+      db.service	m1	2		ready
+      web@1.service	m3	2		ready
+      web@2.service	m1	2		ready
+
+      APPLICATION	STATE	REVISION	READY	APPLIED			BY
+      shop/		done	2		3/3	2020-01-01 00:00 UTC	local
+
+      REVISION	TIME			BY	OUTCOME		CHANGE
+      1		2020-01-01 00:00 UTC	local	done		apply: db.service, mail.service, shop.toml and 1 more
+      2		2020-01-01 00:00 UTC	local	done (good)	apply: mail.service, shop.toml
+
+      shop: revision 2, apply by local at 2020-01-01 00:00 UTC: done (good)
+
+      mail.service (removed)
+
+      shop.toml
+      @@ -1,1 +1,1 @@
+      -tax = 7
+      +tax = 19
+      "
+    `)
+    expect((await type(world, 'apply shop/')).stdout).toMatchInlineSnapshot(`
+      "shop: revision 2 has this content already
+        = db.service    unchanged
+                        sticky on m1 (StateDirectory=shop)
+        = web@.service  unchanged
+      shop: revision 2 is done; 3 of 3 ready
+      "
+    `)
+  })
+
+  it('exits with 1 and the last log line after a rollback, and tries that content again only with --retry', async () => {
+    const world = await deployed()
+    world.files.set('shop/web@.service', web('dies'))
+    const failed = await type(world, 'apply shop/')
+    expect([failed.exit, running(world)]).toEqual([1, ['web@1 web', 'web@2 web']])
+    expect(failed.stdout + failed.stderr).toMatchInlineSnapshot(`
+      "shop: revision 1 -> 2
+        ~ web@.service  2 instances: restart, one at a time, a spare first
+
+      web@.service
+      @@ -1,4 +1,4 @@
+       [Service]
+      -ExecStart=/bin/web
+      +ExecStart=/bin/dies
+       
+       [X-Fleet]
+
+      web@.service waits: the spare web@3.service is being started
+      shop: revision 2 failed, and was rolled back to revision 1
+        web@3.service on m3: /bin/dies exited with status 7
+        last lines of its log:
+          no configuration
+      "
+    `)
+    expect(await type(world, 'apply shop/')).toMatchObject({
+      exit: 1,
+      stderr: expect.stringMatching(/failed as revision 2.*\n.*--retry/),
+    })
+    expect(await type(world, 'diff shop/')).toMatchObject({ exit: 1 })
+    expect(await type(world, 'status shop/')).toMatchObject({ exit: 1 })
+    expect((await type(world, 'apply --retry shop/')).stderr).toContain('revision 3 failed')
+    world.files.set('shop/web@.service', web())
+    expect([(await type(world, 'apply shop/')).exit, (await type(world, 'status')).exit]).toEqual([0, 0])
+  })
+
+  it('halts when a sticky unit fails, and prints the rollback that helps', async () => {
+    const world = await deployed({ 'shop/db.service': db() })
+    world.files.set('shop/db.service', db('dies'))
+    const { exit, stderr } = await type(world, 'apply shop/')
+    expect([exit, stderr]).toEqual([1, expect.stringContaining('the update is halted')])
+    expect([(await typeRemedy(world, stderr)).exit, running(world)]).toEqual([0, ['db db']])
+  })
+
+  it('holds nothing: after Ctrl-C the update goes on, and the next apply takes over', async () => {
+    const world = await deployed()
+    world.files.set('shop/web@.service', web('second'))
+    const { exit, stderr } = await type(world, 'apply shop/', { interruptAfterMs: 500 })
+    expect([exit, (await typeRemedy(world, stderr)).stdout]).toEqual([
+      130,
+      expect.stringContaining('rolling out revision 2'),
+    ])
+    await advance(world, 30_000)
+    expect(running(world)).toEqual(['web@1 second', 'web@2 second'])
+    for (const program of ['third', 'fourth']) {
+      world.files.set('shop/web@.service', web(program))
+      await type(world, 'apply shop/', { interruptAfterMs: 500 })
+    }
+    expect([(await type(world, 'apply shop/')).exit, running(world)]).toEqual([0, ['web@1 fourth', 'web@2 fourth']])
+    expect((await type(world, 'history shop/')).stdout).toMatch(/^3\t.*superseded/m)
+  })
+
+  it('watches on when the leader, to which it talks, is lost', async () => {
+    const world = await deployed()
+    world.files.set('shop/web@.service', web('second'))
+    expect(await world.cluster.client.engine()).toEqual({ machineId: world.cluster.machine(0).id })
+    world.meanwhile = async () => {
+      if (!running(world).includes('web@1 second')) return
+      world.meanwhile = undefined
+      await world.cluster.powerOff(0)
+    }
+    expect([await type(world, 'apply shop/'), running(world)]).toMatchObject([
+      { exit: 0 },
+      ['web@1 second', 'web@2 second'],
+    ])
+  })
+
+  it('watches on through an outage of the store', async () => {
+    const world = await deployed()
+    world.files.set('shop/web@.service', web('second'))
+    const { cluster } = world
+    const untilMs = cluster.clock.monotonicMs() + 40_000
+    world.meanwhile = () => {
+      for (const machine of cluster.machines) cluster[cluster.clock.monotonicMs() < untilMs ? 'cut' : 'heal'](machine)
+    }
+    expect(await type(world, 'apply shop/', { isTerminal: true, stdin: 'y' })).toMatchObject({
+      exit: 0,
+      stderr: expect.stringContaining('does not answer'),
+    })
+  })
+
+  it('says so if a newer revision takes over', async () => {
+    const world = await deployed()
+    world.files.set('shop/web@.service', web('second'))
+    world.meanwhile = async () => {
+      world.meanwhile = undefined
+      await world.cluster.client.rollBackApplication('shop', {})
+    }
+    expect(await type(world, 'apply shop/')).toMatchObject({
+      exit: 1,
+      stderr: expect.stringContaining('revision 3 by local has taken over'),
+    })
+  })
+
+  it('pauses for a canary with exit code 0, and promote goes on', async () => {
+    const world = await deployed()
+    world.files.set('shop/web@.service', web('second', 'Canary=1', 'MaxSurge=0'))
+    const paused = await type(world, 'apply shop/')
+    expect([paused, running(world)]).toMatchObject([
+      { exit: 0, stdout: expect.stringContaining('to go on: fleetctl promote shop/') },
+      ['web@1 second', 'web@2 web'],
+    ])
+    expect([(await type(world, 'promote shop/')).exit, running(world)]).toEqual([0, ['web@1 second', 'web@2 second']])
+    expect(await type(world, 'promote shop/')).toMatchObject({ exit: 1, stderr: expect.stringContaining('not paused') })
+    expect([(await typeRemedy(world, paused.stdout)).exit, running(world)]).toEqual([0, ['web@1 web', 'web@2 web']])
+  })
+
+  it('removes a unit only after the question or with --prune, and never for an empty or a foreign directory', async () => {
+    const world = await deployed({
+      'shop/web@.service': web(),
+      'shop/mail.service': mail,
+      'old/shop/db.service': db(),
+      'new/shop/README': '',
+    })
+    world.files.delete('shop/mail.service')
+    const before = await lastingKeys(world)
+    for (const [line, options, says] of [
+      ['apply shop/', {}, /would remove mail.service\n.*--prune/],
+      ['apply --yes shop/', { isTerminal: true }, /--prune/],
+      ['apply shop/', { isTerminal: true, stdin: '\n' }, /Apply, and remove mail.service\? \[y\/N\] Nothing done/],
+      ['apply --prune new/shop/', {}, /no unit file/],
+      ['apply --prune old/shop/', {}, /has none of these units.*\n.*--name shop/],
+    ] as const)
+      expect(await type(world, line, options)).toMatchObject({ exit: 1, stderr: expect.stringMatching(says) })
+    expect(await type(world, 'apply shop/', { isTerminal: true, stdin: 'interrupt' })).toMatchObject({ exit: 130 })
+    expect(await lastingKeys(world)).toEqual(before)
+    expect(await type(world, 'apply shop/', { isTerminal: true, stdin: 'y\n' })).toMatchObject({ exit: 0 })
+    expect(running(world)).toEqual(['web@1 web', 'web@2 web'])
+    expect([(await type(world, 'apply --name shop --prune old/shop/')).exit, running(world)]).toEqual([0, ['db db']])
+  })
+
+  it.each([
+    ['a lint error', { 'blog/a.service': '[Service]\nType=sometimes\n' }, /^blog\/a.service:\d: error/m],
+    ['a missing file', { 'blog/a.service': `${mail}File=a.conf\n` }, /^blog\/a.service:6: error: .*a.conf/m],
+    [
+      "another application's unit",
+      { 'blog/web@.service': web() },
+      /^blog\/web@.service:1: error: .*application shop\n {2}rename/m,
+    ],
+    [
+      'a member that fits nowhere',
+      { 'blog/a.service': mail, 'blog/a.service.d/place.conf': '[X-Fleet]\nMachineMetadata = disk=tape\n' },
+      /^blog\/a.service.d\/place.conf:2: error: a.service would fit on no machine\n.*\n {2}2 machines: .*\n {2}m3: .*\n.*--force/m,
+    ],
+  ])('refuses the whole directory for %s, and writes nothing', async (_, files, says) => {
+    const world = await deployed({ 'shop/web@.service': web(), 'blog/fine.service': mail, ...files })
+    const before = await lastingKeys(world)
+    expect(await type(world, 'apply blog/')).toMatchObject({ exit: 1, stdout: '', stderr: expect.stringMatching(says) })
+    expect(await type(world, 'diff blog/')).toMatchObject({ exit: 2 })
+    expect(JSON.parse((await type(world, 'apply --output json blog/')).stdout)).toMatchObject({ outcome: 'refused' })
+    expect(await lastingKeys(world)).toEqual(before)
+  })
+
+  it('with --force waits for a machine, and says so', async () => {
+    const world = await worldWith({ 'shop/mail.service': `${mail}MachineMetadata=disk=tape\n` })
+    const { exit, stdout, stderr } = await type(world, 'apply --force --timeout 5 shop/')
+    expect([exit, stdout, stderr]).toEqual([
+      1,
+      expect.stringMatching(/mail.service.*(no|a) machine/),
+      expect.stringContaining('not finished in time'),
+    ])
+  })
+
+  it('of two at once refuses one', async () => {
+    const world = await deployed({
+      'shop/web@.service': web(),
+      'a/shop/web@.service': web('second'),
+      'b/shop/web@.service': web('third'),
+    })
+    const outcomes = await Promise.all(['a', 'b'].map((parent) => type(world, `apply --no-block ${parent}/shop/`)))
+    expect(outcomes.map(({ exit }) => exit).sort()).toEqual([0, 1])
+    expect(outcomes.map(({ stderr }) => stderr).join('')).toMatch(
+      /^Nothing done: shop has changed since the plan was made/,
+    )
+  })
+
+  it('takes over a unit that was started by hand, and keeps its process', async () => {
+    const world = await worldWith({ 'shop/mail.service': mail })
+    await type(world, 'start shop/mail.service')
+    const invocation = async () => (await world.cluster.client.getState('mail.service'))?.report?.invocation
+    const before = await invocation()
+    expect(await type(world, 'apply shop/')).toMatchObject({
+      exit: 0,
+      stdout: expect.stringMatching(/take over.*\n.*no restart/),
+    })
+    expect(await invocation()).toBe(before)
+    expect([(await type(world, 'apply --restart shop/')).exit, (await type(world, 'diff shop/')).exit]).toEqual([0, 0])
+    expect(await invocation()).not.toBe(before)
+  })
+})
+
+it('diff shows a stopped member and changed files in colour, and apply starts the member', async () => {
+  const world = await deployed({ 'shop/web@.service': web('web', 'File=logo'), 'shop/logo': '\0' })
+  expect(await type(world, 'diff shop/')).toMatchObject({ exit: 0 })
+  await type(world, 'stop web@1')
+  expect(await type(world, 'diff shop/')).toMatchObject({
+    exit: 1,
+    stdout: expect.stringContaining('web@1.service: stopped by hand'),
+  })
+  expect(JSON.parse((await type(world, 'apply --output json shop/')).stdout)).toMatchObject({
+    outcome: 'done',
+    status: { wanted: 1 },
+  })
+  expect(running(world)).toEqual(['web@1 web', 'web@2 web'])
+  world.files.set('shop/web@.service', `# \x1b[2J\n${web('second', 'File=logo')}`).set('shop/logo', '\0\0')
+  const { stdout } = await type(world, 'diff shop/', { isTerminal: true })
+  for (const part of [
+    '\x1b[31m-ExecStart=/bin/web',
+    '\x1b[32m+ExecStart=/bin/second',
+    '<U+001B>[2J',
+    'binary: 1 -> 2 bytes',
+  ])
+    expect(stdout).toContain(part)
+})
+
+it('scale waits for the instances, and its count holds until the line Replicas= changes', async () => {
+  const world = await deployed()
+  expect([(await type(world, 'scale web@ 3')).exit, running(world)]).toEqual([
+    0,
+    ['web@1 web', 'web@2 web', 'web@3 web'],
+  ])
+  world.files.set('shop/web@.service', web('second'))
+  expect([(await type(world, 'apply shop/')).stdout, running(world).length]).toEqual([
+    expect.stringContaining('scaled to 3, which holds'),
+    3,
+  ])
+  expect([(await type(world, 'rollback shop/')).exit, running(world)]).toEqual([
+    0,
+    ['web@1 web', 'web@2 web', 'web@3 web'],
+  ])
+  expect([(await type(world, 'scale web 1')).exit, running(world)]).toEqual([0, ['web@1 web']])
+  world.files.set('shop/web@.service', web().replace('Replicas=2', 'Replicas=4'))
+  expect([(await type(world, 'apply shop/')).stdout, running(world).length]).toEqual([
+    expect.stringContaining('was scaled to 1'),
+    4,
+  ])
+})
+
+it('scale exits with 1 if a new instance does not get ready', async () => {
+  const world = await deployed()
+  for (const machine of world.cluster.machines) machine.failCheck('web@3.service', 'connection refused')
+  expect(await type(world, 'scale web@ 3')).toMatchObject({
+    exit: 1,
+    stderr: expect.stringMatching(/2 of 3 ready.*\n.*web@3.service/),
+  })
+})
+
+it('destroy removes an application, but not one of its members, nor for another directory of its name', async () => {
+  const world = await deployed({
+    'shop/web@.service': web(),
+    'shop/db.service': db(),
+    'other/shop/app.container': '[Container]\nImage=docker.io/app:1\n',
+  })
+  expect(await type(world, 'destroy web@1')).toMatchObject({
+    exit: 1,
+    stderr: expect.stringContaining('fleetctl scale web@ N'),
+  })
+  await type(world, 'start other/shop/')
+  expect(await type(world, 'destroy other/shop/')).toMatchObject({ exit: 0 })
+  expect(running(world)).toEqual(['db db', 'web@1 web', 'web@2 web'])
+  const home = world.cluster.runsOn('db.service')
+  expect([(await type(world, 'destroy shop/')).exit, running(world), await unitsIn(world)]).toEqual([0, [], []])
+  expect((await type(world, 'apply shop/')).stdout).toMatch(/new application[\s\S]*sticky on m\d/)
+  expect(world.cluster.runsOn('db.service')).toEqual(home)
+})
+
+it.each([
+  ['apply', 2, /Name one directory/],
+  ['scale web@ -1', 2, /./],
+  ['scale wbe@ 2', 1, /Did you mean web@.service/],
+  ['history shpo/', 1, /no application shpo. Did you mean shop\//],
+  ['history shop/ 9', 1, /no revision 9/],
+  ['rollback shop/', 1, /no earlier revision/],
+  ['rollback --to 9 shop/', 1, /no revision 9\n.*fleetctl history shop\//],
+])('"%s" exits with %i', async (line, exit, says) => {
+  expect(await type(await deployed(), line)).toMatchObject({ exit, stderr: expect.stringMatching(says) })
+})

@@ -1,0 +1,155 @@
+/**
+ * The entities of applications, which the original fleet does not have. `@cluster/rollout` documents the fields of
+ * revisions and plans; the compiler checks in the handlers that both agree.
+ */
+import * as v from 'valibot'
+import { type DecodedValue, wireObject, withOpenApiDescription } from './wire.ts'
+
+const text = v.string()
+const optionalText = v.optional(text)
+const optionalTexts = v.optional(v.array(text))
+const flag = v.optional(v.literal(true))
+const option = v.optional(v.boolean())
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
+const optionalCount = v.optional(count)
+const targetState = v.picklist(['loaded', 'launched'])
+
+export const sha256 = v.pipe(text, v.regex(/^[0-9a-f]{64}$/, 'a SHA-256 has 64 hex digits'))
+
+export const applicationName = v.pipe(
+  text,
+  v.regex(
+    /^[a-z\d][\w.-]{0,62}$/i,
+    'an application has a name of up to 63 letters, digits, dots, dashes and underscores',
+  ),
+)
+
+const isInside = (path: string): boolean => path.split('/').every((part) => !/^\.{0,2}$|\0/.test(part))
+
+export const fileEntries = v.array(
+  v.object({
+    path: v.pipe(text, v.check(isInside, 'a path leaves its directory')),
+    sha256: v.optional(sha256),
+    isExecutable: flag,
+  }),
+)
+
+export const revision = v.object({
+  groups: v.array(
+    v.object({
+      name: text,
+      text,
+      targetState,
+      replicas: optionalCount,
+      instances: v.optional(v.array(v.object({ instance: text, text: optionalText }))),
+      source: text,
+    }),
+  ),
+  sources: fileEntries,
+})
+
+const applyFields = { revision, isRestart: option, isRetry: option, isNamed: option, isForced: option }
+
+export const planRequest = wireObject(applyFields)
+
+export const commitRequest = wireObject({
+  ...applyFields,
+  basedOn: withOpenApiDescription('basedOn of the plan; the commit is refused if there is a newer revision', count),
+  mayPrune: option,
+})
+
+export const rollbackRequest = wireObject({ to: optionalCount, isForced: option })
+
+export const scaleRequest = wireObject({ group: text, count: v.pipe(count, v.maxValue(9999)), isForced: option })
+
+const sourceChanges = v.array(v.object({ path: text, before: optionalText, after: optionalText, isExecutable: option }))
+
+export const plan = wireObject({
+  application: text,
+  basedOn: withOpenApiDescription('The newest revision before the commit; 0 if there is none', count),
+  revision: withOpenApiDescription('The newest revision after it; the same if nothing but counts change', count),
+  groups: v.array(
+    v.object({
+      name: text,
+      source: optionalText,
+      members: v.array(
+        v.object({
+          unit: text,
+          change: v.picklist(['none', 'add', 'restart', 'reload', 'settings', 'remove']),
+          home: optionalText,
+          isTakenOver: flag,
+          isStopped: flag,
+          isEdited: flag,
+          targetState: v.optional(targetState),
+        }),
+      ),
+      isGlobal: flag,
+      replicas: optionalCount,
+      scaled: v.optional(v.object({ count, isReset: v.boolean() })),
+      data: optionalTexts,
+      maxUnavailable: optionalText,
+      spare: v.optional(v.picklist(['first', 'no-room'])),
+      canary: optionalCount,
+      others: optionalTexts,
+    }),
+  ),
+  sources: sourceChanges,
+  pruned: v.array(text),
+  refusals: v.array(
+    v.object({ kind: text, text, hint: text, source: optionalText, line: optionalText, reasons: optionalTexts }),
+  ),
+})
+
+/** Extension: what an `apply`, a rollback or a change of a count does to each unit, and why it is refused, if it is. */
+export type ApplicationPlan = DecodedValue<typeof plan>
+
+export const failure = v.optional(v.object({ unit: text, machine: optionalText, text, log: optionalTexts }))
+
+const recordFields = { number: count, atMs: v.number(), user: text, cause: text, outcome: optionalText, failure }
+
+export const historyEntry = wireObject({ ...recordFields, isGood: flag, sources: sourceChanges })
+
+/** Extension: one revision of an application, with the source files in which it differs from the one before. */
+export type ApplicationHistoryEntry = DecodedValue<typeof historyEntry>
+
+const member = wireObject({
+  unit: text,
+  machine: optionalText,
+  role: v.picklist(['member', 'spare', 'leaving']),
+  phase: withOpenApiDescription(
+    'missing, unplaced, lost, stopped, fetching, stopping, starting, not-ready, failed, loaded, skipped, finished or ready',
+    text,
+  ),
+  detail: withOpenApiDescription('Why it is not ready', optionalText),
+  revision: withOpenApiDescription('The revision whose text it runs', optionalCount),
+  step: withOpenApiDescription('update, move or restart, until the member has passed', optionalText),
+  isReady: v.boolean(),
+})
+
+/** Extension: one unit of an application; for a global unit, that unit on one machine. */
+export type ApplicationMember = DecodedValue<typeof member>
+
+export const status = wireObject({
+  name: text,
+  state: v.picklist(['rolling', 'paused', 'rolling-back', 'done', 'rolled-back', 'halted', 'destroying']),
+  newest: v.object(recordFields),
+  wanted: withOpenApiDescription('The revision that the members are to have', count),
+  good: withOpenApiDescription('The last revision that was done', optionalCount),
+  rollbackFailure: failure,
+  groups: v.array(
+    wireObject({
+      name: text,
+      source: withOpenApiDescription("The user's file; absent for a group that leaves", optionalText),
+      isGlobal: flag,
+      size: withOpenApiDescription('Its members, without spares', count),
+      ready: count,
+      steps: count,
+      waitsFor: withOpenApiDescription('Why its next step has to wait', optionalText),
+      readyTimeoutMs: count,
+      members: withOpenApiDescription('Empty in the list of applications', v.array(member)),
+    }),
+  ),
+})
+
+/** Extension: the state of an application, and how far each of its members has come. */
+export type ApplicationStatus = DecodedValue<typeof status>

@@ -1,0 +1,59 @@
+/** Uploads the files of a revision that the cluster lacks, and commits it. */
+import type { ApplicationPlan } from '@cluster/fleet-api/browser'
+import { portableLatin1Codec } from '@cluster/prelude'
+import type { ApplyOptions, Revision } from '@cluster/rollout'
+import type { OpsContext } from '../context.ts'
+import { FleetOpsError } from '../errors.ts'
+
+/** A revision and the bytes of its files by SHA-256, as `buildRevision` of `@cluster/rollout` returns them. */
+export type RevisionContent = { readonly revision: Revision; readonly blobs: ReadonlyMap<string, Uint8Array> }
+
+export type CommitOptions = ApplyOptions & {
+  /** Commit although a member fits on no machine, and do not wait for members that are unavailable already. */
+  readonly isForced?: boolean | undefined
+  /** Remove the units that the revision no longer has. */
+  readonly mayPrune?: boolean | undefined
+}
+
+const uploadsAtOnce = 4
+
+/**
+ * Commits the revision that `plan` was made for, with one write. The leader then updates the units.
+ *
+ * @returns the plan that was committed
+ * @throws FleetApiError `fleet-api/refused`, also if the application has got another revision since the plan
+ */
+export async function commitRevision(
+  context: OpsContext,
+  { application, basedOn, revision: next }: ApplicationPlan,
+  { revision, blobs }: RevisionContent,
+  options: CommitOptions,
+): Promise<ApplicationPlan> {
+  const { fleet, signal } = context
+  // The leader may collect an old blob between the check and the commit, so there is a second attempt.
+  for (let attempt = 0; attempt < 2; attempt++) {
+    if (attempt > 0 || next !== basedOn) await uploadMissingBlobs(context, blobs)
+    const committed = await fleet.commitApplication(application, { ...options, revision, basedOn }, signal)
+    if (committed !== 'missing-blobs') return committed
+  }
+  const hint = 'give the bytes of every file that the revision names'
+  throw new FleetOpsError('fleet-ops/refused', `the cluster lacks files of ${application}`, { hint })
+}
+
+async function uploadMissingBlobs({ fleet, signal }: OpsContext, blobs: RevisionContent['blobs']): Promise<void> {
+  const missing = new Set(await fleet.findMissingBlobs([...blobs.keys()], signal))
+  const queue = [...blobs].filter(([sha256]) => missing.has(sha256)).values()
+  const upload = async (): Promise<void> => {
+    for (const [sha256, bytes] of queue) await fleet.putBlob(sha256, encodeBase64(bytes), signal)
+  }
+  await Promise.all(Array.from({ length: uploadsAtOnce }, upload))
+}
+
+/** Downloads a file of a revision; `undefined` if the cluster no longer has it. @throws FleetApiError */
+export async function readBlob({ fleet, signal }: OpsContext, sha256: string): Promise<Uint8Array | undefined> {
+  const base64 = await fleet.getBlob(sha256, signal)
+  // The outcome cannot be mistaken for content: base64 has no dash.
+  return base64 === 'no-such-blob' ? undefined : Uint8Array.from(atob(base64), (char) => char.charCodeAt(0))
+}
+
+const encodeBase64 = (bytes: Uint8Array): string => btoa(portableLatin1Codec.latin1Slice(bytes, 0, bytes.length))

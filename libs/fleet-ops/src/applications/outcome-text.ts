@@ -1,0 +1,83 @@
+/** The end of an update in words. Machines are named by their full ID, which printers replace by a label. */
+import type { ApplicationStatus } from '@cluster/fleet-api/browser'
+import { joinTruncated } from '../text.ts'
+import { type ApplicationOutcome, membersOf } from './watch-application.ts'
+
+/** Why an update or a rollback has failed: the member, the reason, and its last log lines. */
+export function renderUpdateFailure(failure: ApplicationStatus['rollbackFailure']): readonly string[] {
+  if (failure === undefined) return []
+  const { unit, machine, text, log = [] } = failure
+  const heading = `${unit}${machine === undefined ? '' : ` on ${machine}`}: ${text}`
+  return [heading, ...(log.length === 0 ? [] : ['last lines of its log:', ...log.map((line) => `  ${line}`)])]
+}
+
+/** The command that ends a halted update. Without a good revision there is nothing to roll back to. */
+export const haltedRemedy = ({ name, good, rollbackFailure }: ApplicationStatus): string =>
+  good === undefined || rollbackFailure !== undefined
+    ? `correct the cause, then apply it again; if no file changes: fleetctl apply --retry ${name}/`
+    : `apply a corrected version, or go back to revision ${good}: fleetctl rollback ${name}/`
+
+/** One sentence, then details and the next command. */
+export function renderApplicationOutcome(name: string, outcome: ApplicationOutcome): readonly [string, ...string[]] {
+  const { kind, status, pending = [], running = [] } = outcome
+  if (kind === 'not-stopped')
+    return [`${name}: removed, but still running: ${joinTruncated(running, 10)}`, 'see: fleetctl list-units']
+  if (kind === 'timeout') return [`${name}: not finished in time; the cluster goes on`, `see: fleetctl status ${name}/`]
+  if (status === undefined || kind === 'destroyed')
+    return [`${name}: ${status === undefined ? 'is' : 'is being'} destroyed`]
+  const { newest, good, rollbackFailure } = status
+  const revision = `${name}: revision ${newest.number}`
+  switch (kind) {
+    case 'done':
+      return [`${revision}${status.state === 'done' ? ' is done' : ` (${status.state})`}; ${readyText(status)}`]
+    case 'paused':
+      return [
+        `${revision} is paused for its canary`,
+        `to go on: fleetctl promote ${name}/`,
+        ...(good === undefined ? [] : [`to go back: fleetctl rollback ${name}/`]),
+      ]
+    case 'rolled-back': {
+      const kept = [
+        ...new Set(membersOf(status).flatMap((member) => (member.revision === newest.number ? [member.unit] : []))),
+      ]
+      const remedy = `${joinTruncated(kept, 10)}: not rolled back (AutoRollback=no); to do that: fleetctl rollback ${name}/`
+      return [
+        `${revision} failed, and was rolled back to revision ${good}`,
+        ...renderUpdateFailure(newest.failure),
+        ...(kept.length === 0 ? [] : [remedy]),
+      ]
+    }
+    case 'halted': {
+      const again =
+        rollbackFailure === undefined ? [] : ['the rollback failed too:', ...renderUpdateFailure(rollbackFailure)]
+      return [
+        `${revision} failed, and the update is halted`,
+        ...renderUpdateFailure(newest.failure),
+        ...again,
+        haltedRemedy(status),
+      ]
+    }
+    case 'superseded':
+      return [`${revision} by ${newest.user} has taken over`, `see: fleetctl status ${name}/`]
+    case 'not-ready': {
+      const lines = pending.slice(0, 10).map(({ unit, machine, role, phase, detail }) => {
+        const state = role === 'leaving' ? 'is removed when all members are ready' : (detail ?? phase)
+        return `${unit}${machine === undefined ? '' : ` on ${machine}`}: ${state}`
+      })
+      return [`${name}: ${readyText(status)}; the cluster keeps trying`, ...lines, `see: fleetctl status ${name}/`]
+    }
+    default:
+      return kind satisfies never
+  }
+}
+
+/** The numbers of ready members and of all members, without spares. */
+export const countReady = ({ groups }: ApplicationStatus): { readonly ready: number; readonly size: number } => ({
+  ready: groups.reduce((sum, { ready }) => sum + ready, 0),
+  size: groups.reduce((sum, { size }) => sum + size, 0),
+})
+
+function readyText(status: ApplicationStatus): string {
+  const { ready, size } = countReady(status)
+  return `${ready} of ${size} ready`
+}

@@ -1,0 +1,190 @@
+/** Follows an application until the leader has finished a commit. It only reads, so ending it changes nothing. */
+import {
+  type ApplicationMember,
+  type ApplicationPlan,
+  type ApplicationStatus,
+  isTransientError,
+} from '@cluster/fleet-api/browser'
+import { groupOf } from '@cluster/rollout'
+import type { OpsContext } from '../context.ts'
+import { poll } from '../wait/poll.ts'
+import type { WaitProgressEvent } from '../wait/poll-units.ts'
+import { isActiveOrChanging } from '../wait/unit-status.ts'
+import { waitForRemoval } from '../wait/wait-for-removal.ts'
+
+export type ApplicationEvent =
+  /** A member's phase, machine, revision or step has changed. `before` is absent for a new member. */
+  | { readonly kind: 'member'; readonly member: ApplicationMember; readonly before?: ApplicationMember | undefined }
+  | { readonly kind: 'member-removed'; readonly member: ApplicationMember }
+  /** The next step of a group has a new reason to wait. */
+  | { readonly kind: 'group-waits'; readonly group: string; readonly reason: string }
+  | { readonly kind: 'rolling-back'; readonly status: ApplicationStatus }
+  /** Before each pause. `status` is absent while the cluster does not answer. */
+  | { readonly kind: 'application-progress'; readonly status: ApplicationStatus | undefined }
+  | WaitProgressEvent
+
+export type ApplicationOutcome = {
+  /**
+   * `superseded`: a newer revision has taken over. `not-ready`: the members in `pending` did not get ready, or did not
+   * leave, within their `ReadyTimeoutSec=`. `not-stopped`: the units in `running` are removed, but still run.
+   */
+  readonly kind:
+    | 'done'
+    | 'paused'
+    | 'rolled-back'
+    | 'halted'
+    | 'superseded'
+    | 'destroyed'
+    | 'not-ready'
+    | 'not-stopped'
+    | 'timeout'
+  /** The last status that was read; absent if the application no longer exists. */
+  readonly status: ApplicationStatus | undefined
+  readonly pending?: readonly ApplicationMember[]
+  readonly running?: readonly string[]
+}
+
+export type ApplicationGoal =
+  /** The update to this revision has ended or paused, and the members that `plan` starts again are ready. */
+  | { readonly kind: 'revision'; readonly revision: number; readonly plan?: ApplicationPlan }
+  /** The members that `plan` adds are ready, and those that it removes have stopped. */
+  | { readonly kind: 'scale'; readonly plan: ApplicationPlan }
+  /** The application is gone, and its units have stopped. */
+  | { readonly kind: 'destroy'; readonly units: readonly string[] }
+
+/** An update outlasts the election of a leader and a restart of the member that answers, and so does its watch. */
+const outageMsMax = 120_000
+
+/**
+ * Yields what happens to the members of an application until the goal is reached or has failed.
+ *
+ * @throws FleetApiError, after two minutes if the error may be temporary; the signal's reason on abort
+ */
+export async function* watchApplication(
+  context: OpsContext,
+  name: string,
+  goal: ApplicationGoal,
+  { timeoutMs }: { readonly timeoutMs?: number | undefined } = {},
+): AsyncGenerator<ApplicationEvent, ApplicationOutcome> {
+  const { fleet, signal } = context
+  const planned = goal.kind === 'destroy' ? [] : (goal.plan?.groups.flatMap(({ members }) => members) ?? [])
+  const awaited = new Set(
+    planned
+      .filter(({ change, isStopped }) => (goal.kind === 'scale' ? change === 'add' || change === 'remove' : isStopped))
+      .map(({ unit }) => unit),
+  )
+  const seen = new Set(goal.kind === 'destroy' ? goal.units : planned.map(({ unit }) => unit))
+  let status: ApplicationStatus | undefined
+  let outcome: ApplicationOutcome | undefined
+  let isAnswered = false
+  let changedAtMs = 0
+  yield* poll<ApplicationEvent>(context, {
+    async *attempt(elapsedMs) {
+      isAnswered = false
+      const [before, found] = [status, await fleet.getApplication(name, signal)]
+      isAnswered = true
+      status = found === 'no-such-application' ? undefined : found
+      const events = statusChanges(before, status)
+      for (const { unit } of membersOf(status)) seen.add(unit)
+      // A member that flaps must not extend the wait for ever, so only one that gets ready or leaves counts.
+      const isProgress = (event: ApplicationEvent) =>
+        event.kind === 'member-removed' || (event.kind === 'member' && event.member.isReady && !event.before?.isReady)
+      if (events.some(isProgress) || isBusy(status)) changedAtMs = elapsedMs()
+      yield* events
+      outcome = outcomeOf(goal, status, awaited, elapsedMs() - changedAtMs)
+      if (outcome?.kind === 'superseded' && (await wasDone(context, name, goal))) outcome = { kind: 'done', status }
+      return outcome !== undefined
+    },
+    progress: () => [{ kind: 'application-progress', status: isAnswered ? status : undefined }],
+    isRetryable: isTransientError,
+    firstPauseMs: 50,
+    pauseMsMax: 400,
+    outageMsMax,
+    timeoutMs,
+  })
+  if (outcome === undefined) return { kind: 'timeout', status }
+  const isSuccess = goal.kind === 'destroy' ? outcome.kind === 'destroyed' : outcome.kind === 'done'
+  if (!isSuccess) return outcome
+  for (const { unit } of membersOf(status)) seen.delete(unit)
+  const leftovers = yield* waitForRemoval(context, [...seen], { statesBefore: [], timeoutMs })
+  const running = leftovers.filter(({ states }) => states.some(isActiveOrChanging)).map((leftover) => leftover.name)
+  return running.length === 0 ? outcome : { kind: 'not-stopped', status, running }
+}
+
+/** The members of all groups, with spares and units that leave. */
+export const membersOf = (status: ApplicationStatus | undefined): readonly ApplicationMember[] =>
+  status?.groups.flatMap(({ members }) => members) ?? []
+
+/** Whether the leader or an agent is at work, with a deadline of its own. */
+const isBusy = (status: ApplicationStatus | undefined): boolean =>
+  status?.state === 'rolling' ||
+  status?.state === 'rolling-back' ||
+  membersOf(status).some(({ phase }) => phase === 'fetching')
+
+function outcomeOf(
+  goal: ApplicationGoal,
+  status: ApplicationStatus | undefined,
+  awaited: ReadonlySet<string>,
+  idleMs: number,
+): ApplicationOutcome | undefined {
+  if (status === undefined) return { kind: 'destroyed', status }
+  const { state, newest } = status
+  if (goal.kind === 'destroy') return state === 'destroying' ? undefined : { kind: 'superseded', status }
+  if (state === 'destroying') return { kind: 'destroyed', status }
+  if (goal.kind === 'revision') {
+    if (newest.number !== goal.revision) return { kind: 'superseded', status }
+    if (state === 'rolling' || state === 'rolling-back') return undefined
+    if (state !== 'done') return { kind: state, status }
+  }
+  const pending = membersOf(status).filter(
+    ({ unit, role, isReady }) => awaited.has(unit) && (role === 'leaving' || (role === 'member' && !isReady)),
+  )
+  if (pending.length === 0) return { kind: 'done', status }
+  const groups = status.groups.filter(({ name }) => pending.some(({ unit }) => groupOf(unit) === name))
+  const hasFailed = goal.kind === 'scale' && pending.some(({ role, phase }) => role === 'member' && phase === 'failed')
+  const isLate = groups.every(({ readyTimeoutMs }) => idleMs > readyTimeoutMs)
+  return hasFailed || isLate ? { kind: 'not-ready', status, pending } : undefined
+}
+
+/** Whether the awaited revision was done before a newer one was committed. */
+async function wasDone({ fleet, signal }: OpsContext, name: string, goal: ApplicationGoal): Promise<boolean> {
+  if (goal.kind !== 'revision') return false
+  const history = await fleet.applicationHistory(name, signal)
+  return (
+    typeof history !== 'string' && history.some(({ number, outcome }) => number === goal.revision && outcome === 'done')
+  )
+}
+
+/** The events between two statuses. Of the first one, only what is under way is news. */
+function statusChanges(
+  before: ApplicationStatus | undefined,
+  after: ApplicationStatus | undefined,
+): readonly ApplicationEvent[] {
+  const [old, now] = [byMember(before), byMember(after)]
+  const events: ApplicationEvent[] = []
+  if (after?.state === 'rolling-back' && before?.state !== 'rolling-back')
+    events.push({ kind: 'rolling-back', status: after })
+  for (const [key, member] of now) {
+    const earlier = old.get(key)
+    const isNews =
+      before === undefined
+        ? member.step !== undefined || !member.isReady
+        : JSON.stringify(earlier) !== JSON.stringify(member)
+    if (isNews) events.push({ kind: 'member', member, before: earlier })
+  }
+  const units = new Set(membersOf(after).map(({ unit }) => unit))
+  for (const member of old.values()) if (!units.has(member.unit)) events.push({ kind: 'member-removed', member })
+  for (const { name: group, waitsFor: reason } of after?.groups ?? []) {
+    const isNews = reason !== before?.groups.find(({ name }) => name === group)?.waitsFor
+    if (reason !== undefined && isNews) events.push({ kind: 'group-waits', group, reason })
+  }
+  return events
+}
+
+/** The members of a global unit differ only in their machines. Any other member stays the same when it moves. */
+const byMember = (status: ApplicationStatus | undefined): ReadonlyMap<string, ApplicationMember> =>
+  new Map(
+    status?.groups.flatMap(({ isGlobal, members }) =>
+      members.map((member) => [isGlobal ? `${member.unit} ${member.machine}` : member.unit, member] as const),
+    ),
+  )

@@ -1,0 +1,320 @@
+/**
+ * The routes that change an application, an extension of fleet's API. Each checks everything first, and then commits
+ * with one compare-and-set of the application's key. The leader does the rest.
+ */
+import type { ApplicationPlan } from '@cluster/fleet-api'
+import { err, ok, type Result } from '@cluster/prelude'
+import {
+  type Application,
+  commitProposal,
+  encodeRevision,
+  foreignUnitRefusals,
+  groupOf,
+  isMemberAffected,
+  newestNumber,
+  type Plan,
+  type Proposal,
+  promoteApplication,
+  proposeApply,
+  proposeRollback,
+  proposeScale,
+  type Refusal,
+  revisionMembers,
+  sha256Hex,
+  wantedRevision,
+} from '@cluster/rollout'
+import { forEachLimited } from '../for-each-limited.ts'
+import type { ApplicationEntry } from '../registry/application-store.ts'
+import type { ClusterView } from '../registry/cluster-view.ts'
+import { planInCluster, readForeignGroups } from './application-plan.ts'
+import { applicationNotFoundReply } from './application-status.ts'
+import { checkRevisionFiles, checkRevisionUnits } from './check-revision.ts'
+import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
+import { type ErrorReply, errorReply } from './reply.ts'
+
+/** Limit on attempts when the leader changes the application's state during a commit. */
+const attemptsMax = 10
+
+type Planned = {
+  readonly stored: ApplicationEntry
+  readonly view: ClusterView
+  readonly proposal: Proposal
+  readonly plan: Plan
+}
+
+type Command = {
+  readonly propose: (stored: ApplicationEntry, view: ClusterView) => Result<Proposed, ErrorReply>
+  /** The right that the caller needs for each unit that is affected. */
+  readonly action: 'run' | 'submit'
+  readonly isForced?: boolean | undefined
+  /** The command concerns only this group. */
+  readonly group?: string
+}
+type Proposed = { readonly proposal: Proposal; readonly refusals?: readonly Refusal[] }
+
+export const planApplication: RouteHandler<'planApplication'> = async (context, call) => {
+  const invalid = checkRevisionUnits(call.input.revision)
+  if (invalid.length > 0) return refusalReply(invalid, 400)
+  const command = applyCommand(call.input)
+  const planned = await planCommand(context, call, command)
+  if (!planned.ok) return planned.error
+  // Anybody may plan. The denial is reported now, so that `apply` neither asks nor uploads in vain.
+  const denial = authorizePlan(call, command, planned.value)
+  const forbidden = denial && { kind: 'forbidden', text: denial.message, hint: '' }
+  const reply = toReply(planned.value)
+  return { ...reply, refusals: [...reply.refusals, ...(forbidden === undefined ? [] : [forbidden])] }
+}
+
+export const commitApplication: RouteHandler<'commitApplication'> = async (context, call) => {
+  const { revision, basedOn, mayPrune } = call.input
+  const invalid = checkRevisionUnits(revision)
+  if (invalid.length > 0) return refusalReply(invalid, 400)
+  const committed = await commitCommand(context, call, applyCommand(call.input), ({ stored, proposal, plan }) => {
+    // A commit that is sent again finds its own content, which makes no revision.
+    if (proposal.cause !== undefined && newestNumber(stored.application) !== basedOn) return [conflict(stored)]
+    if (mayPrune || plan.pruned.length === 0) return []
+    return [
+      { kind: 'needs-prune', text: `this would remove ${plan.pruned.join(', ')}`, hint: 'add --prune to do that' },
+    ]
+  })
+  return committed.ok ? toReply(committed.value) : committed.error
+}
+
+export const rollBackApplication: RouteHandler<'rollBackApplication'> = async (context, call) => {
+  const { to, isForced } = call.input
+  const propose = ofExisting((stored, { units }) => proposeRollback(stored, units, to))
+  const committed = await commitCommand(context, call, { propose, action: 'submit', isForced })
+  return committed.ok ? toReply(committed.value) : committed.error
+}
+
+export const scaleApplication: RouteHandler<'scaleApplication'> = async (context, call) => {
+  const { group, count, isForced } = call.input
+  const propose = ofExisting((stored) => proposeScale(stored, group, count))
+  const committed = await commitCommand(context, call, { propose, action: 'run', isForced, group })
+  if (!committed.ok) return committed.error
+  call.noteChange(`${group} to ${count}`)
+  call.noteRequest('application', call.name, `scale ${group} ${count}`)
+  return toReply(committed.value)
+}
+
+export const promote: RouteHandler<'promoteApplication'> = async (context, call) => {
+  const changed = await changeState(context, call, 'run', (application) => promoteApplication(call.name, application))
+  call.noteRequest('application', call.name, 'promote')
+  return changed.ok ? newestNumber(changed.value) : changed.error
+}
+
+export const destroyApplication: RouteHandler<'destroyApplication'> = async (context, call) => {
+  const changed = await changeState(context, call, 'submit', (application) =>
+    ok({ ...application, state: 'destroying' }),
+  )
+  call.noteRequest('application', call.name, 'destroy')
+  return changed.ok ? undefined : changed.error
+}
+
+const applyCommand = ({ revision, ...options }: Parameters<typeof planApplication>[1]['input']): Command => ({
+  propose: (stored, { units }) => ok(proposeApply(stored, units, revision, options)),
+  action: 'submit',
+  isForced: options.isForced,
+})
+
+const ofExisting =
+  (propose: (stored: ApplicationEntry, view: ClusterView) => Result<Proposal, Refusal>): Command['propose'] =>
+  (stored, view) => {
+    if (stored.application === undefined) return err(applicationNotFoundReply())
+    const proposed = propose(stored, view)
+    return proposed.ok ? ok({ proposal: proposed.value }) : err(refusalReply([proposed.error]))
+  }
+
+async function planCommand(
+  context: ApiContext,
+  { name, signal }: RouteRequest,
+  { propose, isForced, group }: Command,
+): Promise<Result<Planned, ErrorReply>> {
+  const stored = await context.registry.applications.read(name, signal)
+  const view = await context.readView(1, signal)
+  const proposed = propose(stored, view)
+  if (!proposed.ok) return proposed
+  const { proposal, refusals = [] } = proposed.value
+  const plan = await planInCluster(context, { stored, view, proposal }, { isForced, group, signal })
+  return ok({ stored, view, proposal, plan: { ...plan, refusals: [...refusals, ...plan.refusals] } })
+}
+
+/** Plans, checks and commits. It plans again if the leader has written the key meanwhile, but not after a new revision. */
+async function commitCommand(
+  context: ApiContext,
+  call: RouteRequest,
+  command: Command,
+  check: (planned: Planned) => readonly Refusal[] = () => [],
+): Promise<Result<Planned, ErrorReply>> {
+  let basedOn: number | undefined
+  for (let attempt = 1; ; attempt++) {
+    const planned = await planCommand(context, call, command)
+    if (!planned.ok) return planned
+    const { stored, proposal, plan } = planned.value
+    const newest = newestNumber(stored.application)
+    basedOn ??= newest
+    if (attempt > attemptsMax || (newest !== basedOn && proposal.cause !== undefined))
+      return err(refusalReply([conflict(stored)]))
+    const refusals = [...check(planned.value), ...plan.refusals]
+    const objection =
+      authorizePlan(call, command, planned.value) ?? (refusals.length > 0 ? refusalReply(refusals) : undefined)
+    if (objection !== undefined) return err(objection)
+    call.noteChange(proposal.cause === undefined ? 'no new revision' : `revision ${newest + 1}: ${proposal.cause}`)
+    const isWritten = await writeProposal(context, call, planned.value, command)
+    if (!isWritten.ok) return isWritten
+    if (isWritten.value) return planned
+  }
+}
+
+/** Writes the revision, and then the application's key. The value is false if that key has changed since it was read. */
+async function writeProposal(
+  context: ApiContext,
+  { name, user, signal }: RouteRequest,
+  { stored, proposal, plan }: Planned,
+  { isForced, action }: Command,
+): Promise<Result<boolean, ErrorReply>> {
+  const { blobs, applications } = context.registry
+  const bytes = encodeRevision(proposal.revision)
+  const sha256 = sha256Hex(bytes)
+  const record = { sha256, user, atMs: Math.floor(context.nowMs()), isForced: isForced && action === 'submit' }
+  const next = commitProposal(stored.application, proposal, {
+    ...record,
+    stopped: action === 'submit' ? stoppedUnits(plan) : [],
+  })
+  if (proposal.cause === undefined) return ok(await commitIfChanged(context, stored, next))
+
+  const files = await checkRevisionFiles(blobs, proposal.revision, signal)
+  if (files.kind === 'invalid') return err(refusalReply([files.refusal], 400))
+  if (files.kind === 'missing') return err(missingBlobsReply(files.blobs))
+  const had = new Set(wantedRevision(stored)?.groups.map((group) => group.name))
+  const added = proposal.revision.groups.filter((group) => !had.has(group.name))
+  const { taken, release } = await applications.reserve(
+    name,
+    added.map((group) => group.name),
+  )
+  try {
+    // Another application may have committed, and released its reservation, since the plan was made.
+    const foreignGroups = new Map([
+      ...taken,
+      ...(added.length === 0 ? [] : await readForeignGroups(context, name, signal)),
+    ])
+    const foreign = foreignUnitRefusals(name, added, { owners: new Map(), foreignGroups })
+    if (foreign.length > 0) return err(refusalReply(foreign))
+    const collected: string[] = []
+    await forEachLimited(
+      files.blobs,
+      8,
+      async (blob) => void ((await blobs.keep(blob, signal)) || collected.push(blob)),
+    )
+    if (collected.length > 0) return err(missingBlobsReply(collected))
+    await blobs.write(sha256, bytes, signal)
+    return ok(await applications.commit(stored, next))
+  } finally {
+    await release()
+  }
+}
+
+const stoppedUnits = ({ groups }: Plan): readonly string[] =>
+  groups.flatMap(({ members }) => members.filter(({ isStopped }) => isStopped).map(({ unit }) => unit))
+
+const commitIfChanged = async (
+  { registry }: ApiContext,
+  stored: ApplicationEntry,
+  next: Application,
+): Promise<boolean> =>
+  JSON.stringify(next) === JSON.stringify(stored.application) || (await registry.applications.commit(stored, next))
+
+/** Changes only the state. The caller needs the right for every unit of the application. */
+async function changeState(
+  context: ApiContext,
+  call: RouteRequest,
+  action: Command['action'],
+  change: (application: Application) => Result<Application, Refusal>,
+): Promise<Result<Application, ErrorReply>> {
+  for (let attempt = 1; ; attempt++) {
+    const stored = await context.registry.applications.read(call.name, call.signal)
+    if (stored.application === undefined) return err(applicationNotFoundReply())
+    if (attempt > attemptsMax) return err(refusalReply([conflict(stored)]))
+    const view = await context.readView(1, call.signal)
+    const owned = [...view.records.owner].filter(([, owner]) => owner === call.name).map(([unit]) => unit)
+    const denial = authorizeUnits(call, action, view, [
+      ...textsByUnit(wantedRevision(stored), stored.application.scale).keys(),
+      ...owned,
+    ])
+    if (denial !== undefined) return err(denial)
+    const next = change(stored.application)
+    if (!next.ok) return err(refusalReply([next.error]))
+    if (await commitIfChanged(context, stored, next.value)) return next
+  }
+}
+
+/** The text and target state of each unit of a revision, and of each template, which the leader stores too. */
+function textsByUnit(
+  revision: Proposal['revision'] | undefined,
+  scale: Proposal['scale'],
+): ReadonlyMap<string, string> {
+  const units = [
+    ...(revision?.groups.map((group) => ({ ...group, group })) ?? []),
+    ...revisionMembers(revision, scale).values(),
+  ]
+  return new Map(units.map(({ name, text, group }) => [name, `${group.targetState} ${group.replicas} ${text}`]))
+}
+
+/**
+ * Checks the right for every unit that differs from the cluster's, or from the wanted revision's. A command that
+ * affects no unit still changes the history or the state, and needs the right for all.
+ */
+function authorizePlan(call: RouteRequest, { action, group }: Command, planned: Planned): ErrorReply | undefined {
+  const { stored, view, proposal, plan } = planned
+  const before = textsByUnit(wantedRevision(stored), stored.application?.scale ?? {})
+  const after = textsByUnit(proposal.revision, proposal.scale)
+  const all = [...new Set([...before.keys(), ...after.keys()])].filter(
+    (unit) => groupOf(unit) === (group ?? groupOf(unit)),
+  )
+  const affected = [
+    ...all.filter((unit) => before.get(unit) !== after.get(unit)),
+    ...plan.groups.flatMap(({ members }) => members.filter(isMemberAffected).map(({ unit }) => unit)),
+  ]
+  return authorizeUnits(call, action, view, affected.length === 0 ? all : affected)
+}
+
+/** The pattern `shop/` covers the application's own units and free names, and never a unit that was started by hand. */
+function authorizeUnits(
+  { name, guard }: RouteRequest,
+  action: Command['action'],
+  view: ClusterView,
+  units: readonly string[],
+) {
+  for (const unit of units) {
+    const exists = view.units.has(unit) || view.unreadableUnits.has(unit)
+    const denial = guard({ action, unit, application: exists ? view.records.owner.get(unit) : name })
+    if (denial !== undefined) return denial
+  }
+  return undefined
+}
+
+function toReply({ stored, proposal, plan }: Planned): ApplicationPlan {
+  const basedOn = newestNumber(stored.application)
+  return { ...plan, application: stored.name, basedOn, revision: proposal.cause === undefined ? basedOn : basedOn + 1 }
+}
+
+function conflict({ name, application }: ApplicationEntry): Refusal {
+  const { number, user } = application?.revisions.at(-1) ?? {}
+  const change = number === undefined ? 'it was destroyed' : `${user} has made revision ${number}`
+  return {
+    kind: 'conflict',
+    text: `${name} has changed since the plan was made: ${change}`,
+    hint: 'run the command again',
+  }
+}
+
+const refusalReply = (refusals: readonly Refusal[], status = 409): ErrorReply =>
+  errorReply(
+    status,
+    refusals
+      .flatMap(({ text, reasons = [], hint }) => [text, ...[...reasons, hint].map((line) => `  ${line}`)])
+      .join('\n'),
+  )
+
+const missingBlobsReply = (blobs: readonly string[]): ErrorReply =>
+  errorReply(424, `the store lacks ${blobs.length} of the revision's files, such as ${blobs[0]}: upload them first`)

@@ -1,0 +1,113 @@
+/** Completes the plan of a proposal with what only the cluster knows: who owns which unit, and where members would fit. */
+import { groupBy } from '@cluster/prelude'
+import {
+  type GroupPlan,
+  groupOf,
+  instanceName,
+  isMemberAffected,
+  type Plan,
+  type Proposal,
+  planProposal,
+  type Refusal,
+  replicaCount,
+  revisionMembers,
+  type StoredApplication,
+} from '@cluster/rollout'
+import { createPlannerYielding, explain, type Planner, verdictText } from '@cluster/scheduler'
+import { canPlace } from '../engine/placement-queries.ts'
+import { type ClusterView, toSchedulerState, unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
+import { runOf } from '../rollout/runs.ts'
+import { runYielding } from '../yielding.ts'
+import type { ApiContext } from './context.ts'
+
+/** The groups that other applications ask for, with those applications. */
+export const readForeignGroups = async ({ registry }: ApiContext, name: string, signal: AbortSignal) =>
+  new Map([...(await registry.applications.readGroupOwners(signal))].filter(([, owner]) => owner !== name))
+
+/** Plans a proposal against the present view. With `isForced`, a member that fits nowhere is no refusal. `group` limits the plan to one group. */
+export async function planInCluster(
+  context: ApiContext,
+  { stored, view, proposal }: { stored: StoredApplication; view: ClusterView; proposal: Proposal },
+  {
+    isForced,
+    group: only,
+    signal,
+  }: { isForced?: boolean | undefined; group?: string | undefined; signal: AbortSignal },
+): Promise<Plan> {
+  const foreignGroups = await readForeignGroups(context, stored.name, signal)
+  const { owner, application } = view.records
+  const owners = new Map([...owner].filter(([unit, name]) => view.units.has(unit) && application.has(name)))
+  const isStopped = (unit: string): boolean =>
+    view.units.get(unit)?.targetState === 'launched' &&
+    unitStatesOnLiveMachines(view, unit).some((state) => runOf(state).status === 'stopped')
+  const stopped = new Set([...owners.keys()].filter(isStopped))
+  const whole = planProposal(stored, proposal, {
+    units: view.units,
+    owners,
+    foreignGroups,
+    stopped,
+    homes: view.records.home,
+  })
+  const plan = { ...whole, groups: whole.groups.filter(({ name }) => name === (only ?? name)) }
+  const affected = new Set(
+    plan.groups.flatMap(({ members }) => members.filter(isMemberAffected)).map(({ unit }) => unit),
+  )
+  if (plan.refusals.length > 0 || affected.size === 0) return plan
+
+  const members = revisionMembers(proposal.revision, proposal.scale)
+  const spares = proposal.revision.groups
+    .filter(({ name }) => plan.groups.some((group) => group.name === name && group.spare !== undefined))
+    .map((group) => ({
+      name: instanceName(group.name, (replicaCount(group, proposal.scale) ?? 0) + 1),
+      text: group.text,
+    }))
+    .filter(({ name }) => !view.units.has(name))
+  // Units that leave are still there, because they are removed only after all others have passed.
+  const after = await context.registry.readViewWith(
+    [
+      ...spares.map((spare) => ({ ...spare, targetState: 'inactive' as const })),
+      ...Array.from(members.values(), ({ name, text, group }) => ({ name, text, targetState: group.targetState })),
+    ],
+    signal,
+  )
+  const planner = await runYielding(createPlannerYielding(toSchedulerState(after), context.policy))
+  const withoutRoom = spares
+    .flatMap(({ name }) => after.units.get(name) ?? [])
+    .filter((unit) => !canPlace(after, context.policy, unit))
+    .map(({ name }) => groupOf(name))
+  // A member that waits already, and that the proposal leaves alone, must not block the update of the others.
+  const mustFit = (unit: string): boolean =>
+    members.has(unit) && (affected.has(unit) || view.machines.has(view.units.get(unit)?.machine ?? ''))
+  const textOf = (unit: string) => after.units.get(unit)?.text
+  return {
+    ...plan,
+    groups: plan.groups.map((group) => (withoutRoom.includes(group.name) ? { ...group, spare: 'no-room' } : group)),
+    refusals: isForced ? [] : plan.groups.flatMap((group) => noMachineRefusal(group, planner, mustFit, textOf) ?? []),
+  }
+}
+
+/** The refusal for the members of a group that fit on no machine, with the answer of `why` for the first. */
+function noMachineRefusal(
+  { members, isGlobal, source }: GroupPlan,
+  planner: Planner,
+  mustFit: (unit: string) => boolean,
+  textOf: (unit: string) => string | undefined,
+): Refusal | undefined {
+  const fitsNowhere = (unit: string): boolean =>
+    isGlobal ? !planner.ableToRun(unit).some(({ verdict }) => verdict.kind === 'fits') : planner.isUnplaced(unit)
+  const [first, ...others] = members.map(({ unit }) => unit).filter((unit) => mustFit(unit) && fitsNowhere(unit))
+  if (first === undefined) return undefined
+  const { machines, summary } = explain(planner, first, { textOf })
+  const verdicts = Array.from(
+    groupBy(machines, ({ verdict }) => verdictText(verdict)),
+    ([text, all]) => `${all.length > 1 ? `${all.length} machines` : all[0]?.machine}: ${text}`,
+  )
+  return {
+    kind: 'no-machine',
+    text: `${first}${others.length === 0 ? '' : ` and ${others.length} more`} would fit on no machine`,
+    source,
+    line: machines.find(({ line }) => line !== undefined && groupOf(line.unit) === groupOf(first))?.line?.text,
+    reasons: [...verdicts.slice(0, 5), ...summary.slice(1)],
+    hint: 'change the unit or the machines, or add --force: it then waits for a machine',
+  }
+}

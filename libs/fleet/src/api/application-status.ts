@@ -1,0 +1,179 @@
+/** The routes that read applications, an extension of fleet's API: the list, the status of each member, and the history. */
+import type { ApplicationMember, ApplicationStatus } from '@cluster/fleet-api'
+import { getOrCreate, groupBy } from '@cluster/prelude'
+import {
+  type Application,
+  changedSources,
+  groupOf,
+  type RevisionGroup,
+  type RevisionRecord,
+  revisionMembers,
+  type StoredApplication,
+  wantedRecord,
+  wantedRevision,
+} from '@cluster/rollout'
+import { hashOptions, parseFleetName, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
+import { type ClusterView, type RegistryUnit, unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
+import type { UnitState } from '../registry/codec.ts'
+import { runOf } from '../rollout/runs.ts'
+import type { RouteHandler } from './context.ts'
+import { type ErrorReply, errorReply } from './reply.ts'
+
+export const applicationNotFoundReply = (): ErrorReply => errorReply(404, 'application does not exist')
+
+export const listApplications: RouteHandler<'listApplications'> = async ({ readView, registry }, { signal }) => {
+  const view = await readView(1, signal)
+  const listed: ApplicationStatus[] = []
+  for (const [name, application] of [...view.records.application].sort(([one], [other]) => (one < other ? -1 : 1))) {
+    const numbers = [wantedRecord(application)?.number]
+    const stored = await registry.applications.withRevisions(name, application, { numbers, signal })
+    const status = describeApplication(stored, application, view)
+    listed.push({ ...status, groups: status.groups.map((group) => ({ ...group, members: [] })) })
+  }
+  return listed
+}
+
+export const getApplication: RouteHandler<'getApplication'> = async ({ readView, registry }, { name, signal }) => {
+  const view = await readView(1, signal)
+  // The second read throws if the key exists and cannot be decoded.
+  const application = view.records.application.get(name) ?? (await registry.applications.read(name, signal)).application
+  if (application === undefined) return applicationNotFoundReply()
+  return describeApplication(
+    await registry.applications.withRevisions(name, application, { signal }),
+    application,
+    view,
+  )
+}
+
+export const getApplicationHistory: RouteHandler<'applicationHistory'> = async ({ registry }, { name, signal }) => {
+  const { application, revisions } = await registry.applications.read(name, signal)
+  if (application === undefined) return applicationNotFoundReply()
+  const sourcesOf = (at: number) => revisions.get(application.revisions[at]?.number ?? 0)?.sources ?? []
+  return application.revisions.map((record, at) => ({
+    ...toHistoryFields(record),
+    isGood: record.number === application.good ? (true as const) : undefined,
+    sources: changedSources(sourcesOf(at - 1), sourcesOf(at)),
+  }))
+}
+
+const toHistoryFields = ({ number, atMs, user, cause, outcome, failure }: Omit<RevisionRecord, 'sha256'>) => ({
+  number,
+  atMs,
+  user,
+  cause,
+  outcome,
+  failure,
+})
+
+function describeApplication(
+  stored: StoredApplication,
+  application: Application,
+  view: ClusterView,
+): ApplicationStatus {
+  const { state, good, scale, rollbackFailure } = application
+  const newest = toHistoryFields(application.revisions.at(-1) ?? { number: 0, atMs: 0, user: '', cause: '' })
+  const wanted = wantedRecord(application)?.number ?? newest.number
+  const revision = state === 'destroying' ? undefined : wantedRevision(stored)
+  const members = revisionMembers(revision, scale)
+  const owned = [...view.records.owner]
+    .filter(([unit, owner]) => owner === stored.name && view.units.has(unit) && !parseFleetName(unit)?.isTemplate)
+    .map(([unit]) => unit)
+  const unitsByGroup = groupBy(new Set([...members.keys(), ...owned]), groupOf)
+  const wantedGroups = new Map(revision?.groups.map((group) => [group.name, group]))
+  const groups = [...new Set([...wantedGroups.keys(), ...unitsByGroup.keys()])].map((name) => {
+    const group = wantedGroups.get(name)
+    const { steps = [], waitsFor } = view.records.steps.get(name) ?? {}
+    const { readyTimeoutMs, maxSurge } = readFleetSettings(name, readOptionsOrEmpty(group?.text ?? ''))
+    const isSpare = (unit: string): boolean => {
+      const above = Number(/@(\d+)\.\w+$/.exec(unit)?.[1]) - (scale[name] ?? group?.replicas ?? Number.NaN)
+      return above <= maxSurge && (state !== 'done' || steps.length > 0)
+    }
+    const isGlobal = unitsByGroup.get(name)?.some((unit) => view.units.get(unit)?.requirements.global) ?? false
+    const revisionOf = revisionsByHash(stored, name, wanted)
+    const listed = (unitsByGroup.get(name) ?? []).flatMap((unit) =>
+      memberStates(view, unit, group?.targetState).map(
+        ({ hash, ...member }): ApplicationMember => ({
+          ...member,
+          unit,
+          role: members.has(unit) ? 'member' : isSpare(unit) ? 'spare' : 'leaving',
+          revision: revisionOf.get(hash ?? ''),
+          step: steps.find((step) => step.unit === unit && (!isGlobal || step.machine === member.machine))?.kind,
+        }),
+      ),
+    )
+    const own = listed.filter(({ role }) => role === 'member')
+    const ready = own.filter(({ isReady }) => isReady).length
+    return {
+      name,
+      source: group?.source,
+      isGlobal: isGlobal || undefined,
+      size: own.length,
+      ready,
+      steps: steps.length,
+      waitsFor,
+      readyTimeoutMs,
+      members: listed,
+    }
+  })
+  return { name: stored.name, state, newest, wanted, good, rollbackFailure, groups }
+}
+
+/** Revisions are cached and never change, so the hashes of their texts are computed once. */
+const hashesByGroup = new WeakMap<RevisionGroup, readonly string[]>()
+
+/** For each text that a group has had: the wanted revision if that has it, or else the good one, or else the newest. */
+function revisionsByHash({ application, revisions }: StoredApplication, name: string, wanted: number) {
+  const byHash = new Map<string, number>()
+  for (const number of [...[...revisions.keys()].sort((one, other) => one - other), application?.good ?? 0, wanted]) {
+    const group = revisions.get(number)?.groups.find((each) => each.name === name)
+    if (group === undefined) continue
+    const texts = [group.text, ...(group.instances ?? []).flatMap(({ text }) => text ?? [])]
+    const hashes = getOrCreate(hashesByGroup, group, () => texts.map((text) => hashOptions(readOptionsOrEmpty(text))))
+    for (const hash of hashes) byHash.set(hash, number)
+  }
+  return byHash
+}
+
+type MemberState = Pick<ApplicationMember, 'machine' | 'phase' | 'detail' | 'isReady'> & {
+  readonly hash?: string | undefined
+}
+
+/** The state of a unit; of a global unit, one for each machine that has it. */
+function memberStates(
+  view: ClusterView,
+  name: string,
+  wanted: RevisionGroup['targetState'] | undefined,
+): readonly MemberState[] {
+  const unit = view.units.get(name)
+  if (unit === undefined) return [{ phase: 'missing', detail: view.unreadableUnits.get(name)?.problem, isReady: false }]
+  const { machine, targetState, requirements } = unit
+  const states = unitStatesOnLiveMachines(view, name).filter(
+    (state) => requirements.global || state.machine === machine,
+  )
+  if (states.length > 0) return states.map((state) => describeState(unit, state, wanted ?? targetState))
+  if (targetState === 'inactive') return [{ phase: 'stopped', isReady: false }]
+  if (machine === undefined) return [{ phase: 'unplaced', isReady: false }]
+  return [{ machine, phase: view.machines.has(machine) ? 'starting' : 'lost', isReady: false }]
+}
+
+function describeState({ targetState }: RegistryUnit, state: UnitState, wanted: string | undefined): MemberState {
+  const { machine, activeState, subState, loadState, report = {} } = state
+  const { fetch, health, reason = report.restartLoop ?? fetch?.reason, isOutdated } = report
+  const isOnlyLoaded =
+    wanted === 'loaded' && targetState === 'loaded' && loadState === 'loaded' && activeState !== 'failed'
+  const status = runOf(state).status
+  // A unit whose condition is not met holds up no update, so it does not count as missing either.
+  const isReady = isOnlyLoaded || (['ready', 'succeeded', 'skipped'].includes(status) && targetState === 'launched')
+  const phase = (): string => {
+    if (status === 'failed' || fetch?.reason !== undefined) return 'failed'
+    if (fetch !== undefined || subState === 'pulling') return 'fetching'
+    if (isOnlyLoaded) return 'loaded'
+    if (activeState === 'deactivating') return 'stopping'
+    if (targetState !== 'launched' || status === 'stopped') return 'stopped'
+    if (status === 'skipped') return status
+    if (isReady) return status === 'succeeded' ? 'finished' : 'ready'
+    return health?.status === 'failing' || report.restartLoop !== undefined ? 'not-ready' : 'starting'
+  }
+  const detail = reason?.text ?? (isReady ? undefined : health?.text)
+  return { machine, phase: phase(), detail, isReady, hash: isOutdated ? undefined : state.hash }
+}

@@ -1,0 +1,102 @@
+/** Validates a revision that a client has sent. fleetctl makes no invalid one, but the API trusts no client. */
+import {
+  encodeRevision,
+  type FileEntry,
+  groupMembers,
+  groupOf,
+  instanceName,
+  type Refusal,
+  type Revision,
+  type RevisionGroup,
+  revisionLimits,
+} from '@cluster/rollout'
+import { checkUnit, parseFleetName, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
+import { type BlobStore, fileSetsOf } from '../registry/blobs.ts'
+import { validateUnitContent } from './unit-request.ts'
+
+const membersMax = 10_000
+
+const invalid = (text: string, hint: string, source?: string): Refusal => ({ kind: 'invalid', text, hint, source })
+const rebuildHint = 'make the revision with "fleetctl apply", or with buildRevision of @cluster/rollout'
+
+/** What is wrong with the units of a revision, or with its size. Pure. */
+export function checkRevisionUnits(revision: Revision): readonly Refusal[] {
+  const { groups } = revision
+  const members = groups.reduce((sum, { replicas = 1, instances = [] }) => sum + replicas + instances.length, 0)
+  if (members > membersMax) return [invalid(`${members} units are more than ${membersMax}`, 'split the application')]
+  const [sizeBytes, { fileBytesMax }] = [encodeRevision(revision).length, revisionLimits]
+  if (sizeBytes > fileBytesMax) {
+    const text = `the unit texts and file names have ${sizeBytes} bytes together, and at most ${fileBytesMax} are stored`
+    return [invalid(text, 'split the application')]
+  }
+  if (new Set(groups.map(({ name }) => name)).size < groups.length)
+    return [invalid('a group is listed twice', rebuildHint)]
+  return groups.flatMap((group) => checkGroup(group) ?? [])
+}
+
+function checkGroup(group: RevisionGroup): Refusal | undefined {
+  const { name, source, replicas, instances = [] } = group
+  const refuse = (text: string, hint = rebuildHint) => invalid(`${name}: ${text}`, hint, source)
+  const isTemplate = parseFleetName(name)?.isTemplate === true
+  if (groupOf(name) !== name) return refuse('an instance belongs to the group of its template')
+  if (!isTemplate && (replicas !== undefined || instances.length > 0)) return refuse('only a template has instances')
+  // The longest name that `scale` can make stands for all numbered instances.
+  const numbered = isTemplate ? [{ name: instanceName(name, 9999), text: group.text }] : []
+  for (const member of [...numbered, ...groupMembers({ ...group, replicas: undefined }, {})]) {
+    if (groupOf(member.name) !== name || (isTemplate && member.name === name))
+      return refuse(`${member.name} is no instance`)
+    const checked = checkUnit(member.name, [{ path: name, text: member.text }])
+    if (!checked.ok) return refuse(checked.error.message, checked.error.remedy)
+    const storable = validateUnitContent(member.name, readOptionsOrEmpty(member.text))
+    if (!storable.ok) return refuse(storable.error.message)
+    const settings = readFleetSettings(member.name, checked.value.options)
+    if (settings.replicas !== undefined) return refuse('Replicas= belongs in "replicas", not in the text')
+    if (settings.files.length > 0 && settings.fileSet === undefined) return refuse('it has File=, but no FileSet=')
+    if (checked.value.requirements.global && replicas !== undefined) return refuse('a global unit has no Replicas=')
+  }
+  return undefined
+}
+
+/** The blobs that a revision names, or those that are missing, or what is wrong with its file sets. */
+export type RevisionFiles =
+  | { readonly kind: 'complete'; readonly blobs: readonly string[] }
+  | { readonly kind: 'missing'; readonly blobs: readonly string[] }
+  | { readonly kind: 'invalid'; readonly refusal: Refusal }
+
+/** Checks that the store has every file of a revision, and that together they are within the limit. */
+export async function checkRevisionFiles(
+  store: BlobStore,
+  revision: Revision,
+  signal: AbortSignal,
+): Promise<RevisionFiles> {
+  const refuse = (text: string, hint = rebuildHint) => ({ kind: 'invalid', refusal: invalid(text, hint) }) as const
+  const index = await store.readIndex(signal)
+  const isStored = (sha256: string): boolean => index.get(sha256)?.sizeBytes !== undefined
+  const fileSets = [...fileSetsOf(revision)]
+  const lists = [revision.sources]
+  for (const sha256 of fileSets.filter(isStored)) {
+    const fileSet = await store.readFileSet(sha256, signal)
+    if (fileSet === undefined) return refuse(`FileSet=${sha256} is not the manifest of a file set`)
+    lists.push(fileSet.files)
+  }
+  const clash = lists.map(findPathClash).find((path) => path !== undefined)
+  if (clash !== undefined) return refuse(`${clash} is listed twice, or is both a file and a directory`)
+  const files = new Set(lists.flat().flatMap(({ sha256 }) => sha256 ?? []))
+  const blobs = [...new Set([...fileSets, ...files])]
+  if (!blobs.every(isStored)) return { kind: 'missing', blobs: blobs.filter((sha256) => !isStored(sha256)) }
+  const totalBytes = [...files].reduce((sum, sha256) => sum + (index.get(sha256)?.sizeBytes ?? 0), 0)
+  if (totalBytes <= revisionLimits.totalBytesMax) return { kind: 'complete', blobs }
+  const text = `the files have ${totalBytes} bytes, and a revision has at most ${revisionLimits.totalBytesMax}`
+  return refuse(text, 'put large files into an image or a package')
+}
+
+function findPathClash(entries: readonly FileEntry[]): string | undefined {
+  const files = new Set(entries.filter(({ sha256 }) => sha256 !== undefined).map(({ path }) => path))
+  const seen = new Set<string>()
+  for (const { path } of entries) {
+    if (seen.has(path)) return path
+    seen.add(path)
+    for (const { index } of path.matchAll(/\//g)) if (files.has(path.slice(0, index))) return path.slice(0, index)
+  }
+  return undefined
+}

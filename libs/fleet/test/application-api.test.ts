@@ -1,0 +1,352 @@
+/** The routes of applications and blobs, with revisions that are written by hand: what they refuse, and to whom. */
+import type { FleetClient } from '@cluster/fleet-api'
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
+import { type Revision, type RevisionGroup, sha256Hex } from '@cluster/rollout'
+import { createModelKv } from '@cluster/testing'
+import { sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { describe, expect, it } from 'vitest'
+import { copyStoreKeys, createKeyspace } from '../src/index.ts'
+import { createBlobStore } from '../src/registry/blobs.ts'
+
+const keyspace = createKeyspace()
+const textOf = (version: number, ...fleet: string[]): string =>
+  `[Service]\nExecStart=/bin/sleep ${version}\n\n[X-Fleet]\n${['MaxUnavailable=1', 'MinReadySec=1', ...fleet].join('\n')}\n`
+const group = (name: string, text = textOf(1), more: Partial<RevisionGroup> = {}): RevisionGroup => ({
+  ...{ name, text, targetState: 'launched', source: name },
+  ...more,
+})
+const web = (version = 1, ...fleet: string[]) => group('web@.service', textOf(version, ...fleet), { replicas: 2 })
+const content = (...groups: RevisionGroup[]): Revision => ({ groups, sources: [] })
+
+async function upload(client: FleetClient, text: string | Uint8Array): Promise<string> {
+  const bytes = Buffer.from(text)
+  await client.putBlob(sha256Hex(bytes), bytes.toString('base64'))
+  return sha256Hex(bytes)
+}
+
+async function apply({ client, clock }: TestCluster, name: string, revision: Revision, as = client) {
+  const { basedOn } = await client.planApplication(name, { revision })
+  const plan = await as.commitApplication(name, { revision, basedOn, mayPrune: true })
+  await clock.advance(15_000)
+  return plan
+}
+
+/** Expects a refusal that leaves every lasting key of the store as it is. */
+async function expectRefusal({ store }: TestCluster, request: () => Promise<unknown>, status: number, message: RegExp) {
+  const read = async () => (await store.range('/')).entries.filter(({ ttlSeconds }) => ttlSeconds === undefined)
+  const before = await read()
+  await expect(request()).rejects.toMatchObject({ answer: { status, message: expect.stringMatching(message) } })
+  expect(await read()).toEqual(before)
+}
+
+async function clientWithRoles(cluster: TestCluster, ...roles: string[]): Promise<FleetClient> {
+  await cluster.client.setRoles('ann', roles)
+  await cluster.client.switchAccess(true)
+  const peer = {
+    kind: 'tcp',
+    address: '10.0.0.9',
+    port: 1,
+    isSecure: true,
+    certificate: { commonName: 'ann', fingerprint256: '' },
+  } as const
+  return createFleetClient(
+    'ann',
+    createInProcessTransport((request) =>
+      cluster
+        .machine(0)
+        .fleet()
+        .api({ ...request, peer }),
+    ),
+  )
+}
+
+describe('a commit', () => {
+  it.each<[string, Revision, RegExp]>([
+    ['an invalid name', content(group('a b.service')), /a b.service/],
+    ['a text that does not parse', content(group('a.service', '[Service]\nnonsense\n')), /a.service/],
+    ['an invalid setting', content(group('a.service', textOf(1, 'Port=none'))), /Port=/],
+    ['Replicas= in a text', content(web(1, 'Replicas=2')), /Replicas=/],
+    ['replicas of a plain unit', content(group('a.service', textOf(1), { replicas: 2 })), /only a template/],
+    ['replicas of a global unit', content(web(1, 'Global=true')), /global/],
+    ['an instance as a group', content(group('web@1.service')), /template/],
+    ['an instance that is a path', content({ ...web(), instances: [{ instance: '../x' }] }), /web@/],
+    ['an empty instance', content({ ...web(), instances: [{ instance: '' }] }), /no instance/],
+    ['a group twice', content(web(), web()), /twice/],
+    ['a billion replicas', content({ ...web(), replicas: 1e9 }), /more than 10000/],
+    ['File= without its file set', content(web(1, 'File=a')), /FileSet=/],
+    ['a source outside its directory', { ...content(web()), sources: [{ path: '../a' }] }, /leaves/],
+  ])('with %s is refused, and writes nothing', async (_, revision, message) => {
+    await using cluster = await startCluster({ size: 1 })
+    await cluster.clock.advance(1000)
+    await expectRefusal(cluster, () => cluster.client.commitApplication('shop', { revision, basedOn: 0 }), 400, message)
+  })
+
+  it('needs every file of every file set, and a manifest that an agent can write', async () => {
+    await using cluster = await startCluster({ size: 1 })
+    const { client } = cluster
+    const commit = (fileSet: string) =>
+      client.commitApplication('shop', { revision: content(web(1, `FileSet=${fileSet}`)), basedOn: 0 })
+    const manifest = (...files: object[]) => upload(client, JSON.stringify({ files }))
+    const sha256 = await upload(client, 'a file')
+    expect(await commit('0'.repeat(64))).toBe('missing-blobs')
+    expect(await commit(await manifest({ path: 'a', sha256: '0'.repeat(64) }))).toBe('missing-blobs')
+    for (const bad of [
+      sha256,
+      await manifest({ path: '../a', sha256 }),
+      await manifest({ path: 'a', sha256 }, { path: 'a/b', sha256 }),
+    ])
+      await expectRefusal(cluster, () => commit(bad), 400, /manifest|both a file and a directory/)
+    expect(await commit(await manifest({ path: 'a', sha256 }))).toMatchObject({ revision: 1 })
+  })
+
+  it('of more than 16 MiB is refused', async () => {
+    await using cluster = await startCluster({ size: 1 })
+    const sources = Array.from({ length: 17 }, (_, at) => ({ path: `${at}`, sha256: `${at}`.padStart(64, '0') }))
+    for (const { sha256 } of sources) await cluster.store.put(keyspace.blobIndex(sha256), `${2 ** 20}`)
+    const revision = { ...content(web()), sources }
+    await expectRefusal(
+      cluster,
+      () => cluster.client.commitApplication('shop', { revision, basedOn: 0 }),
+      400,
+      /at most 16777216/,
+    )
+  })
+
+  it('of a member that fits nowhere is refused with the reason, unless it is forced', async () => {
+    await using cluster = await startCluster({ size: 2 })
+    await cluster.clock.advance(1000)
+    const commit = (revision: Revision, isForced = false) =>
+      cluster.client.commitApplication('shop', { revision, basedOn: 0, isForced })
+    const tooMany = content({ ...web(1, 'Conflicts=web@*'), replicas: 3 })
+    await expectRefusal(
+      cluster,
+      () => commit(tooMany),
+      409,
+      /web@3.service would fit on no machine\n.*the Conflicts of web@1/,
+    )
+    await expectRefusal(
+      cluster,
+      () => commit(content({ ...web(1, 'Port=80'), replicas: 3 })),
+      409,
+      /web@3.service would fit/,
+    )
+    await expectRefusal(
+      cluster,
+      () => commit(content(group('a.service', textOf(1, 'Global=true', 'MachineMetadata=a=b')))),
+      409,
+      /2 machines: metadata a=b/,
+    )
+    await expectRefusal(
+      cluster,
+      () => commit(content(group('a.service', textOf(1, 'MachineOf=b.service')))),
+      409,
+      /b.service/,
+    )
+    expect(await commit(tooMany, true)).toMatchObject({ revision: 1 })
+  })
+
+  it('is not blocked by an unchanged member whose home is down, and says when a spare has no room', async () => {
+    await using cluster = await startCluster({ size: 3 })
+    const db = group('db.service', textOf(1, 'Sticky=yes', `MachineID=${cluster.machine(2).id}`))
+    await apply(cluster, 'shop', content(db, web(1, 'Conflicts=web@*', 'MaxSurge=1')))
+    const plan = () =>
+      cluster.client.planApplication('shop', { revision: content(db, web(2, 'Conflicts=web@*', 'MaxSurge=1')) })
+    expect((await plan()).groups[1]?.spare).toBe('first')
+    await cluster.powerOff(2)
+    await cluster.settle()
+    expect(await plan()).toMatchObject({ refusals: [], groups: [{}, { spare: 'no-room' }] })
+  })
+
+  it('wins once if two were planned from the same revision, and may be sent again', async () => {
+    await using cluster = await startCluster({ size: 1 })
+    const commit = (version: number) =>
+      cluster.client.commitApplication('shop', { revision: content(web(version)), basedOn: 0 })
+    const results = await Promise.allSettled([commit(1), commit(2)])
+    const winner = results.findIndex(({ status }) => status === 'fulfilled')
+    expect(results[1 - winner]).toMatchObject({
+      reason: { answer: { status: 409, message: expect.stringMatching(/local has made revision 1/) } },
+    })
+    expect(await commit(winner + 1)).toMatchObject({ basedOn: 1, revision: 1 })
+  })
+
+  it('wins once if two applications ask for the same unit at once', async () => {
+    await using cluster = await startCluster({ size: 1 })
+    const commit = (name: string) => cluster.client.commitApplication(name, { revision: content(web()), basedOn: 0 })
+    const results = await Promise.allSettled([commit('shop'), commit('blog')])
+    expect(results.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected'])
+    expect(await cluster.client.listApplications()).toHaveLength(1)
+    await expect(commit('third')).rejects.toThrow(/web@.service belongs to the application/)
+  })
+
+  it('that removes a unit needs mayPrune', async () => {
+    await using cluster = await startCluster({ size: 1 })
+    await apply(cluster, 'shop', content(group('mail.service'), web()))
+    await expectRefusal(
+      cluster,
+      () => cluster.client.commitApplication('shop', { revision: content(web()), basedOn: 1 }),
+      409,
+      /remove mail.service/,
+    )
+  })
+})
+
+describe('by hand', () => {
+  it('a member can be stopped and started, but not destroyed, replaced or added', async () => {
+    await using cluster = await startCluster({ size: 1 })
+    const { client } = cluster
+    await apply(cluster, 'shop', content(group('db.service'), web()))
+    const text = sleepServiceText()
+    await expectRefusal(
+      cluster,
+      () => client.deleteUnit('web@1.service'),
+      409,
+      /application shop.*fleetctl apply.*fleetctl scale web@ N/,
+    )
+    await expectRefusal(cluster, () => client.deleteUnit('db.service'), 409, /fleetctl apply"$/)
+    for (const name of ['db.service', 'web@.service', 'web@1.service', 'web@7.service'])
+      await expectRefusal(cluster, () => client.putUnitText(name, { text }), 409, /application shop/)
+    await client.setTargetState('web@1.service', 'loaded')
+    await cluster.clock.advance(15_000)
+    expect(cluster.runsOn('web@1.service')).toEqual([])
+    expect(await apply(cluster, 'shop', content(group('db.service'), web()))).toMatchObject({ revision: 1 })
+    expect(cluster.runsOn('web@1.service')).toEqual([0])
+  })
+
+  it.each(['Replicas=2', 'File=a', `FileSet=${'0'.repeat(64)}`, 'Canary=1'])(
+    'a unit with %s is refused',
+    async (line) => {
+      await using cluster = await startCluster({ size: 1 })
+      expect(await cluster.put('a@.service', sleepServiceText(line), 'inactive')).toMatchObject({
+        status: 400,
+        text: expect.stringContaining('fleetctl apply'),
+      })
+    },
+  )
+})
+
+describe('the role', () => {
+  it("deployer:shop/ covers its units and free names, and never somebody else's unit", async () => {
+    await using cluster = await startCluster({ size: 1 })
+    await cluster.put('manual.service', sleepServiceText())
+    await cluster.put('manual@.service', sleepServiceText(), 'inactive')
+    await apply(cluster, 'blog', content(group('blog.service')))
+    const ann = await clientWithRoles(cluster, 'deployer:shop/')
+    await apply(cluster, 'shop', content(web()), ann)
+    await ann.setTargetState('web@1.service', 'launched')
+    for (const request of [
+      ...[group('manual.service'), group('blog.service'), group('manual@.service', textOf(1), { replicas: 1 })].map(
+        (taken) => () => ann.commitApplication('shop', { revision: content(taken, web()), basedOn: 1 }),
+      ),
+      () => ann.commitApplication('other', { revision: content(group('new.service')), basedOn: 0 }),
+      () => ann.destroyApplication('blog'),
+      () => ann.setTargetState('blog.service', 'loaded'),
+      () => ann.putUnitText('new.service', { text: sleepServiceText() }),
+    ])
+      await expectRefusal(cluster, request, 403, /user ann may not/)
+    expect(cluster.machine(0).audited).toContainEqual(
+      expect.objectContaining({ user: 'ann', change: 'revision 1: apply', status: 200 }),
+    )
+    expect(await ann.applicationHistory('shop')).toMatchObject([{ user: 'ann' }])
+    expect(await ann.destroyApplication('shop')).toBe('done')
+  })
+
+  it('with a glob needs every unit that is changed or removed, and no other', async () => {
+    await using cluster = await startCluster({ size: 1 })
+    const db = group('db.service')
+    await apply(cluster, 'shop', content(db, web()))
+    const ann = await clientWithRoles(cluster, 'deployer:web@*')
+    for (const revision of [content(group('db.service', textOf(2)), web(2)), content(web(2))]) {
+      expect((await ann.planApplication('shop', { revision })).refusals).toMatchObject([{ kind: 'forbidden' }])
+      await expectRefusal(
+        cluster,
+        () => ann.commitApplication('shop', { revision, basedOn: 1, mayPrune: true }),
+        403,
+        /submit db.service/,
+      )
+    }
+    await expectRefusal(cluster, () => ann.destroyApplication('shop'), 403, /submit db.service/)
+    expect(await apply(cluster, 'shop', content(db, web(2)), ann)).toMatchObject({ revision: 2 })
+  })
+
+  it('operator may scale its units, but neither roll back nor upload', async () => {
+    await using cluster = await startCluster({ size: 1 })
+    await apply(cluster, 'shop', content(web(1)))
+    await apply(cluster, 'shop', content(web(2)))
+    const request = { group: 'web@.service', count: 3 }
+    const stranger = await clientWithRoles(cluster, 'operator:db*')
+    await expectRefusal(cluster, () => stranger.scaleApplication('shop', request), 403, /run web@3.service/)
+    await expectRefusal(cluster, () => stranger.promoteApplication('shop'), 403, /run web@/)
+    const ann = await clientWithRoles(cluster, 'operator:shop/')
+    await expectRefusal(cluster, () => ann.rollBackApplication('shop', {}), 403, /submit/)
+    await expectRefusal(cluster, () => upload(ann, 'a file'), 403, /submit/)
+    expect(await ann.scaleApplication('shop', request)).toMatchObject({ revision: 2 })
+  })
+})
+
+describe('a blob', () => {
+  const fileSetOf = async (client: FleetClient, text: string) => {
+    const file = await upload(client, text)
+    return [await upload(client, JSON.stringify({ files: [{ path: 'a', sha256: file }] })), file] as const
+  }
+  const slowly = { size: 1, config: { agentTtlSeconds: 120, engineIntervalMs: 30_000 } }
+
+  it('is stored only under its own hash, and only up to 1 MiB', async () => {
+    await using cluster = await startCluster({ size: 1 })
+    const { client } = cluster
+    const sha256 = await upload(client, new Uint8Array(2 ** 20).fill(255))
+    expect(Buffer.from(await client.getBlob(sha256), 'base64')).toHaveLength(2 ** 20)
+    expect(await client.findMissingBlobs([sha256, '0'.repeat(64)])).toEqual(['0'.repeat(64)])
+    await expectRefusal(cluster, () => client.putBlob(sha256, 'AAAA'), 400, /has the SHA-256/)
+    await expectRefusal(cluster, () => client.putBlob(sha256, '*'), 400, /base64/)
+    await expectRefusal(cluster, () => upload(client, new Uint8Array(2 ** 20 + 1)), 413, /at most/)
+  })
+
+  it('is deleted ten minutes after nothing names it', async () => {
+    await using cluster = await startCluster(slowly)
+    const { client, clock } = cluster
+    const [old, now, stray] = [
+      await fileSetOf(client, 'old'),
+      await fileSetOf(client, 'new'),
+      await upload(client, 'stray'),
+    ]
+    for (const [fileSet] of [old, now]) await apply(cluster, 'shop', content(web(1, `FileSet=${fileSet}`)))
+    const missing = () => client.findMissingBlobs([...old, ...now, stray])
+    await clock.advance(9 * 60_000)
+    expect(await missing()).toEqual([])
+    await clock.advance(3 * 60_000)
+    expect([await missing(), await client.getBlob(stray)]).toEqual([[stray], 'no-such-blob'])
+    await client.destroyApplication('shop')
+    await clock.advance(13 * 60_000)
+    expect((await cluster.store.range(keyspace.data)).entries.filter(({ key }) => key.includes('/blob'))).toEqual([])
+  })
+
+  it('survives a collector that has decided before a commit or an upload', async () => {
+    await using cluster = await startCluster({ size: 1 })
+    const { client, store } = cluster
+    const blobs = createBlobStore(store, keyspace)
+    const [fileSet, file] = await fileSetOf(client, 'a file')
+    const seen = await blobs.readIndex()
+    await client.commitApplication('shop', { revision: content(web(1, `FileSet=${fileSet}`)), basedOn: 0 })
+    for (const [sha256, { revision }] of seen) expect(await blobs.remove(sha256, revision)).toBe(false)
+
+    // The upload comes between the collector's mark and its delete.
+    const remove: typeof store.delete = async (key, options) => {
+      if (key === keyspace.blob(file)) await upload(client, 'a file')
+      return await store.delete(key, options)
+    }
+    const collector = createBlobStore(Object.assign(store.connect(), { delete: remove }), keyspace)
+    for (const [sha256, { revision }] of await blobs.readIndex())
+      if (sha256 === file) await collector.remove(file, revision)
+    expect([await client.findMissingBlobs([file]), await client.getBlob(file)]).toEqual([[], btoa('a file')])
+  })
+
+  it('comes along to another store', async () => {
+    await using cluster = await startCluster({ size: 1 })
+    await using to = createModelKv({ clock: cluster.clock })
+    const [fileSet, file] = await fileSetOf(cluster.client, 'a file')
+    await apply(cluster, 'shop', content(web(1, `FileSet=${fileSet}`)))
+    await copyStoreKeys({ from: cluster.store, to, keyspace, prefixes: [], clock: cluster.clock })
+    const blobs = createBlobStore(to, keyspace)
+    expect([(await blobs.readIndex()).size, await blobs.read(file)]).toEqual([3, Buffer.from('a file')])
+  })
+})

@@ -1,0 +1,306 @@
+import { readOptionsOrEmpty } from '@cluster/unit-file'
+import { describe, expect, it } from 'vitest'
+import type { Application, RevisionRecord } from './application.ts'
+import {
+  type ApplyOptions,
+  commitProposal,
+  newestNumber,
+  type Proposal,
+  promoteApplication,
+  proposeApply,
+  proposeRollback,
+  proposeScale,
+  type StoredApplication,
+} from './commit.ts'
+import { type PlanCluster, planProposal } from './plan.ts'
+import type { Revision, RevisionGroup } from './revision.ts'
+import { revisionMembers } from './revision-members.ts'
+
+const textOf = (program: string, ...fleet: string[]): string =>
+  `[Service]\nExecStart=/bin/${program}\n\n[X-Fleet]\n${['MaxUnavailable=1', ...fleet].join('\n')}\n`
+const group = (name: string, text: string, more: Partial<RevisionGroup> = {}): RevisionGroup => ({
+  ...{ name, text, targetState: 'launched', source: name },
+  ...more,
+})
+const web = (version: number, replicas = 2, ...fleet: string[]) =>
+  group('web@.service', textOf(`web${version}`, ...fleet), { replicas })
+const mail = group('mail.service', textOf('mail'))
+const content = (...groups: RevisionGroup[]): Revision => ({ groups, sources: [] })
+const failure = { unit: 'web@3.service', text: 'it has failed' }
+
+/** An application and its units, with a leader that ends each update as it is told. */
+function createShop() {
+  const revisions = new Map<number, Revision>()
+  const units = new Map<string, NonNullable<ReturnType<PlanCluster['units']['get']>>>()
+  const [owners, foreignGroups, homes] = [
+    new Map<string, string>(),
+    new Map<string, string>(),
+    new Map<string, string>(),
+  ]
+  let application: Application | undefined
+  const stored = (): StoredApplication => ({ name: 'shop', application, revisions })
+  const commit = (proposal: Proposal): Application => {
+    application = commitProposal(application, proposal, { sha256: '', atMs: 0, user: 'ann' })
+    if (proposal.cause !== undefined) revisions.set(newestNumber(application), proposal.revision)
+    return application
+  }
+  const end = (state: Application['state'], record: Partial<RevisionRecord> = {}): void => {
+    if (application === undefined) throw new Error('nothing was committed')
+    const all = application.revisions.map((each, at, { length }) => (at === length - 1 ? { ...each, ...record } : each))
+    application = {
+      ...application,
+      state,
+      revisions: all,
+      good: state === 'done' ? newestNumber(application) : application.good,
+    }
+    if (state !== 'done') return
+    for (const unit of owners.keys()) units.delete(unit)
+    owners.clear()
+    for (const [name, { text, group }] of revisionMembers(
+      revisions.get(newestNumber(application)),
+      application.scale,
+    )) {
+      units.set(name, { options: readOptionsOrEmpty(text), targetState: group.targetState, machine: 'm1' })
+      owners.set(name, 'shop')
+    }
+  }
+  const propose = (revision: Revision, options?: ApplyOptions) => proposeApply(stored(), units, revision, options)
+  const planOf = (proposal: Proposal) =>
+    planProposal(stored(), proposal, { units, owners, foreignGroups, homes, stopped: new Set() })
+  const value = <Value>(result: { ok: true; value: Value } | { ok: false; error: unknown }): Value => {
+    if (!result.ok) throw new Error(JSON.stringify(result.error))
+    return result.value
+  }
+  return {
+    ...{ units, owners, foreignGroups, homes, stored, commit, end, propose, planOf },
+    plan: (revision: Revision, options?: ApplyOptions) => planOf(propose(revision, options).proposal),
+    refusals: (revision: Revision, options?: ApplyOptions) =>
+      propose(revision, options).refusals.map(({ kind }) => kind),
+    deploy(revision: Revision, options?: ApplyOptions): void {
+      commit(propose(revision, options).proposal)
+      end('done', { outcome: 'done' })
+    },
+    fail(revision: Revision, options?: ApplyOptions): void {
+      commit(propose(revision, options).proposal)
+      end('rolled-back', { outcome: 'rolled-back', failure })
+    },
+    scale(count: number): void {
+      commit(value(proposeScale(stored(), 'web@.service', count)))
+      end('done')
+    },
+    rollback: (to?: number) => value(proposeRollback(stored(), units, to)),
+  }
+}
+
+const changesOf = ({ groups }: ReturnType<typeof planProposal>) =>
+  Object.fromEntries(
+    groups.flatMap(({ members }) => members.map(({ unit, change }) => [unit.replace('.service', ''), change])),
+  )
+
+describe('a commit', () => {
+  it('numbers revisions, and marks the one under way as superseded', () => {
+    const shop = createShop()
+    shop.deploy(content(web(1)))
+    shop.commit(shop.propose(content(web(2))).proposal)
+    const { state, good, revisions } = shop.commit(shop.propose(content(web(3))).proposal)
+    expect([state, good, revisions.map(({ number, outcome }) => `${number} ${outcome}`)]).toEqual([
+      'rolling',
+      1,
+      ['1 done', '2 superseded', '3 undefined'],
+    ])
+  })
+
+  it('keeps the last 20 revisions and the good one', () => {
+    const shop = createShop()
+    for (const version of [1, 2]) shop.deploy(content(web(version)))
+    for (let version = 3; version <= 30; version++) shop.fail(content(web(version)))
+    const numbers = shop.stored().application?.revisions.map(({ number }) => number)
+    expect(numbers).toEqual([2, ...Array.from({ length: 20 }, (_, at) => at + 11)])
+  })
+
+  it.each(['rolling', 'paused', 'done'] as const)('of the same content makes no revision while %s', (state) => {
+    const shop = createShop()
+    shop.commit(shop.propose(content(web(1))).proposal)
+    shop.end(state)
+    const before = shop.stored().application
+    const withComment = { ...content(web(1)), sources: [{ path: 'web@.service', sha256: 'other' }] }
+    expect(shop.commit(shop.propose(withComment).proposal)).toEqual(before)
+  })
+
+  it('of content that has failed needs --retry, also after other revisions', () => {
+    const shop = createShop()
+    shop.deploy(content(web(1)))
+    shop.fail(content(web(2)))
+    expect([shop.refusals(content(web(2))), shop.refusals(content(web(2)), { isRestart: true })]).toEqual([
+      ['failed-before'],
+      ['failed-before'],
+    ])
+    shop.deploy(content(web(3)))
+    expect([shop.refusals(content(web(2))), shop.refusals(content(web(2)), { isRetry: true })]).toEqual([
+      ['failed-before'],
+      [],
+    ])
+    shop.deploy(content(web(2)), { isRetry: true })
+    shop.deploy(content(web(3)))
+    expect(shop.refusals(content(web(2)))).toEqual([])
+  })
+
+  it('of the good content after a failed restart needs no --retry, and restarts nothing', () => {
+    const shop = createShop()
+    shop.deploy(content(web(1)))
+    shop.fail(content(web(1)), { isRestart: true })
+    expect(shop.propose(content(web(1)))).toMatchObject({ refusals: [], proposal: { cause: 'apply' } })
+    expect(changesOf(shop.plan(content(web(1))))).toEqual({ 'web@1': 'none', 'web@2': 'none' })
+  })
+
+  it('with --restart restarts every member once, whatever is applied or rolled back later', () => {
+    const shop = createShop()
+    const all = { mail: 'restart', 'web@1': 'restart', 'web@2': 'restart' }
+    shop.deploy(content(mail, web(1)))
+    expect(changesOf(shop.plan(content(mail, web(1)), { isRestart: true }))).toEqual(all)
+    shop.deploy(content(mail, web(1)), { isRestart: true })
+    expect(shop.propose(content(mail, web(1))).proposal.cause).toBeUndefined()
+    expect(changesOf(shop.plan(content(mail, web(1)), { isRestart: true }))).toEqual(all)
+    expect(changesOf(shop.plan(content(mail, web(2))))).toEqual({ ...all, mail: 'none' })
+    shop.deploy(content(mail, web(2)))
+    expect(changesOf(shop.planOf(shop.rollback(1)))).toEqual({ ...all, mail: 'none' })
+  })
+
+  it('of an empty or a foreign directory is refused, the foreign one unless it is named', () => {
+    const shop = createShop()
+    shop.deploy(content(web(1)))
+    expect(shop.refusals(content(), { isNamed: true })).toEqual(['empty'])
+    expect([shop.refusals(content(mail)), shop.refusals(content(mail), { isNamed: true })]).toEqual([
+      ['other-directory'],
+      [],
+    ])
+  })
+
+  it('during a destroy begins anew, with nothing to roll back to', () => {
+    const shop = createShop()
+    shop.deploy(content(web(1)))
+    shop.scale(5)
+    shop.end('destroying')
+    expect(shop.commit(shop.propose(content(web(1))).proposal)).toMatchObject({
+      state: 'rolling',
+      good: undefined,
+      scale: {},
+    })
+  })
+})
+
+describe('a count from scale', () => {
+  it('holds through an apply, until the line Replicas= itself changes', () => {
+    const shop = createShop()
+    shop.deploy(content(web(1)))
+    shop.scale(3)
+    expect(shop.plan(content(web(2))).groups).toMatchObject([
+      { scaled: { count: 3, isReset: false }, members: { length: 3 } },
+    ])
+    const reset = shop.plan(content(web(1, 1)))
+    expect([reset.groups[0]?.scaled, changesOf(reset), reset.pruned]).toEqual([
+      { count: 3, isReset: true },
+      { 'web@1': 'none', 'web@2': 'remove', 'web@3': 'remove' },
+      [],
+    ])
+  })
+
+  it('is refused for a unit without Replicas=', () => {
+    const shop = createShop()
+    shop.deploy(content(mail))
+    expect(proposeScale(shop.stored(), 'mail.service', 2)).toMatchObject({ error: { kind: 'not-possible' } })
+  })
+})
+
+describe('a rollback', () => {
+  it("goes to the last revision before the newest that was done, with today's counts and no canary", () => {
+    const shop = createShop()
+    shop.deploy(content(web(1, 2)))
+    shop.fail(content(web(2, 2)))
+    shop.deploy(content(web(3, 4)))
+    expect(shop.rollback()).toMatchObject({ cause: 'rollback to 1', revision: content(web(1, 4)) })
+    shop.scale(6)
+    expect(shop.commit(shop.rollback())).toMatchObject({ isPromoted: true, scale: { 'web@.service': 6 } })
+  })
+
+  it('is refused without such a revision', () => {
+    const shop = createShop()
+    shop.deploy(content(web(1)))
+    for (const to of [undefined, 7]) expect(proposeRollback(shop.stored(), shop.units, to).ok).toBe(false)
+  })
+})
+
+it('promote ends a pause, and is refused in other states', () => {
+  const paused: Application = { state: 'paused', revisions: [], scale: {} }
+  expect(promoteApplication('shop', paused)).toMatchObject({ value: { state: 'rolling', isPromoted: true } })
+  for (const state of ['rolling', 'done', 'halted', 'rolling-back'] as const)
+    expect(promoteApplication('shop', { ...paused, state }).ok).toBe(false)
+})
+
+describe('a plan', () => {
+  it('tells restarts, reloads and settings apart', () => {
+    const shop = createShop()
+    const edge = (files: string) =>
+      group('edge.service', textOf('edge', 'OnFileChange=reload', `FileSet=${files.repeat(64)}`))
+    shop.deploy(content(edge('a'), mail, web(1)))
+    const plan = shop.plan(
+      content(edge('b'), group('mail.service', textOf('mail', 'Recover=move')), web(2, 3, 'MaxSurge=1')),
+    )
+    expect(changesOf(plan)).toEqual({
+      edge: 'reload',
+      mail: 'settings',
+      'web@1': 'restart',
+      'web@2': 'restart',
+      'web@3': 'add',
+    })
+    expect(plan.groups.map(({ spare }) => spare)).toEqual([undefined, undefined, 'first'])
+  })
+
+  it('removes only what the application owns, and no spare', () => {
+    const shop = createShop()
+    shop.deploy(content(mail, web(1)))
+    for (const name of ['other.service', 'web@3.service', 'web@9.service']) shop.units.set(name, { options: [] })
+    shop.owners.set('web@3.service', 'shop')
+    const plan = shop.plan(content(web(1)))
+    expect([changesOf(plan), plan.pruned]).toEqual([
+      { 'web@1': 'none', 'web@2': 'none', mail: 'remove' },
+      ['mail.service'],
+    ])
+    expect(plan.groups[0]?.others).toEqual(['web@9.service'])
+  })
+
+  it('shows what was started, changed or stopped by hand', () => {
+    const shop = createShop()
+    shop.deploy(content(web(1)))
+    shop.units.set('mail.service', {
+      options: readOptionsOrEmpty('[Service]\nExecStart=/bin/mail\n'),
+      targetState: 'launched',
+    })
+    shop.units.set('web@1.service', { options: readOptionsOrEmpty(textOf('hacked')), targetState: 'launched' })
+    shop.units.set('web@2.service', { options: readOptionsOrEmpty(web(1).text), targetState: 'loaded' })
+    expect(shop.plan(content(mail, web(1))).groups.flatMap(({ members }) => members)).toEqual([
+      { unit: 'mail.service', change: 'settings', isTakenOver: true },
+      { unit: 'web@1.service', change: 'restart', isEdited: true },
+      { unit: 'web@2.service', change: 'none', isStopped: true },
+    ])
+  })
+
+  it('names the data and the home of a sticky unit', () => {
+    const shop = createShop()
+    shop.homes.set('db.service', 'm2')
+    const db = group('db.service', '[Service]\nStateDirectory=shop\n\n[X-Fleet]\nSticky=yes\n')
+    expect(shop.plan(content(db)).groups).toMatchObject([
+      { data: ['StateDirectory=shop'], members: [{ change: 'add', home: 'm2' }] },
+    ])
+  })
+
+  it('refuses a group of which another application has an instance, or for which it asks', () => {
+    const shop = createShop()
+    shop.owners.set('web@eu.service', 'blog')
+    shop.foreignGroups.set('mail.service', 'post')
+    expect(shop.plan(content(mail, web(1))).refusals.map(({ text }) => text)).toEqual([
+      'mail.service belongs to the application post',
+      'web@.service belongs to the application blog',
+    ])
+  })
+})

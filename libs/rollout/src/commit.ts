@@ -1,0 +1,253 @@
+/**
+ * What an operator's command does to the stored state of an application. `apply`, `rollback` and `scale` first give a
+ * proposal, which `planProposal` describes and `commitProposal` turns into the next stored value.
+ */
+import { err, ok, type Result } from '@cluster/prelude'
+import { readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
+import type { Application, RevisionRecord } from './application.ts'
+import type { Revision, RevisionGroup } from './revision.ts'
+import { wantedRecord } from './revision-members.ts'
+import { groupOf } from './steps.ts'
+
+/** An application with the content of its revisions, by number. `application` is absent before the first `apply`. */
+export type StoredApplication = {
+  readonly name: string
+  readonly application: Application | undefined
+  readonly revisions: ReadonlyMap<number, Revision>
+}
+
+/** Why a command is refused. Programs match on `kind`. */
+export type Refusal = {
+  readonly kind:
+    | 'invalid'
+    | 'empty'
+    | 'other-directory'
+    | 'failed-before'
+    | 'foreign-unit'
+    | 'no-machine'
+    | 'needs-prune'
+    | 'conflict'
+    | 'not-possible'
+  readonly text: string
+  readonly hint: string
+  /** The user's file, relative to the application's directory. */
+  readonly source?: string | undefined
+  /** The line of that file that is responsible, as `Key=value`. */
+  readonly line?: string | undefined
+  /** `no-machine`: the answer of `why`. */
+  readonly reasons?: readonly string[] | undefined
+}
+
+/** What an application is to have after a command. */
+export type Proposal = {
+  readonly revision: Revision
+  readonly scale: Application['scale']
+  /** The cause of a new revision. Absent: `revision` is the wanted one already, and no new one is made. */
+  readonly cause?: string | undefined
+  readonly isRollback?: true | undefined
+}
+
+/** The units that the cluster has, by name. */
+type UnitTexts = ReadonlyMap<string, { readonly options: readonly UnitOption[] }>
+
+export type ApplyOptions = {
+  /** `--restart`: make a revision that restarts every member. */
+  readonly isRestart?: boolean | undefined
+  /** `--retry`: accept content that has failed before. */
+  readonly isRetry?: boolean | undefined
+  /** `--name` was given, so the directory need not share a unit with the application. */
+  readonly isNamed?: boolean | undefined
+}
+
+/** The history keeps this many revisions, and the good one. */
+const historyLength = 20
+
+/** The number of the newest revision; 0 if there is none. */
+export const newestNumber = (application: Application | undefined): number => application?.revisions.at(-1)?.number ?? 0
+
+/** The content of the revision that the members are to have. */
+export const wantedRevision = ({ application, revisions }: StoredApplication): Revision | undefined =>
+  revisions.get((application && wantedRecord(application))?.number ?? 0)
+
+/** The proposal of `apply`. It is returned together with its refusals, so that `diff` can show both. */
+export function proposeApply(
+  stored: StoredApplication,
+  units: UnitTexts,
+  content: Revision,
+  { isRestart, isRetry, isNamed }: ApplyOptions = {},
+): { readonly proposal: Proposal; readonly refusals: readonly Refusal[] } {
+  const { name, application } = stored
+  const wanted = application?.state === 'destroying' ? undefined : wantedRevision(stored)
+  const before = new Map(wanted?.groups.map((group) => [group.name, group]))
+  const hasSameLine = ({ name, replicas }: RevisionGroup) =>
+    replicas !== undefined && before.get(name)?.replicas === replicas
+  const kept = new Set(content.groups.filter(hasSameLine).map((group) => group.name))
+  const scale = Object.fromEntries(Object.entries(application?.scale ?? {}).filter(([group]) => kept.has(group)))
+  const failed = failedRecord(stored, content)
+  const refusals: Refusal[] = []
+  if (content.groups.length === 0) {
+    refusals.push({
+      kind: 'empty',
+      text: 'there is no unit file',
+      hint: `to remove all units: fleetctl destroy ${name}/`,
+    })
+  } else if (wanted !== undefined && !isNamed && !content.groups.some((group) => before.has(group.name))) {
+    const text = `the application ${name} has none of these units: it has ${[...before.keys()].slice(0, 5).join(', ')}`
+    const hint = `to replace its units, add --name ${name} --prune; for a second application, add --name with another name`
+    refusals.push({ kind: 'other-directory', text, hint })
+  }
+  if (failed !== undefined && !isRetry) {
+    const reason = failed.failure === undefined ? '' : `: ${failed.failure.unit}: ${failed.failure.text}`
+    const text = `this content has failed as revision ${failed.number}${reason}`
+    refusals.push({ kind: 'failed-before', text, hint: 'change it, or add --retry to try it again' })
+  }
+  if (!isRestart && wanted !== undefined && isCurrent(stored, content))
+    return { proposal: { revision: wanted, scale }, refusals }
+  const next = newestNumber(application) + 1
+  const generations = restartGenerations(stored, units)
+  // A member can have a higher generation than the next number if it has outlived an application of the same name.
+  const generationOf = (group: string) =>
+    isRestart ? Math.max(next, (generations.get(group) ?? 0) + 1) : generations.get(group)
+  const cause = `apply${isRestart ? ' --restart' : ''}${failed === undefined ? '' : ' --retry'}`
+  return { proposal: { revision: withGenerations(content, generationOf), scale, cause }, refusals }
+}
+
+/** The proposal of `rollback`: the texts and files of revision `to`, with today's counts. */
+export function proposeRollback(stored: StoredApplication, units: UnitTexts, to?: number): Result<Proposal, Refusal> {
+  const { name, application, revisions } = stored
+  const number = to ?? application?.revisions.slice(0, -1).findLast(({ outcome }) => outcome === 'done')?.number
+  const old = revisions.get(number ?? 0)
+  if (old === undefined) {
+    const text = to === undefined ? `${name} has no earlier revision that was done` : `${name} has no revision ${to}`
+    return notPossible(text, `choose one for --to: fleetctl history ${name}/`)
+  }
+  const today = new Map(wantedRevision(stored)?.groups.map((group) => [group.name, group.replicas]))
+  const groups = old.groups.map((group) =>
+    group.replicas === undefined ? group : { ...group, replicas: today.get(group.name) ?? group.replicas },
+  )
+  const scalable = new Set(groups.filter(({ replicas }) => replicas !== undefined).map((group) => group.name))
+  const scale = Object.fromEntries(Object.entries(application?.scale ?? {}).filter(([group]) => scalable.has(group)))
+  const generations = restartGenerations(stored, units)
+  const revision = withGenerations({ ...old, groups }, (group) => generations.get(group))
+  // A paused revision is not current: its rollback must not wait for `promote`.
+  const isThere = application?.state !== 'paused' && isCurrent(stored, revision)
+  if (isThere) return ok({ revision: wantedRevision(stored) ?? revision, scale })
+  return ok({ revision, scale, cause: `rollback to ${number}`, isRollback: true })
+}
+
+/** The proposal of `scale`. It makes no revision, because the count is no part of a member's text. */
+export function proposeScale(stored: StoredApplication, group: string, count: number): Result<Proposal, Refusal> {
+  const { name, application } = stored
+  const revision = wantedRevision(stored)
+  const replicas = revision?.groups.find((each) => each.name === group)?.replicas
+  if (application?.state === 'destroying') return notPossible(`${name} is being destroyed`, 'apply it again first')
+  if (revision === undefined || replicas === undefined) {
+    const hint = 'only a template with Replicas= in [X-Fleet] can be scaled: add that line, and apply it'
+    return notPossible(`${group} of ${name} has no Replicas=`, hint)
+  }
+  const { [group]: _, ...others } = application?.scale ?? {}
+  return ok({ revision, scale: count === replicas ? others : { ...others, [group]: count } })
+}
+
+export type CommitFacts = Pick<RevisionRecord, 'sha256' | 'atMs' | 'user'> & {
+  readonly isForced?: boolean | undefined
+  /** The members that were stopped by hand, and that the leader is to start. For a new revision it finds them itself. */
+  readonly stopped?: readonly string[] | undefined
+}
+
+/** The application after a proposal. `sha256` is that of the proposal's revision. */
+export function commitProposal(
+  application: Application | undefined,
+  { scale, cause, isRollback }: Proposal,
+  { isForced, stopped = [], ...record }: CommitFacts,
+): Application {
+  if (application !== undefined && cause === undefined) {
+    const { unitsToStart } = application
+    return {
+      ...application,
+      scale,
+      isForced: isForced && isUnderWay(application) ? true : application.isForced,
+      unitsToStart: unitsToStart && [...new Set([...unitsToStart, ...stopped])],
+    }
+  }
+  const good = application?.state === 'destroying' ? undefined : application?.good
+  const earlier = (application?.revisions ?? []).map((each) => ({ ...each, outcome: each.outcome ?? 'superseded' }))
+  const all = [...earlier, { number: newestNumber(application) + 1, ...record, cause: cause ?? 'apply' }]
+  return {
+    state: 'rolling',
+    revisions: all.filter(({ number }, at) => at >= all.length - historyLength || number === good),
+    good,
+    scale,
+    isPromoted: isRollback,
+    isForced: isForced ? true : undefined,
+  }
+}
+
+/** The application after `promote`. Promoting twice is no error. */
+export function promoteApplication(name: string, application: Application): Result<Application, Refusal> {
+  if (application.state === 'paused') return ok({ ...application, state: 'rolling', isPromoted: true })
+  if (application.state === 'rolling' && application.isPromoted) return ok(application)
+  return notPossible(
+    `${name} is not paused for a canary: its state is ${application.state}`,
+    `see: fleetctl status ${name}/`,
+  )
+}
+
+const notPossible = (text: string, hint: string) => err<Refusal>({ kind: 'not-possible', text, hint })
+
+const isUnderWay = ({ state }: Application): boolean => ['rolling', 'paused', 'rolling-back'].includes(state)
+
+/** Whether the newest revision has this content, and has not failed. */
+function isCurrent({ application, revisions }: StoredApplication, content: Revision): boolean {
+  const isAlive = ['rolling', 'paused', 'done'].includes(application?.state ?? '')
+  return isAlive && isSameContent(revisions.get(newestNumber(application)), content)
+}
+
+/** The last revision with this content, if it has failed. The good content never counts as failed. */
+function failedRecord({ application, revisions }: StoredApplication, content: Revision): RevisionRecord | undefined {
+  if (application === undefined || application.state === 'destroying') return undefined
+  if (isSameContent(revisions.get(application.good ?? 0), content)) return undefined
+  const last = application.revisions.findLast(({ number }) => isSameContent(revisions.get(number), content))
+  return last?.failure !== undefined || last?.outcome === 'rolled-back' || last?.outcome === 'halted' ? last : undefined
+}
+
+/** Comments and the names of source files do not count: they change no unit. */
+const isSameContent = (one: Revision | undefined, other: Revision): boolean =>
+  one?.groups.length === other.groups.length && contentKey(one) === contentKey(other)
+
+const contentKey = (revision: Revision): string =>
+  JSON.stringify(
+    withGenerations(revision, () => undefined).groups.map(({ name, text, targetState, replicas, instances = [] }) => [
+      [name, text, targetState, replicas],
+      instances.map((each) => [each.instance, each.text]),
+    ]),
+  )
+
+const isGeneration = ({ section, name }: UnitOption): boolean => section === 'X-Fleet' && name === 'RestartGeneration'
+
+/** The `RestartGeneration=` that each group has or is about to get. A new revision keeps it, or all would restart again. */
+function restartGenerations(stored: StoredApplication, units: UnitTexts): ReadonlyMap<string, number> {
+  const generations = new Map<string, number>()
+  const note = (group: string, options: readonly UnitOption[]): void => {
+    const generation = Number(options.findLast(isGeneration)?.value)
+    if (generation > (generations.get(group) ?? 0)) generations.set(group, generation)
+  }
+  for (const [name, { options }] of units) if (options.some(isGeneration)) note(groupOf(name), options)
+  for (const { name, text } of wantedRevision(stored)?.groups ?? []) note(name, readOptionsOrEmpty(text))
+  return generations
+}
+
+function withGenerations(revision: Revision, generationOf: (group: string) => number | undefined): Revision {
+  const groups = revision.groups.map((group) => {
+    const generation = generationOf(group.name)
+    const rewrite = (text: string): string => {
+      if (generation === undefined && !text.includes('RestartGeneration')) return text
+      const others = readOptionsOrEmpty(text).filter((option) => !isGeneration(option))
+      const added = { section: 'X-Fleet', name: 'RestartGeneration', value: `${generation}` }
+      return renderOptions(generation === undefined ? others : [...others, added])
+    }
+    const instances = group.instances?.map((each) => ({ ...each, text: each.text && rewrite(each.text) }))
+    return { ...group, text: rewrite(group.text), instances }
+  })
+  return { ...revision, groups }
+}

@@ -1,0 +1,221 @@
+/** The plan of a proposal: what it does to each unit that the cluster has now. */
+import { getOrCreate, groupBy } from '@cluster/prelude'
+import {
+  classifyUnitChange,
+  findLocalData,
+  parseFleetName,
+  readFleetSettings,
+  readOptionsOrEmpty,
+  readRequirements,
+  type UnitOption,
+  type UnitTextChange,
+} from '@cluster/unit-file'
+import { type Proposal, type Refusal, type StoredApplication, wantedRevision } from './commit.ts'
+import type { FileEntry, RevisionGroup } from './revision.ts'
+import { groupMembers, type RevisionMember, revisionMembers } from './revision-members.ts'
+import { groupOf } from './steps.ts'
+
+/** The part of a cluster that a plan depends on. */
+export type PlanCluster = {
+  readonly units: ReadonlyMap<
+    string,
+    {
+      readonly options: readonly UnitOption[]
+      readonly targetState?: string | undefined
+      readonly machine?: string | undefined
+    }
+  >
+  /** The application of each unit that has one. */
+  readonly owners: ReadonlyMap<string, string>
+  /** For each group that a revision of another application asks for, that application. */
+  readonly foreignGroups: ReadonlyMap<string, string>
+  /** The units that are launched, but that somebody has stopped on a machine, with systemctl or by an order. */
+  readonly stopped: ReadonlySet<string>
+  /** The home of each sticky unit that has one. */
+  readonly homes: ReadonlyMap<string, string>
+}
+
+export type PlannedChange = UnitTextChange | 'add' | 'remove'
+
+export type MemberPlan = {
+  readonly unit: string
+  readonly change: PlannedChange
+  /** The machine that has its data: its home, or the machine that becomes its home. Only for a sticky unit. */
+  readonly home?: string | undefined
+  /** It was started by hand, and becomes a member. */
+  readonly isTakenOver?: true | undefined
+  /** It was stopped by hand, and is started again. */
+  readonly isStopped?: true | undefined
+  /** Its text in the cluster is that of no revision. */
+  readonly isEdited?: true | undefined
+  /** Its new target state, if the revision changes that. */
+  readonly targetState?: 'loaded' | 'launched' | undefined
+}
+
+export type GroupPlan = {
+  readonly name: string
+  /** The user's file. Absent for a group that is removed. */
+  readonly source?: string | undefined
+  readonly members: readonly MemberPlan[]
+  readonly isGlobal?: true | undefined
+  /** `Replicas=`. */
+  readonly replicas?: number | undefined
+  /** The count that `scale` has set, and whether the changed line `Replicas=` ends it. */
+  readonly scaled?: { readonly count: number; readonly isReset: boolean } | undefined
+  /** Present if the group is sticky: the lines that keep data, such as `StateDirectory=shop`. */
+  readonly data?: readonly string[] | undefined
+  /** `1` or `25%`. */
+  readonly maxUnavailable?: string | undefined
+  /** Present if members are restarted and `MaxSurge=` asks for a spare. Only the scheduler can tell `no-room`. */
+  readonly spare?: 'first' | 'no-room' | undefined
+  readonly canary?: number | undefined
+  /** Instances of this template that were started by hand, and that stay as they are. */
+  readonly others?: readonly string[] | undefined
+}
+
+/** A source file that differs from the wanted revision's, with the SHA-256 of both versions. */
+export type SourceChange = {
+  readonly path: string
+  readonly before?: string | undefined
+  readonly after?: string | undefined
+  /** Present if the executable bit changes. */
+  readonly isExecutable?: boolean | undefined
+}
+
+export type Plan = {
+  readonly groups: readonly GroupPlan[]
+  readonly sources: readonly SourceChange[]
+  /** The units whose removal needs the operator's consent. A lower count of replicas needs none. */
+  readonly pruned: readonly string[]
+  readonly refusals: readonly Refusal[]
+}
+
+/** Compares a proposal with the cluster's units. Only units that the application owns are ever removed. */
+export function planProposal(stored: StoredApplication, proposal: Proposal, cluster: PlanCluster): Plan {
+  const { units, owners } = cluster
+  const wanted = wantedRevision(stored)
+  const scaleBefore = stored.application?.scale ?? {}
+  const before = revisionMembers(wanted, scaleBefore)
+  const after = revisionMembers(proposal.revision, proposal.scale)
+  const groupsAfter = new Map(proposal.revision.groups.map((group) => [group.name, group]))
+  const nonMembers = groupBy(
+    [...units.keys()].filter((unit) => !after.has(unit) && parseFleetName(unit)?.isTemplate !== true),
+    groupOf,
+  )
+  const isOwn = (unit: string): boolean => owners.get(unit) === stored.name
+  const isReplica = (unit: string) => /@\d+\.\w+$/.test(unit) && groupsAfter.get(groupOf(unit))?.replicas !== undefined
+  // A replica that the wanted revision does not ask for either is a spare.
+  const removedOf = (group: string): readonly MemberPlan[] =>
+    (nonMembers.get(group) ?? [])
+      .filter((unit) => isOwn(unit) && (before.has(unit) || !isReplica(unit)))
+      .map((unit) => ({ unit, change: 'remove', home: cluster.homes.get(unit) }))
+  const planMember = createMemberPlanner(stored, before, cluster)
+  const kept = proposal.revision.groups.map((group): GroupPlan => {
+    const members = groupMembers(group, proposal.scale).map(planMember)
+    const count = proposal.scale[group.name] ?? (proposal.cause === undefined ? undefined : scaleBefore[group.name])
+    const others = nonMembers.get(group.name)?.filter((unit) => !owners.has(unit)) ?? []
+    return {
+      ...describeGroup(group, members),
+      members: [...members, ...removedOf(group.name)],
+      scaled: count === undefined ? undefined : { count, isReset: proposal.scale[group.name] === undefined },
+      others: others.length === 0 ? undefined : others,
+    }
+  })
+  const removed = [...nonMembers.keys()]
+    .filter((name) => !groupsAfter.has(name))
+    .map((name): GroupPlan => ({ name, members: removedOf(name) }))
+    .filter(({ members }) => members.length > 0)
+  const groups = [...kept, ...removed.sort((one, other) => (one.name < other.name ? -1 : 1))]
+  const leaving = groups.flatMap(({ members }) => members).filter(({ change }) => change === 'remove')
+  return {
+    groups,
+    sources: changedSources(wanted?.sources ?? [], proposal.revision.sources),
+    pruned: proposal.cause === undefined ? [] : leaving.map(({ unit }) => unit).filter((unit) => !isReplica(unit)),
+    refusals: foreignUnitRefusals(stored.name, proposal.revision.groups, cluster),
+  }
+}
+
+/** Whether committing the plan does anything to this member. */
+export const isMemberAffected = ({ change, isTakenOver, isStopped, targetState }: MemberPlan): boolean =>
+  change !== 'none' || (isTakenOver ?? isStopped ?? targetState) !== undefined
+
+/** Refuses each group of which another application has a unit, or for which its revision asks. */
+export function foreignUnitRefusals(
+  application: string,
+  groups: readonly RevisionGroup[],
+  { owners, foreignGroups }: Pick<PlanCluster, 'owners' | 'foreignGroups'>,
+): readonly Refusal[] {
+  const foreign = new Map(foreignGroups)
+  for (const [unit, owner] of owners) if (owner !== application) foreign.set(groupOf(unit), owner)
+  return groups.flatMap(({ name, source }) => {
+    const owner = foreign.get(name)
+    if (owner === undefined) return []
+    const hint = `rename the file, or remove the unit from ${owner} first; to update ${owner} itself, add --name ${owner}`
+    return [{ kind: 'foreign-unit', source, text: `${name} belongs to the application ${owner}`, hint }]
+  })
+}
+
+function createMemberPlanner(
+  { name: application, revisions }: StoredApplication,
+  before: ReadonlyMap<string, RevisionMember>,
+  { units, owners, homes, stopped }: PlanCluster,
+): (member: RevisionMember) => MemberPlan {
+  const parsed = new Map<string, readonly UnitOption[]>()
+  const optionsOf = (text: string) => getOrCreate(parsed, text, () => readOptionsOrEmpty(text))
+  const knownGroups = groupBy(
+    [...revisions.values()].flatMap(({ groups }) => groups),
+    ({ name }) => name,
+  )
+  const isKnownText = (group: string, options: readonly UnitOption[]): boolean =>
+    (knownGroups.get(group) ?? [])
+      .flatMap(({ text, instances = [] }) => [text, ...instances.flatMap((each) => each.text ?? [])])
+      .some((text) => classifyUnitChange(optionsOf(text), options) === 'none')
+  return ({ name: unit, text, group }) => {
+    const found = units.get(unit)
+    const options = optionsOf(text)
+    const home = readFleetSettings(unit, options).sticky ? (homes.get(unit) ?? found?.machine) : undefined
+    if (found === undefined) return { unit, change: 'add', home }
+    const change = classifyUnitChange(found.options, options)
+    const isOwn = owners.get(unit) === application
+    const isSameTarget = isOwn && before.get(unit)?.group.targetState === group.targetState
+    const differs = found.targetState !== group.targetState
+    return {
+      unit,
+      change,
+      home,
+      isTakenOver: isOwn ? undefined : true,
+      isStopped: isSameTarget && (differs ? found.targetState !== 'launched' : stopped.has(unit)) ? true : undefined,
+      isEdited: isOwn && change !== 'none' && !isKnownText(group.name, found.options) ? true : undefined,
+      targetState: differs && !isSameTarget ? group.targetState : undefined,
+    }
+  }
+}
+
+function describeGroup({ name, source, text, replicas }: RevisionGroup, members: readonly MemberPlan[]) {
+  const options = readOptionsOrEmpty(text)
+  const { sticky, maxUnavailable: budget, maxSurge, canary } = readFleetSettings(name, options)
+  const hasSteps = members.some(({ change }) => change === 'restart' || change === 'reload')
+  return {
+    name,
+    source,
+    replicas,
+    isGlobal: readRequirements(name, options).global ? true : undefined,
+    data: sticky ? findLocalData(options).map((data) => data.text) : undefined,
+    maxUnavailable: budget && ('count' in budget ? `${budget.count}` : `${budget.percent}%`),
+    spare: hasSteps && maxSurge > 0 && replicas !== undefined ? 'first' : undefined,
+    canary: hasSteps && canary > 0 ? canary : undefined,
+  } satisfies Partial<GroupPlan>
+}
+
+/** The files that differ between two lists of sources, by path. */
+export function changedSources(before: readonly FileEntry[], after: readonly FileEntry[]): readonly SourceChange[] {
+  const byPath = (files: readonly FileEntry[]) => new Map(files.map((file) => [file.path, file]))
+  const [old, now] = [byPath(before), byPath(after)]
+  return [...new Set([...old.keys(), ...now.keys()])].sort().flatMap((path) => {
+    const [one, other] = [old.get(path), now.get(path)]
+    const isModeChanged = one !== undefined && other !== undefined && one.isExecutable !== other.isExecutable
+    if (one?.sha256 === other?.sha256 && !isModeChanged) return []
+    const isExecutable = isModeChanged ? other.isExecutable === true : undefined
+    return [{ path, before: one?.sha256, after: other?.sha256, isExecutable }]
+  })
+}
