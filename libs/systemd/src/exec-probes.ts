@@ -100,22 +100,20 @@ async function startCompanion(unit: string, folder: string, systemd: SystemdClie
     CollectMode: new Variant('s', 'inactive-or-failed'),
   }
   ensureDirectory(folder, 0o700)
-  const server = createServer({ pauseOnConnect: true }).listen(path)
+  let socket: Socket | undefined
+  const server = createServer({ pauseOnConnect: true }, (accepted) => {
+    socket = accepted.setEncoding('utf8').on('error', () => accepted.destroy())
+  }).listen(path)
   const limit = new AbortController()
   const timer = setTimeout(() => limit.abort(), connectTimeoutMs)
   try {
     await once(server, 'listening')
     const body = [name, 'fail', Object.entries(properties), []]
-    const [[socket]] = await Promise.all([
-      once(server, 'connection', { signal: limit.signal }).then((sockets: Socket[]) => {
-        for (const one of sockets) one.setEncoding('utf8').on('error', () => one.destroy())
-        return sockets
-      }),
-      systemd.call({ what: `start of ${name}`, member: 'StartTransientUnit', signature: 'ssa(sv)a(sa(sv))', body }),
-    ])
-    if (socket === undefined) throw new Error('a connection has no socket')
+    await systemd.call({ what: `start of ${name}`, member: 'StartTransientUnit', signature: 'ssa(sv)a(sa(sv))', body })
+    while (socket === undefined) await once(server, 'connection', { signal: limit.signal })
     return { name, socket }
   } catch (error) {
+    socket?.destroy()
     if (!limit.signal.aborted) throw error
     throw new SystemdError('systemd/timeout', `the check cannot be run: see journalctl -u ${name}`)
   } finally {

@@ -11,6 +11,7 @@ import { benchKv, kvBenchCases, kvBenchCasesFor } from './kv/kv.ts'
 import { benchSteady } from './kv/steady.ts'
 import { benchOverlay, overlayBenchCases } from './overlay/overlay.ts'
 import { benchReaction, reactionBenchCases } from './reaction/reaction.ts'
+import { benchHealthChecks } from './rollout/health-checks.ts'
 import { benchScale, scaleBenchCases } from './scale/scale.ts'
 import { benchScheduler, schedulerBenchCases } from './scheduler/scheduler.ts'
 import { benchStart } from './start/start.ts'
@@ -49,6 +50,8 @@ scale      a large cluster of whole daemons: start, idle, a lost machine, a powe
 reaction   how soon a unit is active after a start and after a power cut, on systemd machines; needs root
   --only PART     ${reactionBenchCases.join(', ')}; CLUSTER_LAB_STORE chooses the store
   --rounds N      as above
+rollout    what health checks cost an idle machine
+  --seconds N     how long to measure (at least 10)
 scheduler  placing units, reacting to changes, explaining and predicting
   --only PART     ${schedulerBenchCases.join(', ')}
   --rounds N      as above
@@ -129,6 +132,11 @@ const benches: Readonly<Record<string, Bench>> = {
     title: 'reaction: starts and failovers on systemd machines',
     parts: reactionBenchCases,
     run: (only, { rounds }, context) => benchReaction({ parts: chosen(reactionBenchCases, only), rounds }, context),
+  },
+  rollout: {
+    title: 'rollout: health checks',
+    parts: [],
+    run: (_, numbers, context) => benchHealthChecks(numbers, context),
   },
   scheduler: {
     title: 'scheduler: placing units, reacting to changes, explaining and predicting',
