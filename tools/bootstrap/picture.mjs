@@ -10,12 +10,8 @@ const picture = new URL('../../docs/demonstration.svg', import.meta.url)
 
 /** Each passage goes from the line with these words to the next empty line. */
 const passages = [
-  '$ fleetctl list-machines',
-  '$ fleetctl start hello.service',
-  '$ fleetctl why gpu.service',
-  '3 machines: metadata',
   '== kill -9 of',
-  'runs web@1 now',
+  'runs www@1 now',
 ]
 
 const colours = { heading: '#7aa2f7', prompt: '#6b7a90', command: '#ffffff', output: '#b9c3d3' }
@@ -33,7 +29,7 @@ export function drawPicture(markdown = readFileSync(record, 'utf8')) {
   shown.pop()
   const height = shown.length * lineHeight + 36
   const rows = shown.map((line, row) => drawLine(line.replace(/^ {2}/, ''), 18 + (row + 0.75) * lineHeight))
-  return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${columns * 8} ${height}" role="img" aria-label="fleetctl starts units, explains one that waits, and a lost machine's unit starts elsewhere">
+  return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${columns * 8} ${height}" role="img" aria-label="fleetctl updates an application under load, rolls a bad version back, and a lost machine's unit starts elsewhere">
 <rect width="100%" height="100%" rx="10" fill="#171b24"/>
 <g font-family="ui-monospace, SFMono-Regular, Menlo, Consolas, 'DejaVu Sans Mono', monospace" font-size="13">
 ${rows.filter((row) => row !== '').join('\n')}
