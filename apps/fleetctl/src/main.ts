@@ -36,6 +36,7 @@ const surroundings = (settings: GlobalFlagValues, settingSources: GlobalFlagSour
     dropIns: async (path) => (await localFiles()).dropIns(path),
     exists: async (path) => (await localFiles()).exists(path),
     isFolder: async (path) => (await localFiles()).isFolder(path),
+    readEntry: async (root, path) => (await localFiles()).readEntry(root, path),
     glob: async (pattern) => (await localFiles()).glob(pattern),
   },
   host: {

@@ -1,6 +1,6 @@
 /** podman's Quadlet files as arguments of fleetctl: alone and as folders. */
 import { expect, it } from 'vitest'
-import { fleetctlIn, unitsIn, type World, worldWith } from './world.ts'
+import { createWorld, fleetctlIn, unitsIn, type World, worldWith } from './world.ts'
 
 const shop = {
   'shop/web.container':
@@ -19,7 +19,8 @@ it('containers: a folder is started on one machine, changed, stopped and destroy
   expect(await unitsIn(world)).toEqual(units)
   expect(new Set((await world.cluster.client.listUnits()).map(({ machineId }) => machineId)).size).toBe(1)
   const { options = [] } = (await world.cluster.client.getUnit('shop-files.service')) ?? {}
-  expect(atob(options.find(({ name }) => name === 'StandardInputData')?.value ?? '')).toContain('A=1\n')
+  const script = options.flatMap(({ name, value }) => (name === 'StandardInputData' ? [atob(value)] : [])).join('')
+  expect(script).toContain('A=1\n')
   world.files.set('shop/web.env', 'A=2\n')
   expect(await fleetctlIn(world, ['start', '--replace', 'shop/'])).toMatchObject({ exit: 0 })
   expect(await fleetctlIn(world, ['stop', 'shop/'])).toMatchObject({ exit: 0 })
@@ -63,6 +64,15 @@ it.each([
   expect(exit).toBe(1)
   expect(stderr).toContain(said)
   expect(world.api.requests.filter((request) => request.startsWith('PUT'))).toEqual([])
+})
+
+it('containers: start prints what the machine says about a file that changed on both sides', async () => {
+  const world = await createWorld([{ timeMs: 1, message: 'warning: pages/index.html was changed on this machine' }])
+  for (const [path, text] of Object.entries(shop)) world.files.set(path, text)
+  expect(await fleetctlIn(world, ['start', 'shop/'])).toMatchObject({
+    exit: 0,
+    stderr: 'shop-files.service: warning: pages/index.html was changed on this machine\n',
+  })
 })
 
 it('containers: a folder without its trailing slash gets a hint', async () => {

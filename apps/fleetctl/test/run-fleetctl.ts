@@ -73,6 +73,15 @@ export async function fleetctlWith(
   const files: UnitFileReader = {
     exists: async (path) => world.files.has(path),
     isFolder: async (path) => [...world.files.keys()].some((file) => file.startsWith(`${path}/`)),
+    readEntry: async (root, path) => {
+      const file = world.files.get(`${root}${path}`)
+      if (typeof file === 'string') return { kind: 'file', bytes: Buffer.from(file), mode: 0o644, owner: '0:0' }
+      if (file?.kind === 'unreadable') return file
+      const prefix = path === '.' ? root : `${root}${path}/`
+      const inside = [...world.files.keys()].filter((each) => each.startsWith(prefix))
+      const names = [...new Set(inside.map((each) => each.slice(prefix.length).replace(/\/.*/, '')))]
+      return names.length === 0 ? { kind: 'absent' } : { kind: 'folder', names, mode: 0o755, owner: '0:0' }
+    },
     read: async (path) => {
       const file = world.files.get(path)
       if (file === undefined) return { kind: 'absent' }

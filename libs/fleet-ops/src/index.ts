@@ -157,7 +157,13 @@ export {
 // Unit names and files, as an operator gives them.
 
 export { isQuadletArgument, quadletSuffix, quadletTypes } from './files/quadlet-types.ts'
-export { createMemoryFileReader, expandFileGlobs, readUnitFiles, type UnitFileReader } from './files/read-unit-files.ts'
+export {
+  createMemoryFileReader,
+  expandFileGlobs,
+  type LocalEntry,
+  readUnitFiles,
+  type UnitFileReader,
+} from './files/read-unit-files.ts'
 export {
   type FileReadResult,
   type FoundDropIn,

@@ -18,8 +18,8 @@ const setOf = (files: Readonly<Record<string, string>>, only?: string): QuadletF
 
 const beside = new Map<string, LocalFile>([
   ['pages', { kind: 'folder' }],
-  ['pages/index.html', { kind: 'text', text: 'hello\n' }],
-  ['web.env', { kind: 'text', text: 'A=1\n' }],
+  ['pages/index.html', { kind: 'file', bytes: Buffer.from('hello\n') }],
+  ['web.env', { kind: 'file', bytes: Buffer.from('A=1\n') }],
 ])
 
 it('containers: the units of a directory follow one leader, which has the requirements of all', () => {

@@ -172,9 +172,13 @@ export function buildClusterUnits(
       const remedy = 'put it there, or name a path of the machine'
       return found.has(path) ? [] : [problemOf(set, path, `${path} is not in the folder`, remedy)]
     }),
-    ...[...found].flatMap(([path, file]) =>
-      file.kind === 'unreadable' ? [problemOf(set, path, `${path} cannot come along: ${file.why}`, file.remedy)] : [],
-    ),
+    ...[...found].flatMap(([path, file]): readonly QuadletProblem[] => {
+      if (file.kind === 'file' || file.kind === 'folder') return []
+      if (file.kind === 'unreadable')
+        return [problemOf(set, path, `${path} cannot come along: ${file.why}`, file.remedy)]
+      const problem = problemOf(set, path, `${path} is left out: ${file.why}`, file.remedy)
+      return [{ ...problem, severity: 'warning', kind: 'left-out-file' }]
+    }),
   ]
   if (all.some(isError)) return { units: [], problems: all }
   const units = withFiles(set, services, found)

@@ -1,38 +1,149 @@
 /** Generates the unit that ships local files to a machine: a shell script, passed as standard input, writes them. */
+import { hashRenderedUnit } from '@cluster/unit-file'
 
-/** A local file or directory that a Quadlet file references. */
+/** The permission bits, and the numeric `UID:GID`. Without an owner, the file belongs to root. */
+type Attributes = { readonly mode?: number | undefined; readonly owner?: string | undefined }
+
+/** A local file or directory that a Quadlet file references. The default modes are 0644 and 0755. */
 export type LocalFile =
-  | { readonly kind: 'folder' }
-  | { readonly kind: 'text'; readonly text: string }
-  /** The path exists but cannot be shipped as text. */
-  | { readonly kind: 'unreadable'; readonly why: string; readonly remedy: string }
+  | (Attributes & { readonly kind: 'folder' })
+  | (Attributes & { readonly kind: 'file'; readonly bytes: Uint8Array })
+  /** The path exists but is not shipped. `unreadable` refuses the units, and `left-out` is a warning. */
+  | { readonly kind: 'unreadable' | 'left-out'; readonly why: string; readonly remedy: string }
 
 /** Script bytes per `StandardInputData=` line. A multiple of 3 needs no base64 padding; fits fleet's line limit. */
 const lineBytes = 1500
 
+const firstLogLine = 'Writing the files in '
+const warningPrefix = 'warning: '
+
 /**
- * The unit's [Service] section. Files that start with `#!` are made executable. Files that an earlier version of the
- * unit wrote are removed if they are no longer in the set; files that containers wrote are kept.
+ * The shell functions. `$state` holds a record of each path: the checksum, mode and owner that were last submitted.
+ * Comparing the record with the new submission and with the disk tells which side has changed.
+ *
+ * The script runs as root in directories that containers can write, so it follows no symbolic link there: `enter`
+ * verifies the working directory, and files are prepared in `$state` and then renamed.
+ */
+const functions = `
+warn() { printf '${warningPrefix}%s %s\\n' "$root\${path#.}" "$1"; }
+exists() { [ -e "$1" ] || [ -L "$1" ]; }
+checksum() { if [ -f "$1" ] && [ ! -L "$1" ]; then sha256sum < "$1" | cut -c -64; else echo other; fi; }
+enter() {
+  name=./\${path##*/} parent=\${path%/*}
+  cd "$root" && cd -P "$parent" 2> /dev/null && [ "$PWD" = "$root\${parent#.}" ]
+}
+load() {
+  record=$state/$1.record path=$2 mode=$3 owner=\${4:-$self} oldsum= oldmeta=
+  [ ! -s "$record" ] || read -r oldsum oldmeta < "$record"
+  enter || { warn 'was not written: a link or a file has replaced its directory'; return 1; }
+}
+save() { printf '%s %s %s\\n%s' "$1" "$mode" "$owner" "$path" > "$state/tmp"; mv "$state/tmp" "$record"; }
+setmeta() { chown "$owner" "$1" || warn "does not belong to $owner"; chmod "00$mode" "$1"; }
+place() { setmeta "$new"; sync "$new"; mv -fT "$new" "$1"; }
+prune() {
+  for record in "$state"/*.record; do
+    key=\${record##*/}
+    case " $* * " in *" \${key%.record} "*) continue ;; esac
+    path=$(tail -n +2 "$record")
+    if read -r oldsum oldmeta < "$record" && [ "$oldsum" != directory ] && enter && exists "$name"; then
+      if [ "$(checksum "$name")" = "$oldsum" ]; then rm "$name"; else warn 'is no longer submitted, but stays: it was changed on this machine'; fi
+    fi
+    rm "$record"
+  done
+}
+mountsource() { if exists "$root/$1"; then ismissing=; else ismissing=yes; fi; }
+directory() {
+  load "$@" || return 0
+  exists "$name" || { mkdir -m 700 "$name"; oldmeta="700 $self"; }
+  cd -P "$name" 2> /dev/null && [ "$PWD" = "$root\${path#.}" ] || return 0
+  [ "$(stat -c '%a %u:%g' .)" != "\${oldmeta:-755 $self}" ] || setmeta .
+  save directory
+}
+file() {
+  load "$@" || return 0
+  sum=$(checksum "$new") found=$(checksum "$name")
+  if ! exists "$name"; then
+    [ "$sum" = "$oldsum" ] && [ -z "$ismissing" ] || place "$name"
+  elif [ "$sum $mode $owner" = "$oldsum $oldmeta" ]; then :
+  elif [ "$found" = "$oldsum" ] || [ "$found" = "$sum" ]; then place "$name"
+  elif [ -z "$oldsum" ] && grep -qszxF -e "$path" "$list"; then mv -fT "$name" "$name.fleet-old"; place "$name"
+  elif [ "$sum" != "$oldsum" ]; then place "$name.fleet-new"
+  fi
+  if [ "$(checksum "$name")" = "$sum" ]; then rm -f "$name.fleet-new"; fi
+  ! exists "$name.fleet-new" || warn "was changed on this machine and stays; the submitted version is beside it, as \${name#./}.fleet-new"
+  save "$sum"
+}`
+
+/**
+ * The unit's [Service] section, which writes the files to the directory `place`.
+ *
+ * A file is written or removed only if the submission has changed and the file on the machine has not. If both have, the
+ * file stays, the submitted one is written to `NAME.fleet-new`, and the log has a warning.
  */
 export function renderFileWriterService(place: string, found: ReadonlyMap<string, LocalFile>): string {
-  const all = [...found].sort(([one], [other]) => (one < other ? -1 : 1))
-  const texts = all.flatMap(([path, file]) => (file.kind === 'text' ? [{ path: quoted(`./${path}`), ...file }] : []))
-  const folders = all.map(([path, { kind }]) => (kind === 'folder' ? `./${path}` : `./${path}`.replace(/\/[^/]*$/, '')))
-  const list = quoted(`${place}.list`)
+  const entries = withParents(found)
   const script = [
-    `mkdir -p ${quoted(place)}; cd ${quoted(place)}; touch ${list}`,
-    `names() { printf '%s\\0' ${texts.map(({ path }) => path).join(' ')} | sort -z; }`,
-    `names | comm -z -13 - ${list} | xargs -0 rm -f; names > ${list}`,
-    ...[...new Set(folders)].map((folder) => `mkdir -p ${quoted(folder)}`),
-    ...texts.map(({ path, text }) => `printf %s ${quoted(text)} > ${path}`),
-    ...texts.filter(({ text }) => text.startsWith('#!')).map(({ path }) => `chmod +x ${path}`),
+    functions,
+    `umask 022; self=$(id -u):$(id -g); state=${quoted(`${place}.state`)}; new=$state/new; ismissing=`,
+    // Earlier versions kept only this list of names, and wrote every file at every start.
+    `list=${quoted(`${place}.list`)}`,
+    'mkdir -p "$state"; chmod 700 "$state"; exec 9> "$state/lock"; flock 9; rm -f "$new"',
+    `[ -d ${quoted(place)} ] || rm -f "$state"/*.record`,
+    `mkdir -p ${quoted(place)}; cd -P ${quoted(place)}; root=$PWD; echo "${firstLogLine}$root"`,
+    `prune ${entries.map(([path]) => recordNameOf(path)).join(' ')}`,
+    ...entries.flatMap(([path, file]) => [
+      // A container cannot delete the source of its mount. If that is gone, an operator asks for a fresh copy.
+      ...(found.has(path) && !parentsOf(path).some((parent) => found.has(parent))
+        ? [`mountsource ${quoted(path)}`]
+        : []),
+      ...commandsFor(path, file),
+    ]),
+    'rm -f "$list" "$new"',
   ]
   const input = new TextEncoder().encode(`${script.join('\n')}\n`)
   const lines = ['[Service]', 'Type=oneshot', 'RemainAfterExit=yes', 'ExecStart=/bin/sh -e', 'StandardInput=data']
-  for (let at = 0; at < input.length; at += lineBytes) {
-    lines.push(`StandardInputData=${btoa(String.fromCharCode(...input.subarray(at, at + lineBytes)))}`)
-  }
-  return lines.join('\n')
+  return [...lines, ...base64Lines(input).map((line) => `StandardInputData=${line}`)].join('\n')
 }
+
+/** The warnings of the last run of a unit that writes files, from the messages of its log. */
+export const fileWriterWarnings = (log: readonly string[]): readonly string[] =>
+  log
+    .slice(log.findLastIndex((line) => line.startsWith(firstLogLine)) + 1)
+    .flatMap((line) => (line.startsWith(warningPrefix) ? [line.slice(warningPrefix.length)] : []))
+
+/** A hash, because a path may be too long for a file name. */
+const recordNameOf = (path: string): string => hashRenderedUnit(new TextEncoder().encode(path))
+
+/** The directories above a relative path, outermost first. */
+const parentsOf = (path: string): readonly string[] =>
+  [...path.matchAll(/\//g)].map(({ index }) => path.slice(0, index))
+
+/** Adds the directories above the files, and sorts so that the content of each directory follows it. */
+function withParents(found: ReadonlyMap<string, LocalFile>): readonly (readonly [string, LocalFile])[] {
+  const shipped = [...found].filter(([, { kind }]) => kind === 'file' || kind === 'folder')
+  const parents = shipped.flatMap(([path]) => parentsOf(path).map((parent) => [parent, { kind: 'folder' }] as const))
+  const sortKey = (path: string): string => (path === '.' ? '' : path.replaceAll('/', '\0'))
+  return [...new Map([...parents, ...shipped])].sort(([one], [other]) => (sortKey(one) < sortKey(other) ? -1 : 1))
+}
+
+function commandsFor(path: string, file: LocalFile): readonly string[] {
+  const argumentsOf = ({ mode, owner }: Attributes, defaultMode: number): string =>
+    [recordNameOf(path), quoted(path === '.' ? path : `./${path}`), (mode ?? defaultMode).toString(8), owner ?? '']
+      .join(' ')
+      .trimEnd()
+  if (file.kind === 'folder') return [`directory ${argumentsOf(file, 0o755)}`]
+  if (file.kind !== 'file') return []
+  // Text is not encoded a second time, so that the unit stays small.
+  const text = new TextDecoder('utf-8', { ignoreBOM: true }).decode(file.bytes)
+  const print = /[\0\ufffd]/.test(text)
+    ? `printf %s '${base64Lines(file.bytes).join('')}' | base64 -d`
+    : `printf %s ${quoted(text)}`
+  return [`${print} > "$new"`, `file ${argumentsOf(file, 0o644)}`]
+}
+
+const base64Lines = (bytes: Uint8Array): readonly string[] =>
+  Array.from({ length: Math.ceil(bytes.length / lineBytes) }, (_, index) =>
+    btoa(String.fromCharCode(...bytes.subarray(index * lineBytes, (index + 1) * lineBytes))),
+  )
 
 const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`

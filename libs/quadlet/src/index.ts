@@ -7,13 +7,14 @@
  */
 export {
   buildClusterUnits,
+  placeOf,
   type QuadletFileSet,
   type QuadletUnit,
   type TranslatedQuadletSet,
   translateQuadletSet,
 } from './cluster-units.ts'
 export { type ClusterUnits, sourceDirectoryOfUnit, unitsFromSourceDirectory } from './existing-units.ts'
-export type { LocalFile } from './files-unit.ts'
+export { fileWriterWarnings, type LocalFile } from './files-unit.ts'
 export type { QuadletErrorKind, QuadletProblem, QuadletWarningKind } from './problem.ts'
 export type { TranslateOptions } from './quadlet.ts'
 export {

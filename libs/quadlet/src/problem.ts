@@ -34,6 +34,10 @@ export type QuadletWarningKind =
   | 'removed-file'
   /** The file has changed, but a volume or network that already exists on a machine is not recreated. */
   | 'not-recreated'
+  /** A file in a directory that comes along is not shipped. */
+  | 'left-out-file'
+  /** Other users may not read the Quadlet file, but they may read the unit that is made from it. */
+  | 'private-file'
 
 /** An error or warning with its position and remedy. */
 export type QuadletProblem = {

@@ -1,26 +1,121 @@
-/** The script that brings files, run by a real shell. */
+/** The script that ships files, run by a real shell. */
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { readOptionsOrEmpty } from '@cluster/unit-file'
-import { expect, it, onTestFinished } from 'vitest'
-import { renderFileWriterService } from '../src/files-unit.ts'
+import { beforeEach, expect, it } from 'vitest'
+import { fileWriterWarnings, type LocalFile, renderFileWriterService } from '../src/files-unit.ts'
 
-it('containers: writes files of any name and size, removes deleted ones, and keeps container data', () => {
-  const folder = mkdtempSync(`${tmpdir()}/files-unit-`)
-  onTestFinished(() => rmSync(folder, { recursive: true }))
-  const bring = (files: Readonly<Record<string, string>>): void => {
-    const found = new Map(Object.entries(files).map(([path, text]) => [path, { kind: 'text', text } as const]))
-    const lines = readOptionsOrEmpty(renderFileWriterService(`${folder}/shop`, found)).filter(
-      ({ name }) => name === 'StandardInputData',
-    )
-    execFileSync('/bin/sh', ['-e'], { input: Buffer.concat(lines.map(({ value }) => Buffer.from(value, 'base64'))) })
-  }
+let place = ''
+beforeEach(() => {
+  const directory = fs.realpathSync(fs.mkdtempSync(`${tmpdir()}/files-unit-`))
+  place = `${directory}/shop`
+  return () => fs.rmSync(directory, { recursive: true })
+})
+
+/** Runs the unit, and returns its warnings. */
+function ship(files: Readonly<Record<string, string | LocalFile>>): readonly string[] {
+  const found = Object.entries(files).map(([path, file]): [string, LocalFile] => [
+    path,
+    typeof file === 'string' ? { kind: 'file', bytes: Buffer.from(file) } : file,
+  ])
+  const input = readOptionsOrEmpty(renderFileWriterService(place, new Map(found)))
+    .filter(({ name }) => name === 'StandardInputData')
+    .map(({ value }) => Buffer.from(value, 'base64'))
+  const log = execFileSync('/bin/sh', ['-e'], { input: Buffer.concat(input), encoding: 'utf8' })
+  return fileWriterWarnings(['warning: of an earlier run', ...log.replaceAll(`${place}/`, '').split('\n')])
+}
+
+const read = (path: string): string => fs.readFileSync(`${place}/${path}`, 'utf8')
+const write = (path: string, text: string): void => fs.writeFileSync(`${place}/${path}`, text)
+const list = (path = ''): readonly string[] => fs.readdirSync(`${place}/${path}`).sort()
+const modeOf = (path: string): number => fs.statSync(`${place}/${path}`).mode & 0o7777
+const conf = { kind: 'folder' } as const
+
+it('writes files of any name and size, removes deleted ones, and keeps container data', () => {
   const odd = `-it's "5 %" of $HOME\\n\né`
-  bring({})
-  bring({ [odd]: odd.repeat(8000), 'old.html': '' })
-  expect(readFileSync(`${folder}/shop/${odd}`, 'utf8')).toBe(odd.repeat(8000))
-  writeFileSync(`${folder}/shop/data`, 'of a container')
-  bring({ 'new.html': '' })
-  expect(readdirSync(`${folder}/shop`).sort()).toEqual(['data', 'new.html'])
+  ship({})
+  ship({ [odd]: odd.repeat(8000), 'old.html': '' })
+  expect(read(odd)).toBe(odd.repeat(8000))
+  write('data', 'of a container')
+  expect(ship({ 'new.html': '' })).toEqual([])
+  expect(list()).toEqual(['data', 'new.html'])
+})
+
+it('delivers bytes, modes, hidden files and empty directories, and later changes of a mode', () => {
+  const bytes = Buffer.from(Array.from({ length: 4000 }, (_, index) => index % 256))
+  const files = { '.': conf, 'a/b/.htaccess': 'x', empty: { ...conf, mode: 0o1777 } }
+  ship({ ...files, run: { kind: 'file', bytes, mode: 0o755 } })
+  expect(fs.readFileSync(`${place}/run`)).toEqual(bytes)
+  expect(['run', 'a/b', 'a/b/.htaccess', 'empty'].map(modeOf)).toEqual([0o755, 0o755, 0o644, 0o1777])
+  ship({ ...files, run: { kind: 'file', bytes, mode: 0o444 }, empty: conf })
+  expect(['run', 'empty'].map(modeOf)).toEqual([0o444, 0o755])
+})
+
+it.runIf(process.getuid?.() === 0)('delivers owners, and keeps an owner that the application has set', () => {
+  ship({ data: { ...conf, owner: '1000:1001' }, 'data/a': { kind: 'file', bytes: Buffer.of(), owner: '1000:1001' } })
+  expect(['data', 'data/a'].map((path) => fs.statSync(`${place}/${path}`))).toMatchObject([
+    { uid: 1000 },
+    { gid: 1001 },
+  ])
+  fs.chownSync(`${place}/data`, 999, 999)
+  ship({ data: { ...conf, owner: '1002:1002' } })
+  expect(fs.statSync(`${place}/data`).uid).toBe(999)
+})
+
+it('keeps what the application changed or deleted, also when another file changes', () => {
+  const files = { conf, 'conf/settings.ini': 'ours', 'conf/first-run': '', 'conf/other': '1' }
+  ship(files)
+  write('conf/settings.ini', 'theirs')
+  fs.rmSync(`${place}/conf/first-run`)
+  expect([...ship(files), ...ship({ ...files, 'conf/other': '2' })]).toEqual([])
+  expect([list('conf'), read('conf/settings.ini'), read('conf/other')]).toEqual([
+    ['other', 'settings.ini'],
+    'theirs',
+    '2',
+  ])
+})
+
+it('keeps both versions of a file that changed on both sides, and warns until one is chosen', () => {
+  ship({ a: '1' })
+  write('a', 'theirs')
+  const warning = 'a was changed on this machine and stays; the submitted version is beside it, as a.fleet-new'
+  expect([ship({ a: '2' }), ship({ a: '2' })]).toEqual([[warning], [warning]])
+  expect([read('a'), read('a.fleet-new')]).toEqual(['theirs', '2'])
+  fs.renameSync(`${place}/a.fleet-new`, `${place}/a`)
+  expect([ship({ a: '3' }), read('a')]).toEqual([[], '3'])
+})
+
+it('keeps a file that the application made first, and a changed one that is no longer submitted', () => {
+  ship({ a: '1' })
+  for (const name of ['a', 'b']) write(name, 'theirs')
+  expect(ship({ b: '1' })).toEqual([expect.stringMatching(/^a is no longer/), expect.stringMatching(/^b was changed/)])
+  expect([read('a'), read('b')]).toEqual(['theirs', 'theirs'])
+})
+
+it.each(['conf', ''])('writes a fresh copy after an operator has removed "%s"', (path) => {
+  const files = { conf, 'conf/a': '1' }
+  ship(files)
+  fs.rmSync(`${place}/${path}`, { recursive: true })
+  ship(files)
+  expect(read('conf/a')).toBe('1')
+})
+
+it('follows no link that a container has made', () => {
+  ship({ conf, 'conf/a': '1', 'conf/sub/b': '1', 'conf/sub/c': '1' })
+  fs.rmSync(`${place}/conf/a`)
+  fs.renameSync(`${place}/conf/sub`, `${place}/../etc`)
+  fs.symlinkSync(`${place}/../etc/b`, `${place}/conf/a`)
+  fs.symlinkSync(`${place}/../etc`, `${place}/conf/sub`)
+  const warnings = ship({ conf, 'conf/a': '2', 'conf/sub': { ...conf, mode: 0o777 }, 'conf/sub/b': '2' })
+  expect([read('../etc/b'), read('../etc/c'), modeOf('../etc')]).toEqual(['1', '1', 0o755])
+  expect(warnings).toHaveLength(2)
+})
+
+it('replaces a file that an earlier version of the unit wrote, and keeps a copy', () => {
+  fs.mkdirSync(place)
+  write('a', '1')
+  fs.writeFileSync(`${place}.list`, './a\0')
+  ship({ a: '2' })
+  expect([read('a'), read('a.fleet-old')]).toEqual(['2', '1'])
 })

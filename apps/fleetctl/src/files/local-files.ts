@@ -1,7 +1,7 @@
 /** Reads local unit files. The calls are synchronous, because loading `fs/promises` takes longer than the reads. */
 import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
-import { basename, dirname, join, resolve } from 'node:path'
-import type { FileReadResult, FoundDropIn, UnitFileReader } from '@cluster/fleet-ops'
+import { basename, dirname, join, relative, resolve } from 'node:path'
+import type { FileReadResult, FoundDropIn, LocalEntry, UnitFileReader } from '@cluster/fleet-ops'
 
 /** Size limit of a unit file. By default the store's own limit is much lower. */
 export const unitFileBytesMax = 4 * 1024 * 1024
@@ -20,6 +20,7 @@ export function createFileReader(folder: string): UnitFileReader {
     dropIns: (path) => readDropIns(resolve(folder, path), path, list),
     exists: async (path) => tryOrUndefined(() => statSync(resolve(folder, path))) !== undefined,
     isFolder: async (path) => tryOrUndefined(() => statSync(resolve(folder, path)))?.isDirectory() === true,
+    readEntry: async (root, path) => readEntry(resolve(folder, root), path),
     glob: async (pattern) => (await import('./glob-files.ts')).globFiles(pattern, folder),
   }
 }
@@ -70,6 +71,34 @@ function readUnit(path: string): FileReadResult {
   }
 }
 
+function readEntry(root: string, path: string): LocalEntry {
+  try {
+    const real = realpathSync(join(root, path))
+    const found = statSync(real)
+    const attributes = { mode: found.mode & 0o7777, owner: `${found.uid}:${found.gid}` }
+    if (found.isDirectory()) return { kind: 'folder', names: readdirSync(real), ...attributes }
+    if (!found.isFile()) return { kind: 'special' }
+    if (found.size > unitFileBytesMax) return tooLarge(found.size)
+    return {
+      kind: 'file',
+      bytes: readFileSync(real),
+      privateBy: findPrivatePath(realpathSync(root), real),
+      ...attributes,
+    }
+  } catch (error) {
+    return classifyFileError(error)
+  }
+}
+
+/** The file, or the directory above it, that other users may not read or enter. Relative to `root` if it is inside. */
+function findPrivatePath(root: string, file: string): string | undefined {
+  for (let path = file; path !== '/' && !`${root}/`.startsWith(`${path}/`); path = dirname(path)) {
+    if ((statSync(path).mode & (path === file ? 0o004 : 0o001)) !== 0) continue
+    return path.startsWith(`${root}/`) ? relative(root, path) : path
+  }
+  return undefined
+}
+
 function decode(bytes: Uint8Array): FileReadResult {
   if (bytes.length > unitFileBytesMax) return tooLarge(bytes.length)
   try {
@@ -80,7 +109,7 @@ function decode(bytes: Uint8Array): FileReadResult {
 }
 
 /** Maps a file system error to `absent` or `unreadable`. Never throws. */
-export function classifyFileError(error: unknown): FileReadResult {
+export function classifyFileError(error: unknown): Exclude<FileReadResult, { readonly kind: 'text' }> {
   const code = error instanceof Error && 'code' in error ? error.code : undefined
   switch (code) {
     case 'ENOENT':
@@ -97,9 +126,9 @@ export function classifyFileError(error: unknown): FileReadResult {
   }
 }
 
-const unreadable = (why: string, remedy: string): FileReadResult => ({ kind: 'unreadable', why, remedy })
+const unreadable = (why: string, remedy: string) => ({ kind: 'unreadable', why, remedy }) as const
 
-const tooLarge = (bytes: number): FileReadResult =>
+const tooLarge = (bytes: number) =>
   unreadable(
     `it has ${bytes} bytes, and a unit has at most ${unitFileBytesMax}`,
     'check that it is the right file; keep data out of unit files',

@@ -1,2 +1,7 @@
 /** A separate module that is imported lazily, so that only commands with Quadlet arguments load the translator. */
-export { expandQuadletArguments, type QuadletArguments, type QuadletCommandKind } from '@cluster/fleet-ops/quadlet'
+export {
+  expandQuadletArguments,
+  type QuadletArguments,
+  type QuadletCommandKind,
+  readFileWriterWarnings,
+} from '@cluster/fleet-ops/quadlet'

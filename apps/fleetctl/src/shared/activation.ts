@@ -4,6 +4,7 @@ import { activateUnits, targetStateByVerb } from '@cluster/fleet-ops'
 import type { CommandContext } from '../context.ts'
 import { blockAttemptsFlag, noBlockFlag, replaceFlag, signFlag } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
+import { printFileWarnings } from '../print/file-warnings.ts'
 import { blockTimeoutMs, createMachineLabelCache, printAbortedWait, runWithProgress } from '../print/progress.ts'
 import { createUnitResultCollector } from '../print/results.ts'
 import { createStartEventPrinter } from '../print/start-events.ts'
@@ -40,7 +41,14 @@ export const defineLoadOrStartCommand = (
       })
       const intent = `${units.map(({ name }) => name).join(' ')} is to be ${targetStateByVerb[verb]}; fleet keeps trying`
       return await runWithProgress(context, activateUnits(context, units, options), print).then(
-        (isDone) => (isDone ? exitCodes.done : exitCodes.failed),
+        async (isDone) => {
+          if (verb === 'start' && !flags.noBlock)
+            await printFileWarnings(
+              context,
+              units.map(({ name }) => name),
+            )
+          return isDone ? exitCodes.done : exitCodes.failed
+        },
         (error: unknown) => printAbortedWait(context, intent, error),
       )
     },

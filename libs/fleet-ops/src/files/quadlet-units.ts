@@ -3,7 +3,6 @@
 import {
   buildClusterUnits,
   type ClusterUnits,
-  type LocalFile,
   type QuadletFile,
   type QuadletFileSet,
   type QuadletProblem,
@@ -16,6 +15,7 @@ import {
 import { hasFleetUnitType } from '@cluster/unit-file'
 import { isQuadletArgument, quadletSuffix } from './quadlet-types.ts'
 import { createMemoryFileReader, type UnitFileReader } from './read-unit-files.ts'
+import { findPrivateSources, readShippedFiles } from './shipped-files.ts'
 import { isTemplate } from './unit-argument.ts'
 
 export type QuadletArguments = {
@@ -29,12 +29,6 @@ export type QuadletArguments = {
 
 /** `submit` and `start` need the named units and their dependencies; `act` (stop, status, …) only the units. */
 export type QuadletCommandKind = 'submit' | 'start' | 'act'
-
-/**
- * Size limit of the files, such as environment files, that are submitted with a folder's units. The store would refuse
- * much more.
- */
-const besideBytesMax = 512 * 1024
 
 /** Replaces each Quadlet file or folder among the arguments by the units that it generates. */
 export async function expandQuadletArguments(
@@ -63,9 +57,12 @@ export async function expandQuadletArguments(
     const needed = new Set(asked.services.map(({ path }) => path))
     // Commands such as `stop` (`act`) need only unit names, so the files that the units refer to are not read.
     const beside =
-      use === 'act' ? new Map(draft.beside.map((path) => [path, isFolder])) : await readBeside(files, folder, draft)
+      use === 'act'
+        ? new Map(draft.beside.map((path) => [path, isFolder]))
+        : await readShippedFiles(files, folder, draft)
     const { units, problems: own } = buildClusterUnits(draft, beside, cluster)
-    problems.push(...own.map((problem) => ({ ...problem, path: `${folder}${problem.path}` })))
+    const exposed = use === 'act' ? [] : await findPrivateSources(files, folder, draft)
+    problems.push(...[...own, ...exposed].map((problem) => ({ ...problem, path: `${folder}${problem.path}` })))
     for (const { name, text } of units) texts.set(`${folder}${name}`, text)
     const isAsked = (path: string | undefined): boolean => {
       if (use !== 'act' || asked.set.only === undefined) return path === undefined || needed.has(path)
@@ -167,34 +164,3 @@ export async function readQuadletFolder(files: UnitFileReader, folder: string): 
   )
   return read.flat().filter(({ path }) => !path.endsWith('.conf') || path.includes('/'))
 }
-
-/** Reads the files, and recursively the folders, that the services name by relative path, such as env files. */
-async function readBeside(
-  files: UnitFileReader,
-  folder: string,
-  { beside }: TranslatedQuadletSet,
-): Promise<ReadonlyMap<string, LocalFile>> {
-  const found = new Map<string, LocalFile>()
-  let bytes = 0
-  const take = async (path: string): Promise<void> => {
-    const file = await files.read(`${folder}${path}`)
-    if (file.kind === 'absent' || found.has(path)) return
-    bytes += file.kind === 'text' ? new TextEncoder().encode(file.text).length : 0
-    found.set(path, bytes > besideBytesMax ? tooMuch : file)
-  }
-  for (const path of beside) {
-    if (path === '.' || (await files.isFolder(`${folder}${path}`))) {
-      found.set(path, isFolder)
-      for (const file of await files.glob(path === '.' ? `${folder}**` : `${folder}${path}/**`)) {
-        if (bytes <= besideBytesMax && !quadletSuffix.test(file)) await take(file.slice(folder.length))
-      }
-    } else await take(path)
-  }
-  return found
-}
-
-const tooMuch = {
-  kind: 'unreadable',
-  why: `with it the files have more than ${besideBytesMax / 1024} KiB`,
-  remedy: 'put data into an image, or on the machines',
-} as const

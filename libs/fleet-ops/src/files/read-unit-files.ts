@@ -11,6 +11,22 @@ import {
   unitArgumentPaths,
 } from './unit-argument.ts'
 
+/** A local file or directory that may be shipped with a unit. Symbolic links are followed. */
+export type LocalEntry =
+  | Exclude<FileReadResult, { readonly kind: 'text' }>
+  /** A socket, a pipe or a device. */
+  | { readonly kind: 'special' }
+  | ({
+      readonly mode: number
+      /** Numeric, as `UID:GID`. */
+      readonly owner: string
+      /** The path that hides it from other users: its own, or that of a directory above it. */
+      readonly privateBy?: string | undefined
+    } & (
+      | { readonly kind: 'file'; readonly bytes: Uint8Array }
+      | { readonly kind: 'folder'; readonly names: readonly string[] }
+    ))
+
 /** Reads local unit files. fleetctl implements it with the file system; see {@link createMemoryFileReader}. */
 export type UnitFileReader = {
   readonly read: (path: string) => Promise<FileReadResult>
@@ -18,6 +34,8 @@ export type UnitFileReader = {
   readonly dropIns: (path: string) => Promise<readonly FoundDropIn[]>
   readonly exists: (path: string) => Promise<boolean>
   readonly isFolder: (path: string) => Promise<boolean>
+  /** Reads `path` in the directory `root`. The modes of `root` and its parents do not make a file private. */
+  readonly readEntry: (root: string, path: string) => Promise<LocalEntry>
   /** Paths of the files that match a shell pattern. A backslash does not escape, because unit names contain it. */
   readonly glob: (pattern: string) => Promise<readonly string[]>
 }
@@ -31,6 +49,7 @@ export const createMemoryFileReader = (texts: ReadonlyMap<string, string>): Unit
   dropIns: async () => [],
   exists: async (path) => texts.has(path),
   isFolder: async () => false,
+  readEntry: async () => ({ kind: 'absent' }),
   glob: async () => [],
 })
 
