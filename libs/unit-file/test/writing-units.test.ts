@@ -1,0 +1,23 @@
+/** docs/writing-units.md. The lab types its commands: tools/lab/e2e-install/writing-units.e2e.test.ts. */
+import { readFileSync } from 'node:fs'
+import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
+import { expect, it } from 'vitest'
+import { knownFleetKeys } from '../src/fleet/fleet-options.ts'
+import { fleetSettingKeys, lintUnits } from '../src/index.ts'
+
+const page = readFileSync(new URL('../../../docs/writing-units.md', import.meta.url), 'utf8')
+const examples = [...readMarkedBlocks('writing-units.md')].flatMap(([mark, text]) =>
+  mark.startsWith('unit:') ? [{ path: mark.slice('unit:'.length), text }] : [],
+)
+
+it.each([...knownFleetKeys])('describes %s=', (key) => {
+  expect(page).toContain(`\`${key}=\``)
+  if (/^X-|^FileSet$|^RestartGeneration$/.test(key)) return
+  const { isApplyOnly, isLive } = fleetSettingKeys[key] ?? {}
+  expect(page).toContain(`\n| ${`\`${key}=\` ${isApplyOnly ? '†' : ''}${isLive ? '\\*' : ''}`.trim()} |`)
+  expect(examples.map(({ text }) => text).join('')).toContain(`\n${key}=`)
+})
+
+it('has examples without errors and warnings', () => {
+  expect(lintUnits(examples).filter(({ severity }) => severity !== 'info')).toEqual([])
+})
