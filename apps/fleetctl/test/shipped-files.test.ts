@@ -40,7 +40,9 @@ it('ships bytes, modes, hidden files and empty directories, and owners only for 
   put('site/meson.build', '')
   put('site/logo.png', Buffer.of(0x89, 0, 0xff))
   mkdirSync(join(root, 'app/data'), { mode: 0o700 })
-  const { problems, entries, script } = await read('Volume=./site:/site:ro\nVolume=./data:/data')
+  const { problems, entries, script } = await read(
+    `User=${process.getuid?.()}\nVolume=./site:/site:ro\nVolume=./data:/data`,
+  )
   expect(problems).toEqual([])
   expect(entries).toEqual([
     `./data 700 ${process.getuid?.()}:${process.getgid?.()}`,
@@ -51,6 +53,7 @@ it('ships bytes, modes, hidden files and empty directories, and owners only for 
     './site/run 755',
   ])
   expect(script).toContain("'iQD/'")
+  expect((await read('Volume=./data:/data')).entries).toEqual(['./data 700'])
 })
 
 it('names what it leaves out', async () => {
@@ -83,7 +86,7 @@ it.each([
 })
 
 it('refuses a private key of any mode, and warns of a private Quadlet file', async () => {
-  put('tls.key', '-----BEGIN EC PRIVATE KEY-----\n')
+  put('tls.key', '-----BEGIN EC PRIVATE KEY-----\nMHcCAQEE\n')
   expect((await read('Volume=./tls.key:/key:ro', 0o600)).problems).toMatchObject([
     { severity: 'error', message: expect.stringContaining('private key') },
     { severity: 'warning', kind: 'private-file', path: 'app/web.container' },

@@ -45,6 +45,7 @@ prune() {
     key=\${record##*/}
     case " $* * " in *" \${key%.record} "*) continue ;; esac
     path=$(tail -n +2 "$record")
+    inscope || continue
     if read -r oldsum oldmeta < "$record" && [ "$oldsum" != directory ] && enter && exists "$name"; then
       if [ "$(checksum "$name")" = "$oldsum" ]; then rm "$name"; else warn 'is no longer submitted, but stays: it was changed on this machine'; fi
     fi
@@ -81,9 +82,30 @@ file() {
  * file stays, the submitted one is written to `NAME.fleet-new`, and the log has a warning.
  */
 export function renderFileWriterService(place: string, found: ReadonlyMap<string, LocalFile>): string {
+  const lines = ['[Service]', 'Type=oneshot', 'RemainAfterExit=yes', 'ExecStart=/bin/sh -e', 'StandardInput=data']
+  const input = base64Lines(renderScript(place, found, ['.']))
+  return [...lines, ...input.map((line) => `StandardInputData=${line}`)].join('\n')
+}
+
+/** The same as a script for `sh -e`, for one of several units that share `place`: it removes no files of the others. */
+export const renderSeedScript = (place: string, found: ReadonlyMap<string, LocalFile>): Uint8Array =>
+  renderScript(
+    place,
+    found,
+    [...found.keys()].filter((path) => isMountSource(path, found)),
+  )
+
+/** Whether a unit names this path itself, as opposed to a directory above it. */
+const isMountSource = (path: string, found: ReadonlyMap<string, LocalFile>): boolean =>
+  path === '.' || (found.has(path) && !['.', ...parentsOf(path)].some((parent) => found.has(parent)))
+
+/** @param scope the directories in which files that are no longer submitted are removed */
+function renderScript(place: string, found: ReadonlyMap<string, LocalFile>, scope: readonly string[]): Uint8Array {
+  const patterns = scope.map((path) => `${quoted(path === '.' ? './' : `./${path}/`)}*`)
   const entries = withParents(found)
   const script = [
     functions,
+    `inscope() { case $path in ${["''", ...patterns].join('|')}) ;; *) return 1 ;; esac; }`,
     `umask 022; self=$(id -u):$(id -g); state=${quoted(`${place}.state`)}; new=$state/new; ismissing=`,
     // Earlier versions kept only this list of names, and wrote every file at every start.
     `list=${quoted(`${place}.list`)}`,
@@ -93,16 +115,12 @@ export function renderFileWriterService(place: string, found: ReadonlyMap<string
     `prune ${entries.map(([path]) => recordNameOf(path)).join(' ')}`,
     ...entries.flatMap(([path, file]) => [
       // A container cannot delete the source of its mount. If that is gone, an operator asks for a fresh copy.
-      ...(found.has(path) && !parentsOf(path).some((parent) => found.has(parent))
-        ? [`mountsource ${quoted(path)}`]
-        : []),
+      ...(isMountSource(path, found) ? [`mountsource ${quoted(path)}`] : []),
       ...commandsFor(path, file),
     ]),
     'rm -f "$list" "$new"',
   ]
-  const input = new TextEncoder().encode(`${script.join('\n')}\n`)
-  const lines = ['[Service]', 'Type=oneshot', 'RemainAfterExit=yes', 'ExecStart=/bin/sh -e', 'StandardInput=data']
-  return [...lines, ...base64Lines(input).map((line) => `StandardInputData=${line}`)].join('\n')
+  return new TextEncoder().encode(`${script.join('\n')}\n`)
 }
 
 /** The warnings of the last run of a unit that writes files, from the messages of its log. */

@@ -7,7 +7,6 @@
  */
 export {
   buildClusterUnits,
-  placeOf,
   type QuadletFileSet,
   type QuadletUnit,
   type TranslatedQuadletSet,
@@ -30,9 +29,10 @@ export {
 export { localPathsOf, placeOf, toFolderUnit } from './cluster-units.ts'
 export { asPeer, checkColocation, colocationLines, findStickyUnits, stickyLines } from './colocation.ts'
 export { applicationKey } from './existing-units.ts'
-export { renderFileWriterService } from './files-unit.ts'
+export { renderSeedScript } from './files-unit.ts'
 export { type FolderUnit, isOneshot, isResourceUnit, unitsNamedBy, valuesOfKey } from './folder-unit.ts'
 export { describeManualUnit, findLoadOnlyUnits } from './load-only.ts'
+export { holdsPrivateKey, shippedOwner } from './shipping-rules.ts'
 export {
   directoryOf,
   fileNameOf,

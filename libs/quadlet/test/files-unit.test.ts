@@ -4,7 +4,7 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { readOptionsOrEmpty } from '@cluster/unit-file'
 import { beforeEach, expect, it } from 'vitest'
-import { fileWriterWarnings, type LocalFile, renderFileWriterService } from '../src/files-unit.ts'
+import { fileWriterWarnings, type LocalFile, renderFileWriterService, renderSeedScript } from '../src/files-unit.ts'
 
 let place = ''
 beforeEach(() => {
@@ -110,6 +110,20 @@ it('follows no link that a container has made', () => {
   const warnings = ship({ conf, 'conf/a': '2', 'conf/sub': { ...conf, mode: 0o777 }, 'conf/sub/b': '2' })
   expect([read('../etc/b'), read('../etc/c'), modeOf('../etc')]).toEqual(['1', '1', 0o755])
   expect(warnings).toHaveLength(2)
+})
+
+it('lets units that share a directory seed their own mounts, and remove only their own files', () => {
+  const seed = (mount: string, name: string): void => {
+    const found = new Map<string, LocalFile>([
+      [mount, conf],
+      [`${mount}/${name}`, { kind: 'file', bytes: Buffer.of() }],
+    ])
+    execFileSync('/bin/sh', ['-e'], { input: renderSeedScript(place, found) })
+  }
+  seed('web', 'old')
+  seed('db', 'init')
+  seed('web', 'new')
+  expect([list('web'), list('db')]).toEqual([['new'], ['init']])
 })
 
 it('replaces a file that an earlier version of the unit wrote, and keeps a copy', () => {

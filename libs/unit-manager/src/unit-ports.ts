@@ -1,5 +1,5 @@
 /** What `Port=` and `HealthCheck=` mean for a unit manager. Pure. */
-import type { FleetSettings, UnitPort } from '@cluster/unit-file'
+import { type FleetSettings, portVariable, type UnitPort } from '@cluster/unit-file'
 import { appendedBlockMarker } from './container-cleanup.ts'
 import type { UnitPorts, UnitRuntimeState } from './unit-manager.ts'
 
@@ -21,13 +21,11 @@ export const portsAndHealthCheck = (
 
 const heading = `${appendedBlockMarker}the numbers of its ports.\n`
 
-const variableOf = (name: string): string => `PORT_${name.toUpperCase().replaceAll('-', '_')}`
-
 /** Adds `$PORT` and `$PORT_NAME` to the text of a service. The file is also the only record of the automatic ports. */
 export function withPortVariables(text: string, ports: UnitPorts): string {
   const [firstPort] = Object.values(ports)
   if (firstPort === undefined) return text
-  const named = Object.entries(ports).map(([name, port]) => ` ${variableOf(name)}=${port}`)
+  const named = Object.entries(ports).map(([name, port]) => ` ${portVariable(name)}=${port}`)
   return `${text}${heading}[Service]\nEnvironment=PORT=${firstPort}${named.join('')}\n`
 }
 
@@ -36,7 +34,7 @@ export function readUnitPorts(file: string, wanted: readonly UnitPort[]): UnitPo
   const variables = file.split(heading)[1] ?? ''
   const ports = new Map<string, number>()
   for (const { name, port } of wanted) {
-    const number = port === 'auto' ? Number(new RegExp(` ${variableOf(name)}=(\\d+)`).exec(variables)?.[1]) : port
+    const number = port === 'auto' ? Number(new RegExp(` ${portVariable(name)}=(\\d+)`).exec(variables)?.[1]) : port
     if (number > 0 && !ports.has(name)) ports.set(name, number)
   }
   return Object.fromEntries(ports)

@@ -1,5 +1,5 @@
 /** Reads local unit files. The calls are synchronous, because loading `fs/promises` takes longer than the reads. */
-import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
+import { readdirSync, readFileSync, realpathSync, type Stats, statSync } from 'node:fs'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import type { FileReadResult, FoundDropIn, LocalEntry, UnitFileReader } from '@cluster/fleet-ops'
 
@@ -71,11 +71,14 @@ function readUnit(path: string): FileReadResult {
   }
 }
 
+/** The permission bits, and the numeric `UID:GID`. */
+export const attributesOf = ({ mode, uid, gid }: Stats) => ({ mode: mode & 0o7777, owner: `${uid}:${gid}` })
+
 function readEntry(root: string, path: string): LocalEntry {
   try {
     const real = realpathSync(join(root, path))
     const found = statSync(real)
-    const attributes = { mode: found.mode & 0o7777, owner: `${found.uid}:${found.gid}` }
+    const attributes = attributesOf(found)
     if (found.isDirectory()) return { kind: 'folder', names: readdirSync(real), ...attributes }
     if (!found.isFile()) return { kind: 'special' }
     if (found.size > unitFileBytesMax) return tooLarge(found.size)

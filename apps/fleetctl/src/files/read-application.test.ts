@@ -83,3 +83,13 @@ it('accepts a private file after the remedy', () => {
 it('refuses a path that does not exist', () => {
   expect(readApplication(at('nothing'))).toMatchObject({ error: [{ message: 'there is no such file or directory' }] })
 })
+
+it('seeds a writable mount with bytes, modes and the owner that the container runs as', () => {
+  const [uid, gid] = [process.getuid?.(), process.getgid?.()]
+  write('db.container', `[Container]\nImage=docker.io/library/redis:7\nUser=${uid}\nVolume=./conf:/conf\n`)
+  write('conf/run', new Uint8Array([0, 255]), 0o775)
+  const read = readApplication(at(''))
+  const blobs = read.ok ? [...read.value.blobs.values()].map((bytes) => new TextDecoder().decode(bytes)).join('') : ''
+  for (const part of [`'./conf' 755 ${uid}:${gid}`, `'./conf/run' 775 ${uid}:${gid}`, "'AP8='"])
+    expect(blobs).toContain(part)
+})

@@ -11,7 +11,7 @@ import {
   type SourceProblem,
   type SourceTree,
 } from '@cluster/rollout'
-import { classifyFileError, tryOrUndefined } from './local-files.ts'
+import { attributesOf, classifyFileError, tryOrUndefined } from './local-files.ts'
 
 /** A revision, and the name of its application. */
 export type LocalApplication = BuiltRevision & { readonly name: string }
@@ -67,7 +67,7 @@ function readEntry(root: string, path: string): SourceEntry | undefined {
       const isLoop = parentsOf(path).some((parent) => realpathSync(join(root, parent)) === real)
       return isLoop
         ? refuse('the link leads to a directory that contains it', 'remove the link')
-        : { kind: 'directory', names: readdirSync(real) }
+        : { kind: 'directory', names: readdirSync(real), attributes: attributesOf(stats) }
     }
     if (!stats.isFile()) return refuse('it is a socket, a pipe or a device', 'move it out of the directory')
     return fileEntry(root, inside, stats)
@@ -83,7 +83,8 @@ function readEntry(root: string, path: string): SourceEntry | undefined {
 const parentsOf = (path: string): readonly string[] =>
   path === '' ? [] : path.split('/').map((_, at, parts) => parts.slice(0, at).join('/'))
 
-function fileEntry(root: string, path: string, { mode, size }: Stats): SourceEntry {
+function fileEntry(root: string, path: string, stats: Stats): SourceEntry {
+  const { mode, size } = stats
   // The mode of the directory itself does not count: it is often a home directory or a temporary one.
   const closed = parentsOf(path).find((parent) => parent !== '' && (statSync(join(root, parent)).mode & 0o001) === 0)
   let content: FileContent | undefined
@@ -101,6 +102,7 @@ function fileEntry(root: string, path: string, { mode, size }: Stats): SourceEnt
       content ??= read()
       return content
     },
+    attributes: attributesOf(stats),
     isExecutable: (mode & 0o100) !== 0,
     privateAt: closed ?? ((mode & 0o004) === 0 ? path : undefined),
   }

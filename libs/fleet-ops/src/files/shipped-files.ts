@@ -1,6 +1,13 @@
 /** Reads the local files that come along with Quadlet files, and decides which of them may be shipped. */
 
-import { type LocalFile, placeOf, type QuadletProblem, type TranslatedQuadletSet } from '@cluster/quadlet'
+import {
+  holdsPrivateKey,
+  type LocalFile,
+  placeOf,
+  type QuadletProblem,
+  shippedOwner,
+  type TranslatedQuadletSet,
+} from '@cluster/quadlet'
 import { findLocalData, readOptionsOrEmpty } from '@cluster/unit-file'
 import { quadletSuffix } from './quadlet-types.ts'
 import type { LocalEntry, UnitFileReader } from './read-unit-files.ts'
@@ -16,8 +23,10 @@ export async function readShippedFiles(
   { set, services, beside }: TranslatedQuadletSet,
 ): Promise<ReadonlyMap<string, LocalFile>> {
   const sources = new Set(set.files.map(({ path }) => path).filter((path) => quadletSuffix.test(path)))
+  const options = services.flatMap(({ text }) => readOptionsOrEmpty(text))
   const data = services.flatMap(({ text }) => findLocalData(readOptionsOrEmpty(text))).map(({ text }) => `${text}/`)
   const isWritable = (path: string): boolean => data.some((mount) => `${placeOf(set)}/${path}/`.startsWith(mount))
+  const directoryOwner = ownerOf(await files.readEntry(folder, '.'))
   const found = new Map<string, LocalFile>()
   let sizeBytes = 0
   const open = [...beside]
@@ -27,7 +36,8 @@ export async function readShippedFiles(
     const isNamed = beside.includes(path)
     if (entry.kind === 'absent' && isNamed) continue
     // An owner matters only where a container writes. Elsewhere it would let a user of the machine change root's input.
-    const file = toLocalFile(path, entry, { folder, isNamed, hasOwner: isWritable(path) })
+    const owner = isWritable(path) ? shippedOwner(ownerOf(entry), directoryOwner, options) : undefined
+    const file = toLocalFile(path, entry, { folder, isNamed, owner })
     sizeBytes += file.kind === 'file' ? file.bytes.length : 0
     if (sizeBytes > shippedBytesMax || found.size >= shippedCountMax) return found.set(path, tooMuch)
     found.set(path, file)
@@ -38,10 +48,16 @@ export async function readShippedFiles(
   return found
 }
 
+const ownerOf = (entry: LocalEntry): string | undefined => ('owner' in entry ? entry.owner : undefined)
+
 function toLocalFile(
   path: string,
   entry: LocalEntry,
-  { folder, isNamed, hasOwner }: { readonly folder: string; readonly isNamed: boolean; readonly hasOwner: boolean },
+  {
+    folder,
+    isNamed,
+    owner,
+  }: { readonly folder: string; readonly isNamed: boolean; readonly owner: string | undefined },
 ): LocalFile {
   const leftOut = (why: string, remedy: string): LocalFile => ({
     kind: isNamed ? 'unreadable' : 'left-out',
@@ -54,10 +70,9 @@ function toLocalFile(
   if (entry.kind === 'absent') return leftOut('it is a link to nothing', 'correct the link, or remove it')
   if (entry.kind === 'special') return leftOut('it is a socket, a pipe or a device', 'name a path of the machine')
   if (entry.kind === 'unreadable') return entry
-  const owner = hasOwner ? entry.owner : undefined
   // The mode of the directory itself is often that of a home or a temporary directory.
   if (entry.kind === 'folder') return { kind: 'folder', mode: path === '.' ? entry.mode | 0o055 : entry.mode, owner }
-  const isPrivateKey = /^-----BEGIN [A-Z ]*PRIVATE KEY/m.test(new TextDecoder().decode(entry.bytes))
+  const isPrivateKey = holdsPrivateKey(entry.bytes)
   if (!isPrivateKey && (entry.privateBy === undefined || entry.bytes.length === 0)) {
     return { kind: 'file', bytes: entry.bytes, mode: entry.mode & 0o777, owner }
   }

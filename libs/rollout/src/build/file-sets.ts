@@ -1,6 +1,13 @@
 /** Collects the files that travel with each unit, and writes their directory on the machines into its text. */
 import { err } from '@cluster/prelude'
-import { isQuadletFile, type LocalFile, localPathsOf, renderFileWriterService } from '@cluster/quadlet'
+import {
+  holdsPrivateKey,
+  isQuadletFile,
+  type LocalFile,
+  localPathsOf,
+  renderSeedScript,
+  shippedOwner,
+} from '@cluster/quadlet'
 import {
   filesPlaceholder,
   findLocalData,
@@ -50,9 +57,6 @@ type BlobCollector = ReturnType<typeof createBlobCollector>
 
 const largeFilesRemedy = 'put large files into an image or a package'
 
-const privateKey =
-  /-----BEGIN [A-Z0-9 ]*PRIVATE KEY(?: BLOCK)?-----(?:\s|\\[nr])+[\w+/:-]{4}|AGE-SECRET-KEY-1[A-Z0-9]{50}|PuTTY-User-Key-File-\d: /
-
 /** Reads a file that is within the size limit. */
 export function readContent(entry: SourceEntry): FileContent {
   if (entry.kind === 'unusable') return err(entry)
@@ -67,7 +71,7 @@ function readShareable(path: string, entry: SourceEntry): FileContent {
   const content = readContent(entry)
   if (!content.ok || entry.kind !== 'file') return content
   const secrets = 'put the secret on the machines yourself, and name it by its absolute path'
-  if (privateKey.test(new TextDecoder().decode(content.value)))
+  if (holdsPrivateKey(content.value))
     return err({ why: 'it holds a private key, and every machine of the cluster could read it', remedy: secrets })
   if (entry.privateAt === undefined) return content
   return err({
@@ -119,9 +123,9 @@ function withFileSet(draft: Draft, isData: (path: string) => boolean, context: F
   const before = problems.length
   const files = new Map(shipped.flatMap((path) => collect(draft, path, context)).map((file) => [file.path, file]))
   if (problems.length === before) problems.push(...checkReferences(draft, text, shipped, [...files.keys()], lineOf))
-  const seeds = relative.filter(isData).flatMap((path) => collect(draft, path, context, 'with-directories'))
+  const seeds = relative.filter(isData).flatMap((path) => collectSeeds(draft, path, context))
   if (seeds.length > 0) {
-    const script = renderSeedScript(place, seeds, collector.blobs)
+    const script = renderSeedScript(place, new Map(seeds))
     if (script.length > revisionLimits.fileBytesMax) {
       const message = 'the files in the writable volumes of this unit are too large'
       problems.push(errorAt(lineOf(draft, 'Volume=.'), message, `mount them with :ro, or ${largeFilesRemedy}`))
@@ -152,17 +156,14 @@ function withFileSet(draft: Draft, isData: (path: string) => boolean, context: F
   return withLines({ ...draft, options }, 'X-Fleet', [`FileSet=${fileSet}`])
 }
 
+const isUnshipped = (name: string, parent: string): boolean => name === '.git' || (parent === '' && name[0] === '.')
+
 /** The files and empty directories at a path that a unit names. */
-function collect(
-  draft: Draft,
-  named: string,
-  context: FileContext,
-  directories?: 'with-directories',
-): readonly FileEntry[] {
+function collect(draft: Draft, named: string, context: FileContext): readonly FileEntry[] {
   const { tree, collector, lineOf, problems } = context
   const parts = named.split('/').filter((part) => part !== '' && part !== '.')
   const at = lineOf(draft, lineNaming(parts.at(-1)))
-  const found = walkTree(tree, parts.join('/'), (name, parent) => name === '.git' || (parent === '' && name[0] === '.'))
+  const found = walkTree(tree, parts.join('/'), isUnshipped)
   if (found.length === 0) {
     const remedy = /[%$]/.test(named)
       ? 'specifiers and variables are not replaced here: name the directory that holds the files'
@@ -171,7 +172,7 @@ function collect(
   }
   return found.flatMap(({ path, entry }): readonly FileEntry[] => {
     if (entry.kind !== 'directory') return [collector.addSource({ path, entry }, at) ?? []].flat()
-    if (path === '') return directories === undefined ? [] : [{ path: '.' }]
+    if (path === '') return []
     return entry.names.every((name) => name === '.git') ? [{ path }] : []
   })
 }
@@ -205,16 +206,20 @@ function checkReferences(
   })
 }
 
-function renderSeedScript(
-  place: string,
-  seeds: readonly FileEntry[],
-  blobs: ReadonlyMap<string, Uint8Array>,
-): Uint8Array {
-  const found = seeds.map(({ path, sha256 }): [string, LocalFile] => [
-    path,
-    sha256 === undefined ? { kind: 'folder' } : { kind: 'text', text: new TextDecoder().decode(blobs.get(sha256)) },
-  ])
-  const lines = readOptionsOrEmpty(renderFileWriterService(place, new Map(found)))
-  const script = lines.flatMap(({ name, value }) => (name === 'StandardInputData' ? atob(value) : [])).join('')
-  return Uint8Array.from(script, (character) => character.charCodeAt(0))
+/** The files and directories of a writable mount, with their modes and owners. */
+function collectSeeds(draft: Draft, named: string, context: FileContext): readonly (readonly [string, LocalFile])[] {
+  const { tree, collector } = context
+  const hashes = new Map(collect(draft, named, context).map(({ path, sha256 }) => [path, sha256]))
+  const attributesOf = (entry: SourceEntry | undefined) =>
+    entry && 'attributes' in entry ? entry.attributes : undefined
+  return walkTree(tree, named === '.' ? '' : named, isUnshipped).flatMap(({ path, entry }): [string, LocalFile][] => {
+    const found = attributesOf(entry)
+    const owner = shippedOwner(found?.owner, attributesOf(tree.get(''))?.owner, draft.options)
+    // The group's write permission usually comes from the umask, which must not make a new revision.
+    const mask = owner === undefined && ((found?.mode ?? 0) & 0o002) === 0 ? 0o755 : 0o777
+    const mode = found && path !== '' ? found.mode & mask : undefined
+    if (entry.kind === 'directory') return [[path || '.', { kind: 'folder', mode, owner }]]
+    const bytes = collector.blobs.get(hashes.get(path) ?? '')
+    return bytes === undefined ? [] : [[path, { kind: 'file', bytes, mode, owner }]]
+  })
 }

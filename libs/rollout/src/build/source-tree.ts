@@ -7,6 +7,9 @@ export type FileRefusal = { readonly why: string; readonly remedy: string }
 
 export type FileContent = Result<Uint8Array, FileRefusal>
 
+/** The permission bits and the numeric `UID:GID`. They matter only in a writable mount. */
+type Attributes = { readonly mode: number; readonly owner: string }
+
 /** What a path leads to, after symbolic links. */
 export type SourceEntry =
   | {
@@ -16,8 +19,9 @@ export type SourceEntry =
       readonly isExecutable?: boolean | undefined
       /** The path of the file, or of a directory above it, that other users may not read. */
       readonly privateAt?: string | undefined
+      readonly attributes?: Attributes | undefined
     }
-  | { readonly kind: 'directory'; readonly names: readonly string[] }
+  | { readonly kind: 'directory'; readonly names: readonly string[]; readonly attributes?: Attributes | undefined }
   /** A link to /dev/null, which disables a unit or a drop-in. */
   | { readonly kind: 'masked' }
   /** A special file, a link that leaves the directory or loops, a directory that cannot be read. */
