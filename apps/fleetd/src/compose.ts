@@ -5,14 +5,16 @@ import { dirname, join } from 'node:path'
 import { createProcessMetrics, createSystemdNotifier, type DaemonLifecycle } from '@cluster/daemon'
 import { findPublicIp, isSystemdRestartingService, isSystemdShuttingDown } from '@cluster/daemon/system'
 import { createFleet, type Fleet, type StoreMembers } from '@cluster/fleet'
+import { createFileSetDirectory } from '@cluster/fs'
 import { defaultCrlFileForCa, readReloadableTlsFiles } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'
 import type { StoreDump, StoreMembersApi } from '@cluster/kv-server'
 import { describeError, type Logger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
-import { readProcessJournal } from '@cluster/supervisor'
+import { processFileSetsDirectory, readProcessJournal } from '@cluster/supervisor'
 import { openDbusUnitManager, readBootId, readJournal, stopOrphanedContainers } from '@cluster/systemd'
+import { fileSetsDirectory } from '@cluster/unit-file'
 import type { ProbingUnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'
 import { createClusterInfoReader } from './cluster-info.ts'
@@ -103,6 +105,9 @@ export async function composeFleetd(
       },
     },
     records: createCheckpointFile(recordPath(config)),
+    fileSetStorage: createFileSetDirectory(
+      config.unitManager === 'process' ? processFileSetsDirectory(config.processDir) : fileSetsDirectory,
+    ),
     store: store.members,
     remoteStore: store.remoteMembers,
     certificates: certified?.certificates,

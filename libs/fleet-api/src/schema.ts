@@ -118,7 +118,7 @@ const unitStart = wireObject({
  */
 export type UnitStartResult = DecodedValue<typeof unitStart>
 
-const jobKinds = ['start', 'stop', 'restart'] as const
+const jobKinds = ['start', 'stop', 'restart', 'reload'] as const
 
 export const agentUnitReportSchema = wireObject({
   fetch: withOpenApiDescription(
@@ -181,7 +181,7 @@ export const agentUnitReportSchema = wireObject({
 /** Extension: what an agent reports about a unit beyond systemd's three states. */
 export type AgentUnitReport = DecodedValue<typeof agentUnitReportSchema>
 
-const invalidOrder = 'expect an object with "start", "stop" or "restart" under "kind"'
+const invalidOrder = 'expect an object with "start", "stop", "restart" or "reload" under "kind"'
 
 export const oneTimeUnitCommandSchema = wireObject(
   {

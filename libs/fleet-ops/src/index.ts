@@ -23,6 +23,7 @@ export {
   resolveUnits,
   suggestUnitNames,
 } from './units/lookup.ts'
+export { type ReloadEvent, type ReloadOptions, reloadUnits } from './units/reload.ts'
 export { type RestartOptions, restartUnits } from './units/restart.ts'
 export { type ActivateOptions, activateUnits } from './units/start.ts'
 export { findTriggeringUnits, type StopOptions, stopUnits } from './units/stop.ts'

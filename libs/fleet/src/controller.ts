@@ -7,6 +7,7 @@ import type { Policy, RescheduleBrakePolicy } from '@cluster/scheduler'
 import type { HealthProber, UnitManager } from '@cluster/unit-manager'
 import type { Checkpointer } from './agent/checkpoint.ts'
 import type { MachineAndBootId } from './agent/ended-runs.ts'
+import type { FileSetStorage } from './agent/file-sets.ts'
 import type { Registration } from './agent/registration.ts'
 import type { SystemdStateCache } from './agent/runtime-cache.ts'
 import type { EventWriter } from './event-log/event-writer.ts'
@@ -90,6 +91,7 @@ export type ControllerContext = {
   readonly registration: Registration
   readonly units: UnitManager
   readonly prober: HealthProber
+  readonly fileSetStorage?: FileSetStorage | undefined
   readonly shutdown?: MachineShutdown | undefined
   /** Reads the logs of units on any machine. Absent if this fleetd serves no logs. */
   readonly logs?: RemoteLogs | undefined

@@ -7,6 +7,8 @@ export type FleetErrorCode =
   | 'fleet/unreadable-unit'
   /** The key of an application cannot be decoded. */
   | 'fleet/unreadable-application'
+  /** The files of a unit are missing or damaged in the store, or cannot be written. */
+  | 'fleet/unit-files'
   /** A listener would be open to the network. */
   | 'fleet/insecure-listener'
   /** The checkpoint file cannot be read or written. */

@@ -12,6 +12,7 @@ import {
 } from '@cluster/prelude'
 import type { Step } from '@cluster/rollout'
 import type { EngineTask, MachineTask } from '@cluster/scheduler'
+import type { AgentStep } from './agent/round-plan.ts'
 import { migrationEngineVersion } from './registry/codec.ts'
 
 export type FleetEvents = ReturnType<typeof createFleetEvents>
@@ -155,12 +156,12 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
       tasks.add({ type: `${kind}-step` })
       log.info('step began', { kind, unit, machine, cause })
     },
-    agentTask(task: MachineTask): void {
+    agentTask(task: MachineTask | AgentStep): void {
       agentTasks.add({ type: task.kind })
       failures.delete(task.kind === 'reload' ? '' : task.unit)
       if (task.kind !== 'reload') log.info(`unit ${done[task.kind]}`, { unit: task.unit, reason: task.reason })
     },
-    agentTaskFailed(task: MachineTask, error: unknown, retryInMs: number): void {
+    agentTaskFailed(task: MachineTask | AgentStep, error: unknown, retryInMs: number): void {
       agentFailures.add({ type: task.kind })
       const unit = task.kind === 'reload' ? undefined : task.unit
       const why = errorFields(error)
@@ -177,6 +178,7 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
     handoverBegins: (): void => log.info('the machine shuts down; each unit is handed over when it has stopped'),
     handoverIncomplete: (fields: { units: readonly string[] | 'unknown' }): void =>
       log.warn('fleetd ends before these units have stopped; they may start elsewhere while they still run', fields),
+    prefetchFailed: failure('the files or the image of a unit cannot be fetched'),
     agentFailed: failure('agent round failed'),
     publishFailed: failure('state not published'),
     textRemoved: (fields: { hash: string }): void => log.debug('text of no unit removed', fields),
@@ -191,4 +193,11 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
   }
 }
 
-const done = { load: 'loaded', unload: 'unloaded', start: 'started', restart: 'restarted', stop: 'stopped' } as const
+const done = {
+  load: 'loaded',
+  unload: 'unloaded',
+  start: 'started',
+  restart: 'restarted',
+  stop: 'stopped',
+  'reload-unit': 'reloaded',
+} as const

@@ -11,6 +11,7 @@ import { agentKeys, defaultBrakePolicy, defaultPolicy, type Policy } from '@clus
 import type { HealthProber, UnitManager } from '@cluster/unit-manager'
 import { type CheckpointStorage, createMemoryCheckpointStorage, openCheckpointer } from './agent/checkpoint.ts'
 import { agentControllers } from './agent/controllers.ts'
+import type { FileSetStorage } from './agent/file-sets.ts'
 import { createRegistration } from './agent/registration.ts'
 import { createSystemdStateCache } from './agent/runtime-cache.ts'
 import { createAccessReader, createRegistryLoginLimiter } from './api/access.ts'
@@ -59,6 +60,8 @@ export type FleetOptions = Pick<
   readonly units: UnitManager
   /** Runs the probes of `HealthCheck=`. Without it, a unit with a health check never becomes ready. */
   readonly prober?: HealthProber | undefined
+  /** Holds the files that travel with units. Without it, a unit with `File=` does not start on this machine. */
+  readonly fileSetStorage?: FileSetStorage | undefined
   readonly machine: FleetMachine
   /** Published in the machine key and sent in the `Server` header. */
   readonly version: string
@@ -200,6 +203,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     ...shared,
     eventWriter: createEventWriter(shared),
     shutdown: options.shutdown,
+    fileSetStorage: options.fileSetStorage,
     prober: options.prober ?? (async () => 'this fleetd cannot run health checks'),
     config,
     machine,

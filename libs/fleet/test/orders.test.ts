@@ -36,8 +36,8 @@ describe('an order that nobody would take is refused with the reason', () => {
     const restart = { kind: 'restart' }
     const cases: readonly (readonly [unit: string, order: object, status: number, message: string])[] = [
       ['nope.service', restart, 404, 'unit does not exist'],
-      ['a.service', {}, 400, 'expect an object with "start", "stop" or "restart" under "kind"'],
-      ['a.service', { kind: 'kill' }, 400, 'expect an object with "start", "stop" or "restart" under "kind"'],
+      ['a.service', {}, 400, 'expect an object with "start", "stop", "restart" or "reload" under "kind"'],
+      ['a.service', { kind: 'kill' }, 400, 'expect an object with "start", "stop", "restart" or "reload" under "kind"'],
       ['a.service', { ...restart, machineID: 'a/b' }, 400, '"machineID" is not the ID of a machine'],
       ['a.service', { ...restart, machineID: 'x' }, 409, 'there is no machine x, or it is lost'],
       ['a.service', { ...restart, machineID: machineIdAt(1) }, 409, `a.service is not on machine ${machineIdAt(1)}`],

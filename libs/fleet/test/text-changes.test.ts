@@ -3,32 +3,12 @@ import { isUnitReady } from '@cluster/fleet-api'
 import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { loadableUnit } from '@cluster/unit-manager'
 import { describe, expect, it, vi } from 'vitest'
-import { createKeyspace } from '../src/index.ts'
 import { encodeJobObject, encodeUnitText } from '../src/registry/codec.ts'
 import { createRegistry } from '../src/registry/registry.ts'
+import { keyspace, put, startClusterWithView, startsOf, stateOf } from './update-cluster.ts'
 
-const keyspace = createKeyspace()
 const oneshot = (program: string, ...fleet: readonly string[]): string =>
   ['[Service]', 'Type=oneshot', `ExecStart=${program}`, '[X-Fleet]', ...fleet].join('\n')
-
-async function put(cluster: TestCluster, name: string, text: string): Promise<string> {
-  const content = { ...loadableUnit(text), name }
-  await createRegistry(cluster.store, keyspace).api.replaceUnit(content, 'launched')
-  await cluster.clock.advance(3000)
-  return content.hash
-}
-
-async function stateOf(cluster: TestCluster, unit: string, machine?: number) {
-  const states = await cluster.wait(cluster.client.listStates())
-  const state = states.find(
-    (one) => one.name === unit && (machine === undefined || one.machineId === machineIdAt(machine)),
-  )
-  if (state === undefined) throw new Error(`${unit} has no state`)
-  return state
-}
-
-const startsOf = (cluster: TestCluster): readonly string[] =>
-  cluster.machines.flatMap(({ systemd }) => systemd.calls().filter((call) => /^(?:re)?start /.test(call)))
 
 describe('a change of settings', () => {
   it('is loaded and restarts nothing, also if it came while fleetd was stopped', async () => {
@@ -96,10 +76,7 @@ describe.each(['cluster', 'slice'] as const)(
     const key = keyspace.machineText('g.service', machineIdAt(1))
 
     async function start(): Promise<TestCluster> {
-      const cluster = await startCluster({ config: { agentView } })
-      await cluster.machine(0).stop()
-      await cluster.machine(0).start({ agentView: 'cluster' })
-      await cluster.clock.advance(10_000)
+      const cluster = await startClusterWithView(agentView)
       await put(cluster, 'g.service', sleepServiceText('Global=true'))
       return cluster
     }

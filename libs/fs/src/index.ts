@@ -3,6 +3,7 @@
  * @packageDocumentation
  */
 export { ensureDirectory, ensureDirectoryAsync } from './ensure-directory.ts'
+export { createFileSetDirectory, type FileSetEntry } from './file-set-directory.ts'
 export {
   type DirectoryLock,
   type LockConflict,

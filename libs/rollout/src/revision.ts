@@ -1,5 +1,7 @@
 /** A revision is the content of an application at one `apply`. It never changes, and is stored under its SHA-256. */
 
+import { fileSetsDirectory } from '@cluster/unit-file'
+
 /** A file or an empty directory that travels with a unit. */
 export type FileEntry = {
   /** Relative, with `/` between its parts. */
@@ -38,4 +40,4 @@ export const revisionLimits = {
 } as const
 
 /** The directory in which a machine has the files of a file set: the value of `${FLEET_FILES}`. */
-export const fileSetDirectory = (sha256: string): string => `/var/lib/fleet/files/${sha256}`
+export const fileSetDirectory = (sha256: string): string => `${fileSetsDirectory}/${sha256}`

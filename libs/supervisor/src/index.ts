@@ -5,6 +5,8 @@
  * Start with `createProcessUnitManager`; it returns a `UnitManager` of `@cluster/unit-manager`.
  * @packageDocumentation
  */
+
+export { processFileSetsDirectory } from './file-sets.ts'
 export type { HostIdentity } from './host-specifiers.ts'
 export { readUnitDescription } from './process-description.ts'
 export { type ProcessJournalQuery, readProcessJournal } from './process-journal.ts'

@@ -3,7 +3,7 @@
  * running when the agent ends. This side only sends requests; supervisor.ts does the work.
  */
 
-import { type ChildProcess, spawn } from 'node:child_process'
+import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, openSync, readFileSync, statSync, truncateSync } from 'node:fs'
 import { connect as connectSocket, type Socket } from 'node:net'
@@ -18,6 +18,7 @@ import {
   type JournalEntry,
   lastLogLines,
   type ProbingUnitManager,
+  pullMissingImage,
   requireManageableName,
   SystemdError,
   type SystemdErrorCode,
@@ -59,15 +60,8 @@ export type ProcessUnitManagerOptions = {
   readonly stopTimeoutMs?: number | undefined
 }
 
-/** A UnitManager that can also run `ExecReload=`. */
-export interface ProcessUnitManager extends ProbingUnitManager {
-  /**
-   * Runs the unit's `ExecReload=`; returns once it was started.
-   *
-   * @throws SystemdError `systemd/refused` for a unit that has none, or that does not run
-   */
-  reloadUnit(name: string): Promise<void>
-}
+/** The manager that `createProcessUnitManager` returns. */
+export type ProcessUnitManager = ProbingUnitManager
 
 /** How long to wait for the supervisor process to answer. */
 const supervisorTimeoutMs = 10_000
@@ -171,6 +165,9 @@ export async function createProcessUnitManager(options: ProcessUnitManagerOption
     restart: (name) => order('restart', name),
     stop: (name) => order('stop', name),
     reloadUnit: (name) => order('reload-unit', name),
+    pullImage: (image, signal) => pullMissingImage(image, (argv) => runClient(argv, environment, signal)),
+    findStoppedRequirements: async (name, requirements) =>
+      (await ask({ method: 'stopped-requirements', name, requirements: [...requirements] })).stopped ?? [],
     setFencingDeadline: async (name, { stopAtMs, killAtMs }) => {
       // Convert to ms since boot. Read that clock first, so a pause between the readings makes the deadline earlier.
       const offsetMs = msSinceBoot() - clock.monotonicMs()
@@ -216,6 +213,13 @@ export async function endProcessSupervisor({
   const deadlineMs = clock.monotonicMs() + supervisorTimeoutMs
   while (supervisor !== undefined && isAlive(supervisor) && clock.monotonicMs() < deadlineMs) await clock.sleep(5)
 }
+
+/** Runs a container client with the environment of the units. Resolves to its error output if it fails. */
+const runClient = ([client = '', ...args]: readonly string[], environment: NodeJS.ProcessEnv, signal: AbortSignal) =>
+  new Promise<string | undefined>((resolve) => {
+    const options = { env: { ...supervisorEnvironment(), ...environment }, signal, timeout: 3_600_000 }
+    execFile(client, args, options, (error, _stdout, stderr) => resolve(error ? stderr || error.message : undefined))
+  })
 
 const logPath = (directory: string): string => join(directory, 'supervisor.log')
 

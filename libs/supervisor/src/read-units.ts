@@ -1,7 +1,7 @@
 /** Reads the unit files in a manager's folder, with their drop-ins, as systemd does in a daemon-reload. */
 
 import { readdirSync, readFileSync, statSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import {
   createUnitTree,
   decodeBytes,
@@ -13,6 +13,7 @@ import {
 } from '@cluster/unit-file'
 import { readUnitDefinition, type UnitDefinition } from '@cluster/unit-manager'
 import { tryOrUndefined } from './best-effort.ts'
+import { processFileSetsDirectory, withLocalFileSets } from './file-sets.ts'
 import { createUserGroupValidator } from './service/accounts.ts'
 import { checkUnitOptionSupport } from './supported-options.ts'
 
@@ -67,15 +68,16 @@ export function readUnits(
 
 /** Reads the files in the directory and in its drop-in directories (`*.d`). */
 function readFolder(folder: string): readonly UnitTreeEntry[] {
+  const files = processFileSetsDirectory(dirname(folder))
   return readdirSync(folder).flatMap((name) => {
     const path = join(folder, name)
     if (name.endsWith('.d') && statSync(path).isDirectory()) {
-      return readdirSync(path).flatMap((inner) => readEntry(join(path, inner)))
+      return readdirSync(path).flatMap((inner) => readEntry(join(path, inner), files))
     }
-    return readEntry(path)
+    return readEntry(path, files)
   })
 }
 
 /** Skips entries that were deleted in the meantime or are not files. */
-const readEntry = (path: string): readonly UnitTreeEntry[] =>
-  tryOrUndefined(() => [{ path, content: readFileSync(path) }]) ?? []
+const readEntry = (path: string, files: string): readonly UnitTreeEntry[] =>
+  tryOrUndefined(() => [{ path, content: withLocalFileSets(readFileSync(path), files) }]) ?? []

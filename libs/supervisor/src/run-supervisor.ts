@@ -99,8 +99,10 @@ export async function runProcessSupervisor(directory: string): Promise<void> {
         supervisor.ask(body.name, body.method)
         return {}
       case 'reload-unit':
-        supervisor.reloadUnit(body.name)
+        await supervisor.reloadUnit(body.name)
         return {}
+      case 'stopped-requirements':
+        return { stopped: supervisor.findStoppedRequirements(body.name, body.requirements) }
       case 'set-fencing-deadline':
         supervisor.setFencingDeadline(body.name, body.deadline)
         return {}

@@ -25,8 +25,8 @@ export type ServiceController = UnitController & {
   readonly cancelDrain: () => void
   /** Runs the command of a health check, after killing the previous one. Resolves to why it failed. */
   readonly probe: (command: string, timeoutMs: number) => Promise<string | undefined>
-  /** Runs `ExecReload=`. */
-  readonly reload: () => void
+  /** Runs `ExecReload=`, and resolves to whether it has succeeded. */
+  readonly reload: () => Promise<boolean>
 }
 
 export type ServiceControllerDeps = UnitControllerDeps & {
@@ -41,6 +41,7 @@ export function createServiceController(context: ServiceControllerDeps): Service
   const { name, log, directory, managerLog } = context
   let service: ServiceDefinition | undefined
   let output: UnitOutputPipe | undefined
+  let onReloaded: (() => void) | undefined
   let probing: AbortController | undefined
   let startedAtMs: number | undefined
 
@@ -61,6 +62,7 @@ export function createServiceController(context: ServiceControllerDeps): Service
 
   function changed(before: ServiceState): void {
     const { subState, result, invocationId } = state()
+    if (subState !== 'reload') onReloaded?.()
     noteActiveState()
     // Report `auto-restart` as the end of the invocation, so that a waiting start job and `BindsTo=` units react to it.
     const isOver = subState === 'auto-restart'
@@ -135,7 +137,15 @@ export function createServiceController(context: ServiceControllerDeps): Service
       return await runExecProbe({ service, baseEnvironment, command, timeoutMs, pipePath }, probing.signal)
     },
     resetFailed: () => processes.send({ type: 'reset-failed' }),
-    reload: () => processes.send({ type: 'reload' }),
+    async reload() {
+      processes.send({ type: 'reload' })
+      if (state().subState === 'reload') {
+        await new Promise<void>((resolve) => {
+          onReloaded = resolve
+        })
+      }
+      return state().hasReloaded === true
+    },
     savedState() {
       const { state: kept, leaders, program } = processes.kept()
       return { service: kept, leaders, program }

@@ -12,14 +12,16 @@ import {
   type FencingDeadline,
   hasEnded,
   type JobKind,
+  type JobQueue,
   type LoadableUnit,
   requireManageableName,
   SystemdError,
   type UnitRuntimeState,
+  unitReloadError,
 } from '@cluster/unit-manager'
 import { openUnitDirectory } from '@cluster/unit-manager/unit-directory'
 import { readBaseEnvironment } from './base-environment.ts'
-import { unitRefusedError, validateUnitForLoad } from './check-load.ts'
+import { validateUnitForLoad } from './check-load.ts'
 import { createPredicateWaiter } from './condition-waiter.ts'
 import { readSpecifiers } from './host-specifiers.ts'
 import { pruneJournals } from './process-journal.ts'
@@ -48,8 +50,9 @@ export type Supervisor = {
   readonly ask: (name: string, kind: JobKind) => void
   /** Sets when the unit must be stopped and killed so that it never runs on two machines. Times are ms since boot. */
   readonly setFencingDeadline: (name: string, deadline: FencingDeadline) => void
-  /** Runs `ExecReload=`. */
-  readonly reloadUnit: (name: string) => void
+  /** Runs `ExecReload=`, and waits for its end. */
+  readonly reloadUnit: (name: string) => Promise<void>
+  readonly findStoppedRequirements: JobQueue['findStoppedRequirements']
   /** Runs the command of a service's health check. Resolves to why it failed, or to `undefined`. */
   readonly probe: (name: string, command: string, timeoutMs: number) => Promise<string | undefined>
   /** Applies new settings: `%H` and `%m` change at the next reload, a unit's environment at its next start. */
@@ -186,17 +189,16 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
       if (units.has(name)) jobs.ask(name, kind)
     },
     setFencingDeadline: fencer.setDeadline,
-    reloadUnit: (name) => {
+    findStoppedRequirements: jobs.findStoppedRequirements,
+    reloadUnit: async (name) => {
       requireManageableName(name)
       const { read, run } = requireStartable(units, name)
       const definition = read?.definition
       if (definition?.kind !== 'service' || definition.service.commands.ExecReload.length === 0) {
-        throw unitRefusedError(`reload of ${name}: it has no ExecReload=`, 'give it one, or stop and start it')
+        throw unitReloadError(name, 'no-command')
       }
-      if (!/^(?:running|exited|reload)$/.test(run.states().subState)) {
-        throw unitRefusedError(`reload of ${name}: it does not run`, 'start it first')
-      }
-      if ('reload' in run) run.reload()
+      if (!/^(?:running|exited)$/.test(run.states().subState)) throw unitReloadError(name, 'not-running')
+      if ('reload' in run && !(await run.reload())) throw unitReloadError(name, 'failed')
     },
     probe: async (name, command, timeoutMs) => {
       const { run } = requireStartable(units, name)

@@ -36,6 +36,7 @@ const requestSchema = v.object({
       deadline: v.object({ stopAtMs: v.number(), killAtMs: v.number() }),
     }),
     v.object({ method: v.literal('probe'), name: v.string(), command: v.string(), timeoutMs: v.number() }),
+    v.object({ method: v.literal('stopped-requirements'), name: v.string(), requirements: v.array(v.string()) }),
     // Stops all units, then exits.
     v.object({ method: v.literal('end'), timeoutMs: v.number() }),
   ]),
@@ -49,6 +50,7 @@ const replySchema = v.object({
   id: v.number(),
   units: v.optional(v.array(v.tuple([v.string(), runtimeSchema]))),
   text: v.optional(v.string()),
+  stopped: v.optional(v.pipe(v.array(v.object({ unit: v.string(), isActive: v.boolean() })), v.readonly())),
   /** Why the command of a health check failed. */
   probeFailure: v.optional(v.string()),
   warnings: v.optional(v.pipe(v.array(v.string()), v.readonly())),

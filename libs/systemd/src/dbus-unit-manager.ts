@@ -16,10 +16,12 @@ import {
   type JournalEntry,
   lastLogLines,
   type ProbingUnitManager,
+  pullMissingImage,
   requireManageableName,
   SystemdError,
   type UnitRuntimeState,
   unitNameTakenError,
+  unitReloadError,
 } from '@cluster/unit-manager'
 import { openUnitDirectory } from '@cluster/unit-manager/unit-directory'
 import { noSuchUnitErrorName } from './bus-errors.ts'
@@ -28,7 +30,10 @@ import { createFencingGuards } from './fencing.ts'
 import { isImplicitSlice } from './host-unit-files.ts'
 import { readJournal } from './journal.ts'
 import { createNameConflictChecker } from './name-conflicts.ts'
+import { createReloadJobs } from './reload-jobs.ts'
+import { runAsTransientUnit } from './run-as-unit.ts'
 import { stopAndWait } from './stop-and-wait.ts'
+import { findStoppedRequirements } from './stopped-requirements.ts'
 import { managerCallForUnit } from './systemd-bus.ts'
 import { createSystemdClient } from './systemd-client.ts'
 import { advanceTimerStamp } from './timer-stamp.ts'
@@ -74,14 +79,20 @@ export async function openDbusUnitManager({
     callTimeoutMs,
     clock,
     log,
-    onSignal: (signal) => watch.onSignal(signal),
+    onSignal(signal) {
+      watch.onSignal(signal)
+      reloadJobs.onSignal(signal)
+    },
     onReloaded: () =>
       void watch
         .reread()
         .catch((error: unknown) => log.debug('units cannot be read after a reload of systemd', { error })),
-    onConnectionChanged: () =>
-      void announceAll().catch((error: unknown) => log.warn('unit directory cannot be read', { error })),
+    onConnectionChanged() {
+      reloadJobs.onConnectionLost()
+      announceAll().catch((error: unknown) => log.warn('unit directory cannot be read', { error }))
+    },
   })
+  const reloadJobs = createReloadJobs(systemd.call)
   const { call, connection } = systemd
   const { ownerOf, requireFree } = createNameConflictChecker(await realpath(unitsDirectory), systemd)
   const watch = createUnitWatch({
@@ -192,6 +203,12 @@ export async function openDbusUnitManager({
     start: (name) => run(name, 'start'),
     restart: (name) => run(name, 'restart'),
     stop,
+    async reloadUnit(name) {
+      if (!(await isLoaded(name)) || !(await isOurs(name))) throw unitReloadError(name, 'not-running')
+      await reloadJobs.reload(name)
+    },
+    pullImage: (image, signal) => pullMissingImage(image, (argv) => runAsTransientUnit(argv, signal)),
+    findStoppedRequirements: async (name, requirements) => findStoppedRequirements(connection(), name, requirements),
     setFencingDeadline: async (name, deadline) => guards.setDeadline(name, deadline),
     advanceTimerStamp: async (name, atMs) => {
       if (await isLoaded(name)) await advanceTimerStamp(name, atMs)
@@ -205,6 +222,7 @@ export async function openDbusUnitManager({
     changes: (signal) => hub.listen(signal),
     [Symbol.asyncDispose]: async () => {
       systemd.close()
+      reloadJobs.onConnectionLost()
       hub.close()
     },
   }

@@ -9,7 +9,10 @@ it('containers: pulls each missing image once, when its unit is loaded', async (
     return argv.join(' ').endsWith('inspect new') ? 'no such image' : undefined
   })
   const run = (image: string): string => `ExecStart=/usr/bin/docker run --rm ${image}\n`
-  pull(`[Service]\n${run('there')}${run('new')}${run('new')}${run('at-%i')}ExecStart=/bin/true\n${run('last')}`)
+  pull(
+    'a@1.service',
+    `[Service]\n${run('there')}${run('new')}${run('new')}${run('at-%H')}ExecStart=/bin/true\n${run('last')}`,
+  )
   await expect.poll(() => asked).toContain('image inspect last')
-  expect(asked).toEqual(['image inspect there', 'image inspect new', 'pull new', 'image inspect last'])
+  expect(asked).toEqual(['image inspect there', 'image inspect new', 'pull -q new', 'image inspect last'])
 })

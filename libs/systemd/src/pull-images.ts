@@ -1,30 +1,23 @@
 /** Pulls a unit's container images when it is loaded, so that it starts fast later. Existing images are not updated. */
 
 import type { Logger } from '@cluster/prelude'
-import { findContainerRunCommands, readOptionsOrEmpty } from '@cluster/unit-file'
-import { canPrePull } from '@cluster/unit-manager'
+import { readOptionsOrEmpty } from '@cluster/unit-file'
+import { findUnitImages, pullMissingImage } from '@cluster/unit-manager'
 import { type CommandRunner, runAsTransientUnit } from './run-as-unit.ts'
 
-/** Returns a function that takes a unit file's text and queues its pulls. They run in the background, one at a time. */
-export function createImagePuller(log: Logger, run: CommandRunner = runAsTransientUnit): (text: string) => void {
+/** Returns a function that queues the pulls of a unit. They run in the background, one at a time. */
+export function createImagePuller(log: Logger, run: CommandRunner = runAsTransientUnit) {
   const wanted = new Set<string>()
-  let last: Promise<void> = Promise.resolve()
-  return (text) => {
-    for (const { section, name, value } of readOptionsOrEmpty(text)) {
-      if (section !== 'Service' || !name.startsWith('ExecStart')) continue
-      for (const { client, image } of findContainerRunCommands(value.replace(/\\\n/g, ' ')).filter(canPrePull)) {
-        const key = `${client} ${image}`
-        // Skip images with specifiers or variables, which only systemd can expand.
-        if (wanted.has(key) || /[%$]/.test(key)) continue
-        wanted.add(key)
-        last = last.then(async () => {
-          if ((await run([client, 'image', 'inspect', image])) !== undefined) {
-            const failure = await run([client, 'pull', image])
-            log.debug('image fetched ahead', { image, failure })
-          }
-          wanted.delete(key)
-        })
-      }
+  let last: Promise<unknown> = Promise.resolve()
+  return (unit: string, text: string): void => {
+    for (const found of findUnitImages(unit, readOptionsOrEmpty(text))) {
+      const key = `${found.client} ${found.image}`
+      if (wanted.has(key)) continue
+      wanted.add(key)
+      last = last
+        .then(() => pullMissingImage(found, run))
+        .catch((error: unknown) => log.debug('image not fetched ahead', { image: found.image, error }))
+        .then(() => wanted.delete(key))
     }
   }
 }

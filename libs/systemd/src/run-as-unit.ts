@@ -5,17 +5,20 @@
 import { execFile } from 'node:child_process'
 
 /** Resolves to undefined on success, and to the error output on failure. */
-export type CommandRunner = (argv: readonly string[]) => Promise<string | undefined>
+export type CommandRunner = (argv: readonly string[], signal?: AbortSignal) => Promise<string | undefined>
 
 /** One hour, because the command may pull a container image of several gigabytes. */
 const timeoutMs = 3_600_000
 
-export const runAsTransientUnit: CommandRunner = (argv) =>
+export const runAsTransientUnit: CommandRunner = (argv, signal) =>
   new Promise((resolve) => {
     // Escape `$`, which systemd would expand as a variable.
     const escaped = argv.map((word) => word.replaceAll('$', '$$$$'))
     const words = ['--quiet', '--collect', '--wait', '--pipe', '--', ...escaped]
-    execFile('systemd-run', words, { timeout: timeoutMs, maxBuffer: 64 * 1024 * 1024 }, (error, _stdout, stderr) =>
-      resolve(error === null ? undefined : stderr || error.message),
+    execFile(
+      'systemd-run',
+      words,
+      { timeout: timeoutMs, signal, maxBuffer: 64 * 1024 * 1024 },
+      (error, _stdout, stderr) => resolve(error === null ? undefined : stderr || error.message),
     )
   })

@@ -57,7 +57,7 @@ export function createUnitInstaller(options: UnitInstallerOptions) {
       if (systemd.isUp()) await rollBack(name, path, before)
       throw error
     }
-    pullImages(unit.text)
+    pullImages(name, unit.text)
     hub.announce([name])
   }
 

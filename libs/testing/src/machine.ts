@@ -5,6 +5,7 @@ import { type LogFields, type Logger, seededRandom } from '@cluster/prelude'
 import type { HealthProbe } from '@cluster/unit-manager'
 import { startTestDaemon, type TestDaemon } from './daemon.ts'
 import { createFakeSystemd, type FakeSystemd } from './fakes/fake-systemd.ts'
+import { createMemoryFileSets, type MemoryFileSets } from './fakes/memory-file-sets.ts'
 import type { ModelKv } from './fakes/model-kv.ts'
 import type { ManualClock } from './manual-clock.ts'
 import { advanceUntilSettled, runEventLoopTurns } from './virtual-time.ts'
@@ -23,6 +24,8 @@ export type HealthScript = (
 export type TestMachine = {
   readonly id: string
   readonly systemd: FakeSystemd
+  /** The files that travel with units. They outlive a reboot. */
+  readonly files: MemoryFileSets
   /** This machine's connection to the store. Faults that are set on it affect no other machine. */
   readonly kv: ModelKv
   /** Everything that fleetd has logged on this machine, across restarts. */
@@ -92,6 +95,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
   const { clock, index, metadata = {}, config, ports, systemd = createFakeSystemd({ clock }) } = options
   const { id = testMachineId(index), publicIp = addressOf(index), hostName } = options
   const log: LogLine[] = []
+  const files = createMemoryFileSets()
   const failingChecks = new Map<string, string | undefined>()
   let { kv } = options
   let boot = 1
@@ -115,6 +119,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
   return {
     id,
     systemd,
+    files,
     log,
     failCheck: (unit, text) => void failingChecks.set(unit, text),
     get kv() {
@@ -144,6 +149,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
         machine: { id, bootId: `boot-${boot}`, publicIp, hostName, metadata },
         config: { ...config, ...overrides },
         records,
+        fileSetStorage: files,
         isRestarting: async () => isRestarting,
         shutdown: { isUnderWay: async () => isShuttingDown, extendTimeout: () => undefined },
         clock,

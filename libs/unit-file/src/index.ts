@@ -76,6 +76,7 @@ export { checkRequirements, readRequirements } from './fleet/requirements.ts'
 export {
   classifyUnitChange,
   type FleetSettings,
+  fileSetsDirectory,
   filesPlaceholder,
   fleetSettingKeys,
   type HealthCheck,

@@ -15,11 +15,14 @@ export type { HealthProbe, HealthProber, ProbingUnitManager } from './health-pro
 export type { HostUnit, HostUnitFile } from './host-unit.ts'
 export type { JournalEntry } from './journal-entry.ts'
 export { loadableUnit } from './loadable-unit.ts'
+export { canReload, unitReloadError } from './reload.ts'
 export { type ActiveStateCategory, classifyActiveState, hasEnded, isActiveOrActivating } from './states.ts'
+export { type ContainerImage, findUnitImages, providesOwnImages, pullMissingImage } from './unit-images.ts'
 export type {
   FencingDeadline,
   JobKind,
   LoadableUnit,
+  StoppedRequirement,
   UnitExit,
   UnitJob,
   UnitManager,
@@ -46,7 +49,7 @@ export {
 export { isDrainCommand } from './drain.ts'
 export { unitNameTakenError } from './errors.ts'
 export { describeExecProbe, describeExecTimeout } from './health-probe.ts'
-export { canPrePull, isImagePullCommand } from './image-pull.ts'
+export { isImagePullCommand } from './image-pull.ts'
 export { lastLogLines } from './log-tail.ts'
 export { requireManageableName, unitTypeOf } from './manageable-name.ts'
 export {

@@ -4,6 +4,7 @@
  */
 
 import type { HealthCheck } from '@cluster/unit-file'
+import type { ContainerImage } from './unit-images.ts'
 
 /** The numbers of a unit's ports, by name, in the order of `Port=`. */
 export type UnitPorts = Readonly<Record<string, number>>
@@ -108,6 +109,9 @@ export type LoadableUnit = {
   readonly hash: string
 }
 
+/** A required unit whose stop has stopped another unit, and whether it is active again. */
+export type StoppedRequirement = { readonly unit: string; readonly isActive: boolean }
+
 export interface UnitManager extends AsyncDisposable {
   /**
    * The current state of every unit loaded through this manager, including those loaded before a restart of the
@@ -161,6 +165,25 @@ export interface UnitManager extends AsyncDisposable {
    * @throws SystemdError `systemd/refused` for a unit with `RefuseManualStop=`
    */
   stop(name: string): Promise<void>
+  /**
+   * Runs a service's `ExecReload=`, like `systemctl reload`, and waits for its end. The service runs on even if it fails.
+   *
+   * @throws SystemdError `systemd/refused` if it fails, if the unit has none, and if the unit does not run
+   */
+  reloadUnit(name: string): Promise<void>
+  /**
+   * Pulls a container image, unless the machine has it. The signal ends the wait; the pull may go on.
+   *
+   * @throws SystemdError `systemd/refused`, with the client's message
+   */
+  pullImage(image: ContainerImage, signal: AbortSignal): Promise<void>
+  /**
+   * For a unit that has just been stopped: those of these units that are being stopped with it, or have been since. They
+   * may be units of the host.
+   *
+   * @throws SystemdError `systemd/unavailable`
+   */
+  findStoppedRequirements(name: string, requirements: readonly string[]): Promise<readonly StoppedRequirement[]>
   /**
    * Lets an `AtMostOne=true` unit run until `deadline`, replacing its previous deadline. The machine enforces it even
    * if the calling process has died. Does nothing for other units.

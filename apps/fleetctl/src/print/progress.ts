@@ -27,6 +27,7 @@ export const blockTimeoutMs = (attempts: number): number | undefined =>
 const goalTexts: Readonly<Record<WaitGoal, string>> = {
   loaded: 'to be loaded',
   started: 'to start',
+  reloaded: 'to reload',
   stopped: 'to stop',
   gone: 'to be gone',
   adopted: 'to be taken over',
@@ -42,11 +43,19 @@ export async function runWithProgress<Event extends { readonly kind: string }, V
   print: (event: Event) => void | Promise<void> = () => {},
 ): Promise<Value> {
   let progress: Progress | undefined
+  const announced = new Set<string>()
   return await runOperation(operation, async (event) => {
     progress?.clear()
     if (!isWaiting(event)) return await print(event)
     if (event.isFirst) progress = startProgress(io, clock)
     const { goal, pending } = event
+    // Such a wait has no limit, so a log without a progress line must show it too.
+    for (const { name, status } of goal === 'started' ? pending : []) {
+      const reason = status.states.find(({ report }) => report?.reason?.kind === 'start-after')?.report?.reason
+      if (reason === undefined || announced.has(name)) continue
+      announced.add(name)
+      io.stderr.write(`${name} ${reason.text}\n`)
+    }
     const only = pending.length === 1 ? pending[0] : undefined
     const subject = only?.name ?? `${pending.length} units`
     progress?.show(`waiting for ${subject} ${goalTexts[goal]}${only === undefined ? '' : delayText(only.status)}`)

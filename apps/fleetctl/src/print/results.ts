@@ -8,7 +8,16 @@ import type { MachineLabelCache } from './progress.ts'
 /** The result for one unit. The JSON keys are a stable interface. */
 type UnitResult = {
   readonly unit: string
-  readonly action: 'created' | 'replaced' | 'changed' | 'unchanged' | 'restarted' | 'destroyed' | 'not-found' | 'failed'
+  readonly action:
+    | 'created'
+    | 'replaced'
+    | 'changed'
+    | 'unchanged'
+    | 'restarted'
+    | 'reloaded'
+    | 'destroyed'
+    | 'not-found'
+    | 'failed'
   /** `null` for a destroyed unit. */
   readonly targetState: string | null
   /** The last state seen; `null` if it was never read. */

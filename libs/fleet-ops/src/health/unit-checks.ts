@@ -46,13 +46,20 @@ function problemOf(facts: ClusterFacts, unit: UnitHealth): ClusterProblem | unde
     case 'stray':
       return problem(health, `still runs on ${machineId}, which should not have it${why()}`, fleetctl('list-units'))
     case 'outdated':
+      if (state?.report?.fetch !== undefined) {
+        return problem(health, `keeps its old unit file on ${machineId}${why()}`, fleetctl('why'))
+      }
       return problem(health, `has an old unit file on ${machineId}`, idleAgentRemedy())
     case 'not-loaded':
       return problem(health, `belongs on ${machineId}, which has not loaded it`, idleAgentRemedy())
     case 'starting':
       return problem(health, `has not finished starting on ${machineId}${why()}`, fleetctl('status'))
     case 'pulling':
-      return problem('starting', `is pulling its image on ${machineId}`, fleetctl('status'))
+      return problem(
+        'starting',
+        `is ${state?.subState === 'pulling' ? 'pulling its image' : 'fetching its files or its image'} on ${machineId}`,
+        fleetctl('status'),
+      )
     case 'waiting':
       return state === undefined
         ? { ...problem(health, 'waits for a machine', fleetctl('why')), reasons: [] }

@@ -107,7 +107,7 @@ export function classifyUnits(facts: UnitFacts): readonly UnitHealth[] {
 const isWanted = ({ targetState }: FleetUnit): boolean => targetState === 'launched' || targetState === 'loaded'
 
 /** The reason codes with which an agent reports that it delays a start. Such a unit is waiting, not failed. */
-const delayReasons = ['still-elsewhere', 'at-most-one', 'comes-along', 'service-runs']
+const delayReasons = ['still-elsewhere', 'at-most-one', 'comes-along', 'service-runs', 'start-after', 'fetching']
 /** The reason codes of a unit that is inactive without a failure. */
 const cleanEndReasons = ['condition', 'ended', 'stopped']
 
@@ -119,6 +119,8 @@ function healthOfState(
   const { hash: ownHash, isGlobal, isOneshot, remainsAfterExit } = traitsOf(unit)
   const hash = state.report?.machineText ?? ownHash
   const { loadState, activeState, subState, report: { reason, restartLoop, job } = {} } = state
+  const { fetch } = state.report ?? {}
+  if (fetch?.hash === hash && reason === undefined) return fetch.reason === undefined ? 'pulling' : 'outdated'
   if (state.hash !== hash && reason === undefined) return 'outdated'
   if (reason !== undefined && delayReasons.includes(reason.kind)) return 'waiting'
   if (restartLoop !== undefined) return 'restarting'

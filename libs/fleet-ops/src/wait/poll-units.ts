@@ -7,7 +7,7 @@ import { poll } from './poll.ts'
 import type { UnitStatus } from './unit-status.ts'
 
 /** The state that the polled units are expected to reach. */
-export type WaitGoal = 'loaded' | 'started' | 'stopped' | 'gone' | 'adopted' | 'condition'
+export type WaitGoal = 'loaded' | 'started' | 'reloaded' | 'stopped' | 'gone' | 'adopted' | 'condition'
 
 /** Progress of a wait, yielded before each pause. */
 export type WaitProgressEvent = {

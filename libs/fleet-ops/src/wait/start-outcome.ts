@@ -46,6 +46,10 @@ export function createStartOutcomeChecker(expected: AwaitedStartRequest): StartO
   return (state, elapsedMs) => {
     const { report, loadState } = state
     if (report === undefined) return targetState === 'loaded' ? { kind: 'up' } : checkOriginal(state, elapsedMs)
+    const { fetch } = report
+    if (fetch !== undefined && fetch.hash === (expectedHash ?? state.hash)) {
+      return fetch.reason && { kind: 'failed', reason: fetch.reason }
+    }
     if (expectedHash !== undefined && state.hash !== (report.machineText ?? expectedHash)) return undefined
     if (targetState === 'loaded') {
       if (loadState === 'loaded') return { kind: 'up' }

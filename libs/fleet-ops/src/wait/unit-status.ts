@@ -29,8 +29,9 @@ export function notReadyReason(state: FleetUnitState): UnitFailureReason | undef
 /** Why a unit failed or has not started: the reason that the agent reported, or one derived from systemd's states. */
 export function deriveUnitFailureReason(state: FleetUnitState): UnitFailureReason {
   const { loadState, activeState, subState, report } = state
-  const reported = report?.reason ?? report?.restartLoop ?? notReadyReason(state)
+  const reported = report?.reason ?? report?.restartLoop ?? report?.fetch?.reason ?? notReadyReason(state)
   if (reported !== undefined) return reported
+  if (report?.fetch !== undefined) return { kind: 'fetching', text: 'its files or its image are being fetched' }
   if (report?.job?.result === 'skipped')
     return { kind: 'condition', text: 'it was skipped: a condition of the unit is not met' }
   if (loadState !== 'loaded') return { kind: 'load', text: `systemd could not load the unit: ${loadState}` }

@@ -44,6 +44,9 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
     list: () => manager.list(),
     load: (...given) => manager.load(...given),
     read: (name) => manager.read(name),
+    reloadUnit: (name) => manager.reloadUnit(name),
+    pullImage: (...given) => manager.pullImage(...given),
+    findStoppedRequirements: (...given) => manager.findStoppedRequirements(...given),
     unload: (name) => manager.unload(name),
     reload: () => manager.reload(),
     start: (name) => manager.start(name),
@@ -83,6 +86,7 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
     runtimeCache: createSystemdStateCache(units, clock, 10_000),
     checkpointer: await openCheckpointer(createMemoryCheckpointStorage(), { machine: id, bootId: 'b' }, silentLogger),
     policy: defaultPolicy,
+    readBlob: async () => undefined,
     intervalMs: 5000,
     events: {
       ...createFleetEvents(silentLogger, silentMeter, clock),

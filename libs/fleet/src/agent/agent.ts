@@ -9,7 +9,6 @@
 
 import { createTrigger } from '@cluster/prelude'
 import { type MachineTargetUnits, type Policy, planMachine, type TargetUnit } from '@cluster/scheduler'
-import type { UnitRuntimeState } from '@cluster/unit-manager'
 import type { LocalMachineIdentity } from '../controller.ts'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
@@ -19,7 +18,7 @@ import type { AtMostOneClaims } from './claims.ts'
 import { createDataLossGuard } from './data-loss-guard.ts'
 import { planDuplicateUnloads } from './duplicates.ts'
 import { hasRunToCompletion } from './ended-runs.ts'
-import { createLoadedTexts } from './loaded-texts.ts'
+import type { FileSetsOptions } from './file-sets.ts'
 import {
   createManagedUnits,
   isLoadedOrLoadFailed,
@@ -31,19 +30,22 @@ import { markFencedUnits, observeUnits, pendingUnitCommands } from './observe.ts
 import type { RegistrationStatus } from './registration.ts'
 import { type AgentRoundPlan, machineOfWaitReasonKind, planAgentRound } from './round-plan.ts'
 import { createStepRunner, type StepRunnerOptions } from './step-runner.ts'
+import { requirementPollMs, resumeStoppedUnits } from './stopped-requirements.ts'
 import { currentUnitsFromSystemd, targetUnitsForMachine } from './target.ts'
-import { stepsForTask, type TextChange, textChangeOf } from './text-changes.ts'
-import type { ManagedUnit } from './unit-fsm.ts'
+import { planUpdateSteps, type TextChange } from './text-changes.ts'
+import { isReloadRunning } from './unit-fsm.ts'
+import { createUnitUpdates } from './updates.ts'
 
-export type AgentOptions = Omit<StepRunnerOptions, 'managed' | 'onSlowUnloadEnded'> & {
-  readonly observed: Pick<ObservedCluster, 'view' | 'onChange'>
-  readonly policy: Policy
-  readonly machine: () => LocalMachineIdentity
-  readonly registrationStatus: () => RegistrationStatus
-  readonly claims: Pick<AtMostOneClaims, 'keep' | 'of'>
-  /** Time between two rounds when nothing triggers one. */
-  readonly intervalMs: number
-}
+export type AgentOptions = Omit<StepRunnerOptions, 'managed' | 'onBackgroundStepEnded'> &
+  Pick<FileSetsOptions, 'fileSetStorage' | 'readBlob'> & {
+    readonly observed: Pick<ObservedCluster, 'view' | 'onChange'>
+    readonly policy: Policy
+    readonly machine: () => LocalMachineIdentity
+    readonly registrationStatus: () => RegistrationStatus
+    readonly claims: Pick<AtMostOneClaims, 'keep' | 'of'>
+    /** Time between two rounds when nothing triggers one. */
+    readonly intervalMs: number
+  }
 
 export function createAgent(options: AgentOptions) {
   const { machine, registrationStatus, observed, runtimeCache, checkpointer, claims, policy, intervalMs } = options
@@ -55,9 +57,21 @@ export function createAgent(options: AgentOptions) {
   const { run: runSteps, writeCheckpoint } = createStepRunner({
     ...options,
     managed,
-    onSlowUnloadEnded: trigger.notify,
+    onBackgroundStepEnded: trigger.notify,
   })
-  const texts = createLoadedTexts(options.units, managed, checkpointer)
+  const updates = createUnitUpdates({
+    ...options,
+    managed,
+    here,
+    onChange() {
+      trigger.notify()
+      onActed()
+    },
+    onAdopted() {
+      writeCheckpoint()
+      onActed()
+    },
+  })
   const dataLossGuard = createDataLossGuard(checkpointer, events)
   let refusedBefore: ReadonlySet<string> = new Set()
 
@@ -88,20 +102,10 @@ export function createAgent(options: AgentOptions) {
       ? { ...unit, hasEnded: true }
       : unit
 
-  /** What each launched unit needs whose text has changed. Settings that are loaded already are adopted at once. */
-  const findTextChanges = (runtimes: ReadonlyMap<string, UnitRuntimeState>, view: ClusterView) => {
-    const changes = new Map<string, TextChange>()
-    for (const [unit, runtime] of runtimes) {
-      const stored = view.units.get(unit)
-      if (stored === undefined) continue
-      const change = textChangeOf({ stored, state: managed.get(unit), runtime, optionsOf: texts.optionsOf, here })
-      if (change === 'settings' && runtime.hash === stored.hash) {
-        managed.dispatch(unit, { type: 'text-adopted', hash: stored.hash })
-        writeCheckpoint()
-        onActed()
-      } else if (change !== undefined) changes.set(unit, change)
-    }
-    return changes
+  /** A reload that has failed is not repeated for the same text. */
+  const isReloadDue = (unit: string, view: ClusterView): boolean => {
+    const { reload } = managed.get(unit)
+    return reload === undefined || (reload.failure !== undefined && reload.hash !== view.units.get(unit)?.hash)
   }
 
   const mayAwaitFollower = (unit: string): boolean => {
@@ -139,15 +143,22 @@ export function createAgent(options: AgentOptions) {
     markFencedUnits(managed, runtimes, view, claims.of)
     const target = targetUnitsForMachine(view, machine(), policy)
     logRefused(target)
-    await texts.refresh(runtimes, view)
-    const changes = findTextChanges(runtimes, view)
-    const wanted = target.units
-      .filter(({ name }) => isActionable(view, name))
-      .map((unit) => withEndedRun(unit, view, changes.get(unit.name)))
+    const isAwaitingRequirement = await resumeStoppedUnits({ ...options, managed }, runtimes, view)
+    const actionable = target.units.filter(({ name }) => isActionable(view, name))
+    const { changes, fetching } = await updates.observe(actionable, runtimes, view)
+    const wanted = actionable.map((unit) => withEndedRun(unit, view, changes.get(unit.name)))
     const current = currentUnitsFromSystemd(runtimes, managed.get).filter(({ name }) => isActionable(view, name))
     const tasks = planMachine({ units: wanted, isCertain: target.isCertain }, current, policy)
     const plan = planAgentRound({
-      tasks: tasks.flatMap((task) => (task.kind === 'reload' ? [] : stepsForTask(task, changes.get(task.unit)))),
+      tasks: planUpdateSteps({
+        tasks: tasks.filter((task) => task.kind !== 'reload'),
+        changes,
+        fetching,
+        runtimes,
+        isReloadDue: (unit) => isReloadDue(unit, view),
+      }),
+      fetching,
+      isReloading: (unit) => isReloadRunning(managed.get(unit)),
       orders: target.isCertain ? pendingUnitCommands(managed, wanted, view, ownId, clock.nowMs()) : [],
       wanted: new Set(wanted.map(({ name }) => name)),
       runtimes,
@@ -159,10 +170,17 @@ export function createAgent(options: AgentOptions) {
     if (updateHolds(plan)) onActed()
     if (signal.aborted) return Number.POSITIVE_INFINITY
     const loads = plan.steps.flatMap(({ kind, unit }) => (kind === 'load' ? [unit] : []))
-    await texts.saveBeforeLoad(loads, runtimes)
-    const retryInMs = await runSteps(plan.steps, view, new Map(wanted.map((unit) => [unit.name, unit])))
+    await updates.saveBeforeLoad(loads, runtimes)
+    // Until its next text is loaded, a start or restart of a unit runs the text that it has.
+    const withLoadedText = (unit: TargetUnit): TargetUnit =>
+      fetching.has(unit.name) ? { ...unit, hash: runtimes.get(unit.name)?.hash ?? unit.hash } : unit
+    const retryInMs = await runSteps(plan.steps, view, new Map(wanted.map((unit) => [unit.name, withLoadedText(unit)])))
     const isAwaitingFollower = [...plan.held.values()].some(({ kind }) => kind === machineOfWaitReasonKind)
-    return isAwaitingFollower ? Math.min(retryInMs, unitBatchArrivalWindowMs / 2) : retryInMs
+    return Math.min(
+      retryInMs,
+      isAwaitingFollower ? unitBatchArrivalWindowMs / 2 : Number.POSITIVE_INFINITY,
+      isAwaitingRequirement ? requirementPollMs : Number.POSITIVE_INFINITY,
+    )
   }
   const round = async (signal: AbortSignal): Promise<number> => Math.min(intervalMs, await reconcile(signal))
 
@@ -172,14 +190,18 @@ export function createAgent(options: AgentOptions) {
     /** What the agent knows about each unit beyond systemd's state. Includes units that it could not load. */
     summaries(): ReadonlyMap<string, UnitSummary> {
       const stored = observed.view()?.units
-      const known = managed.entries().filter(([, unit]) => isLoadedOrLoadFailed(unit))
-      const summaryOf = (name: string, unit: ManagedUnit): UnitSummary => ({
-        ...summarizeUnit(unit, stored?.get(name)?.hash),
-        updatedInvocation: checkpointer.record().updatedRuns[name]?.invocation,
+      const fetches = updates.fetchReports()
+      const { updatedRuns, stops } = checkpointer.record()
+      const known = managed.entries().flatMap(([name, unit]) => (isLoadedOrLoadFailed(unit) ? [name] : []))
+      const summaryOf = (name: string): UnitSummary => ({
+        ...summarizeUnit(managed.get(name), stored?.get(name)?.hash),
+        updatedInvocation: updatedRuns[name]?.invocation,
+        fetch: fetches.get(name),
+        stoppedWith: managed.get(name).resumedInvocation === undefined ? stops[name]?.requirement : undefined,
       })
-      return new Map(known.map(([name, unit]) => [name, summaryOf(name, unit)]))
+      return new Map([...known, ...fetches.keys()].map((name) => [name, summaryOf(name)]))
     },
     run: (signal: AbortSignal): Promise<void> =>
-      runReconcileLoop({ trigger, round, onFailure: events.agentFailed, random }, signal),
+      runReconcileLoop({ trigger, round, onFailure: events.agentFailed, random }, signal).finally(updates.close),
   }
 }

@@ -48,7 +48,8 @@ export function retryDelaysByUnit(
   if ([...loads].some((unit) => !waits.has(unit))) {
     for (const { kind, unit } of steps) if (kind === 'start' && !loads.has(unit)) waits.delete(unit)
   } else if (reloadRemainingMs > 0) {
-    for (const { kind, unit } of steps) if (kind === 'start' || kind === 'restart') waits.set(unit, reloadRemainingMs)
+    const needsReload = ['start', 'restart', 'reload-unit']
+    for (const { kind, unit } of steps) if (needsReload.includes(kind)) waits.set(unit, reloadRemainingMs)
   }
   for (const { unit, order } of steps) if (order !== undefined) waits.delete(unit)
   return waits

@@ -38,6 +38,7 @@ export const agentControllers: ControllerFactory = (shared) => {
     units: timerStamps.units,
     registrationStatus: registration.registrationStatus,
     claims,
+    readBlob: context.registry.agent.readBlob,
     intervalMs: agentIntervalMs,
     onActed: (): void => publisher.notify(),
   })

@@ -21,6 +21,8 @@ export type RunUnitStepsOptions = {
   readonly onFailed: (step: AgentStep | ReloadTask, error: unknown) => void
   /** Called when an unload outlasts its timeout. It continues in the background until the promise resolves. */
   readonly onSlow: (unit: string, ended: Promise<void>) => void
+  /** Begins a unit's `ExecReload=`, which goes on in the background. */
+  readonly beginUnitReload: (step: AgentStep) => void
   /** Whether a daemon-reload is still needed: there was none since fleetd started, or the last one failed. */
   readonly isReloadPending: boolean
   readonly clock: Clock
@@ -33,7 +35,7 @@ const unloadTimeoutMs = 500
 /** Resolves when all steps except slow unloads are done, and tells whether a reload is still needed. Never rejects. */
 export async function runUnitSteps(
   steps: readonly AgentStep[],
-  { units, content, onDone, onFailed, onSlow, isReloadPending, clock }: RunUnitStepsOptions,
+  { units, content, onDone, onFailed, onSlow, beginUnitReload, isReloadPending, clock }: RunUnitStepsOptions,
 ): Promise<{ readonly isReloadPending: boolean }> {
   const skipped = new Set<string>()
   const triggersFirst = triggersThenOthers(steps).flat()
@@ -70,9 +72,10 @@ export async function runUnitSteps(
   })
 
   const starts = of('start', 'restart')
+  const afterReload = [...starts, ...of('reload-unit')]
   const changesFiles = of('load', 'unload').length > 0
   let isPending = isReloadPending || changesFiles
-  if (changesFiles || (isPending && starts.length > 0)) {
+  if (changesFiles || (isPending && afterReload.length > 0)) {
     const reload = { kind: 'reload', reason: 'files were not read yet' } as const
     try {
       await units.reload()
@@ -80,7 +83,7 @@ export async function runUnitSteps(
       onDone(reload)
     } catch (error) {
       // Without the reload, systemd would start these units with their old definition, or not at all.
-      for (const { unit } of starts) skipped.add(unit)
+      for (const { unit } of afterReload) skipped.add(unit)
       onFailed(reload, error)
     }
   }
@@ -89,6 +92,7 @@ export async function runUnitSteps(
     kind === 'restart' ? units.restart(unit) : units.start(unit)
   // systemd refuses to start a socket whose service is running, so sockets, timers and paths start first.
   for (const some of triggersThenOthers(starts)) await each(some, start)
+  for (const step of of('reload-unit')) if (!skipped.has(step.unit)) beginUnitReload(step)
   return { isReloadPending: isPending }
 }
 

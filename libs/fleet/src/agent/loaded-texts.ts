@@ -7,7 +7,7 @@ import type { UnitManager, UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { Checkpointer } from './checkpoint.ts'
 import type { ManagedUnits } from './managed-units.ts'
-import { unitFileHashAtLaunch } from './unit-fsm.ts'
+import { type ManagedUnit, unitFileHashAtLaunch } from './unit-fsm.ts'
 
 export type LoadedTexts = ReturnType<typeof createLoadedTexts>
 
@@ -15,6 +15,9 @@ type Runtimes = ReadonlyMap<string, UnitRuntimeState>
 
 /** A run keeps the file set that it began with, which its command line names, and so many of those that came later. */
 const laterFileSetsMax = 8
+
+/** The text that a unit is launched with, and the one that it will be launched with if its reload succeeds. */
+const hashesInUse = (unit: ManagedUnit) => [unitFileHashAtLaunch(unit), unit.reload?.hash]
 
 export function createLoadedTexts(units: Pick<UnitManager, 'read'>, managed: ManagedUnits, checkpointer: Checkpointer) {
   let known = new Map<string, readonly UnitOption[]>()
@@ -25,7 +28,7 @@ export function createLoadedTexts(units: Pick<UnitManager, 'read'>, managed: Man
     const { launched, launchedTexts, updatedRuns } = checkpointer.record()
     const [texts, runs] = [Object.entries(launchedTexts), Object.entries(updatedRuns)]
     if (texts.length + runs.length === 0) return
-    const hashes = new Set([...Object.values(launched), ...managed.entries().map(([, u]) => unitFileHashAtLaunch(u))])
+    const hashes = new Set([...Object.values(launched), ...managed.entries().flatMap(([, unit]) => hashesInUse(unit))])
     const keptTexts = texts.filter(([hash]) => hashes.has(hash))
     const keptRuns = runs.filter(([unit, { invocation }]) => runtimes.get(unit)?.invocationId === invocation)
     if (keptTexts.length === texts.length && keptRuns.length === runs.length) return
@@ -61,7 +64,7 @@ export function createLoadedTexts(units: Pick<UnitManager, 'read'>, managed: Man
       for (const unit of replaced) {
         const { hash = '', invocationId: invocation } = runtimes.get(unit) ?? {}
         const options = optionsOf(hash)
-        if (options && hash === unitFileHashAtLaunch(managed.get(unit))) launchedTexts[hash] = renderOptions(options)
+        if (options && hashesInUse(managed.get(unit)).includes(hash)) launchedTexts[hash] = renderOptions(options)
         if (invocation === undefined) continue
         const { fileSet } = readFleetSettings(unit, options ?? [])
         const all = [...new Set([...(updatedRuns[unit]?.fileSets ?? []), ...(fileSet === undefined ? [] : [fileSet])])]

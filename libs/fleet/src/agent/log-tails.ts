@@ -46,7 +46,8 @@ export function createLogTails(units: Pick<UnitManager, 'lastLines'>, clock: Clo
       const before = known.get(unit)
       const nowMs = clock.monotonicMs()
       const isRecent = before?.lines !== undefined && before.attempt === attempt && nowMs - before.atMs < readEveryMs
-      if (before !== undefined && (before.invocationId === invocationId || isRecent)) return before.lines
+      // A run can fail more than once: each of its reloads can.
+      if (isRecent || (before?.invocationId === invocationId && before.attempt === attempt)) return before?.lines
       known.set(unit, { attempt, invocationId, atMs: nowMs, lines: undefined })
       void read(unit, invocationId, (lines) => {
         if (known.get(unit)?.invocationId !== invocationId) return

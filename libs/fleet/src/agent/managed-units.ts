@@ -6,6 +6,7 @@ import {
   type ManagedUnit,
   nextUnitState,
   type UnitEvent,
+  type UnitReload,
   unitFileHashAtLaunch,
   unitFileHashOnDisk,
 } from './unit-fsm.ts'
@@ -50,6 +51,11 @@ export type UnitSummary = {
   readonly launchedHash: string | undefined
   /** The invocation that was under way, or was the last one, when the unit's text changed. */
   readonly updatedInvocation?: string | undefined
+  /** The reload that is under way or has failed. */
+  readonly reload?: UnitReload | undefined
+  readonly fetch?: AgentUnitReport['fetch']
+  /** The required unit whose stop has stopped this one. */
+  readonly stoppedWith?: string | undefined
   /** Changes with every start that systemd accepts. */
   readonly startId: number | undefined
   /** Whether the last call to systemd for this unit has failed. */
@@ -69,11 +75,12 @@ export const unitBatchArrivalWindowMs = 1000
 
 /** Extracts what the publisher needs from a unit's state. @param registryHash hash of the registry's unit file */
 export function summarizeUnit(unit: ManagedUnit, registryHash: string | undefined): UnitSummary {
-  const { activity, startJob, failure, refusal } = unit
+  const { activity, startJob, failure, refusal, reload } = unit
   return {
+    reload,
     launchedHash: unitFileHashAtLaunch(unit),
     startId: startJob.kind === 'none' ? undefined : startJob.id,
-    hasStepFailed: failure !== undefined,
+    hasStepFailed: failure !== undefined || reload?.failure !== undefined,
     hash: unitFileHashOnDisk(unit) ?? registryHash,
     order: unit.takenOrder,
     // A start that the agent postpones is reported to clients as a systemd job that is still running.

@@ -59,7 +59,7 @@ export function observeUnits(managed: ManagedUnits, input: ObserveUnitsInput): b
     if (after.hasEndedElsewhere && stored?.targetState === 'launched' && stored.ended === undefined) {
       managed.dispatch(name, { type: 'interrupted' })
     }
-    if (before.failure !== after.failure) wasFailureCleared = true
+    if (before.failure !== after.failure || before.reload !== after.reload) wasFailureCleared = true
   }
   return wasFailureCleared
 }

@@ -65,9 +65,13 @@ export function createUnitStatePublisher(
       if (meaning.kind === 'machine-text' && meaning.machine === machine) trigger.notify()
       if (meaning.kind === 'job-object' && view.units.get(meaning.unit)?.skipsRun) trigger.notify()
       if (meaning.kind !== 'unit-state' || meaning.machine !== machine) continue
-      if (view.states.get(meaning.unit)?.has(machine) === true) continue
-      const last = published.get(meaning.unit)
-      if (last === undefined) continue
+      const [value, last] = [view.states.get(meaning.unit)?.get(machine), published.get(meaning.unit)]
+      if (value !== undefined && last === undefined && context.config.seesSlice) {
+        // With `agent_view = slice`, a state from before a reboot comes into view only after the first read.
+        published.set(meaning.unit, { state: { value, atMs: Number.NEGATIVE_INFINITY } })
+        trigger.notify()
+      }
+      if (value !== undefined || last === undefined) continue
       published.set(meaning.unit, { ...last, state: undefined })
       trigger.notify()
     }

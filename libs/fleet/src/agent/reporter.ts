@@ -1,12 +1,17 @@
 /** Works out the state to publish for each unit: systemd's states, the diagnosis, the log tail and the start result. */
 
 import type { AgentUnitReport, UnitFailureReason, UnitStartResult } from '@cluster/fleet-api'
-import { diagnose, explainContainerError, type UnitRuntimeState } from '@cluster/unit-manager'
+import { diagnose, explainContainerError, hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { UnitCompletionRecord, UnitState } from '../registry/codec.ts'
 import { machineTextHash } from '../registry/machine-view.ts'
 import type { TimerStamp } from '../registry/timer-codec.ts'
-import { type MachineAndBootId, nextCompletionRecord, restoredCompletionRecord } from './ended-runs.ts'
+import {
+  hasGlobalOneshotSucceeded,
+  type MachineAndBootId,
+  nextCompletionRecord,
+  restoredCompletionRecord,
+} from './ended-runs.ts'
 import { type FailedRun, lastFailedRuns } from './failed-runs.ts'
 import type { ReadUnitHealth } from './health-monitor.ts'
 import type { LogTails } from './log-tails.ts'
@@ -36,16 +41,24 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
     unit: string,
     runtime: UnitRuntimeState,
     text: string,
-    order?: string,
+    { order, reload, stoppedWith }: Partial<UnitSummary> = {},
   ): Diagnosis | undefined => {
-    const reason = diagnose(unit, text, runtime)
+    if (stoppedWith !== undefined && runtime.job?.result !== 'running' && hasEnded(runtime.activeState)) {
+      return { reason: stoppedWithReason(stoppedWith) }
+    }
+    // The failed reload of an earlier text says nothing about the one that is loaded now.
+    const reloadFailure = reload?.hash === runtime.hash ? reload?.failure : undefined
+    const diagnosed = diagnose(unit, text, runtime)
+    const reason = diagnosed ?? reloadFailure
     if (reason === undefined) return {}
     const { invocationId, activeState, exit, wasStopped } = runtime
-    const hasLogTail = activeState === 'failed' || (exit !== undefined && wasStopped !== true)
+    const hasLogTail =
+      diagnosed === undefined || activeState === 'failed' || (exit !== undefined && wasStopped !== true)
     if (invocationId === undefined || !hasLogTail) return { reason }
     const log = logTails.of(unit, invocationId, `${runtime.hash} ${order}`)
     if (log === undefined) return undefined
-    return { reason: log.length === 0 ? reason : { ...explainContainerError(unit, text, reason, log), log } }
+    if (log.length === 0) return { reason }
+    return { reason: { ...(diagnosed ? explainContainerError(unit, text, diagnosed, log) : reason), log } }
   }
 
   /** The state to publish for a unit. As in fleet, there is none while its file cannot be read. */
@@ -58,12 +71,16 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
     >,
     nowMs: number,
   ): UnitState | undefined => {
-    const { problem, order, pendingUntilMs = 0 } = summary ?? {}
-    const hash = runtime === undefined ? problem && summary?.hash : runtime.hash
+    const { order, fetch, reload, pendingUntilMs = 0 } = summary ?? {}
+    const problem = summary?.problem ?? (runtime === undefined ? firstFetchProblem(fetch) : undefined)
+    const hash = runtime === undefined ? (fetch?.hash ?? (problem && summary?.hash)) : runtime.hash
     if (hash === undefined) return undefined
-    const { loadState, activeState, subState } = runtime ?? notLoaded
+    const { loadState, activeState, subState } = runtime ?? (problem === undefined ? notLoadedYet : notLoaded)
     const isPending = nowMs < pendingUntilMs
-    const job = isPending ? ({ kind: 'start', result: 'running' } as const) : (problem?.job ?? runtime?.job)
+    const reloadJob = reload && ({ kind: 'reload', result: reload.failure ? 'failed' : 'running' } as const)
+    const job = isPending
+      ? ({ kind: 'start', result: 'running' } as const)
+      : (problem?.job ?? reloadJob ?? runtime?.job)
     const report: AgentUnitReport = {
       invocation: runtime?.invocationId,
       job: job && { kind: job.kind, result: job.result },
@@ -71,6 +88,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       hasEnded: diagnosis.hasEnded,
       isOutdated: isOutdated(runtime, summary) || undefined,
       machineText: diagnosis.machineText,
+      fetch: fetch ?? (subState === 'pulling' ? { hash } : undefined),
       reason: isPending ? undefined : (problem?.reason ?? diagnosis.reason),
       restartLoop: diagnosis.restartLoop,
       restarts: runtime?.restarts || undefined,
@@ -98,11 +116,12 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
     const histories = new Map<string, RestartHistory>()
     for (const unit of new Set([...runtimes.keys(), ...summaries.keys()])) {
       const [runtime, stored, summary] = [runtimes.get(unit), view.units.get(unit), summaries.get(unit)]
-      const { order, launchedHash, startId, hasStepFailed = false } = summary ?? {}
+      const { order, launchedHash, startId, fetch } = summary ?? {}
+      const hasStepFailed = summary?.hasStepFailed === true || (runtime === undefined && fetch?.reason !== undefined)
       const isLaunched = launchedHash !== undefined
       if (isLaunched && runtime !== undefined) launched.add(unit)
       const run = runtime?.activeState === 'activating' ? (failed.get(unit)?.runtime ?? runtime) : runtime
-      const diagnosis = run === undefined ? {} : diagnosisOf(unit, run, stored?.text ?? '', order)
+      const diagnosis = run === undefined ? {} : diagnosisOf(unit, run, stored?.text ?? '', summary)
       const isLoopPublished = view.states.get(unit)?.get(machine)?.report?.restartLoop !== undefined
       const history =
         runtime &&
@@ -123,12 +142,13 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       if (end !== 'as-is' && (isCurrent || stored?.targetState !== 'launched')) ends.set(unit, end)
       const restoredEnd = restoredCompletionRecord(stored, launchedHash, order, here)
       if (restoredEnd !== undefined) ends.set(unit, restoredEnd)
-      const hasEnded = typeof end === 'object'
-      const reason = diagnosis.reason ?? (hasEnded ? end.reason : undefined)
+      const record = typeof end === 'object' ? end : undefined
+      const isOver = record !== undefined || (isLaunched && runtime && hasGlobalOneshotSucceeded(stored, runtime))
+      const reason = diagnosis.reason ?? record?.reason
       const restartLoop = runtime && history && restartLoopReason(history, runtime.activeState)
       const findings = {
         reason,
-        hasEnded: hasEnded || undefined,
+        hasEnded: isOver || undefined,
         restartLoop,
         machineText: machineTextHash(view, unit, machine),
         timer: runtime?.timer && withEarlierTrigger(runtime.timer, view.records.timerStamp.get(unit)),
@@ -157,19 +177,30 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
   }
 }
 
-/** Whether the unit's run is still that of an earlier text than the one on disk: its restart is due or queued. */
+/** Whether the unit's run is still that of an earlier text than the one on disk: it needs a restart or a reload. */
 function isOutdated(runtime: UnitRuntimeState | undefined, summary: UnitSummary | undefined): boolean {
   if (runtime === undefined || summary?.launchedHash === undefined) return false
   const { hash, job, invocationId } = runtime
   const isRestartQueued = job?.kind === 'restart' && job.result === 'running'
   const isUpdatedRun = invocationId !== undefined && invocationId === summary.updatedInvocation
-  return summary.launchedHash !== hash || (isRestartQueued && isUpdatedRun)
+  const isReloadDue = summary.reload !== undefined && summary.reload.hash !== summary.launchedHash
+  return summary.launchedHash !== hash || isReloadDue || (isRestartQueued && isUpdatedRun)
 }
 
 /** A timer that has not elapsed since its start reports its last run before that, also one on another machine. */
 const withEarlierTrigger = (timer: NonNullable<UnitRuntimeState['timer']>, stamp: TimerStamp | undefined) => ({
   ...timer,
   lastTriggerMs: timer.lastTriggerMs ?? (stamp?.hasElapsed ? stamp.atMs : undefined),
+})
+
+/** A unit that the machine does not have yet cannot start without its files. */
+const firstFetchProblem = (fetch: AgentUnitReport['fetch']): UnitSummary['problem'] =>
+  fetch?.reason && { reason: fetch.reason }
+
+const stoppedWithReason = (requirement: string): UnitFailureReason => ({
+  kind: 'stopped',
+  text: `it was stopped with ${requirement}, which it requires, and starts again when that does`,
+  about: requirement,
 })
 
 type Diagnosis = { readonly reason?: UnitFailureReason }
@@ -179,6 +210,9 @@ const withStart = (state: UnitState, start: UnitStartResult): UnitState => ({
   ...state,
   report: { ...state.report, start: state.report?.reason === undefined ? start : { ...start, reason: undefined } },
 })
+
+/** The states of a unit whose files or image are being fetched. `stub` is systemd's word for "not loaded yet". */
+const notLoadedYet = { loadState: 'stub', activeState: 'inactive', subState: 'dead' } as const
 
 /** The systemd states that are reported for a unit that could not be loaded. */
 const notLoaded = { loadState: 'error', activeState: 'inactive', subState: 'dead' } as const

@@ -5,14 +5,19 @@
 
 import type { OneTimeUnitCommand, UnitFailureReason } from '@cluster/fleet-api'
 import { SetMultimap } from '@cluster/prelude'
+import { groupOf } from '@cluster/rollout'
 import type { MachineTask } from '@cluster/scheduler'
 import { readAtMostOne, triggeredUnitName } from '@cluster/unit-file'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView, RegistryMachine } from '../registry/cluster-view.ts'
+import { readyMembersOf, startAfterOf } from '../registry/ready-members.ts'
 import type { AtMostOneClaims } from './claims.ts'
 import { installWantedBy, pulledInUnits } from './unit-dependencies.ts'
 
-type UnitTask = Exclude<MachineTask, { readonly kind: 'reload' }>
+/** The planner's `reload` is a daemon-reload; `reload-unit` runs a unit's `ExecReload=`. */
+type UnitTask =
+  | Exclude<MachineTask, { readonly kind: 'reload' }>
+  | { readonly kind: 'reload-unit'; readonly unit: string; readonly reason: string }
 
 /** An agent's task. */
 export type AgentStep = UnitTask & {
@@ -36,6 +41,9 @@ export type AgentRoundInput = {
   readonly orders: readonly PendingUnitCommand[]
   /** Names of the units that this machine should have. */
   readonly wanted: ReadonlySet<string>
+  /** The units whose next text waits for its files or images. */
+  readonly fetching: ReadonlySet<string>
+  readonly isReloading: (unit: string) => boolean
   readonly runtimes: ReadonlyMap<string, UnitRuntimeState>
   readonly view: ClusterView
   readonly ownId: string
@@ -51,7 +59,13 @@ export const machineOfWaitReasonKind = 'comes-along'
 export function planAgentRound(input: AgentRoundInput): AgentRoundPlan {
   const { tasks, orders, runtimes, view } = input
   const held = new Map<string, UnitFailureReason>()
-  let steps = withOrders(tasks, orders)
+  // These orders stay due: systemd does not have the unit yet, or its last reload is not over.
+  const mustWait = ({ unit, kind }: PendingUnitCommand): boolean =>
+    (input.fetching.has(unit) && !runtimes.has(unit)) || (kind === 'reload' && input.isReloading(unit))
+  let steps = withOrders(
+    tasks,
+    orders.filter((order) => !mustWait(order)),
+  )
 
   const leaving = unitsUpElsewhere(input)
   const coming = steps.some(isStartOrRestart) ? followersOf(input) : new Set<string>()
@@ -70,7 +84,13 @@ export function planAgentRound(input: AgentRoundInput): AgentRoundPlan {
     }
   }
   for (const [unit, reason] of startsWithoutClaim(steps, input)) held.set(unit, reason)
-  steps = steps.filter((step) => !(isStartOrRestart(step) && held.has(step.unit)))
+  for (const [unit, reason] of startsWithUnreadyUnits(steps, input)) held.set(unit, reason)
+  // With the new text on disk, `Restart=` would start it although the agent holds the start back.
+  const keepsText = (unit: string): boolean => held.get(unit)?.kind === startAfterReasonKind && isUp(runtimes, unit)
+  steps = steps.filter((step) => {
+    if (step.kind === 'load') return step.keepsRun === true || !keepsText(step.unit)
+    return !(isStartOrRestart(step) && held.has(step.unit))
+  })
   // systemd refuses to start a socket whose service is already running. Stop the service first; it is started again
   // after the socket.
   const starts = steps.filter(
@@ -108,16 +128,24 @@ const isUp = (runtimes: ReadonlyMap<string, UnitRuntimeState>, unit: string): bo
 function withOrders(tasks: readonly UnitTask[], orders: readonly PendingUnitCommand[]): readonly AgentStep[] {
   const byUnit = new Map(orders.map((order) => [order.unit, order]))
   const done = new Set<string>()
-  const steps = tasks.map((task): AgentStep => {
+  const steps = tasks.flatMap((task): readonly AgentStep[] => {
     const order = byUnit.get(task.unit)
-    if (order === undefined || task.kind === 'load' || task.kind === 'unload') return task
+    if (order === undefined || task.kind === 'load' || task.kind === 'unload') return [task]
+    if (task.kind === 'reload-unit' && (order.kind === 'restart' || order.kind === 'stop')) return []
     done.add(task.unit)
-    return { ...task, order: order.id }
+    return [{ ...task, order: order.id }]
   })
   const leaving = new Set(tasks.flatMap(({ kind, unit }) => (kind === 'unload' ? [unit] : [])))
   const own = orders
     .filter(({ unit }) => !done.has(unit) && !leaving.has(unit))
-    .map(({ id, kind, unit }): AgentStep => ({ kind, unit, reason: `somebody ordered a ${kind}`, order: id }))
+    .map(
+      ({ id, kind, unit }): AgentStep => ({
+        kind: kind === 'reload' ? 'reload-unit' : kind,
+        unit,
+        reason: `somebody ordered a ${kind}`,
+        order: id,
+      }),
+    )
   return [...steps, ...own]
 }
 
@@ -158,6 +186,49 @@ function* startsWithoutClaim(
           : (view.machines.get(machine ?? '')?.hostName ?? `machine ${machine}`)
       const until = machine === undefined ? 'this machine has claimed it' : `the claim of ${holder} has ended`
       yield [unit, { kind: 'at-most-one', text: `waits until ${until}: ${what} has AtMostOne=true` }]
+    }
+  }
+}
+
+const startAfterReasonKind = 'start-after'
+
+/** Starts that would run a unit whose files are not here yet, or whose `StartAfter=` names a group without a ready member. */
+function* startsWithUnreadyUnits(
+  steps: readonly AgentStep[],
+  { wanted, fetching, runtimes, view, ownId }: AgentRoundInput,
+): Iterable<readonly [string, UnitFailureReason]> {
+  const starts = steps.filter(({ kind, unit }) => kind === 'restart' || (kind === 'start' && !isUp(runtimes, unit)))
+  if (starts.length === 0) return
+  const started = startedAlong(view, [...wanted])
+  const hasReadyMember = (name: string): boolean => {
+    for (const { unit, state } of readyMembersOf(view, name)) {
+      // After a reboot, the registry still has this machine's states from before.
+      const { invocationId, activeState } = runtimes.get(unit) ?? {}
+      const isCurrent = invocationId === state.report?.invocation && activeState === state.activeState
+      if (state.machine !== ownId || isCurrent) return true
+    }
+    return false
+  }
+  for (const { unit } of starts) {
+    const along = started(unit)
+    /** Whether only this start can make the name ready, so that waiting for it would never end. */
+    const needsThisStart = (name: string): boolean =>
+      name === unit || name === groupOf(unit) || (along.has(name) && view.units.get(name)?.targetState === 'loaded')
+    for (const name of along) {
+      if (!wanted.has(name) || (name !== unit && isUp(runtimes, name))) continue
+      const awaited = startAfterOf(view.units.get(name)).filter(
+        (other) => !needsThisStart(other) && !hasReadyMember(other),
+      )
+      const [about] = awaited
+      if (about !== undefined) {
+        const whose = name === unit ? 'StartAfter=' : `StartAfter= of ${name}, which it starts`
+        const text = `waits until ${awaited.join(' and ')} ${awaited.length > 1 ? 'are' : 'is'} ready (${whose})`
+        yield [unit, { kind: startAfterReasonKind, text, about, hint: 'see what is not ready: fleetctl status' }]
+        break
+      }
+      if (name !== unit && fetching.has(name) && !runtimes.has(name)) {
+        yield [unit, { kind: 'fetching', text: `waits for the files or the image of ${name}, which it starts` }]
+      }
     }
   }
 }

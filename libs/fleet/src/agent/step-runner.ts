@@ -20,8 +20,8 @@ export type StepRunnerOptions = Pick<ControllerContext, 'units' | 'runtimeCache'
   readonly managed: ManagedUnits
   /** Called after every step, because the state to publish may have changed. */
   readonly onActed: () => void
-  /** Called when a slow unload, which went on in the background after its reconcile round, has finished. */
-  readonly onSlowUnloadEnded: () => void
+  /** Called when a slow unload or an `ExecReload=`, which went on after its reconcile round, has finished. */
+  readonly onBackgroundStepEnded: () => void
   readonly clock: Clock
   readonly random: Random
 }
@@ -31,7 +31,7 @@ type ByUnit = readonly (readonly [unit: string, value: string])[]
 
 /** `run` runs a round's steps. It resolves to the time until the earliest retry, or `Infinity`. */
 export function createStepRunner(options: StepRunnerOptions) {
-  const { units, managed, runtimeCache, checkpointer, events, onActed, onSlowUnloadEnded, clock, random } = options
+  const { units, managed, runtimeCache, checkpointer, events, onActed, onBackgroundStepEnded, clock, random } = options
   let jobIds = 0
   let isReloadPending = true
   let reloadBackOff: BackOff | undefined
@@ -60,6 +60,26 @@ export function createStepRunner(options: StepRunnerOptions) {
     const reason = diagnoseError(unit, view.units.get(unit)?.text ?? '', error)
     const target = unitHashAndTarget(view, unit)
     return managed.dispatch(unit, { type: 'step-failed', step, reason, target, nowMs, jitter: random.next() }).backOff
+  }
+
+  const reloadUnit = async (step: AgentStep, hash: string): Promise<void> => {
+    const { unit, order } = step
+    const reload = { hash }
+    managed.dispatch(unit, { type: 'reload-begun', reload, order })
+    onActed()
+    try {
+      await units.reloadUnit(unit)
+      managed.dispatch(unit, { type: 'reload-ended', reload })
+      events.agentTask(step)
+    } catch (error) {
+      const failure = { ...diagnoseError(unit, '', error), kind: 'reload-failed' }
+      managed.dispatch(unit, { type: 'reload-ended', reload, failure })
+      events.agentTaskFailed(step, error, 0)
+    }
+    runtimeCache.invalidate()
+    writeCheckpoint()
+    onActed()
+    onBackgroundStepEnded()
   }
 
   const run = async (steps: readonly AgentStep[], view: ClusterView, targets: ReadonlyMap<string, TargetUnit>) => {
@@ -93,7 +113,8 @@ export function createStepRunner(options: StepRunnerOptions) {
       content: (unit) => view.units.get(unit),
       onDone(step) {
         if (step.kind === 'reload') reloadBackOff = undefined
-        else managed.dispatch(step.unit, doneEvent(step, targets.get(step.unit), view, ++jobIds))
+        else if (step.kind !== 'reload-unit')
+          managed.dispatch(step.unit, doneEvent(step, targets.get(step.unit), view, ++jobIds))
         const adopted = step.kind === 'load' && step.keepsRun ? targets.get(step.unit) : undefined
         if (adopted !== undefined) managed.dispatch(adopted.name, { type: 'text-adopted', hash: adopted.hash })
         runtimeCache.invalidate()
@@ -114,9 +135,10 @@ export function createStepRunner(options: StepRunnerOptions) {
         void ended.then(() => {
           managed.dispatch(unit, { type: 'slow-unload-ended' })
           writeCheckpoint()
-          onSlowUnloadEnded()
+          onBackgroundStepEnded()
         })
       },
+      beginUnitReload: (step) => void reloadUnit(step, targets.get(step.unit)?.hash ?? ''),
       isReloadPending,
       clock,
     })
@@ -128,7 +150,12 @@ export function createStepRunner(options: StepRunnerOptions) {
   return { run, writeCheckpoint: (): void => writeCheckpoint() }
 }
 
-function doneEvent(step: AgentStep, target: TargetUnit | undefined, view: ClusterView, jobId: number): UnitEvent {
+function doneEvent(
+  step: Exclude<AgentStep, { kind: 'reload-unit' }>,
+  target: TargetUnit | undefined,
+  view: ClusterView,
+  jobId: number,
+): UnitEvent {
   const { kind, order } = step
   const hash = view.units.get(step.unit)?.hash
   const launchedHash = target?.targetState === 'launched' ? target.hash : undefined

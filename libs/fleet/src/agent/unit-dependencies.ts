@@ -29,9 +29,15 @@ export const wasTriggerStartRefused = (
 export const pulledInUnits = (name: string, options: readonly UnitOption[]): readonly string[] =>
   withTriggered(name, options, ['Requires', 'BindsTo', 'Wants', 'Upholds'])
 
+const stopPropagatingKeys = ['Requires', 'Requisite', 'BindsTo', 'PartOf']
+
+/** The units whose stop also stops this unit. */
+export const stopPropagatingUnits = (name: string, options: readonly UnitOption[]): readonly string[] =>
+  listedUnits(name, options, 'Unit', stopPropagatingKeys)
+
 /** The units that this unit needs: those in `Requires=`, `Requisite=`, `BindsTo=`, `PartOf=`, and any it activates. */
 export const requiredUnits = (name: string, options: readonly UnitOption[]): readonly string[] =>
-  withTriggered(name, options, ['Requires', 'Requisite', 'BindsTo', 'PartOf'])
+  withTriggered(name, options, stopPropagatingKeys)
 
 /** The units that pull this one in through its `[Install]` section, which the agent enables at load. */
 export const installWantedBy = (name: string, options: readonly UnitOption[]): readonly string[] =>

@@ -44,6 +44,9 @@ export type StepFailure = Pick<AgentUnitReport, 'job'> & {
   readonly invocation: string | undefined
 }
 
+/** A run of `ExecReload=` with the text of this hash. It is under way until it has a `failure`, or is dropped. */
+export type UnitReload = { readonly hash: string; readonly failure?: UnitFailureReason | undefined }
+
 /** The state of one unit. Wherever a `target` appears, it is a value of `unitHashAndTarget`. */
 export type ManagedUnit = {
   readonly lifecycle: UnitLifecycle
@@ -61,6 +64,10 @@ export type ManagedUnit = {
   readonly dueOrder?: PendingUnitCommand | undefined
   /** The `AtMostOne=true` unit has its lock again, and its dependents were already marked for a restart. */
   readonly isResumed?: true | undefined
+  /** Present while a reload is under way, and after it has failed until the next reload or invocation. */
+  readonly reload?: UnitReload | undefined
+  /** The invocation that was stopped with a required unit, and that the agent has marked for a new start. */
+  readonly resumedInvocation?: string | undefined
   /** The unit counts as launched only because another machine has reported its end. */
   readonly hasEndedElsewhere?: true | undefined
 }
@@ -88,6 +95,7 @@ export type UnitEvent =
   | { readonly type: 'start-job-ended' }
   | (Retry & { readonly type: 'start-job-refused' })
   | { readonly type: 'interrupted' }
+  | { readonly type: 'resumed'; readonly invocation: string }
   | { readonly type: 'fencing-checked'; readonly isResumed: boolean }
   | { readonly type: 'order-inherited'; readonly order: string }
   | { readonly type: 'order-forgotten' }
@@ -109,6 +117,9 @@ export type UnitEvent =
       readonly order?: string | undefined
     }
   | { readonly type: 'stopped'; readonly isTargetLaunched: boolean; readonly order?: string | undefined }
+  | { readonly type: 'reload-begun'; readonly reload: UnitReload; readonly order?: string | undefined }
+  /** `reload` is the object of `reload-begun`, so that the end of a reload that was dropped changes nothing. */
+  | { readonly type: 'reload-ended'; readonly reload: UnitReload; readonly failure?: UnitFailureReason | undefined }
   | { readonly type: 'unloaded' }
   | { readonly type: 'unload-slow' }
   | { readonly type: 'slow-unload-ended' }
@@ -143,6 +154,18 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
         ? { ...unit, lifecycle: { kind: 'loaded', hash: unit.lifecycle.hash } }
         : unit,
     )
+    .with({ type: 'resumed' }, ({ invocation }) =>
+      unit.startJob.kind === 'queued'
+        ? unit
+        : { ...nextUnitState(unit, { type: 'interrupted' }), resumedInvocation: invocation },
+    )
+    .with({ type: 'reload-begun' }, ({ reload, order = unit.takenOrder }) => ({ ...unit, reload, takenOrder: order }))
+    .with({ type: 'reload-ended' }, ({ reload, failure }) => {
+      if (unit.reload !== reload) return unit
+      return failure
+        ? { ...unit, reload: { ...reload, failure } }
+        : { ...withLaunchedHash(unit, reload.hash), reload: undefined }
+    })
     .with({ type: 'fencing-checked' }, ({ isResumed }) => ({ ...unit, isResumed: isResumed || undefined }))
     .with({ type: 'order-inherited' }, ({ order }) =>
       order > (unit.takenOrder ?? '') ? { ...unit, takenOrder: order } : unit,
@@ -156,9 +179,7 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
       return { ...unit, activity: { kind: 'held', reason, followerWaitSinceMs }, backOff: undefined }
     })
     .with({ type: 'released' }, () => leave(unit, 'held'))
-    .with({ type: 'text-adopted' }, ({ hash }) =>
-      unit.lifecycle.kind === 'launched' ? { ...unit, lifecycle: { ...unit.lifecycle, launchedHash: hash } } : unit,
-    )
+    .with({ type: 'text-adopted' }, ({ hash }) => ({ ...withLaunchedHash(unit, hash), reload: undefined }))
     .with({ type: 'starting' }, () => ({ ...unit, activity: { kind: 'starting' } }))
     .with({ type: 'round-ended' }, () => leave(unit, 'starting'))
     .with({ type: 'loaded' }, (loaded) => ({
@@ -175,6 +196,7 @@ export const nextUnitState = (unit: ManagedUnit, event: UnitEvent): ManagedUnit 
           : { kind: 'launched', hash: unitFileHashOnDisk(unit), launchedHash },
       startJob: { kind: 'queued', id: jobId },
       takenOrder: order,
+      reload: undefined,
       hasEndedElsewhere: undefined,
       failure: undefined,
     }))
@@ -203,6 +225,13 @@ export const unitFileHashAtLaunch = ({ lifecycle }: ManagedUnit): string | undef
 export const stepBackOffKey = ({ kind }: Pick<AgentStep, 'kind'>, target: string): string =>
   kind === 'unload' ? kind : target
 
+/** Whether the unit's `ExecReload=` is under way. */
+export const isReloadRunning = ({ reload }: ManagedUnit): boolean =>
+  reload !== undefined && reload.failure === undefined
+
+const withLaunchedHash = (unit: ManagedUnit, launchedHash: string): ManagedUnit =>
+  unit.lifecycle.kind === 'launched' ? { ...unit, lifecycle: { ...unit.lifecycle, launchedHash } } : unit
+
 const leave = (unit: ManagedUnit, activity: AgentUnitActivity['kind']): ManagedUnit =>
   unit.activity.kind === activity ? { ...unit, activity: idle } : unit
 
@@ -222,6 +251,7 @@ const afterLoad = (
 const afterStop = (unit: ManagedUnit): ManagedUnit => ({
   ...unit,
   startJob: noJob,
+  reload: undefined,
   hasEndedElsewhere: undefined,
   failure: undefined,
   backOff: undefined,
@@ -231,8 +261,13 @@ const afterStop = (unit: ManagedUnit): ManagedUnit => ({
 function afterObservation(unit: ManagedUnit, observed: Observed): ManagedUnit {
   const { runtime, placement, hasOrders } = observed
   const isDestroyed = placement === 'destroyed'
+  const isSameRun = runtime !== undefined && runtime.invocationId === unit.invocation
+  // `Restart=` has begun a new run, which needs no reload of the text that is on disk.
+  const begunWith = !isSameRun && unit.reload?.hash === unitFileHashOnDisk(unit) ? unit.reload?.hash : undefined
   const updated = {
-    ...unit,
+    ...(begunWith === undefined ? unit : withLaunchedHash(unit, begunWith)),
+    reload: isSameRun ? unit.reload : undefined,
+    resumedInvocation: isSameRun ? unit.resumedInvocation : undefined,
     invocation: runtime?.invocationId,
     hasEndedElsewhere: runtime?.invocationId === undefined ? unit.hasEndedElsewhere : undefined,
     refusal: isDestroyed ? undefined : unit.refusal,
@@ -259,7 +294,9 @@ function stillApplies(failure: StepFailure, { runtime, target, placement }: Obse
 function afterFailure(unit: ManagedUnit, failed: StepFailed): ManagedUnit {
   const { step, reason, target, nowMs, jitter } = failed
   const job: AgentUnitReport['job'] =
-    step.kind === 'load' ? undefined : { kind: step.kind === 'unload' ? 'stop' : step.kind, result: 'failed' }
+    step.kind === 'load' || step.kind === 'reload-unit'
+      ? undefined
+      : { kind: step.kind === 'unload' ? 'stop' : step.kind, result: 'failed' }
   const failure = { reason, job, target, invocation: unit.invocation }
   if (isStartOrRestart(step) && step.order === undefined) return { ...afterRefusal(unit, failed), failure }
   const backOff = backOffAfterFailure(unit.backOff, stepBackOffKey(step, target), nowMs, jitter)

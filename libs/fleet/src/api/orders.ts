@@ -4,6 +4,7 @@
  */
 
 import type { OneTimeUnitCommand } from '@cluster/fleet-api'
+import { canReload } from '@cluster/unit-manager'
 import type { ClusterView, RegistryUnit, RegistryUnitCommand } from '../registry/cluster-view.ts'
 import { nextOrderId } from '../registry/order-id.ts'
 import type { Registry } from '../registry/registry.ts'
@@ -38,7 +39,7 @@ export const postUnitCommand: RouteHandler<'order'> = async (
 
 /** The reason why no agent would carry out this start, stop or restart command; `undefined` if one will. */
 async function whyUndeliverable(
-  { machineId }: OneTimeUnitCommand,
+  { kind, machineId }: OneTimeUnitCommand,
   unit: RegistryUnit,
   { states, machines }: ClusterView,
   registry: Registry,
@@ -47,6 +48,9 @@ async function whyUndeliverable(
   const { name } = unit
   if (unit.targetState !== 'launched' && unit.targetState !== 'loaded') {
     return `no machine has ${name}: nobody wants it loaded; start it first`
+  }
+  if (kind === 'reload' && !canReload(name, unit.options)) {
+    return `${name} has no ExecReload=; add that line, or run "fleetctl restart ${name}"`
   }
   const isListed = async (id: string): Promise<boolean> => (await registry.readMachine(id, signal)) !== undefined
   const reportingMachines = [...(states.get(name)?.keys() ?? [])]

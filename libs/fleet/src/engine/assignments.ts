@@ -7,6 +7,7 @@
  */
 
 import { createTrigger, getOrCreate } from '@cluster/prelude'
+import { groupOf } from '@cluster/rollout'
 import type { ControllerContext } from '../controller.ts'
 import { forEachLimited } from '../for-each-limited.ts'
 import type { RegistryChange } from '../observed-cluster.ts'
@@ -15,6 +16,9 @@ import type { ClusterView } from '../registry/cluster-view.ts'
 import { encodeMachineAssignment, type MachineAssignment } from '../registry/codec.ts'
 import type { EngineWrites } from '../registry/engine-writes.ts'
 import { keyWakesWatcher } from '../registry/keys.ts'
+import { unitOnMachine } from '../registry/machine-view.ts'
+import { readyMembersOf, startAfterOf } from '../registry/ready-members.ts'
+import { setOrDelete } from '../registry/snapshot-map.ts'
 
 /** The revision of the last change of each unit and machine. One without an entry has not changed after `since`. */
 type Changes = {
@@ -23,6 +27,10 @@ type Changes = {
   readonly machines: Map<string, number>
   /** By unit and machine: the changes of `text-MACHINE`, for which only that machine reads the unit again. */
   readonly machineTexts: Map<string, Map<string, number>>
+  /** The names in `StartAfter=` of the units that these machines have. */
+  readonly awaited: Set<string>
+  /** By `UNIT/MACHINE`: the changes of the states of their members. */
+  readonly states: Map<string, number>
 }
 
 const noChanges = (since: number): Changes => ({
@@ -30,6 +38,8 @@ const noChanges = (since: number): Changes => ({
   units: new Map(),
   machines: new Map(),
   machineTexts: new Map(),
+  awaited: new Set(),
+  states: new Map(),
 })
 
 const writesAtOnce = 16
@@ -114,6 +124,7 @@ function machineTextKey(path: string) {
 function noteChanges(changes: Changes, { keys, units: touched }: RegistryChange, view: ClusterView): boolean {
   const units = new Set(keys.some(({ kind }) => kind === 'unit-text') ? touched : [])
   const machines = new Set<string>()
+  let hasAwaitedChanged = false
   const machineTexts = keys.filter((key) => key.kind === 'machine-text')
   for (const key of keys) {
     if (!keyWakesWatcher(key, 'assignments') || key.kind === 'machine-text') continue
@@ -127,6 +138,11 @@ function noteChanges(changes: Changes, { keys, units: touched }: RegistryChange,
       const unit = view.units.get(key.unit)
       const isOwn = unit?.machine === key.machine && view.states.get(key.unit)?.has(key.machine) === true
       if (!isOwn && unit?.requirements.global !== true) units.add(key.unit)
+      const { awaited, states } = changes
+      const isAwaited = awaited.size > 0 && (awaited.has(key.unit) || awaited.has(groupOf(key.unit)))
+      const isThere = view.states.get(key.unit)?.has(key.machine) === true
+      setOrDelete(states, `${key.unit}/${key.machine}`, isAwaited && isThere ? view.revision : undefined)
+      hasAwaitedChanged ||= isAwaited
     } else if ('unit' in key) units.add(key.unit)
     else if ('machine' in key) machines.add(key.machine)
   }
@@ -140,7 +156,7 @@ function noteChanges(changes: Changes, { keys, units: touched }: RegistryChange,
     if (view.units.has(unit)) getOrCreate(changes.machineTexts, unit, () => new Map()).set(machine, view.revision)
   }
   for (const id of machines) changes.machines.set(id, view.revision)
-  return units.size + machines.size + machineTexts.length > 0
+  return units.size + machines.size + machineTexts.length > 0 || hasAwaitedChanged
 }
 
 /**
@@ -167,7 +183,27 @@ function assignmentsOf(view: ClusterView, changes: Changes): ReadonlyMap<string,
   }
   // An unreadable unit stays on its machine, which must still notice when it is destroyed.
   for (const { name, machine } of view.unreadableUnits.values()) slices.get(machine ?? '')?.set(name, since)
+  const statesFor = createAwaitedStateFinder(view, changes)
   const encode = (id: string, units: MachineAssignment['units']): string =>
-    encodeMachineAssignment({ machine: machines.get(id) ?? since, units })
+    encodeMachineAssignment({ machine: machines.get(id) ?? since, units, states: statesFor(id, units.keys()) })
   return new Map(Array.from(slices, ([id, slice]) => [id, encode(id, slice)]))
+}
+
+/** Returns a function that lists, for a machine's units, one ready member of each name in their `StartAfter=`. */
+function createAwaitedStateFinder(view: ClusterView, { since, machines, states, awaited }: Changes) {
+  const members = new Map<string, readonly (readonly [path: string, changedAt: number])[]>()
+  const memberOf = (name: string) => {
+    const [member] = readyMembersOf(view, name)
+    const [path, id] = [`${member?.unit}/${member?.state.machine}`, member?.state.machine]
+    // The machines have read nothing of a name that is new, so its earlier changes do not matter.
+    awaited.add(name)
+    return id === undefined ? [] : [[path, Math.max(states.get(path) ?? since, machines.get(id) ?? since)] as const]
+  }
+  awaited.clear()
+  return (id: string, units: Iterable<string>): MachineAssignment['states'] =>
+    new Map(
+      [...units]
+        .flatMap((unit) => startAfterOf(unitOnMachine(view, unit, id)))
+        .flatMap((name) => getOrCreate(members, name, () => memberOf(name))),
+    )
 }

@@ -154,7 +154,7 @@ export function unitCurrentState(view: StatesView, unit: RegistryUnit): TargetSt
   const state = unitStatesOnLiveMachines(view, unit.name).find(({ machine }) => machine === unit.machine)
   if (state === undefined) return 'inactive'
   if (unit.heartbeat === unit.machine) return 'launched'
-  return state.loadState === 'error' ? 'inactive' : 'loaded'
+  return state.loadState === 'error' || state.loadState === 'stub' ? 'inactive' : 'loaded'
 }
 
 /** The placements in `job/N/target` keys whose unit does not exist. */

@@ -280,7 +280,7 @@ export const encodeUnitCommand = ({ id, kind }: StoredUnitCommand): string => re
 
 const orderSchema = caseInsensitiveObjectSchema({
   id: v.custom<string>((id) => typeof id === 'string' && isUnitCommandId(id), '"id" is missing or no time'),
-  kind: v.picklist(['start', 'stop', 'restart'], '"kind" is none of start, stop, restart'),
+  kind: v.picklist(['start', 'stop', 'restart', 'reload'], '"kind" is none of start, stop, restart, reload'),
 })
 
 export const decodeUnitCommand = (value: string): Decoded<StoredUnitCommand> => parseStoredJson(orderSchema, value)
@@ -401,21 +401,30 @@ export const decodeBrakeRelease = (value: string): Decoded<RescheduleBrakeReleas
  * The units that a machine with `agent_view = slice` must read, each with the revision of its last change. `machine` is
  * that revision for the machine's own keys. Not in fleet.
  */
-export type MachineAssignment = { readonly machine: number; readonly units: ReadonlyMap<string, number> }
+export type MachineAssignment = {
+  readonly machine: number
+  readonly units: ReadonlyMap<string, number>
+  /** For `StartAfter=`: the states that the machine must read, as `UNIT/MACHINE`, each with its last revision. */
+  readonly states: ReadonlyMap<string, number>
+}
+
+const sortedObject = (map: ReadonlyMap<string, number>) =>
+  Object.fromEntries([...map].sort(([a], [b]) => (a < b ? -1 : 1)))
 
 /** Encodes the list of units that one machine must read: the value of `PREFIX-slices/ID/notice`. */
-export const encodeMachineAssignment = ({ machine, units }: MachineAssignment): string =>
-  JSON.stringify({ machine, units: Object.fromEntries([...units].sort(([a], [b]) => (a < b ? -1 : 1))) })
+export const encodeMachineAssignment = ({ machine, units, states }: MachineAssignment): string =>
+  JSON.stringify({ machine, units: sortedObject(units), states: states.size === 0 ? undefined : sortedObject(states) })
 
 /** Decodes the list of units that one machine must read; `undefined` if invalid, which counts as no list. */
 export function decodeMachineAssignment(value: string): MachineAssignment | undefined {
   const assignment = parseStoredJson(assignmentSchema, value, registryLimits.unitLengthMax)
   if (!assignment.ok) return undefined
-  const { machine, units } = assignment.value
-  return { machine, units: new Map([...units].filter(([name]) => checkUnitName(name).ok)) }
+  const { machine, units, states = [] } = assignment.value
+  return { machine, states: new Map(states), units: new Map([...units].filter(([name]) => checkUnitName(name).ok)) }
 }
 
 const assignmentSchema = caseInsensitiveObjectSchema({
   machine: nonNegativeIntegerSchema,
   units: objectAsMapSchema(nonNegativeIntegerSchema),
+  states: v.optional(objectAsMapSchema(nonNegativeIntegerSchema)),
 })

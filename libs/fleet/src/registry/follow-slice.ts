@@ -81,6 +81,8 @@ export async function* followMachineKeys(
 function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, signal }: FollowMachineKeysOptions) {
   const mirror = createMirror(keyspace.prefix, { revision: toRevision(0), entries: [] })
   const units = new Map<string, KvSnapshot>()
+  /** The states that `StartAfter=` waits for, by `UNIT/MACHINE`, each with its machine's key. */
+  let awaited = new Map<string, KvSnapshot>()
   let own: readonly KvSnapshot[] = []
   let assigned: readonly string[] = []
 
@@ -111,15 +113,26 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
     return { revision: job.revision, entries: entries.filter((entry) => entry !== undefined) }
   }
 
+  async function readAwaited(path: string): Promise<readonly KvEntry[]> {
+    const [unit = '', id = ''] = path.split('/')
+    if (![unit, id].every(isValidKeySegment)) return []
+    const keys = [keyspace.unitState(unit, id), ...(id === machine ? [] : [keyspace.machine(id)])]
+    return (await Promise.all(keys.map((key) => kv.get(key, signal)))).filter((entry) => entry !== undefined)
+  }
+  const forget = (): void => {
+    units.clear()
+    awaited.clear()
+  }
+
   return {
-    forget: () => units.clear(),
+    forget,
     /**
      * Rereads each unit whose cached copy is older than the revision that the leader lists for it. It reads
      * one at a time, because a thousand machines may do so at once.
      */
     async read(update: PrefixView): Promise<PrefixView> {
       const isRewound = update.resync && update.revision < mirror.revision()
-      if (isRewound) units.clear()
+      if (isRewound) forget()
       const assignment = decodeMachineAssignment(update.entries.get(keyspace.assignment(machine))?.value ?? '')
       const isCurrent = (part: KvSnapshot | undefined, from = Number.POSITIVE_INFINITY): boolean =>
         part !== undefined && part.revision >= from
@@ -136,12 +149,22 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
           [keyspace.machineKeys(machine), keyspace.logQuestions(machine)].map((prefix) => kv.range(prefix, signal)),
         )
       }
+      const states = new Map<string, KvSnapshot>()
+      for (const [path, changedAt] of assignment?.states ?? []) {
+        const part = awaited.get(path)
+        const isKnown = part !== undefined && isCurrent(part, changedAt)
+        states.set(path, isKnown ? part : { revision: update.revision, entries: await readAwaited(path) })
+      }
+      awaited = states
       for (const name of units.keys()) if (!names.has(name)) units.delete(name)
       assigned = [...(assignment?.units.keys() ?? [])]
 
-      const parts = [...units.values(), ...own]
+      const parts = [...units.values(), ...own, ...awaited.values()]
+      // Two parts may have the same key, and the newer entry must win.
+      const entries = parts.flatMap((part) => part.entries).sort((one, other) => one.revision - other.revision)
+      const newest = new Map(entries.map((entry) => [entry.key, entry]))
       const revision = toRevision(Math.max(update.revision, ...parts.map((part) => part.revision)))
-      const change = mirror.applySnapshot({ revision, entries: parts.flatMap(({ entries }) => entries) })
+      const change = mirror.applySnapshot({ revision, entries: [...newest.values()] })
       // The watch misses this machine's own writes, which may have expired unnoticed. Report them as changed.
       const written = due.flatMap((name) => [keyspace.unitState(name, machine), keyspace.ended(name)])
       const changedKeys = new Set([...change.changedKeys, ...written])

@@ -24,6 +24,9 @@ function readRun(state: UnitState): Run {
     start,
   } = state.report ?? {}
   const check = health?.status === 'passing' || health?.text === undefined ? undefined : { text: health.text }
+  // The process serves on after a failed reload, but it will never have the new files.
+  const failedReload =
+    isOutdated && reason?.kind === 'reload-failed' ? { hash: state.hash, problem: problemOf(reason) } : undefined
   return {
     hash: state.hash,
     status: statusOf(state),
@@ -33,7 +36,8 @@ function readRun(state: UnitState): Run {
     restarts,
     order,
     problem: problemOf(reason) ?? check ?? problemOf(start?.reason ?? restartLoop),
-    pending: fetch && { hash: fetch.hash, problem: problemOf(fetch.reason) },
+    isHeld: reason?.kind === 'start-after' || reason?.kind === 'fetching',
+    pending: fetch ? { hash: fetch.hash, problem: problemOf(fetch.reason) } : failedReload,
   }
 }
 

@@ -56,7 +56,9 @@ export function nextMemberTimer(last: MemberTimer | undefined, input: TimerInput
     attempt,
     step,
     notPassedSinceMs:
-      hasPassed || isFetching || run?.status === 'held' ? undefined : (before?.notPassedSinceMs ?? nowMs),
+      hasPassed || isFetching || run?.status === 'held' || run?.isHeld
+        ? undefined
+        : (before?.notPassedSinceMs ?? nowMs),
     readySinceMs,
     fetchingSinceMs: isFetching ? (before?.fetchingSinceMs ?? nowMs) : undefined,
     failedSinceMs: current?.status === 'failed' ? (before?.failedSinceMs ?? nowMs) : undefined,

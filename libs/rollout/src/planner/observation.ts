@@ -19,13 +19,15 @@ export type Run = {
   readonly hash: string
   /**
    * - `succeeded`: it has run to its end with success, which counts as ready.
-   * - `held`: its start waits for `StartAfter=`.
+   * - `held`: it does not run, because its start waits for `StartAfter=`.
    * - `failed`: systemd has given it up.
    * - `stopped`: an operator has stopped it on this machine. `skipped`: a `Condition…=` does not hold there.
    */
   readonly status: 'ready' | 'succeeded' | 'unready' | 'held' | 'failed' | 'stopped' | 'skipped'
   /** A restart or reload is due or queued, so `status` describes the run before it. */
   readonly isOutdated?: boolean | undefined
+  /** The start of the next run waits for other units, also while the old run goes on. */
+  readonly isHeld?: boolean | undefined
   readonly invocation?: string | undefined
   /** systemd's count of automatic restarts. */
   readonly restarts: number

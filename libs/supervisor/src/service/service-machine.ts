@@ -237,6 +237,7 @@ function onStop(step: Step): Step {
 
 function onReload(step: Step): Step {
   if (!has(step, 'ExecReload')) return step
+  set(step, { hasReloaded: false })
   return spawn(enter(step, 'reload', step.rules.startTimeoutMs), 'ExecReload')
 }
 
@@ -301,7 +302,7 @@ function onControlExited(step: Step, exit: ProcessExit): Step {
       return result === 'success' ? enterRunning(step) : enterSignal(step, 'stop-sigterm', result)
     case 'reload':
       // A failed reload leaves the service running.
-      return enterRunning(step)
+      return enterRunning(set(step, { hasReloaded: result === 'success' }))
     case 'stop':
       return enterSignal(step, 'stop-sigterm', result)
     case 'stop-post':

@@ -56,6 +56,8 @@ export const serviceStateSchema = v.object({
   deadlineMs: optionalNumber,
   /** The monotonic time at which the service entered `running`. `RuntimeMaxSec=` counts from here, across reloads. */
   upSinceMs: optionalNumber,
+  /** Whether all commands of the last `ExecReload=` have succeeded. */
+  hasReloaded: v.optional(v.boolean()),
   /** A stop was requested, which suppresses `Restart=`. */
   stopAsked: v.boolean(),
   /** systemd's InvocationID: 32 hex digits, new for every start. */

@@ -109,6 +109,49 @@ export const contractCases: readonly ContractCase[] = [
       }),
   },
   {
+    name: 'a reload runs the ExecReload= of the text that was loaded last, tells its result, and keeps the process',
+    run: (open) =>
+      withUnits(open, ['contract-reload.service'], async (units) => {
+        const name = 'contract-reload.service'
+        const load = async (line: string): Promise<void> => {
+          const unit = loadableUnit(`[Service]\nExecStart=/bin/sleep infinity\n${line}\n`)
+          await units.load(name, unit)
+          await units.reload()
+          strictEqual(await units.read(name), unit.text)
+        }
+        await load('ExecReload=/bin/true')
+        await rejects(units.reloadUnit(name), hasCode('systemd/refused'))
+        await units.start(name)
+        const { invocationId } = await waitForUnitState(units, name, 'running', isRunning)
+        await units.reloadUnit(name)
+        for (const line of ['ExecReload=/bin/false', '']) {
+          await load(line)
+          await rejects(units.reloadUnit(name), hasCode('systemd/refused'))
+        }
+        strictEqual((await waitForUnitState(units, name, 'running', isRunning)).invocationId, invocationId)
+      }),
+  },
+  {
+    name: 'a unit that was stopped with a requirement is told apart from one that was stopped by itself',
+    run: (open) =>
+      withUnits(open, ['contract-user.service', 'contract-used.service'], async (units) => {
+        const [name, unit] = ['contract-user.service', 'contract-used.service']
+        await units.load(unit, sleeper('used'))
+        await units.load(name, loadableUnit(`[Unit]\nRequires=${unit}\nAfter=${unit}\n${sleeper('user').text}`))
+        await units.reload()
+        const after = async (verb: 'start' | 'stop', target: string) => {
+          await units[verb](target)
+          await untilDone(units, target, verb)
+          return await units.findStoppedRequirements(name, [unit])
+        }
+        await after('start', name)
+        deepStrictEqual(await after('stop', name), [])
+        await after('start', name)
+        deepStrictEqual(await after('stop', unit), [{ unit, isActive: false }])
+        deepStrictEqual(await after('start', unit), [{ unit, isActive: true }])
+      }),
+  },
+  {
     name: 'a unit with AtMostOne=true runs only until its fencing deadline, and is killed if it does not stop',
     run: (open) =>
       withUnits(open, ['contract-one@a.service'], async (units) => {

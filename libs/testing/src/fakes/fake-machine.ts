@@ -66,10 +66,13 @@ export function createFakeMachine(clock: Clock) {
     slowStart: new Set<string>(),
     slowStop: new Set<string>(),
     refuseStop: new Set<string>(),
+    failNextReload: new Set<string>(),
   }
   /** The stamps of timers. They survive a reboot and an unload. */
   const timerStamps = new Map<string, number>()
   const bus = { isConnected: true }
+  /** The outcome of the pull of each image that a test has named. Other pulls succeed at once. */
+  const pulls = new Map<string, () => Promise<string | undefined>>()
   const stopWaiters = new Set<() => void>()
   let graph: UnitGraph = new Map()
   let invocations = 0
@@ -196,7 +199,7 @@ export function createFakeMachine(clock: Clock) {
     ])
   }
 
-  const state = { units, machineUnits, hub, calls, logs, timerStamps, faults, bus, stopWaiters, jobs, fencer }
+  const state = { units, machineUnits, hub, calls, logs, timerStamps, faults, bus, pulls, stopWaiters, jobs, fencer }
   return { ...state, launch, settle, end, requireUnit, updateGraph, wakeStopWaiters }
 }
 

@@ -29,6 +29,10 @@ export type FakeSystemd = {
   readonly calls: () => readonly RecordedSystemdCall[]
   /** The next start of the unit is accepted and then fails: state `failed`, result `exit-code`, status 1. */
   readonly failNextStart: (name: string) => void
+  /** The unit's next `ExecReload=` fails. So does every one whose program is `/bin/false`. */
+  readonly failNextReload: (name: string) => void
+  /** Each pull of the image waits for `pull`, and fails with the message that it resolves to, if any. */
+  readonly onPull: (image: string, pull: () => Promise<string | undefined>) => void
   /** Starts of the unit stay `activating`, their job `running`, until `finishStart`; `crash` fails them. */
   readonly slowStart: (name: string) => void
   readonly finishStart: (name: string) => void
@@ -81,6 +85,8 @@ export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Cl
         .sort(),
     calls: () => [...calls],
     failNextStart: (name) => void faults.failNextStart.add(name),
+    failNextReload: (name) => void faults.failNextReload.add(name),
+    onPull: (image, pull) => void machine.pulls.set(image, pull),
     slowStart: (name) => void faults.slowStart.add(name),
     finishStart: (name) => {
       faults.slowStart.delete(name)

@@ -14,6 +14,7 @@ import {
   type LoadableUnit,
   lastLogLines,
   portsAndHealthCheck,
+  pullMissingImage,
   readUnitDefinition,
   requireManageableName,
   SystemdError,
@@ -21,6 +22,7 @@ import {
   type UnitPorts,
   type UnitRuntimeState,
   unitNameTakenError,
+  unitReloadError,
   unitTypeOf,
 } from '@cluster/unit-manager'
 
@@ -78,6 +80,17 @@ export function openFakeUnitManager(machine: FakeMachine): UnitManager {
     start: unitCall('start', (_machine, name) => run(machine, name, 'start')),
     restart: unitCall('restart', (_machine, name) => run(machine, name, 'restart')),
     stop: unitCall('stop', stop),
+    reloadUnit: unitCall('reload-unit', reloadUnit),
+    pullImage: (found) =>
+      pullMissingImage(found, async ([, verb]) => {
+        if (verb !== 'pull') return 'no such image'
+        calls.push(`pull ${found.image}`)
+        return await machine.pulls.get(found.image)?.()
+      }),
+    findStoppedRequirements: async (name, requirements) => {
+      requireConnection()
+      return machine.jobs.findStoppedRequirements(name, requirements)
+    },
     setFencingDeadline: async (name, deadline) => {
       requireOpen()
       fencer.setDeadline(name, deadline)
@@ -148,6 +161,15 @@ function stop({ units, machineUnits, jobs }: FakeMachine, name: string): void {
     )
   }
   jobs.ask(name, 'stop')
+}
+
+function reloadUnit({ units, faults }: FakeMachine, name: string): void {
+  const { read, activeState } = units.get(name) ?? {}
+  const commands = read?.definition?.kind === 'service' ? read.definition.service.commands.ExecReload : []
+  if (commands.length === 0) throw unitReloadError(name, 'no-command')
+  if (activeState !== 'active') throw unitReloadError(name, 'not-running')
+  const hasFailed = faults.failNextReload.delete(name) || commands.some(({ path }) => path.endsWith('/bin/false'))
+  if (hasFailed) throw unitReloadError(name, 'failed')
 }
 
 async function unload(machine: FakeMachine, name: string): Promise<void> {

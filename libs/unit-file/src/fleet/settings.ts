@@ -248,3 +248,6 @@ function oneOf<const Word extends string>(...words: readonly Word[]) {
 function matching(pattern: RegExp) {
   return (text: string): string | undefined => (pattern.test(text) ? text : undefined)
 }
+
+/** The directory in which a machine has the files of units, each set in a subdirectory named after its `FileSet=`. */
+export const fileSetsDirectory = '/var/lib/fleet/files'

@@ -1,7 +1,7 @@
 /** The input of lint rules: a parsed file with its assignments, and a unit made of a main file and drop-ins. */
 
 import { groupBy } from '@cluster/prelude'
-import { filesPlaceholder } from '../fleet/settings.ts'
+import { fileSetsDirectory, filesPlaceholder } from '../fleet/settings.ts'
 import { baseName } from '../names/path-text.ts'
 import { expandSpecifiers, placeholderSpecifierContext } from '../names/specifiers.ts'
 import { type UnitNameParts, type UnitType, unitNameParts, unitTypes } from '../names/unit-name.ts'
@@ -90,7 +90,7 @@ export function parseLintedFile({ path, text: given, mode }: LintFile) {
 }
 
 /** Lint's stand-in for the directory that `apply` writes in place of `${FLEET_FILES}`. */
-export const placeholderFilesDirectory = '/var/lib/fleet/files/HASH'
+export const placeholderFilesDirectory = `${fileSetsDirectory}/HASH`
 
 /** Builds a unit from its main file and its drop-ins, which must be in the order in which they apply. */
 export function assembleLintedUnit(

@@ -6,7 +6,7 @@
 import { dependencyFailedMessage } from '../diagnose/job-problem.ts'
 import { SystemdError } from '../errors.ts'
 import { classifyActiveState, hasEnded } from '../states.ts'
-import type { JobKind, UnitJob } from '../unit-manager.ts'
+import type { JobKind, StoppedRequirement, UnitJob } from '../unit-manager.ts'
 import {
   type Job,
   type JobPhase,
@@ -59,6 +59,8 @@ export type JobQueue = {
   readonly lastRequested: (name: string) => UnitJob | undefined
   /** Why the last requested job failed, if the unit's state does not show it. */
   readonly failureReasonOf: (name: string) => string | undefined
+  /** As `UnitManager.findStoppedRequirements`. */
+  readonly findStoppedRequirements: (name: string, requirements: readonly string[]) => readonly StoppedRequirement[]
   readonly forget: (name: string) => void
 }
 
@@ -70,6 +72,9 @@ const isFailure = (result: string): boolean => result !== 'done' && result !== '
 export function createJobQueue(target: JobQueueCallbacks): JobQueue {
   const jobs = new Map<string, Job>()
   const requested = new Map<string, RequestedJob>()
+
+  /** For each unit, the units of the transaction that last stopped it. Its next start clears the entry. */
+  const stoppedWith = new Map<string, readonly string[]>()
 
   const activity = (name: string) => classifyActiveState(target.activeStateOf(name))
   const isUp = (name: string): boolean => /^(?:running|starting)$/.test(activity(name))
@@ -90,8 +95,13 @@ export function createJobQueue(target: JobQueueCallbacks): JobQueue {
     })
   }
 
-  const queueStop = (name: string): void => {
-    for (const other of planStop(target.graph(), name, isUpOrQueued)) queue(other, 'stop')
+  /** @param boundTo the unit whose end is the cause of this stop */
+  const queueStop = (name: string, boundTo?: string): void => {
+    const stops = planStop(target.graph(), name, isUpOrQueued)
+    for (const other of stops) {
+      stoppedWith.set(other, boundTo === undefined ? stops : [boundTo, ...stops])
+      queue(other, 'stop')
+    }
   }
 
   /** @param restarts the units that must be stopped before they are started */
@@ -129,7 +139,10 @@ export function createJobQueue(target: JobQueueCallbacks): JobQueue {
         else target.begin(name, 'stop')
       } else if (now === 'running') finish(name, 'done')
       // A unit that is already activating needs no second start; the job waits for it.
-      else if (now !== 'starting') target.begin(name, 'start')
+      else if (now !== 'starting') {
+        stoppedWith.delete(name)
+        target.begin(name, 'start')
+      }
     }
   }
 
@@ -166,7 +179,7 @@ export function createJobQueue(target: JobQueueCallbacks): JobQueue {
       else if (hasEnded(is)) finish(name, hasFailed ? 'failed' : 'done')
     }
     if (classifyActiveState(was) === 'running' && classifyActiveState(is) !== 'running' && job?.phase !== 'stop') {
-      for (const other of unitsBoundTo(target.graph(), name)) if (isUp(other)) queueStop(other)
+      for (const other of unitsBoundTo(target.graph(), name)) if (isUp(other)) queueStop(other, name)
     }
     run()
   }
@@ -191,7 +204,12 @@ export function createJobQueue(target: JobQueueCallbacks): JobQueue {
     of: (name) => jobs.get(name),
     lastRequested: (name) => requested.get(name)?.job,
     failureReasonOf: (name) => requested.get(name)?.why,
+    findStoppedRequirements: (name, requirements) =>
+      requirements
+        .filter((unit) => stoppedWith.get(name)?.includes(unit))
+        .map((unit) => ({ unit, isActive: activity(unit) === 'running' && !jobs.has(unit) })),
     forget: (name) => {
+      stoppedWith.delete(name)
       jobs.delete(name)
       requested.delete(name)
       run()

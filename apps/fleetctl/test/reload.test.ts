@@ -1,0 +1,58 @@
+/** `fleetctl reload`, and what the commands say about a start that waits for another unit. */
+import { expect, it } from 'vitest'
+import { advance, fleetctlIn, type World, worldWith } from './world.ts'
+
+const plain = '[Service]\nExecStart=/bin/sleep infinity\n'
+const reloadable = `${plain}ExecReload=/bin/kill -HUP $MAINPID\n`
+const reloads = ({ cluster }: World): readonly number[] =>
+  cluster.machines.map(({ systemd }) => systemd.calls().filter((call) => call.startsWith('reload-unit')).length)
+
+it('reloads a global unit one machine at a time, and stops at the first failure', async () => {
+  const world = await worldWith({ 'edge.service': `${reloadable}[X-Fleet]\nGlobal=true\n`, 'a.service': reloadable })
+  await fleetctlIn(world, ['start', 'edge', 'a'])
+  const { systemd } = world.cluster.machine(1)
+  systemd.failNextReload('edge.service')
+  systemd.say('edge.service', 'unknown directive')
+  const failed = await fleetctlIn(world, ['reload', 'edge', 'a'])
+  expect([failed.exit, reloads(world)]).toEqual([1, [1, 1, 0]])
+  expect(failed.stdout + failed.stderr).toMatchInlineSnapshot(`
+    "Unit edge.service reloaded on m1
+    Unable to reload edge.service on m2: reload of edge.service: ExecReload= has failed
+      it said: unknown directive
+      correct what its log complains about, and reload it again
+    edge.service was not reloaded on m3.
+    Not reloaded: a.service.
+    "
+  `)
+
+  const again = await fleetctlIn(world, ['reload', 'edge', '--output', 'json'])
+  expect([again.exit, reloads(world)]).toEqual([0, [2, 2, 1]])
+  expect(JSON.parse(again.stdout)).toMatchObject([{ unit: 'edge.service', action: 'reloaded' }])
+  await advance(world, 3000)
+  expect((await fleetctlIn(world, ['status'])).exit).toBe(0)
+})
+
+it('refuses a unit without ExecReload= and one that does not run, and names the remedy', async () => {
+  const world = await worldWith({ 'a.service': plain, 'b.service': reloadable })
+  await fleetctlIn(world, ['start', 'a'])
+  await fleetctlIn(world, ['load', 'b'])
+  const refused = await fleetctlIn(world, ['reload', 'a'])
+  expect(refused).toMatchObject({ exit: 1, stderr: expect.stringContaining('a.service has no ExecReload=') })
+  const [, remedy = ''] = /"fleetctl (.*?)"/.exec(refused.stderr) ?? []
+  expect((await fleetctlIn(world, remedy.split(' '))).exit).toBe(0)
+  expect(await fleetctlIn(world, ['reload', 'b'])).toMatchObject({
+    exit: 1,
+    stderr: expect.stringContaining('it does not run'),
+  })
+  expect(reloads(world)).toEqual([0, 0, 0])
+})
+
+it('start, status and why name the unit that StartAfter= waits for', async () => {
+  const world = await worldWith({ 'web.service': `${plain}[X-Fleet]\nStartAfter=db.service\n`, 'db.service': plain })
+  for (const argv of [['start', '--block-attempts=1', 'web'], ['status'], ['status', 'web'], ['why', 'web']]) {
+    const { stdout, stderr } = await fleetctlIn(world, argv)
+    expect(stdout + stderr, argv.join(' ')).toContain('waits until db.service is ready (StartAfter=)')
+  }
+  expect((await fleetctlIn(world, ['start', 'db', 'web'])).exit).toBe(0)
+  expect(world.cluster.runsOn('web.service')).toHaveLength(1)
+})

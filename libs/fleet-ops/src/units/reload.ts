@@ -1,0 +1,101 @@
+/** Runs `ExecReload=`: one unit at a time, and a global unit one machine at a time. The first failure ends it. */
+import {
+  catchUnsupportedRoute,
+  type FleetUnit,
+  type FleetUnitState,
+  hasAgentAcceptedOrder,
+  isFleetApiError,
+  type UnitFailureReason,
+} from '@cluster/fleet-api/browser'
+import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
+import type { OpsContext } from '../context.ts'
+import type { OperationEvents } from '../events.ts'
+import { pollUnits, type WaitProgressEvent } from '../wait/poll-units.ts'
+import { deriveUnitFailureReason, isUnitRunning } from '../wait/unit-status.ts'
+import { findUnitStates } from './lookup.ts'
+
+/** What `reloadUnits` reports. `remaining` are the units, and `remainingMachines` the machines, that it has left alone. */
+export type ReloadEvent =
+  | WaitProgressEvent
+  | { readonly kind: 'reloaded'; readonly unit: string; readonly machineId: string }
+  | {
+      readonly kind: 'reload-failed'
+      readonly unit: string
+      readonly machineId?: string | undefined
+      readonly reason: UnitFailureReason
+      readonly remaining: readonly string[]
+      readonly remainingMachines: readonly string[]
+    }
+
+export type ReloadOptions = {
+  /** Limit of each wait. Absent: no limit. */
+  readonly timeoutMs?: number | undefined
+  /** Names of units to skip silently unless they are running, such as the matches of a pattern. */
+  readonly onlyIfRunning?: ReadonlySet<string> | undefined
+}
+
+/** Reloads the units in the order given, wherever they run, and waits for each reload before it begins the next. */
+export async function* reloadUnits(
+  context: OpsContext,
+  units: readonly FleetUnit[],
+  { timeoutMs, onlyIfRunning }: ReloadOptions = {},
+): OperationEvents<ReloadEvent> {
+  for (const [index, { name: unit, options, machineId: placedOn }] of units.entries()) {
+    const failed = { kind: 'reload-failed', unit, remaining: units.slice(index + 1).map(({ name }) => name) } as const
+    const states = await findUnitStates(context.fleet, [unit], context.signal)
+    const isOwn = ({ machineId }: FleetUnitState): boolean => machineId === placedOn || isGlobalUnit(unit, options)
+    const machineIds = states.filter((state) => isOwn(state) && isUnitRunning(state)).map(({ machineId }) => machineId)
+    if (machineIds.length === 0 && onlyIfRunning?.has(unit) !== true) {
+      const reason = { kind: 'not-running', text: 'it does not run', hint: `see why: fleetctl status ${unit}` }
+      yield { ...failed, reason, remainingMachines: [] }
+      return false
+    }
+    for (const [at, machineId] of machineIds.entries()) {
+      const reason = yield* reloadOn(context, unit, machineId, timeoutMs)
+      if (reason !== undefined) {
+        yield { ...failed, machineId, reason, remainingMachines: machineIds.slice(at + 1) }
+        return false
+      }
+      yield { kind: 'reloaded', unit, machineId }
+    }
+  }
+  return true
+}
+
+/** An order expires after this time, unless the agent has taken it. */
+const orderTtlMs = 30_000
+
+/** Resolves to the reason if the reload has failed. */
+async function* reloadOn(
+  context: OpsContext,
+  name: string,
+  machineId: string,
+  timeoutMs: number | undefined,
+): AsyncGenerator<WaitProgressEvent, UnitFailureReason | undefined> {
+  let order: string
+  try {
+    order = await catchUnsupportedRoute(context.fleet.order(name, { kind: 'reload', machineId }, context.signal))
+  } catch (error) {
+    if (!isFleetApiError(error) || error.answer?.status !== 409) throw error
+    return { kind: 'refused', text: error.answer.message }
+  }
+  if (order === 'unsupported') return { kind: 'unsupported', text: 'the original fleetd cannot reload units' }
+  let reason: UnitFailureReason | undefined
+  const timedOut = yield* pollUnits(context, {
+    names: [name],
+    goal: 'reloaded',
+    timeoutMs,
+    check(_, { states }, elapsedMs) {
+      const state = states.find((one) => one.machineId === machineId)
+      const { job } = state?.report ?? {}
+      if (state === undefined) reason = { kind: 'gone', text: 'the machine is lost, or does not have it any more' }
+      else if (job?.result === 'running') return { isDone: false }
+      else if (!hasAgentAcceptedOrder(state.report, order)) {
+        if (elapsedMs < orderTtlMs) return { isDone: false }
+        reason = { kind: 'no-answer', text: 'the fleetd of the machine has not taken the order; it may be too old' }
+      } else if (job?.kind === 'reload' || !isUnitRunning(state)) reason = deriveUnitFailureReason(state)
+      return { isDone: true }
+    },
+  })
+  return timedOut.length > 0 ? { kind: 'timeout', text: 'the reload has not ended in time; it goes on' } : reason
+}

@@ -1,0 +1,88 @@
+/** The agent's side of an update: finds out what each changed text needs, and fetches that before the text is loaded. */
+import type { TargetUnit } from '@cluster/scheduler'
+import { readFleetSettings, type UnitOption } from '@cluster/unit-file'
+import { hasEnded, type UnitManager, type UnitRuntimeState } from '@cluster/unit-manager'
+import type { FleetEvents } from '../events.ts'
+import type { ClusterView } from '../registry/cluster-view.ts'
+import type { Checkpointer } from './checkpoint.ts'
+import type { MachineAndBootId } from './ended-runs.ts'
+import { createFileSets, type FileSetsOptions } from './file-sets.ts'
+import { createLoadedTexts } from './loaded-texts.ts'
+import type { ManagedUnits } from './managed-units.ts'
+import { createPrefetcher, type PrefetcherOptions, type PrefetchNeeds, prefetchNeedsOf } from './prefetch.ts'
+import { type TextChange, textChangeOf } from './text-changes.ts'
+
+export type UnitUpdatesOptions = FileSetsOptions &
+  Pick<PrefetcherOptions, 'onChange' | 'random'> & {
+    readonly units: UnitManager
+    readonly managed: ManagedUnits
+    readonly checkpointer: Checkpointer
+    readonly here: MachineAndBootId
+    readonly events: FleetEvents
+    /** Called when a unit counts as launched with a text that differs only in its settings. */
+    readonly onAdopted: () => void
+  }
+
+type Runtimes = ReadonlyMap<string, UnitRuntimeState>
+
+export function createUnitUpdates(options: UnitUpdatesOptions) {
+  const { units, managed, checkpointer, here, onAdopted } = options
+  const texts = createLoadedTexts(units, managed, checkpointer)
+  const fileSets = createFileSets(options)
+  const prefetcher = createPrefetcher({ ...options, fileSets })
+
+  /** The file sets of the texts that are wanted or loaded, and of those that a running process has had. */
+  function usedFileSets(wanted: readonly TargetUnit[], runtimes: Runtimes, view: ClusterView): ReadonlySet<string> {
+    const named = [
+      ...wanted.map(({ name }) => view.units.get(name)?.options),
+      ...Array.from(runtimes.values(), ({ hash }) => texts.optionsOf(hash)),
+    ].flatMap((text) => (text && fileSetOf(text)) ?? [])
+    const ofRuns = Object.entries(checkpointer.record().updatedRuns).flatMap(([unit, run]) =>
+      hasEnded(runtimes.get(unit)?.activeState ?? 'inactive') ? [] : run.fileSets,
+    )
+    return new Set([...named, ...ofRuns])
+  }
+
+  return {
+    /**
+     * Call it in every round, before the planning.
+     * @returns what each launched unit with a changed text needs, and the units whose text cannot be loaded yet
+     */
+    async observe(targets: readonly TargetUnit[], runtimes: Runtimes, view: ClusterView) {
+      await texts.refresh(runtimes, view)
+      const wanted = targets.filter(({ targetState }) => targetState === 'loaded' || targetState === 'launched')
+      const changes = new Map<string, TextChange>()
+      const needs = new Map<string, PrefetchNeeds>()
+      for (const { name, targetState } of wanted) {
+        const [stored, runtime, state] = [view.units.get(name), runtimes.get(name), managed.get(name)]
+        if (stored === undefined) continue
+        const change = runtime && textChangeOf({ stored, state, runtime, optionsOf: texts.optionsOf, here })
+        if (change === 'settings' && runtime?.hash === stored.hash) {
+          // fleetd has ended between the load and the checkpoint.
+          managed.dispatch(name, { type: 'text-adopted', hash: stored.hash })
+          onAdopted()
+        } else if (change !== undefined && targetState === 'launched') changes.set(name, change)
+        if (runtime?.hash === stored.hash || (change === 'settings' && !stored.skipsRun)) continue
+        const found = prefetchNeedsOf(stored, runtime)
+        if (found !== undefined) needs.set(name, found)
+      }
+      // The files of a text that cannot be read are unknown.
+      if ([...runtimes.values()].every(({ hash }) => texts.optionsOf(hash) !== undefined)) {
+        fileSets.collect(() => usedFileSets(wanted, runtimes, view))
+      }
+      return { changes, fetching: prefetcher.update(needs) }
+    },
+    saveBeforeLoad: texts.saveBeforeLoad,
+    fetchReports: prefetcher.reports,
+    /** Cancels all fetches. */
+    close: (): void => void prefetcher.update(new Map()),
+  }
+}
+
+const fileSetByText = new WeakMap<readonly UnitOption[], string | undefined>()
+
+/** Cached, because every round asks for the file set of every unit. */
+function fileSetOf(options: readonly UnitOption[]): string | undefined {
+  if (!fileSetByText.has(options)) fileSetByText.set(options, readFleetSettings('', options).fileSet)
+  return fileSetByText.get(options)
+}

@@ -1,0 +1,35 @@
+/** `StartAfter=` names units and templates, and waits until each has a ready member on any machine. Pure. */
+import { isUnitReady } from '@cluster/fleet-api/browser'
+import { groupOf } from '@cluster/rollout'
+import { readFleetSettings } from '@cluster/unit-file'
+import type { ClusterView, RegistryUnit } from './cluster-view.ts'
+import type { UnitState } from './codec.ts'
+
+const startAfterByUnit = new WeakMap<RegistryUnit, readonly string[]>()
+
+/** The names in a unit's `StartAfter=`. They are cached, because the leader asks for those of every unit. */
+export function startAfterOf(unit: RegistryUnit | undefined): readonly string[] {
+  if (unit === undefined) return []
+  const names =
+    startAfterByUnit.get(unit) ??
+    (unit.text.includes('StartAfter') ? readFleetSettings(unit.name, unit.options).startAfter : [])
+  startAfterByUnit.set(unit, names)
+  return names
+}
+
+/** The ready members of a unit or template on registered machines. */
+export function* readyMembersOf(
+  { states, machines }: Pick<ClusterView, 'states' | 'machines'>,
+  name: string,
+): Iterable<{ readonly unit: string; readonly state: UnitState }> {
+  const [, prefix] = /^(.*@)\.\w+$/.exec(name) ?? []
+  const units =
+    prefix === undefined
+      ? [name]
+      : [...states.keys()].filter((unit) => unit.startsWith(prefix) && groupOf(unit) === name)
+  for (const unit of units.sort()) {
+    for (const state of states.get(unit)?.values() ?? []) {
+      if (machines.has(state.machine) && isUnitReady(state)) yield { unit, state }
+    }
+  }
+}
