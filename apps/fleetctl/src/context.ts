@@ -2,7 +2,7 @@
 
 import type { Io } from '@cluster/cli'
 import type { FleetClient } from '@cluster/fleet-api'
-import type { UnitFileReader } from '@cluster/fleet-ops'
+import type { UnitFileReader, VerbLimits } from '@cluster/fleet-ops'
 import type { Clock } from '@cluster/prelude'
 import type { ProcessJournalQuery } from '@cluster/supervisor'
 import type { HostUnit, JournalEntry } from '@cluster/unit-manager'
@@ -67,4 +67,8 @@ export type CommandContext = {
 }
 
 /** The context of a command that talks to fleetd: the common dependencies, plus an open API client. */
-export type FleetContext = CommandContext & { readonly fleet: FleetClient }
+export type FleetContext = CommandContext & {
+  readonly fleet: FleetClient
+  /** Set if the arguments have named folders, whose units are now among them. */
+  readonly verbLimits?: VerbLimits | undefined
+}

@@ -56,10 +56,12 @@ export const defineFleetCommand = <F extends Flags = Record<never, never>>({
       if (expanded === undefined) return exitCodes.failed
       const invocation = { ...given, args: expanded.args }
       const runWith = (signal: AbortSignal): Promise<number> =>
-        run({ ...context, files: expanded.files, fleet, signal }, invocation).catch((error: unknown) => {
-          printFailure(context, typeof errorPrefix === 'string' ? errorPrefix : errorPrefix(invocation), error)
-          return errorExitCode
-        })
+        run({ ...context, files: expanded.files, verbLimits: expanded.verbLimits, fleet, signal }, invocation).catch(
+          (error: unknown) => {
+            printFailure(context, typeof errorPrefix === 'string' ? errorPrefix : errorPrefix(invocation), error)
+            return errorExitCode
+          },
+        )
       const running = isEndless(given.flags)
         ? runUntilStdoutCloses(context.io, context.signal, runWith)
         : runWith(context.signal)
@@ -114,13 +116,11 @@ async function withQuadlet(
   { io, files, fleet, signal }: FleetContext,
   use: QuadletCommandKind | undefined,
   { args }: Invocation,
-): Promise<Pick<QuadletArguments, 'args' | 'files'> | undefined> {
+): Promise<Omit<QuadletArguments, 'problems'> | undefined> {
   if (use === undefined || !args.some(isQuadletArgument)) return { args, files }
   const cluster = new Map((await fleet.listUnits(signal)).map((unit) => [unit.name, unit.options]))
   const found = await (await import('./files/quadlet-files.ts')).expandQuadletArguments(args, files, use, cluster)
-  for (const { path, line, severity, message, remedy } of found.problems) {
-    if (severity === 'error' || use !== 'act')
-      io.stderr.write(`${path}:${line}: ${severity}: ${message}\n  ${remedy}\n`)
-  }
+  for (const { path, line, severity, message, remedy } of found.problems)
+    io.stderr.write(`${path}:${line}: ${severity}: ${message}\n  ${remedy}\n`)
   return found.problems.some(({ severity }) => severity === 'error') ? undefined : found
 }

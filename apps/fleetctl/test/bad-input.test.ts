@@ -69,7 +69,7 @@ it.each<readonly [string, Readonly<Record<string, string | FileReadResult>>, rea
     { 'units/a.service': unit() },
     ['units'],
     'Error creating units: unable to find Unit(units.service) in Registry or on filesystem\n' +
-      'units is a folder; for its units: fleetctl start units/*\n',
+      'units is a folder; for all of it: fleetctl start units/\n',
   ],
   [
     'a good unit and one that is not there',

@@ -58,6 +58,8 @@ export type FleetctlOptions = {
 /** What is around fleetctl, with any cluster that a client can talk to. */
 export type AnyWorld = Computer & { readonly openFleet: CommandContext['openFleet'] }
 
+const globParts: Readonly<Record<string, string>> = { '**/': '(?:.*/)?', '*': '[^/]*', '.': '\\.' }
+
 /** A long sleep passes in steps of this length, so that an event of the cluster or Ctrl-C can end it. */
 const sleepStepMs = 250
 
@@ -103,7 +105,7 @@ export async function fleetctlWith(
       )
     },
     glob: async (pattern) => {
-      const expression = new RegExp(`^${pattern.replaceAll('.', '\\.').replaceAll('*', '[^/]*')}$`)
+      const expression = new RegExp(`^${pattern.replace(/\*\*\/|[*.]/g, (part) => globParts[part] ?? part)}$`)
       return [...world.files.keys()].filter((path) => expression.test(path))
     },
   }

@@ -34,7 +34,7 @@ export type SubmitEvent =
 type ReachedEvent = UnitEvent<'reached', { currentState: string | undefined; machineId: string | undefined }>
 
 /** The request was accepted, and no `reached` event follows: the unit is global, or the caller does not wait. */
-type TriggeredEvent = UnitEvent<'triggered', { isGlobal: boolean }>
+type TriggeredEvent = UnitEvent<'triggered', { isGlobal: boolean; verb?: 'load' | 'start' }>
 
 /** The result of a start on one machine. */
 export type MachineStartResult = { readonly state: FleetUnitState; readonly outcome: StartOutcome }

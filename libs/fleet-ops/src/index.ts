@@ -36,6 +36,7 @@ export {
   type SubmissionPlan,
   type SubmissionStep,
   type SubmitCommandName,
+  type VerbLimits,
 } from './units/submission.ts'
 export {
   type SubmissionErrorText,

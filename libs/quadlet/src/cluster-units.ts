@@ -67,7 +67,7 @@ export function translateQuadletSet(set: QuadletFileSet): TranslatedQuadletSet {
     const texts = [service, ...systemdDropInsOf(sources, service.name, service.path)].map(({ text }) => text)
     return { ...service, text: texts.join('\n\n') }
   })
-  const linked = linkSharedResources(merged, foreign, cluster, sources)
+  const linked = linkSharedResources(merged, foreign, { cluster, owner: set.name, files: sources })
   const services = inDependencyOrder(linked.services, set.only)
   const twice = units.flatMap(({ name, path }) => {
     const other = [...generated, ...units].find((each) => each.name === name)?.path ?? path
@@ -91,7 +91,7 @@ export function translateQuadletSet(set: QuadletFileSet): TranslatedQuadletSet {
       ...copies.map(({ name, path }): QuadletProblem => {
         const message = `${ownerOfUnit(cluster, name)}/ has this network already, and the containers of both share it`
         const remedy = 'to keep them apart, rename the file; otherwise it can be removed'
-        return { severity: 'warning', kind: 'hidden-file', path, line: 1, message, remedy }
+        return { severity: 'warning', kind: 'shared-resource', path, line: 1, message, remedy }
       }),
       ...sources.flatMap(outsideOf),
     ].filter((problem) => isMeant(problem.path) && !isStandIn(problem)),

@@ -1,5 +1,6 @@
 /** Compares new Quadlet services with the units that the cluster already has. */
-import { readOptionsOrEmpty, type UnitOption } from '@cluster/unit-file'
+import { readOptionsOrEmpty, readRequirements, type UnitOption } from '@cluster/unit-file'
+import { createsResource, valuesOfKey } from './folder-unit.ts'
 import { fileError, type QuadletProblem } from './problem.ts'
 import type { QuadletService } from './translate.ts'
 
@@ -16,7 +17,7 @@ export const sourceDirectoryKey = 'X-Folder'
 export const sourceDirectoryOfUnit = (cluster: ClusterUnits, unit: string): string | undefined =>
   unitOptionValue(cluster.get(unit), sourceDirectoryKey)
 
-/** The [Unit] key in which `apply` records the application that a network belongs to. */
+/** The [Unit] key in which `apply` records the application of a network, volume, pod or image. */
 export const applicationKey = 'X-Application'
 
 /** The directory or application that a cluster unit was made from, if the unit says so. */
@@ -61,4 +62,25 @@ export function checkAgainstClusterUnits(
       return { severity: 'warning', kind: 'removed-file', path: '', line: 1, message, remedy }
     })
   return [...ofServices, ...removed]
+}
+
+/** The networks, volumes and images among `units` that another unit uses, each with one such user. */
+export function findResourceUsers(cluster: ClusterUnits, units: readonly string[]): ReadonlyMap<string, string> {
+  const resources = new Set(units.filter((name) => createsResource(cluster.get(name))))
+  const others = resources.size === 0 ? [] : [...cluster].filter(([name]) => !units.includes(name))
+  return new Map(
+    others.flatMap(([user, options]) =>
+      valuesOfKey(options, 'Unit', 'Wants').flatMap((name) => (resources.has(name) ? [[name, user] as const] : [])),
+    ),
+  )
+}
+
+/** Like `findResourceUsers`, with the units that these follow: removing any would take the user off its machine. */
+export function findSharedUnits(cluster: ClusterUnits, units: readonly string[]): ReadonlyMap<string, string> {
+  const users = new Map(findResourceUsers(cluster, units))
+  // `users` grows during the loop.
+  for (const [name, user] of users)
+    for (const peer of readRequirements(name, cluster.get(name) ?? []).machineOf)
+      if (units.includes(peer)) users.set(peer, user)
+  return users
 }

@@ -28,7 +28,15 @@ export const isResourceUnit = ({ path = '' }: FolderUnit): boolean =>
 
 /** The name of the podman volume or network that a unit creates. */
 export const createdResourceName = (options: readonly UnitOption[], kind: 'volume' | 'network'): string | undefined =>
-  new RegExp(` ${kind} create (?:.* )?(\\S+)$`).exec(valuesOfKey(options, 'Service', 'ExecStart').at(-1) ?? '')?.[1]
+  new RegExp(` ${kind} create (?:.* )?(\\S+)$`).exec(startCommandOf(options))?.[1]
+
+/** Whether a unit creates a volume, a network or an image. These stay when the unit stops. */
+export const createsResource = (options: readonly UnitOption[] = []): boolean =>
+  /podman(?: \S+)*? (?:(?:volume|network) create|(?:image|artifact) pull|build) /.test(startCommandOf(options)) &&
+  !options.some(({ section }) => section === 'X-Container')
+
+const startCommandOf = (options: readonly UnitOption[]): string =>
+  valuesOfKey(options, 'Service', 'ExecStart').at(-1) ?? ''
 
 export const isOneshot = (options: readonly UnitOption[]): boolean =>
   valuesOfKey(options, 'Service', 'Type').at(-1) === 'oneshot'

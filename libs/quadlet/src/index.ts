@@ -12,7 +12,12 @@ export {
   type TranslatedQuadletSet,
   translateQuadletSet,
 } from './cluster-units.ts'
-export { type ClusterUnits, sourceDirectoryOfUnit, unitsFromSourceDirectory } from './existing-units.ts'
+export {
+  type ClusterUnits,
+  findSharedUnits,
+  sourceDirectoryOfUnit,
+  unitsFromSourceDirectory,
+} from './existing-units.ts'
 export { fileWriterWarnings, type LocalFile } from './files-unit.ts'
 export type { QuadletErrorKind, QuadletProblem, QuadletWarningKind } from './problem.ts'
 export type { TranslateOptions } from './quadlet.ts'
@@ -28,7 +33,7 @@ export {
 
 export { localPathsOf, placeOf, toFolderUnit } from './cluster-units.ts'
 export { asPeer, checkColocation, colocationLines, findStickyUnits, stickyLines } from './colocation.ts'
-export { applicationKey } from './existing-units.ts'
+export { applicationKey, findResourceUsers } from './existing-units.ts'
 export { renderSeedScript } from './files-unit.ts'
 export { type FolderUnit, isOneshot, isResourceUnit, unitsNamedBy, valuesOfKey } from './folder-unit.ts'
 export { describeManualUnit, findLoadOnlyUnits } from './load-only.ts'
@@ -36,6 +41,7 @@ export { holdsPrivateKey, shippedOwner } from './shipping-rules.ts'
 export {
   directoryOf,
   fileNameOf,
+  findIgnoredUnitFiles,
   findSourceLine,
   isDropInPath,
   isSkippedName,

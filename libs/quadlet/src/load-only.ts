@@ -9,8 +9,10 @@ export type LoadOnlyReason = 'triggered' | 'manual'
 /**
  * The units that must not be launched, unless a launched unit needs them. A job is manual if it has no `[Install]`, but
  * only in a directory with Quadlet files or other `[Install]` sections: units that are written for fleet have none.
+ *
+ * @param asked a unit that the user has named, and that is launched in any case
  */
-export function findLoadOnlyUnits(units: readonly FolderUnit[]): ReadonlyMap<string, LoadOnlyReason> {
+export function findLoadOnlyUnits(units: readonly FolderUnit[], asked?: string): ReadonlyMap<string, LoadOnlyReason> {
   const names = new Set(units.map(({ name }) => name))
   const known = (name: string): string => (names.has(name) ? name : (templateOf(name) ?? name))
   const triggered = new Set(units.flatMap((unit) => triggeredUnitName(unit.name, unit.options) ?? []).map(known))
@@ -22,6 +24,7 @@ export function findLoadOnlyUnits(units: readonly FolderUnit[]): ReadonlyMap<str
     if (isTriggered || (handlers.has(unit.name) && !isInstalled(unit))) loadOnly.set(unit.name, 'triggered')
     else if (usesInstall && isStartedByHand(unit) && !isInstalled(unit)) loadOnly.set(unit.name, 'manual')
   }
+  if (asked !== undefined) loadOnly.delete(asked)
   // `launched` grows during the loop.
   const launched = units.filter(({ name }) => !loadOnly.has(name))
   for (const unit of launched) {

@@ -30,6 +30,14 @@ export type QuadletWarningKind =
   | 'unread-owner'
   /** An earlier file with the same name takes precedence. */
   | 'hidden-file'
+  /** A file uses a volume, pod or container of another directory, or has a copy of its network. */
+  | 'shared-resource'
+  /** A network or volume is not removed with its directory, because another unit uses it. */
+  | 'still-used'
+  /** A unit file has a type that a cluster does not run. */
+  | 'ignored-unit'
+  /** A job that nothing asks for is not started with its directory. */
+  | 'only-loaded'
   /** The cluster still has a unit whose Quadlet file was removed from the submitted directory. */
   | 'removed-file'
   /** The file has changed, but a volume or network that already exists on a machine is not recreated. */

@@ -4,7 +4,7 @@
  */
 import { readOptionsOrEmpty, readRequirements, type UnitOption } from '@cluster/unit-file'
 import { type ClusterUnits, ownerOfUnit } from './existing-units.ts'
-import { createdResourceName, valuesOfKey } from './folder-unit.ts'
+import { createdResourceName, createsResource, valuesOfKey } from './folder-unit.ts'
 import { fileError, type QuadletProblem } from './problem.ts'
 import { quadletTypesByExtension } from './quadlet-types.ts'
 import type { QuadletFile, QuadletService } from './translate.ts'
@@ -33,8 +33,10 @@ export function standInsFor(
     const type = quadletTypesByExtension.get(extension)
     const unit = `${base}${type?.suffix}.service`
     const stored = cluster.get(unit)?.filter(({ section }) => section === `X-${type?.section}`)
-    // A file that was removed from this directory is missing, although the cluster still has its unit.
-    if (type === undefined || stored === undefined || own.has(word) || ownerOfUnit(cluster, unit) === owner) return []
+    // A file that was removed from this directory is missing, although the cluster still has its unit. The containers
+    // of an application do not say whose they are.
+    const storedOwner = ownerOfUnit(cluster, unit) ?? (/^(?:container|kube)$/.test(extension) ? owner : undefined)
+    if (type === undefined || stored === undefined || own.has(word) || storedOwner === owner) return []
     const naming = stored.filter(
       ({ name }) => /^(?:ImageTag|Artifact|\w+Name)$/.test(name) || (extension === 'image' && name === 'Image'),
     )
@@ -59,14 +61,24 @@ export function isCopyOfSharedNetwork({ name, text }: QuadletService, cluster: C
 export function linkSharedResources(
   services: readonly QuadletService[],
   foreign: ReadonlySet<string>,
-  cluster: ClusterUnits,
-  files: readonly QuadletFile[],
+  {
+    cluster,
+    owner,
+    files,
+  }: { readonly cluster: ClusterUnits; readonly owner: string; readonly files: readonly QuadletFile[] },
 ): { readonly services: readonly QuadletService[]; readonly problems: readonly QuadletProblem[] } {
   const own = new Map(services.map(({ name, text }) => [name, readOptionsOrEmpty(text)]))
   const networks = new Map(
     [...cluster, ...own].map(([name, options]) => [createdResourceName(options, 'network'), name]),
   )
   const problems: QuadletProblem[] = []
+  /** Whether a unit follows this directory already. Following it in turn would be a cycle. */
+  const followsOwn = (start: string): boolean => {
+    const chain = new Set([start])
+    for (const name of chain)
+      for (const peer of readRequirements(name, cluster.get(name) ?? []).machineOf) chain.add(peer)
+    return [...chain].some((name) => own.has(name) || ownerOfUnit(cluster, name) === owner)
+  }
   const linked = services.map((service) => {
     const options = own.get(service.name) ?? []
     const byName = options
@@ -75,7 +87,17 @@ export function linkSharedResources(
     const required = valuesOfKey(options, 'Unit', 'Requires').flatMap((value) => value.split(/\s+/))
     const needs = [...new Set([...service.needs, ...byName, ...required.filter((name) => foreign.has(name))])]
     const shared = needs.filter((name) => !own.has(name))
-    const peers = shared.filter((name) => !readRequirements(name, cluster.get(name) ?? []).global)
+    const peers = shared.filter((name) => !readRequirements(name, cluster.get(name) ?? []).global && !followsOwn(name))
+    for (const name of shared.filter((each) => createdResourceName(cluster.get(each) ?? [], 'network') === undefined)) {
+      const at = findSourceLine(
+        files,
+        service.path,
+        `${name.replace(/(?:-(?:volume|pod|image|build))?\.service$/, '')}.`,
+      )
+      const message = `this uses ${name} of ${ownerOfUnit(cluster, name)?.concat('/') ?? 'the cluster'}, and runs on its machine`
+      const remedy = 'if it is not meant to be shared, add a file with another name to this directory'
+      problems.push({ ...at, severity: 'warning', kind: 'shared-resource', message, remedy })
+    }
     const { global, machineId } = readRequirements(service.name, options)
     for (const peer of global ? peers : []) {
       const { path, line } = findSourceLine(files, service.path, 'Global=')
@@ -83,7 +105,7 @@ export function linkSharedResources(
       problems.push(fileError('conflicting-keys', path, line, message, `write Global=true in the file of ${peer} too`))
     }
     // With Requires=, stopping the other directory would stop this unit too. A network or volume outlives its unit.
-    const weak = new Set(service.needs.filter((name) => shared.includes(name) && !isRunningUnit(cluster.get(name))))
+    const weak = new Set(service.needs.filter((name) => shared.includes(name) && createsResource(cluster.get(name))))
     const text = [
       service.text.replace(/^Requires=(\S+)$/gm, (line, name: string) => (weak.has(name) ? `Wants=${name}` : line)),
       ...byName.map((name) => `[Unit]\nWants=${name}\nAfter=${name}\n`),
@@ -93,6 +115,3 @@ export function linkSharedResources(
   })
   return { services: linked, problems }
 }
-
-const isRunningUnit = (options: readonly UnitOption[] = []): boolean =>
-  options.some(({ section }) => section === 'X-Container')

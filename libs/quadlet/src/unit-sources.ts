@@ -1,5 +1,6 @@
 /** Decides which files of a directory define units. `start DIR/` and `apply` both read a directory by these rules. */
-import { hasFleetUnitType, selectDropIns } from '@cluster/unit-file'
+import { fleetUnitTypes, hasFleetUnitType, selectDropIns } from '@cluster/unit-file'
+import type { QuadletProblem } from './problem.ts'
 import { isQuadletFile, type QuadletFile } from './translate.ts'
 
 /** The directory of a relative path, with a trailing slash; empty at the top. */
@@ -38,6 +39,16 @@ export function selectUnitSources<File extends QuadletFile>(files: readonly File
     .filter(({ path }) => !contents.some((directory) => path.startsWith(directory)))
     .sort((one, other) => (one.path < other.path ? -1 : 1))
 }
+
+/** Warns of unit files whose type no machine takes from a cluster. */
+export const findIgnoredUnitFiles = (paths: readonly string[]): readonly QuadletProblem[] =>
+  paths
+    .filter((path) => /\.(?:target|slice|swap|scope)$/.test(path) && !path.split('/').some(isSkippedName))
+    .map((path) => {
+      const message = `the file is left out: a cluster runs only units of the types ${fleetUnitTypes.join(', ')}`
+      const remedy = 'install it on the machines if a unit requires it'
+      return { severity: 'warning', kind: 'ignored-unit', path, line: 1, message, remedy }
+    })
 
 /** systemd's drop-ins for the unit `name` that is made from the file `path`: those beside it or in a parent. */
 export function systemdDropInsOf(files: readonly QuadletFile[], name: string, path: string): readonly QuadletFile[] {

@@ -54,5 +54,6 @@ export {
   type PlanCluster,
   planProposal,
   type SourceChange,
+  sharedResourceRefusals,
 } from './plan.ts'
 export { groupMembers, instanceName, replicaCount, revisionMembers, wantedRecord } from './revision-members.ts'

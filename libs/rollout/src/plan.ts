@@ -1,5 +1,6 @@
 /** The plan of a proposal: what it does to each unit that the cluster has now. */
 import { getOrCreate, groupBy } from '@cluster/prelude'
+import { findResourceUsers } from '@cluster/quadlet'
 import {
   classifyUnitChange,
   findLocalData,
@@ -131,7 +132,14 @@ export function planProposal(stored: StoredApplication, proposal: Proposal, clus
     groups,
     sources: changedSources(wanted?.sources ?? [], proposal.revision.sources),
     pruned: proposal.cause === undefined ? [] : leaving.map(({ unit }) => unit).filter((unit) => !isReplica(unit)),
-    refusals: foreignUnitRefusals(stored.name, proposal.revision.groups, cluster),
+    refusals: [
+      ...foreignUnitRefusals(stored.name, proposal.revision.groups, cluster),
+      ...sharedResourceRefusals(
+        stored.name,
+        leaving.map(({ unit }) => unit),
+        cluster,
+      ),
+    ],
   }
 }
 
@@ -152,6 +160,22 @@ export function foreignUnitRefusals(
     if (owner === undefined) return []
     const hint = `rename the file, or remove the unit from ${owner} first; to update ${owner} itself, add --name ${owner}`
     return [{ kind: 'foreign-unit', source, text: `${name} belongs to the application ${owner}`, hint }]
+  })
+}
+
+/** The refusals for removing a podman network or volume that a unit of another application or folder uses. */
+export function sharedResourceRefusals(
+  application: string,
+  removed: readonly string[],
+  { units, owners }: Pick<PlanCluster, 'units' | 'owners'>,
+): readonly Refusal[] {
+  if (removed.length === 0) return []
+  const relevant = [...units].filter(([unit]) => removed.includes(unit) || owners.get(unit) !== application)
+  const users = findResourceUsers(new Map(relevant.map(([unit, { options }]) => [unit, options])), removed)
+  return Array.from(users, ([unit, user]) => {
+    const owner = owners.get(user)
+    const hint = `remove it from the file of ${user} first, or: fleetctl destroy ${owner === undefined ? user : `${owner}/`}`
+    return { kind: 'not-possible', text: `${unit} cannot be removed: ${user} uses it`, hint }
   })
 }
 

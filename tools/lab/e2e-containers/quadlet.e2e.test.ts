@@ -26,6 +26,7 @@ describe.skipIf(process.env['CLUSTER_LAB_CONTAINERS'] !== 'podman')('a folder of
 
   it('containers: is started, updated, moved and destroyed by one command each', async () => {
     await theLab().run('m1', ['cp', '-r', '/opt/cluster/examples/containers/shop', '/tmp/'])
+    await inFolder("printf '[X-Fleet]\\nSticky=no\\n' >> data.volume")
     await fleetctlDone('start /tmp/shop/')
     const place = await theOnePlaceOf('systemd-web')
     expect(await whereRuns('systemd-db')).toEqual([place])

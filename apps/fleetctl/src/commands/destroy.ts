@@ -36,6 +36,7 @@ export const command = defineUnitsCommand({
       timeout: (blockTimeoutMs(flags.blockAttempts) ?? 0) / 1000,
     })
   },
+  quadlet: 'destroy',
   run: async (context, { args, flags }) => {
     const { io, fleet, signal } = context
     const named = await resolveUnits(context, args, { templates: true })

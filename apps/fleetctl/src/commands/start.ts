@@ -10,7 +10,10 @@ export const command = defineLoadOrStartCommand('start', {
   examples: [
     { line: 'fleetctl start hello.service', about: 'The unit in this file' },
     { line: 'fleetctl start web@1 web@2 web@3', about: 'Three instances of a template' },
-    { line: 'fleetctl start --replace units/*.service', about: 'A whole folder, with its latest changes' },
+    {
+      line: 'fleetctl start --replace units/',
+      about: 'A whole folder, with its latest changes; jobs of timers are only loaded',
+    },
     { line: 'fleetctl start shop/', about: "All containers of a folder of podman's Quadlet files, on one machine" },
   ],
 })

@@ -80,7 +80,7 @@ export const command = defineFleetCommand({
   examples: [
     { line: 'fleetctl what-if drain m1', about: 'Before you switch the machine off' },
     { line: 'fleetctl what-if lose --any 2 --fail-on-unplaced', about: 'In CI: may any two machines fail?' },
-    { line: 'fleetctl what-if add units/*.service', about: 'Do these units fit?' },
+    { line: 'fleetctl what-if add units/', about: 'Do these units fit?' },
     { line: 'fleetctl what-if add-machine --metadata disk=ssd', about: 'Would one more machine help?' },
   ],
   flags: whatIfFlags,
@@ -126,7 +126,9 @@ async function withUnits(context: FleetContext, question: UnresolvedWhatIfArgs):
     // Keep a pattern without a match, so that it is reported as a missing unit.
     return { kind: 'remove', units: [...units, ...parseUnitArguments(unmatched)].map(({ name }) => name) }
   }
-  const units = parseUnitArguments(await expandFileGlobs(question.units, context.files))
+  const named = parseUnitArguments(await expandFileGlobs(question.units, context.files))
+  // The templates of a folder are placed nowhere.
+  const units = named.filter(({ name }) => context.verbLimits?.get(name) !== 'submit')
   return { kind: question.kind, units, files: await readUnitFiles(context.files, units) }
 }
 

@@ -45,7 +45,7 @@ export function createStartEventPrinter(
       case 'reached':
         return await printUnitState(results, labels, event)
       case 'triggered':
-        return results.line(`Triggered ${event.isGlobal ? 'global ' : ''}unit ${event.unit} ${verb}`)
+        return results.line(`Triggered ${event.isGlobal ? 'global ' : ''}unit ${event.unit} ${event.verb ?? verb}`)
       case 'already': {
         const { unit, state } = event
         const on = await labels.on(event.machineIds)

@@ -26,7 +26,7 @@ export async function submitAndPrint(
   let exitCode: number = exitCodes.failed
   const submitted = await runWithProgress(
     context,
-    submitUnits(context, { ...options, files: context.files }),
+    submitUnits(context, { ...options, files: context.files, verbLimits: context.verbLimits }),
     (event) => {
       if (event.kind === 'send-failed' && isInterruption(event.error)) exitCode = exitCodes.interrupted
       return printSubmitEvent(context, results, options.verb, event)

@@ -33,6 +33,7 @@ export const defineStopOrUnloadCommand = (
     ...help,
     usage: '[--no-block | --block-attempts N] UNIT|PATTERN...',
     flags: { blockAttempts: blockAttemptsFlag, noBlock: noBlockFlag, output: outputFlag },
+    quadlet: verb === 'unload' ? verb : 'act',
     run: async (context, { args, flags }) => {
       const { io, fleet, signal } = context
       const named = await resolveUnits(context, args)

@@ -3,8 +3,8 @@
 import { type QuadletProblem, translateQuadlet } from '@cluster/quadlet'
 import { decodeBytes, type LintFile, type LintFinding, parseUnitFile } from '@cluster/unit-file'
 import { quadletSuffix } from './quadlet-types.ts'
-import { readQuadletFolder } from './quadlet-units.ts'
 import type { UnitFileReader } from './read-unit-files.ts'
+import { readNeighbours } from './unit-folder.ts'
 
 /** Whether the file is a Quadlet file, or a drop-in of one. */
 export const isQuadletFile = ({ path }: LintFile): boolean => quadletSuffix.test(path.replace(/\.d\/[^/]*$/, ''))
@@ -17,7 +17,7 @@ export async function lintQuadletFiles(
   const texts = new Map(asked.map(({ path, text }) => [path, typeof text === 'string' ? text : decodeBytes(text)]))
   const findings: LintFinding[] = []
   for (const folder of new Set([...texts.keys()].map(folderOf))) {
-    const beside = (await readQuadletFolder(files, folder)).map((file) => ({ ...file, path: folder + file.path }))
+    const beside = (await readNeighbours(files, folder)).files.map((file) => ({ ...file, path: folder + file.path }))
     const own = [...texts].filter(([path]) => folderOf(path) === folder).map(([path, text]) => ({ path, text }))
     const { problems } = translateQuadlet([...own, ...beside.filter(({ path }) => !texts.has(path))])
     for (const problem of problems) {

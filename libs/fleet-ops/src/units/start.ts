@@ -27,6 +27,18 @@ export async function* activateUnits(
   submitted: readonly SubmittedUnit[],
   options: ActivateOptions,
 ): OperationEvents<StartEvent> {
+  // A folder's templates are only submitted, and its jobs only loaded.
+  const jobs = submitted.filter(({ verb }) => verb === 'load' && verb !== options.verb)
+  const asked = submitted.filter(({ verb }) => verb === options.verb)
+  const isDone = yield* activate(context, asked, options)
+  return (jobs.length === 0 || (yield* activate(context, jobs, { ...options, verb: 'load' }))) && isDone
+}
+
+async function* activate(
+  context: OpsContext,
+  submitted: readonly SubmittedUnit[],
+  options: ActivateOptions,
+): OperationEvents<StartEvent> {
   const { verb, noBlock = false, timeoutMs } = options
   let hasFailed = submitted.some(({ isRefused }) => isRefused)
   const units: StartingUnit[] = []
@@ -34,12 +46,12 @@ export async function* activateUnits(
     const starting = unit.isRetargeted ? unit : yield* ensureActive(context, unit, options)
     if (starting === 'failed') hasFailed = true
     if (typeof starting === 'string') continue
-    if (unit.isGlobal) yield { kind: 'triggered', unit: unit.name, isGlobal: true }
+    if (unit.isGlobal) yield { kind: 'triggered', unit: unit.name, isGlobal: true, verb }
     units.push(starting)
   }
   if (!noBlock)
     return (yield* waitForStart(context, units, { targetState: targetStateByVerb[verb], timeoutMs })) && !hasFailed
-  for (const { name, isGlobal } of units) if (!isGlobal) yield { kind: 'triggered', unit: name, isGlobal }
+  for (const { name, isGlobal } of units) if (!isGlobal) yield { kind: 'triggered', unit: name, isGlobal, verb }
   return !hasFailed
 }
 

@@ -66,7 +66,7 @@ export const submissionErrorText = (refusal: SubmissionError): SubmissionErrorTe
     .with({ kind: 'template-does-not-run' }, ({ unit }) => ({
       message: `cannot activate template "${unit}"`,
       more: [],
-      hint: `start an instance, such as ${unit.replace('@', '@1')}`,
+      hint: `start an instance, such as ${unit.replace('@', '@1')}; or name the whole folder, with a slash at its end`,
     }))
     .with({ kind: 'no-unit' }, ({ argument }) => ({
       message: `unable to find Unit(${argument.name}) in Registry or on filesystem`,

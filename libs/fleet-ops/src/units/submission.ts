@@ -34,8 +34,18 @@ import type { FileLine } from '../files/unit-source.ts'
 /** The commands that can submit units. */
 export type SubmitCommandName = 'submit' | 'load' | 'start'
 
+/** The units of a folder that are not started with it, by name: jobs are only loaded, and templates only submitted. */
+export type VerbLimits = ReadonlyMap<string, 'submit' | 'load'>
+
+/** What a command does with one of its units. */
+export const verbForUnit = (
+  { verb, verbLimits }: Pick<SubmissionInput, 'verb' | 'verbLimits'>,
+  unit: string,
+): SubmitCommandName => (verb === 'submit' ? verb : (verbLimits?.get(unit) ?? verb))
+
 export type SubmissionInput = {
   readonly verb: SubmitCommandName
+  readonly verbLimits?: VerbLimits | undefined
   /** Whether a unit whose file differs is replaced. */
   readonly replace: boolean
   readonly units: readonly UnitArgument[]
@@ -162,7 +172,7 @@ function planCreate(input: SubmissionInput, unit: UnitArgument, notices: Submiss
   const checked = checkStandaloneUnit(name, texts)
   const isEmpty = !checked.ok && checked.error.kind === 'no-unit' && texts.every(isBlank)
   if (!checked.ok && !isEmpty) return err(badUnit(unit, checked.error, texts))
-  if (isTemplate(name) && input.verb !== 'submit') {
+  if (isTemplate(name) && verbForUnit(input, name) !== 'submit') {
     // Reject loading or starting a template here: fleetd would do so only after it has stored the template.
     return err({ kind: 'template-does-not-run', unit: name })
   }

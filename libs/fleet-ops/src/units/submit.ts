@@ -11,10 +11,19 @@ import { isGlobPattern, parseUnitArguments, type UnitArgument, type UnitFiles } 
 import { chooseUnitSource } from '../files/unit-source.ts'
 import type { StartingUnit } from '../wait/wait-for-start.ts'
 import { findUnitStates, findUnits, resolveUnits } from './lookup.ts'
-import { planSubmission, type SubmissionStep, type SubmitCommandName, templatesToFetch } from './submission.ts'
+import {
+  planSubmission,
+  type SubmissionStep,
+  type SubmitCommandName,
+  templatesToFetch,
+  type VerbLimits,
+  verbForUnit,
+} from './submission.ts'
 
 /** A unit that is in the cluster after {@link submitUnits}. */
 export type SubmittedUnit = StartingUnit & {
+  /** The command's verb, or the unit's own from `verbLimits`. */
+  readonly verb: SubmitCommandName
   /** Whether this call changed the unit's target state. */
   readonly isRetargeted: boolean
   /** Whether the unit should have been replaced, but its target state does not allow this command to do so. */
@@ -26,6 +35,7 @@ export type SubmittedUnit = StartingUnit & {
 export type SubmitOptions = {
   /** Decides the target state: `inactive`, `loaded` or `launched`. */
   readonly verb: SubmitCommandName
+  readonly verbLimits?: VerbLimits | undefined
   /** Unit names, paths of unit files, or glob patterns. */
   readonly args: readonly string[]
   readonly files: UnitFileReader
@@ -52,7 +62,7 @@ export async function* submitUnits(
   context: OpsContext,
   options: SubmitOptions,
 ): AsyncGenerator<SubmitEvent, readonly SubmittedUnit[] | undefined> {
-  const { verb, replace = false } = options
+  const { verb, verbLimits, replace = false } = options
   let names = options.args
   let observed: Observed
   try {
@@ -63,9 +73,9 @@ export async function* submitUnits(
     yield { kind: 'lookup-failed', units: names, error }
     return undefined
   }
-  const { notices, outcome } = planSubmission({ ...observed, verb, replace })
+  const { notices, outcome } = planSubmission({ ...observed, verb, verbLimits, replace })
   for (const notice of notices) yield { kind: 'notice', notice }
-  if (outcome.ok) return yield* send(context, verb, observed, outcome.value)
+  if (outcome.ok) return yield* send(context, options, observed, outcome.value)
   yield { kind: 'rejected', error: outcome.error }
   return undefined
 }
@@ -105,11 +115,10 @@ const nameOf = (step: SubmissionStep): string => (step.kind === 'keep' ? step.un
 
 async function* send(
   { fleet, signal }: OpsContext,
-  verb: SubmitCommandName,
+  command: SubmitOptions,
   { units, files, states }: Observed,
   steps: readonly SubmissionStep[],
 ): AsyncGenerator<SubmitEvent, readonly SubmittedUnit[] | undefined> {
-  const targetState: TargetState = targetStateByVerb[verb]
   const submitted: SubmittedUnit[] = []
   const describe = (name: string, options: readonly UnitOption[]): StartingUnit => ({
     name,
@@ -120,12 +129,14 @@ async function* send(
   })
   for (const [index, step] of steps.entries()) {
     const unit = nameOf(step)
+    const verb = verbForUnit(command, unit)
+    const targetState: TargetState = targetStateByVerb[verb]
     try {
       if (step.kind === 'keep') {
         const { unit: kept, isRefused = false } = step
         const isRetargeted = needsRetarget(kept, verb)
         if (isRetargeted) await fleet.setTargetState(unit, targetState, signal)
-        submitted.push({ ...describe(unit, kept.options), isRetargeted, isRefused, kept })
+        submitted.push({ ...describe(unit, kept.options), verb, isRetargeted, isRefused, kept })
         yield { kind: 'kept', unit, before: kept, targetState: isRetargeted ? targetState : undefined }
         continue
       }
@@ -134,7 +145,13 @@ async function* send(
       const outcome = await fleet.putUnit(unit, verb === 'submit' ? { options } : { options, targetState }, signal)
       for (const text of newWarnings(unit, options, outcome)) yield { kind: 'daemon-warning', unit, text }
       const expectedHash = hashOptions(options)
-      submitted.push({ ...describe(unit, options), expectedHash, isRetargeted: verb !== 'submit', isRefused: false })
+      submitted.push({
+        ...describe(unit, options),
+        verb,
+        expectedHash,
+        isRetargeted: verb !== 'submit',
+        isRefused: false,
+      })
       yield { kind: 'sent', unit, action: step.kind === 'create' ? 'created' : 'replaced', targetState }
     } catch (error) {
       const done = submitted.flatMap(({ name, kept, isRetargeted }) => (kept && !isRetargeted ? [] : [name]))

@@ -17,10 +17,8 @@ export async function suggestArgumentFix(
   if (error.kind !== 'no-unit' && error.kind !== 'no-template') return undefined
   const { argument } = error
   const folder = argument.path.replace(/\/?\.service$/, '')
-  const inside = await files.glob(`${folder}/*`)
-  if (inside.some((file) => quadletSuffix.test(file)))
+  if ((await files.glob(`${folder}/*`)).some((file) => quadletSuffix.test(file) || hasFleetUnitType(file)))
     return `${folder} is a folder; for all of it: fleetctl ${verb} ${folder}/`
-  if (inside.some(hasFleetUnitType)) return `${folder} is a folder; for its units: fleetctl ${verb} ${folder}/*`
   const siblings = (await files.glob(siblingPath(argument.path, '*'))).filter(hasFleetUnitType)
   const names = siblings.map((file) => file.slice(file.lastIndexOf('/') + 1))
   return await suggestUnitNames(context, argument, names)

@@ -21,6 +21,7 @@ import {
   type Refusal,
   revisionMembers,
   sha256Hex,
+  sharedResourceRefusals,
   wantedRevision,
 } from '@cluster/rollout'
 import { forEachLimited } from '../for-each-limited.ts'
@@ -104,9 +105,10 @@ export const promote: RouteHandler<'promoteApplication'> = async (context, call)
 }
 
 export const destroyApplication: RouteHandler<'destroyApplication'> = async (context, call) => {
-  const changed = await changeState(context, call, 'submit', (application) =>
-    ok({ ...application, state: 'destroying' }),
-  )
+  const changed = await changeState(context, call, 'submit', (application, { units, records }, owned) => {
+    const [refusal] = sharedResourceRefusals(call.name, owned, { units, owners: records.owner })
+    return refusal === undefined ? ok({ ...application, state: 'destroying' }) : err(refusal)
+  })
   call.noteRequest('application', call.name, 'destroy')
   return changed.ok ? undefined : changed.error
 }
@@ -229,7 +231,7 @@ async function changeState(
   context: ApiContext,
   call: RouteRequest,
   action: Command['action'],
-  change: (application: Application) => Result<Application, Refusal>,
+  change: (application: Application, view: ClusterView, owned: readonly string[]) => Result<Application, Refusal>,
 ): Promise<Result<Application, ErrorReply>> {
   for (let attempt = 1; ; attempt++) {
     const stored = await context.registry.applications.read(call.name, call.signal)
@@ -242,7 +244,7 @@ async function changeState(
       ...owned,
     ])
     if (denial !== undefined) return err(denial)
-    const next = change(stored.application)
+    const next = change(stored.application, view, owned)
     if (!next.ok) return err(refusalReply([next.error]))
     if (await commitIfChanged(context, stored, next.value)) return next
   }

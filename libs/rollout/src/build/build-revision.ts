@@ -64,7 +64,7 @@ export function buildRevision(source: RevisionSource): Result<BuiltRevision, rea
   if (read.drafts.length === 0 && ![...read.problems, ...read.unusable].some(isError)) problems.push(noUnits(only))
 
   const owned = read.drafts.map((draft) =>
-    draft.path.endsWith('.network') ? withLines(draft, 'Unit', [`${applicationKey}=${name}`]) : draft,
+    isResourceUnit(draft) ? withLines(draft, 'Unit', [`${applicationKey}=${name}`]) : draft,
   )
   const withFiles = attachFiles(owned, { tree, place: placeOf({ name: usableName }), collector, lineOf, problems })
   problems.push(...read.unusable.filter(({ path }) => !collector.refused.has(path)))
@@ -115,7 +115,7 @@ function toGroups(
   only: string | undefined,
   problems: SourceProblem[],
 ): readonly RevisionGroup[] {
-  const loadOnly = findLoadOnlyUnits(drafts)
+  const loadOnly = findLoadOnlyUnits(drafts, drafts.find(({ path }) => path === only)?.name)
   const members = groupBy(
     sortedBy(drafts, ({ name }) => name),
     ({ name }) => groupOf(name),
@@ -142,7 +142,7 @@ function toGroups(
       const own = textOf(all.find((draft) => parseFleetName(draft.name)?.instance === instance) ?? main)
       return own === text ? { instance } : { instance, text: own }
     })
-    const reason = all.flatMap((draft) => (draft.path === only ? [] : (loadOnly.get(draft.name) ?? [])))[0]
+    const reason = all.flatMap((draft) => loadOnly.get(draft.name) ?? [])[0]
     const at = { path: main.path, line: 1 }
     if (isInstantiated(name) && !hasAny({ replicas, named }) && !isResourceUnit(main))
       problems.push(warningAt(at, `${name} has no instances, so it does not run`, 'add Replicas=1 to [X-Fleet]'))

@@ -7,8 +7,9 @@ import {
   readAtMostOne,
   readFleetSettings,
   readRequirements,
+  type UnitPort,
 } from '@cluster/unit-file'
-import { type Draft, hasFleetKey, isInstantiated, withLines } from './draft.ts'
+import { type Draft, hasFleetKey, withLines } from './draft.ts'
 import type { PlacedDraft } from './placement.ts'
 
 /** Adds `Port=` for a Quadlet file's `PublishPort=`, and `HealthCheck=` for its `HealthCmd=`. */
@@ -17,38 +18,45 @@ export function withQuadletSettings(draft: Draft): Draft {
   const published = ['X-Container', 'X-Pod', 'X-Kube']
     .flatMap((section) => valuesOfKey(draft.options, section, 'PublishPort'))
     .flatMap((value) => parsePublishPort(value) ?? [])
-    // The default check asks the first TCP port on the machine's address.
-    .sort((one, other) => Number(one.isLocal) - Number(other.isLocal))
-  const declared = new Set(ports.flatMap(({ name, port, protocol }) => [`${port}/${protocol}`, portVariable(name)]))
+    .sort((one, other) => rankOf(one) - rankOf(other))
   // An empty `Port=` says that the unit has no ports.
-  const isReset = hasFleetKey(draft, 'Port') && ports.length === 0
-  const added: string[] = []
-  for (const { host, protocol } of isReset
-    ? []
-    : published.toSorted((one, other) => Number(other.host === 'PORT') - Number(one.host === 'PORT'))) {
-    const [isFirst, isVariable] = [ports.length + added.length === 0, host.startsWith('PORT')]
-    const key = isVariable ? host : `${host}/${protocol}`
-    if (declared.has(key) || (host === 'PORT' && !isFirst)) continue
-    declared.add(key)
-    const name = isVariable
-      ? host.slice('PORT_'.length).toLowerCase().replaceAll('_', '-')
-      : isFirst
-        ? ''
-        : `${protocol}${host}`
-    added.push(`Port=${name && `${name}:`}${isVariable ? 'auto' : host}${protocol === 'udp' ? '/udp' : ''}`)
-  }
-  if (hasFleetKey(draft, 'HealthCheck')) return withLines(draft, 'X-Fleet', added)
-  // A pod is started before its containers listen.
+  const added = hasFleetKey(draft, 'Port') && ports.length === 0 ? [] : portLines(published, ports)
+  const withPorts = withLines(draft, 'X-Fleet', added)
+  if (hasFleetKey(draft, 'HealthCheck')) return withPorts
+  // A pod is started before its containers listen, and a job may never listen.
   const isServed = !draft.path.endsWith('.pod') && !isOneshot(draft.options)
-  const isReachable = published.find(({ protocol }) => protocol === 'tcp')?.isLocal !== true || ports.length > 0
   const command = isServed ? healthCommandOf(draft) : undefined
-  const check =
-    command === undefined ? (added.length > 0 && !(isServed && isReachable) ? 'none' : '') : `exec ${command}`
-  return withLines(draft, 'X-Fleet', check === '' ? added : [...added, `HealthCheck=${check}`])
+  if (command !== undefined) return withLines(withPorts, 'X-Fleet', [`HealthCheck=exec ${command}`])
+  const isReachable = ports.length > 0 || published.find(({ protocol }) => protocol === 'tcp')?.isLocal !== true
+  return added.length === 0 || (isServed && isReachable)
+    ? withPorts
+    : withLines(withPorts, 'X-Fleet', ['HealthCheck=none'])
 }
 
-/** Parses `[ADDRESS:]HOST:CONTAINER[/PROTOCOL]`. `host` is a number, `PORT` or `PORT_NAME`; ranges are left out. */
-function parsePublishPort(value: string) {
+/** `host` is a number, `PORT` or `PORT_NAME`. `isLocal`: it is bound to one address, such as 127.0.0.1. */
+type PublishedPort = { readonly host: string; readonly protocol: string; readonly isLocal: boolean }
+
+/** `$PORT` is the first port, and the default check asks the first TCP port on the machine's address. */
+const rankOf = ({ host, isLocal }: PublishedPort): number => (host === 'PORT' ? 0 : isLocal ? 2 : 1)
+
+/** The `Port=` lines for the published ports that the unit does not declare itself. */
+function portLines(published: readonly PublishedPort[], declared: readonly UnitPort[]): readonly string[] {
+  const known = new Set(
+    declared.flatMap(({ name, port, protocol }) => [`${port}/${protocol}`, portVariable(name), 'PORT']),
+  )
+  return published.flatMap(({ host, protocol }) => {
+    const isVariable = host.startsWith('PORT')
+    const [key, isFirst] = [isVariable ? host : `${host}/${protocol}`, known.size === 0]
+    if (known.has(key)) return []
+    known.add(key)
+    const numbered = isFirst ? '' : `${protocol}${host}`
+    const name = isVariable ? host.slice('PORT_'.length).toLowerCase().replaceAll('_', '-') : numbered
+    return [`Port=${name && `${name}:`}${isVariable ? 'auto' : host}${protocol === 'udp' ? '/udp' : ''}`]
+  })
+}
+
+/** Parses `[ADDRESS:]HOST:CONTAINER[/PROTOCOL]`. Ranges are left out. */
+function parsePublishPort(value: string): PublishedPort | undefined {
   const [, address = '', number, variable, protocol = 'tcp'] =
     /^(?:(.*):)?(?:([1-9]\d{0,4})|\$\{(PORT(?:_[A-Z][A-Z\d_]*)?)\}):[^:/-]+(?:\/(tcp|udp))?$/.exec(value.trim()) ?? []
   const host = number ?? variable
@@ -64,16 +72,13 @@ function healthCommandOf({ options }: Draft): string | undefined {
 
 /** Adds the settings for updates and recovery that the unit does not have itself. */
 export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefined): Draft {
-  const { name, options, companions, keepsData, isAnchored } = draft
+  const { name, options, keepsData, isAnchored } = draft
   const { global } = readRequirements(name, options)
-  // A spare would lack the instances of other templates that it needs, and beside a single unit its fixed port.
-  const isAlone = companions.length === 1 || companions.every((each) => each === name || !isInstantiated(each))
-  const needsInstance = !isAlone && readRequirements('', options).machineOf.some(isInstantiated)
-  const canHaveSpare =
-    replicas !== undefined &&
-    readFleetSettings(name, options).ports.length > 0 &&
-    !(keepsData || needsInstance || global || readAtMostOne(name, options) !== undefined) &&
-    readFleetSettings(name, options).sticky !== true
+  const { ports, sticky } = readFleetSettings(name, options)
+  // A spare would wait for an instance of another template that nothing creates.
+  const followsInstance = readRequirements('', options).machineOf.some((peer) => peer.includes('%i'))
+  const isSingular = keepsData || sticky === true || readAtMostOne(name, options) !== undefined
+  const canHaveSpare = replicas !== undefined && ports.length > 0 && !(global || isSingular || followsInstance)
   const defaults = {
     MaxUnavailable: '1',
     MaxSurge: canHaveSpare ? '1' : undefined,

@@ -17,7 +17,7 @@ import {
 } from '@cluster/quadlet'
 import { findLocalData, parseFleetName, readRequirements, renderOptions, triggeredUnitName } from '@cluster/unit-file'
 import { groupOf } from '../steps.ts'
-import { type Draft, isInstantiated, withLines } from './draft.ts'
+import { type Draft, hasFleetKey, isInstantiated, withLines } from './draft.ts'
 import { errorAt, type LineFinder, type SourceProblem, warningAt } from './problem.ts'
 
 /** A draft with its placement and `Sticky=` lines. */
@@ -50,44 +50,60 @@ export function placeDrafts(given: readonly Draft[], context: PlacementContext):
     }),
   )
   const global = findGlobalGroups(groups, context)
-  const placed = new Map<string, Omit<PlacedDraft, keyof Draft> & { readonly lines: readonly string[] }>()
   const withData = findStickyUnits([...groups.values()])
-  for (const name of global)
-    placed.set(name, { lines: globalLines(name, groups), companions: [], keepsData: false, isAnchored: false })
-  for (const tied of findCompanions(groups, global)) {
-    const units = tied.map((unit) => withLines(unit, 'X-Fleet', instancePeerLines(unit, groups)))
-    const leader = chooseLeader(units, withData, context.cluster)
-    const [placement, sticky] = [colocationLines(units, leader), stickyLines(units, leader)]
-    // Units that the user has tied keep their text, so that taking them over restarts nothing.
-    const isTiedByUser =
-      units.every(({ name }) => name === leader || placement.get(name)?.length === 0) &&
-      units.every((unit) => !isQuadletFile(unit.path))
-    context.problems.push(...checkColocation(units, context.sources), ...warnOfTiedTemplates(units, leader))
-    for (const unit of tied) {
-      const { name } = unit
-      const lines = [
-        ...instancePeerLines(unit, groups),
-        ...((isTiedByUser ? [] : placement.get(name)) ?? []),
-        ...(sticky.get(name) ?? []),
-      ]
-      const isAnchored = units.some((each) => withData.has(each.name))
-      placed.set(name, { lines, companions: units.map((each) => each.name), keepsData: withData.has(name), isAnchored })
-    }
-  }
-  return drafts.map((draft) => {
-    const { lines = [], ...facts } = placed.get(groupOf(draft.name)) ?? {
-      companions: [],
-      keepsData: false,
-      isAnchored: false,
-    }
-    // An instance with a file of its own may differ from its template in its data and in `Sticky=`.
-    const own = draft.name === groupOf(draft.name) ? [] : (stickyLines([draft], draft.name).get(draft.name) ?? [])
-    const isSaid = draft.options.some(({ name }) => name === 'Sticky')
-    const all = [...lines.filter((line) => !isSaid || !line.startsWith('Sticky='))]
-    const isOwnData = own.includes('Sticky=true') && !all.some((line) => /^(?:Sticky|Global)=/.test(line))
-    const result = withLines(draft, 'X-Fleet', isOwnData ? [...all, ...own] : all)
-    return isOwnData ? { ...result, ...facts, keepsData: true, isAnchored: true } : { ...result, ...facts }
-  })
+  const placed = [
+    ...Array.from(global, (name): GroupPlacement => ({ ...unplaced, name, lines: globalLines(name, groups) })),
+    ...findCompanions(groups, global).flatMap((tied) => placeTogether(tied, groups, withData, context)),
+  ]
+  return placed.flatMap(({ name, lines, sticky, ...facts }) =>
+    (members.get(name) ?? []).map((draft): PlacedDraft => {
+      // An instance with a file of its own may differ from its template in its data and in `Sticky=`.
+      const isOwn = draft.name !== name && !global.has(name) && (sticky.length === 0 || hasFleetKey(draft, 'Sticky'))
+      if (!isOwn) return { ...withLines(draft, 'X-Fleet', [...lines, ...sticky]), ...facts }
+      const keepsData = findStickyUnits([draft]).size > 0
+      const own = stickyLines([draft], draft.name).get(draft.name) ?? []
+      return {
+        ...withLines(draft, 'X-Fleet', [...lines, ...own]),
+        ...facts,
+        keepsData,
+        isAnchored: keepsData || facts.isAnchored,
+      }
+    }),
+  )
+}
+
+/** The facts of a group, and the lines that all its members get. */
+type GroupPlacement = Omit<PlacedDraft, keyof Draft> & {
+  readonly name: string
+  readonly lines: readonly string[]
+  readonly sticky: readonly string[]
+}
+
+const unplaced = { sticky: [], companions: [], keepsData: false, isAnchored: false } as const
+
+function placeTogether(
+  tied: readonly Draft[],
+  groups: Groups,
+  withData: ReadonlySet<string>,
+  { cluster, sources, problems }: PlacementContext,
+): readonly GroupPlacement[] {
+  const units = tied.map((unit) => withLines(unit, 'X-Fleet', instancePeerLines(unit, groups)))
+  const companions = units.map(({ name }) => name)
+  const leader = chooseLeader(units, withData, cluster)
+  const [placement, sticky] = [colocationLines(units, leader), stickyLines(units, leader)]
+  // Plain units that the user has tied keep their text, so that taking them over restarts nothing.
+  const isTiedByUser = units.every(
+    ({ name, path }) => !isQuadletFile(path) && (name === leader || placement.get(name)?.length === 0),
+  )
+  problems.push(...checkColocation(units, sources), ...warnOfTiedTemplates(units, leader))
+  return tied.map((unit) => ({
+    name: unit.name,
+    lines: [...instancePeerLines(unit, groups), ...(isTiedByUser ? [] : (placement.get(unit.name) ?? []))],
+    sticky: sticky.get(unit.name) ?? [],
+    companions,
+    keepsData: withData.has(unit.name),
+    isAnchored: companions.some((name) => withData.has(name)),
+  }))
 }
 
 /**

@@ -4,6 +4,7 @@ import {
   type ClusterUnits,
   directoryOf,
   fileNameOf,
+  findIgnoredUnitFiles,
   findSourceLine,
   isDropInPath,
   isQuadletFile,
@@ -82,6 +83,7 @@ export function readUnits({ name, files: tree, only, cluster }: UnitSource): Rea
   )
   const known = new Set(contents.map(({ path }) => fileNameOf(path).replace(/\.(?:container|kube)$/, '.service')))
   const problems = [
+    ...findIgnoredUnitFiles(found.map(({ path }) => path)),
     ...translated
       .flatMap(({ problems }) => problems)
       .map((problem) => ({ ...problem, path: templatePathOf(problem.path) })),

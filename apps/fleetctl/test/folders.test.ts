@@ -1,0 +1,295 @@
+/** Whole folders as arguments of `start`: which of their units run, where, and what several folders share. */
+import { describe, expect, it } from 'vitest'
+import { advance, fleetctlIn, loseMachine, second, third, unitsIn, type World, worldWith } from './world.ts'
+
+const box = '[Container]\nImage=docker.io/library/busybox:1\n'
+const job = '[Service]\nType=oneshot\n'
+const install = '[Install]\nWantedBy=multi-user.target\n'
+const timer = '[Timer]\nOnCalendar=yearly\n'
+
+async function done(world: World, line: string): Promise<string> {
+  const { exit, stderr } = await fleetctlIn(world, line.split(' '))
+  expect(exit, `${line}: ${stderr}`).toBe(0)
+  return stderr
+}
+
+async function unitsBy(world: World, field: 'machineId' | 'targetState'): Promise<Record<string, string | undefined>> {
+  return Object.fromEntries((await world.cluster.client.listUnits()).map((unit) => [unit.name, unit[field]]))
+}
+
+const machinesIn = async (world: World) => [...new Set(Object.values(await unitsBy(world, 'machineId')))]
+
+const valuesOf = async ({ cluster }: World, unit: string, key: string): Promise<readonly string[]> =>
+  ((await cluster.client.getUnit(unit))?.options ?? []).flatMap(({ name, value }) => (name === key ? [value] : []))
+
+describe('data', () => {
+  const notes = { 'notes/notes.container': `${box}Volume=data.volume:/data\n`, 'notes/data.volume': '[Volume]\n' }
+
+  it.each(['notes/', 'notes/notes.container'])('%s waits for the machine that has its volume', async (arg) => {
+    const world = await worldWith({ ...notes, 'a.service': '[Service]\nExecStart=/bin/a\n' })
+    await done(world, 'start a')
+    expect(await done(world, `start ${arg}`)).toBe('')
+    const home = (await unitsBy(world, 'machineId'))['notes.service'] ?? ''
+    await done(world, `destroy a ${arg}`)
+    await done(world, `start ${arg}`)
+    expect(await machinesIn(world)).toEqual([home])
+    await loseMachine(world, home)
+    expect((await machinesIn(world)).filter((machine) => machine !== home && machine !== undefined)).toEqual([])
+  })
+
+  it.each(Object.keys(notes))('Sticky=no in %s releases a folder from its machine', async (path) => {
+    const world = await worldWith({ ...notes, 'a.service': '[Service]\nExecStart=/bin/a\n' })
+    await done(world, 'start a')
+    await done(world, 'start notes/')
+    const home = (await unitsBy(world, 'machineId'))['notes.service'] ?? ''
+    world.files.set(path, `${world.files.get(path)}[X-Fleet]\nSticky=no\n`)
+    await done(world, 'start --replace notes/')
+    await loseMachine(world, home)
+    expect([home, undefined]).not.toContain((await unitsBy(world, 'machineId'))['notes.service'])
+  })
+
+  it('gives the settings of one container to no other unit', async () => {
+    const world = await worldWith({ 'app/a.container': `${box}[X-Fleet]\nPort=80\nHealthCheck=none\n` })
+    await done(world, 'start app/')
+    expect([await valuesOf(world, 'app-files.service', 'Port'), await valuesOf(world, 'a.service', 'Sticky')]).toEqual([
+      [],
+      [],
+    ])
+  })
+})
+
+describe('requirements', () => {
+  const pinned = (id: string) => `${box}Volume=data.volume:/data\n[X-Fleet]\nMachineID=${id}\n`
+  const app = { 'app/a.container': pinned(third), 'app/data.volume': '[Volume]\n' }
+
+  it.each(['app/', 'app/a.container'])('MachineID= in one file takes all of %s to that machine', async (arg) => {
+    const world = await worldWith({ ...app, 'app/b.container': `${box}[X-Fleet]\nConflicts=other.service\n` })
+    await done(world, `start ${arg}`)
+    expect(await machinesIn(world)).toEqual([third])
+  })
+
+  it.each([
+    [pinned(third), pinned(second), 'app/b.container:5: error: MachineID= cannot hold: a.container'],
+    [
+      `${box}[X-Fleet]\nGlobal=true\n`,
+      pinned(second),
+      'app/b.container:5: error: MachineID= cannot hold: Global=true of a.container',
+    ],
+    [
+      `${box}[X-Fleet]\nMachineMetadata=disk=ssd\n`,
+      `${box}[X-Fleet]\nMachineMetadata=disk=hdd\n`,
+      'app/b.container:4: error: MachineMetadata=',
+    ],
+  ])('that contradict each other are refused with their line (%#)', async (a, b, said) => {
+    const world = await worldWith({ ...app, 'app/a.container': a, 'app/b.container': b })
+    expect(await fleetctlIn(world, ['start', 'app/'])).toMatchObject({ exit: 1, stderr: expect.stringContaining(said) })
+    expect(await unitsIn(world)).toEqual([])
+  })
+})
+
+describe('jobs', () => {
+  const jobs = {
+    'jobs/db.container': `[Unit]\nRequires=init.container\nOnFailure=alert.service\n${box}${install}`,
+    'jobs/init.container': `${box}${job}`,
+    'jobs/backup.container': `${box}${job}`,
+    'jobs/backup.timer': timer,
+    'jobs/wipe.container': `${box}${job}`,
+    'jobs/alert.service': '[Service]\nExecStart=/bin/alert\n',
+  }
+  const loadedIn = async (world: World) =>
+    Object.entries(await unitsBy(world, 'targetState')).flatMap(([name, state]) => (state === 'loaded' ? [name] : []))
+
+  it('are only loaded unless something asks for them, also by --replace, and run when they are named', async () => {
+    const world = await worldWith(jobs)
+    const stderr = await done(world, 'start jobs/')
+    await done(world, 'start --replace jobs/')
+    expect(await loadedIn(world)).toEqual(['alert.service', 'backup.service', 'wipe.service'])
+    expect(world.cluster.machines.flatMap(({ systemd }) => systemd.upNames())).not.toContain('wipe.service')
+    await done(world, /to run it: fleetctl (.*)/.exec(stderr)?.[1] ?? '')
+    await done(world, 'start jobs/backup.container')
+    expect(await loadedIn(world)).toEqual(['alert.service'])
+  })
+})
+
+describe('shared networks', () => {
+  const proxy = { 'proxy/caddy.container': `${box}Network=front.network\n`, 'proxy/front.network': '[Network]\n' }
+  const app = { 'app/app.container': `${box}Network=front.network\n` }
+  const ways = [
+    ['its file name', app],
+    ["podman's name", { 'app/app.container': `${box}Network=systemd-front\n` }],
+    ['a copy of the file', { ...app, 'app/front.network': '[Network]\n' }],
+  ] as const
+  const orders = [['start proxy/', 'start app/'], ['start app/ proxy/']]
+
+  it.each(ways.flatMap(([how, files]) => orders.map((lines) => [how, lines, files] as const)))(
+    'keep two folders on one machine by %s: %j',
+    async (_how, lines, files) => {
+      const world = await worldWith({ ...proxy, ...files })
+      for (const line of [...lines, ...lines]) expect(await done(world, line)).not.toContain('differs')
+      expect(await machinesIn(world)).toHaveLength(1)
+      expect(await valuesOf(world, 'app.service', 'ExecStart')).toEqual([
+        expect.stringContaining('--network systemd-front '),
+      ])
+    },
+  )
+
+  it('outlive their folder while another one uses them', async () => {
+    const world = await worldWith({ ...proxy, ...app })
+    await done(world, 'start proxy/ app/')
+    const isAppUp = () => world.cluster.machines.some(({ systemd }) => systemd.upNames().includes('app.service'))
+    await done(world, 'stop proxy/')
+    expect(await done(world, 'destroy proxy/')).toContain('front-network.service stays: app.service needs it')
+    await advance(world, 10_000)
+    expect(isAppUp()).toBe(true)
+    await done(world, 'destroy app/')
+    await done(world, 'destroy proxy/')
+    expect(await unitsIn(world)).toEqual([])
+  })
+
+  it('keep two applications on one machine, and are not removed while the other one uses them', async () => {
+    const world = await worldWith({ ...proxy, ...app })
+    await done(world, 'apply proxy/')
+    await done(world, 'apply app/')
+    for (const name of ['proxy/', 'app/']) await done(world, `diff ${name}`)
+    expect(await machinesIn(world)).toHaveLength(1)
+    world.files.delete('proxy/front.network')
+    world.files.set('proxy/caddy.container', box)
+    const pruned = await fleetctlIn(world, ['apply', '--prune', 'proxy/'])
+    const destroyed = await fleetctlIn(world, ['destroy', 'proxy/'])
+    const refusal = { exit: 1, stderr: expect.stringContaining('front-network.service cannot be removed: app.service') }
+    expect([pruned, destroyed]).toMatchObject([refusal, refusal])
+    await done(world, /or: fleetctl (.*)/.exec(destroyed.stderr)?.[1] ?? '')
+    await done(world, 'destroy proxy/')
+    expect(await unitsIn(world)).toEqual([])
+  })
+
+  it('refuse a different network of the same name, and a second volume of the same name', async () => {
+    const world = await worldWith({
+      ...proxy,
+      'proxy/data.volume': '[Volume]\n',
+      'app/front.network': '[Network]\nInternal=true\n',
+      'app/data.volume': '[Volume]\n',
+    })
+    await done(world, 'start proxy/')
+    const { stderr } = await fleetctlIn(world, ['start', 'app/'])
+    expect(stderr.match(/is taken by the folder proxy/g)).toHaveLength(2)
+  })
+
+  it('say so if a folder uses the volume of another', async () => {
+    const world = await worldWith({ 'a/media.volume': '[Volume]\n', 'b/b.container': `${box}Volume=media.volume:/m\n` })
+    expect(await done(world, 'start a/ b/')).toContain('b/b.container:3: warning: this uses media-volume.service of a/')
+    expect(await machinesIn(world)).toHaveLength(1)
+  })
+
+  it('tie containers that are named in one command', async () => {
+    const user = (name: string) => ({
+      [`${name}.container`]: `${box}Volume=${name}.volume:/v\nNetwork=n.network\n`,
+      [`${name}.volume`]: '[Volume]\n',
+    })
+    const world = await worldWith({ ...user('a'), ...user('b'), 'n.network': '[Network]\n' })
+    await done(world, 'start a.container b.container')
+    expect(await machinesIn(world)).toHaveLength(1)
+  })
+})
+
+describe('apply', () => {
+  it('runs a template on several machines, a database with its volume, a pod, and a timer with its job', async () => {
+    const world = await worldWith({
+      'shop/web@.container': `${box}Network=n.network\nVolume=./pages:/www:ro\n[X-Fleet]\nReplicas=3\nStartAfter=db.service\n`,
+      'shop/pages/index.html': 'hello',
+      'shop/n.network': '[Network]\n',
+      'shop/db.container': `${box}Network=n.network\nVolume=data.volume:/data\n`,
+      'shop/data.volume': '[Volume]\n',
+      'shop/backup.container': `${box}Volume=data.volume:/data:ro\n${job}`,
+      'shop/backup.timer': timer,
+      'shop/tools/p.pod': '[Pod]\n',
+      'shop/tools/side.container': `${box}Pod=p.pod\n`,
+    })
+    await done(world, 'apply shop/')
+    await done(world, 'diff shop/')
+    const machines = await unitsBy(world, 'machineId')
+    const countOf = (units: RegExp) =>
+      new Set(Object.keys(machines).flatMap((name) => (units.test(name) ? [machines[name]] : []))).size
+    expect([/^web@\d/, /^(?:db|data|backup)/, /^(?:p-pod|side)/].map(countOf)).toEqual([3, 1, 1])
+    expect(await unitsBy(world, 'targetState')).toMatchObject({
+      'backup.service': 'loaded',
+      'backup.timer': 'launched',
+    })
+  })
+})
+
+describe('parts of a folder', () => {
+  it('include subfolders and drop-ins, but not the contents of a mount', async () => {
+    const world = await worldWith({
+      'app/a.container': `${box}Volume=./avahi:/etc/avahi:ro\n`,
+      'app/avahi/ssh.service': '<xml/>\n',
+      'app/more/b.container': `${box}EnvironmentFile=b.env\n`,
+      'app/more/b.env': 'A=1\n',
+      'app/b.service.d/nice.conf': '[Service]\nNice=5\n',
+      'app/all.target': '[Unit]\n',
+    })
+    expect(await done(world, 'start app/')).toContain('app/all.target:1: warning: the file is left out')
+    expect(await unitsIn(world)).toEqual(['a.service', 'app-files.service', 'b.service'])
+    expect(await valuesOf(world, 'b.service', 'Nice')).toEqual(['5'])
+    expect(await valuesOf(world, 'b.service', 'ExecStart')).toEqual([expect.stringContaining('/files/app/more/b.env')])
+    for (const file of ['app/a.container', 'app/more/b.container'])
+      expect(await done(world, `start ${file}`)).not.toMatch(/differs|is gone/)
+  })
+
+  it.each([
+    ['app/more/a.container', box, 'app/more/a.container:1: error: a.container has the same name'],
+    [
+      'app/b.container',
+      { kind: 'unreadable', why: 'permission denied', remedy: '' },
+      'app/b.container:1: error: permission denied',
+    ],
+  ] as const)('are never dropped in silence: %s', async (path, file, said) => {
+    const world = await worldWith({ 'app/a.container': box })
+    world.files.set(path, file)
+    expect(await fleetctlIn(world, ['start', 'app/'])).toMatchObject({ exit: 1, stderr: expect.stringContaining(said) })
+  })
+})
+
+describe('a folder of plain units', () => {
+  const units = {
+    'units/db.service': '[Service]\nExecStart=/bin/db\n',
+    'units/web@.service': '[Service]\nExecStart=/bin/web %i\n',
+    'units/backup.service': `${job}ExecStart=/bin/backup\n`,
+    'units/backup.timer': timer,
+    'units/proxy.conf': 'listen 80\n',
+  }
+
+  it('is started with its templates stored and its jobs loaded, replaced with its instances, and destroyed', async () => {
+    const world = await worldWith(units)
+    await done(world, 'start units/')
+    await done(world, 'start web@4')
+    expect(await unitsBy(world, 'targetState')).toEqual({
+      'backup.service': 'loaded',
+      'backup.timer': 'launched',
+      'db.service': 'launched',
+      'web@.service': 'inactive',
+      'web@4.service': 'launched',
+    })
+    world.files.set('units/web@.service', '[Service]\nExecStart=/bin/web2 %i\n')
+    await done(world, 'start --replace units/')
+    for (const unit of ['web@.service', 'web@4.service'])
+      expect(await valuesOf(world, unit, 'ExecStart')).toEqual(['/bin/web2 %i'])
+    await done(world, 'stop units/')
+    await done(world, 'destroy units/')
+    expect(await unitsIn(world)).toEqual([])
+  })
+
+  it('may be the current folder', async () => {
+    const world = await worldWith(
+      Object.fromEntries(Object.entries(units).map(([path, text]) => [path.replace('units', '.'), text])),
+    )
+    await done(world, 'start ./')
+    expect(await unitsIn(world)).toHaveLength(4)
+  })
+
+  it.each(['start', 'load', 'submit', 'what-if'])('works in the example of the help of %s', async (command) => {
+    const world = await worldWith(units)
+    const { stdout } = await fleetctlIn(world, [command, '--help'])
+    await done(world, /fleetctl (.* units\/\S*)/.exec(stdout)?.[1] ?? 'no-example')
+  })
+})
