@@ -67,6 +67,7 @@ const commands: readonly CommandEntry<CommandContext>[] = [
     ['stop', 'Stop units; they stay on their machines', () => import('./commands/stop.ts')],
     ['restart', 'Stop running units and start them again', () => import('./commands/restart.ts')],
     ['reload', 'Let running units read their configuration again', () => import('./commands/reload.ts')],
+    ['move', 'Move a unit to another machine', () => import('./commands/move.ts')],
     ['status', 'Show how units are doing, or the whole cluster', () => import('./commands/status.ts')],
     ['journal', 'Show the log of a unit', () => import('./commands/journal.ts')],
     ['events', 'Show what happened to units, applications and machines', () => import('./commands/events.ts')],

@@ -3,6 +3,7 @@
  * kind. A remedy that needs a real machine is typed by a test of the lab, which its entry names.
  */
 import { readFileSync } from 'node:fs'
+import { createKeyspace, removeMachineRecords } from '@cluster/fleet'
 import type { FleetCertificate } from '@cluster/fleet-api'
 import { type ClusterProblem, type ProblemKind, problemKinds } from '@cluster/fleet-ops'
 import { testMachineId } from '@cluster/testing'
@@ -29,6 +30,15 @@ async function startWeb({ put, cluster }: FaultyCluster, ...lines: string[]) {
   await put('web.service', on(1, ...lines))
   await cluster.clock.advance(2000)
   return cluster.machine(1).systemd
+}
+
+/** Starts `db.service` on m4, the only machine whose loss does not concern the store. */
+async function startOnAgent({ put, cluster }: FaultyCluster, ...lines: string[]): Promise<void> {
+  const members = [0, 1, 2].map(testMachineId)
+  for (const machineId of members) await cluster.client.cordon({ machineId, drain: false })
+  await put('db.service', service(...lines))
+  await cluster.clock.advance(2000)
+  for (const machineId of members) await cluster.client.uncordon(machineId)
 }
 
 async function lose({ cluster, updateConnections }: FaultyCluster, ...indexes: number[]): Promise<void> {
@@ -441,7 +451,62 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       result: /Active: activating \(start\)/,
     },
   ],
+  data: [
+    {
+      when: 'a unit has failed over and its old machine is back',
+      async cause(faulty) {
+        await startOnAgent(faulty, 'StateDirectory=db')
+        await lose(faulty, 3)
+        await faulty.cluster.powerOn(3)
+      },
+      says: /db.service is on m\d without the data that it has left on m4 \(StateDirectory=db\)/,
+      result: 'gone',
+    },
+    {
+      when: 'the machine with the data of a unit is gone for good',
+      async cause(faulty) {
+        await startOnAgent(faulty, 'StateDirectory=db')
+        await lose(faulty, 3)
+        await faulty.cluster.client.forgetMachine(testMachineId(3))
+      },
+      says: /without the data that it has left on 4abcdef0/,
+      result: 'gone',
+    },
+  ],
   waiting: [
+    {
+      when: 'the home of a sticky unit is down',
+      async cause(faulty) {
+        await startOnAgent(faulty, '[X-Fleet]', 'Sticky=yes')
+        await lose(faulty, 3)
+      },
+      says: /db.service waits: its data is on m4, which is down/,
+      result: /Unit db.service moved to m\d/,
+    },
+    {
+      when: 'the home of a sticky unit was forgotten',
+      async cause(faulty) {
+        await startOnAgent(faulty, '[X-Fleet]', 'Sticky=yes')
+        await lose(faulty, 3)
+        await faulty.cluster.client.forgetMachine(testMachineId(3))
+      },
+      says: /db.service waits: its data is on 4abcdef0\S*, which is no longer in the cluster/,
+      result: 'gone',
+    },
+    {
+      when: 'a new machine has taken the ID of the home of a sticky unit',
+      async cause(faulty) {
+        const { cluster } = faulty
+        await startOnAgent(faulty, '[X-Fleet]', 'Sticky=yes')
+        await cluster.powerOff(3)
+        await removeMachineRecords(cluster.store, createKeyspace(registryPrefix), testMachineId(3), {
+          keep: 'identity',
+        })
+        await cluster.powerOn(3)
+      },
+      says: /db.service waits: its data was on m4 before that machine was replaced or restored/,
+      result: 'gone',
+    },
     {
       when: 'a unit has moved and is slow to stop on its old machine',
       async cause(faulty) {

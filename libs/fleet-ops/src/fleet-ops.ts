@@ -109,7 +109,7 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
       if ((await catchUnsupportedRoute(fleet.listCordons(signal))) === 'unsupported')
         throw new FleetOpsError('fleet-ops/refused', 'the original fleetd cannot drain machines')
       const result = await runOperation(drain({ fleet, clock, signal }, machineIds, { snapshot, timeoutMs }), onEvent)
-      if (result.isOver) return result
+      if (result.isOver || result.isBlocked) return result
       const units = [...result.leaving, ...result.stopping].join(', ')
       throw new FleetOpsError('fleet-ops/timeout', `${units} did not leave in time`, { hint: 'the drain continues' })
     },

@@ -23,6 +23,7 @@ export {
   resolveUnits,
   suggestUnitNames,
 } from './units/lookup.ts'
+export { type MoveEvent, type MoveOptions, type MoveResult, moveUnit } from './units/move.ts'
 export { type ReloadEvent, type ReloadOptions, reloadUnits } from './units/reload.ts'
 export { type RestartOptions, restartUnits } from './units/restart.ts'
 export { type ActivateOptions, activateUnits } from './units/start.ts'
@@ -141,6 +142,14 @@ export {
 } from './explain/machine-reasons.ts'
 export { renderFailureDetails, renderFailureReasons } from './explain/reason-text.ts'
 export { runCooperatively } from './explain/run-cooperatively.ts'
+export {
+  adviseOnData,
+  findUnitsWithData,
+  leaveDataCommand,
+  stickyRemedy,
+  type UnprotectedUnit,
+  unprotectedText,
+} from './explain/unit-data.ts'
 export {
   planWhatIf,
   renderWhatIfQuestion,

@@ -141,3 +141,13 @@ it('any roles allow what the naive model allows, under both names of the API', a
   })
   await fc.assert(agrees, { numRuns: 300 })
 })
+
+it.each([
+  ['operator', 'restart', true],
+  ['operator', 'move', false],
+  ['deployer', 'move', false],
+  ['admin', 'move', true],
+])('the role %s may request a %s step: %s', async (role, kind, isAllowed) => {
+  await grant([role])
+  expect(await may(ann, 'PUT /fleet/v1/units/{name}/step-request', 'web@1.service', { kind })).toBe(isAllowed)
+})

@@ -1,13 +1,15 @@
 /** `fleetctl drain`: previews the moves, asks for confirmation, and moves units off machines. Not in the original. */
 
-import { exitCodes, type FlagValues, numberFlag, outputFlag, printJson, startProgress } from '@cluster/cli'
+import { booleanFlag, exitCodes, type FlagValues, numberFlag, outputFlag, printJson, startProgress } from '@cluster/cli'
 import {
   type DrainResult,
   drain as drainAndWait,
   type FleetSnapshot,
   findMachines,
+  findUnitsWithData,
   findUpMachine,
   joinTruncated,
+  leaveDataCommand,
   machineArgument,
   machineLabel,
   type PlacementImpact,
@@ -23,6 +25,7 @@ import { fullIdsFlag, machineCompletionArgs, showAllFlag, yesFlag } from '../fla
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printFailure, printStderr, printUsage, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
 import { printAbortedWait } from '../print/progress.ts'
+import { createWaitPrinter, renderLeftData } from '../print/step-progress.ts'
 import { detectTextStyle } from '../print/text-style.ts'
 import { renderWhatIfReport, renderWhatIfTsv, whatIfReportToJson } from '../print/what-if-report.ts'
 
@@ -39,6 +42,7 @@ type Drain = {
 
 const drainFlags = {
   all: showAllFlag,
+  force: booleanFlag({ help: 'Do not wait for members that are unavailable already; still one at a time' }),
   full: fullIdsFlag,
   output: outputFlag,
   timeout: numberFlag({ placeholder: 'SECONDS', default: 300, help: 'Wait at most this long (0 = no limit)' }),
@@ -46,11 +50,12 @@ const drainFlags = {
 }
 
 export const command = defineFleetCommand({
-  usage: '[--yes] [--timeout SECONDS] MACHINE...',
+  usage: '[--yes] [--force] [--timeout SECONDS] MACHINE...',
   description:
     'First shows what would move and what fits nowhere else, and asks. Then cordons the machines and moves\n' +
-    'their units. What fits nowhere else stays until it fits. Global units stay. "uncordon" ends a drain.\n' +
-    'Exits with 0 when no unit is left and each runs at its new place. Ctrl-C stops the waiting, not the drain.',
+    'their units, within the budget (MaxUnavailable=) of each group. What fits nowhere else stays until it fits.\n' +
+    'Sticky units and global units stay. "uncordon" ends a drain.\n' +
+    'Exits with 0 when no unit is left and each is ready at its new place. Ctrl-C stops the waiting, not the drain.',
   examples: [
     { line: 'fleetctl drain m1', about: 'Before you switch the machine off' },
     { line: 'fleetctl drain --yes m1 && ssh m1 poweroff', about: 'In a script' },
@@ -100,15 +105,20 @@ async function carryOut(drain: Drain): Promise<number> {
   const { context, snapshot, ids, named, flags } = drain
   const cordoned: string[] = []
   const progress = startProgress(context.io, context.clock)
+  const printWaits = createWaitPrinter(context, progress, snapshot.knownMachines)
   const timeoutMs = flags.timeout === 0 ? undefined : flags.timeout * 1000
   try {
-    const result = await runOperation(drainAndWait(context, ids, { snapshot, timeoutMs }), (event) => {
-      if (event.kind === 'cordoned') cordoned.push(event.machineId)
-      else
+    const result = await runOperation(
+      drainAndWait(context, ids, { snapshot, timeoutMs, isForced: flags.force }),
+      (event) => {
+        if (event.kind === 'cordoned') return void cordoned.push(event.machineId)
+        const { leaving, stopping, starting, waitsFor } = event
+        printWaits(waitsFor)
         progress.show(
-          `${pluralize(event.leaving.length, 'unit')} to leave, ${event.stopping.length} to stop, ${event.starting.length} to start`,
+          `${pluralize(leaving.length, 'unit')} to leave, ${stopping.length} to stop, ${starting.length} to start`,
         )
-    }).finally(progress.clear)
+      },
+    ).finally(progress.clear)
     return report(drain, result)
   } catch (error) {
     const intent = `${named} gets no more units, and those that it has move; "${uncordonOf(ids, snapshot)}" ends that`
@@ -121,7 +131,8 @@ async function carryOut(drain: Drain): Promise<number> {
 /** Prints the result. Exit code 0 means that the machines are empty and their units run elsewhere, so a script may switch them off. */
 function report({ context, flags, snapshot, ids, named, expected }: Drain, result: DrainResult): number {
   const { io } = context
-  const { isOver, moved, leaving, stopping, staying, starting, failed } = result
+  const { isOver, isBlocked, moved, leaving, stopping, staying, sticky, starting, failed, waitsFor } = result
+  const withData = findUnitsWithData(snapshot)
   const isEmpty = leaving.length + stopping.length + staying.length === 0
   const list = (units: readonly string[]): string => joinTruncated(units, flags.all ? Infinity : 10)
   if (flags.output === 'json') {
@@ -132,11 +143,14 @@ function report({ context, flags, snapshot, ids, named, expected }: Drain, resul
       machine: machineId,
       reason: report?.reason ?? null,
     }))
-    const units = { moved, leaving, stopping, staying, starting, failed: failures }
+    const units = { moved, leaving, stopping, staying, sticky, starting, failed: failures, waitsFor }
     printJson(io, { machines: ids, isOver, isEmpty, ...units, expected: predicted })
   } else if (flags.output === 'plain') io.stdout.write(renderWhatIfTsv({ ...expected, moves: moved, unplaced: [] }))
   else io.stdout.write(`${moved.length === 0 ? 'No unit' : pluralize(moved.length, 'unit')} moved off ${named}.\n`)
-  if (!isOver) {
+  const leftData = moved.map(({ unit }) => withData.get(unit)).filter((data) => data?.kind === 'unprotected')
+  printStderr(context, ...renderLeftData(leftData, snapshot.knownMachines))
+  if (isBlocked) printStderr(context, `Still on ${named}, until the units that have moved are ready: ${list(leaving)}`)
+  else if (!isOver) {
     const left = [...leaving, ...stopping]
     const late = starting.filter((unit) => !stopping.includes(unit))
     if (left.length > 0) printStderr(context, `Still on ${named} after ${flags.timeout} s: ${list(left)}`)
@@ -145,10 +159,28 @@ function report({ context, flags, snapshot, ids, named, expected }: Drain, resul
       printStderr(context, `"fleetctl status ${late[0]}" shows what it waits for`)
     }
     printStderr(context, 'The drain continues; run "fleetctl drain" again to wait for it')
+    if (waitsFor.length > 0 && !flags.force) {
+      printStderr(
+        context,
+        `To go on although other members are unavailable: fleetctl drain --force ${argumentsOf(ids, snapshot)}`,
+      )
+    }
   }
-  if (staying.length > 0) {
-    const [fit, stay] = staying.length === 1 ? ['One unit fits', 'stays'] : [`${staying.length} units fit`, 'stay']
-    printStderr(context, `${fit} nowhere else and ${stay}: ${list(staying)}`)
+  if (sticky.length > 0) {
+    const owners = new Set(
+      sticky.map((unit) => withData.get(unit)).flatMap((data) => (data?.kind === 'sticky' ? data.owner : [])),
+    )
+    printStderr(
+      context,
+      `Sticky, and so still on ${named} with their data: ${list(sticky)}`,
+      'They are down while their machine is, and start again when it is back. To move one without its data:',
+      ...[...owners].slice(0, flags.all ? undefined : 10).map((unit) => `  ${leaveDataCommand(unit)}`),
+    )
+  }
+  const unfit = staying.filter((unit) => !sticky.includes(unit))
+  if (unfit.length > 0) {
+    const [fit, stay] = unfit.length === 1 ? ['One unit fits', 'stays'] : [`${unfit.length} units fit`, 'stay']
+    printStderr(context, `${fit} nowhere else and ${stay}: ${list(unfit)}`)
     printStderr(context, `"fleetctl why UNIT" shows the reason; "${uncordonOf(ids, snapshot)}" ends the drain`)
   }
   if (failed.length > 0) {
@@ -163,6 +195,9 @@ function report({ context, flags, snapshot, ids, named, expected }: Drain, resul
   return isOver && isEmpty && failed.length === 0 ? exitCodes.done : exitCodes.failed
 }
 
+const argumentsOf = (ids: readonly string[], { knownMachines }: FleetSnapshot): string =>
+  ids.map((id) => machineArgument(id, knownMachines)).join(' ')
+
 /** The command that ends the drain. */
-const uncordonOf = (ids: readonly string[], { knownMachines }: FleetSnapshot): string =>
-  `fleetctl uncordon ${ids.map((id) => machineArgument(id, knownMachines)).join(' ')}`
+const uncordonOf = (ids: readonly string[], snapshot: FleetSnapshot): string =>
+  `fleetctl uncordon ${argumentsOf(ids, snapshot)}`

@@ -4,7 +4,8 @@ import { exitCodes } from '@cluster/cli'
 import { isFleetApiError } from '@cluster/fleet-api'
 import { findMachine, machineLabel, readKnownMachines } from '@cluster/fleet-ops'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printErrorLines, printUsage, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
+import { printErrorLines, printStderr, printUsage, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
+import { describeHomesOn } from '../shared/homes.ts'
 
 export const forget = {
   name: 'forget',
@@ -22,6 +23,7 @@ export const forget = {
       if (wanted === undefined) return printUsage(context, 'Name a machine', 'machine forget m3')
       const machines = await readKnownMachines(context)
       const { id } = unwrapOrThrow('Nothing done: ', findMachine(wanted, machines))
+      const homes = await describeHomesOn(context, [id], machines)
       try {
         await requireSupportedRoute('forget a machine', context.fleet.forgetMachine(id, context.signal))
       } catch (error) {
@@ -29,6 +31,7 @@ export const forget = {
         return printErrorLines(context, `Nothing done: ${error.answer.message}`)
       }
       context.io.stdout.write(`Machine ${machineLabel(id, machines)} forgotten\n`)
+      printStderr(context, ...homes)
       return exitCodes.done
     },
   }),

@@ -16,6 +16,7 @@ import { joinLine } from '../print/join-line.ts'
 import { printErrorLines, printStderr, printUsage, unwrapOrThrow } from '../print/messages.ts'
 import { defineLocalSubcommand, machineFlags } from '../setup/local-command.ts'
 import { defineAuthoritySubcommand } from '../shared/authority-command.ts'
+import { describeHomesOn } from '../shared/homes.ts'
 import { forget } from './machine-forget.ts'
 import { label } from './machine-label.ts'
 
@@ -31,6 +32,7 @@ async function revokeMachines(
   const running = [...machines.values()].flatMap((machine) =>
     ids.includes(machine.id) && isMachineUp(machine) ? machine.id : [],
   )
+  printStderr(context, ...(await describeHomesOn(context, ids, machines)))
   if (running.length > 0 && !yes && (await context.host.hasTerminal())) {
     const answer = await context.ask(
       `Still up: ${namesOf(running)}. A revoked machine cannot come back. Revoke? [y/N] `,

@@ -28,6 +28,7 @@ import { fetchUnitLogViaApi } from '../machines/unit-log.ts'
 import { printClusterStatus } from '../print/cluster-status.ts'
 import { printErrorLines, printFailure, printHint, printStderr } from '../print/messages.ts'
 import { readTimerRows } from '../print/timers.ts'
+import { createDataDescriber } from '../shared/homes.ts'
 
 const statusFlags = {
   output: choiceFlag({
@@ -72,14 +73,18 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof sta
   }
   const { units, unmatched, byPattern } = await resolveUnits(context, args)
   const exits = unmatched.map((pattern) => printErrorLines(context, `No unit has a name like ${pattern}.`))
+  const describeData = createDataDescriber(context)
   let isFirst = true
   const printUnit = async (argument: UnitArgument): Promise<void> => {
     const unit = await context.fleet.getUnit(argument.name, context.signal)
     const ids = unit === undefined ? [] : await machinesWithUnit(context.fleet, unit, context.signal)
     if (unit === undefined || ids.length === 0) {
-      if (!byPattern.has(argument.name)) exits.push(await printNotLoaded(context, argument, unit))
+      if (byPattern.has(argument.name)) return
+      exits.push(await printNotLoaded(context, argument, unit))
+      if (unit !== undefined) printStderr(context, ...(await describeData(unit)))
       return
     }
+    printStderr(context, ...(await describeData(unit)))
     const machines = ids.length > 1 ? await readKnownMachines(context) : undefined
     for (const id of ids) {
       const heading = machines === undefined ? '' : `${unit.name} on ${machineLabel(id, machines)}:\n`

@@ -13,6 +13,7 @@ import {
   expandFileGlobs,
   type FleetSnapshot,
   findMachines,
+  findUnitsWithData,
   findUpMachine,
   machineLabel,
   type PlacementImpact,
@@ -46,6 +47,7 @@ import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printHint, printLogLine, printUsage, unwrapOrThrow } from '../print/messages.ts'
 import { detectTextStyle, renderTruncatedTable, type TextStyle } from '../print/text-style.ts'
 import {
+  renderLeftBehind,
   renderWhatIfReport,
   renderWhatIfTsv,
   type WhatIfReportStyle,
@@ -165,8 +167,11 @@ async function answerSets(asking: WhatIfRun, { sets }: Extract<WhatIfPlan, { kin
   // Keep the result for every group of lost machines only with `--by`, which yields few groups.
   const keepsOutcomes = setNames(asking) !== undefined
   const each: MachineLossOutcome[] = []
+  const unprotected = [...findUnitsWithData(snapshot).values()].filter((data) => data.kind === 'unprotected')
+  const moved = new Set<string>()
   function* steps(): Generator<LossSimulationProgress> {
     for (const step of simulateMachineLosses(planner, sets)) {
+      if (unprotected.length > 0) for (const { unit } of step.latest?.outcome.moves ?? []) moved.add(unit)
       if (keepsOutcomes && step.latest !== undefined) each.push(step.latest)
       yield step
     }
@@ -176,7 +181,8 @@ async function answerSets(asking: WhatIfRun, { sets }: Extract<WhatIfPlan, { kin
   progress.clear()
   if (last === undefined) return exitCodes.done
   const { worst } = last
-  const answer = { last, isComplete, each, consequences: worst && predictMachineLossImpact(planner, worst, snapshot) }
+  const consequences = worst && predictMachineLossImpact(planner, worst, snapshot)
+  const answer = { last, isComplete, each, consequences, leftBehind: unprotected.filter(({ unit }) => moved.has(unit)) }
   if (flags.output === 'json') printJson(io, setsJson(asking, answer))
   else io.stdout.write(flags.output === 'plain' ? plainSets(each, worst) : setsText(asking, answer))
   if (!isComplete) {
@@ -202,9 +208,11 @@ type SetsAnswer = {
   readonly isComplete: boolean
   readonly each: readonly MachineLossOutcome[]
   readonly consequences: PlacementImpact | undefined
+  /** The units that leave their data behind in any of the sets, not only in the worst. */
+  readonly leftBehind: PlacementImpact['leftBehind']
 }
 
-function setsText(asking: WhatIfRun, { last, isComplete, each, consequences }: SetsAnswer): string {
+function setsText(asking: WhatIfRun, { last, isComplete, each, consequences, leftBehind }: SetsAnswer): string {
   const { style } = asking
   const { failing, worst, done, total } = last
   const count = isComplete ? pluralize(total, 'set') : `${done} of ${pluralize(total, 'set')} looked at`
@@ -220,7 +228,8 @@ function setsText(asking: WhatIfRun, { last, isComplete, each, consequences }: S
   const name =
     nameOf === undefined ? cells.join(', ') : `${nameOf(worst.machines)} (${pluralize(cells.length, 'machine')})`
   const title = total === 1 ? '' : `\n${isComplete ? 'The worst' : 'The worst so far'}: ${name}\n`
-  return `${head}${title}\n${renderWhatIfReport(consequences, style)}`
+  const data = leftBehind.length === 0 ? '' : `\n${renderLeftBehind(leftBehind, style)}`
+  return `${head}${data}${title}\n${renderWhatIfReport({ ...consequences, leftBehind: [] }, style)}`
 }
 
 const countsOf = ({ outcome }: MachineLossOutcome) => ({
@@ -246,7 +255,7 @@ function plainSets(each: readonly MachineLossOutcome[], worst: MachineLossOutcom
   return renderLines(sets.map((set) => ['set', set.machines.join(','), ...Object.values(countsOf(set))].join('\t')))
 }
 
-function setsJson(asking: WhatIfRun, { last, isComplete, each, consequences }: SetsAnswer): unknown {
+function setsJson(asking: WhatIfRun, { last, isComplete, each, consequences, leftBehind }: SetsAnswer): unknown {
   const { snapshot, question, title } = asking
   const nameOf = setNames(asking)
   const { done, total, failing, worst } = last
@@ -259,6 +268,7 @@ function setsJson(asking: WhatIfRun, { last, isComplete, each, consequences }: S
     question: { kind: question.kind, text: title },
     sets: { total, done, failing, isComplete },
     each: nameOf === undefined ? null : each.map(setJson),
+    leftBehind: leftBehind.map(({ unit, machine, data }) => ({ unit, machine, data })),
     worst: worst === undefined ? null : setJson(worst),
     consequences: consequences === undefined ? null : whatIfReportToJson(consequences, snapshot.machines),
   }

@@ -34,10 +34,10 @@ export async function printClusterStatus(context: FleetContext, form: 'json' | '
 /** The cluster status for `--output json`. Scripts rely on these keys. */
 function jsonOf(status: ClusterStatus): unknown {
   if (status.kind === 'unavailable') return { store: status.store, troubles: status.problems }
-  const { machines, engine = null, store = null, certificates, unitsByState, restarts, problems } = status
+  const { machines, engine = null, store = null, certificates, unitsByState, restarts, notes, problems } = status
   const { running, waiting, failed, pulling } = unitsByState
   const counts = { units: unitTotal(unitsByState), running, waiting, failed, pulling, unitsByState, restarts }
-  return { machines: machines.size, engine, store, certificates, ...counts, troubles: problems }
+  return { machines: machines.size, engine, store, certificates, ...counts, notes, troubles: problems }
 }
 
 type UnitsByState = Readonly<Record<UnitHealthState, number>>
@@ -68,6 +68,9 @@ function summaryLines(status: ClusterStatus): readonly (string | undefined)[] {
     expiry && `${pluralize(certificates.length, 'certificate')}: good until ${expiry} or longer`,
     backupAt && `last backup: ${formatUtcMinute(backupAt)}`,
     unitsLine(status.unitsByState),
+    ...status.notes.map((note) =>
+      withMachineLabels(note, machinesById([...machines.values(), ...status.knownMachines])),
+    ),
   ]
 }
 

@@ -60,7 +60,7 @@ async function printSubmitEvent(
     case 'notice': {
       const text = submissionNoticeText(event.notice)
       if (event.notice.kind === 'same') return results.line(text)
-      const isLogged = ['problem', 'unknown-key', 'cr-lf'].includes(event.notice.kind)
+      const isLogged = ['problem', 'unknown-key', 'unprotected-data', 'cr-lf'].includes(event.notice.kind)
       return isLogged ? printLogLine(context, 'WARN', text) : printStderr(context, text)
     }
     case 'rejected': {

@@ -10,6 +10,7 @@ import {
   machineLabel,
   type PlacementImpact,
   pluralize,
+  stickyRemedy,
   type UnplacedUnit,
   withMachineLabels,
 } from '@cluster/fleet-ops'
@@ -25,10 +26,18 @@ const namedMax = 5
 
 /** Formats all predicted changes, unschedulable units first. */
 export function renderWhatIfReport(consequences: PlacementImpact, style: WhatIfReportStyle): string {
-  const { moves, ended, unplaced, placed, stillUnplaced, globals, loads, before, after } = consequences
+  const { moves, leftBehind, ended, unplaced, placed, stillUnplaced, globals, loads, before, after } = consequences
+  const sticky = style.isDrain ? unplaced.filter(({ home }) => home !== undefined) : []
+  const unfit = unplaced.filter((unit) => !sticky.includes(unit))
   const hasEnded = ended.length === 1 ? 'has ended, and does not run again' : 'have ended, and do not run again'
   const parts = [
-    renderUnplaced(unplaced, style),
+    namesOf(
+      sticky.length === 1 ? 'is sticky, and stays with its data' : 'are sticky, and stay with their data',
+      sticky.map(({ unit }) => unit),
+      style,
+    ),
+    sticky.length > 0 && unfit.length === 0 ? '' : renderUnplaced(unfit, style),
+    renderLeftBehind(leftBehind, style),
     renderMoves(moves, style),
     namesOf(hasEnded, ended, style),
     ...globals.map(
@@ -59,6 +68,20 @@ function renderUnplaced(unplaced: readonly UnplacedUnit[], style: WhatIfReportSt
   ].join('')
 }
 
+/** Formats the warning about units that would start without their data. */
+export function renderLeftBehind(units: PlacementImpact['leftBehind'], style: WhatIfReportStyle): string {
+  const { paint, all, width } = style
+  if (units.length === 0) return ''
+  const shown = all ? units : units.slice(0, namedMax)
+  const lines = [
+    ...shown.map(({ unit, machine, data }) => `${unit}: its data stays behind on ${cellOf(style)(machine)} (${data})`),
+    ...(shown.length < units.length ? [`and ${units.length - shown.length} more (--all names them)`] : []),
+    stickyRemedy,
+  ]
+  const head = `${pluralize(units.length, 'unit')} would start without ${units.length === 1 ? 'its' : 'their'} data:`
+  return `${paint.bad(head)}\n${lines.map((line) => wrapText(line, { width, indent: '  ', hanging: '    ' })).join('')}`
+}
+
 /** Groups units with identical reasons, so that the reasons are printed once. */
 const groupUnplaced = (unplaced: readonly UnplacedUnit[]) =>
   groupBy(unplaced, ({ lines, reasons }) => {
@@ -82,7 +105,11 @@ function renderGroup(group: readonly [UnplacedUnit, ...UnplacedUnit[]], style: W
     ...first.lines.map((line) =>
       wrapText(withMachineLabels(line, machines, { full }), { width, indent: '    ', hanging: '      ' }),
     ),
-    renderPlacementReasons(first.reasons, { cell: cellOf(style), all, width, indent: '    ' }),
+    // The line above says it all if only the home rules machines out.
+    renderPlacementReasons(
+      first.reasons.filter(({ rule }) => rule !== 'home'),
+      { cell: cellOf(style), all, width, indent: '    ' },
+    ),
   ]
 }
 
@@ -131,10 +158,11 @@ function namesOf(what: string, units: readonly string[], { all, width }: WhatIfR
   return wrapText(text, { width, hanging: '  ' })
 }
 
-/** One tab-separated line for each moved unit, each unschedulable unit, and each machine whose unit count changes. */
-export function renderWhatIfTsv({ moves, unplaced, loads }: PlacementImpact): string {
+/** One tab-separated line for each moved unit, each that leaves data, each unschedulable one, and each machine whose unit count changes. */
+export function renderWhatIfTsv({ moves, leftBehind, unplaced, loads }: PlacementImpact): string {
   const rows = [
     ...moves.map(({ unit, from, to }) => ['move', unit, from ?? '-', to]),
+    ...leftBehind.map(({ unit, machine }) => ['data', unit, machine]),
     ...unplaced.map(({ unit }) => ['unplaced', unit]),
     ...loads.map(({ machine, before, after }) => ['load', machine, String(before ?? '-'), String(after ?? '-')]),
   ]
@@ -143,13 +171,15 @@ export function renderWhatIfTsv({ moves, unplaced, loads }: PlacementImpact): st
 
 /** The predicted placement changes for `--output json`. Scripts rely on these keys. */
 export const whatIfReportToJson = (
-  { moves, ended, unplaced, placed, stillUnplaced, globals, loads, before, after }: PlacementImpact,
+  { moves, leftBehind, ended, unplaced, placed, stillUnplaced, globals, loads, before, after }: PlacementImpact,
   machines: MachinesById,
 ): unknown => ({
   moves: moves.map(({ unit, from, to }) => ({ unit, from: from ?? null, to })),
+  leftBehind: leftBehind.map(({ unit, machine, data }) => ({ unit, machine, data })),
   ended,
-  unplaced: unplaced.map(({ unit, lines, reasons }) => ({
+  unplaced: unplaced.map(({ unit, home, lines, reasons }) => ({
     unit,
+    home,
     lines,
     reasons: reasons.map(({ fits, rule, reasons: all }) => ({
       fits,

@@ -1,12 +1,21 @@
 /** Converts the lists of the fleet API into the scheduler's input. */
 
-import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
-import { type ClusterState, isTargetState, type Machine, type Unit, withTriggerAffinity } from '@cluster/scheduler'
+import type { FleetHomes, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
+import {
+  type ClusterState,
+  isTargetState,
+  type Machine,
+  type PlacementFacts,
+  readPlacementSettings,
+  type Unit,
+  withConstraints,
+  withTriggerAffinity,
+} from '@cluster/scheduler'
 import { hashOptions, readRequirements, type UnitOption, type UnitParserDialect } from '@cluster/unit-file'
 import type { MachineDetails } from './machine-label.ts'
 
 /** The fields of a machine that are needed to explain the placement of units. */
-export type ListedMachine = Pick<MachineDetails, 'id' | 'metadata' | 'cordon' | 'state'>
+export type ListedMachine = Pick<MachineDetails, 'id' | 'metadata' | 'cordon' | 'state' | 'unsupportedKeys'>
 
 /** The fields of a published unit state that are needed to explain the placement of units. */
 export type ListedUnitState = Pick<FleetUnitState, 'name' | 'machineId' | 'report'>
@@ -15,22 +24,28 @@ export type ClusterSnapshot = {
   /** Units by name. */
   readonly units: ReadonlyMap<string, FleetUnit>
   readonly states: readonly ListedUnitState[]
+  readonly homes: FleetHomes
   /** The units and machines as input for the scheduler. */
   readonly state: ClusterState
 }
+
+const noHomes: FleetHomes = { homes: [], dataLocations: [] }
 
 /** Builds a snapshot from the lists that the API returns. */
 export const toClusterSnapshot = (
   units: readonly FleetUnit[],
   machines: readonly ListedMachine[],
   states: readonly ListedUnitState[] = [],
+  homes: FleetHomes = noHomes,
 ): ClusterSnapshot => ({
   units: new Map(units.map((unit) => [unit.name, unit])),
   states,
-  state: { machines: machines.map(plannedMachine), units: toSchedulerUnits(units) },
+  homes,
+  state: { machines: machines.map(plannedMachine), units: toSchedulerUnits(units, homes) },
 })
 
-const plannedMachine = ({ id, metadata, cordon, state }: ListedMachine): Machine => ({
+const plannedMachine = ({ id, metadata, cordon, state, unsupportedKeys }: ListedMachine): Machine => ({
+  unsupportedKeys,
   id,
   metadata,
   isCordoned: cordon !== undefined || state === 'shutting-down',
@@ -44,8 +59,20 @@ export const toFleet1SchedulerState = ({ state, units }: ClusterSnapshot): Clust
 })
 
 /** Converts API units for the scheduler. A socket or timer gets an implicit `MachineOf=` on the unit that it starts. */
-export const toSchedulerUnits = (units: readonly FleetUnit[]): readonly Unit[] =>
-  withTriggerAffinity(units.map((unit) => ({ ...plannedUnit(unit), options: unit.options })))
+export const toSchedulerUnits = (units: readonly FleetUnit[], homes: FleetHomes = noHomes): readonly Unit[] =>
+  withConstraints(
+    withTriggerAffinity(units.map((unit) => ({ ...plannedUnit(unit), options: unit.options }))),
+    toPlacementFacts(homes),
+  )
+
+/** What the scheduler must know of homes. Steps are left out, so a prediction shows the cluster after all of them. */
+export function toPlacementFacts({ homes, dataLocations }: FleetHomes): PlacementFacts {
+  const lastMachines = new Map(dataLocations.map(({ unit, machineIds }) => [unit, machineIds.at(-1)]))
+  return {
+    homes: new Map(homes.map(({ unit, machineId }) => [unit, machineId])),
+    lastDataMachineOf: (unit) => lastMachines.get(unit),
+  }
+}
 
 const plannedUnit = ({ name, options, targetState, machineId }: FleetUnit, rules?: UnitParserDialect): Unit => {
   const isKnown = targetState === undefined || isTargetState(targetState)
@@ -53,6 +80,7 @@ const plannedUnit = ({ name, options, targetState, machineId }: FleetUnit, rules
     name,
     hash: hashOptions(options),
     requirements: readRequirements(name, options, rules),
+    settings: rules === 'fleet' ? undefined : readPlacementSettings(name, options),
     targetState: isKnown ? targetState : undefined,
     unknownTargetState: isKnown ? undefined : targetState,
     machine: machineId,

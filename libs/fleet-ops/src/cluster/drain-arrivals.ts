@@ -1,10 +1,11 @@
-/** Checks whether the units that a drain has moved run on their new machines. */
-import type { FleetUnitState } from '@cluster/fleet-api/browser'
+/** Checks whether the units that a drain or a move has moved are ready on their new machines. */
+import { type FleetUnitState, isUnitReady } from '@cluster/fleet-api/browser'
+import { readFleetSettings } from '@cluster/unit-file'
 import { createStartOutcomeChecker, type StartOutcome, type StartOutcomeChecker } from '../wait/start-outcome.ts'
 import type { FleetSnapshot } from './read-snapshot.ts'
 
 export type DrainArrivals = {
-  /** Moved units whose start has no result yet. */
+  /** Moved units whose start has no result yet, or that are not ready yet. */
   readonly starting: readonly string[]
   /** The states, on their new machines, of moved units that do not run there. */
   readonly failed: readonly FleetUnitState[]
@@ -24,6 +25,7 @@ export function createArrivalCheck(before: FleetSnapshot, machines: ReadonlySet<
     before.states.filter(({ machineId }) => machines.has(machineId)).map((one) => [one.name, one]),
   )
   const checks = new Map<string, { readonly check: StartOutcomeChecker; readonly sinceMs: number }>()
+  const activeSinceMs = new Map<string, number>()
 
   return (now: FleetSnapshot, moved: readonly string[], elapsedMs: number): DrainArrivals => {
     const isAtNewPlace = ({ name, machineId }: FleetUnitState): boolean => now.units.get(name)?.machineId === machineId
@@ -49,12 +51,23 @@ export function createArrivalCheck(before: FleetSnapshot, machines: ReadonlySet<
       }
       checks.set(key, { check, sinceMs })
       const outcome = check(state, elapsedMs - sinceMs)
-      if (outcome === undefined) starting.push(name)
+      const isUnready = targetState === 'launched' && state.report?.health !== undefined && !isUnitReady(state)
+      if (isUnready && (outcome === undefined || outcome.kind === 'up') && state.activeState === 'active') {
+        const { readyTimeoutMs } = readFleetSettings(name, options)
+        if (elapsedMs - (activeSinceMs.get(key) ?? elapsedMs) < readyTimeoutMs) starting.push(name)
+        else failed.push(withReason(state, { kind: 'failed', reason: notReady(state, readyTimeoutMs) }))
+        if (!activeSinceMs.has(key)) activeSinceMs.set(key, elapsedMs)
+      } else if (outcome === undefined) starting.push(name)
       else if (isWorse(outcome, old)) failed.push(withReason(state, outcome))
     }
     return { starting, failed }
   }
 }
+
+const notReady = ({ report }: FleetUnitState, timeoutMs: number) => ({
+  kind: 'not-ready',
+  text: `not ready after ${timeoutMs / 1000} s: ${report?.health?.text ?? 'its health check has not passed'}`,
+})
 
 /** A unit that is skipped, or ends at once, has not failed. But it no longer does what it did on the drained machine. */
 const isWorse = ({ kind }: StartOutcome, old: FleetUnitState | undefined): boolean =>

@@ -14,16 +14,17 @@ export type FleetSnapshot = Omit<ClusterSnapshot, 'states'> & {
   readonly states: readonly FleetUnitState[]
 }
 
-/** Lists all units, unit states and machines, in three parallel requests. @throws FleetApiError */
+/** Lists all units, unit states, machines and homes, in parallel requests. @throws FleetApiError */
 export async function readSnapshot(fleet: FleetClient, signal?: AbortSignal): Promise<FleetSnapshot> {
-  const [units, states, known] = await Promise.all([
+  const [units, states, known, homes] = await Promise.all([
     fleet.listUnits(signal),
     fleet.listStates({}, signal),
     listKnownMachines(fleet, signal),
+    catchUnsupportedRoute(fleet.listHomes(signal)),
   ])
   const up = known.filter(isMachineUp)
   return {
-    ...toClusterSnapshot(units, up, states),
+    ...toClusterSnapshot(units, up, states, homes === 'unsupported' ? undefined : homes),
     states,
     machines: machinesById(up),
     knownMachines: machinesById(known),

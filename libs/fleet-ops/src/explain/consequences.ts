@@ -12,11 +12,14 @@ import {
 import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
 import { createUnitSourceLookup, type UnitSource } from '../files/unit-source.ts'
 import { groupPlacementReasons, listPlacementReasons, type PlacementReasonGroup } from './machine-reasons.ts'
+import { findUnitsWithData, type UnprotectedUnit } from './unit-data.ts'
 
 /** A unit that no machine could run, with the reasons. */
 export type UnplacedUnit = {
   readonly unit: string
-  /** Reasons that concern no single machine, one line each: a missing `MachineOf=` peer, or a cycle. */
+  /** The ID of its home, if it has one. */
+  readonly home?: string | undefined
+  /** Reasons that concern no single machine, one line each: its home, a missing `MachineOf=` peer, or a cycle. */
   readonly lines: readonly string[]
   readonly reasons: readonly PlacementReasonGroup[]
 }
@@ -33,6 +36,8 @@ export type PlacementImpact = {
   readonly moves: DryRun['moves']
   /** Moving units that have exited by themselves. They are not run again on their new machine. */
   readonly ended: readonly string[]
+  /** Moving units with data and without `Sticky=`. Their data stays on their present machine. */
+  readonly leftBehind: readonly UnprotectedUnit[]
   /** Units that are scheduled now, or are new, and would be unschedulable. */
   readonly unplaced: readonly UnplacedUnit[]
   /** Units that are unschedulable now, and would be scheduled or removed. */
@@ -82,8 +87,13 @@ export function predictPlacementImpact(
   const isAfterAsked = unplaced.length > 0 || globals.length > 0
   const after = isAfterAsked ? plannerAfterChanges(planner, changes) : planner
   const ended = new Set(snapshot.states.flatMap(({ name, report }) => (report?.hasEnded === true ? [name] : [])))
+  const withData = findUnitsWithData(snapshot)
   return {
     moves: attempt.moves,
+    leftBehind: attempt.moves.flatMap(({ unit, from }) => {
+      const found = withData.get(unit)
+      return found?.kind === 'unprotected' && found.machine === from ? found : []
+    }),
     ended: attempt.moves.flatMap(({ unit }) => (ended.has(unit) ? [unit] : [])),
     unplaced: explained(after, unplaced, snapshot, sources),
     placed: attempt.noLongerUnplaced,
@@ -125,10 +135,11 @@ function explained(
 ): readonly UnplacedUnit[] {
   const sources = createUnitSourceLookup(snapshot, given)
   return units.map((unit, index) => {
-    if (index >= explainedMax) return { unit, lines: [], reasons: [] }
+    const home = after.unitByName(unit)?.constraints?.home?.machine
+    if (index >= explainedMax) return { unit, home, lines: [], reasons: [] }
     const explanation = explain(after, unit)
     const reasons = groupPlacementReasons(listPlacementReasons(explanation, sources))
-    return { unit, lines: explanation.summary.slice(1), reasons }
+    return { unit, home, lines: explanation.summary.slice(1), reasons }
   })
 }
 

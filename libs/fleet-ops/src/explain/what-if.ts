@@ -7,12 +7,13 @@ import {
   enumerateLossScenarios,
   type LossScenarioSelector,
   type Machine,
-  machineDrainChanges,
   machineLossChanges,
   type Planner,
+  type Unit,
 } from '@cluster/scheduler'
 import { match } from 'ts-pattern'
 import { type ClusterSnapshot, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
+import { drainChanges } from '../cluster/drain-progress.ts'
 import type { UnitArgument, UnitFiles } from '../files/unit-argument.ts'
 import { chooseUnitSource, type UnitSource } from '../files/unit-source.ts'
 import { pluralize } from '../text.ts'
@@ -57,7 +58,7 @@ export function planWhatIf(
 ): Result<WhatIfPlan, WhatIfError> {
   switch (question.kind) {
     case 'drain':
-      return ok({ ...changesOf(machineDrainChanges(question.machines)), drained: question.machines })
+      return ok({ ...changesOf(drainChanges(snapshot, question.machines)), drained: question.machines })
     case 'lose':
       return ok(changesOf(machineLossChanges(question.machines)))
     case 'lose-sets':
@@ -130,13 +131,13 @@ function planUnits(
     const { unit: name, options } = step
     const argument = units.find((unit) => unit.name === name) ?? { path: name }
     sources.set(name, chooseUnitSource({ name, options }, argument, files))
-    const { targetState = 'launched' } = snapshot.units.get(name) ?? {}
-    put.push({ name, options, targetState })
+    const { targetState = 'launched', machineId } = snapshot.units.get(name) ?? {}
+    put.push({ name, options, targetState, machineId })
   }
   return ok({ kind: 'changes', changes: unitChanges(planner, snapshot, put), sources, notices })
 }
 
-/** The changes for new, edited and removed units, and for sockets and timers whose implicit `MachineOf=` they alter. */
+/** The changes for new, edited and removed units, and for the others whose implicit `MachineOf=` or home they alter. */
 function unitChanges(
   planner: Planner,
   snapshot: ClusterSnapshot,
@@ -145,12 +146,11 @@ function unitChanges(
 ): readonly ClusterChange[] {
   const after = new Map([...snapshot.units, ...put.map((unit) => [unit.name, unit] as const)])
   for (const name of removed) after.delete(name)
-  const peersBefore = new Map(
-    snapshot.state.units.map(({ name, requirements }) => [name, requirements.machineOf.join()]),
-  )
+  const tiesOf = ({ requirements, constraints }: Unit): string => JSON.stringify([requirements.machineOf, constraints])
+  const tiesBefore = new Map(snapshot.state.units.map((unit) => [unit.name, tiesOf(unit)]))
   const isPut = new Set(put.map(({ name }) => name))
-  const changed = toSchedulerUnits([...after.values()]).filter(
-    ({ name, requirements }) => isPut.has(name) || requirements.machineOf.join() !== peersBefore.get(name),
+  const changed = toSchedulerUnits([...after.values()], snapshot.homes).filter(
+    (unit) => isPut.has(unit.name) || tiesOf(unit) !== tiesBefore.get(unit.name),
   )
   return [
     ...removed.map((unit) => ({ kind: 'remove-unit', unit }) as const),

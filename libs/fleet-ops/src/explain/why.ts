@@ -10,6 +10,7 @@ import {
   explain,
   findRemedies,
   fleetPolicy,
+  indexCompanions,
   type Planner,
   type Remedy,
   remedyText,
@@ -19,10 +20,11 @@ import { type ClusterSnapshot, toFleet1SchedulerState, toSchedulerUnits } from '
 import { createUnitSourceLookup, createVerdictLineLookup, type UnitSource } from '../files/unit-source.ts'
 import { pluralize, shellQuoted } from '../text.ts'
 import { listPlacementReasons, type MachinePlacementReason } from './machine-reasons.ts'
+import { findUnitsWithData, leaveDataCommand, stickyRemedy, unprotectedText } from './unit-data.ts'
 
 /** A change that makes the unit schedulable, as verified by simulation. */
 export type VerifiedPlacementFix = {
-  readonly kind: Remedy['kind']
+  readonly kind: Remedy['kind'] | 'leave-data'
   readonly text: string
   /** The number of other units that the change would move. */
   readonly moves: number
@@ -65,7 +67,20 @@ export function explainStoredUnit(
   const lineOf = createVerdictLineLookup(sources)
   const reasons = machines.map(({ verdict, ...reason }) => ({ ...reason, line: verdict && lineOf(name, verdict) }))
   const remedies = told.situation === 'waiting' ? testedRemedies(createPlanner(snapshot.state), name) : undefined
-  return { ...words, isSubmitted: true, reasons, source, remedies }
+  const notes = dataLines(snapshot, name)
+  const [summary, lines] = [
+    [...words.summary, ...notes],
+    [...words.lines, ...notes],
+  ]
+  return { ...words, summary, lines, isSubmitted: true, reasons, source, remedies }
+}
+
+/** Where a unit without `Sticky=` has data. fleetd's own lines name the home of a sticky one. */
+function dataLines(snapshot: ClusterSnapshot, name: string): readonly string[] {
+  const found = findUnitsWithData(snapshot).get(name)
+  if (found?.kind !== 'unprotected') return []
+  const left = `it has left data on ${found.leftOn.join(', ')}; "fleetctl status" shows what to do`
+  return [`${unprotectedText(found)}; ${stickyRemedy}`, ...(found.leftOn.length === 0 ? [] : [left])]
 }
 
 /** Predicts where a unit that is not in the cluster would run if it were started now. */
@@ -75,7 +90,10 @@ export function predictUnitPlacement(
   snapshot: ClusterSnapshot,
   source: UnitSource,
 ): PlacementDiagnosis {
-  const units = toSchedulerUnits([...snapshot.units.values(), { name, options, targetState: 'launched' }])
+  const units = toSchedulerUnits(
+    [...snapshot.units.values(), { name, options, targetState: 'launched' }],
+    snapshot.homes,
+  )
   const planner = createPlanner({ ...snapshot.state, units })
   const explanation = explain(planner, name)
   const head = `${name} is not in the cluster; ${ifStarted(explanation)}`
@@ -115,7 +133,7 @@ const ofOneKindMax = 100
 function testedRemedies(planner: Planner, unit: string): readonly VerifiedPlacementFix[] | undefined {
   if (!planner.isUnplaced(unit)) return undefined
   const counts = new Map<Remedy['kind'], number>()
-  return findRemedies(planner, unit, { most: triesMax, tries: triesMax }).flatMap((remedy) => {
+  const fixes = findRemedies(planner, unit, { most: triesMax, tries: triesMax }).flatMap((remedy) => {
     const { kind, outcome } = remedy
     const count = (counts.get(kind) ?? 0) + 1
     counts.set(kind, count)
@@ -123,6 +141,22 @@ function testedRemedies(planner: Planner, unit: string): readonly VerifiedPlacem
     const moves = outcome.moves.filter((move) => move.unit !== unit && move.from !== undefined).length
     return [{ kind, text: commandOrText(remedy), moves, unplaced: outcome.newlyUnplaced }]
   })
+  return [...fixes, ...leaveDataFix(planner, unit)]
+}
+
+/** The way out for a sticky unit, if it would run without its home. It comes last, because it gives data up. */
+function leaveDataFix(planner: Planner, unit: string): readonly VerifiedPlacementFix[] {
+  const home = planner.unitByName(unit)?.constraints?.home
+  if (home === undefined) return []
+  const units = new Map(planner.state().units.map((each) => [each.name, each]))
+  const freed = indexCompanions(units)(unit).flatMap((name) => units.get(name) ?? [])
+  const constraints = { move: { from: home.machine } }
+  const outcome = planner.attempt(
+    freed.map((each) => ({ kind: 'put-unit', unit: { ...each, machine: undefined, constraints } })),
+  )
+  if (!outcome.moves.some((move) => move.unit === unit && move.to !== home.machine)) return []
+  const moves = outcome.moves.filter((move) => move.unit !== unit && move.from !== undefined).length
+  return [{ kind: 'leave-data', text: leaveDataCommand(home.unit), moves, unplaced: outcome.newlyUnplaced }]
 }
 
 /** A remedy that one command carries out is shown as that command. */

@@ -3,6 +3,7 @@ import type { FleetCertificate, FleetKnownMachine, FleetStoreMembership } from '
 import type { MachinesById } from '../cluster/machine-label.ts'
 import { applicationProblems } from './application-checks.ts'
 import { authorityProblems, backupProblems, certificateProblems } from './certificate-checks.ts'
+import { assessData } from './data-checks.ts'
 import type { ClusterFacts, StoreFacts } from './facts.ts'
 import {
   addressProblems,
@@ -43,6 +44,8 @@ export type ClusterStatus =
       readonly unitsByState: Readonly<Record<UnitHealthState, number>>
       /** Automatic restarts of all units, each since its last start by fleet or by hand. */
       readonly restarts: number
+      /** Where units have their data, and which of them a move would part from it. They name machines by ID. */
+      readonly notes: readonly string[]
       /** Most urgent first. Empty if the cluster is healthy. */
       readonly problems: readonly ClusterProblem[]
     }
@@ -91,6 +94,11 @@ export function assessCluster(facts: ClusterFacts | StoreFacts): ClusterStatus {
     return { kind: 'unavailable', store, problems: byUrgency(storeChecks.flatMap((check) => check(facts))) }
   const { machines, knownMachines, engine, certificates, states } = facts
   const units = classifyUnits(facts)
+  const data = assessData(facts)
+  const homeless = new Set(data.problems.flatMap(({ kind, about }) => (kind === 'waiting' ? about : [])))
+  const others = checks
+    .flatMap((check) => check(facts, units))
+    .filter(({ kind, about }) => kind !== 'waiting' || !homeless.has(about))
   return {
     kind: 'available',
     store,
@@ -100,6 +108,7 @@ export function assessCluster(facts: ClusterFacts | StoreFacts): ClusterStatus {
     certificates: certificates.filter(({ machineId }) => machines.has(machineId)),
     unitsByState: countUnits(units),
     restarts: states.reduce((sum, { report }) => sum + (report?.restarts ?? 0), 0),
-    problems: byUrgency(checks.flatMap((check) => check(facts, units))),
+    notes: data.notes,
+    problems: byUrgency([...data.problems, ...others]),
   }
 }

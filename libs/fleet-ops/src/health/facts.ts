@@ -5,6 +5,7 @@ import {
   type FleetAnomalies,
   type FleetCertificate,
   type FleetEngineLeader,
+  type FleetHomes,
   type FleetKnownMachine,
   type FleetStoreMembership,
   type FleetUnit,
@@ -39,6 +40,7 @@ export type ClusterFacts = StoreFacts & {
   readonly engine: FleetEngineLeader | undefined
   readonly brake: RescheduleBrakeStatus | undefined
   readonly anomalies: FleetAnomalies | undefined
+  readonly homes?: FleetHomes | undefined
   /** Also of machines that are down. */
   readonly certificates: readonly FleetCertificate[]
   readonly applications: readonly ApplicationStatus[]
@@ -64,8 +66,8 @@ export async function readClusterFacts(context: OpsContext): Promise<ClusterFact
 
   const store = await ask('the members of the store', fleet.store(signal).catch(undefinedIfNotFound))
   if (store !== undefined && store.mayFail < 0) return { store, unanswered }
-  const [lists, knownMachines = [], engine, brake, anomalies, certificates = [], applications = []] = await Promise.all(
-    [
+  const [lists, knownMachines = [], engine, brake, anomalies, certificates = [], applications = [], homes] =
+    await Promise.all([
       Promise.all([fleet.listMachines(signal), fleet.listUnits(signal), fleet.listStates({}, signal)]).catch(
         (error: unknown) => (store === undefined ? Promise.reject(error) : note(listsSubject, error)),
       ),
@@ -75,8 +77,8 @@ export async function readClusterFacts(context: OpsContext): Promise<ClusterFact
       ask('the anomalies of the registry', fleet.anomalies(signal)),
       ask('the certificates of machines', fleet.certificates(signal)),
       ask('the applications', fleet.listApplications(signal)),
-    ],
-  )
+      ask('the homes of units', fleet.listHomes(signal)),
+    ])
   if (lists === undefined) return { store, unanswered: unanswered.filter(({ subject }) => subject === listsSubject) }
   const [listed, units, states] = lists
   const machines = machinesById(listed)
@@ -93,6 +95,7 @@ export async function readClusterFacts(context: OpsContext): Promise<ClusterFact
     anomalies,
     certificates,
     applications,
+    homes,
     unanswered,
   }
 }

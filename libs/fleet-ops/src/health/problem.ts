@@ -18,6 +18,7 @@ export const problemKinds = [
   'machine',
   'application',
   'unreadable',
+  'data',
   'failed',
   'restarting',
   'not-ready',

@@ -2,6 +2,7 @@
 
 import { fleetUnitTypes, type UnitProblem, unitTypes, unrecognizedFleetKeyMessage } from '@cluster/unit-file'
 import { match } from 'ts-pattern'
+import { stickyRemedy } from '../explain/unit-data.ts'
 import { siblingPath, type UnitArgument } from '../files/unit-argument.ts'
 import { formatFileLine } from '../files/unit-source.ts'
 import type { SubmissionError, SubmissionNotice } from './submission.ts'
@@ -14,6 +15,12 @@ export const submissionNoticeText = (notice: SubmissionNotice): string =>
       return `Unit ${unit}: ${at}${message}: ${remedy}`
     })
     .with({ kind: 'unknown-key' }, ({ unit, key }) => `Unit ${unit}: ${unrecognizedFleetKeyMessage(key)}`)
+    .with(
+      { kind: 'unprotected-data' },
+      ({ unit, data }) =>
+        `Unit ${unit} keeps data on its machine (${data}), and starts without it on another one after a reboot, ` +
+        `a drain or a failure: ${stickyRemedy}`,
+    )
     .with({ kind: 'cr-lf' }, ({ unit }) => `Unit ${unit}: its lines end in CR LF, which is read as LF`)
     .with({ kind: 'with-drop-ins' }, ({ unit, paths }) => `Unit ${unit} is sent together with ${paths.join(', ')}`)
     .with({ kind: 'differs' }, ({ unit, path, origin }) => {

@@ -5,9 +5,10 @@
 
 import type { FleetUnit } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
-import { findMachineOfCycles, isTargetState, type TargetState } from '@cluster/scheduler'
+import { findMachineOfCycles, indexCompanions, isTargetState, type TargetState } from '@cluster/scheduler'
 import {
   checkStandaloneUnit,
+  findLocalData,
   findStartAfterCycles,
   hashOptions,
   parseUnitFile,
@@ -19,6 +20,8 @@ import {
   type UnitProblem,
   unrecognizedFleetKeys,
 } from '@cluster/unit-file'
+import { toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
+import { describeLocalData } from '../explain/unit-data.ts'
 import {
   type FileReadResult,
   type FoundDropIn,
@@ -64,6 +67,8 @@ export type SubmissionStep =
 export type SubmissionNotice =
   | { readonly kind: 'problem'; readonly unit: string; readonly problem: UnitProblem }
   | { readonly kind: 'unknown-key'; readonly unit: string; readonly key: string }
+  /** The unit, or the template of these instances, keeps data and has no `Sticky=`. */
+  | { readonly kind: 'unprotected-data'; readonly unit: string; readonly data: string }
   | { readonly kind: 'cr-lf'; readonly unit: string }
   | { readonly kind: 'with-drop-ins'; readonly unit: string; readonly paths: readonly string[] }
   /** The local file differs from the stored unit, and `replace` is off. */
@@ -130,7 +135,31 @@ export function planSubmission(input: SubmissionInput): SubmissionPlan {
     steps.push(step.value)
   }
   const cycle = newCycle(steps)
-  return { notices, outcome: cycle === undefined ? ok(steps) : err(cycle) }
+  if (cycle !== undefined) return { notices, outcome: err(cycle) }
+  return { notices: input.verb === 'submit' ? notices : [...notices, ...dataNotices(steps)], outcome: ok(steps) }
+}
+
+/** Warns of the units that would move away from their data. `MachineID=` on a unit or `Sticky=yes` on a companion prevents that. */
+function dataNotices(steps: readonly SubmissionStep[]): readonly SubmissionNotice[] {
+  const named = steps.map(
+    (step): FleetUnit => ({
+      ...(step.kind === 'keep' ? step.unit : { name: step.unit, options: step.options }),
+      targetState: 'launched',
+    }),
+  )
+  if (!named.some(({ options }) => findLocalData(options).length > 0)) return []
+  const units = new Map(toSchedulerUnits(named).map((unit) => [unit.name, unit]))
+  const groupOf = indexCompanions(units)
+  const staysPut = (name: string): boolean => {
+    const { settings, requirements } = units.get(name) ?? {}
+    return settings?.sticky === true || requirements?.global === true || requirements?.machineId !== undefined
+  }
+  const exposed = named.filter(({ name }) => {
+    const { keepsData, sticky } = units.get(name)?.settings ?? {}
+    return keepsData && sticky === undefined && !groupOf(name).some(staysPut)
+  })
+  const byFile = new Map(exposed.map(({ name, options }) => [templateNameOfInstance(name) ?? name, options]))
+  return Array.from(byFile, ([unit, options]) => ({ kind: 'unprotected-data', unit, data: describeLocalData(options) }))
 }
 
 /** Chooses one path for a unit that several arguments name. Fails if their contents differ. */

@@ -38,11 +38,15 @@ export type StartOutcomeChecker = (state: FleetUnitState, elapsedMs: number) => 
 /** If a unit fails because of a dependency that the same command is starting, allow this long for the agent's retry. */
 const dependencyGraceMs = 5000
 
+/** If a machine refuses a unit because it has one of that name, allow this long for the engine to move it on. */
+const refusalGraceMs = 2000
+
 /** Creates the function that decides whether one unit's start on one machine has succeeded, failed or is pending. */
 export function createStartOutcomeChecker(expected: AwaitedStartRequest): StartOutcomeChecker {
   const { targetState, expectedHash, before, order, together = [] } = expected
   const checkOriginal = createOriginalChecker(expected)
   let blockedSinceMs: number | undefined
+  let refusedSinceMs: number | undefined
   return (state, elapsedMs) => {
     const { report, loadState } = state
     if (report === undefined) return targetState === 'loaded' ? { kind: 'up' } : checkOriginal(state, elapsedMs)
@@ -51,6 +55,10 @@ export function createStartOutcomeChecker(expected: AwaitedStartRequest): StartO
       return fetch.reason && { kind: 'failed', reason: fetch.reason }
     }
     if (expectedHash !== undefined && state.hash !== (report.machineText ?? expectedHash)) return undefined
+    if (report.reason?.kind === 'name-taken') {
+      refusedSinceMs ??= elapsedMs
+      if (elapsedMs - refusedSinceMs < refusalGraceMs) return undefined
+    }
     if (targetState === 'loaded') {
       if (loadState === 'loaded') return { kind: 'up' }
       return elapsedMs < staleStateGraceMs && isUnitStateUnchanged(before, state) ? undefined : { kind: 'failed' }

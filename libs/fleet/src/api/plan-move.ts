@@ -57,9 +57,7 @@ export function planMove(view: ClusterView, policy: Policy, name: string, asked:
     return ok({ from, to, companions, writes: leavesData ? accepted : [] })
   }
   if (home !== undefined && !leavesData) {
-    return refuse(
-      `${name} is sticky, and a move does not take its data along from ${home}; add --leave-data to go ahead`,
-    )
+    return refuse(`${name} is sticky, and a move does not take its data along from ${home}`)
   }
   const nowhere = () => refuse(`${name} ${objections(view, policy, [name, ...companions], from, to)}`)
   if (machine === from) {

@@ -57,7 +57,7 @@ function nextLocations(
     return leaving === undefined || isMoveUnderWay(view, leaving) ? before : { ...before, leaving: undefined }
   }
   // A machine that has refused the unit has none of its data.
-  const refusing = view.records.refusals.get(name) ?? []
+  const refusing = view.records.refusals.get(name)?.machines ?? []
   const earlier = leaving === undefined ? machines.filter((id) => id !== machine && !refusing.includes(id)) : []
   return { machines: [...earlier.slice(0, locationsMax - 1), machine], sinceMs: Math.floor(nowMs) }
 }

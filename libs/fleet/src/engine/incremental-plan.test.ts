@@ -22,6 +22,10 @@ const texts = [
   ['MachineID=m2'],
   ['Global=true'],
   ['Replaces=c.service'],
+  ['Sticky=yes'],
+  ['Sticky=no', 'MachineOf=c.service'],
+  ['MaxUnavailable=1', 'Spread=az'],
+  ['Port=80'],
 ].map((fleet) => ['[Service]', 'ExecStart=/bin/true', '[X-Fleet]', ...fleet, ''].join('\n'))
 
 const hashOf = (text: string): string => {
@@ -47,6 +51,8 @@ const deed = fc.oneof(
   }),
   fc.record({ kind: fc.constant('target' as const), name, value: fc.option(id) }),
   { weight: 2, arbitrary: fc.record({ kind: fc.constant('join' as const), id, az: fc.constantFrom('x', 'y') }) },
+  fc.record({ kind: fc.constant('home' as const), name, value: fc.option(id) }),
+  fc.record({ kind: fc.constant('step' as const), name, from: fc.option(id), to: fc.option(id, { nil: undefined }) }),
   fc.record({ kind: fc.constant('leave' as const), id }),
   fc.record({ kind: fc.constant('label' as const), id, az: fc.option(fc.constantFrom('x', 'y', '')) }),
   fc.record({ kind: fc.constant('cordon' as const), id, cordon: fc.option(fc.record({ drain: flag })) }),
@@ -136,9 +142,18 @@ function carryOut(
     case 'target':
       write(keyspace.target(what.name), what.value ?? undefined)
       break
+    case 'home':
+      write(keyspace.home(what.name), what.value ?? undefined)
+      break
+    case 'step': {
+      const steps = [{ kind: 'move', unit: what.name, machine: what.from, to: what.to, cause: '' }]
+      write(keyspace.steps(what.name), what.from === null ? undefined : JSON.stringify({ steps }))
+      break
+    }
     case 'join': {
       const { az } = what
-      const object = { id: what.id, publicIp: '', metadata: { az }, engineDisabled: false, version: '' }
+      const agentKeys = az === 'x' ? ['DrainSec', 'HealthCheck', 'Port'] : undefined
+      const object = { id: what.id, publicIp: '', metadata: { az }, engineDisabled: false, version: '', agentKeys }
       write(keyspace.machine(what.id), encodeMachine(object))
       break
     }

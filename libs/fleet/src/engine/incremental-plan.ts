@@ -53,13 +53,14 @@ export function createIncrementalPlan(policy: Policy) {
   const places = new Map<string, string>()
   const unitsOn = new Map<string, number>()
   const withSettings = new Set<string>()
+  const withKeys = new Set<string>()
   let constraints: ReturnType<typeof deriveConstraints> = new Map()
 
   /** Constraints depend on other units and keys, so they are derived anew, unless no unit can have any. */
   const updateConstraints = (now: ClusterView): void => {
     const { home, steps, refusals } = now.records
     const before = constraints
-    if (withSettings.size + home.size + steps.size + refusals.size + before.size === 0) return
+    if (withKeys.size + home.size + steps.size + refusals.size + before.size === 0) return
     constraints = deriveConstraints(now.units, placementFactsOf(now))
     for (const name of before.keys()) if (!constraints.has(name)) dirtyUnits.add(name)
     for (const [name, derived] of constraints) if (!isSameJson(before.get(name), derived)) dirtyUnits.add(name)
@@ -134,6 +135,7 @@ export function createIncrementalPlan(policy: Policy) {
         places.clear()
         unitsOn.clear()
         withSettings.clear()
+        withKeys.clear()
       }
       view = now
       for (const name of planner === undefined ? now.units.keys() : dirtyUnits) {
@@ -141,6 +143,8 @@ export function createIncrementalPlan(policy: Policy) {
         notePlace(name, unit?.machine)
         if (unit?.settings === undefined) withSettings.delete(name)
         else withSettings.add(name)
+        if (unit?.settings?.hasKeys) withKeys.add(name)
+        else withKeys.delete(name)
       }
       updateConstraints(now)
       return { count: places.size, on: unitsOn }

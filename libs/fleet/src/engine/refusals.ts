@@ -31,12 +31,15 @@ export function runRefusalRecorder(context: ControllerContext, signal: AbortSign
     if (view === undefined) return checkEveryMs
     for (const name of [...suspects]) {
       const [machine = '', before] = [view.units.get(name)?.machine, view.records.refusals.get(name)]
-      const known = before ?? []
+      const known = before?.machines ?? []
       if (!isRefusedBy(view, name, machine) || known.includes(machine) || known.length >= refusalsMax)
         suspects.delete(name)
       else if (view.lease?.machine === here.machine) {
         const key = registry.engine.keys.refusals(name)
-        await key.put([...known, machine], { onlyIf: key.holds(before), ttlSeconds: refusalTtlSeconds, signal })
+        await key.put(
+          { machines: [...known, machine] },
+          { onlyIf: key.holds(before), ttlSeconds: refusalTtlSeconds, signal },
+        )
       }
     }
     return checkEveryMs

@@ -340,7 +340,7 @@ export const registryKeys = {
   refusals: {
     kind: 'refusals',
     path: '/refusals/{unit}',
-    codec: placementCodecs.machineIds,
+    codec: placementCodecs.refusals,
     writers: ['engine'],
     wakes: ['engine'],
     isRecord: true,

@@ -16,7 +16,7 @@ export const dataLocations = jsonCodec<DataLocations>(
   v.object({ machines: v.array(v.string()), sinceMs: v.number(), leaving: v.optional(v.string()) }),
 )
 
-export const machineIds = jsonCodec<readonly string[]>(v.array(v.string()))
+export const refusals = jsonCodec<{ readonly machines: readonly string[] }>(v.object({ machines: v.array(v.string()) }))
 
 type Swap<Value> = { readonly unit: string; readonly before: Value | undefined; readonly after: Value | undefined }
 

@@ -23,16 +23,21 @@ export const isRefusedBy = ({ states }: Pick<ClusterView, 'states'>, unit: strin
 export function placementFactsOf(view: ClusterView, more: readonly NamedMove[] = []): PlacementFacts {
   const { records, units, cordons, machines } = view
   const groups = [...records.steps.values()]
-  const escapes = Array.from(records.refusals, ([unit, avoid]): NamedMove => {
-    const machine = units.get(unit)?.machine ?? ''
-    return { unit, from: avoid.includes(machine) && isRefusedBy(view, unit, machine) ? machine : undefined, avoid }
-  })
+
   const steps = groups
     .flatMap(({ steps }) => steps)
     .flatMap(({ kind, unit, machine: from, to, avoid }) => (kind === 'move' ? { unit, from, to, avoid } : []))
+  /** A unit avoids the machines that have refused it, and leaves one that does so now, unless an operator has named it. */
   const withRefusals = (move: NamedMove): NamedMove => {
-    const refusing = records.refusals.get(move.unit)
-    return refusing === undefined ? move : { ...move, avoid: [...(move.avoid ?? []), ...refusing] }
+    const { unit, from, to, avoid = [] } = move
+    const [refusing, machine = ''] = [records.refusals.get(unit)?.machines, units.get(unit)?.machine]
+    if (refusing === undefined || to !== undefined) return move
+    const mustLeave = refusing.includes(machine) && isRefusedBy(view, unit, machine)
+    return {
+      unit,
+      from: mustLeave ? machine : from,
+      avoid: [...avoid, ...refusing, ...(from === undefined ? [] : [from])],
+    }
   }
   // A machine's shutdown waits for no budget, and neither does its loss.
   const isDrainedByOperator = (id: string): boolean =>
@@ -40,7 +45,7 @@ export function placementFactsOf(view: ClusterView, more: readonly NamedMove[] =
   return {
     homes: records.home,
     lastDataMachineOf: (unit) => records.dataLocations.get(unit)?.machines.at(-1),
-    moves: [...escapes, ...[...steps, ...more].map(withRefusals)],
+    moves: [...Array.from(records.refusals.keys(), (unit) => ({ unit })), ...steps, ...more].map(withRefusals),
     draining: new Set([...cordons.keys()].filter(isDrainedByOperator)),
     spares: groups.flatMap(({ spares = [] }) => spares),
   }

@@ -5,6 +5,7 @@ import type { DryRun } from '../dry-run.ts'
 import type { ClusterChange, Machine, Unit } from '../model.ts'
 import { compareUtf8 } from '../order.ts'
 import type { Planner } from '../planner.ts'
+import { replacedMachineId } from '../rules/constraints.ts'
 import type { PlacementVerdict } from '../rules/placement-rules.ts'
 
 /** A suggested action. `remedyText` renders it. */
@@ -189,10 +190,12 @@ function edit(unit: Unit, requirements: Partial<Unit['requirements']>): Pick<Ide
   return { size: 1, change: { kind: 'put-unit', unit: changed } }
 }
 
-/** A new machine that meets the unit's metadata requirements, with the ID from `MachineID=` if there is one. */
-function oneMoreMachine({ requirements }: Unit, machines: ReadonlyMap<string, Machine>): Idea {
+/** A new machine that meets the unit's metadata requirements, with the ID of its lost home or from `MachineID=`. */
+function oneMoreMachine({ requirements, constraints }: Unit, machines: ReadonlyMap<string, Machine>): Idea {
   const metadata = firstAllowed([...requirements.metadata])
-  const { machineId } = requirements
+  const home = constraints?.home?.machine
+  const mayReturn = home !== undefined && !machines.has(home) && !home.endsWith(replacedMachineId(''))
+  const machineId = mayReturn ? home : requirements.machineId
   let id = machineId ?? 'one-more-machine'
   while (machineId === undefined && machines.has(id)) id += '-'
   const change = { kind: 'put-machine', machine: { id, metadata } } as const

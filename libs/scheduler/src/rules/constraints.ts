@@ -65,10 +65,12 @@ export function deriveConstraints(units: Units, facts: PlacementFacts): Readonly
   const add = (name: string, more: UnitConstraints): void => void derived.set(name, { ...derived.get(name), ...more })
   const homes = new Map<string, string>()
   const held = new Set<Unit>()
+  // A unit without a budget is held during its move, so that it leaves only with all its companions.
+  const leaving = new Set(moves.flatMap(({ unit, from }) => (units.get(unit)?.machine === from ? unit : [])))
   for (const unit of units.values()) {
     const home = ownHomeOf(unit, facts)
     if (home !== undefined) homes.set(unit.name, home)
-    if (unit.settings?.hasBudget !== true || !draining?.has(unit.machine ?? '')) continue
+    if (!draining?.has(unit.machine ?? '') || !(unit.settings?.hasBudget || leaving.has(unit.name))) continue
     for (const name of groupOf(unit.name)) {
       const companion = units.get(name)
       if (companion !== undefined && companion.machine === unit.machine) held.add(companion)

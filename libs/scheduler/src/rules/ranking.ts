@@ -13,7 +13,8 @@ type Ranking = (machine: MachineEntry) => readonly number[]
 
 /** The ranking for a unit that has no machine; `undefined` if only the load counts. */
 export function rankingFor(model: ClusterModel, entry: UnitEntry): Ranking | undefined {
-  if (!model.units.hasSettings()) return undefined
+  if (entry.unit.settings === undefined && (entry.followers === undefined || !model.units.hasSettings()))
+    return undefined
   const together = new Set([entry])
   for (const member of together) for (const follower of member.followers ?? []) together.add(follower)
   const ports = [...together].flatMap(({ unit }) => declaredPorts(unit))

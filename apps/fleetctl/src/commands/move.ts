@@ -1,0 +1,175 @@
+/** `fleetctl move`: moves a unit to another machine within its group's budget. Not in the original. */
+
+import { booleanFlag, choiceFlag, exitCodes, type FlagValues, numberFlag, printJson, startProgress } from '@cluster/cli'
+import { isFleetApiError } from '@cluster/fleet-api'
+import {
+  type FleetSnapshot,
+  findUnitsWithData,
+  findUpMachine,
+  leaveDataCommand,
+  type MoveResult,
+  machineArgument,
+  machineLabel,
+  moveUnit,
+  parseUnitArguments,
+  readSnapshot,
+  renderFailureReasons,
+  runOperation,
+  shellQuoted,
+  suggestUnitNames,
+  withMachineLabels,
+} from '@cluster/fleet-ops'
+import { indexCompanions } from '@cluster/scheduler'
+import type { FleetContext } from '../context.ts'
+import { fullIdsFlag, unitCompletionArgs } from '../flags.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { printErrorLines, printStderr, printUsage, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
+import { printAbortedWait } from '../print/progress.ts'
+import { createWaitPrinter, renderLeftData } from '../print/step-progress.ts'
+
+const moveFlags = {
+  force: booleanFlag({ help: 'Do not wait for other members of its group that are unavailable' }),
+  full: fullIdsFlag,
+  leaveData: booleanFlag({ help: 'Go ahead although its data stays behind; a sticky unit gets a new home' }),
+  output: choiceFlag({ choices: ['text', 'json'], default: 'text', placeholder: 'FORM', help: 'text or json' }),
+  timeout: numberFlag({ placeholder: 'SECONDS', default: 300, help: 'Wait at most this long (0 = no limit)' }),
+}
+
+type Move = {
+  readonly context: FleetContext
+  readonly flags: FlagValues<typeof moveFlags>
+  readonly snapshot: FleetSnapshot
+  readonly name: string
+}
+
+export const command = defineFleetCommand({
+  usage: '[--leave-data] [--force] UNIT [MACHINE]',
+  description:
+    'Stops the unit, and then starts it on MACHINE or on the best other machine. Units that are tied to it by\n' +
+    'MachineOf= move with it. Waits for the budget of its group, and exits with 0 when the unit is ready.\n' +
+    'No data is copied, so a sticky unit needs --leave-data. Ctrl-C stops the waiting, not the move.',
+  examples: [
+    { line: 'fleetctl move web@2 m3', about: 'Move one instance' },
+    { line: 'fleetctl move db.service m3 --leave-data', about: 'You have copied its data, or its home is lost' },
+  ],
+  flags: moveFlags,
+  argsMax: 2,
+  completionsFrom: unitCompletionArgs,
+  errorPrefix: 'Error moving the unit: ',
+  run: async (context, { args: [typed, machine], flags }) => {
+    const [argument] = parseUnitArguments(typed === undefined ? [] : [typed])
+    if (argument === undefined) return printUsage(context, 'Name a unit', 'move web@2.service m3')
+    if (flags.timeout < 0) return printUsage(context, '--timeout is a number of seconds, 0 for no limit')
+    const { fleet, signal } = context
+    const [snapshot] = await Promise.all([
+      readSnapshot(fleet, signal),
+      requireSupportedRoute('move', fleet.listSteps(signal)),
+    ])
+    const to =
+      machine === undefined
+        ? undefined
+        : unwrapOrThrow('Nothing done: ', findUpMachine(machine, snapshot.knownMachines)).id
+    const move = { context, flags, snapshot, name: argument.name }
+    const result = await carryOut(move, to)
+    if (typeof result === 'number') return result
+    if (result.kind !== 'no-such-unit') return report(move, result, to)
+    return printErrorLines(context, `Unit ${argument.name} does not exist.`, await suggestUnitNames(context, argument))
+  },
+})
+
+/** Returns the result, or the exit code of a move that was refused or whose wait was cut short. */
+async function carryOut(
+  { context, flags, snapshot, name }: Move,
+  to: string | undefined,
+): Promise<MoveResult | number> {
+  const { knownMachines } = snapshot
+  const progress = startProgress(context.io, context.clock)
+  const printWaits = createWaitPrinter(context, progress, knownMachines)
+  const timeoutMs = flags.timeout === 0 ? undefined : flags.timeout * 1000
+  const options = { snapshot, to, leavesData: flags.leaveData, isForced: flags.force, timeoutMs }
+  let isRequested = false
+  try {
+    return await runOperation(moveUnit(context, name, options), (event) => {
+      isRequested = true
+      if (event.kind === 'moving') {
+        printWaits(event.waitsFor)
+        progress.show(`Moving ${name}`)
+      } else if (event.companions.length > 0) printStderr(context, `With it move: ${event.companions.join(', ')}`)
+    }).finally(progress.clear)
+  } catch (error) {
+    if (isRequested) return printAbortedWait(context, `${name} moves; "fleetctl list-units" shows where it is`, error)
+    if (!isFleetApiError(error) || error.answer?.status !== 409) throw error
+    const needsFlag = !flags.leaveData && findUnitsWithData(snapshot).get(name)?.kind === 'sticky'
+    return printErrorLines(
+      context,
+      `Nothing done: ${withMachineLabels(error.answer.message, knownMachines, flags)}`,
+      needsFlag
+        ? `When you have copied its data, or can do without it: ${leaveDataCommand(name, to && machineArgument(to, knownMachines))}`
+        : undefined,
+    )
+  }
+}
+
+function report(move: Move, result: Exclude<MoveResult, { kind: 'no-such-unit' }>, to: string | undefined): number {
+  const { context, flags, snapshot, name } = move
+  const cell = (id: string): string => machineLabel(id, snapshot.knownMachines, flags)
+  const machine = 'machine' in result ? result.machine : undefined
+  const failed = result.kind === 'moved' ? result.failed : []
+  if (flags.output === 'json') {
+    // Scripts rely on the keys of this JSON output.
+    const failures = failed.map(({ name: unit, machineId, report }) => ({
+      unit,
+      machine: machineId,
+      reason: report?.reason ?? null,
+    }))
+    printJson(context.io, { unit: name, outcome: result.kind, machine: machine ?? null, failed: failures })
+  }
+  const done = (line: string): number => {
+    if (flags.output === 'text') context.io.stdout.write(`${line}\n`)
+    return exitCodes.done
+  }
+  switch (result.kind) {
+    case 'already-there':
+      return done(
+        `Unit ${name} is on ${cell(result.machine)} already${flags.leaveData ? '; its data is the copy there' : ''}`,
+      )
+    case 'new-home':
+      return done(
+        machine === undefined ? `Unit ${name} has no home now` : `Unit ${name} will start on ${cell(machine)}`,
+      )
+    case 'dropped':
+      return printErrorLines(
+        context,
+        `Unit ${name} has not moved: it no longer fits; see: fleetctl why ${shellQuoted(name)}`,
+      )
+    case 'timeout':
+      return printErrorLines(
+        context,
+        machine === undefined
+          ? `Unit ${name} has not moved after ${flags.timeout} s; the request stays in effect`
+          : `Unit ${name} has moved to ${cell(machine)}, but is not ready after ${flags.timeout} s`,
+        `See: fleetctl ${machine === undefined ? 'why' : 'status'} ${shellQuoted(name)}`,
+      )
+    case 'moved':
+      if (!flags.leaveData) printStderr(context, ...renderLeftData(unitsThatLeftData(move, to), snapshot.knownMachines))
+      if (failed.length === 0) return done(`Unit ${name} moved to ${cell(result.machine)}`)
+      return printErrorLines(
+        context,
+        ...failed.flatMap((state) =>
+          renderFailureReasons(`${state.name} has moved, but does not run`, [state], { cell }),
+        ),
+      )
+    default:
+      return result satisfies never
+  }
+}
+
+/** The unit and its companions, as far as they have data and no `Sticky=`, and have not gone back to older data. */
+function unitsThatLeftData({ snapshot, name }: Move, to: string | undefined) {
+  const found = findUnitsWithData(snapshot)
+  const together = indexCompanions(new Map(snapshot.state.units.map((unit) => [unit.name, unit])))(name)
+  return together.flatMap((unit) => {
+    const data = found.get(unit)
+    return data?.kind === 'unprotected' && !data.leftOn.includes(to ?? '') ? data : []
+  })
+}

@@ -1,0 +1,51 @@
+/** What commands say about the machines on which units have their data. */
+import { catchUnsupportedRoute, type FleetUnit } from '@cluster/fleet-api'
+import {
+  adviseOnData,
+  type FleetSnapshot,
+  findUnitsWithData,
+  leaveDataCommand,
+  type MachinesById,
+  machineLabel,
+  readSnapshot,
+  unprotectedText,
+  withMachineLabels,
+} from '@cluster/fleet-ops'
+import { readPlacementSettings } from '@cluster/scheduler'
+import type { FleetContext } from '../context.ts'
+
+/** The lines that name the units whose home is one of these machines, and the way out. Call it before they are removed. */
+export async function describeHomesOn(
+  { fleet, signal }: FleetContext,
+  ids: readonly string[],
+  machines: MachinesById,
+): Promise<readonly string[]> {
+  const listed = await catchUnsupportedRoute(fleet.listHomes(signal))
+  const homes = listed === 'unsupported' ? [] : listed.homes
+  return ids.flatMap((id) => {
+    const units = homes.flatMap(({ unit, machineId }) => (machineId === id ? unit : []))
+    if (units.length === 0) return []
+    return [
+      `${machineLabel(id, machines)} has the data of ${units.join(', ')}. A sticky unit waits until you give it a new home.`,
+      'Add the machine on which you have restored its data, or let it start without:',
+      ...units.map((unit) => `  ${leaveDataCommand(unit)}`),
+    ]
+  })
+}
+
+/** Returns a function that says where a unit has its data, for `status UNIT`. It reads the cluster once, if at all. */
+export function createDataDescriber({ fleet, signal }: FleetContext) {
+  let reading: Promise<FleetSnapshot> | undefined
+  return async ({ name, options }: FleetUnit): Promise<readonly string[]> => {
+    const { sticky, keepsData = false } = readPlacementSettings(name, options) ?? {}
+    if (!(sticky ?? keepsData)) return []
+    reading ??= readSnapshot(fleet, signal)
+    const snapshot = await reading
+    const found = findUnitsWithData(snapshot).get(name)
+    if (found === undefined) return []
+    const advice = adviseOnData(found, snapshot.knownMachines)
+    const place = found.kind === 'sticky' ? `${name} is sticky: its data is on ${found.home}` : unprotectedText(found)
+    const lines = advice === undefined ? [place] : [advice.message, `  -> ${advice.next}`]
+    return lines.map((line) => withMachineLabels(line, snapshot.knownMachines))
+  }
+}

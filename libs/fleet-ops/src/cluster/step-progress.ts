@@ -1,0 +1,20 @@
+/** Reads which steps the leader has under way, and what the next ones wait for. */
+import { catchUnsupportedRoute, type FleetSteps } from '@cluster/fleet-api/browser'
+import { groupOf } from '@cluster/rollout'
+import type { OpsContext } from '../context.ts'
+
+/** The steps and requests of a cluster; none if its fleetd is too old for them. */
+export async function readSteps({ fleet, signal }: OpsContext): Promise<FleetSteps> {
+  const steps = await catchUnsupportedRoute(fleet.listSteps(signal))
+  return steps === 'unsupported' ? { groups: [], requests: [] } : steps
+}
+
+/** Why the next steps of these units' groups wait, one line for each group. */
+export function stepWaitsOf({ groups }: FleetSteps, units: readonly string[]): readonly string[] {
+  const asked = new Set(units.map(groupOf))
+  return groups.flatMap(({ group, waitsFor }) => (asked.has(group) && waitsFor ? `${group}: ${waitsFor}` : []))
+}
+
+/** The units whose move steps are under way. Such a step lasts until its unit has been ready for `MinReadySec=`. */
+export const unitsInMoveSteps = ({ groups }: FleetSteps): readonly string[] =>
+  groups.flatMap(({ steps }) => steps).flatMap(({ kind, unit }) => (kind === 'move' ? unit : []))

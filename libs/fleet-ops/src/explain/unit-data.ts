@@ -1,0 +1,114 @@
+/** Says where units have their data, and what an operator can do when a unit and its data are apart. Pure. */
+import { replacedMachineId } from '@cluster/scheduler'
+import { findLocalData, type UnitOption } from '@cluster/unit-file'
+import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
+import { isMachineUp, type MachinesById, machineArgument } from '../cluster/machine-label.ts'
+import { shellQuoted } from '../text.ts'
+
+/** A unit that runs at its home or nowhere. `owner` is the unit whose data that is: itself, or a companion. */
+export type StickyUnit = {
+  readonly kind: 'sticky'
+  readonly unit: string
+  readonly owner: string
+  readonly home: string
+}
+
+/** A unit with data and without `Sticky=`. It moves like any other, and its data stays behind. */
+export type UnprotectedUnit = {
+  readonly kind: 'unprotected'
+  readonly unit: string
+  readonly machine: string
+  /** `StateDirectory=shop, volume dbdata` */
+  readonly data: string
+  /** IDs of the machines on which it has left data, oldest first. */
+  readonly leftOn: readonly string[]
+}
+
+/** A text that names machines by their full ID, and the remedy as in `ClusterProblem.next`. */
+export type DataAdvice = { readonly message: string; readonly reasons?: readonly string[]; readonly next: string }
+
+/** The places in which a unit keeps data, for messages. */
+export const describeLocalData = (options: readonly UnitOption[]): string =>
+  findLocalData(options)
+    .map(({ text }) => text)
+    .join(', ')
+
+/** The sticky and the unprotected units of a cluster, by name. */
+export function findUnitsWithData({
+  state,
+  units,
+  homes,
+}: ClusterSnapshot): ReadonlyMap<string, StickyUnit | UnprotectedUnit> {
+  const locations = new Map(homes.dataLocations.map(({ unit, machineIds }) => [unit, machineIds]))
+  const found = new Map<string, StickyUnit | UnprotectedUnit>()
+  for (const { name: unit, machine, settings, requirements, constraints } of state.units) {
+    const home = constraints?.home
+    if (home !== undefined) found.set(unit, { kind: 'sticky', unit, owner: home.unit, home: home.machine })
+    else if (settings?.keepsData && settings.sticky === undefined && machine !== undefined && !requirements.global) {
+      const leftOn = (locations.get(unit) ?? []).filter((id) => id !== machine)
+      const data = describeLocalData(units.get(unit)?.options ?? [])
+      // `MachineID=` keeps a unit with its data, too.
+      if (requirements.machineId === undefined || leftOn.length > 0) {
+        found.set(unit, { kind: 'unprotected', unit, machine, data, leftOn })
+      }
+    }
+  }
+  return found
+}
+
+/** The command that moves a unit although its data stays behind. */
+export const leaveDataCommand = (unit: string, machine?: string): string =>
+  ['fleetctl move', shellQuoted(unit), machine, '--leave-data'].filter((word) => word !== undefined).join(' ')
+
+/** How to make a unit with data safe, or the warnings about it stop. */
+export const stickyRemedy =
+  'add Sticky=yes to [X-Fleet] to keep it with its data, or Sticky=no if that may be left behind'
+
+/** Warns that a unit would leave its data behind. */
+export const unprotectedText = ({ unit, machine, data }: UnprotectedUnit): string =>
+  `${unit} keeps data on ${machine} (${data}), and would start without it on another machine`
+
+/**
+ * Says that a unit is apart from its data, and what to do; `undefined` if it is not.
+ * @param machines also those that are down
+ */
+export const adviseOnData = (found: StickyUnit | UnprotectedUnit, machines: MachinesById): DataAdvice | undefined =>
+  found.kind === 'sticky' ? adviseOnAbsentHome(found, machines) : adviseOnLeftData(found, machines)
+
+function adviseOnAbsentHome({ unit, owner, home }: StickyUnit, machines: MachinesById): DataAdvice | undefined {
+  const known = machines.get(home)
+  if (known !== undefined && isMachineUp(known)) return undefined
+  const waits = `${unit} waits: ${owner === unit ? 'its data' : `the data of ${owner}, to which it is tied,`}`
+  const successor = [...machines.values()].find(({ id }) => replacedMachineId(id) === home)
+  if (successor !== undefined) {
+    const to = isMachineUp(successor) ? machineArgument(successor.id, machines) : undefined
+    return {
+      message: `${waits} was on ${successor.id} before that machine was replaced or restored`,
+      next: `restore the data${to === undefined ? ' on a machine and name that' : ' there'}, or give it up; then: ${leaveDataCommand(owner, to)}`,
+    }
+  }
+  const elsewhere = `start it without that data on another machine: ${leaveDataCommand(owner)}`
+  return known === undefined
+    ? { message: `${waits} is on ${home}, which is no longer in the cluster`, next: elsewhere }
+    : { message: `${waits} is on ${home}, which is down`, next: `bring that machine back, or ${elsewhere}` }
+}
+
+function adviseOnLeftData(
+  { unit, machine, data, leftOn }: UnprotectedUnit,
+  machines: MachinesById,
+): DataAdvice | undefined {
+  const [first] = leftOn
+  if (first === undefined) return undefined
+  const message = `${unit} is on ${machine} without the data that it has left on ${leftOn.join(', ')} (${data})`
+  const giveUp = `to give that data up: ${leaveDataCommand(unit, machineArgument(machine, machines))}`
+  const afterwards = 'afterwards, add Sticky=yes to [X-Fleet] so that it stays with its data'
+  const origin = machines.get(first)
+  if (origin === undefined) return { message, reasons: [afterwards], next: giveUp }
+  const name = machineArgument(first, machines)
+  const goBack = `fleetctl move ${shellQuoted(unit)} ${name}`
+  if (!isMachineUp(origin)) {
+    return { message, reasons: [`${first} is down; when it is back: ${goBack}`, afterwards], next: giveUp }
+  }
+  const uncordon = origin.cordon === undefined ? '' : `fleetctl uncordon ${name} && `
+  return { message, reasons: [giveUp, afterwards], next: `to go back to that data: ${uncordon}${goBack}` }
+}

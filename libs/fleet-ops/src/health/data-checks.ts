@@ -1,0 +1,41 @@
+/** Tells where units have their data, and reports those that are apart from it. Pure. */
+import { toClusterSnapshot } from '../cluster/cluster-snapshot.ts'
+import { machinesById } from '../cluster/machine-label.ts'
+import { adviseOnData, findUnitsWithData, stickyRemedy, unprotectedText } from '../explain/unit-data.ts'
+import { joinTruncated, pluralize } from '../text.ts'
+import type { ClusterFacts } from './facts.ts'
+import type { ClusterProblem } from './problem.ts'
+
+export type DataAssessment = {
+  /** A unit that waits for its home has a problem here, which says more than its `waiting`. */
+  readonly problems: readonly ClusterProblem[]
+  readonly notes: readonly string[]
+}
+
+const namedMax = 8
+
+export function assessData({ units, knownMachines, homes }: ClusterFacts): DataAssessment {
+  if (homes === undefined || homes.homes.length + homes.dataLocations.length === 0) return { problems: [], notes: [] }
+  const machines = machinesById(knownMachines)
+  const snapshot = toClusterSnapshot(units, [], [], homes)
+  const found = [...findUnitsWithData(snapshot).values()].filter(
+    ({ unit }) => snapshot.units.get(unit)?.targetState !== 'inactive',
+  )
+  const problems = found.flatMap((each): ClusterProblem | readonly [] => {
+    const advice = adviseOnData(each, machines)
+    return advice === undefined
+      ? []
+      : { kind: each.kind === 'sticky' ? 'waiting' : 'data', about: each.unit, ...advice }
+  })
+  const homed = found.flatMap((each) =>
+    each.kind === 'sticky' && each.owner === each.unit ? `${each.unit} on ${each.home}` : [],
+  )
+  const exposed = found.flatMap((each) => (each.kind === 'unprotected' && each.leftOn.length === 0 ? each : []))
+  const notes = [
+    homed.length > 0 && `${pluralize(homed.length, 'sticky unit')}: ${joinTruncated(homed, namedMax)}`,
+    ...exposed.slice(0, namedMax).map((each) => `Note: ${unprotectedText(each)}`),
+    exposed.length > namedMax && `Note: so would ${pluralize(exposed.length - namedMax, 'more unit')}`,
+    exposed.length > 0 && `  ${stickyRemedy}`,
+  ]
+  return { problems, notes: notes.filter((note) => note !== false) }
+}

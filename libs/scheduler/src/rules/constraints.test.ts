@@ -1,0 +1,203 @@
+import { describe, expect, it } from 'vitest'
+import { applyTasks } from '../apply-tasks.ts'
+import { explain } from '../explain/explain.ts'
+import { findRemedies, remedyText } from '../explain/remedies.ts'
+import type { Machine, Unit } from '../model.ts'
+import { planCluster } from '../plan-cluster.ts'
+import { createPlanner } from '../planner.ts'
+import { fleetPolicy, type Policy } from '../policy.ts'
+import { unitFromText } from '../unit-from.ts'
+import { checkPlan } from './check-plan.ts'
+import { type PlacementFacts, withConstraints } from './constraints.ts'
+
+const unit = (name: string, lines: string, machine?: string): Unit =>
+  unitFromText(`${name}.service`, `[X-Fleet]\n${lines.replaceAll('; ', '\n')}\n`, { machine })
+const container = (name: string, publish: string, machine?: string): Unit =>
+  unitFromText(`${name}.service`, `[Service]\nExecStart=/usr/bin/docker run -p ${publish} nginx\n`, { machine })
+const machines = (...ids: string[]): Machine[] => ids.map((id) => ({ id, metadata: {} }))
+const stateOf = (live: readonly Machine[], units: readonly Unit[], facts: Partial<PlacementFacts> = {}) => ({
+  machines: live,
+  units: withConstraints(units, { homes: new Map(), ...facts }),
+})
+
+/** The machine of each unit after the plan, by its name without the suffix. The plan must break no rule. */
+function placed(live: readonly Machine[], units: readonly Unit[], facts?: Partial<PlacementFacts>, policy?: Policy) {
+  const state = stateOf(live, units, facts)
+  const { tasks } = planCluster(state, policy)
+  if (policy === undefined) expect(checkPlan(state, tasks)).toEqual([])
+  return Object.fromEntries(applyTasks(state, tasks).units.map(({ name, machine }) => [name.slice(0, -8), machine]))
+}
+
+describe('a home', () => {
+  const homes = new Map([['db.service', 'm2']])
+  const tied = (machine?: string) => [
+    unit('backup', 'MachineOf=db.service', machine),
+    unit('db', 'Sticky=yes; MachineOf=volume.service', machine),
+    unit('log', 'MachineOf=volume.service', machine),
+    unit('volume', '', machine),
+  ]
+  const allOn = (machine: string) => ({ backup: machine, db: machine, log: machine, volume: machine })
+
+  it('keeps a unit and all that is tied to it in either direction on a lost machine', () => {
+    expect(placed(machines('m1'), tied('m2'), { homes })).toEqual(allOn('m2'))
+  })
+
+  it('holds before it is stored', () => expect(placed(machines('m1'), tied('m2'))).toEqual(allOn('m2')))
+
+  it('draws them back to it', () => {
+    expect(placed(machines('m1', 'm2'), tied(), { homes })).toEqual(allOn('m2'))
+    expect(placed(machines('m1', 'm2'), tied('m1'), { homes })).toEqual(allOn('m2'))
+  })
+
+  it('takes a unit off a lost machine that is not its home, which would start it at its return', () => {
+    expect(placed([], [unit('db', 'Sticky=yes', 'm1')], { homes })).toEqual({ db: undefined })
+  })
+
+  it('binds a unit whose text no longer says Sticky=, but not one with Sticky=no', () => {
+    expect(placed(machines('m1'), [unit('db', '')], { homes })).toEqual({ db: undefined })
+    expect(placed(machines('m1'), [unit('db', 'Sticky=no')], { homes })).toEqual({ db: 'm1' })
+  })
+
+  it('is not passed on through a global unit', () => {
+    const units = [
+      unit('db', 'MachineOf=net.service'),
+      unit('net', 'Global=true'),
+      unit('web', 'MachineOf=net.service'),
+    ]
+    expect(placed(machines('m1'), units, { homes })).toMatchObject({ db: undefined, web: 'm1' })
+  })
+
+  it('of each unit holds when two sticky units on different machines become tied', () => {
+    const units = [unit('a', 'Sticky=yes', 'm1'), unit('db', 'Sticky=yes; MachineOf=a.service', 'm2')]
+    expect(placed(machines('m1', 'm2'), units, { homes })).toEqual({ a: 'm1', db: undefined })
+  })
+
+  it.each([undefined, fleetPolicy])('does not give way to Replaces=', (policy) => {
+    const units = [unit('a', 'Replaces=db.service', 'm2'), unit('db', 'Sticky=yes', 'm2')]
+    expect(placed(machines('m1', 'm2'), units, { homes }, policy)).toMatchObject({ db: 'm2' })
+  })
+
+  it('wins a conflict, whatever the names', () => {
+    const units = [unit('a', 'Conflicts=db.service', 'm2'), unit('db', 'Sticky=yes', 'm2')]
+    expect(placed(machines('m1', 'm2'), units, { homes })).toEqual({ a: 'm1', db: 'm2' })
+  })
+
+  it('leaves a unit waiting when it lacks the metadata', () => {
+    const live = [{ id: 'm1', metadata: { disk: 'ssd' } }, ...machines('m2')]
+    expect(placed(live, [unit('db', 'Sticky=yes; MachineMetadata=disk=ssd', 'm2')], { homes })).toEqual({
+      db: undefined,
+    })
+  })
+
+  it('is explained, with the return of the machine as the remedy', () => {
+    const state = stateOf(machines('m1'), tied('m2'), { homes })
+    expect(explain(state, 'volume.service').lines.slice(1)).toEqual([
+      'm1: the data of db.service is on m2',
+      'sticky: it is tied by MachineOf= to db.service, whose data is on m2, so it runs there or nowhere',
+    ])
+    expect(findRemedies(createPlanner(state), 'db.service').map(remedyText)).toEqual(['bring back machine m2'])
+  })
+})
+
+describe('a fixed port', () => {
+  it.each([
+    [unit('a', 'Port=80'), unit('b', 'Port=web:80'), undefined],
+    [unit('a', 'Port=80'), container('b', '80:8080'), undefined],
+    [container('a', '127.0.0.1:80:80'), container('b', '80:80'), undefined],
+    [container('a', '127.0.0.1:80:80'), container('b', '127.0.0.1:80:81'), undefined],
+    [container('a', '127.0.0.1:80:80'), container('b', '10.0.0.1:80:80'), 'm1'],
+    [unit('a', 'Port=53'), unit('b', 'Port=53/udp'), 'm1'],
+    [unit('a', 'Port=auto'), unit('b', 'Port=auto'), 'm1'],
+    [{ ...container('a', '80:80'), targetState: 'loaded' as const }, container('b', '80:80'), 'm1'],
+  ])('keeps units apart only if they would collide (%#)', (one, other, machine) => {
+    expect(placed(machines('m1'), [one, other])).toEqual({ a: 'm1', b: machine })
+  })
+
+  it('of a global unit is taken on all its machines, and is named in the explanation', () => {
+    const state = stateOf(machines('m1'), [unit('edge', 'Global=true; Port=80'), unit('web', 'Port=80')])
+    expect(explain(state, 'web.service').lines[1]).toBe('m1: port 80/tcp is taken by edge.service, which is here')
+  })
+
+  it("of a follower steers the choice of its peer's machine", () => {
+    const busy = [unit('x', '', 'm2'), unit('y', '', 'm2'), container('old', '80:80', 'm1')]
+    const units = [...busy, unit('pod', ''), unit('web', 'Port=80; MachineOf=pod.service')]
+    expect(placed(machines('m1', 'm2'), units)).toMatchObject({ pod: 'm2', web: 'm2' })
+  })
+})
+
+describe('Spread=', () => {
+  const zoned = Object.entries({ m1: 'a', m2: 'a', m3: 'a', m4: 'b' }).map(([id, zone]) => ({ id, metadata: { zone } }))
+  const web = (number: number, machine?: string) => unit(`web@${number}`, 'Spread=zone', machine)
+
+  it('prefers the value with the fewest members, then the machine with the fewest, to a low load', () => {
+    const others = [unit('x', '', 'm4'), unit('y', '', 'm4')]
+    expect(Object.values(placed(zoned, [web(1), web(2), web(3), web(4), ...others])).slice(0, 4)).toEqual([
+      'm1',
+      'm4',
+      'm2',
+      'm4',
+    ])
+  })
+
+  it('never keeps a unit waiting', () => {
+    const units = [1, 2].map((number) => unit(`web@${number}`, 'Spread=machine'))
+    expect(placed(machines('m1'), units)).toEqual({ 'web@1': 'm1', 'web@2': 'm1' })
+  })
+
+  it('does not count spares, so the members are even when the spare has gone', () => {
+    const units = [web(1, 'm1'), web(2), web(3, 'm4')]
+    expect(placed(zoned, units)['web@2']).toBe('m2')
+    expect(placed(zoned, units, { spares: ['web@3.service'] })['web@2']).toBe('m4')
+  })
+})
+
+describe('a move', () => {
+  const live = [...machines('m1', 'm2'), { id: 'm3', metadata: { disk: 'ssd' } }]
+  const pair = (more: string, one = 'm1', other = 'm1') => [
+    unit('side', `MachineOf=web.service; ${more}`, one),
+    unit('web', 'MaxUnavailable=1', other),
+  ]
+  const move = { unit: 'side.service', from: 'm1' }
+  const draining = new Set(['m1'])
+
+  it('takes the companions to a machine that fits them all', () => {
+    const ssd = live.map((machine) => (machine.id === 'm1' ? { ...machine, metadata: { disk: 'ssd' } } : machine))
+    expect(placed(ssd, pair('MachineMetadata=disk=ssd'), { moves: [move] })).toEqual({ side: 'm3', web: 'm3' })
+  })
+
+  it.each([
+    [{ to: 'm3' }, 'm3'],
+    [{ avoid: ['m2'] }, 'm3'],
+    [{ to: 'gone' }, 'm1'],
+    [{ avoid: ['m2', 'm3'] }, 'm1'],
+  ])('with %j ends on %s', (where, machine) => {
+    expect(placed(live, pair(''), { moves: [{ ...move, ...where }] })).toEqual({ side: machine, web: machine })
+  })
+
+  it('is awaited on a draining machine by a unit with a budget and its companions, but by no other', () => {
+    const units = [...pair(''), unit('plain', '', 'm1')]
+    expect(placed(live.slice(1), units, { draining })).toEqual({ side: 'm1', web: 'm1', plain: 'm2' })
+    expect(placed(live.slice(1), pair(''), { draining, moves: [move] })).toEqual({ side: 'm2', web: 'm2' })
+  })
+
+  it('that was half written is finished', () => {
+    const facts = { draining, moves: [{ ...move, to: 'm3' }] }
+    const [side, web] = [unit('side', 'MachineOf=web.service', 'm1'), unit('web', 'MaxUnavailable=1')]
+    expect(placed(live.slice(1), [{ ...side, settings: web.settings }, web], facts)).toEqual({ side: 'm3', web: 'm3' })
+  })
+
+  it('takes a sticky unit away only if it names the destination', () => {
+    const db = [unit('db', 'Sticky=yes', 'm1')]
+    expect(placed(live, db, { moves: [{ unit: 'db.service', from: 'm1' }] })).toEqual({ db: 'm1' })
+    expect(placed(live, db, { moves: [{ unit: 'db.service', from: 'm1', to: 'm3' }] })).toEqual({ db: 'm3' })
+  })
+})
+
+it.each([
+  ['Port=auto', undefined],
+  ['StartAfter=db.service', undefined],
+  ['HealthCheck=none; DrainSec=0; Sticky=yes; Spread=machine', 'old'],
+])('a unit with %s is placed on an older fleetd only if it needs no help from it', (lines, machine) => {
+  const old = { id: 'old', metadata: {}, unsupportedKeys: ['DrainSec', 'HealthCheck', 'Port', 'StartAfter'] }
+  expect(placed([old], [unit('web', lines)])).toEqual({ web: machine })
+})
