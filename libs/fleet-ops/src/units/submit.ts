@@ -1,8 +1,8 @@
 /** Submits units from names and files: the first step of submit, load and start. Source: docs/rules/fleet.md §10.2. */
 
 import type { FleetUnit, FleetUnitState, PutUnitResult } from '@cluster/fleet-api/browser'
-import type { TargetState } from '@cluster/scheduler'
-import { checkUnit, hashOptions, renderOptions, type UnitOption } from '@cluster/unit-file'
+import { readPlacementSettings, type TargetState } from '@cluster/scheduler'
+import { checkUnit, hashOptions, readRequirements, renderOptions, type UnitOption } from '@cluster/unit-file'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import type { OpsContext } from '../context.ts'
 import type { SubmitEvent } from '../events.ts'
@@ -54,7 +54,7 @@ type Observed = {
 }
 
 /**
- * Checks all units, then sends each with the verb's target state, in the order given. Failures are events, not throws.
+ * Checks all units, then sends each with the verb's target state. Failures are events, not throws.
  *
  * @returns the units, or `undefined` after a `lookup-failed`, `rejected` or `send-failed` event
  */
@@ -127,7 +127,8 @@ async function* send(
     source: chooseUnitSource({ name, options }, units.find((unit) => unit.name === name) ?? { path: name }, files),
     statesBefore: states.filter((state) => state.name === name),
   })
-  for (const [index, step] of steps.entries()) {
+  const ordered = inSendingOrder(steps)
+  for (const [index, step] of ordered.entries()) {
     const unit = nameOf(step)
     const verb = verbForUnit(command, unit)
     const targetState: TargetState = targetStateByVerb[verb]
@@ -155,13 +156,33 @@ async function* send(
       yield { kind: 'sent', unit, action: step.kind === 'create' ? 'created' : 'replaced', targetState }
     } catch (error) {
       const done = submitted.flatMap(({ name, kept, isRetargeted }) => (kept && !isRetargeted ? [] : [name]))
-      const remaining = steps.slice(index + 1).map(nameOf)
+      const remaining = ordered.slice(index + 1).map(nameOf)
       const sending = step.kind === 'keep' ? 'target-state' : 'text'
       yield { kind: 'send-failed', unit, sending, error, done, remaining }
       return undefined
     }
   }
-  return submitted
+  const positions = new Map(steps.map((step, index) => [nameOf(step), index]))
+  return submitted.sort((one, other) => (positions.get(one.name) ?? 0) - (positions.get(other.name) ?? 0))
+}
+
+/**
+ * The given order, except that a new unit is sent last if a unit with a fixed port follows it by `MachineOf=`. The engine
+ * then knows of that port when it chooses the machine for both.
+ */
+function inSendingOrder(steps: readonly SubmissionStep[]): readonly SubmissionStep[] {
+  const created = new Map(steps.flatMap((step) => (step.kind === 'create' ? [[step.unit, step.options] as const] : [])))
+  if (created.size < 2) return steps
+  const peersOf = (name: string): readonly string[] => readRequirements(name, created.get(name) ?? []).machineOf
+  const followed = new Set(
+    [...created].flatMap(([name, options]) => {
+      const { ports = [], publishedPorts = [] } = readPlacementSettings(name, options) ?? {}
+      return ports.length + publishedPorts.length > 0 ? peersOf(name) : []
+    }),
+  )
+  for (const name of followed) for (const peer of peersOf(name)) followed.add(peer)
+  const isLast = (step: SubmissionStep): number => Number(step.kind === 'create' && followed.has(step.unit))
+  return steps.toSorted((one, other) => isLast(one) - isLast(other))
 }
 
 /** `load` does not stop a unit that is launched, and `submit` never changes a target state. */
