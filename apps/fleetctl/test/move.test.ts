@@ -242,6 +242,23 @@ describe('drain', () => {
   })
 })
 
+it.each(['start', 'apply --yes'])(
+  '%s keeps two directories that publish one port on different machines',
+  async (verb) => {
+    const directory = (name: string) => ({
+      [`${name}/${name}.container`]: `[Container]\nImage=docker.io/library/nginx:1\nPublishPort=8099:80\nVolume=${name}.volume:/data\n`,
+      [`${name}/${name}.volume`]: '[Volume]\n',
+    })
+    const busy = [1, 2, 3, 4].map((number) => `busy@${number}`).join(' ')
+    const world = await worldWith({ ...directory('one'), ...directory('two'), 'busy@.service': service() })
+    await run(world, 'cordon m1 m3')
+    await run(world, `start ${busy}`)
+    await run(world, 'uncordon m1')
+    for (const name of ['one', 'two']) expect(await run(world, `${verb} ${name}/`)).toMatchObject({ exit: 0 })
+    expect([world.cluster.runsOn('one.service'), world.cluster.runsOn('two.service')]).toEqual([[0], [1]])
+  },
+)
+
 it('start succeeds when the first machine has a unit of that name itself', async () => {
   const world = await worldWith(files)
   world.cluster.machine(first).systemd.addMachineUnit('plain.service', '/etc/systemd/system/plain.service')

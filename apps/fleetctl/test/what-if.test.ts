@@ -34,7 +34,7 @@ describe('what-if', () => {
   it('reads the cluster once and changes nothing', async () => {
     const world = await readOnlyRunningWorld()
     await fleetctlIn(world, ['what-if', 'lose', '--any', '2'])
-    expect(world.api.requests).toEqual(['LIST units', 'STATES all', 'LIST machines'])
+    expect(world.api.requests).toEqual(['LIST units', 'STATES all', 'LIST machines', 'listHomes'])
   })
 
   it('fits eighty columns on a terminal', async () => {
@@ -71,6 +71,7 @@ describe('what-if', () => {
           { unit: 'a.service', from: first, to: third },
           { unit: 'b.service', from: second, to: third },
         ],
+        leftBehind: [],
         ended: [],
         unplaced: [
           {

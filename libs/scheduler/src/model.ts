@@ -37,6 +37,8 @@ export type PlacementSettings = {
   readonly ports: readonly string[]
   /** The host ports that its containers publish: `80/tcp`, `127.0.0.1:80/tcp`. */
   readonly publishedPorts: readonly string[]
+  /** The ports of followers that may not exist yet. They only rank machines. */
+  readonly companionPorts?: readonly string[] | undefined
   /** The keys that the machine's fleetd must implement. */
   readonly agentKeys: readonly string[]
 }

@@ -19,10 +19,8 @@ export function readPlacementSettings(name: string, options: readonly UnitOption
   const keepsData = findLocalData(options).length > 0
   const publishedPorts = findPublishedPorts(name, options)
   if (!hasKeys && !keepsData && publishedPorts.length === 0) return undefined
-  const { ports, drainMs, fileSet, healthCheck, startAfter, spread, sticky, maxUnavailable } = readFleetSettings(
-    name,
-    options,
-  )
+  const { ports, drainMs, fileSet, healthCheck, startAfter, spread, sticky, maxUnavailable, companionPorts } =
+    readFleetSettings(name, options)
   const needs = {
     DrainSec: drainMs > 0,
     FileSet: fileSet !== undefined,
@@ -38,6 +36,7 @@ export function readPlacementSettings(name: string, options: readonly UnitOption
     spread,
     ports: ports.flatMap(({ port, protocol }) => (port === 'auto' ? [] : `${port}/${protocol}`)),
     publishedPorts,
+    companionPorts,
     agentKeys: agentKeys.filter((key) => needs[key]),
   }
 }

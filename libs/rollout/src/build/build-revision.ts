@@ -104,7 +104,7 @@ function noUnits(only: string | undefined): SourceProblem {
 }
 
 const refuseGeneratedKeys = (draft: Draft, lineOf: LineFinder): readonly SourceProblem[] =>
-  ['FileSet', 'RestartGeneration']
+  ['FileSet', 'RestartGeneration', 'CompanionPorts']
     .filter((key) => hasFleetKey(draft, key))
     .map((key) => errorAt(lineOf(draft, `${key}=`), `fleetctl apply writes ${key}= itself`, 'remove the line'))
 

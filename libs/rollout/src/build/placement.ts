@@ -15,7 +15,15 @@ import {
   stickyLines,
   unitsNamedBy,
 } from '@cluster/quadlet'
-import { findLocalData, parseFleetName, readRequirements, renderOptions, triggeredUnitName } from '@cluster/unit-file'
+import {
+  findLocalData,
+  findPublishedPorts,
+  parseFleetName,
+  readFleetSettings,
+  readRequirements,
+  renderOptions,
+  triggeredUnitName,
+} from '@cluster/unit-file'
 import { groupOf } from '../steps.ts'
 import { type Draft, hasFleetKey, isInstantiated, withLines } from './draft.ts'
 import { errorAt, type LineFinder, type SourceProblem, warningAt } from './problem.ts'
@@ -98,7 +106,11 @@ function placeTogether(
   problems.push(...checkColocation(units, sources), ...warnOfTiedTemplates(units, leader))
   return tied.map((unit) => ({
     name: unit.name,
-    lines: [...instancePeerLines(unit, groups), ...(isTiedByUser ? [] : (placement.get(unit.name) ?? []))],
+    lines: [
+      ...instancePeerLines(unit, groups),
+      ...(isTiedByUser ? [] : (placement.get(unit.name) ?? [])),
+      ...(unit.name === leader ? companionPortLines(units.filter(({ name }) => name !== leader)) : []),
+    ],
     sticky: sticky.get(unit.name) ?? [],
     companions,
     keepsData: withData.has(unit.name),
@@ -278,6 +290,17 @@ function chooseLeader(units: readonly Draft[], withData: ReadonlySet<string>, cl
   }
   const [best = ''] = units.map((unit) => `${rankOf(unit)} ${unit.name}`).sort()
   return best.slice(best.indexOf(' ') + 1)
+}
+
+/** The leader is placed before its followers exist, so it names their fixed ports for the scheduler. */
+function companionPortLines(followers: readonly Draft[]): readonly string[] {
+  const ports = followers.flatMap(({ name, options }) => [
+    ...readFleetSettings(name, options).ports.flatMap(({ port, protocol }) =>
+      port === 'auto' ? [] : `${port}/${protocol}`,
+    ),
+    ...findPublishedPorts(name, options),
+  ])
+  return ports.length === 0 ? [] : [`CompanionPorts=${[...new Set(ports)].sort().join(' ')}`]
 }
 
 function warnOfTiedTemplates(units: readonly Draft[], leader: string): readonly SourceProblem[] {

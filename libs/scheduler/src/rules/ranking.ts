@@ -17,19 +17,24 @@ export function rankingFor(model: ClusterModel, entry: UnitEntry): Ranking | und
     return undefined
   const together = new Set([entry])
   for (const member of together) for (const follower of member.followers ?? []) together.add(follower)
-  const ports = [...together].flatMap(({ unit }) => declaredPorts(unit))
+  const ports = [...together].flatMap(expectedPorts)
   const needy = [...together].filter((member) => member !== entry && member.unit.settings?.agentKeys.length)
   const spread = [...together].map((member) => spreadOf(model, member)).find((ranking) => ranking !== undefined)
   if (ports.length === 0 && needy.length === 0 && spread === undefined) return undefined
   // Ports of stopped containers count here, so that a later start finds its port free.
   const isPortTaken = ({ units }: MachineEntry): boolean =>
     ports.length > 0 &&
-    units.members.some((other) => !together.has(other) && findSharedPort(ports, declaredPorts(other.unit)))
+    units.members.some((other) => !together.has(other) && findSharedPort(ports, expectedPorts(other)))
   return (machine) => [
     Number(needy.some(({ unit }) => unsupportedKeysOf(unit, machine.machine).length > 0) || isPortTaken(machine)),
     ...(spread?.(machine) ?? []),
   ]
 }
+
+const expectedPorts = ({ unit }: UnitEntry): readonly string[] =>
+  unit.settings?.companionPorts?.length
+    ? [...declaredPorts(unit), ...unit.settings.companionPorts]
+    : declaredPorts(unit)
 
 /** Counts the members of the unit's group with the machine's value of `Spread=`, and on the machine. Spares do not count. */
 function spreadOf(model: ClusterModel, { unit }: UnitEntry): Ranking | undefined {

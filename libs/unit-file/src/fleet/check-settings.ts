@@ -85,6 +85,7 @@ const remedies: Readonly<Record<FleetSettingKey, string>> = {
   DrainSec: duration,
   File: 'write a relative path inside the directory of the application, without ".."',
   FileSet: generated,
+  CompanionPorts: generated,
   OnFileChange: 'write restart or reload',
   RestartGeneration: generated,
   MinReadySec: duration,

@@ -53,6 +53,8 @@ export type FleetSettings = {
   readonly spread: string | undefined
   /** Names of units and templates. */
   readonly startAfter: readonly string[]
+  /** `CompanionPorts=`, which `apply` writes: the fixed ports of the units that will follow this one, as `80/tcp`. */
+  readonly companionPorts: readonly string[]
 }
 
 /** In any line of a unit, `apply` replaces this text by the directory that holds the unit's files. */
@@ -81,6 +83,8 @@ const keys = {
   OnFileChange: { parse: oneOf('restart', 'reload'), isApplyOnly: true },
   // Written by `apply --restart`, so that the text differs from the one that the members run.
   RestartGeneration: { parse: matching(/^\S+$/), isApplyOnly: true },
+  // Written by `apply`, which creates a unit before its followers. Its machine must have their ports free.
+  CompanionPorts: { parse: matching(/^\S+\/\w+$/), isList: true, isApplyOnly: true, isLive: true },
   MinReadySec: { parse: parseDurationMs, isLive: true },
   ReadyTimeoutSec: { parse: (text) => parseDurationMs(text) || undefined, isLive: true },
   MaxUnavailable: { parse: parseMaxUnavailable, isLive: true },
@@ -159,6 +163,7 @@ export function readFleetSettings(unitName: string, options: readonly UnitOption
     sticky: last('Sticky'),
     spread: last('Spread'),
     startAfter: all('StartAfter'),
+    companionPorts: all('CompanionPorts'),
   }
 }
 
