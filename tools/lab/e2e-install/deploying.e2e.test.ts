@@ -16,8 +16,8 @@ const hostName = (machine: string): string => machine.replace('m', 'node')
 
 let cluster: GuideLab
 const sh = (script: string, machine = 'm1'): Promise<string> => cluster.sh(machine, script)
-const run = (command: readonly string[], machine = 'm1', input?: string) =>
-  cluster.lab.exec(machine, ['sh', '-c', 'cd; exec "$@" 2>&1', 'sh', ...command], { timeoutMs: 300_000, input })
+const run = (command: readonly string[]) =>
+  cluster.lab.exec('m1', ['sh', '-c', 'cd; exec "$@" 2>&1', 'sh', ...command], { timeoutMs: 300_000 })
 
 /** Runs a script while a client on m1 follows the ready web servers. Fails if the client loses a request. */
 async function underLoad(script: string) {
@@ -50,7 +50,7 @@ beforeAll(async () => {
   cluster = await openPackagedCluster({ members: 3, rootfs: 'shop' })
   cpSync(programs.examples, `${cluster.downloads}/examples`, { recursive: true })
   for (const [mark, text] of blocks) {
-    if (mark.startsWith('file:')) await run(['install', '-Dm644', '/dev/stdin', mark.slice(5)], 'm1', text)
+    if (mark.startsWith('file:')) await sh(`mkdir -p shop/site; cat > ${mark.slice(5)} <<'END'\n${text}END`)
   }
 }, 900_000)
 afterAll(() => cluster?.[Symbol.asyncDispose]())
