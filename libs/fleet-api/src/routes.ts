@@ -237,6 +237,16 @@ export const routes = {
     bodyBytesMax: unitBodyBytesMax,
     reply: schema.putUnitResultSchema,
   }),
+  /** Gives a global unit another content on one machine, until the next `putUnit` with content. */
+  putMachineText: route('PUT', '/fleet/v1/units/{name}/machine-text', 'run', {
+    summary: 'Replace the content of a global unit on one machine',
+    isIdempotent: true,
+    body: wireObject({
+      machineId: withWireName('machineID', schema.machineIdSchema()),
+      options: v.array(schema.unitOption),
+    }),
+    bodyBytesMax: unitBodyBytesMax,
+  }),
   /** Why the unit is placed where it is, or why it is not placed. */
   why: route('GET', '/fleet/v1/units/{name}/why', 'read', {
     summary: 'Why a unit is placed where it is, or nowhere',

@@ -59,8 +59,18 @@ export type StartEvent =
   /** The last event of a wait. The machines keep trying to start the units that timed out. */
   | { readonly kind: 'start-wait-ended'; readonly timedOut: readonly AwaitedUnit[] }
 
+export type ReplaceEvent =
+  | StartEvent
+  /** The new text was sent. With `machineId`, only that machine of a global unit has it. */
+  | UnitEvent<'replaced', { machineId?: string }>
+  | UnitEvent<'machine-passed', { machineId: string }>
+  /** The machine's fleetd has not taken the text that was sent for it alone. */
+  | UnitEvent<'machine-text-ignored', { machineId: string }>
+
 export type RestartEvent =
   | StartEvent
+  /** The group's budget does not allow the restart yet. */
+  | UnitEvent<'step-waits', { text: string }>
   /** The unit is on no machine, so it is skipped. */
   | UnitEvent<'not-restartable', { stored: FleetUnit }>
   /** If this restart fails, the units in `remaining` are left alone. */

@@ -10,7 +10,15 @@ export { type CallOptions, createFleetOps, type FleetOps, type FleetOpsEvent, ty
 // Operations on units, as events.
 
 export type { OpsContext } from './context.ts'
-export type { MachineStartResult, OperationEvents, RestartEvent, StartEvent, StopEvent, SubmitEvent } from './events.ts'
+export type {
+  MachineStartResult,
+  OperationEvents,
+  ReplaceEvent,
+  RestartEvent,
+  StartEvent,
+  StopEvent,
+  SubmitEvent,
+} from './events.ts'
 export { type AdoptionCandidate, describeUnitFileDrift, planAdoption } from './units/adoption.ts'
 export {
   compileUnitGlob,
@@ -25,6 +33,7 @@ export {
 } from './units/lookup.ts'
 export { type MoveEvent, type MoveOptions, type MoveResult, moveUnit } from './units/move.ts'
 export { type ReloadEvent, type ReloadOptions, reloadUnits } from './units/reload.ts'
+export { replaceUnits } from './units/replace.ts'
 export { type RestartOptions, restartUnits } from './units/restart.ts'
 export { type ActivateOptions, activateUnits } from './units/start.ts'
 export { findTriggeringUnits, type StopOptions, stopUnits } from './units/stop.ts'

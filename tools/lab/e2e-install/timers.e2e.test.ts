@@ -53,6 +53,11 @@ it('a timer runs once for each of its times: when it moves back, and when its ti
   expect(events).toMatch(/bill.timer\s+node1\s+moved from node2 to node1: node2 is drained/)
   expect(events).toMatch(/bill.service\s+node2\s+ended with success/)
   expect(events).toMatch(/machine\s+node2\s+shut down/)
-  const follow = 'timeout 12 fleetctl events --follow bill.timer > followed & sleep 7; fleetctl stop bill.timer; wait'
-  expect((await sh(`${follow}; cat followed`)).match(/stop requested by local/g)).toHaveLength(1)
+  const followed = await sh(`timeout 60 fleetctl events --follow bill.timer > followed 2>&1 &
+    until [ -s followed ]; do sleep 0.2; done
+    fleetctl stop bill.timer
+    while kill -0 $! && ! grep -q 'stop requested' followed; do sleep 0.2; done
+    kill $! || true; cat followed`)
+  expect(followed).toContain('stop requested by local')
+  expect(followed.match(/start requested by local/g)).toHaveLength(1)
 })

@@ -1,6 +1,6 @@
 /** `fleetctl restart`: a rolling restart of units. */
 
-import { exitCodes, type Invocation, outputFlag } from '@cluster/cli'
+import { booleanFlag, exitCodes, type Invocation, outputFlag } from '@cluster/cli'
 import {
   chooseUnitSource,
   findUnits,
@@ -18,11 +18,17 @@ import { blockTimeoutMs, createMachineLabelCache, printAbortedWait, runWithProgr
 import { createUnitResultCollector, printUnitsNotFound, type UnitResultCollector } from '../print/results.ts'
 import { createStartEventPrinter } from '../print/start-events.ts'
 
-const restartFlags = { blockAttempts: blockAttemptsFlag, output: outputFlag }
+const restartFlags = {
+  blockAttempts: blockAttemptsFlag,
+  force: booleanFlag({ help: 'Do not count members that are unavailable already against MaxUnavailable=' }),
+  output: outputFlag,
+}
 
 export const command = defineUnitsCommand({
-  usage: '[--block-attempts N] UNIT|PATTERN...',
-  description: 'Restarts one unit after another: the next one stops only when the one before runs again.',
+  usage: '[--block-attempts N] [--force] UNIT|PATTERN...',
+  description:
+    'Restarts one unit after another: the next one stops only when the one before runs again.\n' +
+    'Of several instances, or machines of a global unit, each must stay ready for MinReadySec=, and MaxUnavailable= holds.',
   examples: [{ line: 'fleetctl restart web@1 web@2', about: 'Two instances, never both down' }],
   flags: restartFlags,
   run,
@@ -45,6 +51,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof res
       names.flatMap((name) => known.get(name) ?? []),
       {
         timeoutMs,
+        isForced: flags.force,
         onlyIfRunning: named.byPattern,
         sourceOf: (unit) => chooseUnitSource(unit, argumentOf(unit.name), local),
       },
@@ -88,6 +95,8 @@ function createRestartPrinter(context: FleetContext, results: UnitResultCollecto
         results.note(event.unit, { action: 'failed', reason })
         return printStderr(context, `Unable to restart global unit ${event.unit}: ${reason}`)
       }
+      case 'step-waits':
+        return printStderr(context, `${event.unit} waits: ${event.text}`, 'To go on regardless, run it with --force.')
       case 'on-no-machine':
         return printStderr(context, `${event.unit} is on no machine`)
       case 'machine-restarted':

@@ -32,6 +32,8 @@ const goalTexts: Readonly<Record<WaitGoal, string>> = {
   gone: 'to be gone',
   adopted: 'to be taken over',
   condition: 'to change',
+  stable: 'to stay ready',
+  step: 'to get its turn',
 }
 
 const isWaiting = (event: { readonly kind: string }): event is WaitProgressEvent => event.kind === 'waiting'

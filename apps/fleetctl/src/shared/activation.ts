@@ -5,7 +5,9 @@ import type { CommandContext } from '../context.ts'
 import { blockAttemptsFlag, noBlockFlag, replaceFlag, signFlag } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
 import { printFileWarnings } from '../print/file-warnings.ts'
+import { printStderr } from '../print/messages.ts'
 import { blockTimeoutMs, createMachineLabelCache, printAbortedWait, runWithProgress } from '../print/progress.ts'
+import { replaceAndPrint } from '../print/replacement.ts'
 import { createUnitResultCollector } from '../print/results.ts'
 import { createStartEventPrinter } from '../print/start-events.ts'
 import { submitAndPrint } from '../print/submit-events.ts'
@@ -29,7 +31,12 @@ export const defineLoadOrStartCommand = (
     quadlet: 'start',
     run: async (context, { args, flags }) => {
       using results = createUnitResultCollector(context.io, flags.output)
-      const units = await submitAndPrint(context, results, { verb, args, replace: flags.replace })
+      const units = await submitAndPrint(context, results, {
+        verb,
+        args,
+        replace: flags.replace,
+        isRolling: !flags.noBlock,
+      })
       if (typeof units === 'number') return units
       const timeoutMs = blockTimeoutMs(flags.blockAttempts)
       const options = { verb, timeoutMs, noBlock: flags.noBlock, waitForOriginals: flags.wait }
@@ -39,17 +46,24 @@ export const defineLoadOrStartCommand = (
         labels: createMachineLabelCache(context),
         timeoutMs,
       })
-      const intent = `${units.map(({ name }) => name).join(' ')} is to be ${targetStateByVerb[verb]}; fleet keeps trying`
-      return await runWithProgress(context, activateUnits(context, units, options), print).then(
+      const sent = units.filter(({ replaces }) => replaces === undefined)
+      const intent = `${sent.map(({ name }) => name).join(' ')} is to be ${targetStateByVerb[verb]}; fleet keeps trying`
+      const exitCode = await runWithProgress(context, activateUnits(context, units, options), print).then(
         async (isDone) => {
           if (verb === 'start' && !flags.noBlock)
             await printFileWarnings(
               context,
-              units.map(({ name }) => name),
+              sent.map(({ name }) => name),
             )
           return isDone ? exitCodes.done : exitCodes.failed
         },
         (error: unknown) => printAbortedWait(context, intent, error),
       )
+      const later = units.flatMap(({ name, replaces }) => (replaces === undefined ? [] : name))
+      if (later.length === 0) return exitCode
+      if (exitCode === exitCodes.done)
+        return await replaceAndPrint(context, units, { results, printStart: print, timeoutMs })
+      printStderr(context, `Not replaced: ${later.join(', ')}.`)
+      return exitCode
     },
   })

@@ -43,6 +43,7 @@ async function* activate(
   let hasFailed = submitted.some(({ isRefused }) => isRefused)
   const units: StartingUnit[] = []
   for (const unit of submitted) {
+    if (unit.replaces !== undefined) continue
     const starting = unit.isRetargeted ? unit : yield* ensureActive(context, unit, options)
     if (starting === 'failed') hasFailed = true
     if (typeof starting === 'string') continue

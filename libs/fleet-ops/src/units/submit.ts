@@ -11,6 +11,7 @@ import { isGlobPattern, parseUnitArguments, type UnitArgument, type UnitFiles } 
 import { chooseUnitSource } from '../files/unit-source.ts'
 import type { StartingUnit } from '../wait/wait-for-start.ts'
 import { findUnitStates, findUnits, resolveUnits } from './lookup.ts'
+import { findRollingReplacements, type ReplacingUnit } from './replace.ts'
 import {
   planSubmission,
   type SubmissionStep,
@@ -21,7 +22,7 @@ import {
 } from './submission.ts'
 
 /** A unit that is in the cluster after {@link submitUnits}. */
-export type SubmittedUnit = StartingUnit & {
+export type SubmittedUnit = ReplacingUnit & {
   /** The command's verb, or the unit's own from `verbLimits`. */
   readonly verb: SubmitCommandName
   /** Whether this call changed the unit's target state. */
@@ -41,6 +42,8 @@ export type SubmitOptions = {
   readonly files: UnitFileReader
   /** Replace a stored unit whose file differs. Default: false. */
   readonly replace?: boolean | undefined
+  /** With `start` and `replace`: send no text that would restart several copies at once, but leave it to `replaceUnits`. */
+  readonly isRolling?: boolean | undefined
 }
 
 /** The target state that each of the commands `submit`, `load` and `start` sets. */
@@ -75,7 +78,12 @@ export async function* submitUnits(
   }
   const { notices, outcome } = planSubmission({ ...observed, verb, verbLimits, replace })
   for (const notice of notices) yield { kind: 'notice', notice }
-  if (outcome.ok) return yield* send(context, options, observed, outcome.value)
+  if (outcome.ok) {
+    const mayRoll = (step: SubmissionStep): boolean =>
+      options.isRolling === true && replace && verbForUnit(options, nameOf(step)) === 'start'
+    const rolling = findRollingReplacements(outcome.value.filter(mayRoll), observed.remote, observed.states)
+    return yield* send(context, options, { ...observed, rolling }, outcome.value)
+  }
   yield { kind: 'rejected', error: outcome.error }
   return undefined
 }
@@ -116,7 +124,7 @@ const nameOf = (step: SubmissionStep): string => (step.kind === 'keep' ? step.un
 async function* send(
   { fleet, signal }: OpsContext,
   command: SubmitOptions,
-  { units, files, states }: Observed,
+  { units, files, states, remote, rolling }: Observed & { readonly rolling: ReadonlySet<string> },
   steps: readonly SubmissionStep[],
 ): AsyncGenerator<SubmitEvent, readonly SubmittedUnit[] | undefined> {
   const submitted: SubmittedUnit[] = []
@@ -132,6 +140,20 @@ async function* send(
     const unit = nameOf(step)
     const verb = verbForUnit(command, unit)
     const targetState: TargetState = targetStateByVerb[verb]
+    const replaces = rolling.has(unit) ? remote.get(unit) : undefined
+    if (replaces !== undefined) {
+      const { options } = step.kind === 'keep' ? step.unit : step
+      submitted.push({
+        ...describe(unit, options),
+        verb,
+        isRetargeted: false,
+        isRefused: false,
+        kept: replaces,
+        replaces,
+      })
+      yield { kind: 'kept', unit, before: replaces }
+      continue
+    }
     try {
       if (step.kind === 'keep') {
         const { unit: kept, isRefused = false } = step

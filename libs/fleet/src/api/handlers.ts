@@ -22,7 +22,7 @@ import { forgetMachine, listKnownMachines } from './inventory.ts'
 import { readLog } from './log.ts'
 import { listMachines, patchMachines } from './machines.ts'
 import { postUnitCommand } from './orders.ts'
-import { putUnit, putUnitText } from './put-unit.ts'
+import { putMachineText, putUnit, putUnitText } from './put-unit.ts'
 import { customReply, errorReply } from './reply.ts'
 import { createLoginCode, createSession, deleteSession, getClusterInfo } from './sessions.ts'
 import { getUnitState, listStates } from './states.ts'
@@ -62,6 +62,7 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   metrics: ({ metricsText }) => metricsText?.() ?? errorReply(404, ''),
   openApi: async ({ version }) => renderGoJson(await openApiDocument(version)),
   putUnitText,
+  putMachineText,
   why: explainPlacement,
   order: postUnitCommand,
   requestStep,

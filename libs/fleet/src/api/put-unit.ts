@@ -5,7 +5,7 @@ import { encodeWarningHeader, routes } from '@cluster/fleet-api/internal'
 import { getHeader, readText } from '@cluster/http/portable'
 import { err, ok, type Result } from '@cluster/prelude'
 import { findMachineOfCycles } from '@cluster/scheduler'
-import { checkUnit, findApplyOnlySettings, renderUnitProblem, type UnitOption } from '@cluster/unit-file'
+import { checkUnit, findApplyOnlySettings, readRequirements, renderUnitProblem, type UnitOption } from '@cluster/unit-file'
 import { toSchedulerState } from '../registry/cluster-view.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { customReply, type ErrorReply, errorReply } from './reply.ts'
@@ -16,7 +16,7 @@ import {
   type UnitRequest,
   validateUnitContent,
 } from './unit-request.ts'
-import { authorizeUnitSubmit, refuseMember } from './units.ts'
+import { authorizeUnitSubmit, lookUpUnit, refuseMember, requireReadableUnit, unitNotFoundReply } from './units.ts'
 
 export const putUnit: RouteHandler<'putUnit'> = async (context, call) => {
   const { headers, body } = call.request
@@ -43,6 +43,27 @@ export const putUnitText: RouteHandler<'putUnitText'> = async (context, call) =>
   if (options.length === 0) return errorReply(400, `the text of ${call.name} has no options`)
   const outcome = await writeUnit(context, call, { options, targetState: targetState ?? '' })
   return outcome.ok ? outcome.value : outcome.error
+}
+
+export const putMachineText: RouteHandler<'putMachineText'> = async ({ registry }, call) => {
+  const { name, input, signal, guard, noteChange, noteRequest } = call
+  const { machineId, options } = input
+  const checked = validateUnitContent(name, options)
+  if (!checked.ok) return checked.error
+  const { warnings: _, ...content } = checked.value
+  noteChange(`machine ${machineId}; content ${content.hash}`)
+  const denial = await authorizeUnitSubmit(guard, registry, name, content.hash)
+  if (denial !== undefined) return denial
+  const stored = await lookUpUnit(registry, name, signal)
+  if (stored === undefined) return unitNotFoundReply()
+  const refusal = (await refuseMember(registry, name, stored, signal)) ?? refuseApplyOnlyKey(options)
+  if (refusal !== undefined) return refusal
+  if (!requireReadableUnit(stored, name).requirements.global || !readRequirements(name, options).global)
+    return errorReply(409, `${name} must be global, in its present content and in the new one`)
+  if (stored.states.get(name)?.has(machineId) !== true) return errorReply(409, `${name} is not on machine ${machineId}`)
+  noteRequest('unit', name, `start --replace on ${machineId}`)
+  await registry.api.setMachineText(content, machineId)
+  return undefined
 }
 
 /** The command that sets each target state, for the event log. */
@@ -77,7 +98,9 @@ async function writeUnit(
   const checked = validateUnitContent(name, options)
   if (!checked.ok) return checked
   const { warnings, ...content } = checked.value
-  if (storedHash === content.hash) return retarget()
+  // The texts of single machines are the leader's if an application owns the unit.
+  const ownTexts = stored === undefined || stored.records.owner.has(name) ? [] : [...stored.records.machineText.keys()]
+  if (storedHash === content.hash && ownTexts.length === 0) return retarget()
   noteChange(`${state}; content ${content.hash}`)
   const denial = await authorizeUnitSubmit(guard, registry, name, content.hash)
   if (denial !== undefined) return err(denial)
@@ -89,6 +112,10 @@ async function writeUnit(
   // No abort signal is passed: these writes belong together, so they must finish even if the client hangs up.
   if (stored === undefined) await registry.api.createUnit(content, targetState.value)
   else await registry.api.replaceUnit(content, targetState.value)
+  await registry.api.removeMachineTexts(
+    name,
+    ownTexts.map((path) => path.slice(name.length + 1)),
+  )
   const cycles = await cycleWarnings(context, call, content.text)
   return ok({
     kind: stored === undefined ? 'created' : 'replaced',

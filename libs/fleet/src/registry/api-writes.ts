@@ -6,6 +6,7 @@
 import type { Kv } from '@cluster/kv'
 import type { TargetState } from '@cluster/scheduler'
 import { FleetError } from '../errors.ts'
+import { forEachLimited } from '../for-each-limited.ts'
 import type { RegistryUnit, RegistryUnitCommand } from './cluster-view.ts'
 import {
   type AccessRules,
@@ -78,6 +79,15 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace) {
       if (targetState === 'launched') await setTargetState(content.name, targetState, undefined, signal)
       if (!written.ok) await keepText(content, signal)
     },
+    /** Gives a global unit another text on one machine. */
+    async setMachineText(content: UnitContent, machine: string): Promise<void> {
+      const written = await writeText(content)
+      await keys.machineText(content.name, machine).put(content.hash)
+      if (!written.ok) await keepText(content)
+    },
+    /** Lets these machines run the text of the unit's `object` again. */
+    removeMachineTexts: (unit: string, machines: readonly string[]): Promise<void> =>
+      forEachLimited(machines, 16, async (machine) => void (await keys.machineText(unit, machine).delete())),
     setTargetState,
     /**
      * Writes an order (a one-time start, stop or restart) for one machine, or for all that have the unit. Returns a

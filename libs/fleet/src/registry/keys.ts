@@ -296,7 +296,7 @@ export const registryKeys = {
     kind: 'machine-text',
     path: '/job/{unit}/text-{machine}',
     codec: plainText,
-    writers: ['engine'],
+    writers: ['api', 'engine'],
     wakes: ['agent', 'assignments', 'rollout'],
     isRecord: true,
   },
