@@ -32,6 +32,49 @@ it('tells what happened to the instances of a template and to a machine, with ho
   })
 })
 
+it('tells the story of an application: who asked, the steps, the rollback, and a text that was put back', async () => {
+  const web = (program: string) => `[Service]\nExecStart=/bin/${program}\n[X-Fleet]\nReplicas=1\nMinReadySec=1\n`
+  const world = await worldWith({ 'shop/web@.service': web('web'), 'other.service': service() })
+  await fleetctlIn(world, ['apply', 'shop/'])
+  await fleetctlIn(world, ['start', 'other'])
+  world.files.set('shop/web@.service', web('dies'))
+  await fleetctlIn(world, ['apply', 'shop/'])
+  const { store } = world.cluster
+  const other = (await store.get('/_coreos.com/fleet/job/other.service/object'))?.value ?? ''
+  await store.put('/_coreos.com/fleet/job/web@1.service/object', other.replace('other', 'web@1'))
+  await advance(world, 10_000)
+  await fleetctlIn(world, ['destroy', 'shop/'])
+  await advance(world, 2000)
+  const { stdout } = await fleetctlIn(world, ['events', 'shop/'])
+  expect(withoutTimes(stdout)).toMatchInlineSnapshot(`
+    [
+      "shop/ | - | revision 1 by local: apply",
+      "web@.service | - | its next step waits: web@1.service has no machine",
+      "web@.service | - | its next step waits: web@1.service has not reported its state",
+      "web@.service | - | its next step waits: web@1.service is not ready",
+      "web@.service | - | its next step waits: web@1.service has not passed yet",
+      "web@1.service | m1 | placed",
+      "web@1.service | m1 | ready",
+      "shop/ | - | revision 1 is done",
+      "shop/ | - | revision 2 by local: apply",
+      "shop/ | m1 | revision 2 is rolling back: web@1.service: /bin/dies exited with status 7; last line: no configuration",
+      "web@1.service | m1 | update: revision 2",
+      "web@1.service | - | has a new text, 053f0ce",
+      "web@1.service | m1 | ready again",
+      "web@1.service | m1 | ended: /bin/dies exited with status 7; last line: no configuration",
+      "web@1.service | m1 | update: rollback to revision 1",
+      "web@1.service | - | has a new text, f6477b1",
+      "web@1.service | m1 | ready again",
+      "shop/ | - | revision 2 is rolled back",
+      "web@1.service | - | has a new text, 8385c91",
+      "web@1.service | m1 | update: differs from revision 1",
+      "web@1.service | - | text put back: it was changed outside of shop/",
+      "web@1.service | m1 | ready again",
+    ]
+  `)
+  expect((await fleetctlIn(world, ['events', 'shop'])).stderr).toContain('fleetctl events shop/\n')
+})
+
 it.each([
   [['events', 'nothing'], 1, /^Unit nothing.service does not exist, and has no events/],
   [['events', 'm2'], 1, /fleetctl events --machine m2\n$/],

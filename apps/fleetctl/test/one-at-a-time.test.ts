@@ -138,6 +138,8 @@ it('restart waits while another member uses up the budget; a single restart and 
   const waited = await run(world, 'restart --block-attempts 3 web@1 web@3')
   expect([waited.exit, seen.starts]).toEqual([1, []])
   expect(waited.stderr).toMatch(/web@1.service waits: .*web@2.*\n.*--force/)
+  await advance(world, 15_000)
+  expect((await run(world, 'events web@')).stdout).toMatch(/its next step waits: .*web@2/)
   expect((await run(world, 'restart --force web@1 web@3')).exit).toBe(0)
   expect(await run(world, 'restart web@3')).toMatchObject({ exit: 0 })
   // The broken member is restarted first, wherever it is named.

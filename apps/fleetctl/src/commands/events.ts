@@ -11,6 +11,7 @@ import {
   suggestUnitNames,
   withMachineLabels,
 } from '@cluster/fleet-ops'
+import { applicationNameOf } from '../applications/application-argument.ts'
 import { parseSince } from '../arguments/since.ts'
 import type { FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'
@@ -52,7 +53,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof eve
     return printUsage(context, message, 'events --since yesterday')
   }
   let machines = await readKnownMachines(context)
-  const application = /([^/]+)\/+$/.exec(given ?? '')?.[1]
+  const application = given?.endsWith('/') ? applicationNameOf(given) : undefined
   const [unit] = application === undefined ? parseUnitArguments(args) : []
   const query: EventQuery = {
     unit: unit?.name,
@@ -96,7 +97,10 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof eve
   const asMachine = findMachine(unit.typed, machines).ok
     ? `For the machine: fleetctl events --machine ${given}`
     : undefined
-  const hint = asMachine ?? (await suggestUnitNames(context, unit))
+  const asApplication = (await fleet.listEvents({ application: unit.typed }, signal)).events.length > 0
+  const hint = asApplication
+    ? `For the application: fleetctl events ${unit.typed}/`
+    : (asMachine ?? (await suggestUnitNames(context, unit)))
   return printErrorLines(context, `Unit ${unit.name} does not exist, and has no events.`, hint)
 }
 

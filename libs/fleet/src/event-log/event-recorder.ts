@@ -81,9 +81,9 @@ export function createEventRecorder(context: ControllerContext): Controller & { 
     for (const seen of backlog.splice(0)) await runYielding(current.observe(seen, isLost))
     const view = observed.view()
     if (view === undefined || current !== tracker || backlog.length > 0) return idleMs
-    current.confirmLosses(view, clock.nowMs(), isLost)
+    current.tick(view, clock.nowMs(), isLost)
     if (current.unplacedUnits().size > 0) await explainWaits(current, view)
-    return current.unplacedUnits().size + current.missingMachines().length > 0 ? 1000 : idleMs
+    return current.isPending() ? 1000 : idleMs
   }
 
   return {

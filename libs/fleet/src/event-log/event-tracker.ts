@@ -35,6 +35,8 @@ type MachineMemory = {
 }
 
 const batchSize = 256
+/** Every member that starts keeps the next step waiting for a while. Only a longer wait is an event. */
+const blockedMsMin = 15_000
 
 /** @param record called with each event, except while the first view is taken as the baseline */
 export function createEventTracker(record: (subject: EventSubject, event: StoredEvent) => void) {
@@ -49,6 +51,8 @@ export function createEventTracker(record: (subject: EventSubject, event: Stored
   const missing = new Map<string, number>()
   /** Units that have no live machine and no event about that yet, with the time since when. */
   const unplaced = new Map<string, number>()
+  /** Groups whose next step waits, and that have no event about that yet, with the time since when. */
+  const blockedGroups = new Map<string, number>()
   /** The engine's reasons for taking units off their machines, until they have another. */
   const evictions = new Map<string, string>()
   let isBraking = false
@@ -71,7 +75,10 @@ export function createEventTracker(record: (subject: EventSubject, event: Stored
       if (before?.status !== 'up') emitMachine(id, atMs, 'up', before === undefined ? 'joined' : 'is back')
       const isInherited = before?.isInherited === true
       machines.set(id, { status: 'up', isShuttingDown: live.shutdown !== undefined, isInherited })
-    } else if (stored === undefined && before?.status === 'down') machines.delete(id)
+    } else if (stored === undefined && before?.status === 'down') {
+      machines.delete(id)
+      runs.delete(id)
+    }
     const isMissing = live === undefined && machines.get(id)?.status === 'up'
     setOrDelete(missing, id, isMissing ? (missing.get(id) ?? atMs) : undefined)
 
@@ -89,7 +96,6 @@ export function createEventTracker(record: (subject: EventSubject, event: Stored
       emitMachine(id, missing.get(id) ?? atMs, kind, text)
       machines.set(id, { status: 'down', isShuttingDown, isInherited: false })
       missing.delete(id)
-      runs.delete(id)
     }
     if (lost.size === 0) return
     for (const { name, machine = '' } of view.units.values()) if (lost.has(machine)) unplaced.set(name, atMs)
@@ -101,6 +107,7 @@ export function createEventTracker(record: (subject: EventSubject, event: Stored
     if (machine === undefined) return machines.get(id)?.isShuttingDown ? `${id} has shut down` : `${id} is lost`
     if (machine.shutdown !== undefined) return `${id} shuts down`
     const step = records.steps.get(groupOf(unit))?.steps.find((each) => each.kind === 'move' && each.unit === unit)
+    if (step?.cause === 'move') return 'as requested'
     return step?.cause ?? (machine.cordon?.drain ? `${id} is drained` : undefined)
   }
 
@@ -196,11 +203,11 @@ export function createEventTracker(record: (subject: EventSubject, event: Stored
     const [before, after] = [steps.get(group), seen.view.records.steps.get(group)]
     for (const { kind, unit, machine, cause } of findNewSteps(before, after)) {
       const machineId = machine ?? seen.view.units.get(unit)?.machine
-      emitUnit(seen, unit, { kind: 'step', text: `${kind}: ${cause}`, machineId })
+      emitUnit(seen, unit, { kind: 'step', text: `${kind}: ${cause === kind ? 'as requested' : cause}`, machineId })
     }
     // A step that waits for another step is the normal course of an update.
-    if (after?.waitsFor !== undefined && after.steps.length === 0 && after.waitsFor !== before?.waitsFor)
-      emitUnit(seen, group, { kind: 'waits', text: `its next step waits: ${after.waitsFor}` })
+    if (after?.waitsFor === undefined || after.steps.length > 0 || isBaseline) blockedGroups.delete(group)
+    else if (after.waitsFor !== before?.waitsFor || before.steps.length > 0) blockedGroups.set(group, seen.atMs)
     setOrDelete(steps, group, after)
   }
 
@@ -249,8 +256,17 @@ export function createEventTracker(record: (subject: EventSubject, event: Stored
       for (const name of names.applications) observeApplication(seen, name)
       isBaseline = false
     },
-    /** Records the losses that the passing of time has confirmed. */
-    confirmLosses,
+    /** Records the losses and the waits that the passing of time has confirmed. */
+    tick(view: ClusterView, nowMs: number, isLost: (machine: string) => boolean): void {
+      confirmLosses(view, nowMs, isLost)
+      for (const [group, atMs] of blockedGroups) {
+        if (nowMs - atMs < blockedMsMin) continue
+        emitUnit({ view, atMs }, group, { kind: 'waits', text: `its next step waits: ${steps.get(group)?.waitsFor}` })
+        blockedGroups.delete(group)
+      }
+    },
+    /** Whether the passing of time alone may still cause an event. */
+    isPending: (): boolean => missing.size + unplaced.size + blockedGroups.size > 0,
     /** The machines whose key is gone, and whose loss is not confirmed. */
     missingMachines: (): readonly string[] => [...missing.keys()],
     /** Notes why the engine has taken a unit off its machine, for the event of its move. */
