@@ -49,10 +49,6 @@ it('tells the story of an application: who asked, the steps, the rollback, and a
   expect(withoutTimes(stdout)).toMatchInlineSnapshot(`
     [
       "shop/ | - | revision 1 by local: apply",
-      "web@.service | - | its next step waits: web@1.service has no machine",
-      "web@.service | - | its next step waits: web@1.service has not reported its state",
-      "web@.service | - | its next step waits: web@1.service is not ready",
-      "web@.service | - | its next step waits: web@1.service has not passed yet",
       "web@1.service | m1 | placed",
       "web@1.service | m1 | ready",
       "shop/ | - | revision 1 is done",
@@ -70,6 +66,12 @@ it('tells the story of an application: who asked, the steps, the rollback, and a
       "web@1.service | m1 | update: differs from revision 1",
       "web@1.service | - | text put back: it was changed outside of shop/",
       "web@1.service | m1 | ready again",
+      "shop/ | - | is being destroyed",
+      "shop/ | - | destroy requested by local",
+      "shop/ | - | destroyed",
+      "web@.service | - | destroyed",
+      "web@1.service | m1 | unloaded",
+      "web@1.service | - | destroyed",
     ]
   `)
   expect((await fleetctlIn(world, ['events', 'shop'])).stderr).toContain('fleetctl events shop/\n')

@@ -174,6 +174,7 @@ export async function createProcessUnitManager(options: ProcessUnitManagerOption
       const deadline = { stopAtMs: stopAtMs + offsetMs, killAtMs: killAtMs + offsetMs }
       await ask({ method: 'set-fencing-deadline', name, deadline })
     },
+    advanceTimerStamp: async (name, atMs) => void (await ask({ method: 'advance-timer-stamp', name, atMs })),
     lastLines: async (name, invocationId) => {
       const said: JournalEntry[] = []
       for await (const entry of readProcessJournal({ directory, unit: name })) {

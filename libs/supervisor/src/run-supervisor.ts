@@ -106,6 +106,9 @@ export async function runProcessSupervisor(directory: string): Promise<void> {
       case 'set-fencing-deadline':
         supervisor.setFencingDeadline(body.name, body.deadline)
         return {}
+      case 'advance-timer-stamp':
+        supervisor.advanceTimerStamp(body.name, body.atMs)
+        return {}
       case 'probe':
         return { probeFailure: await supervisor.probe(body.name, body.command, body.timeoutMs) }
       case 'end':

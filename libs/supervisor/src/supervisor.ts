@@ -50,6 +50,8 @@ export type Supervisor = {
   readonly ask: (name: string, kind: JobKind) => void
   /** Sets when the unit must be stopped and killed so that it never runs on two machines. Times are ms since boot. */
   readonly setFencingDeadline: (name: string, deadline: FencingDeadline) => void
+  /** See `UnitManager.advanceTimerStamp`. */
+  readonly advanceTimerStamp: (name: string, atMs: number) => void
   /** Runs `ExecReload=`, and waits for its end. */
   readonly reloadUnit: (name: string) => Promise<void>
   readonly findStoppedRequirements: JobQueue['findStoppedRequirements']
@@ -189,6 +191,10 @@ export async function createSupervisor(options: SupervisorOptions): Promise<Supe
       if (units.has(name)) jobs.ask(name, kind)
     },
     setFencingDeadline: fencer.setDeadline,
+    advanceTimerStamp: (name, atMs) => {
+      const run = units.get(name)?.run
+      if (run !== undefined && 'advanceStamp' in run) run.advanceStamp(atMs)
+    },
     findStoppedRequirements: jobs.findStoppedRequirements,
     reloadUnit: async (name) => {
       requireManageableName(name)

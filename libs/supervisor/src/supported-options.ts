@@ -22,7 +22,8 @@ const honoured: Readonly<Record<string, ReadonlySet<string>>> = {
   ),
   Timer: new Set(
     words(
-      'OnActiveSec OnBootSec OnStartupSec OnUnitActiveSec OnUnitInactiveSec RandomizedDelaySec RemainAfterElapse Unit',
+      `OnActiveSec OnBootSec OnCalendar OnStartupSec OnUnitActiveSec OnUnitInactiveSec Persistent RandomizedDelaySec
+      RemainAfterElapse Unit`,
     ),
   ),
   Install: new Set(words('WantedBy RequiredBy')),
@@ -79,7 +80,6 @@ const refusedValues: Readonly<Record<string, (value: string) => string | undefin
   'Service.TimeoutStopFailureMode': (value) => (value === 'terminate' ? undefined : 'only terminate can be kept here'),
   'Service.Restart': (value) => (value === 'on-watchdog' ? 'there is no watchdog; use on-failure' : undefined),
   'Service.DynamicUser': unlessOff,
-  'Timer.Persistent': unlessOff,
   'Timer.WakeSystem': unlessOff,
   'Timer.OnClockChange': unlessOff,
   'Timer.OnTimezoneChange': unlessOff,
@@ -106,9 +106,7 @@ function unlessOff(value: string): string | undefined {
 const remedyFor = (key: string): string =>
   /^(?:Limit|Memory|CPUQuota|Tasks|IO|BlockIO|IP)/.test(key)
     ? 'take the limit out, or run the unit on a machine with systemd'
-    : key === 'OnCalendar'
-      ? 'use OnBootSec=, OnActiveSec= or OnUnitActiveSec=, or run the unit on a machine with systemd'
-      : 'take it out, or run the unit on a machine with systemd'
+    : 'take it out, or run the unit on a machine with systemd'
 
 /** The result of checking a unit file for options that need systemd. */
 export type UnitOptionSupportReport = {

@@ -4,11 +4,11 @@ import { initialSavedState } from './saved-state.ts'
 import { createTimerController } from './timer-controller.ts'
 import { msSinceBoot } from './unit-controller.ts'
 
-beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'hrtime'] }))
+beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'hrtime', 'Date'] }))
 afterEach(() => void vi.useRealTimers())
 
 /** A timer that starts a.service ten seconds after it has ended, at first after one second. */
-function startTimer({ isIdle = false, isRefused = false } = {}) {
+function startTimer({ isIdle = false, isRefused = false, settings = {}, stampMs = 0 } = {}) {
   const started: string[] = []
   const run = createTimerController({
     name: 'a.timer',
@@ -29,11 +29,19 @@ function startTimer({ isIdle = false, isRefused = false } = {}) {
       { base: 'active', afterMs: 1000 },
       { base: 'unit-inactive', afterMs: 10_000 },
     ],
+    calendars: [],
+    isPersistent: false,
     remainAfterElapse: true,
     randomizedDelayMs: 0,
   } as const
   const lists = { onFailure: [], onSuccess: [], conditions: [], asserts: [], wantedBy: [], requiredBy: [] }
-  run.define({ kind: 'timer', timer: { rules, unit: 'a.service' }, relations: noDependencies, ...lists })
+  run.define({
+    kind: 'timer',
+    timer: { rules: { ...rules, ...settings }, unit: 'a.service' },
+    relations: noDependencies,
+    ...lists,
+  })
+  run.advanceStamp(stampMs)
   run.start(() => true)
   return { run, started }
 }
@@ -49,6 +57,21 @@ it('waits, starts its unit, and waits again once that has ended', () => {
   run.unitEnded('a.service')
   vi.advanceTimersByTime(10_000)
   expect(started).toEqual(['a.service', 'a.service'])
+})
+
+it.each([
+  ['makes up for a run since its stamp', true, '2026-01-01T03:00:00Z', 1],
+  ['does not repeat the run of its stamp', true, '2026-01-02T03:00:00Z', 0],
+  ['ignores its stamp without Persistent=', false, '2026-01-01T03:00:00Z', 0],
+])('a calendar timer %s, and elapses at its next time', (_, isPersistent, stamp, missed) => {
+  vi.setSystemTime('2026-01-02T12:00:00Z')
+  const settings = { triggers: [], calendars: ['03:00 UTC'], isPersistent }
+  const { run, started } = startTimer({ isIdle: true, settings, stampMs: Date.parse(stamp) })
+  const dueMs = Date.parse('2026-01-03T03:00:00Z')
+  vi.advanceTimersByTime(dueMs - Date.now() - 1)
+  expect([started.length, run.details().timer?.nextElapseMs]).toEqual([missed, dueMs])
+  vi.advanceTimersByTime(1)
+  expect([started.length, run.details().timer?.lastTriggerMs]).toEqual([missed + 1, dueMs])
 })
 
 it('a unit that did not start, for a condition, is not waited for', () => {

@@ -1,8 +1,8 @@
-/** A running timer: waits until it elapses, then starts its unit. timer-machine.ts computes the time. */
+/** A running timer: waits until it elapses, then starts its unit. timer-machine.ts and calendar.ts compute the time. */
 
 import type { Random } from '@cluster/prelude'
-import { timerMsMax } from '@cluster/prelude/system'
 import type { UnitDefinition } from '@cluster/unit-manager'
+import { hasKnownTimeZone, nextCalendarTime } from './calendar.ts'
 import { initialSavedState, type SavedUnitState } from './saved-state.ts'
 import { nextElapse } from './timer-machine.ts'
 import { msSinceBoot, newInvocationId, type UnitController, type UnitControllerDeps } from './unit-controller.ts'
@@ -12,6 +12,8 @@ export type TimerController = UnitController & {
   readonly unitEnded: (unit: string) => void
   /** Arms the timer once a restarted supervisor has restored all units, whose timestamps decide the next elapse. */
   readonly resume: () => void
+  /** Makes `OnCalendar=` count from this time at the next start, if the timer is persistent and knows no later run. */
+  readonly advanceStamp: (atMs: number) => void
 }
 
 export type TimerControllerDeps = UnitControllerDeps & {
@@ -28,10 +30,12 @@ export type TimerControllerDeps = UnitControllerDeps & {
 
 type TimerDefinition = Extract<UnitDefinition, { readonly kind: 'timer' }>['timer']
 
+/** A waiting timer looks at the wall clock this often, because it may be set, or the computer may have slept. */
+const recheckMs = 60_000
+
 export function createTimerController(context: TimerControllerDeps): TimerController {
   // Read once, so that a reported time does not change from one call to the next.
   const bootMs = Date.now() - msSinceBoot()
-  const toWallClock = (ms: number | undefined) => (ms === undefined ? undefined : Math.round(bootMs + ms))
   const { log, onChange, onDetail, random } = context
   let timer: TimerDefinition | undefined
   let state = initialSavedState.timer
@@ -50,20 +54,31 @@ export function createTimerController(context: TimerControllerDeps): TimerContro
     const { leftInactiveMs: unitActiveMs, enteredInactiveMs: unitInactiveMs } = context.timestampsOf(unit)
     const { activeMs, lastTriggerMs } = state
     const moments = { activeMs, startupMs: context.startupMs, lastTriggerMs, unitActiveMs, unitInactiveMs }
-    const next = nextElapse(rules, moments)
-    if (next === undefined || next === Number.POSITIVE_INFINITY) {
+    const next = nextElapse(rules, moments) ?? Infinity
+    const nextOnCalendar = Math.min(
+      ...rules.calendars.map((expression) => nextCalendarTime(expression, state.stampMs ?? Date.now()) ?? Infinity),
+    )
+    if (next === Infinity && nextOnCalendar === Infinity) {
       state = { ...state, subState: rules.remainAfterElapse ? 'elapsed' : 'dead' }
     } else {
       state = { ...state, subState: 'waiting' }
-      const waitMs = Math.max(0, next - msSinceBoot()) + random.next() * rules.randomizedDelayMs
-      elapsesAtMs = msSinceBoot() + waitMs
-      alarm = waitMs > timerMsMax ? setTimeout(wait, timerMsMax) : setTimeout(() => elapse(unit), Math.ceil(waitMs))
+      const delayMs = random.next() * rules.randomizedDelayMs
+      const [dueMs, dueOnCalendar] = [
+        Math.max(next, msSinceBoot()) + delayMs,
+        Math.max(nextOnCalendar, Date.now()) + delayMs,
+      ]
+      elapsesAtMs = Math.round(Math.min(bootMs + dueMs, dueOnCalendar))
+      const leftMs = (): number => Math.ceil(Math.min(dueMs - msSinceBoot(), dueOnCalendar - Date.now()))
+      const arm = (): void => {
+        alarm = setTimeout(() => (leftMs() > 0 ? arm() : elapse(unit)), Math.max(0, Math.min(leftMs(), recheckMs)))
+      }
+      arm()
     }
     onDetail()
   }
 
   function elapse(unit: string): void {
-    state = { ...state, subState: 'running', lastTriggerMs: msSinceBoot() }
+    state = { ...state, subState: 'running', lastTriggerMs: msSinceBoot(), stampMs: Date.now() }
     try {
       context.startUnit(unit)
     } catch (error) {
@@ -81,8 +96,8 @@ export function createTimerController(context: TimerControllerDeps): TimerContro
       result: state.subState === 'failed' ? 'resources' : 'success',
       invocationId,
       timer: {
-        nextElapseMs: state.subState === 'waiting' ? toWallClock(elapsesAtMs) : undefined,
-        lastTriggerMs: toWallClock(state.lastTriggerMs),
+        nextElapseMs: state.subState === 'waiting' ? elapsesAtMs : undefined,
+        lastTriggerMs: state.lastTriggerMs === undefined ? undefined : state.stampMs,
       },
       wasStopped:
         (activeState() !== 'active' && invocationId !== undefined && state.lastTriggerMs === undefined) || undefined,
@@ -93,7 +108,10 @@ export function createTimerController(context: TimerControllerDeps): TimerContro
     start() {
       const was = activeState()
       invocationId = newInvocationId()
-      state = { subState: 'waiting', activeMs: msSinceBoot(), lastTriggerMs: undefined }
+      const stampMs = Math.min((timer?.rules.isPersistent ? state.stampMs : undefined) ?? Infinity, Date.now())
+      state = { subState: 'waiting', activeMs: msSinceBoot(), lastTriggerMs: undefined, stampMs }
+      for (const expression of timer?.rules.calendars ?? [])
+        if (!hasKnownTimeZone(expression)) log.say(`Unknown time zone, ignoring: OnCalendar=${expression}`, 4)
       wait()
       onChange({ was, is: 'active', hasFailed: false })
     },
@@ -102,6 +120,9 @@ export function createTimerController(context: TimerControllerDeps): TimerContro
       clearTimeout(alarm)
       state = { ...state, subState: 'dead' }
       onChange({ was, is: 'inactive', hasFailed: false })
+    },
+    advanceStamp(atMs) {
+      state = { ...state, stampMs: Math.max(atMs, state.stampMs ?? 0) }
     },
     unitEnded(unit) {
       if (state.subState === 'running' && timer?.unit === unit) wait()

@@ -5,7 +5,7 @@ import * as v from 'valibot'
 import { tryParseJson } from './best-effort.ts'
 
 /** The socket protocol's version, which the supervisor and its client must share. Increment it when messages change. */
-export const protocolVersion = 8
+export const protocolVersion = 9
 
 /** The length limit of a message, far above that of any real unit file. */
 export const messageLengthMax = 16 * 1024 * 1024
@@ -35,6 +35,7 @@ const requestSchema = v.object({
       name: v.string(),
       deadline: v.object({ stopAtMs: v.number(), killAtMs: v.number() }),
     }),
+    v.object({ method: v.literal('advance-timer-stamp'), name: v.string(), atMs: v.number() }),
     v.object({ method: v.literal('probe'), name: v.string(), command: v.string(), timeoutMs: v.number() }),
     v.object({ method: v.literal('stopped-requirements'), name: v.string(), requirements: v.array(v.string()) }),
     // Stops all units, then exits.

@@ -455,13 +455,26 @@ it('a drop-in counts', async () => {
   await units[Symbol.asyncDispose]()
 })
 
+it('a persistent timer runs at once if its time has passed since the stamp that it is given', async () => {
+  const timer = '[Timer]\nOnCalendar=2020-01-02 UTC\nOnCalendar=2199-01-01 UTC\nPersistent=true\n'
+  const { units } = await machineWith({
+    'a.timer': timer,
+    'a.service': '[Service]\nType=oneshot\nExecStart=/bin/true\n',
+  })
+  await units.advanceTimerStamp('a.timer', Date.UTC(2020, 0, 1))
+  await units.start('a.timer')
+  const after = await until(units, 'a.timer', ({ timer }) => timer?.nextElapseMs === Date.UTC(2199, 0, 1))
+  expect([after.timer?.lastTriggerMs, (await look(units, 'a.service')).invocationId]).not.toContain(undefined)
+  await units[Symbol.asyncDispose]()
+})
+
 it('options that need systemd are refused at load, by name and line', async () => {
   const { units } = await machineWith({})
   const load = (text: string, name = 'a.service'): Promise<string> => refusal(units.load(name, loadableUnit(text)))
   expect(await load('[Service]\nExecStart=/bin/true\nMemoryMax=1G\n')).toContain('MemoryMax= in line 3')
   expect(await load('[Service]\nType=notify\nExecStart=/bin/true\n')).toContain('Type= in line 2 (notify)')
   expect(await load('[Service]\nExecStart=/bin/true\nProtectSystem=strict\n')).toContain('ProtectSystem= in line 3')
-  expect(await load('[Timer]\nOnCalendar=daily\n', 'a.timer')).toContain('OnCalendar= in line 2')
+  expect(await load('[Timer]\nWakeSystem=yes\nOnCalendar=daily\n', 'a.timer')).toContain('WakeSystem= in line 2')
   expect(await load('[Socket]\nListenStream=80\n', 'a.socket')).toContain('units of type socket need systemd')
   expect((await units.list()).size).toBe(0)
   await units[Symbol.asyncDispose]()

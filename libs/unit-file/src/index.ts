@@ -112,6 +112,7 @@ export { indexUnitFiles } from './systemd/find-unit.ts'
 export { readSections, type SystemdAssignment } from './systemd/read-systemd.ts'
 export { selectDropIns } from './systemd/select-drop-ins.ts'
 export { systemSearchPath, type UnitSearchPath } from './systemd/unit-search-path.ts'
+export { type CalendarField, type CalendarSpec, parseCalendar } from './values/calendar.ts'
 export { type ContainerRunCommand, containerRunOptionValue, findContainerRunCommands } from './values/container-run.ts'
 export {
   type Environment,

@@ -193,12 +193,12 @@ export interface UnitManager extends AsyncDisposable {
   setFencingDeadline(name: string, deadline: FencingDeadline): Promise<void>
   /**
    * Makes a `Persistent=true` timer count its missed runs from this time at its next start, unless the machine knows a
-   * later run. Absent on a manager that refuses such timers.
+   * later run.
    *
    * @param atMs milliseconds since 1970
    * @throws SystemdError `systemd/directory`
    */
-  advanceTimerStamp?(name: string, atMs: number): Promise<void>
+  advanceTimerStamp(name: string, atMs: number): Promise<void>
   /**
    * The last output of the unit's processes in one invocation, oldest first: at most 3 lines of 200 characters, without
    * control characters. Empty if there was no output or the log no longer has it.

@@ -53,6 +53,7 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
     restart: (name) => manager.restart(name),
     stop: (name) => manager.stop(name),
     setFencingDeadline: (...given) => manager.setFencingDeadline(...given),
+    advanceTimerStamp: (...given) => manager.advanceTimerStamp(...given),
     lastLines: (...given) => manager.lastLines(...given),
     changes: (signal) => manager.changes(signal),
     [Symbol.asyncDispose]: () => manager[Symbol.asyncDispose](),

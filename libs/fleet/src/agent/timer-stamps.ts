@@ -69,7 +69,7 @@ export function createTimerStamps(context: ControllerContext) {
     await write().catch(() => saved.delete(name))
     const aheadMs = stamp.atMs + 1 - clock.nowMs()
     if (stamp.hasElapsed && aheadMs > 0) await clock.sleep(Math.min(aheadMs, skewWaitMsMax))
-    await units.advanceTimerStamp?.(name, stamp.atMs)
+    await units.advanceTimerStamp(name, stamp.atMs)
   }
 
   const round = async (signal: AbortSignal): Promise<number> => {

@@ -5,7 +5,13 @@ import { encodeWarningHeader, routes } from '@cluster/fleet-api/internal'
 import { getHeader, readText } from '@cluster/http/portable'
 import { err, ok, type Result } from '@cluster/prelude'
 import { findMachineOfCycles } from '@cluster/scheduler'
-import { checkUnit, findApplyOnlySettings, readRequirements, renderUnitProblem, type UnitOption } from '@cluster/unit-file'
+import {
+  checkUnit,
+  findApplyOnlySettings,
+  readRequirements,
+  renderUnitProblem,
+  type UnitOption,
+} from '@cluster/unit-file'
 import { toSchedulerState } from '../registry/cluster-view.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { customReply, type ErrorReply, errorReply } from './reply.ts'

@@ -28,9 +28,10 @@ export function deriveApplicationEvents(
   )
   const { state, rollbackFailure } = after
   if (state === (added.length > 0 ? 'rolling' : before?.state)) return events
+  if (state === 'destroying') return [...events, { kind: state, text: stateTexts[state] }]
   const last = after.revisions.at(-1)
   const isNewFailure = state === 'halted' || state === 'rolling-back' || before?.state !== 'rolling-back'
-  const failure = isNewFailure && state !== 'destroying' ? (rollbackFailure ?? last?.failure) : undefined
+  const failure = isNewFailure ? (rollbackFailure ?? last?.failure) : undefined
   const text = `revision ${last?.number ?? 0} ${stateTexts[state]}${failure ? `: ${failure.unit}: ${failure.text}` : ''}`
   return [...events, { kind: state, text, machineId: failure?.machine, lastLine: failure?.log?.at(-1) }]
 }

@@ -1,8 +1,34 @@
-/** Validates the calendar expressions of `OnCalendar=` as systemd 252 does. Rules: docs/rules/unit-files.md §3.2. */
-import { wordList, wordSet } from '../syntax/words.ts'
+/** Parses the calendar expressions of `OnCalendar=` as systemd 252 does. Rules: docs/rules/unit-files.md §3.2. */
+import { wordList } from '../syntax/words.ts'
 
-const shorthands = wordSet(`minutely hourly daily monthly weekly yearly annually anually quarterly biannually
-  bi-annually semiannually semi-annually`)
+/** The values from `first` to `last`, in steps. Without `last` it goes on to the end of the field. */
+type CalendarRange = { readonly first: number; readonly last?: number | undefined; readonly step: number }
+
+/** The values that one field of a date or time may have. */
+export type CalendarField = readonly CalendarRange[]
+
+/** A parsed calendar expression. Fractions of a second are dropped. */
+export type CalendarSpec = Readonly<Record<'year' | 'month' | 'day' | 'hour' | 'minute' | 'second', CalendarField>> & {
+  /** 0 is Monday. */
+  readonly weekday: CalendarField
+  /** `~`: day 1 is the last day of the month. */
+  readonly isFromMonthEnd: boolean
+  /** Absent: the machine's own. */
+  readonly zone: string | undefined
+}
+
+const shorthands: ReadonlyMap<string, string> = new Map(
+  Object.entries({
+    minutely: '*:*',
+    hourly: '*:00',
+    daily: '00:00',
+    weekly: 'Mon',
+    monthly: '*-01',
+    quarterly: '01,04,07,10-01',
+    'yearly annually anually': '01-01',
+    'biannually bi-annually semiannually semi-annually': '01,07-01',
+  }).flatMap(([names, expression]) => wordList(names).map((name) => [name, expression] as const)),
+)
 
 const weekdays = 'mon monday tue tuesday wed wednesday thu thursday fri friday sat saturday sun sunday'.split(' ')
 
@@ -14,34 +40,42 @@ const hours: Bounds = { min: 0, max: 23 }
 const minutes: Bounds = { min: 0, max: 59 }
 const seconds: Bounds = { min: 0, max: 60 }
 
-/** Whether a text is a calendar expression: `[weekdays] [date] [time] [zone]`, a shorthand word, or `@seconds`. */
-export function isCalendarExpression(text: string): boolean {
-  if (/^@\d+$/.test(text)) return true
-  const parts = [...wordList(text)]
-  if (parts.length > 1 && isTimeZone(parts.at(-1) ?? '')) parts.pop()
-  if (parts.length === 1 && shorthands.has(parts[0]?.toLowerCase() ?? '')) return true
-  const given = parts.length
-  if (isWeekdays(parts[0] ?? '')) parts.shift()
-  if (isDate(parts[0] ?? '')) parts.shift()
-  if (isTime(parts[0] ?? '')) parts.shift()
-  return given > 0 && parts.length === 0
+/** Whether a text is a calendar expression. */
+export const isCalendarExpression = (text: string): boolean => /^@\d+$/.test(text) || parseCalendar(text) !== undefined
+
+/** Parses `[weekdays] [date] [time] [zone]` or a shorthand word; `undefined` for any other text, also for `@seconds`. */
+export function parseCalendar(text: string): CalendarSpec | undefined {
+  let parts = [...wordList(text)]
+  const zone = parts.length > 1 && isTimeZone(parts.at(-1) ?? '') ? parts.pop() : undefined
+  if (parts.length === 0) return undefined
+  if (parts.length === 1) parts = [shorthands.get(parts.join().toLowerCase()) ?? parts.join()]
+  const take = <Value>(parse: (part: string) => Value | undefined, absent: string): Value | undefined => {
+    const given = parse(parts[0] ?? '')
+    if (given !== undefined) parts.shift()
+    return given ?? parse(absent)
+  }
+  const [weekday, date, time] = [take(parseWeekdays, 'mon..sun'), take(parseDate, '*-*-*'), take(parseTime, '00:00')]
+  return parts.length === 0 && weekday && date && time ? { weekday, ...date, ...time, zone } : undefined
 }
 
 /** Time zones are recognized by their form only: `UTC`, `Area/City`. */
 const isTimeZone = (text: string): boolean => /^(?:UTC|[A-Z][A-Za-z_]+(?:\/[A-Z][A-Za-z_+-]+)+|[A-Z]{3,4})$/.test(text)
 
-const isWeekdays = (text: string): boolean =>
-  text
+function parseWeekdays(text: string): CalendarField | undefined {
+  const ranges = text
     .replace(/,$/, '')
-    .split(/,|\.\.|-/)
-    .every((day) => weekdays.includes(day.toLowerCase()))
+    .split(',')
+    .map((range) => range.split(/\.\.|-/).map((day) => weekdays.indexOf(day.toLowerCase()) >> 1))
+  if (ranges.flat().includes(-1)) return undefined
+  return ranges.map((range) => ({ first: range[0] ?? 0, last: range.at(-1), step: 1 }))
+}
 
-function isDate(text: string): boolean {
-  const found = /^(?:([^-~]+)-)?([^-~]+)[-~]([^-~]+)$/.exec(text)
-  if (found === null) return false
-  const [, year = '*', month = '', day = ''] = found
-  const short = year.replaceAll(/\d+/g, fullYear)
-  return isChain(short, years) && isChain(month, months) && isChain(day, days)
+function parseDate(text: string) {
+  const [, yearText = '*', monthText = '', separator, dayText = ''] =
+    /^(?:([^-~]+)-)?([^-~]+)([-~])([^-~]+)$/.exec(text) ?? []
+  const year = parseField(yearText.replaceAll(/(?<![/\d])\d+/g, fullYear), years)
+  const [month, day] = [parseField(monthText, months), parseField(dayText, days)]
+  return year && month && day && { year, month, day, isFromMonthEnd: separator === '~' && dayText !== '*' }
 }
 
 /** Expands a two-digit year: 0 to 69 mean 20xx, and 70 to 99 mean 19xx. */
@@ -50,21 +84,21 @@ function fullYear(digits: string): string {
   return String(year < 70 ? year + 2000 : year < 100 ? year + 1900 : year)
 }
 
-function isTime(text: string): boolean {
-  const [hour = '', minute = '', second = '*', ...more] = text.split(':')
-  if (more.length > 0) return false
-  const whole = second.replaceAll(/(\d)\.\d+/g, '$1')
-  return isChain(hour, hours) && isChain(minute, minutes) && isChain(whole, seconds)
+function parseTime(text: string) {
+  const [hourText = '', minuteText = '', secondText = '00', ...more] = text.split(':')
+  const [hour, minute] = [parseField(hourText, hours), parseField(minuteText, minutes)]
+  const second = parseField(secondText.replaceAll(/(\d)\.\d+/g, '$1'), seconds)
+  return more.length === 0 ? hour && minute && second && { hour, minute, second } : undefined
 }
 
-/** Whether a date or time field is a valid list of values, ranges and steps: `*`, `1,5`, `1..5`, `0/15`. */
-function isChain(text: string, { min, max }: Bounds): boolean {
-  return text.split(',').every((link) => {
-    const found = /^(?:\*|(\d+)(?:\.\.(\d+))?)(?:\/(\d+))?$/.exec(link)
-    if (found === null) return false
-    const [, first, last = first, step = '1'] = found
-    if (Number(step) === 0) return false
-    if (first === undefined || last === undefined) return true
-    return Number(first) >= min && Number(last) <= max && Number(first) <= Number(last)
+/** Parses a list of values, ranges and steps: `*`, `1,5`, `1..5`, `0/15`. */
+function parseField(text: string, { min, max }: Bounds): CalendarField | undefined {
+  const ranges = text.split(',').map((link): CalendarRange | undefined => {
+    const [isValid, from, to, by] = /^(?:\*|(\d+)(?:\.\.(\d+))?)(?:\/(\d+))?$/.exec(link) ?? []
+    const [first, last, step] = [Number(from ?? min), Number(to ?? from ?? max), Number(by ?? 1)]
+    if (isValid === undefined || step === 0 || first < min || last > max || first > last) return undefined
+    const isOpen = to === undefined && (from === undefined || by !== undefined)
+    return { first, last: isOpen ? undefined : last - ((last - first) % step), step }
   })
+  return ranges.every((range) => range !== undefined) ? ranges : undefined
 }

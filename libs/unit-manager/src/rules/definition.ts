@@ -29,6 +29,9 @@ export type TimerTrigger = { readonly base: TimerBase; readonly afterMs: number 
 
 export type TimerSettings = {
   readonly triggers: readonly TimerTrigger[]
+  /** The expressions of `OnCalendar=`. */
+  readonly calendars: readonly string[]
+  readonly isPersistent: boolean
   readonly remainAfterElapse: boolean
   readonly randomizedDelayMs: number
 }
@@ -239,6 +242,8 @@ function readTimer(evaluation: UnitEvaluation): TimerDefinition {
   return {
     rules: {
       triggers,
+      calendars: timer.list('OnCalendar'),
+      isPersistent: timer.flag('Persistent', false),
       remainAfterElapse: timer.flag('RemainAfterElapse', true),
       randomizedDelayMs: timer.milliseconds('RandomizedDelaySec') ?? 0,
     },
