@@ -1,5 +1,5 @@
 /** `fleetctl reload`, and what the commands say about a start that waits for another unit. */
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { advance, fleetctlIn, type World, worldWith } from './world.ts'
 
 const plain = '[Service]\nExecStart=/bin/sleep infinity\n'
@@ -55,4 +55,44 @@ it('start, status and why name the unit that StartAfter= waits for', async () =>
   }
   expect((await fleetctlIn(world, ['start', 'db', 'web'])).exit).toBe(0)
   expect(world.cluster.runsOn('web.service')).toHaveLength(1)
+})
+
+describe('apply', () => {
+  const apply = async (world: World) => {
+    const { exit, stdout, stderr } = await fleetctlIn(world, ['apply', 'shop/'])
+    return { exit, output: stdout + stderr }
+  }
+  const calls = ({ cluster }: World, unit: string): readonly string[] =>
+    cluster.machines.flatMap(({ systemd }) =>
+      systemd.calls().filter((call) => /^(?:re)?start /.test(call) && call.endsWith(unit)),
+    )
+
+  it('rolls a failed reload back at once, and restarts nothing', async () => {
+    const world = await worldWith({
+      'shop/edge.service': `${plain}ExecReload=/bin/cat \${FLEET_FILES}/conf\n[X-Fleet]\nFile=conf\nOnFileChange=reload\nMinReadySec=1\n`,
+      'shop/conf': 'one',
+    })
+    await apply(world)
+    world.files.set('shop/conf', 'two')
+    for (const { systemd } of world.cluster.machines) systemd.failNextReload('edge.service')
+    const { exit, output } = await apply(world)
+    expect([exit, calls(world, 'edge.service'), Math.max(...reloads(world))]).toEqual([1, ['start edge.service'], 2])
+    expect(output).toContain('ExecReload= has failed')
+    expect(output).not.toContain('not ready after')
+  })
+
+  it('does not count the wait of a running member for StartAfter= against ReadyTimeoutSec=', async () => {
+    const web = (nice: number) =>
+      `${plain}Nice=${nice}\n[X-Fleet]\nStartAfter=db.service\nMinReadySec=1\nReadyTimeoutSec=5\n`
+    const world = await worldWith({ 'shop/web.service': web(1), 'db.service': plain })
+    await fleetctlIn(world, ['start', 'db'])
+    await apply(world)
+    await fleetctlIn(world, ['stop', 'db'])
+    world.files.set('shop/web.service', web(2))
+    await fleetctlIn(world, ['apply', '--no-block', 'shop/'])
+    await advance(world, 30_000)
+    expect(calls(world, 'web.service')).toEqual(['start web.service'])
+    await fleetctlIn(world, ['start', 'db'])
+    expect([(await apply(world)).exit, calls(world, 'web.service').length]).toEqual([0, 2])
+  })
 })

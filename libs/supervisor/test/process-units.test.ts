@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { chmod, lstat, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { lockSubdirectory, readLockHolder } from '@cluster/fs'
+import { createFileSetDirectory, lockSubdirectory, readLockHolder } from '@cluster/fs'
 import { isClusterError } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { failingUnitFixtures } from '@cluster/testing/contracts/unit-manager'
@@ -11,6 +11,7 @@ import type { JournalEntry, UnitRuntimeState } from '@cluster/unit-manager'
 import { diagnose, diagnoseError, loadableUnit } from '@cluster/unit-manager'
 import { build } from 'esbuild'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { processFileSetsDirectory } from '../src/file-sets.ts'
 import { readUnitDescription } from '../src/process-description.ts'
 import { readProcessJournal } from '../src/process-journal.ts'
 import { endProcessSupervisor, type ProcessUnitManager } from '../src/process-unit-manager.ts'
@@ -329,6 +330,17 @@ ExecStopPost=/bin/sh -c 'echo "stop-post $SERVICE_RESULT $EXIT_CODE $EXIT_STATUS
     'stop-post exit-code exited 3',
   ])
   await units[Symbol.asyncDispose]()
+})
+
+it('a unit finds its file set in the directory of its supervisor, and keeps the hash of its text', async () => {
+  const fileSet = 'ab'.repeat(32)
+  const text = `[Service]\nExecStart=/var/lib/fleet/files/${fileSet}/run\n`
+  const machine = await machineWith({ 'a.service': text })
+  const run = { path: 'run', content: Buffer.from('#!/bin/sh\necho mapped; exec sleep 1000'), isExecutable: true }
+  await createFileSetDirectory(processFileSetsDirectory(machine.directory)).write(fileSet, [run])
+  expect((await startAnd(machine.units, 'a.service')).hash).toBe(loadableUnit(text).hash)
+  await heard(machine, 'a.service', 'mapped')
+  await machine.units[Symbol.asyncDispose]()
 })
 
 it('what one unit requires is there before it, and a stop takes it along', async () => {

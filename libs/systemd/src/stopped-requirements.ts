@@ -31,8 +31,9 @@ export async function findStoppedRequirements(
     const hasJob = propertyAsNumber(dbusArrayItems(await read(unit, 'Job'))[0]) > 0
     const activity = classifyActiveState(propertyAsString(await read(unit, 'ActiveState')) ?? 'inactive')
     const endedAt = await at(unit, 'InactiveEnter')
-    const hasStopped = endedAt > 0 && endedAt >= stoppedAt - slackMicroseconds
-    if (hasJob || activity === 'stopping' || hasStopped)
+    // A oneshot ends without ever having been active, and that stops no other unit.
+    const hasStopped = endedAt >= stoppedAt - slackMicroseconds && (await at(unit, 'ActiveExit')) > 0
+    if ((hasJob && activity === 'running') || activity === 'stopping' || hasStopped)
       found.push({ unit, isActive: activity === 'running' && !hasJob })
   }
   return found

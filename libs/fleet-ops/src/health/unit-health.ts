@@ -120,7 +120,8 @@ function healthOfState(
   const hash = state.report?.machineText ?? ownHash
   const { loadState, activeState, subState, report: { reason, restartLoop, job } = {} } = state
   const { fetch } = state.report ?? {}
-  if (fetch?.hash === hash && reason === undefined) return fetch.reason === undefined ? 'pulling' : 'outdated'
+  const isAwaitingText = fetch?.hash === hash && (state.hash !== hash || loadState === 'stub')
+  if (isAwaitingText && reason === undefined) return fetch.reason === undefined ? 'pulling' : 'outdated'
   if (state.hash !== hash && reason === undefined) return 'outdated'
   if (reason !== undefined && delayReasons.includes(reason.kind)) return 'waiting'
   if (restartLoop !== undefined) return 'restarting'

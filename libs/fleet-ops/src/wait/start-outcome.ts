@@ -51,9 +51,10 @@ export function createStartOutcomeChecker(expected: AwaitedStartRequest): StartO
     const { report, loadState } = state
     if (report === undefined) return targetState === 'loaded' ? { kind: 'up' } : checkOriginal(state, elapsedMs)
     const { fetch } = report
-    if (fetch !== undefined && fetch.hash === (expectedHash ?? state.hash)) {
-      return fetch.reason && { kind: 'failed', reason: fetch.reason }
+    if (fetch?.reason !== undefined && fetch.hash === (expectedHash ?? state.hash)) {
+      return { kind: 'failed', reason: fetch.reason }
     }
+    if (loadState === 'stub') return undefined
     if (expectedHash !== undefined && state.hash !== (report.machineText ?? expectedHash)) return undefined
     if (report.reason?.kind === 'name-taken') {
       refusedSinceMs ??= elapsedMs

@@ -1,7 +1,7 @@
 /** Works out the state to publish for each unit: systemd's states, the diagnosis, the log tail and the start result. */
 
 import type { AgentUnitReport, UnitFailureReason, UnitStartResult } from '@cluster/fleet-api'
-import { diagnose, explainContainerError, hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
+import { diagnose, explainContainerError, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { UnitCompletionRecord, UnitState } from '../registry/codec.ts'
 import { machineTextHash } from '../registry/machine-view.ts'
@@ -43,7 +43,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
     text: string,
     { order, reload, stoppedWith }: Partial<UnitSummary> = {},
   ): Diagnosis | undefined => {
-    if (stoppedWith !== undefined && runtime.job?.result !== 'running' && hasEnded(runtime.activeState)) {
+    if (stoppedWith !== undefined && runtime.wasStopped && runtime.job?.result !== 'running') {
       return { reason: stoppedWithReason(stoppedWith) }
     }
     // The failed reload of an earlier text says nothing about the one that is loaded now.
@@ -88,7 +88,8 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       hasEnded: diagnosis.hasEnded,
       isOutdated: isOutdated(runtime, summary) || undefined,
       machineText: diagnosis.machineText,
-      fetch: fetch ?? (subState === 'pulling' ? { hash } : undefined),
+      // A pull that `Restart=` repeats must not suspend `ReadyTimeoutSec=` again and again.
+      fetch: fetch ?? (subState === 'pulling' && !runtime?.restarts ? { hash } : undefined),
       reason: isPending ? undefined : (problem?.reason ?? diagnosis.reason),
       restartLoop: diagnosis.restartLoop,
       restarts: runtime?.restarts || undefined,

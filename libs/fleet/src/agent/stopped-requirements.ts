@@ -3,6 +3,7 @@
  * agent does. A unit that was stopped by itself stays stopped, so the cause is found when the stop is first seen, and is
  * kept in the checkpoint.
  */
+import { isClusterError } from '@cluster/prelude'
 import { hasEnded, type StoppedRequirement, type UnitManager, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { Checkpoint, Checkpointer } from './checkpoint.ts'
@@ -31,7 +32,11 @@ export async function resumeStoppedUnits(
 ): Promise<boolean> {
   const stoppedWith = async (unit: string): Promise<readonly StoppedRequirement[]> => {
     const requirements = stopPropagatingUnits(unit, view.units.get(unit)?.options ?? [])
-    return requirements.length === 0 ? [] : await units.findStoppedRequirements(unit, requirements)
+    if (requirements.length === 0) return []
+    // systemd refuses to look up an invalid name, and that must not fail the round for all units.
+    return await units
+      .findStoppedRequirements(unit, requirements)
+      .catch((error: unknown) => (isClusterError(error, 'systemd/refused') ? [] : Promise.reject(error)))
   }
   /** A requirement that is only loaded comes back with the unit that pulls it in, so its own requirements decide. */
   const areBack = async (stopped: readonly StoppedRequirement[], path: readonly string[]): Promise<boolean> => {

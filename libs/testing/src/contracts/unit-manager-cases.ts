@@ -152,6 +152,21 @@ export const contractCases: readonly ContractCase[] = [
       }),
   },
   {
+    name: 'a required oneshot that has just ended does not count as stopped',
+    run: (open) =>
+      withUnits(open, ['contract-after.service', 'contract-before.service'], async (units) => {
+        const [name, unit] = ['contract-after.service', 'contract-before.service']
+        await units.load(unit, loadableUnit('[Service]\nType=oneshot\nExecStart=/bin/true\n'))
+        await units.load(name, loadableUnit(`[Unit]\nRequires=${unit}\nAfter=${unit}\n${sleeper('after').text}`))
+        await units.reload()
+        for (const verb of ['start', 'stop'] as const) {
+          await units[verb](name)
+          await untilDone(units, name, verb)
+        }
+        deepStrictEqual(await units.findStoppedRequirements(name, [unit]), [])
+      }),
+  },
+  {
     name: 'a unit with AtMostOne=true runs only until its fencing deadline, and is killed if it does not stop',
     run: (open) =>
       withUnits(open, ['contract-one@a.service'], async (units) => {
