@@ -1,12 +1,18 @@
 /** Expands shell patterns with fast-glob. */
+import { statSync } from 'node:fs'
+import { resolve } from 'node:path'
 import fastGlob from 'fast-glob'
+import { tryOrUndefined } from './local-files.ts'
 
 /** Like a shell, treat an unreadable directory as empty. */
-const quiet = { extglob: false, onlyFiles: true, suppressErrors: true }
+const quiet = { extglob: false, onlyFiles: false, suppressErrors: true }
 
 /**
  * Matches files relative to `folder`. `\` and `!` are escaped: unit names contain them, and fast-glob would treat them
- * as syntax.
+ * as syntax. As in a shell, `**` follows no links to directories, which may form loops.
  */
-export const globFiles = (pattern: string, folder: string): Promise<readonly string[]> =>
-  fastGlob(pattern.replaceAll('\\', '\\\\').replace(/^!/, '\\!'), { cwd: folder, ...quiet })
+export async function globFiles(pattern: string, folder: string): Promise<readonly string[]> {
+  const options = { cwd: folder, followSymbolicLinks: !pattern.includes('**'), ...quiet }
+  const paths = await fastGlob(pattern.replaceAll('\\', '\\\\').replace(/^!/, '\\!'), options)
+  return paths.filter((path) => tryOrUndefined(() => statSync(resolve(folder, path)))?.isFile() === true)
+}

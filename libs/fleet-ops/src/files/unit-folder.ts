@@ -18,7 +18,7 @@ export type UnitFolder = {
 
 /** Reads a folder with its subfolders. `folder` ends in a slash, or is empty for `./`. */
 export const readUnitFolder = (files: UnitFileReader, folder: string): Promise<UnitFolder> =>
-  readMatching(files, folder, ['**/*'])
+  readMatching(files, folder, ['**/*', '*.d/*.conf'])
 
 /** Reads only the files at the top of a folder: a single file may be in a large one, such as a home directory. */
 export const readNeighbours = (files: UnitFileReader, folder: string): Promise<UnitFolder> =>
@@ -28,7 +28,7 @@ async function readMatching(files: UnitFileReader, folder: string, patterns: rea
   const found = await Promise.all(patterns.map((pattern) => files.glob(`${folder}${pattern}`)))
   // A match may have lost or kept the `./` of the pattern.
   const withoutDot = (path: string): string => path.replace(/^(?:\.\/)+/, '')
-  const paths = found.flat().map((path) => withoutDot(path).slice(withoutDot(folder).length))
+  const paths = [...new Set(found.flat().map((path) => withoutDot(path).slice(withoutDot(folder).length)))]
   const read = new Map(
     await Promise.all(
       paths.filter(isUnitSourcePath).map(async (path) => [path, await files.read(`${folder}${path}`)] as const),
