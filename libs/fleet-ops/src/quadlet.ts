@@ -3,6 +3,6 @@
  * @packageDocumentation
  */
 
+export { readDirectoriesForLint } from './files/directory-lint.ts'
 export { readFileWriterWarnings } from './files/file-writer-log.ts'
-export { isQuadletFile, lintQuadletFiles } from './files/quadlet-findings.ts'
 export { expandQuadletArguments, type QuadletArguments, type QuadletCommandKind } from './files/quadlet-units.ts'

@@ -13,6 +13,7 @@ import {
 } from './existing-units.ts'
 import { type LocalFile, renderFileWriterService } from './files-unit.ts'
 import type { FolderUnit } from './folder-unit.ts'
+import { dependsOnImpliedSettings, impliedSettingLines } from './implied-settings.ts'
 import { fileError, type QuadletProblem } from './problem.ts'
 import { isCopyOfSharedNetwork, linkSharedResources, standInsFor } from './shared-resources.ts'
 import { isQuadletFile, type QuadletFile, type QuadletService, translateQuadlet } from './translate.ts'
@@ -52,7 +53,7 @@ export function translateQuadletSet(set: QuadletFileSet): TranslatedQuadletSet {
   const sources = selectUnitSources(set.files)
   const standIns = standInsFor(sources, cluster, set.name)
   const files = [...sources, ...standIns].map(({ path, text }) => ({ path: `${place}/${path}`, text }))
-  const translated = translateQuadlet(files, { oldestPodman: '4.3' })
+  const translated = translateQuadlet(files, { oldestPodman: '4.3', isRootful: true })
   const generated = translated.services.map((service) => ({ ...service, path: fromFolder(service.path) }))
   const copies = generated.filter(
     (service) => service.path !== set.only && isCopyOfSharedNetwork(service, cluster, set.name),
@@ -65,7 +66,12 @@ export function translateQuadletSet(set: QuadletFileSet): TranslatedQuadletSet {
     .map(({ path, text }) => ({ name: fileNameOf(path), text, path, needs: [] }))
   const merged = [...own, ...units].map((service) => {
     const texts = [service, ...systemdDropInsOf(sources, service.name, service.path)].map(({ text }) => text)
-    return { ...service, text: texts.join('\n\n') }
+    const whole = { ...service, text: texts.join('\n\n') }
+    const unit = toFolderUnit(whole)
+    return {
+      ...whole,
+      text: withLines(whole, 'X-Fleet', dependsOnImpliedSettings(unit) ? impliedSettingLines(unit) : []).text,
+    }
   })
   const linked = linkSharedResources(merged, foreign, { cluster, owner: set.name, files: sources })
   const services = inDependencyOrder(linked.services, set.only)

@@ -36,8 +36,10 @@ export { asPeer, checkColocation, colocationLines, findStickyUnits, stickyLines 
 export { applicationKey, findResourceUsers } from './existing-units.ts'
 export { renderSeedScript } from './files-unit.ts'
 export { type FolderUnit, isOneshot, isResourceUnit, unitsNamedBy, valuesOfKey } from './folder-unit.ts'
+export { impliedSettingLines, needsApply } from './implied-settings.ts'
 export { describeManualUnit, findLoadOnlyUnits } from './load-only.ts'
 export { holdsPrivateKey, shippedOwner } from './shipping-rules.ts'
+export { checkGeneratedUnits, createSourceLineFinder, type SourceLineFinder } from './source-lines.ts'
 export {
   directoryOf,
   fileNameOf,

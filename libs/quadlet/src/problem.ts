@@ -44,6 +44,10 @@ export type QuadletWarningKind =
   | 'not-recreated'
   /** A file in a directory that comes along is not shipped. */
   | 'left-out-file'
+  /** The key needs a newer podman than the oldest one that the services must run on. */
+  | 'newer-podman'
+  /** The line is written for rootless podman, and root runs the service. */
+  | 'rootless'
   /** Other users may not read the Quadlet file, but they may read the unit that is made from it. */
   | 'private-file'
 

@@ -12,6 +12,8 @@ export type TranslateOptions = {
   readonly podman?: string | undefined
   /** The oldest podman that the services must run on: 4.3 is Debian 12's. */
   readonly oldestPodman?: '4.3' | '5' | undefined
+  /** Whether root runs the services. Lines that are written for a user's own podman then get a warning. */
+  readonly isRootful?: boolean | undefined
   /** Whether the machine has an optional device (`AddDevice=-…`). If absent, optional devices are left out. */
   readonly hasDevice?: ((path: string) => boolean) | undefined
 }

@@ -1,6 +1,7 @@
 /** A set of Quadlet files → services. Rules: docs/rules/quadlet.md §1, §2, §6, §8. */
 import { assert, getOrCreate, groupBy, nearestWord } from '@cluster/prelude'
 import { parseUnitName } from '@cluster/unit-file'
+import { warnOfNewerKeys, warnOfRootlessLines } from './machine-warnings.ts'
 import { serviceName } from './names.ts'
 import type { QuadletErrorKind, QuadletProblem } from './problem.ts'
 import {
@@ -60,8 +61,7 @@ const unitTypeOf = (path: string): QuadletType | undefined => {
 export function translateQuadlet(files: readonly QuadletFile[], options: TranslateOptions = {}): TranslationResult {
   const units = new Map<string, Quadlet>()
   const problems: QuadletProblem[] = []
-  const confs = files.filter(({ path }) => path.endsWith('.conf'))
-  const dropIns = groupBy(confs, ({ path }) => path.split('/').at(-2))
+  const dropIns = groupDropIns(files)
   const inOrder = files
     .filter(({ path }) => isQuadletFile(path) && !/\.d\//.test(path))
     .map((file) => ({ file, name: nameOf(file.path) }))
@@ -103,7 +103,7 @@ function readUnit(
   assert(type !== undefined, 'only files with a known extension are read')
   const name = nameOf(path)
   const sections: Section[] = []
-  const problems = [{ path, text }, ...dropInsFor(name, dropIns)].flatMap((file) =>
+  const problems = [{ path, text }, ...selectDropInsFor(name, dropIns)].flatMap((file) =>
     readSections(file.path, file.text, sections),
   )
   const own = findSection(sections, type.section) ?? { name: type.section, above: [], lines: [] }
@@ -115,11 +115,21 @@ function readUnit(
 /** Drop-ins by their folder, `web.container.d`. */
 type DropIns = ReadonlyMap<string | undefined, readonly QuadletFile[]>
 
+const groupDropIns = (files: readonly QuadletFile[]): DropIns =>
+  groupBy(
+    files.filter(({ path }) => path.endsWith('.conf')),
+    ({ path }) => path.split('/').at(-2),
+  )
+
+/** podman's drop-ins for the file `name`; none if it is not a Quadlet file. */
+export const dropInsFor = (name: string, files: readonly QuadletFile[]): readonly QuadletFile[] =>
+  isQuadletFile(name) ? selectDropInsFor(name, groupDropIns(files)) : []
+
 /**
  * The drop-ins of a file, sorted by name. For `a-b.container` they come from `a-b.container.d`, `a-.container.d` and
  * `container.d`; for equal names the most specific directory wins.
  */
-function dropInsFor(name: string, dropIns: DropIns): readonly QuadletFile[] {
+function selectDropInsFor(name: string, dropIns: DropIns): readonly QuadletFile[] {
   const dot = name.lastIndexOf('.')
   const [base, extension] = [name.slice(0, dot), name.slice(dot + 1)]
   const template = base.includes('@') ? [base.slice(0, base.indexOf('@') + 1)] : []
@@ -133,6 +143,8 @@ function dropInsFor(name: string, dropIns: DropIns): readonly QuadletFile[] {
 }
 
 function writeService(unit: Quadlet): void {
+  if (unit.options.oldestPodman === '4.3') warnOfNewerKeys(unit)
+  if (unit.options.isRootful === true) warnOfRootlessLines(unit)
   translateDependencies(unit)
   refuseUnknownKeys(unit, unit.own, [...unit.type.keys, 'ContainersConfModule', 'GlobalArgs', 'ServiceName'])
   refuseUnknownKeys(unit, findSection(unit.sections, 'Quadlet'), ['DefaultDependencies'])

@@ -31,6 +31,7 @@ export { type GroupSteps, groupOf, type Step, type StepRequest } from './steps.t
 
 // From an operator's command to the next stored state.
 
+export { isResolvedByApply } from './build/lint-units.ts'
 export {
   type ApplyOptions,
   commitProposal,

@@ -9,7 +9,7 @@ import {
   printJson,
   stringFlag,
 } from '@cluster/cli'
-import { isQuadletFile, lintQuadletFiles } from '@cluster/fleet-ops/quadlet'
+import { readDirectoriesForLint } from '@cluster/fleet-ops/quadlet'
 import {
   decodeBytes,
   fixUnits,
@@ -22,7 +22,8 @@ import {
 } from '@cluster/unit-file'
 import type { CommandContext } from '../context.ts'
 import { createLintContext, type FoundLintFiles, findLintFiles, writeLintFile } from '../files/lint-files.ts'
-import { unitFileBytesMax } from '../files/local-files.ts'
+import { createFileReader, unitFileBytesMax } from '../files/local-files.ts'
+import { readApplication } from '../files/read-application.ts'
 import { lintFindingToJson, omittedFindingsToJson, renderLintReport, renderLintSummary } from '../print/lint-report.ts'
 import { printFailure, printUsage } from '../print/messages.ts'
 import { detectTextStyle } from '../print/text-style.ts'
@@ -55,26 +56,41 @@ async function run(context: CommandContext, { args, flags }: Invocation<typeof l
   if (args.length === 0) return printUsage(context, 'Name files or folders of units, or - for stdin', 'lint units/')
   const rank = ranks[flags.severity]
   const isShown = (finding: LintFinding): boolean => ranks[finding.severity] <= rank
-  const { files, unreadable } = await find(context, args, flags.name)
+  const found = await find(context, args, flags.name)
+  const { files, unreadable } = found
   for (const { path, why, remedy } of unreadable) io.stderr.write(`Cannot lint ${path}: ${why}\n${remedy}\n`)
   if (files.length === 0) return exitCodes.failed
 
-  const quadlet = files.filter(isQuadletFile)
-  const units = files.filter((file) => !quadlet.includes(file))
-  const lintContext = await createLintContext(units, flags)
-  const fixed = flags.fix ? fixUnits(units, lintContext, isShown) : { files: units, fixed: [] }
+  const readDirectories = (asked: readonly LintFile[]) =>
+    readDirectoriesForLint({
+      asked,
+      directories: found.directories,
+      files: createFileReader(process.cwd()),
+      // A text from stdin has no directory for `apply` to read.
+      checkApplication: (path) => (args.includes('-') && path === flags.name ? [] : checkApplication(path)),
+    })
+  const before = await readDirectories(files)
+  const units = files.filter(before.isPlain)
+  const others = files.filter((file) => !before.isPlain(file))
+  const lintContext = await createLintContext(files, flags)
+  const isWanted = (finding: LintFinding): boolean => isShown(finding) && before.holds(finding)
+  const fixed = flags.fix ? fixUnits(units, lintContext, isWanted) : { files: units, fixed: [] }
   const isWritten = !flags.fix || (await write(context, units, fixed))
-  const linted = lintReport(fixed.files, lintContext, {
+  const directories =
+    fixed.fixed.length === 0
+      ? before
+      : await readDirectories(files.map((file) => fixed.files[units.indexOf(file)] ?? file))
+  const linted = lintReport([...fixed.files, ...directories.generated], lintContext, {
     findingsMax: flags.maxFindings > 0 ? flags.maxFindings : Infinity,
   })
-  const findings = [...linted.findings, ...(await lintQuadletFiles(quadlet, context.files))]
+  const findings = directories.complete(linted.findings.filter(directories.holds))
   const { omissions } = linted
   const shown = findings.filter(isShown)
   const shownOmissions = omissions.flatMap((omission) => shownPart(omission, rank))
   // With `--fix -`, stdout carries the fixed text, so findings must go to stderr.
   const stream = flags.fix && args.includes('-') ? 'stderr' : 'stdout'
   if (flags.output === 'text' || stream === 'stderr') {
-    const report = { findings, shown, omissions, shownOmissions, files: [...fixed.files, ...quadlet] }
+    const report = { findings, shown, omissions, shownOmissions, files: [...fixed.files, ...others] }
     io[stream].write(renderLintReport(report, detectTextStyle(context, stream).paint))
     io.stderr.write(`${renderLintSummary(report)}\n`)
   } else if (flags.output === 'json')
@@ -82,6 +98,11 @@ async function run(context: CommandContext, { args, flags }: Invocation<typeof l
   else printJson(io, sarifLog(shown, { name: 'fleetctl', version }, shownOmissions))
   const isWhole = unreadable.length === 0 && isWritten && omissions.every(({ why }) => why === undefined)
   return !isWhole || findings.some((finding) => finding.severity === 'error') ? exitCodes.failed : exitCodes.done
+}
+
+function checkApplication(path: string) {
+  const read = readApplication(path, 'app')
+  return read.ok ? read.value.warnings : read.error
 }
 
 async function find({ io }: CommandContext, args: readonly string[], nameOfStdin: string): Promise<FoundLintFiles> {

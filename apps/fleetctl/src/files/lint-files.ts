@@ -10,7 +10,12 @@ import { classifyFileError, unitFileBytesMax } from './local-files.ts'
 /** A path that cannot be linted, with the reason and the remedy. */
 type UnreadableFile = { readonly path: string; readonly why: string; readonly remedy: string }
 
-export type FoundLintFiles = { readonly files: readonly LintFile[]; readonly unreadable: readonly UnreadableFile[] }
+export type FoundLintFiles = {
+  readonly files: readonly LintFile[]
+  /** The arguments that are directories, as the paths of their files start. */
+  readonly directories: readonly string[]
+  readonly unreadable: readonly UnreadableFile[]
+}
 
 /** Give up on a folder with more unit files than this; it is probably the wrong folder. */
 const filesMax = 100_000
@@ -21,10 +26,13 @@ const dropInFolder = new RegExp(`(?:^|\\.)(?:${[...unitTypes, ...quadletTypes].j
 /** Reads the given files. A folder is searched recursively for units and drop-ins, in sorted order. */
 export async function findLintFiles(paths: readonly string[]): Promise<FoundLintFiles> {
   const files: LintFile[] = []
+  const directories: string[] = []
   const unreadable: UnreadableFile[] = []
   for (const path of paths) {
     try {
-      const found = (await stat(path)).isDirectory() ? await unitsBelow(path) : [path]
+      const isDirectory = (await stat(path)).isDirectory()
+      const found = isDirectory ? await unitsBelow(path) : [path]
+      if (isDirectory && !dropInFolder.test(basename(path))) directories.push(join(path, '_').slice(0, -1))
       if (found.length === 0) {
         const remedy = `unit files end in .${unitTypes.slice(0, 4).join(', .')} …; drop-ins are NAME.service.d/*.conf`
         unreadable.push({ path, why: 'there is no unit file in this folder or below it', remedy })
@@ -34,7 +42,7 @@ export async function findLintFiles(paths: readonly string[]): Promise<FoundLint
       unreadable.push(unreadableOf(path, error))
     }
   }
-  return { files, unreadable }
+  return { files, directories, unreadable }
 }
 
 /** Tells the linter which units exist: those next to `files` and, with `thisMachine`, installed units and programs. */
@@ -115,7 +123,8 @@ async function namesIn(folders: readonly string[]): Promise<ReadonlySet<string>>
   const names = new Set<string>()
   for (const folder of new Set(folders)) {
     // Ignore errors: many folders of systemd's unit search path do not exist.
-    for (const name of await readdir(folder).catch(() => [])) names.add(name)
+    for (const name of await readdir(folder).catch(() => []))
+      names.add(name).add(name.replace(/\.(?:container|kube)$/, '.service'))
   }
   return names
 }

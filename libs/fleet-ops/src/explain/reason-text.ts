@@ -48,6 +48,7 @@ export function renderFailureDetails(
 function locateLine(line: string, source: UnitSource | undefined): string {
   const [, number, text] = /^line (\d+): (.*)$/s.exec(line) ?? []
   if (source === undefined || number === undefined || text === undefined) return line
+  if (source.locate !== undefined) return formatFileLine(source.locate(text))
   const here = source.text.split('\n').findIndex((each) => each.trim().replace(/\s*=\s*/, '=') === text)
   return formatFileLine({ file: source.file, line: here === -1 ? Number(number) : here + 1, text })
 }

@@ -3,9 +3,12 @@
 import {
   buildClusterUnits,
   type ClusterUnits,
+  checkGeneratedUnits,
+  createSourceLineFinder,
   describeManualUnit,
   findLoadOnlyUnits,
   findSharedUnits,
+  type QuadletFile,
   type QuadletFileSet,
   type QuadletProblem,
   type QuadletUnit,
@@ -18,9 +21,9 @@ import {
 import { readOptionsOrEmpty } from '@cluster/unit-file'
 import type { VerbLimits } from '../units/submission.ts'
 import { isQuadletArgument, quadletSuffix } from './quadlet-types.ts'
-import { createMemoryFileReader, type UnitFileReader } from './read-unit-files.ts'
+import type { UnitFileReader } from './read-unit-files.ts'
 import { findPrivateSources, readShippedFiles } from './shipped-files.ts'
-import { isTemplate, siblingPath, templateNameOfInstance } from './unit-argument.ts'
+import { type FileReadResult, isTemplate, siblingPath, templateNameOfInstance } from './unit-argument.ts'
 import { readNeighbours, readUnitFolder } from './unit-folder.ts'
 
 export type QuadletArguments = {
@@ -45,7 +48,11 @@ const isSubmitting = (use: QuadletCommandKind): boolean => use === 'submit' || u
 type Expansion = {
   readonly args: readonly string[]
   /** The units that were generated, and the folder that they appear to be in. */
-  readonly generated?: { readonly folder: string; readonly units: readonly QuadletUnit[] }
+  readonly generated?: {
+    readonly folder: string
+    readonly units: readonly QuadletUnit[]
+    readonly sources: readonly QuadletFile[]
+  }
   readonly verbLimits?: VerbLimits
   readonly problems?: readonly QuadletProblem[]
 }
@@ -59,7 +66,10 @@ export async function expandQuadletArguments(
 ): Promise<QuadletArguments> {
   const expansions: Expansion[] = []
   const textsOf = (of: readonly Expansion[]) =>
-    of.flatMap(({ generated }) => generated?.units.map((unit) => ({ ...unit, folder: generated.folder })) ?? [])
+    of.flatMap(
+      ({ generated }) =>
+        generated?.units.map((unit) => ({ ...unit, folder: generated.folder, sources: generated.sources })) ?? [],
+    )
   // A folder may use the network of one that is named after it, so each is expanded as if the others were stored.
   for (
     let roundsLeft = isSubmitting(use) ? args.length + 1 : 1, isChanged = true;
@@ -74,11 +84,9 @@ export async function expandQuadletArguments(
     }
     isChanged = args.length > 1 && JSON.stringify(textsOf(expansions)) !== before
   }
-  const texts = new Map(textsOf(expansions).map(({ folder, name, text }) => [`${folder}${name}`, text]))
-  const generated = createMemoryFileReader(texts)
-  const readerOf = (path: string): UnitFileReader => (texts.has(path) ? generated : files)
+  const generated = new Map(textsOf(expansions).map((unit) => [`${unit.folder}${unit.name}`, toGeneratedFile(unit)]))
   // A generated text already includes the Quadlet file's drop-ins.
-  const dropIns = (path: string) => readerOf(path).dropIns(path)
+  const dropIns = async (path: string) => (generated.has(path) ? [] : await files.dropIns(path))
   const kept = use === 'unload' || use === 'destroy' ? keepSharedUnits(args, expansions, cluster) : expansions
   // A unit that is named by itself is meant to run.
   const limits = kept.flatMap(({ verbLimits = [] }) => [...verbLimits])
@@ -87,12 +95,39 @@ export async function expandQuadletArguments(
   )
   return {
     args: kept.flatMap((each) => each.args),
-    files: { ...files, read: (path) => readerOf(path).read(path), dropIns },
+    files: { ...files, read: async (path) => generated.get(path) ?? (await files.read(path)), dropIns },
     verbLimits: new Map(limits.filter(([name]) => !unlimited.has(name))),
     problems: kept
       .flatMap(({ problems = [] }) => problems)
       .filter(({ severity, kind }) => severity === 'error' || isSubmitting(use) || kind === 'still-used'),
   }
+}
+
+function toGeneratedFile({
+  name,
+  path,
+  text,
+  folder,
+  sources,
+}: QuadletUnit & { readonly folder: string; readonly sources: readonly QuadletFile[] }): FileReadResult {
+  if (path === undefined) return { kind: 'text', text }
+  const locate = (line: string) => {
+    const found = createSourceLineFinder(sources, name, path)(line)
+    return { file: `${folder}${found.path}`, line: found.line, text: found.text }
+  }
+  return { kind: 'text', text, locate }
+}
+
+/** Builds the units of a translated set with the files that come along, and finds all that refuses them. */
+export async function buildForSubmission(
+  files: UnitFileReader,
+  folder: string,
+  draft: TranslatedQuadletSet,
+  cluster?: ClusterUnits,
+): Promise<ReturnType<typeof buildClusterUnits>> {
+  const { units, problems } = buildClusterUnits(draft, await readShippedFiles(files, folder, draft), cluster)
+  const exposed = await findPrivateSources(files, folder, draft)
+  return { units, problems: [...problems, ...exposed, ...checkGeneratedUnits(units, draft.set.files)] }
 }
 
 const unitNameOf = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
@@ -148,11 +183,9 @@ async function expandArgument(
   }
   const needed = new Set(asked.services.map(({ path }) => path))
   // Commands such as `stop` need only unit names, so the files that the units refer to are not read.
-  const beside = isSubmitting(use)
-    ? await readShippedFiles(files, folder, draft)
-    : new Map(draft.beside.map((path) => [path, isFolder]))
-  const { units, problems } = buildClusterUnits(draft, beside, cluster)
-  const exposed = isSubmitting(use) ? await findPrivateSources(files, folder, draft) : []
+  const { units, problems } = isSubmitting(use)
+    ? await buildForSubmission(files, folder, draft, cluster)
+    : buildClusterUnits(draft, new Map(draft.beside.map((path) => [path, isFolder])), cluster)
   const isAsked = (path: string | undefined): boolean => {
     if (isSubmitting(use) || asked.set.only === undefined) return path === undefined || needed.has(path)
     if (asked.set.only.endsWith('.pod') && path?.endsWith('.container') === true) return isInPod(asked, path)
@@ -166,9 +199,9 @@ async function expandArgument(
     .filter((name) => use === 'submit' || !isTemplate(name))
   return {
     args: names.map((name) => `${folder}${name}`),
-    generated: { folder, units },
+    generated: { folder, units, sources: draft.set.files },
     verbLimits,
-    problems: [...problems, ...exposed, ...notes].map(inFolder),
+    problems: [...problems, ...notes].map(inFolder),
   }
 }
 
@@ -202,7 +235,7 @@ function isInPod({ set, services }: TranslatedQuadletSet, container: string): bo
 }
 
 /** The sanitised last path element, which names the folder's units as a group; `undefined` for `./` and `../`. */
-function folderName(folder: string): string | undefined {
+export function folderName(folder: string): string | undefined {
   const last = folder.split('/').findLast((part) => /[^.]/.test(part))
   return last === undefined ? undefined : nameOnMachines(last)
 }

@@ -15,9 +15,12 @@ export type UnitArgument = {
 /** The result of reading a path. */
 export type FileReadResult =
   | { readonly kind: 'absent' }
-  | { readonly kind: 'text'; readonly text: string }
+  | { readonly kind: 'text'; readonly text: string; readonly locate?: LineLocator | undefined }
   /** The path exists, but cannot be read as a unit file. */
   | { readonly kind: 'unreadable'; readonly why: string; readonly remedy: string }
+
+/** For a generated text: finds the line of the user's own file that one of its lines comes from. */
+export type LineLocator = (line: string) => { readonly file: string; readonly line: number; readonly text: string }
 
 export type FoundDropIn = {
   readonly path: string

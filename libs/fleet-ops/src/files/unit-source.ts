@@ -3,7 +3,7 @@ import type { FleetUnit } from '@cluster/fleet-api/browser'
 import { createDecidingLineFinder, type PlacementVerdict } from '@cluster/scheduler'
 import { hashOptions, readOptions, renderOptions } from '@cluster/unit-file'
 import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
-import { type UnitArgument, type UnitFiles, unitAndTemplatePaths } from './unit-argument.ts'
+import { type LineLocator, type UnitArgument, type UnitFiles, unitAndTemplatePaths } from './unit-argument.ts'
 
 /** A line of a unit's text. */
 export type FileLine = {
@@ -16,7 +16,7 @@ export type FileLine = {
 }
 
 /** The text of a unit, and the file name to cite it by. */
-export type UnitSource = { readonly file: string; readonly text: string }
+export type UnitSource = { readonly file: string; readonly text: string; readonly locate?: LineLocator | undefined }
 
 type Content = Pick<FleetUnit, 'name' | 'options'>
 
@@ -31,7 +31,8 @@ export function chooseUnitSource(
     const found = files.get(file)
     if (found?.kind !== 'text') continue
     const read = readOptions(found.text)
-    if (read.ok && hashOptions(read.value) === hash) return { file, text: found.text }
+    if (read.ok && hashOptions(read.value) === hash)
+      return { file, text: found.text, ...(found.locate && { locate: found.locate }) }
   }
   return storedUnitSource({ name, options })
 }
@@ -66,7 +67,9 @@ export function createVerdictLineLookup(
   const lineOf = createDecidingLineFinder((name) => sources(name)?.text)
   return (unit, verdict) => {
     const found = lineOf(unit, verdict)
-    return found && { file: sources(found.unit)?.file ?? found.unit, line: found.line, text: found.text }
+    if (found === undefined) return undefined
+    const source = sources(found.unit)
+    return source?.locate?.(found.text) ?? { file: source?.file ?? found.unit, line: found.line, text: found.text }
   }
 }
 

@@ -36,7 +36,7 @@ export function lintDrafts(
     ...Array.from(generated, ([path, { text }]) => ({ path, text })),
   ]
   return lintUnits(files, { unitExists: (name) => exists(name) || undefined })
-    .filter(isRelevant)
+    .filter((finding) => finding.severity !== 'info' && !isResolvedByApply(finding))
     .flatMap(({ path, range, severity, message, remedy }): readonly SourceProblem[] => {
       const problem = { severity: severity === 'error' ? severity : 'warning', message, remedy } as const
       const from = generated.get(path)
@@ -46,6 +46,9 @@ export function lintDrafts(
     })
 }
 
-/** UF134 without a fix is `${FLEET_FILES}` without files, which depends on the relative paths of Quadlet files too. */
-const isRelevant = ({ id, severity, fix }: LintFinding): boolean =>
-  severity !== 'info' && !resolvedByApply.has(id) && (id !== 'UF134' || fix !== undefined)
+/**
+ * Whether a finding of lint does not hold for an application. UF134 without a fix is `${FLEET_FILES}` without files, which
+ * `apply` checks itself, because it depends on the relative paths of Quadlet files too.
+ */
+export const isResolvedByApply = ({ id, fix }: LintFinding): boolean =>
+  resolvedByApply.has(id) || (id === 'UF134' && fix === undefined)

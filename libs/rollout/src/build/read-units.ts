@@ -6,6 +6,7 @@ import {
   fileNameOf,
   findIgnoredUnitFiles,
   findSourceLine,
+  impliedSettingLines,
   isDropInPath,
   isQuadletFile,
   isSkippedName,
@@ -23,8 +24,7 @@ import {
   triggeredUnitName,
 } from '@cluster/unit-file'
 import { groupOf } from '../steps.ts'
-import { withQuadletSettings } from './defaults.ts'
-import type { Draft } from './draft.ts'
+import { type Draft, withLines } from './draft.ts'
 import { pendingFileSetDirectory, readContent, replaceFilesPlaceholder } from './file-sets.ts'
 import { lintDrafts } from './lint-units.ts'
 import { errorAt, type SourceProblem } from './problem.ts'
@@ -71,9 +71,14 @@ export function readUnits({ name, files: tree, only, cluster }: UnitSource): Rea
     ...new Map(translated.flatMap(({ services }) => services).map((each) => [each.name, each])).values(),
   ]
   const templatePathOf = (path: string): string => instances.find((each) => each.path === path)?.template ?? path
-  const drafts = services.map(({ name, path, needs, text }) =>
-    withQuadletSettings({ name, path: templatePathOf(path), needs, options: readOptionsOrEmpty(text) }),
-  )
+  const drafts = services
+    .map(({ name, path, needs, text }) => ({
+      name,
+      path: templatePathOf(path),
+      needs,
+      options: readOptionsOrEmpty(text),
+    }))
+    .map((draft) => withLines(draft, 'X-Fleet', impliedSettingLines(draft)))
   const used = new Set(drafts.flatMap(({ name, path }) => [path, ...dropInsOf(all, name, path)]))
   const sources = all.filter(({ path }) => only === undefined || used.has(path))
   const unusable = contents.flatMap(({ path, content }) =>

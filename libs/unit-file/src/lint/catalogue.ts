@@ -151,8 +151,8 @@ export const lintCatalogue = [
 /** The ID of a kind of finding, such as `UF001`. */
 export type LintId = (typeof lintCatalogue)[number]['id']
 
-/** Findings for podman's Quadlet files, which @cluster/quadlet produces. */
+/** What `start` says about Quadlet files, and `apply` about an application. Other packages produce these findings. */
 export const quadletCatalogue = [
-  { id: 'QL001', severity: 'error', title: 'Quadlet file of which no service can be made' },
-  { id: 'QL002', severity: 'warning', title: 'Quadlet file with a line that may not do what it says' },
+  { id: 'QL001', severity: 'error', title: 'Quadlet file or application that start or apply refuses' },
+  { id: 'QL002', severity: 'warning', title: 'Quadlet file or application with a line that may not do what it says' },
 ] as const

@@ -10,3 +10,43 @@ it.each([
   const unit = `[Service]\nExecStart=/usr/bin/${program} run web:2\n`
   expect(explainContainerError('web.service', unit, { kind: 'exited', text: 'it exited' }, [line]).text).toBe(text)
 })
+
+const quadlet = `[X-Container]
+Image=docker.io/library/nginx
+Volume=/srv/absent:/data
+Volume=\${EMPTY}:/more
+Network=front
+UserNS=keep-id
+PublishPort=80:80
+Retry=3
+Exec=serve no such file
+[Service]
+ExecStart=/usr/bin/podman run docker.io/library/nginx
+`
+
+it.each([
+  ['statfs /srv/absent: no such file or directory', 3],
+  ['host directory cannot be empty', 4],
+  ['unable to find network with name or ID front: network not found', 5],
+  ['keep-id is only supported in rootless mode', 6],
+  ['crun: executable file `serve` not found in $PATH', 9],
+  ['something new', 2],
+])('containers: the reason is podman’s "%s", at line %i of the Quadlet section', (words, line) => {
+  const reason = { kind: 'exited', text: '/usr/bin/podman exited with status 125: a guess', line: 'line 11' } as const
+  expect(explainContainerError('web.service', quadlet, reason, [`Error: ${words}`])).toMatchObject({
+    text: `podman: ${words}`,
+    line: `line ${line}: ${quadlet.split('\n')[line - 1]}`,
+  })
+})
+
+it.each([
+  ['Error: cannot listen on the TCP port: listen tcp4 :80: bind: address already in use', 'line 7: PublishPort=80:80'],
+  ['Error: unknown flag: --retry', 'line 8: Retry=3'],
+])('containers: the known error "%s" cites %s', (error, line) => {
+  expect(explainContainerError('web.service', quadlet, { kind: 'exited', text: '' }, [error]).line).toBe(line)
+})
+
+it('containers: an error that the container printed is not taken for podman’s', () => {
+  const reason = { kind: 'exited', text: '/usr/bin/podman exited with status 1' } as const
+  expect(explainContainerError('web.service', quadlet, reason, ['Error: no database'])).toEqual(reason)
+})

@@ -1,6 +1,6 @@
 /** Recognizes docker and podman errors in a unit's log tail. The exit status alone does not tell them apart. */
-import { findContainerRunCommands } from '@cluster/unit-file'
-import { readUnitLines } from './unit-lines.ts'
+import { findContainerRunCommands, parseUnitFile } from '@cluster/unit-file'
+import { readUnitLines, renderLine } from './unit-lines.ts'
 import type { UnitFailureReason } from './unit-reason.ts'
 
 /** Patterns of docker and podman errors, each with an explanation and a hint. The first match wins. */
@@ -63,13 +63,53 @@ export function explainContainerError(
   reason: UnitFailureReason,
   log: readonly string[],
 ): UnitFailureReason {
-  const clientErrors = log.filter((line) => clientErrorPrefix.test(line)).join('\n')
-  const [, cause, hint] = causes.find(([words]) => words.test(clientErrors)) ?? []
-  if (cause === undefined || hint === undefined) return reason
+  const clientErrors = log.filter((line) => clientErrorPrefix.test(line))
+  const [, cause, hint] = causes.find(([words]) => words.test(clientErrors.join('\n'))) ?? []
   const start = readUnitLines(unit, text).find('ExecStart')
   const client = /\b(?:docker|podman)\b/.exec(start?.value ?? '')?.[0]
-  if (client === undefined) return reason
+  const [error] = clientErrors
+  if (client === undefined || error === undefined) return reason
+  const line = findQuadletLine(text, clientErrors.join(' ')) ?? reason.line ?? start?.text
+  if (cause === undefined || hint === undefined) {
+    // With another status, the line may be output of the container.
+    const isOfClient = /\b(?:docker|podman) exited with status 12[567]\b/.test(reason.text)
+    const words = error.replace(/^(?:\S*docker: )?(?:Error(?: response from daemon)?: )?/, '').slice(0, 300)
+    return isOfClient ? { ...reason, text: `${client}: ${words}`, line } : reason
+  }
   const [run] = findContainerRunCommands(start?.value ?? '')
   const named = cause.replace('CLIENT', client).replace('its image', (words) => `${words} ${run?.image ?? ''}`.trim())
-  return { ...reason, text: named, line: reason.line ?? start?.text, hint: hint.replace('CLIENT', client) }
+  return { ...reason, text: named, line, hint: hint.replace('CLIENT', client) }
 }
+
+/** The keys of a Quadlet file that an error is about, if the error quotes no value. */
+const keysByError: readonly (readonly [error: RegExp, line: RegExp])[] = [
+  [/host directory cannot be empty/, /^(?:Volume=|Mount=.*=)\$/],
+  [/\bport\b|address already in use/i, /^PublishPort=/],
+  [/yaml/i, /^Yaml=/],
+  [/./, /^(?:Image|Rootfs|Yaml)=/],
+]
+
+/** The line of the user's Quadlet file that an error is about. A generated unit keeps those lines in `[X-Container]`. */
+function findQuadletLine(text: string, error: string): string | undefined {
+  const own = parseUnitFile(text).blocks.flatMap((block) =>
+    block.kind === 'assignment' && quadletSection.test(block.section ?? '') ? [block] : [],
+  )
+  const words = new Set(error.split(/[\s"'`:,=]+/))
+  const isQuoted = ({ key, value }: (typeof own)[number]): boolean =>
+    value.split(/[\s":,=]+/).some((word) => word.length > 2 && words.has(word)) ||
+    words.has(`--${key.replace(/(?<=[a-z])(?=[A-Z])/g, '-').toLowerCase()}`)
+  // Ordinary words of an error occur in commands and labels too.
+  const quoted = own
+    .filter(({ key }) => !/^(?:Environment|Label|Annotation|HealthCmd|\w+Name)$/.test(key))
+    .filter(isQuoted)
+  const [found] = [
+    ...quoted.filter(({ key }) => key !== 'Exec'),
+    ...quoted.filter(() => /executable/.test(error)),
+    ...keysByError.flatMap(([about, line]) =>
+      about.test(error) ? own.filter(({ key, value }) => line.test(`${key}=${value}`)) : [],
+    ),
+  ]
+  return found && renderLine(found.line, found.key, found.value)
+}
+
+const quadletSection = /^X-(?:Container|Pod|Kube|Volume|Network|Image|Build)$/

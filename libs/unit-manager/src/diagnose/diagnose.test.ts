@@ -53,7 +53,7 @@ const rows: readonly Row[] = [
     exited(125),
     [
       'exited',
-      '/usr/bin/docker exited with status 125: the container could not be made; is its name in use, or its image missing?',
+      '/usr/bin/docker exited with status 125: the container could not be created',
       'line 2: ExecStart=/usr/bin/docker run --name web nginx',
       '',
     ],

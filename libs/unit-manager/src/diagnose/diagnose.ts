@@ -409,7 +409,7 @@ function exitReason(subject: Subject, exit: UnitExit): UnitFailureReason {
 /** The conventional meaning of an exit status of docker, podman, a shell or sysexits.h. */
 function meaningOf(path: string, status: number): string | undefined {
   if (/\/(?:docker|podman)$/.test(path)) {
-    if (status === 125) return 'the container could not be made; is its name in use, or its image missing?'
+    if (status === 125) return 'the container could not be created'
     if (status === 126 || status === 127) return 'the command of the container is missing, or cannot be executed'
     if (status === 137) return 'the container was killed, often for want of memory'
   }

@@ -85,7 +85,8 @@ const expandName = (unitName: string, text: string): string =>
     return expanded?.ok === true ? expanded.value : written
   })
 
-function renderLine(line: number, key: string, value: string): string {
+/** Formats a line for display, truncated if long. */
+export function renderLine(line: number, key: string, value: string): string {
   const text = `line ${line}: ${key}=${value.replace(/\s+/g, ' ')}`
   return text.length > lineLengthMax ? `${text.slice(0, lineLengthMax - 1)}…` : text
 }

@@ -1,0 +1,226 @@
+/**
+ * Reads Quadlet files and applications for `lint`, with the functions that `start` and `apply` use. Lint then checks the
+ * generated units with the plain ones, and reports every finding at a line of the user's own file.
+ */
+
+import {
+  createSourceLineFinder,
+  directoryOf,
+  fileNameOf,
+  isDropInPath,
+  isQuadletFile,
+  needsApply,
+  type QuadletFile,
+  type SourceLineFinder,
+  translateQuadletSet,
+} from '@cluster/quadlet'
+import { isResolvedByApply, type SourceProblem } from '@cluster/rollout'
+import { decodeBytes, type LintFile, type LintFinding, readOptionsOrEmpty } from '@cluster/unit-file'
+import { buildForSubmission, folderName } from './quadlet-units.ts'
+import type { UnitFileReader } from './read-unit-files.ts'
+import { readNeighbours, readUnitFolder } from './unit-folder.ts'
+
+type DirectoryLintInput = {
+  /** The files to report on. */
+  readonly asked: readonly LintFile[]
+  /** The arguments that are directories, normalized: with a slash at the end, or empty for `./`. */
+  readonly directories: readonly string[]
+  readonly files: UnitFileReader
+  /** What `apply` says about a directory or a file. */
+  readonly checkApplication: (path: string) => readonly SourceProblem[]
+}
+
+type DirectoryLint = {
+  /** The units that are made from the Quadlet files. */
+  readonly generated: readonly LintFile[]
+  /** Whether one of the asked files is linted as it is, and not as part of a generated unit. */
+  readonly isPlain: (file: LintFile) => boolean
+  /** Whether a finding holds, given what `start DIR/` or `apply` adds to the units. */
+  readonly holds: (finding: LintFinding) => boolean
+  /** Moves the findings in generated units to the user's files, and adds the problems of `start` and `apply`. */
+  readonly complete: (findings: readonly LintFinding[]) => readonly LintFinding[]
+}
+
+/** A directory, or one file of it, that `start` or `apply` reads as a whole. */
+type Scope = {
+  readonly folder: string
+  readonly only?: string | undefined
+  /** Set for an application. */
+  readonly applyProblems?: readonly SourceProblem[] | undefined
+}
+
+type Generated = QuadletFile & { readonly folder: string; readonly find: SourceLineFinder }
+
+/** Whether the file is a Quadlet file, or a drop-in of one. */
+const isQuadletSource = (path: string): boolean => isQuadletFile(`.${fileNameOf(ownerOf(path))}`)
+
+/** For a drop-in, the path of its directory without `.d`; for any other file, its own path. */
+const ownerOf = (path: string): string => (isDropInPath(path) ? directoryOf(path).slice(0, -'.d/'.length) : path)
+
+export async function readDirectoriesForLint(input: DirectoryLintInput): Promise<DirectoryLint> {
+  const asked = input.asked.map(({ path, text }) => ({
+    path,
+    text: typeof text === 'string' ? text : decodeBytes(text),
+  }))
+  const scopes = findScopes(asked, input)
+  const units = new Map<string, Generated>()
+  const problems: SourceProblem[] = []
+  for (const scope of scopes) {
+    const translated = await translateScope(scope, asked, input.files)
+    for (const unit of translated.units) if (!units.has(unit.path)) units.set(unit.path, unit)
+    problems.push(...translated.problems, ...(scope.applyProblems ?? []))
+  }
+  const texts = new Map(asked.map(({ path, text }) => [path, text]))
+  const isInside = (path: string): boolean => input.directories.some((directory) => path.startsWith(directory))
+  return {
+    generated: [...units.values()].map(({ path, text }) => ({ path, text })),
+    isPlain: ({ path }) => !isQuadletSource(path) && !(isDropInPath(path) && units.has(ownerOf(path))),
+    holds: (finding) =>
+      scopes
+        .filter(({ folder, only }) =>
+          only === undefined || units.has(finding.path)
+            ? finding.path.startsWith(folder)
+            : finding.path === folder + only,
+        )
+        .every(({ applyProblems }) => !(applyProblems ? isResolvedByApply(finding) : resolvedByStart.has(finding.id))),
+    complete: (findings) => {
+      const moved = findings.flatMap((finding) => moveToSource(finding, units.get(finding.path), texts))
+      const added = problems
+        .filter(({ path }) => texts.has(path) || isInside(path))
+        .map((each) => toFinding(each, texts))
+      const keyOf = ({ path, range, message }: LintFinding): string =>
+        `${path}:${range.start.line}:${range.start.column}:${message}`
+      const said = new Set(moved.map(({ path, message }) => `${path}:${message}`))
+      const fresh = added.filter(({ path, message }) => !said.has(`${path}:${message}`))
+      const order = new Map(asked.map(({ path }, index) => [path, index]))
+      // A drop-in for a whole type is part of several units.
+      return [...new Map([...moved, ...fresh].map((each) => [keyOf(each), each])).values()].sort(
+        (one, other) =>
+          (order.get(one.path) ?? 0) - (order.get(other.path) ?? 0) || one.range.start.line - other.range.start.line,
+      )
+    },
+  }
+}
+
+/** `start` keeps the units of a Quadlet directory together and with their data, and reads their [Install]. */
+const resolvedByStart: ReadonlySet<string> = new Set(['UF070', 'UF119', 'UF131'])
+
+/**
+ * A directory with a key that only `apply` accepts is an application. Otherwise the topmost directory with Quadlet files
+ * is read as by `start`. A directory without unit files of its own may be a collection, so its subdirectories are tried.
+ */
+function findScopes(asked: readonly QuadletFile[], { directories, checkApplication }: DirectoryLintInput): Scope[] {
+  const isForApply = ({ text }: QuadletFile): boolean => needsApply({ options: readOptionsOrEmpty(text) })
+  const scopesOf = (folder: string): Scope[] => {
+    const inside = asked.filter(({ path }) => path.startsWith(folder))
+    const own = inside.filter(({ path }) => directoryOf(ownerOf(path)) === folder)
+    const applyProblems = inside.some(isForApply) ? checkApplication(folder || './') : undefined
+    if (applyProblems && (own.length > 0 || !applyProblems.some(isError))) return [{ folder, applyProblems }]
+    if (own.some(({ path }) => isQuadletSource(path))) return [{ folder }]
+    const below = inside.filter((file) => !own.includes(file)).map(({ path }) => path.slice(folder.length))
+    const names = new Set(below.flatMap((path) => /^[^/]+\//.exec(path) ?? []))
+    return [...names].flatMap((name) => scopesOf(folder + name))
+  }
+  const single = asked.filter(({ path }) => !directories.some((directory) => path.startsWith(directory)))
+  return [
+    ...directories.flatMap(scopesOf),
+    ...single.flatMap((file): Scope[] => {
+      const [folder, only] = [directoryOf(ownerOf(file.path)), fileNameOf(ownerOf(file.path))]
+      if (isForApply(file)) return [{ folder, only, applyProblems: checkApplication(folder + only) }]
+      // A drop-in for a whole type, such as `container.d/10.conf`, applies to the whole directory.
+      return isQuadletSource(file.path) ? [isQuadletFile(only) ? { folder, only } : { folder }] : []
+    }),
+  ]
+}
+
+async function translateScope(
+  { folder, only, applyProblems }: Scope,
+  asked: readonly QuadletFile[],
+  files: UnitFileReader,
+): Promise<{ readonly units: readonly Generated[]; readonly problems: readonly SourceProblem[] }> {
+  const read = await (only === undefined ? readUnitFolder : readNeighbours)(files, folder)
+  // The asked text counts: it may come from stdin, or have been fixed.
+  const own = asked
+    .filter(({ path }) => path.startsWith(folder))
+    .map(({ path, text }) => ({ path: path.slice(folder.length), text }))
+    .filter(({ path }) => path === only || read.files.some((file) => file.path === path))
+  const sources = [...own, ...read.files.filter(({ path }) => !own.some((file) => file.path === path))]
+  if (!sources.some(({ path }) => isQuadletFile(path))) return { units: [], problems: [] }
+  const borrowed = applyProblems ? [] : await findForeignFiles(folder, sources, asked, files)
+  const all = [...sources, ...borrowed]
+  const draft = translateQuadletSet({ name: folderName(folder) ?? 'app', files: all, only })
+  const problems = applyProblems ? [] : (await buildForSubmission(files, folder, draft)).problems
+  const units = draft.services
+    .filter(({ path }) => isQuadletFile(path) && sources.some((file) => file.path === path))
+    .map(({ name, path, text }) => ({
+      text,
+      folder,
+      path: `${folder}${directoryOf(path)}${name}`,
+      find: createSourceLineFinder(all, name, path),
+    }))
+  return {
+    units,
+    problems: [...(only === undefined && !applyProblems ? read.problems.filter(isError) : []), ...problems]
+      .filter(({ path }) => !borrowed.some((file) => file.path === path))
+      .map((problem) => ({ ...problem, path: `${folder}${problem.path}` })),
+  }
+}
+
+/**
+ * The networks and volumes of other directories that the sources name. `start` finds them in the cluster, which lint does
+ * not ask; it looks among the linted files, and in the directories beside this one.
+ */
+async function findForeignFiles(
+  folder: string,
+  sources: readonly QuadletFile[],
+  asked: readonly QuadletFile[],
+  files: UnitFileReader,
+): Promise<readonly QuadletFile[]> {
+  const named = sources.flatMap(({ text }) => text.match(/[\w.-]+\.(?:network|volume|pod|container)\b/g) ?? [])
+  const found: QuadletFile[] = []
+  for (const name of new Set(named)) {
+    if (sources.some(({ path }) => fileNameOf(path) === name)) continue
+    const isKnown =
+      asked.some(({ path }) => fileNameOf(path) === name) ||
+      (name.endsWith('.network') && (await files.glob(`${folder}../*/${name}`)).length > 0)
+    if (isKnown) found.push({ path: name, text: name.endsWith('.container') ? standInContainer : '' })
+  }
+  return found
+}
+
+const isError = ({ severity }: SourceProblem): boolean => severity === 'error'
+
+const standInContainer = '[Container]\nImage=localhost/unused\n'
+
+function moveToSource(
+  finding: LintFinding,
+  unit: Generated | undefined,
+  texts: ReadonlyMap<string, string>,
+): readonly LintFinding[] {
+  if (unit === undefined) return [finding]
+  const { start, end } = finding.range
+  const generated = unit.text.split('\n')[start.line - 1] ?? ''
+  const part = generated.slice(start.column - 1, end.column - 1)
+  const found = unit.find(generated, /\$\{?\w+|%\w/.exec(part)?.[0] ?? part.replace(/^"|"$/g, ''))
+  const path = `${unit.folder}${found.path}`
+  const source = texts.get(path)?.split('\n')[found.line - 1]
+  if (source === undefined || (!found.isVerbatim && aboutGeneratedLines.has(finding.id))) return []
+  const range =
+    source === generated && start.line === end.line
+      ? { start: { ...start, line: found.line }, end: { ...end, line: found.line } }
+      : wholeLine(found.line, source)
+  return [{ ...finding, path, range, fix: undefined }]
+}
+
+/** Findings about dependencies and hardening, which the user cannot follow where the translation has written the line. */
+const aboutGeneratedLines: ReadonlySet<string> = new Set(['UF067', 'UF069', 'UF115', 'UF117', 'UF118'])
+
+const wholeLine = (line: number, text = '') => ({
+  start: { line, column: 1 },
+  end: { line, column: text.trimEnd().length + 1 },
+})
+
+function toFinding({ path, line, severity, message, remedy }: SourceProblem, texts: ReadonlyMap<string, string>) {
+  const range = wholeLine(line, texts.get(path)?.split('\n')[line - 1])
+  return { id: severity === 'error' ? 'QL001' : 'QL002', severity, path, range, message, remedy } as const
+}
