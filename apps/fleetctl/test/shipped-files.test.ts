@@ -53,7 +53,7 @@ it('ships bytes, modes, hidden files and empty directories, and owners only for 
     './site/run 755',
   ])
   expect(script).toContain("'iQD/'")
-  expect((await read('Volume=./data:/data')).entries).toEqual(['./data 700'])
+  expect((await read('Volume=./site:/site:ro\nVolume=./data:/data')).entries[0]).toBe('./data 700')
 })
 
 it('names what it leaves out', async () => {

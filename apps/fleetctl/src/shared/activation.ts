@@ -50,11 +50,7 @@ export const defineLoadOrStartCommand = (
       const intent = `${sent.map(({ name }) => name).join(' ')} is to be ${targetStateByVerb[verb]}; fleet keeps trying`
       const exitCode = await runWithProgress(context, activateUnits(context, units, options), print).then(
         async (isDone) => {
-          if (verb === 'start' && !flags.noBlock)
-            await printFileWarnings(
-              context,
-              sent.map(({ name }) => name),
-            )
+          if (isDone && verb === 'start' && !flags.noBlock) await printFileWarnings(context, sent)
           return isDone ? exitCodes.done : exitCodes.failed
         },
         (error: unknown) => printAbortedWait(context, intent, error),

@@ -57,6 +57,9 @@ const isQuadletSource = (path: string): boolean => isQuadletFile(`.${fileNameOf(
 /** For a drop-in, the path of its directory without `.d`; for any other file, its own path. */
 const ownerOf = (path: string): string => (isDropInPath(path) ? directoryOf(path).slice(0, -'.d/'.length) : path)
 
+const isBelow = (path: string, folder: string): boolean =>
+  path.startsWith(folder) && !/^(?:\.\.)?\//.test(path.slice(folder.length))
+
 export async function readDirectoriesForLint(input: DirectoryLintInput): Promise<DirectoryLint> {
   const asked = input.asked.map(({ path, text }) => ({
     path,
@@ -110,18 +113,20 @@ const resolvedByStart: ReadonlySet<string> = new Set(['UF070', 'UF119', 'UF131']
  * is read as by `start`. A directory without unit files of its own may be a collection, so its subdirectories are tried.
  */
 function findScopes(asked: readonly QuadletFile[], { directories, checkApplication }: DirectoryLintInput): Scope[] {
-  const isForApply = ({ text }: QuadletFile): boolean => needsApply({ options: readOptionsOrEmpty(text) })
+  const isForApply = ({ text }: QuadletFile): boolean =>
+    text.includes('[X-Fleet]') && needsApply({ options: readOptionsOrEmpty(text) })
   const scopesOf = (folder: string): Scope[] => {
-    const inside = asked.filter(({ path }) => path.startsWith(folder))
-    const own = inside.filter(({ path }) => directoryOf(ownerOf(path)) === folder)
+    const inside = asked.filter(({ path }) => isBelow(path, folder))
+    const isOwn = ({ path }: QuadletFile): boolean => directoryOf(ownerOf(path)) === folder
+    const own = inside.filter(isOwn)
     const applyProblems = inside.some(isForApply) ? checkApplication(folder || './') : undefined
     if (applyProblems && (own.length > 0 || !applyProblems.some(isError))) return [{ folder, applyProblems }]
     if (own.some(({ path }) => isQuadletSource(path))) return [{ folder }]
-    const below = inside.filter((file) => !own.includes(file)).map(({ path }) => path.slice(folder.length))
+    const below = inside.filter((file) => !isOwn(file)).map(({ path }) => path.slice(folder.length))
     const names = new Set(below.flatMap((path) => /^[^/]+\//.exec(path) ?? []))
     return [...names].flatMap((name) => scopesOf(folder + name))
   }
-  const single = asked.filter(({ path }) => !directories.some((directory) => path.startsWith(directory)))
+  const single = asked.filter(({ path }) => !directories.some((directory) => isBelow(path, directory)))
   return [
     ...directories.flatMap(scopesOf),
     ...single.flatMap((file): Scope[] => {
