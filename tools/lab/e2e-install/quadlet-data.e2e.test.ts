@@ -29,7 +29,7 @@ it.each([
     )
   await sh(
     'm1',
-    `mkdir ${name}; echo '[Volume]' > ${name}/${name}.volume
+    `cd /home; mkdir ${name}; echo '[Volume]' > ${name}/${name}.volume
     cat > ${name}/${name}.container <<'END'
 [Container]
 Image=docker.io/library/busybox
@@ -61,7 +61,7 @@ END
   const id = (await sh(machine, 'cat /etc/machine-id')).trim()
   await sh(
     'm1',
-    `fleetctl uncordon ${hostName}; fleetctl destroy ${name}/
+    `cd /home; fleetctl uncordon ${hostName}; fleetctl destroy ${name}/
     printf '[Service]\\nExecStart=/bin/sleep infinity\\n[X-Fleet]\\nMachineID=${id}\\n' > busy.service
     fleetctl start busy; fleetctl ${verb} ${name}/`,
   )
