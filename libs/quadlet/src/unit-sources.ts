@@ -22,16 +22,21 @@ export const isUnitSourcePath = (path: string): boolean =>
   !path.split('/').some(isSkippedName) && (isDropInPath(path) || (isUnitName(path) && !path.includes('.d/')))
 
 /**
- * The files that define units, in subdirectories too. A directory that a unit mounts or names in `File=` is content:
- * avahi's `services/ssh.service` is not a unit.
+ * The files that define units, in subdirectories too. A directory that a unit mounts, builds or names in `File=` is
+ * content, whatever its files are called.
  */
 export function selectUnitSources<File extends QuadletFile>(files: readonly File[]): readonly File[] {
-  const named = files.filter(({ path }) => isUnitSourcePath(path))
+  const named = files.filter((file) => isUnitSourcePath(file.path) && !hasOtherFormat(file))
   const contents = named.flatMap(({ path, text }) => {
     const own = directoryOf(isDropInPath(path) ? directoryOf(path).slice(0, -1) : path)
     const mounted = [...text.matchAll(/^\s*(?:Volume\s*=\s*|Mount\s*=.*\b(?:source|src)=)\.\/([^:,\n]+)/gm)]
+    // A build's `File=` names the Containerfile, whose directory is the usual context.
+    const built = path.endsWith('.build')
+      ? [...text.matchAll(/^\s*(?:File\s*=\s*(?:\.\/)?(.+)\/|SetWorkingDirectory\s*=\s*(?:\.\/)?(.+))/gm)]
+      : []
+    const beside = [...mounted, ...built].map(([, one, other]) => `${own}${(one ?? other ?? '').trim()}`)
     const shipped = [...text.matchAll(/^\s*File\s*=(.*)/gm)].flatMap(([, paths = '']) => paths.trim().split(/\s+/))
-    return [...mounted.map(([, source]) => `${own}${source}`), ...shipped.map((each) => each.replace(/^\.\//, ''))]
+    return [...beside, ...shipped.map((each) => each.replace(/^\.\//, ''))]
       .map((each) => each.replace(/\/*$/, '/'))
       .filter((directory) => !path.startsWith(directory))
   })
@@ -39,6 +44,12 @@ export function selectUnitSources<File extends QuadletFile>(files: readonly File
     .filter(({ path }) => !contents.some((directory) => path.startsWith(directory)))
     .sort((one, other) => (one.path < other.path ? -1 : 1))
 }
+
+/** Meson's build files, the files of systemd-networkd and avahi's XML have the same suffixes as units. */
+const hasOtherFormat = ({ path, text }: QuadletFile): boolean =>
+  fileNameOf(path) === 'meson.build'
+    ? !text.includes('[Build]')
+    : (path.endsWith('.network') && /^\[Match\]/m.test(text)) || text.startsWith('<?xml')
 
 /** Warns of unit files whose type no machine takes from a cluster. */
 export const findIgnoredUnitFiles = (paths: readonly string[]): readonly QuadletProblem[] =>

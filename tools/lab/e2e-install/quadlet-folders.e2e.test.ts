@@ -13,7 +13,9 @@ const box = '[Container]\nImage=docker.io/library/busybox\nRunInit=yes\n'
 
 async function write(files: Readonly<Record<string, string>>): Promise<void> {
   for (const [path, input] of Object.entries(files))
-    await guideLab.lab.run('m1', ['install', '-D', '-m', '644', '/dev/stdin', `/root/${path}`], { input })
+    await guideLab.lab.run('m1', ['sh', '-c', 'umask 022; mkdir -p "${1%/*}"; cat > "$1"', 'sh', `/root/${path}`], {
+      input,
+    })
 }
 
 /** The output of a script on both machines. */

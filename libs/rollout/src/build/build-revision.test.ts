@@ -152,6 +152,17 @@ describe('groups', () => {
     expect(built.warnings).toMatchObject([{ path: 'wipe.container', remedy: 'to run it: fleetctl start wipe.service' }])
   })
 
+  it('makes no units of a build context, or of files of other programs with the same suffix', () => {
+    const built = build({
+      'own.build': '[Build]\nImageTag=localhost/own\nFile=image/Containerfile\nSetWorkingDirectory=file\n',
+      'image/Containerfile': 'COPY init.service /etc/systemd/system/',
+      'image/init.service': service(),
+      'src/meson.build': "project('a')",
+      'host/eth0.network': '[Match]\nName=eth0\n',
+    })
+    expect(built.revision.groups.map(({ name }) => name)).toEqual(['own-build.service'])
+  })
+
   it('takes a single file with what it needs, whatever is wrong with its neighbours', () => {
     const files = {
       'web.container': container(`Volume=a.volume:/a\n${job}`),
