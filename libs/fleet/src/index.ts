@@ -17,12 +17,13 @@ export { createKeyspace, type Keyspace } from './registry/keyspace.ts'
 export { createRegistry, type Registry } from './registry/registry.ts'
 export { type RemainingClaim, type RemoveMachineOptions, removeMachineRecords } from './registry/remove-machine.ts'
 
-// For fleetd, fleetctl, kvctl and the benches.
+// For fleetd, fleetctl, kvctl, the benches and the simulation.
 
 export type { FileSetStorage } from './agent/file-sets.ts'
 export type { AuthorityPort } from './api/authority-port.ts'
 export { assertLocalListener } from './api/check-listener.ts'
 export { createStoreApi, type StoreApiOptions } from './api/store-api.ts'
+export { homesBeforeTask, planDataRecords } from './engine/data-records.ts'
 export { createIncrementalPlan } from './engine/incremental-plan.ts'
 export {
   type CopyResult,
@@ -34,3 +35,6 @@ export {
 } from './migration/migrate-store.ts'
 export { registryLimits } from './registry/stored-value.ts'
 export { createClusterViewReader } from './registry/view-reader.ts'
+export { createRolloutTerm, type RolloutTerm } from './rollout/term.ts'
+export { swapDataRecord } from './registry/key-client.ts'
+export { runSync } from './yielding.ts'

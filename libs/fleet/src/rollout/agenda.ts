@@ -51,13 +51,18 @@ export function createAgenda(first: ClusterView) {
   return {
     index,
     planned,
+    /** Whether there is still anything to plan in a scope. */
+    exists: (view: ClusterView, scope: Scope): boolean =>
+      scope.startsWith('group ') ? scopeOfGroup(view, nameOfScope(scope)) === scope : view.records.application.has(nameOfScope(scope)),
     placementView: (): ClusterView => placementView,
     /** Makes a scope due at this time at the latest. */
     wakeAt: (scope: Scope, atMs: number): void => void times.set(scope, Math.min(atMs, times.get(scope) ?? atMs)),
     nextWakeAtMs: (): number =>
       [...times.values()].reduce((one, other) => Math.min(one, other), Number.POSITIVE_INFINITY),
     /** Notes a change of the registry, and says whether it matters to the rollout controller. */
-    note({ keys }: RegistryChange): boolean {
+    note({ keys, units: changed }: Pick<RegistryChange, 'keys' | 'units'>): boolean {
+      // A unit becomes readable or unreadable with its text.
+      if (keys.some(({ kind }) => kind === 'unit-text')) for (const unit of changed) units.add(unit)
       const relevant = keys.filter((key) => keyWakesWatcher(key, 'rollout'))
       for (const key of relevant) {
         for (const topic of topicsOf(key)) topics.add(topic)
@@ -65,10 +70,6 @@ export function createAgenda(first: ClusterView) {
         else if (key.kind === 'job-object' || key.kind === 'owner' || key.kind === 'step-request') units.add(key.unit)
       }
       return relevant.length > 0
-    },
-    /** Notes that these units may have changed, although none of their own keys has. */
-    noteUnits(names: Iterable<string>): void {
-      for (const name of names) units.add(name)
     },
     /** Brings the indexes up to the view, which must be the latest, and returns the scopes to plan. */
     *takeDue(view: ClusterView, nowMs: number): YieldingComputation<readonly Scope[]> {
@@ -79,6 +80,7 @@ export function createAgenda(first: ClusterView) {
         changed.topics.add(`group ${groupOf(unit)}`)
         for (const name of index.updateUnit(view, unit)) changed.topics.add(`application ${name}`)
       })
+      if (changed.units.size > 0) changed.topics.add('placement')
       if (changed.topics.has('placement')) placementView = view
       const due = new Set([...times].flatMap(([scope, atMs]) => (atMs <= nowMs ? scope : [])))
       for (const topic of changed.topics) {
@@ -92,14 +94,7 @@ export function createAgenda(first: ClusterView) {
           if (scope !== undefined) due.add(scope)
         }
       }
-      return [...due].filter((scope) => {
-        const name = nameOfScope(scope)
-        const exists = scope.startsWith('group ')
-          ? scopeOfGroup(view, name) === scope
-          : view.records.application.has(name)
-        if (!exists) planned(scope, new Set(), Number.POSITIVE_INFINITY)
-        return exists
-      })
+      return [...due]
     },
   }
 }

@@ -4,17 +4,15 @@
  */
 import type { Revision as StoreRevision } from '@cluster/kv'
 import { createTrigger } from '@cluster/prelude'
-import { planApplication, planGroup, type Round, type Timers, type Write } from '@cluster/rollout'
+import type { Write } from '@cluster/rollout'
 import type { Controller, ControllerContext } from '../controller.ts'
 import { forEachLimited } from '../for-each-limited.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
-import type { ClusterView } from '../registry/cluster-view.ts'
 import { engineVersion } from '../registry/codec.ts'
-import { forEachYielding, runYielding } from '../yielding.ts'
-import { createAgenda, nameOfScope, type Scope } from './agenda.ts'
+import { runYielding } from '../yielding.ts'
 import { withLogTail } from './failure-log.ts'
-import { createObservation, type Topic } from './observation.ts'
 import { createRevisionCache } from './revision-cache.ts'
+import { createRolloutTerm, type RolloutTerm } from './term.ts'
 
 const idleMs = 3_600_000
 /** How soon the loop looks again while it waits for something that sends no event. */
@@ -25,13 +23,6 @@ const retryMs = 1000
 const writesPerRoundMax = 64
 const scopesAtOnce = 8
 
-/** An unbroken time as leader with a healthy store. Deadlines count only within one. */
-type Term = {
-  readonly healthySinceMs: number
-  readonly agenda: ReturnType<typeof createAgenda>
-  readonly timers: Timers
-}
-
 /**
  * Creates the rollout controller.
  * @param holdsLease whether this machine certainly still holds the engine's lease
@@ -39,7 +30,7 @@ type Term = {
 export function createRolloutController(context: ControllerContext, holdsLease: () => boolean): Controller {
   const { observed, registry, health, policy, here, events, clock, random } = context
   const trigger = createTrigger(clock)
-  let term: Term | undefined
+  let term: (RolloutTerm & { readonly healthySinceMs: number }) | undefined
   let lastWrite: StoreRevision | undefined
   const revisions = createRevisionCache(context, (name) => {
     term?.agenda.wakeAt(`application ${name}`, 0)
@@ -47,47 +38,9 @@ export function createRolloutController(context: ControllerContext, holdsLease: 
   })
   observed.onChange((change) => {
     if (change.resync) term = undefined
-    // A unit becomes readable or unreadable with its text.
-    if (change.keys.some(({ kind }) => kind === 'unit-text')) term?.agenda.noteUnits(change.units)
     const isRelevant = term?.agenda.note(change) ?? observed.view()?.lease?.machine === here.machine
     if (isRelevant || lastWrite !== undefined) trigger.notify()
   })
-
-  /** Plans the scopes from one view, and returns their writes. */
-  function* plan({ agenda, timers, healthySinceMs }: Term, view: ClusterView) {
-    const [nowMs, wallMs] = [clock.monotonicMs(), Math.floor(clock.nowMs())]
-    const scopes = yield* agenda.takeDue(view, nowMs)
-    const plans: (readonly [Scope, readonly Write[]])[] = []
-    let read = new Set<Topic>()
-    let lossAtMs = Number.POSITIVE_INFINITY
-    const isLost = (machine: string): boolean => {
-      const atMs = observed.losses.confirmedAtMs(machine, healthySinceMs) ?? Number.POSITIVE_INFINITY
-      if (atMs > nowMs) lossAtMs = Math.min(lossAtMs, atMs)
-      return atMs <= nowMs
-    }
-    const input = { view, placementView: agenda.placementView(), index: agenda.index, policy, isLost, wallMs }
-    const cluster = createObservation({ ...input, onRead: (topic) => read.add(topic) })
-    const round: Round = { cluster, timers, nowMs, wallMs, plannedSteps: new Map() }
-    yield* forEachYielding(scopes, 128, (scope) => {
-      const name = nameOfScope(scope)
-      read = new Set([scope])
-      try {
-        const isApplication = scope.startsWith('application ')
-        if (isApplication && revisions.isLoading(view, name))
-          return agenda.planned(scope, read, Number.POSITIVE_INFINITY)
-        const { writes, wakeAtMs } = isApplication
-          ? planApplication(round, name, revisions.get)
-          : planGroup(round, name)
-        agenda.planned(scope, read, Math.min(wakeAtMs, lossAtMs))
-        if (writes.length > 0) plans.push([scope, writes.slice(0, writesPerRoundMax)])
-      } catch (error) {
-        // One application that cannot be planned must not hold up the others.
-        events.rolloutFailed(error, { scope })
-        agenda.planned(scope, read, nowMs + 30 * retryMs)
-      }
-    })
-    return plans
-  }
 
   const announce = (write: Write): void => {
     if (write.kind === 'steps') {
@@ -114,13 +67,17 @@ export function createRolloutController(context: ControllerContext, holdsLease: 
     // A plan from a view without this loop's last write could spend a budget twice.
     if (lastWrite !== undefined && view.revision < lastWrite) return recheckMs
     lastWrite = undefined
-    if (term?.healthySinceMs !== healthySinceMs)
-      term = { healthySinceMs, agenda: createAgenda(view), timers: new Map() }
+    if (term?.healthySinceMs !== healthySinceMs) {
+      const lossConfirmedAtMs = (machine: string) => observed.losses.confirmedAtMs(machine, healthySinceMs)
+      const onFailure = events.rolloutFailed
+      term = { healthySinceMs, ...createRolloutTerm(view, { policy, revisions, lossConfirmedAtMs, onFailure }) }
+    }
     const current = term
+    const plans = await runYielding(current.plan(view, clock.monotonicMs(), Math.floor(clock.nowMs())))
     const execute = registry.rollout(view, signal)
-    await forEachLimited(await runYielding(plan(current, view)), scopesAtOnce, async ([scope, writes]) => {
+    await forEachLimited(plans, scopesAtOnce, async ([scope, writes]) => {
       try {
-        for (const planned of writes) {
+        for (const planned of writes.slice(0, writesPerRoundMax)) {
           const write = await withLogTail(context, view, planned, signal)
           const revision = term === current && holdsLease() && !signal.aborted ? await execute(write) : undefined
           if (revision === undefined) break
