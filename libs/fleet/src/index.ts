@@ -33,8 +33,8 @@ export {
   type StoreMigrationOptions,
   switchStore,
 } from './migration/migrate-store.ts'
+export { swapDataRecord } from './registry/key-client.ts'
 export { registryLimits } from './registry/stored-value.ts'
 export { createClusterViewReader } from './registry/view-reader.ts'
 export { createRolloutTerm, type RolloutTerm } from './rollout/term.ts'
-export { swapDataRecord } from './registry/key-client.ts'
 export { runSync } from './yielding.ts'

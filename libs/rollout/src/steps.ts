@@ -60,4 +60,4 @@ export type StepRequest = {
 }
 
 /** The name of a unit's group: its template, or the unit itself. */
-export const groupOf = (unit: string): string => parseFleetName(unit)?.template || unit
+export const groupOf = (unit: string): string => (unit.includes('@') && parseFleetName(unit)?.template) || unit

@@ -53,7 +53,9 @@ export function createAgenda(first: ClusterView) {
     planned,
     /** Whether there is still anything to plan in a scope. */
     exists: (view: ClusterView, scope: Scope): boolean =>
-      scope.startsWith('group ') ? scopeOfGroup(view, nameOfScope(scope)) === scope : view.records.application.has(nameOfScope(scope)),
+      scope.startsWith('group ')
+        ? scopeOfGroup(view, nameOfScope(scope)) === scope
+        : view.records.application.has(nameOfScope(scope)),
     placementView: (): ClusterView => placementView,
     /** Makes a scope due at this time at the latest. */
     wakeAt: (scope: Scope, atMs: number): void => void times.set(scope, Math.min(atMs, times.get(scope) ?? atMs)),

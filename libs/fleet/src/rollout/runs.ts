@@ -31,7 +31,9 @@ function readRun(state: UnitState): Run {
     hash: state.hash,
     status: statusOf(state),
     // Until systemd begins a queued restart, the old process is active and passes its check.
-    isOutdated: isOutdated === true || (job?.result === 'running' && job.kind !== 'start' && isUnitReady(state)),
+    isOutdated:
+      isOutdated === true ||
+      (job?.result === 'running' && (job.kind === 'restart' || job.kind === 'stop') && isUnitReady(state)),
     invocation,
     restarts,
     order,
@@ -51,7 +53,7 @@ function statusOf(state: UnitState): Run['status'] {
   if (reason?.kind === 'start-after') return 'held'
   if (start?.outcome === 'skipped') return 'skipped'
   if (
-    reason?.kind === 'stopped' ||
+    (reason?.kind === 'stopped' && reason.about === undefined) ||
     (job?.kind === 'stop' && job.result === 'done' && state.report?.order !== undefined)
   )
     return 'stopped'

@@ -30,12 +30,19 @@ const retryMs = 30_000
 const scopesPerYield = 128
 
 /** Begins a term. The caller reports every later change to `agenda.note`. */
-export function createRolloutTerm(first: ClusterView, { policy, revisions, lossConfirmedAtMs, onFailure }: RolloutTermOptions) {
+export function createRolloutTerm(
+  first: ClusterView,
+  { policy, revisions, lossConfirmedAtMs, onFailure }: RolloutTermOptions,
+) {
   const agenda = createAgenda(first)
   const timers: Timers = new Map()
 
   /** Plans the scopes that are due, from the latest view, and returns the writes of those that have any. */
-  function* plan(view: ClusterView, nowMs: number, wallMs: number): YieldingComputation<(readonly [Scope, readonly Write[]])[]> {
+  function* plan(
+    view: ClusterView,
+    nowMs: number,
+    wallMs: number,
+  ): YieldingComputation<(readonly [Scope, readonly Write[]])[]> {
     const scopes = yield* agenda.takeDue(view, nowMs)
     const plans: (readonly [Scope, readonly Write[]])[] = []
     let read = new Set<Topic>()
@@ -58,7 +65,9 @@ export function createRolloutTerm(first: ClusterView, { policy, revisions, lossC
       read = new Set([scope])
       if (isApplication && revisions.isLoading(view, name)) return agenda.planned(scope, read, never)
       try {
-        const { writes, wakeAtMs } = isApplication ? planApplication(round, name, revisions.get) : planGroup(round, name)
+        const { writes, wakeAtMs } = isApplication
+          ? planApplication(round, name, revisions.get)
+          : planGroup(round, name)
         agenda.planned(scope, read, Math.min(wakeAtMs, nextLossAtMs))
         if (writes.length > 0) plans.push([scope, writes])
       } catch (error) {

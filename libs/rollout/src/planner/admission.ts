@@ -107,7 +107,8 @@ function openLedger(all: readonly Member[], interrupted: ReadonlySet<string>, pa
   const ledger: Ledger = { members, away: new Set(), inStep: new Set(), passedSpares }
   for (const member of members.values()) {
     if (interrupted.has(member.key)) takeAway(ledger, member)
-    else if (member.availability !== 'ready') ledger.away.add(member.key)
+    // A member whose restart is still to come is as good as down.
+    else if (member.availability !== 'ready' || !(member.isCurrent || member.isStuck)) ledger.away.add(member.key)
   }
   return ledger
 }

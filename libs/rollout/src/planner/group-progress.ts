@@ -113,7 +113,10 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
   })
   const hasOutdated = outdated.some(({ member }) => member.availability !== 'stopped')
   return {
-    ...specs,
+    name,
+    goal,
+    good,
+    failed,
     members,
     surplus,
     memberNames,

@@ -73,7 +73,7 @@ export function nextMemberTimer(last: MemberTimer | undefined, input: TimerInput
           },
     restartedAtMs: counted !== undefined && counted.now !== count ? nowMs : before?.restartedAtMs,
     update,
-    problem: betterProblem(before?.problem, current?.problem),
+    problem: hasPassed ? undefined : betterProblem(before?.problem, current?.problem),
   }
 }
 

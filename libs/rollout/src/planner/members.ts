@@ -1,8 +1,8 @@
 /** The members of a group as the planner sees them: available or not, passed or not, failing or not. */
-import { type FleetSettings, parseFleetName } from '@cluster/unit-file'
+import type { FleetSettings } from '@cluster/unit-file'
 import type { Step } from '../steps.ts'
 import { type MemberTimer, nextMemberTimer } from './member-timer.ts'
-import type { Problem, Run, StoredUnit } from './observation.ts'
+import type { ObservedMachine, Problem, Run, StoredUnit } from './observation.ts'
 import { earliestAfter, type Round } from './round.ts'
 import { settingsOf } from './unit-text.ts'
 
@@ -10,7 +10,7 @@ import { settingsOf } from './unit-text.ts'
  * `unknown` and `lost` members count against the budget, but may still serve, so a step on them is never free. `stopped`
  * members do not count at all.
  */
-export type Availability = 'ready' | 'unready' | 'unplaced' | 'unknown' | 'lost' | 'stopped'
+type Availability = 'ready' | 'unready' | 'unplaced' | 'unknown' | 'lost' | 'stopped'
 
 /** A scheduled unit, or a global unit on one machine. */
 export type Member = {
@@ -25,6 +25,8 @@ export type Member = {
   readonly availability: Availability
   /** Whether the run has the registry's text, and is the result of the member's step. */
   readonly isCurrent: boolean
+  /** The agent could not fetch or reload what the text needs. An old process goes on. */
+  readonly isStuck: boolean
   readonly hasPassed: boolean
   /** Set if systemd has given it up, or it has not passed within `ReadyTimeoutSec=`. */
   readonly failing: (Problem & { readonly sinceMs: number }) | undefined
@@ -35,7 +37,7 @@ export type Member = {
   readonly changesAtMs: number
 }
 
-export type ObserveOptions = {
+type ObserveOptions = {
   /** Identifies the application's update, from whose beginning exits are counted. */
   readonly update?: string | undefined
   /** The settings for all members. Default: those of each member's own text. */
@@ -46,7 +48,7 @@ const exitsMax = 3
 const fetchTimeoutMs = 3_600_000
 
 /** Identifies a member within the cluster. */
-export const memberKey = ({ name, requirements }: StoredUnit, machine: string | undefined): string =>
+const memberKey = ({ name, requirements }: StoredUnit, machine: string | undefined): string =>
   requirements.global ? `${name}/${machine}` : name
 
 /** Whether a step on the member takes no capacity away, and so needs no budget. */
@@ -64,7 +66,7 @@ export function observeMembers(round: Round, group: string, options: ObserveOpti
   const names = [...cluster.unitsOf(group)].sort((one, other) => one.length - other.length || (one < other ? -1 : 1))
   return names.flatMap((name) => {
     const unit = cluster.unit(name)
-    if (unit === undefined || parseFleetName(name)?.isTemplate === true) return []
+    if (unit === undefined || (name === group && group.includes('@'))) return []
     const machines = unit.requirements.global ? cluster.machinesOf(unit) : [unit.machine]
     return machines.map((machine) =>
       observeMember(round, group, unit, machine, steps.get(memberKey(unit, machine)), options),
@@ -74,7 +76,8 @@ export function observeMembers(round: Round, group: string, options: ObserveOpti
 
 /** Keeps the members' timers for the next round. */
 export function keepTimers({ timers }: Round, group: string, members: readonly Member[]): void {
-  const kept = new Map(members.flatMap(({ key, timer }) => (timer === undefined ? [] : [[key, timer] as const])))
+  const kept = new Map<string, MemberTimer>()
+  for (const { key, timer } of members) if (timer !== undefined) kept.set(key, timer)
   if (kept.size === 0) timers.delete(group)
   else timers.set(group, kept)
 }
@@ -96,66 +99,66 @@ function observeMember(
   const run = machine !== undefined && isListed ? cluster.run(unit.name, machine) : undefined
   const isCurrent =
     run?.hash === hash && run.isOutdated !== true && (step === undefined || isResultOf(step, unit, machine, hash, run))
-  const base = { key, unit, machine, hash, settings, run, step, isCurrent }
-  const untimed = (availability: Availability): Member => ({
-    ...base,
-    availability,
-    hasPassed: false,
-    failing: undefined,
-    failure: undefined,
-    timer: undefined,
-    changesAtMs: Number.POSITIVE_INFINITY,
-  })
-  if (unit.targetState !== 'launched' || run?.status === 'stopped' || run?.status === 'skipped')
-    return untimed('stopped')
-  if (status === 'lost') return untimed('lost')
-  if (!isListed || (machine !== undefined && run === undefined)) return untimed('unknown')
-
   const pending = run?.pending?.hash === hash ? run.pending : undefined
-  const timer = nextMemberTimer(round.timers.get(group)?.get(key), {
-    attempt: `${hash} ${machine} ${run?.order}`,
-    step: step && `${step.kind} ${step.hash ?? step.order ?? step.machine}`,
-    update,
-    run,
-    isCurrent,
-    isFetching: pending !== undefined && pending.problem === undefined,
-    minReadyMs: settings.minReadyMs,
-    nowMs,
-  })
-  const { readySinceMs, notPassedSinceMs, fetchingSinceMs, restarts } = timer
-  const hasPassed = readySinceMs !== undefined && notPassedSinceMs === undefined
-  const failing = failingOf(
-    timer,
-    settings,
-    run === undefined ? { text: 'no machine can run it' } : (pending?.problem ?? timer.problem),
-    nowMs,
-  )
-  const isCrashing = restarts !== undefined && restarts.now - restarts.atPass >= exitsMax
-  const isReady = (run?.status === 'ready' || run?.status === 'succeeded') && !isCrashing
-  const hasExitedOften = restarts !== undefined && restarts.now - restarts.atUpdate >= exitsMax
+  const untimed = untimedAvailability(unit, status, run)
+  const timer =
+    untimed === undefined
+      ? nextMemberTimer(round.timers.get(group)?.get(key), {
+          attempt: `${hash} ${machine} ${run?.order}`,
+          step: step && `${step.kind} ${step.hash ?? step.order ?? step.machine}`,
+          update,
+          run,
+          isCurrent,
+          isFetching: pending !== undefined && pending.problem === undefined,
+          minReadyMs: settings.minReadyMs,
+          nowMs,
+        })
+      : undefined
+  const hasPassed = timer?.readySinceMs !== undefined && timer.notPassedSinceMs === undefined
+  const problem = run === undefined ? { text: 'no machine can run it' } : (pending?.problem ?? timer?.problem)
+  const failing = timer && failingOf(timer, settings, problem, nowMs)
+  const { now = 0, atPass = 0, atUpdate = 0 } = timer?.restarts ?? {}
+  const isReady = (run?.status === 'ready' || run?.status === 'succeeded') && now - atPass < exitsMax
   const hasQuit =
     isCurrent && run?.status === 'succeeded' && settings.healthCheck !== undefined && unit.ended !== undefined
-  const deadlines = [
-    hasPassed ? undefined : plus(readySinceMs, settings.minReadyMs),
-    plus(notPassedSinceMs, settings.readyTimeoutMs),
-    plus(fetchingSinceMs, fetchTimeoutMs),
-  ]
   return {
-    ...base,
-    availability: run === undefined ? 'unplaced' : isReady ? 'ready' : 'unready',
+    key,
+    unit,
+    machine,
+    hash,
+    settings,
+    run,
+    step,
+    availability: untimed ?? (run === undefined ? 'unplaced' : isReady ? 'ready' : 'unready'),
+    isCurrent,
+    isStuck: pending?.problem !== undefined,
     hasPassed,
     failing,
     failure:
-      pending?.problem ??
-      failing ??
-      (hasExitedOften ? withPrefix(`ended ${exitsMax} times`, timer.problem) : undefined) ??
-      (hasQuit ? { text: 'exited with status 0 instead of serving' } : undefined),
+      timer &&
+      (pending?.problem ??
+        failing ??
+        (now - atUpdate >= exitsMax ? withPrefix(`ended ${exitsMax} times`, problem) : undefined) ??
+        (hasQuit ? { text: 'exited with status 0 instead of serving' } : undefined)),
     timer,
-    changesAtMs: earliestAfter(
-      nowMs,
-      deadlines.filter((atMs) => atMs !== undefined),
-    ),
+    changesAtMs: earliestAfter(nowMs, [
+      plus(hasPassed ? undefined : timer?.readySinceMs, settings.minReadyMs),
+      plus(timer?.notPassedSinceMs, settings.readyTimeoutMs),
+      plus(timer?.fetchingSinceMs, fetchTimeoutMs),
+    ]),
   }
+}
+
+/** The availability of a member for which no deadline runs, because it is not meant to run or there is no data. */
+function untimedAvailability(
+  unit: StoredUnit,
+  status: ObservedMachine['status'] | undefined,
+  run: Run | undefined,
+): Availability | undefined {
+  if (unit.targetState !== 'launched' || run?.status === 'stopped' || run?.status === 'skipped') return 'stopped'
+  if (status === 'lost') return 'lost'
+  const hasMachine = unit.requirements.global || unit.machine !== undefined
+  return status === 'missing' || (hasMachine && run === undefined) ? 'unknown' : undefined
 }
 
 /** Whether the step's action has reached the agent, so that the run is no longer the one from before the step. */
@@ -176,16 +179,16 @@ function failingOf(
 ): Member['failing'] {
   const { failedSinceMs, notPassedSinceMs, readySinceMs, fetchingSinceMs } = timer
   if (failedSinceMs !== undefined) return { text: 'it has failed', ...problem, sinceMs: failedSinceMs }
-  const fetchDeadlineMs = plus(fetchingSinceMs, fetchTimeoutMs) ?? Number.POSITIVE_INFINITY
+  const fetchDeadlineMs = plus(fetchingSinceMs, fetchTimeoutMs)
   if (nowMs >= fetchDeadlineMs)
     return { text: 'its files or image were not fetched within an hour', sinceMs: fetchDeadlineMs }
-  const deadlineMs = plus(notPassedSinceMs, settings.readyTimeoutMs) ?? Number.POSITIVE_INFINITY
+  const deadlineMs = plus(notPassedSinceMs, settings.readyTimeoutMs)
   // A run that became ready in time may complete its `MinReadySec=`.
   if (nowMs < deadlineMs || (readySinceMs !== undefined && readySinceMs <= deadlineMs)) return undefined
   return { ...withPrefix(`not ready after ${settings.readyTimeoutMs / 1000} s`, problem), sinceMs: deadlineMs }
 }
 
-const plus = (atMs: number | undefined, ms: number): number | undefined => (atMs === undefined ? undefined : atMs + ms)
+const plus = (atMs: number | undefined, ms: number): number => (atMs ?? Number.POSITIVE_INFINITY) + ms
 
 const withPrefix = (prefix: string, problem: Problem | undefined): Problem =>
   problem === undefined ? { text: prefix } : { text: `${prefix}: ${problem.text}`, log: problem.log }

@@ -11,7 +11,7 @@ import { type ParsedRevision, parseRevision } from './parsed-revision.ts'
 import { planGroup } from './plan-group.ts'
 import { planRemoval } from './removal.ts'
 import { type Decision, earliestAfter, type Round, type Write } from './round.ts'
-import { settingsOf } from './unit-text.ts'
+import { isJob, settingsOf } from './unit-text.ts'
 import { needsStart, updateGroup } from './update-group.ts'
 
 /** The content of an application's newest revision and of its good one. */
@@ -65,11 +65,14 @@ export function planApplication(
   const unfinished = new Set(
     context.isUpdating ? groups.filter(({ isUpdated }) => !isUpdated).map((group) => group.name) : [],
   )
-  const blockerOf = (group: string) =>
-    [...(context.isRollback ? order.later : order.earlier).get(group)].find((other) => unfinished.has(other))
+  const blockerOf = ({ name: group, goal }: GroupProgress): string | undefined => {
+    // A job does not run in a rollback, and the groups after it cannot start again while it has failed.
+    if (context.isRollback && goal !== undefined && isJob(goal.text)) return undefined
+    return [...(context.isRollback ? order.later : order.earlier).get(group)].find((other) => unfinished.has(other))
+  }
   const isRemovalDue = unfinished.size === 0 && application.state !== 'halted'
   const updates = groups.map((group) =>
-    updateGroup(round, context, group, { blockedBy: blockerOf(group.name), isRemovalDue }),
+    updateGroup(round, context, group, { blockedBy: blockerOf(group), isRemovalDue }),
   )
   const leaving = owned.filter((group) => !specs.some((spec) => spec.name === group))
   const decision = merge(round, [
@@ -91,7 +94,7 @@ export function planApplication(
   ) {
     return only(change(finish(application, contents)))
   }
-  const open = groups.filter((group) => unfinished.has(group.name) && blockerOf(group.name) === undefined)
+  const open = groups.filter((group) => unfinished.has(group.name) && blockerOf(group) === undefined)
   const isPaused = application.state === 'rolling' && open.length > 0 && open.every(({ isAtCanary }) => isAtCanary)
   return isPaused ? only(change({ ...application, state: 'paused' })) : decision
 }

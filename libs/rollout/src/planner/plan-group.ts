@@ -10,19 +10,21 @@ import type { UnitText } from './observation.ts'
 import { planRecovery } from './recovery.ts'
 import { cannotMove, drainCandidates, planRequests } from './requested-steps.ts'
 import { type Decision, earliestAfter, type Round, type Write } from './round.ts'
-import type { SparesPlan } from './spares.ts'
+import type { SpareNeed, SparesPlan } from './spares.ts'
 
 /** What an application adds to the planning of its group. */
 export type GroupDemands = {
   /** The members without the instances above the count. */
   readonly members: readonly Member[]
   readonly surplus: readonly Member[]
+  /** The instances above the count that must stay for now, and so have to leave a draining machine. */
+  readonly retained: readonly Member[]
   /** The text that a member is being updated to. */
   readonly goalOf: (member: Member) => UnitText | undefined
   readonly candidates: readonly Candidate[]
   /** Whether a failure of the member fails the update, instead of being recovered. */
   readonly isJudged: (member: Member) => boolean
-  readonly planSpares: (steps: { readonly doStepsWait: boolean; readonly areStepsUnderWay: boolean }) => SparesPlan
+  readonly planSpares: (need: SpareNeed) => SparesPlan
   readonly waitsFor?: string | undefined
 }
 
@@ -32,6 +34,7 @@ export function planGroup(round: Round, group: string): Decision {
   const decision = planSteps(round, group, {
     members,
     surplus: [],
+    retained: [],
     goalOf: () => undefined,
     candidates: [],
     isJudged: () => false,
@@ -53,7 +56,10 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   }
 
   const requests = planRequests(round, group, all)
-  const asked = onePerMember([...demands.candidates, ...requests.candidates, ...drainCandidates(round, members)], going)
+  const asked = onePerMember(
+    [...demands.candidates, ...requests.candidates, ...drainCandidates(round, [...members, ...demands.retained])],
+    going,
+  )
   const {
     spares,
     spareWait,
@@ -83,9 +89,7 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   const steps = [...going.values()]
   round.plannedSteps.set(group, steps)
   // A step under way is explanation enough, and a reason that changed with each step would double the writes.
-  const isProgressing = [...going.keys()].some(
-    ({ availability }) => availability !== 'lost' && availability !== 'unplaced',
-  )
+  const isProgressing = [...going.keys()].some(({ run }) => run !== undefined && run.status !== 'held')
   const created = spareWrites.flatMap((write) => (write.kind === 'create' ? write.unit : []))
   const after = storedSteps({
     steps,
@@ -113,7 +117,7 @@ function isOver(round: Round, member: Member, step: Step, goal: UnitText | undef
   if (unit.targetState !== 'launched' || (availability === 'stopped' && isCurrent)) return true
   // A restart on a lost machine is pointless, and its order would be written again for ever.
   if (step.kind === 'restart' && availability === 'lost') return true
-  return member.hasPassed || member.failing !== undefined || member.run?.pending?.problem !== undefined
+  return member.hasPassed || member.failing !== undefined || member.isStuck
 }
 
 /** The first candidate of each member. A member in a step takes only an update, or a move instead of a restart. */

@@ -9,7 +9,7 @@ import type { UnitText } from './observation.ts'
 import type { Round, Write } from './round.ts'
 import { settingsOf } from './unit-text.ts'
 
-export type SparesInput = {
+type SparesInput = {
   readonly application: string
   readonly group: string
   readonly members: readonly Member[]
@@ -18,12 +18,13 @@ export type SparesInput = {
   readonly surplus: readonly Member[]
   /** The text of a spare. Absent if the group has no numbered instances. */
   readonly text: UnitText | undefined
-  /** Whether a member that serves waits for a step. */
-  readonly doStepsWait: boolean
-  readonly areStepsUnderWay: boolean
-  /** Whether an instance must stay although it is no spare. */
-  readonly isRetained: (instance: Member) => boolean
+
+  /** The instances that must stay even if they are no spares. */
+  readonly retained: readonly Member[]
 }
+
+/** `doStepsWait`: a member that serves waits for a step. */
+export type SpareNeed = { readonly doStepsWait: boolean; readonly areStepsUnderWay: boolean }
 
 export type SparesPlan = {
   readonly spares: readonly Member[]
@@ -49,9 +50,9 @@ export const createUnit = (
 ]
 
 /** Chooses the spares among the instances above the count, creates the missing ones, and removes what is not needed. */
-export function planSpares(round: Round, input: SparesInput): SparesPlan {
+export function planSpares(round: Round, input: SparesInput, { doStepsWait, areStepsUnderWay }: SpareNeed): SparesPlan {
   const { cluster } = round
-  const { members, surplus, text, doStepsWait, areStepsUnderWay } = input
+  const { members, surplus, text } = input
   const count = text !== undefined && (doStepsWait || areStepsUnderWay) ? settingsOf(text).maxSurge : 0
   if (count === 0 && surplus.length === 0) return { spares: [], writes: [] }
   const isSure = !cluster.isAnyMachineMissing()
@@ -74,7 +75,7 @@ export function planSpares(round: Round, input: SparesInput): SparesPlan {
 
   const needed = members.find(({ availability, hasPassed }) => availability !== 'stopped' && !hasPassed)
   const isComplete = needed === undefined && !areStepsUnderWay && [...input.memberNames].every(cluster.unit)
-  const unwanted = surplus.filter((instance) => !spares.includes(instance) && !input.isRetained(instance))
+  const unwanted = surplus.filter((instance) => !spares.includes(instance) && !input.retained.includes(instance))
   const removed = unwanted.filter((instance) => isComplete || isDown(instance) || instance.availability === 'lost')
   const removalWait = needed && removed.length < unwanted.length ? describeMember(round, needed) : undefined
   const plan = { spares, writes: removed.map(destroy), removalWait }

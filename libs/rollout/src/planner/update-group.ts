@@ -10,7 +10,7 @@ import type { Decision, Round, Write } from './round.ts'
 import { createUnit, planSpares } from './spares.ts'
 import { isJob, needsStep, requirementsOf } from './unit-text.ts'
 
-export type GroupTurn = {
+type GroupTurn = {
   /** A group that must be updated before this one begins. */
   readonly blockedBy: string | undefined
   /** Whether all groups are updated, so that what the revision has dropped may go. */
@@ -23,49 +23,40 @@ export function updateGroup(
   context: ApplicationContext,
   group: GroupProgress,
   { blockedBy, isRemovalDue }: GroupTurn,
-) {
+): Decision & { readonly started: readonly string[] } {
   const { name, goal, good, members, surplus, memberNames, outdated } = group
   const isOpen = goal !== undefined && blockedBy === undefined
-  const direct = isOpen ? directWrites(round, context, group) : []
-  const starts = isOpen ? planStarts(round, context, group) : { writes: [], candidates: [], started: [] }
-  const written = new Set(direct.flatMap((write) => (write.kind === 'text' ? write.unit : [])))
-  const updates = updateCandidates(context, group, isOpen).filter(({ member }) => !written.has(member.unit.name))
+  const starts = planStarts(round, context, isOpen ? group : undefined)
+  const preparations = [
+    ...creations(round, context, group, isOpen),
+    ...(isOpen ? directWrites(round, context, group) : []),
+    ...starts.writes,
+  ]
+  // These writes change which members count, so the budget is spent only after them.
+  if (preparations.length > 0) return { writes: preparations, wakeAtMs: Number.POSITIVE_INFINITY, started: [] }
+
+  const updates = updateCandidates(context, group, isOpen)
   const isTryingGoal =
-    updates.length > 0 ||
-    members.some((member) => member.step?.hash !== undefined && member.step.hash === goal?.text.hash)
-  const spareSpec = isTryingGoal ? goal : specOfNewUnits(group, isOpen)
-  const steps = planSteps(round, name, {
+    updates.length > 0 || (goal !== undefined && members.some(({ step }) => step?.hash === goal.text.hash))
+  const spec = isTryingGoal ? goal : specOfNewUnits(group, isOpen)
+  const text = spec?.replicas !== undefined && spec.targetState === 'launched' ? spec.text : undefined
+  // A rollback would need the instance, or the steps that wait for an earlier group will need it as their spare.
+  const retained = (context.isRolling ? surplus : []).filter(
+    ({ unit, hash }) =>
+      (!isRemovalDue && good?.members.has(unit.name)) || (!isOpen && outdated.length > 0 && hash === goal?.text.hash),
+  )
+  const instances = { application: context.name, group: name, members, memberNames, surplus, retained, text }
+  const { writes, wakeAtMs } = planSteps(round, name, {
     members,
     surplus,
+    retained,
     goalOf: group.goalOf,
     isJudged: group.isJudged,
     candidates: [...updates, ...starts.candidates],
     waitsFor: blockedBy !== undefined && !group.isUpdated ? `${blockedBy} is updated first` : group.waitsFor,
-    planSpares: (demand) =>
-      planSpares(round, {
-        ...demand,
-        application: context.name,
-        group: name,
-        members,
-        memberNames,
-        surplus,
-        text: spareSpec?.replicas !== undefined && spareSpec.targetState === 'launched' ? spareSpec.text : undefined,
-        isRetained: ({ unit, hash }) =>
-          context.isRolling &&
-          // A rollback would need the instance, or the steps that wait for an earlier group will need it as their spare.
-          ((!isRemovalDue && good?.members.has(unit.name) === true) ||
-            (!isOpen && outdated.length > 0 && hash === goal?.text.hash)),
-      }),
+    planSpares: (need) => planSpares(round, instances, need),
   })
-  const writes = [
-    ...creations(round, context, group, isOpen),
-    ...direct,
-    ...starts.writes,
-    ...steps.writes,
-    ...leftovers(round, context, group),
-  ]
-  const decision: Decision = { writes, wakeAtMs: steps.wakeAtMs }
-  return { ...decision, started: starts.started }
+  return { writes: [...writes, ...leftovers(round, context, group)], wakeAtMs, started: starts.started }
 }
 
 /** A new unit gets the good text while its group waits for its turn or for `promote`, and after a failure. */
@@ -135,7 +126,7 @@ function updateCandidates(context: ApplicationContext, group: GroupProgress, isO
     const isStopped = unit.requirements.global ? availability === 'stopped' : unit.targetState !== 'launched'
     if (isStopped || step?.hash === text.hash || !needsStep(textOf(member, group), text)) return []
     // On the way back, a broken member does not wait for its turn: the groups before it may need it to pass.
-    if (!isOpen && !(isRollback && isDown(member) && !isJob(text))) return []
+    if (!isOpen && !(isRollback && isDown(member))) return []
     return [
       {
         member,
@@ -150,8 +141,13 @@ function updateCandidates(context: ApplicationContext, group: GroupProgress, isO
 }
 
 /** Starts the units that were stopped or failing when the revision was committed, once they have its text. */
-function planStarts(round: Round, { application, cause }: ApplicationContext, { goal, members }: GroupProgress) {
-  const plan = { writes: [] as Write[], candidates: [] as Candidate[], started: [] as string[] }
+function planStarts(round: Round, { application, cause }: ApplicationContext, group: GroupProgress | undefined) {
+  const { goal, members = [] } = group ?? {}
+  const plan: { writes: Write[]; candidates: Candidate[]; started: string[] } = {
+    writes: [],
+    candidates: [],
+    started: [],
+  }
   for (const name of application.unitsToStart ?? []) {
     const [unit, text] = [round.cluster.unit(name), goal?.members.get(name)]
     if (goal === undefined || unit === undefined || text === undefined) continue

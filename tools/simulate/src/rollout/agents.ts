@@ -50,7 +50,8 @@ export function createAgent(world: World, machine: SimMachine, onStart: (unit: s
     later(between(100, 1500), name, process, () => {
       if (behaviour === 'fail' || (isJob(name) && behaviour !== 'good')) process.phase = 'failed'
       else if (isJob(name)) process.phase = 'succeeded'
-      else if (behaviour !== 'never' && !machine.isSick) Object.assign(process, { phase: 'ready', readySinceMs: timeline.nowMs })
+      else if (behaviour !== 'never' && !machine.isSick)
+        Object.assign(process, { phase: 'ready', readySinceMs: timeline.nowMs })
       if (behaviour !== 'crash' || isJob(name)) return
       later(3000, name, process, () => {
         process.restarts += 1
@@ -74,26 +75,54 @@ export function createAgent(world: World, machine: SimMachine, onStart: (unit: s
     }
     const { hash, text } = textOn(view, name, id)
     const version = versionOf(text)
-    const process: Process = known ?? { hash, version, phase: endOf(unit), isOutdated: false, invocation: 0, restarts: 0, order: undefined, readySinceMs: 0 }
+    const process: Process = known ?? {
+      hash,
+      version,
+      phase: endOf(unit),
+      isOutdated: false,
+      invocation: 0,
+      restarts: 0,
+      order: undefined,
+      readySinceMs: 0,
+    }
     processes.set(name, process)
     const order = view.orders.get(name)?.findLast((each) => each.machine === id)?.id ?? ''
     const isOrdered = order > (process.order ?? '')
     if (isOrdered) process.order = order
     process.hash = hash
-    if (unit.skipsRun && process.version !== version && !isIdle(process)) Object.assign(process, { version, phase: 'succeeded' })
+    if (unit.skipsRun && process.version !== version && !isIdle(process))
+      Object.assign(process, { version, phase: 'succeeded' })
     const isEndForgotten = process.phase === 'failed' && process.invocation === 0 && unit.ended === undefined
-    if (!isIdle(process) && (process.version !== version || isOrdered || isEndForgotten || unit.targetState !== 'launched')) stop(name, process)
+    if (
+      !isIdle(process) &&
+      (process.version !== version || isOrdered || isEndForgotten || unit.targetState !== 'launched')
+    )
+      stop(name, process)
     process.isOutdated = !isIdle(process) && (process.version !== version || isOrdered)
     if (!isIdle(process) || unit.targetState !== 'launched') return
-    const states = (group: string) => [...view.states].flatMap(([other, all]) => (groupOf(other) === group ? [...all.values()] : []))
-    if (/StartAfter=(\S+)/.exec(unit.text)?.slice(1).some((group) => !states(group).some(isUnitReady))) process.phase = 'held'
-    else if (![...(unit.requirements.global ? [] : (view.states.get(name)?.values() ?? []))].some(isUpElsewhere(view))) {
+    const states = (group: string) =>
+      [...view.states].flatMap(([other, all]) => (groupOf(other) === group ? [...all.values()] : []))
+    if (
+      /StartAfter=(\S+)/
+        .exec(unit.text)
+        ?.slice(1)
+        .some((group) => !states(group).some(isUnitReady))
+    )
+      process.phase = 'held'
+    else if (
+      ![...(unit.requirements.global ? [] : (view.states.get(name)?.values() ?? []))].some(isUpElsewhere(view))
+    ) {
       run(name, Object.assign(process, { version, restarts: 0 }))
     }
   }
 
-  const isUpElsewhere = ({ machines }: ClusterView) => (state: { machine: string; activeState: string }) =>
-    state.machine !== id && machines.has(state.machine) && state.activeState.includes('activ') && state.activeState !== 'inactive'
+  const isUpElsewhere =
+    ({ machines }: ClusterView) =>
+    (state: { machine: string; activeState: string }) =>
+      state.machine !== id &&
+      machines.has(state.machine) &&
+      state.activeState.includes('activ') &&
+      state.activeState !== 'inactive'
 
   function publish(view: ClusterView): void {
     for (const name of published.keys()) {
@@ -110,7 +139,8 @@ export function createAgent(world: World, machine: SimMachine, onStart: (unit: s
       void registry.agent.keys.unitState(name, id).put({ ...state, loadState: 'loaded', machine: id, hash })
       const unit = view.units.get(name)
       if (unit?.machine !== id) continue
-      if (state.report.hasEnded && invocation > 0) void registry.agent.keys.ended(name).put({ machine: id, bootId: '', hash, reason: state.report.reason })
+      if (state.report.hasEnded && invocation > 0)
+        void registry.agent.keys.ended(name).put({ machine: id, bootId: '', hash, reason: state.report.reason })
       else if (isUp(process) && unit.ended !== undefined) world.write(keyspace.ended(name), undefined)
     }
   }
@@ -124,7 +154,8 @@ export function createAgent(world: World, machine: SimMachine, onStart: (unit: s
       const object = { publicIp: '', metadata: {}, version: '', hostName: id }
       void registry.agent.keys.machine(id).put({ ...object, id, engineDisabled: false, agentKeys })
       void registry.engine.keys.machineRecord(id).put(object)
-      for (const name of world.view().states.keys()) if (!processes.has(name)) world.write(keyspace.unitState(name, id), undefined)
+      for (const name of world.view().states.keys())
+        if (!processes.has(name)) world.write(keyspace.unitState(name, id), undefined)
       published.clear()
       machine.isConnected = true
       wake()
@@ -140,24 +171,40 @@ export function createAgent(world: World, machine: SimMachine, onStart: (unit: s
 const isIdle = ({ phase }: Process): boolean => phase === 'loaded' || phase === 'held'
 
 /** A unit that has ended on another machine is loaded, and does not run again. */
-const endOf = ({ ended }: RegistryUnit): Process['phase'] => (ended === undefined ? 'loaded' : ended.reason ? 'failed' : 'succeeded')
+const endOf = ({ ended }: RegistryUnit): Process['phase'] =>
+  ended === undefined ? 'loaded' : ended.reason ? 'failed' : 'succeeded'
 
 function stateOf(name: string, { phase, isOutdated, invocation, restarts, order }: Process) {
-  const common = { invocation: invocation === 0 ? undefined : `${invocation}`, restarts: restarts || undefined, order, isOutdated: isOutdated || undefined }
-  const state = (activeState: string, subState: string, more: AgentUnitReport = {}) => ({ activeState, subState, report: { ...common, ...more } })
+  const common = {
+    invocation: invocation === 0 ? undefined : `${invocation}`,
+    restarts: restarts || undefined,
+    order,
+    isOutdated: isOutdated || undefined,
+  }
+  const state = (activeState: string, subState: string, more: AgentUnitReport = {}) => ({
+    activeState,
+    subState,
+    report: { ...common, ...more },
+  })
   switch (phase) {
     case 'loaded':
       return state('inactive', 'dead')
     case 'held':
       return state('inactive', 'dead', { reason: { kind: 'start-after', text: 'waits' } })
     case 'starting':
-      return isJob(name) ? state('activating', 'start') : state('active', 'running', { health: { status: 'starting', text: 'refused' } })
+      return isJob(name)
+        ? state('activating', 'start')
+        : state('active', 'running', { health: { status: 'starting', text: 'refused' } })
     case 'ready':
       return state('active', 'running', { health: { status: 'passing' } })
     case 'draining':
       return state('deactivating', 'stop')
     case 'failed':
-      return state('failed', 'failed', { hasEnded: true, reason: { kind: 'exited', text: 'exited with status 1' }, start: { status: 'failed' } })
+      return state('failed', 'failed', {
+        hasEnded: true,
+        reason: { kind: 'exited', text: 'exited with status 1' },
+        start: { status: 'failed' },
+      })
     case 'succeeded':
       return state('inactive', 'dead', { hasEnded: true, start: { status: 'succeeded', outcome: 'ended' } })
     default:

@@ -27,7 +27,11 @@ export function drawShape({ between, chance, pick }: World) {
 }
 
 /** `side` follows `web@1`. `db` is sticky, `edge` global, and `migrate` a hook. */
-export function revisionOf(shape: Shape, versions: Versions, { replicas, note }: { replicas: number; note: number }): Revision {
+export function revisionOf(
+  shape: Shape,
+  versions: Versions,
+  { replicas, note }: { replicas: number; note: number },
+): Revision {
   const startAfter = ['migrate.service', 'db.service'].filter((name) => shape.groups.includes(name))
   const linesOf: Readonly<Record<string, readonly string[]>> = {
     'web@.service': [
@@ -41,18 +45,39 @@ export function revisionOf(shape: Shape, versions: Versions, { replicas, note }:
       'Spread=machine',
       ...startAfter.slice(0, 1).map((name) => `StartAfter=${name}`),
     ],
-    'db.service': ['StateDirectory=db', '[X-Fleet]', 'Sticky=yes', 'MaxUnavailable=1', 'AutoRollback=no', 'Recover=restart'],
+    'db.service': [
+      'StateDirectory=db',
+      '[X-Fleet]',
+      'Sticky=yes',
+      'MaxUnavailable=1',
+      'AutoRollback=no',
+      'Recover=restart',
+    ],
     'migrate.service': ['Type=oneshot', '[X-Fleet]', 'MaxUnavailable=1', 'AutoRollback=yes'],
-    'edge.service': ['[X-Fleet]', 'Global=true', `MaxUnavailable=${shape.maxUnavailable === '0' ? 1 : shape.maxUnavailable}`, 'AutoRollback=yes', 'Recover=restart'],
+    'edge.service': [
+      '[X-Fleet]',
+      'Global=true',
+      `MaxUnavailable=${shape.maxUnavailable === '0' ? 1 : shape.maxUnavailable}`,
+      'AutoRollback=yes',
+      'Recover=restart',
+    ],
     'side.service': ['[X-Fleet]', 'MachineOf=web@1.service', 'MaxUnavailable=1', 'AutoRollback=yes'],
   }
-  const groups = Object.entries(versions).map(([name, version]): RevisionGroup => ({
-    name,
-    // The timeout is a setting whose change restarts nothing.
-    text: ['[Service]', `ExecStart=/bin/program ${version}`, ...(linesOf[name] ?? []), `ReadyTimeoutSec=${20 + note}`, ''].join('\n'),
-    targetState: 'launched',
-    replicas: name === 'web@.service' ? replicas : undefined,
-    source: name,
-  }))
+  const groups = Object.entries(versions).map(
+    ([name, version]): RevisionGroup => ({
+      name,
+      // The timeout is a setting whose change restarts nothing.
+      text: [
+        '[Service]',
+        `ExecStart=/bin/program ${version}`,
+        ...(linesOf[name] ?? []),
+        `ReadyTimeoutSec=${20 + note}`,
+        '',
+      ].join('\n'),
+      targetState: 'launched',
+      replicas: name === 'web@.service' ? replicas : undefined,
+      source: name,
+    }),
+  )
   return { groups, sources: [] }
 }

@@ -26,16 +26,26 @@ export function createChecker(world: World, shape: Shape) {
   const applicationOf = (view: ClusterView) => view.records.application.get('shop')
   const groupsOf = (application: Application | undefined, number: number | undefined) =>
     world.revisions.get(application?.revisions.find((record) => record.number === number)?.sha256 ?? '')?.groups ?? []
-  const processOf = ({ unit, machine }: Instance) => world.machines.find(({ id }) => id === machine)?.processes.get(unit)
-  const stateOf = (view: ClusterView, { unit, machine = '' }: Instance) => (view.machines.has(machine) ? view.states.get(unit)?.get(machine) : undefined)
+  const processOf = ({ unit, machine }: Instance) =>
+    world.machines.find(({ id }) => id === machine)?.processes.get(unit)
+  const stateOf = (view: ClusterView, { unit, machine = '' }: Instance) =>
+    view.machines.has(machine) ? view.states.get(unit)?.get(machine) : undefined
   const stepsOf = (view: ClusterView): readonly Step[] => [...view.records.steps.values()].flatMap(({ steps }) => steps)
 
   function wantedGroups(view: ClusterView) {
     const application = applicationOf(view)
-    const [last, good] = [groupsOf(application, application?.revisions.length), groupsOf(application, application?.good)]
+    const [last, good] = [
+      groupsOf(application, application?.revisions.length),
+      groupsOf(application, application?.good),
+    ]
     const isBack = application?.state === 'rolling-back' || application?.state === 'rolled-back'
     const isKept = (name: string) => name === 'db.service' || (name === 'web@.service' && !shape.autoRollback)
-    return { last, good, isBack, isFrozen: (name: string) => application?.state === 'halted' || (isBack && isKept(name)) }
+    return {
+      last,
+      good,
+      isBack,
+      isFrozen: (name: string) => application?.state === 'halted' || (isBack && isKept(name)),
+    }
   }
 
   function countOf(view: ClusterView): number {
@@ -47,12 +57,17 @@ export function createChecker(world: World, shape: Shape) {
   /** Whether a step on the instance takes capacity away. An instance without a state may well serve. */
   function isServing(view: ClusterView, instance: Instance): boolean {
     const [process, state] = [processOf(instance), stateOf(view, instance)]
-    if (view.units.get(instance.unit)?.targetState !== 'launched' || process === undefined || !isGood(process.version)) return false
+    if (view.units.get(instance.unit)?.targetState !== 'launched' || process === undefined || !isGood(process.version))
+      return false
     return state === undefined ? process.phase === 'ready' : isUnitReady(state)
   }
 
   const covers = (step: Step, { unit, machine }: Instance): boolean =>
-    step.unit === unit ? unit !== 'edge.service' || step.machine === machine : step.kind === 'move' && [unit, step.unit].every((name) => companions.includes(name)) && (step.interrupts ?? []).includes(unit)
+    step.unit === unit
+      ? unit !== 'edge.service' || step.machine === machine
+      : step.kind === 'move' &&
+        [unit, step.unit].every((name) => companions.includes(name)) &&
+        (step.interrupts ?? []).includes(unit)
 
   function checkBudget(view: ClusterView, group: string, steps: readonly Step[], step: Step): void {
     const count = countOf(view)
@@ -71,36 +86,54 @@ export function createChecker(world: World, shape: Shape) {
       // The store cannot know yet that the spare has died.
       return isReady(spare) && (phase !== 'ready' || world.timeline.nowMs - readySinceMs >= minReadyMs)
     }
-    const budget = group === 'web@.service' || (group === 'edge.service' && shape.maxUnavailable !== '0') ? shape.maxUnavailable : '1'
+    const budget =
+      group === 'web@.service' || (group === 'edge.service' && shape.maxUnavailable !== '0')
+        ? shape.maxUnavailable
+        : '1'
     const allowed = budget === '50%' ? Math.max(1, Math.floor(members.length / 2)) : Number(budget)
     const spares = all.filter((instance) => numberOf(instance.unit) > count && hasPassed(instance))
     const away = members.filter((member) => !isReady(member))
     if (away.length <= Math.max(allowed, Math.min(spares.length, shape.maxSurge))) return
     const names = away.map(({ unit, machine }) => `${unit} on ${machine}`).join(', ')
-    violated('no step exceeds a budget', `with ${step.kind} ${step.unit}, these are away: ${names}; MaxUnavailable=${budget}, ${spares.length} spares`)
+    violated(
+      'no step exceeds a budget',
+      `with ${step.kind} ${step.unit}, these are away: ${names}; MaxUnavailable=${budget}, ${spares.length} spares`,
+    )
   }
 
   function checkNewStep(view: ClusterView, steps: readonly Step[], step: Step): void {
     world.reached.add(step.cause.startsWith('Recover') ? `recover-${step.kind}` : step.kind)
     const hit = step.kind === 'move' && companions.includes(step.unit) ? companions : [step.unit]
-    for (const unit of hit.filter((name) => numberOf(name) <= countOf(view) && isServing(view, { unit: name, machine: step.machine }))) {
-      if (!covers(step, { unit, machine: step.machine })) violated('a step counts in every group that it interrupts', `${step.unit} takes ${unit} along`)
+    for (const unit of hit.filter(
+      (name) => numberOf(name) <= countOf(view) && isServing(view, { unit: name, machine: step.machine }),
+    )) {
+      if (!covers(step, { unit, machine: step.machine }))
+        violated('a step counts in every group that it interrupts', `${step.unit} takes ${unit} along`)
       checkBudget(view, templateOf(unit), steps, step)
     }
     const { last, isBack } = wantedGroups(view)
     if (step.kind !== 'update' || isBack || numberOf(step.unit) === 0) return
     const versionIn = (name: string) => versionOf(last.find((group) => group.name === name)?.text)
-    const hasRoom = !shape.hasFixedPort && [...view.machines.keys()].some((id) => !view.cordons.has(id))
-    if (!isGood(versionIn('web@.service')) && shape.maxSurge > 0 && hasRoom && isServing(view, { unit: step.unit, machine: step.machine })) {
+    // The last state of a spare on a dead machine stays `ready` until it expires.
+    const isInformed = world.machines.every(({ id, isConnected }) => isConnected || !view.machines.has(id))
+    const hasRoom = isInformed && !shape.hasFixedPort && [...view.machines.keys()].some((id) => !view.cordons.has(id))
+    if (
+      !isGood(versionIn('web@.service')) &&
+      shape.maxSurge > 0 &&
+      hasRoom &&
+      isServing(view, { unit: step.unit, machine: step.machine })
+    ) {
       violated('a bad version fails on the spare', `${step.unit} serves, and gets ${versionIn('web@.service')}`)
     }
     const hook = versionIn('migrate.service')
-    if (hook !== '' && !isGood(hook)) violated('a failed hook holds back the groups after it', `${step.unit} is updated after ${hook}`)
+    if (hook !== '' && !isGood(hook))
+      violated('a failed hook holds back the groups after it', `${step.unit} is updated after ${hook}`)
   }
 
   function checkFailure(view: ClusterView, { before, after }: Extract<Write, { kind: 'application' }>): void {
     const failure = before.state === 'rolling-back' ? after?.rollbackFailure : after?.revisions.at(-1)?.failure
-    if (failure === undefined || after?.state === before.state || hasBeenSick || failure.text.includes('no machine')) return
+    if (failure === undefined || after?.state === before.state || hasBeenSick || failure.text.includes('no machine'))
+      return
     if (isGood(versionOf(textOn(view, failure.unit, failure.machine ?? '').text))) {
       violated('missing data fails no update', `${failure.unit}: ${failure.text}`)
     }
@@ -121,13 +154,24 @@ export function createChecker(world: World, shape: Shape) {
     beforeStart(unit: string, { id }: SimMachine): void {
       if (unit !== 'db.service') return
       home ??= id
-      if (id !== home) violated('a sticky unit never leaves its home', `${unit} starts on ${id}, and its data is on ${home}`)
+      if (id !== home)
+        violated('a sticky unit never leaves its home', `${unit} starts on ${id}, and its data is on ${home}`)
     },
     beforeTask({ kind, unit, machine }: EngineTask): void {
       const view = world.view()
-      const isMoved = stepsOf(view).some((step) => step.kind === 'move' && (step.unit === unit || [unit, step.unit].every((name) => companions.includes(name))))
+      const isMoved = stepsOf(view).some(
+        (step) =>
+          step.kind === 'move' && (step.unit === unit || [unit, step.unit].every((name) => companions.includes(name))),
+      )
       const hasLostPeer = unit === 'side.service' && view.units.get('web@1.service')?.machine !== machine
-      if (kind === 'unschedule' && view.machines.has(machine) && isServing(view, { unit, machine }) && !isMoved && !hasLostPeer && view.units.get('web@1.service')?.targetState !== 'inactive') {
+      if (
+        kind === 'unschedule' &&
+        view.machines.has(machine) &&
+        isServing(view, { unit, machine }) &&
+        !isMoved &&
+        !hasLostPeer &&
+        view.units.get('web@1.service')?.targetState !== 'inactive'
+      ) {
         violated('a member is interrupted only in a step', `${unit} is taken off ${machine}`)
       }
     },
@@ -142,16 +186,29 @@ export function createChecker(world: World, shape: Shape) {
         for (const step of own) if (!write.before?.steps.includes(step)) checkNewStep(view, [...others, ...own], step)
       } else if (write.kind === 'machine-text') {
         // A machine that comes back after its loss takes the text that it finds.
-        if (view.machines.has(write.machine)) checkNewText(view, write, (write.after ?? view.units.get(write.unit))?.text)
+        if (view.machines.has(write.machine))
+          checkNewText(view, write, (write.after ?? view.units.get(write.unit))?.text)
       } else if (write.kind === 'text') {
         const unit = view.units.get(write.unit)
         const isOverridden = (id: string) => view.records.machineText.has(`${write.unit}/${id}`)
-        const machines = unit?.requirements.global ? world.machines.flatMap(({ id }) => (isOverridden(id) ? [] : id)) : [unit?.machine]
+        const machines = unit?.requirements.global
+          ? world.machines.flatMap(({ id }) => (isOverridden(id) ? [] : id))
+          : [unit?.machine]
         for (const machine of machines) checkNewText(view, { unit: write.unit, machine }, write.after.text)
-        if (write.unit === 'migrate.service' && wantedGroups(view).isBack && !write.skipsRun && versionOf(unit?.text) !== versionOf(write.after.text)) {
+        if (
+          write.unit === 'migrate.service' &&
+          wantedGroups(view).isBack &&
+          !write.skipsRun &&
+          versionOf(unit?.text) !== versionOf(write.after.text)
+        ) {
           violated('a rollback does not run a hook', write.unit)
         }
-      } else if (write.kind === 'destroy' && applicationOf(view)?.state !== 'destroying' && numberOf(write.unit) > 0 && numberOf(write.unit) <= countOf(view)) {
+      } else if (
+        write.kind === 'destroy' &&
+        applicationOf(view)?.state !== 'destroying' &&
+        numberOf(write.unit) > 0 &&
+        numberOf(write.unit) <= countOf(view)
+      ) {
         violated('only instances above the count are removed', write.unit)
       }
     },
@@ -167,17 +224,23 @@ export function createChecker(world: World, shape: Shape) {
         if (!mayWait) violated('without faults, every update ends', `${state}: ${reason}`)
         world.reached.add('waiting')
       }
-      if (state === undefined && view.units.size > 0) violated('destroy removes all units', [...view.units.keys()].join())
+      if (state === undefined && view.units.size > 0)
+        violated('destroy removes all units', [...view.units.keys()].join())
       const { last, good, isBack, isFrozen } = wantedGroups(view)
       if (mayWait || (state !== 'done' && state !== 'rolled-back')) return
       for (const { name, text } of (isBack ? good : last).filter((group) => !isFrozen(group.name))) {
         const expected = name === 'web@.service' ? countOf(view) : name === 'edge.service' ? world.machines.length : 1
-        const found = world.machines.flatMap(({ processes }) => [...processes].filter(([unit]) => templateOf(unit) === name))
+        const found = world.machines.flatMap(({ processes }) =>
+          [...processes].filter(([unit]) => templateOf(unit) === name),
+        )
         const isRight = ([unit, { version, phase }]: (typeof found)[number]): boolean =>
           view.units.get(unit)?.targetState !== 'launched' || phase === 'held' || version === versionOf(text)
         const mayHaveMore = found.some(([, { phase }]) => phase !== 'ready')
         if (found.length < expected || (!mayHaveMore && (found.length > expected || !found.every(isRight)))) {
-          violated('the members have the text of the revision', `${state}: ${found.map(([unit, { version }]) => `${unit} ${version}`).join(', ')}`)
+          violated(
+            'the members have the text of the revision',
+            `${state}: ${found.map(([unit, { version }]) => `${unit} ${version}`).join(', ')}`,
+          )
         }
       }
     },

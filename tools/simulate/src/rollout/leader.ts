@@ -2,7 +2,15 @@
  * The leader of a simulated cluster: fleetd's own planning and writing code for placement and rollouts, driven by events.
  * It can be deposed at any write. That write is then lost, takes effect, or arrives after the next leader has begun.
  */
-import { createIncrementalPlan, createRegistry, createRolloutTerm, homesBeforeTask, planDataRecords, runSync, swapDataRecord } from '@cluster/fleet'
+import {
+  createIncrementalPlan,
+  createRegistry,
+  createRolloutTerm,
+  homesBeforeTask,
+  planDataRecords,
+  runSync,
+  swapDataRecord,
+} from '@cluster/fleet'
 import type { Write } from '@cluster/rollout'
 import { defaultPolicy } from '@cluster/scheduler'
 import { violated } from '@cluster/testing/sim'
@@ -14,7 +22,15 @@ export const machineTtlMs = 5000
 const deposed = new Error('the leader is deposed')
 const { signal } = new AbortController()
 /** The kinds of keys that do not change a placement. */
-const runKinds: ReadonlySet<string> = new Set(['unit-state', 'order', 'ended', 'application', 'owner', 'machine-text', 'unit-text'])
+const runKinds: ReadonlySet<string> = new Set([
+  'unit-state',
+  'order',
+  'ended',
+  'application',
+  'owner',
+  'machine-text',
+  'unit-text',
+])
 
 export function createLeader(world: World, checker: Checker, faults: { deposeRate: number }) {
   const { timeline, between, chance } = world
@@ -28,8 +44,14 @@ export function createLeader(world: World, checker: Checker, faults: { deposeRat
     if (!chance(faults.deposeRate)) return world.write(...request)
     const fate = between(0, 2)
     if (fate === 1) world.write(...request)
-    if (fate === 2) timeline.after(between(0, 2000), () => void (world.store.isUp && world.write(...request).ok && world.reached.add('late-write')))
-    world.say(`the leader is deposed at a write of ${request[0]}, which ${['is lost', 'takes effect', 'is delayed'][fate]}`)
+    if (fate === 2)
+      timeline.after(
+        between(0, 2000),
+        () => void (world.store.isUp && world.write(...request).ok && world.reached.add('late-write')),
+      )
+    world.say(
+      `the leader is deposed at a write of ${request[0]}, which ${['is lost', 'takes effect', 'is delayed'][fate]}`,
+    )
     stepDown(between(0, 6000))
     throw deposed
   }
@@ -71,7 +93,8 @@ export function createLeader(world: World, checker: Checker, faults: { deposeRat
     isPlacementDue = false
     const absent = [...placement.look(view).on.keys()].filter((id) => !view.machines.has(id))
     const tasks = runSync(placement.plan(new Set(absent.filter((id) => lossConfirmedAtMs(id) > timeline.nowMs))))
-    for (const write of planDataRecords(view, placement.unitsWithSettings(), 0)) await swapDataRecord(registry.engine.keys, write)
+    for (const write of planDataRecords(view, placement.unitsWithSettings(), 0))
+      await swapDataRecord(registry.engine.keys, write)
     const homes = tasks.map((task) => homesBeforeTask(view, task, placement.unitByName(task.unit)))
     for (const [at, task] of tasks.entries()) {
       world.say(`${task.kind} ${task.unit} ${task.machine}: ${task.reason}`)
@@ -131,14 +154,17 @@ export function createLeader(world: World, checker: Checker, faults: { deposeRat
     checkAtRest(scopes: Iterable<`application ${string}` | `group ${string}`>): void {
       if (current === undefined || current.agenda.nextWakeAtMs() <= timeline.nowMs + 1000) return
       for (const scope of scopes) current.agenda.wakeAt(scope, 0)
-      const [write] = runSync(current.plan(world.view(), timeline.nowMs, timeline.nowMs)).flatMap(([, writes]) => writes)
+      const [write] = runSync(current.plan(world.view(), timeline.nowMs, timeline.nowMs)).flatMap(
+        ([, writes]) => writes,
+      )
       if (write !== undefined) violated('the leader misses no change', describe(write))
     },
   }
 }
 
 function describe(write: Write): string {
-  if (write.kind === 'application') return `${write.name} is ${write.after?.state ?? 'gone'} ${JSON.stringify(write.after?.rollbackFailure ?? write.after?.revisions.at(-1)?.failure) ?? ''}`
+  if (write.kind === 'application')
+    return `${write.name} is ${write.after?.state ?? 'gone'} ${JSON.stringify(write.after?.rollbackFailure ?? write.after?.revisions.at(-1)?.failure) ?? ''}`
   if (write.kind === 'steps') {
     const steps = write.after?.steps.map(({ kind, unit, machine, cause }) => `${kind} ${unit} ${machine} (${cause})`)
     return `steps of ${write.group}: ${steps?.join(', ') || 'none'}; ${write.after?.waitsFor ?? ''}`

@@ -19,20 +19,44 @@ export async function simulateRollout(seed: number): Promise<SimOutcome> {
   const { timeline, between, chance, pick } = world
   const shape = drawShape(world)
   world.say(JSON.stringify(shape))
-  world.machines.push(...Array.from({ length: between(3, 5) }, (_, at) => ({ id: `m${at + 1}`, isOn: true, isConnected: false, isSick: false, processes: new Map() })))
+  world.machines.push(
+    ...Array.from({ length: between(3, 5) }, (_, at) => ({
+      id: `m${at + 1}`,
+      isOn: true,
+      isConnected: false,
+      isSick: false,
+      processes: new Map(),
+    })),
+  )
   const checker = createChecker(world, shape)
   const agents = world.machines.map((machine) => createAgent(world, machine, checker.beforeStart))
   const faults = { deposeRate: pick([0, 0.01, 0.05]) ?? 0 }
   const leader = createLeader(world, checker, faults)
   world.onChange(({ keys }) => {
-    const isWaiting = ({ machine }: Agent) => [...machine.processes.values()].some(({ phase }) => phase === 'held' || phase === 'loaded')
+    const isWaiting = ({ machine }: Agent) =>
+      [...machine.processes.values()].some(({ phase }) => phase === 'held' || phase === 'loaded')
     const isForAll = keys.some(({ kind }) => kind !== 'unit-state' && kind !== 'steps' && kind !== 'application')
     for (const agent of agents) if (isForAll || isWaiting(agent)) agent.wake()
   })
 
   const operator = createOperator(world, shape)
   const actions = { ...operator, ...createFaults(world, agents, leader, checker.noteSickness) }
-  const mix = ['apply', 'apply', 'apply', 'scale', 'promote', 'request', 'stop', 'drain', 'drain', 'lose', 'lose', 'outage', 'outage', 'sicken'] as const
+  const mix = [
+    'apply',
+    'apply',
+    'apply',
+    'scale',
+    'promote',
+    'request',
+    'stop',
+    'drain',
+    'drain',
+    'lose',
+    'lose',
+    'outage',
+    'outage',
+    'sicken',
+  ] as const
   for (let count = between(2, 7); count > 0; count--) {
     const name = pick(mix) ?? 'apply'
     timeline.after(between(5000, faultPhaseMs - 20_000), () => world.store.isUp && actions[name]())
@@ -79,7 +103,9 @@ function createOperator(world: World, shape: Shape) {
       const number = revisions.length + 1
       const draw = () => `${number > 1 && chance(0.3) ? pick(['never', 'crash', 'fail']) : 'good'}-${number}`
       const groups = shape.groups.filter((name) => !/^(?:edge|side)/.test(name) || chance(0.85))
-      versions = Object.fromEntries(groups.map((name) => [name, chance(name === 'web@.service' ? 0.8 : 0.4) ? draw() : (versions[name] ?? draw())]))
+      versions = Object.fromEntries(
+        groups.map((name) => [name, chance(name === 'web@.service' ? 0.8 : 0.4) ? draw() : (versions[name] ?? draw())]),
+      )
       const isRecounted = chance(0.2)
       if (isRecounted) replicas = between(1, 4)
       if (chance(0.2)) note += 1
@@ -87,7 +113,9 @@ function createOperator(world: World, shape: Shape) {
       world.revisions.set(sha256, revisionOf(shape, versions, { replicas, note }))
       say(`apply revision ${number}: ${JSON.stringify(versions)}, Replicas=${replicas}, note ${note}`)
       const record = { number, sha256, atMs: 0, user: 'operator', cause: 'apply' }
-      void registry.api.keys.application('shop').put({ state: 'rolling', revisions: [...revisions, record], good, scale: isRecounted ? {} : scale })
+      void registry.api.keys
+        .application('shop')
+        .put({ state: 'rolling', revisions: [...revisions, record], good, scale: isRecounted ? {} : scale })
     },
     scale(): void {
       const count = between(1, 5)
@@ -119,12 +147,18 @@ function createOperator(world: World, shape: Shape) {
       const { id = '' } = pick(world.machines) ?? {}
       say(`drain ${id}`)
       void registry.api.setCordon(id, { drain: true })
-      if (chance(0.7)) world.timeline.after(between(5000, 40_000), () => void world.write(keyspace.cordon(id), undefined))
+      if (chance(0.7))
+        world.timeline.after(between(5000, 40_000), () => void world.write(keyspace.cordon(id), undefined))
     },
   }
 }
 
-function createFaults(world: World, agents: readonly Agent[], leader: ReturnType<typeof createLeader>, onSickness: () => void) {
+function createFaults(
+  world: World,
+  agents: readonly Agent[],
+  leader: ReturnType<typeof createLeader>,
+  onSickness: () => void,
+) {
   const { timeline, between, chance, pick, say } = world
   return {
     lose(): void {

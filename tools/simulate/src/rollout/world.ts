@@ -37,7 +37,9 @@ export function createWorld(seed: number) {
   const random = seededRandom(seed)
   const entries = new Map<Key, KvEntry>()
   const reader = createClusterViewReader(keyspace)
-  const listeners: ((change: { keys: ReturnType<typeof keyspace.parse>[] } & ReturnType<typeof reader.takeChanged>) => void)[] = []
+  const listeners: ((
+    change: { keys: ReturnType<typeof keyspace.parse>[] } & ReturnType<typeof reader.takeChanged>,
+  ) => void)[] = []
   const transcript: string[] = []
   let changed = new Set<Key>()
   let revision = 0 as StoreRevision
@@ -46,7 +48,9 @@ export function createWorld(seed: number) {
   const holds = (found: KvEntry | undefined, onlyIf: Precondition | undefined): boolean => {
     if (onlyIf === undefined) return true
     if (onlyIf.kind === 'value') return found?.value === onlyIf.value
-    return onlyIf.kind === 'revision' ? found?.revision === onlyIf.revision : (found === undefined) === (onlyIf.kind === 'absent')
+    return onlyIf.kind === 'revision'
+      ? found?.revision === onlyIf.revision
+      : (found === undefined) === (onlyIf.kind === 'absent')
   }
 
   /** Sets a key, or deletes it for `undefined`. No key expires by itself. */
@@ -63,7 +67,10 @@ export function createWorld(seed: number) {
   /** A connection whose writes go through `send`. By default they take effect before the call returns. */
   const connect = (send: typeof write = write): Kv => ({
     get: async (key) => entries.get(key),
-    range: async (prefix) => ({ revision, entries: [...entries.values()].filter(({ key }) => key.startsWith(`${prefix}/`)) }),
+    range: async (prefix) => ({
+      revision,
+      entries: [...entries.values()].filter(({ key }) => key.startsWith(`${prefix}/`)),
+    }),
     put: async (key, value, options) => send(key, value, options?.onlyIf),
     delete: async (key, options) => send(key, undefined, options?.onlyIf),
     deletePrefix: () => Promise.reject(new Error('the leader deletes single keys only')),
