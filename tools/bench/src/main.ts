@@ -11,7 +11,7 @@ import { benchKv, kvBenchCases, kvBenchCasesFor } from './kv/kv.ts'
 import { benchSteady } from './kv/steady.ts'
 import { benchOverlay, overlayBenchCases } from './overlay/overlay.ts'
 import { benchReaction, reactionBenchCases } from './reaction/reaction.ts'
-import { benchHealthChecks } from './rollout/health-checks.ts'
+import { benchRollout, rolloutBenchCases } from './rollout/rollout.ts'
 import { benchScale, scaleBenchCases } from './scale/scale.ts'
 import { benchScheduler, schedulerBenchCases } from './scheduler/scheduler.ts'
 import { benchStart } from './start/start.ts'
@@ -50,8 +50,9 @@ scale      a large cluster of whole daemons: start, idle, a lost machine, a powe
 reaction   how soon a unit is active after a start and after a power cut, on systemd machines; needs root
   --only PART     ${reactionBenchCases.join(', ')}; CLUSTER_LAB_STORE chooses the store
   --rounds N      as above
-rollout    what health checks cost an idle machine
-  --seconds N     how long to measure (at least 10)
+rollout    the time that a step of an update adds, the writes for a global unit, and the cost of health checks
+  --only PART     ${rolloutBenchCases.join(', ')}
+  --rounds N, --machines N, --seconds N   as above; "checks" takes at least 10 s
 scheduler  placing units, reacting to changes, explaining and predicting
   --only PART     ${schedulerBenchCases.join(', ')}
   --rounds N      as above
@@ -134,9 +135,9 @@ const benches: Readonly<Record<string, Bench>> = {
     run: (only, { rounds }, context) => benchReaction({ parts: chosen(reactionBenchCases, only), rounds }, context),
   },
   rollout: {
-    title: 'rollout: health checks',
-    parts: [],
-    run: (_, numbers, context) => benchHealthChecks(numbers, context),
+    title: 'rollout: steps of updates, and health checks',
+    parts: rolloutBenchCases,
+    run: (only, numbers, context) => benchRollout({ ...numbers, parts: chosen(rolloutBenchCases, only) }, context),
   },
   scheduler: {
     title: 'scheduler: placing units, reacting to changes, explaining and predicting',

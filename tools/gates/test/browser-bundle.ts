@@ -7,6 +7,7 @@ import { projectRoot } from './workspace-copy.ts'
 export const browserLibraries = {
   '@cluster/unit-file': ['@cluster/unit-file'],
   '@cluster/scheduler': ['@cluster/scheduler'],
+  '@cluster/rollout': ['@cluster/rollout'],
   '@cluster/fleet-ops': ['@cluster/fleet-ops'],
   '@cluster/fleet-api': ['@cluster/fleet-api/browser'],
   '@cluster/kv': ['@cluster/kv'],

@@ -9,6 +9,7 @@ import { program } from './browser-program.ts'
 const names: readonly BrowserLibrary[] = [
   '@cluster/unit-file',
   '@cluster/scheduler',
+  '@cluster/rollout',
   '@cluster/fleet-ops',
   '@cluster/fleet-api',
   '@cluster/kv',

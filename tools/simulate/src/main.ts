@@ -4,7 +4,8 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { nearestWord } from '@cluster/prelude'
 import { bundleSimulation } from './bundle.ts'
-import { type PlantedBug, plantedBugs } from './planted-bugs.ts'
+import { type PlantedBug, plantedBugs as storeBugs } from './planted-bugs.ts'
+import { rolloutBugs } from './rollout/planted-bugs.ts'
 import { runSeeds, type SeedsRun } from './run-seeds.ts'
 import type { RangeResult } from './seed-worker.ts'
 
@@ -14,7 +15,8 @@ const usage = `usage: npm run simulate -- [--seeds N | --minutes M] [--from S] [
 
 Each seed is one run of a cluster under random faults, in virtual time. Stops at the first seed that violates an
 invariant, prints its transcript, and exits with 1. --plant puts a known bug into the code: then finding it is success.
-With several bugs, or all, they are tried one after the other, and the first seed that finds each is printed.`
+With several bugs, or all, they are tried one after the other, and the first seed that finds each is printed.
+--rollouts, with any of these, simulates the updates of an application instead of the store.`
 
 const print = (line: string): void => {
   process.stdout.write(`${line}\n`)
@@ -28,6 +30,7 @@ const { values } = parseArgs({
     seed: { type: 'string' },
     workers: { type: 'string', default: String(availableParallelism()) },
     plant: { type: 'string' },
+    rollouts: { type: 'boolean', default: false },
     list: { type: 'boolean', default: false },
     help: { type: 'boolean', short: 'h', default: false },
   },
@@ -38,6 +41,7 @@ const numbers = [
   values.seed ?? values.from,
   values.workers,
 ].map(Number)
+const plantedBugs = values.rollouts ? rolloutBugs : storeBugs
 const names = plantedBugs.map(({ name }) => name)
 const wanted = values.plant === 'all' ? names : (values.plant?.split(',') ?? [])
 const unknown = wanted.find((name) => !names.includes(name))
@@ -68,6 +72,7 @@ async function run(planted: PlantedBug | undefined): Promise<SeedsRun & { readon
   let toldAt = 0
   const count = values.minutes === undefined ? seeds : Number.POSITIVE_INFINITY
   const found = await runSeeds(simulation, {
+    subject: values.rollouts ? 'rollouts' : undefined,
     first: from,
     count,
     workerCount,
@@ -111,5 +116,7 @@ function show({ seed, outcome }: NonNullable<RangeResult['failed']>): void {
   const lastMessages = new Set(transcript.filter(isMessage).slice(-messagesShown))
   for (const line of transcript) if (!isMessage(line) || lastMessages.has(line)) print(line)
   print(`\nseed ${seed}, after ${(atMs / 1000).toFixed(3)} s: ${violation}`)
-  print(`again: npm run simulate -- --seed ${seed}${bug === undefined ? '' : ` --plant ${bug.name}`}`)
+  print(
+    `again: npm run simulate -- ${values.rollouts ? '--rollouts ' : ''}--seed ${seed}${bug === undefined ? '' : ` --plant ${bug.name}`}`,
+  )
 }

@@ -4,9 +4,7 @@ import type { RangeResult, SeedRange } from './seed-worker.ts'
 
 export type SeedsRun = { readonly seeds: number; readonly entries: number; readonly failed: RangeResult['failed'] }
 
-export type SeedsPlan = {
-  readonly first: number
-  readonly count: number
+export type SeedsPlan = SeedRange & {
   readonly workerCount: number
   /** Asked before each range. */
   readonly isTimeUp: () => boolean
@@ -20,7 +18,7 @@ const maxYoungGenerationSizeMb = 192
 
 export async function runSeeds(
   simulation: string,
-  { first, count, workerCount, isTimeUp, onProgress }: SeedsPlan,
+  { subject, first, count, workerCount, isTimeUp, onProgress }: SeedsPlan,
 ): Promise<SeedsRun> {
   const end = first + count
   let [next, seeds, entries] = [first, 0, 0]
@@ -34,7 +32,7 @@ export async function runSeeds(
           worker.terminate().then(() => resolve(), reject)
           return
         }
-        const range: SeedRange = { first: next, count: Math.min(seedsPerRange, end - next) }
+        const range: SeedRange = { subject, first: next, count: Math.min(seedsPerRange, end - next) }
         next += range.count
         worker.postMessage(range)
       }

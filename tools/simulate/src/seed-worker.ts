@@ -1,9 +1,11 @@
 /** A worker that simulates a range of seeds in order, and reports the results. */
 import { parentPort } from 'node:worker_threads'
 import { type SimOptions, type SimOutcome, simulate } from '@cluster/testing/sim'
+import { simulateRollout } from './rollout/simulate-rollout.ts'
 import { simulateStore } from './store/simulate-store.ts'
 
-export type SeedRange = { readonly first: number; readonly count: number }
+/** `subject`: what is simulated; by default the store. */
+export type SeedRange = { readonly first: number; readonly count: number; readonly subject?: 'rollouts' | undefined }
 
 export type RangeResult = SeedRange & {
   readonly entries: number
@@ -11,13 +13,14 @@ export type RangeResult = SeedRange & {
   readonly failed: { readonly seed: number; readonly outcome: SimOutcome } | undefined
 }
 
-parentPort?.on('message', async ({ first, count }: SeedRange) => parentPort?.postMessage(await runRange(first, count)))
+parentPort?.on('message', async (range: SeedRange) => parentPort?.postMessage(await runRange(range)))
 
 /** Every fourth seed simulates the whole store, which takes longer. The others simulate only consensus. */
-const runSeed = async (seed: number, options?: SimOptions): Promise<SimOutcome> =>
+const runStoreSeed = async (seed: number, options?: SimOptions): Promise<SimOutcome> =>
   seed % 4 === 0 ? simulateStore(seed / 4, options) : simulate(seed, options)
 
-async function runRange(first: number, count: number): Promise<RangeResult> {
+async function runRange({ first, count, subject }: SeedRange): Promise<RangeResult> {
+  const runSeed = subject === 'rollouts' ? simulateRollout : runStoreSeed
   let entries = 0
   for (let seed = first; seed < first + count; seed += 1) {
     const outcome = await runSeed(seed)

@@ -3,6 +3,7 @@ import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
 import { bundleSimulation, plant } from '../src/bundle.ts'
 import { plantedBugs } from '../src/planted-bugs.ts'
+import { rolloutBugs } from '../src/rollout/planted-bugs.ts'
 import { runSeeds } from '../src/run-seeds.ts'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))
@@ -14,7 +15,7 @@ const until = (count: number) => ({
   onProgress: () => undefined,
 })
 
-it.each(plantedBugs)('$name fits the code as it is', (bug) => {
+it.each([...plantedBugs, ...rolloutBugs])('$name fits the code as it is', (bug) => {
   const source = readFileSync(`${root}${bug.file}`, 'utf8')
   expect(plant(source, bug)).not.toBe(source)
 })

@@ -125,7 +125,7 @@ const membersOn = ({ members }: Ledger, unit: string, machine: string | undefine
 
 /** The other units that a step takes down: the companions of a move, or the units that systemd restarts with this one. */
 function interruptedUnits({ cluster }: Round, { unit, machine }: Member, { kind }: Step): readonly string[] {
-  if (kind === 'move') return cluster.companionsOf(unit.name).filter((name) => name !== unit.name)
+  if (kind === 'move') return cluster.companionsOf(unit.name)
   const found = new Set([unit.name])
   for (const name of found) {
     for (const dependent of cluster.dependentsOf(name)) {

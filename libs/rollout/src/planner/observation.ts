@@ -85,7 +85,7 @@ export type Observation = {
   ) => boolean
   /** Whether the scheduler finds a machine for this unit, without taking one that another unit needs. */
   readonly canPlace: (name: string, text: UnitText) => boolean
-  /** The units that move with a unit, because `MachineOf=` ties them to it. */
+  /** The other units that move with a unit, because `MachineOf=` ties them to it. */
   readonly companionsOf: (unit: string) => readonly string[]
   /** The units that systemd restarts with this one if they share its machine: they name it in `Requires=` or the like. */
   readonly dependentsOf: (unit: string) => Iterable<string>

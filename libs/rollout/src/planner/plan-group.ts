@@ -67,7 +67,9 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
     writes: spareWrites,
   } = demands.planSpares({
     doStepsWait: asked.some(({ member }) => !isDown(member) && !surplus.includes(member)),
-    areStepsUnderWay: members.some((member) => going.has(member)),
+    areStepsUnderWay: [...going.keys(), ...asked.map(({ member }) => member)].some(
+      (member) => !surplus.includes(member),
+    ),
   })
   const busy = new Set([...going.keys(), ...asked.filter(({ member }) => isDown(member)).map(({ member }) => member)])
   const eligible = [...members, ...spares].filter(

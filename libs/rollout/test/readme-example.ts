@@ -1,0 +1,13 @@
+import { buildRevision, createSourceTree, groupMembers, unavailableLimit } from '@cluster/rollout'
+import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
+
+const web = '[Service]\nExecStart=/usr/bin/shop\nRestart=always\n[X-Fleet]\nReplicas=8\nPort=auto\nMaxUnavailable=25%\n'
+const built = buildRevision({ name: 'shop', files: createSourceTree({ 'web@.service': web }) })
+
+for (const group of built.ok ? built.value.revision.groups : []) {
+  const { maxUnavailable, maxSurge } = readFleetSettings(group.name, readOptionsOrEmpty(group.text))
+  const { length } = groupMembers(group, {})
+  console.log(
+    `${group.name}: ${length} members, ${unavailableLimit(maxUnavailable, length)} at a time, ${maxSurge} spare`,
+  )
+}

@@ -1,0 +1,345 @@
+import { describe, expect, it } from 'vitest'
+import type { RevisionGroup } from '../src/index.ts'
+import { createFakeCluster, group } from './fake-cluster.ts'
+
+const web = (version: string, ...lines: string[]) => group('web@', version, ...lines)
+const job = (version: string) => group('migrate', version, '[Service]\nType=oneshot')
+const starts = (version: string, ...numbers: number[]) => numbers.map((number) => `start web@${number} ${version}`)
+
+function clusterWith(...groups: RevisionGroup[]) {
+  const cluster = createFakeCluster()
+  cluster.apply(...groups)
+  expect(cluster.application().state).toBe('done')
+  return cluster
+}
+
+describe('an update', () => {
+  it('starts a spare, replaces one member at a time where it is, and removes the spare', () => {
+    const cluster = clusterWith(web('v1', 'MaxSurge=1'))
+    const places = () => [1, 2, 3].map((number) => cluster.units.get(`web@${number}.service`)?.machine)
+    const [before, ready, spares] = [places(), new Set<number>(), new Set<string>()]
+    cluster.commit([web('v2', 'MaxSurge=1')])
+    const log = cluster.pass(60, () => {
+      ready.add(cluster.readyCount('web'))
+      for (const spare of cluster.steps.get('web@.service')?.spares ?? []) spares.add(spare)
+    })
+    expect(log).toEqual([...starts('v2', 4, 1, 2, 3), 'stop web@4'])
+    expect([Math.min(...ready), places(), [...spares]]).toEqual([3, before, ['web@4.service']])
+    expect(cluster.application()).toMatchObject({
+      state: 'done',
+      good: 2,
+      revisions: [{ outcome: 'done' }, { outcome: 'done' }],
+    })
+    expect(cluster.steps.size).toBe(0)
+  })
+
+  it('has the same course if a new leader takes over every few seconds', () => {
+    const cluster = clusterWith(web('v1', 'MaxSurge=1'))
+    cluster.commit([web('v2', 'MaxSurge=1')])
+    const log = cluster.pass(200, () => cluster.state.nowMs % 7000 === 0 && cluster.timers.clear())
+    expect([log, cluster.application().state]).toEqual([[...starts('v2', 4, 1, 2, 3), 'stop web@4'], 'done'])
+  })
+
+  it('goes on without a spare that fits nowhere, unless MaxUnavailable=0', () => {
+    const cluster = clusterWith(web('v1', 'MaxSurge=1'))
+    cluster.state.hasRoom = false
+    expect(cluster.apply(web('v2', 'MaxSurge=1'))).toEqual(starts('v2', 1, 2, 3))
+    expect(cluster.apply(web('v3', 'MaxSurge=1', 'MaxUnavailable=0'))).toEqual([])
+    expect(cluster.waitsFor('web@')).toBe('the step would take 1 of web@.service down, and MaxUnavailable=0')
+  })
+
+  it('gives changed settings to all members at once, and restarts nothing', () => {
+    const cluster = clusterWith(web('v1', 'MaxSurge=1'), group('edge', 'v1', 'Global=true'))
+    cluster.commit([web('v1', 'MaxSurge=1', 'MinReadySec=1'), group('edge', 'v1', 'Global=true', 'MinReadySec=1')])
+    cluster.pass(1)
+    expect([...cluster.units.values()].every(({ text }) => text.includes('MinReadySec=1'))).toBe(true)
+    expect([cluster.pass(10), cluster.application().state]).toEqual([[], 'done'])
+  })
+
+  it('updates groups in the order of their starts, rolls them back in reverse, and removes last', () => {
+    const site = (version: string) => ({ ...web(version, 'StartAfter=db.service'), replicas: 1 })
+    const proxy = (version: string) => group('proxy', version, '[Unit]\nAfter=web@1.service')
+    const cluster = clusterWith(group('db', 'v1'), group('mail', 'v1'), proxy('v1'), site('v1'))
+    expect(cluster.apply(group('db', 'v2'), proxy('bad'), site('v2'))).toEqual(
+      ['db v2', 'web@1 v2', 'proxy bad', 'proxy v1', 'web@1 v1', 'db v1'].map((start) => `start ${start}`),
+    )
+    expect(cluster.apply(group('db', 'v3'), proxy('v1'), site('v3'))).toEqual([
+      'start db v3',
+      'start web@1 v3',
+      'stop mail',
+    ])
+  })
+
+  it('loads a later group early if an earlier one must be placed with it', () => {
+    const cluster = createFakeCluster()
+    cluster.commit([group('app', 'v1', '[Unit]\nAfter=volume.service'), group('volume', 'v1', 'MachineOf=app.service')])
+    expect([cluster.pass(2), cluster.units.get('app.service')?.targetState]).toEqual([['start volume v1'], 'loaded'])
+    expect([cluster.pass(20), cluster.application().state]).toEqual([['start app v1'], 'done'])
+  })
+
+  it('is not held up by groups that name each other', () => {
+    clusterWith(group('a', 'v1', '[Unit]\nAfter=b.service'), group('b', 'v1', '[Unit]\nAfter=a.service'))
+  })
+
+  it('takes a member that is not ready first, and without a budget', () => {
+    const cluster = clusterWith(web('v1', 'MaxSurge=1'))
+    cluster.sick.add('web@2.service').add('web@3.service')
+    cluster.pass(1)
+    cluster.sick.clear()
+    expect(cluster.apply(web('v2', 'MaxSurge=1'))).toEqual([...starts('v2', 2, 3, 4, 1), 'stop web@4'])
+  })
+
+  it('waits with a reason while a member is lost, and goes on when forced', () => {
+    const cluster = clusterWith(web('v1'))
+    cluster.machines.set('m3', 'lost')
+    cluster.apply(web('v2'))
+    expect([cluster.application().state, cluster.waitsFor('web@')]).toEqual([
+      'rolling',
+      'web@3.service is on m3, which is lost, and MaxUnavailable=1',
+    ])
+    cluster.change({ isForced: true })
+    const ready: number[] = []
+    expect(cluster.pass(60, () => ready.push(cluster.readyCount('web')))).toEqual(starts('v2', 1, 2))
+    expect([cluster.application().state, Math.min(...ready)]).toEqual(['done', 2])
+  })
+
+  it('neither fails nor takes a step while the states are missing', () => {
+    const cluster = clusterWith(web('v1'))
+    cluster.commit([web('v2')])
+    cluster.pass(2)
+    cluster.state.isSilent = true
+    expect([cluster.pass(600), cluster.application().state]).toEqual([[], 'rolling'])
+  })
+
+  it('counts in the groups that systemd restarts with the member', () => {
+    const cluster = createFakeCluster()
+    cluster.apply(group('db', 'v1'))
+    cluster.put('api@1', group('api@', 'v1', '[Unit]\nRequires=db.service', 'MachineOf=db.service'))
+    cluster.put('api@2', group('api@', 'bad'))
+    cluster.pass(5)
+    expect([cluster.apply(group('db', 'v2')), cluster.waitsFor('db')]).toEqual([
+      [],
+      'api@2.service is not ready, and MaxUnavailable=1',
+    ])
+  })
+})
+
+describe('a failed update', () => {
+  it.each([
+    ['bad', { text: 'not ready after 120 s: GET /: 500' }],
+    ['dies', { text: 'exited with status 1', log: ['out of luck'] }],
+    ['unfetchable', { text: 'no such image' }],
+  ])('of version %s ends on the spare, with its reason', (version, failure) => {
+    const cluster = clusterWith(web('v1', 'MaxSurge=1'))
+    expect(cluster.apply(web(version, 'MaxSurge=1')).filter((line) => !line.includes('web@4'))).toEqual([])
+    expect(cluster.application()).toMatchObject({
+      state: 'rolled-back',
+      good: 1,
+      revisions: [{}, { outcome: 'rolled-back', failure: { unit: 'web@4.service', ...failure } }],
+    })
+    expect(cluster.units.has('web@4.service')).toBe(false)
+  })
+
+  it('goes back for the changed members only, the broken one first, one at a time and without a canary', () => {
+    const cluster = clusterWith({ ...web('v1', 'Canary=1'), replicas: 4 })
+    cluster.apply({ ...web('v2', 'Canary=1'), replicas: 4 })
+    cluster.change({ state: 'rolling', isPromoted: true })
+    const ready: number[] = []
+    const log = cluster.pass(300, () => {
+      if (cluster.units.get('web@3.service')?.text.includes('v2')) cluster.sick.add('web@3.service')
+      else cluster.sick.clear()
+      ready.push(cluster.readyCount('web'))
+    })
+    expect(log).toEqual([...starts('v2', 2, 3), ...starts('v1', 3, 1, 2)])
+    expect([cluster.application().state, Math.min(...ready)]).toEqual(['rolled-back', 3])
+  })
+
+  it('keeps the process of a member whose image cannot be fetched', () => {
+    const cluster = clusterWith(web('v1'))
+    expect([cluster.apply(web('unfetchable')), cluster.application().state]).toEqual([[], 'rolled-back'])
+  })
+
+  it('halts if the rollback fails too, and then still recovers, scales and drains', () => {
+    const cluster = clusterWith(web('v1', 'Recover=restart'))
+    cluster.sick.add('web@1.service')
+    expect(cluster.apply(web('v2', 'Recover=restart'))).toEqual([...starts('v2', 1), ...starts('v1', 1, 1)])
+    expect(cluster.application()).toMatchObject({
+      state: 'halted',
+      revisions: { length: 2 },
+      rollbackFailure: { unit: 'web@1.service' },
+    })
+    cluster.change({ scale: { 'web@.service': 4 } })
+    expect(cluster.pass(5)).toEqual(starts('v1', 4))
+    cluster.sick.clear()
+    cluster.machines.set('m2', 'draining')
+    expect(cluster.pass(30)).toEqual(['stop web@2', ...starts('v1', 2)])
+  })
+
+  it('halts without a good revision, creates nothing after the failed group, and is tried again by a new revision', () => {
+    const cluster = createFakeCluster()
+    const groups = [group('db', 'v1'), web('v1', 'StartAfter=db.service')]
+    cluster.sick.add('db.service')
+    expect([cluster.apply(...groups), cluster.pass(5), cluster.application().state]).toEqual([
+      ['start db v1'],
+      [],
+      'halted',
+    ])
+    cluster.commit(groups)
+    expect(cluster.pass(2)).toEqual(['start db v1'])
+    cluster.sick.clear()
+    expect([cluster.pass(30), cluster.application().state]).toEqual([starts('v1', 1, 2, 3), 'done'])
+  })
+
+  it('leaves a group with AutoRollback=no as it is', () => {
+    const db = (version: string) => group('db', version, 'AutoRollback=no')
+    const site = (version: string) => web(version, 'StartAfter=db.service', 'MaxSurge=1')
+    const cluster = clusterWith(db('v1'), site('v1'))
+    expect([...cluster.apply(db('v2'), site('bad')), ...cluster.pass(30)]).toEqual([
+      'start db v2',
+      'start web@4 bad',
+      'stop web@4',
+    ])
+    expect(cluster.application().state).toBe('rolled-back')
+    expect([cluster.apply(db('bad'), site('v1')), cluster.application().state]).toEqual([['start db bad'], 'halted'])
+  })
+
+  it('of a hook touches no later group, and the rollback does not run the hook', () => {
+    const cluster = clusterWith(job('v1'), web('v1', 'StartAfter=migrate.service'))
+    expect(cluster.apply(job('dies'), web('v2', 'StartAfter=migrate.service'))).toEqual(['start migrate dies'])
+    expect(cluster.units.get('migrate.service')?.text).toContain('v1')
+    cluster.apply(job('v3'))
+    cluster.commit([job('v1')], { cause: 'rollback to 1', isPromoted: true })
+    expect([cluster.pass(10), cluster.application().state]).toEqual([[], 'done'])
+  })
+
+  it('is taken over by the next revision, which begins with the broken member and keeps the good revision', () => {
+    const cluster = clusterWith(web('v1'))
+    cluster.commit([web('bad')])
+    expect(cluster.pass(30)).toEqual(starts('bad', 1))
+    expect(cluster.apply(web('dies'))).toEqual([...starts('dies', 1), ...starts('v1', 1)])
+    expect(cluster.application()).toMatchObject({ state: 'rolled-back', good: 1 })
+  })
+
+  it('removes its new groups, but not a unit that it has taken over', () => {
+    const cluster = clusterWith(web('v1'))
+    cluster.put('old', group('old', 'v1', 'MaxUnavailable=2'))
+    cluster.pass(2)
+    expect(
+      cluster.apply(group('new', 'v1'), group('old', 'v1'), web('dies')).filter((line) => !line.includes('web')),
+    ).toEqual(['start new v1', 'stop new'])
+    expect(cluster.owners.get('old.service')).toBe('shop')
+  })
+})
+
+describe('a canary', () => {
+  it('pauses the update until it is promoted, and new instances get the good text meanwhile', () => {
+    const cluster = clusterWith(web('v1', 'MaxSurge=1'))
+    expect(cluster.apply(web('v2', 'MaxSurge=1', 'Canary=1'))).toEqual([...starts('v2', 4, 1), 'stop web@4'])
+    cluster.change({ scale: { 'web@.service': 4 } })
+    expect([cluster.pass(300), cluster.application().state]).toEqual([starts('v1', 4), 'paused'])
+    cluster.change({ state: 'rolling', isPromoted: true })
+    expect([cluster.pass(60), cluster.application().state]).toEqual([
+      [...starts('v2', 5, 2, 3, 4), 'stop web@5'],
+      'done',
+    ])
+  })
+
+  it('fails the update if it stops being ready during the pause', () => {
+    const cluster = clusterWith(web('v1'))
+    cluster.apply(web('v2', 'Canary=1'))
+    cluster.sick.add('web@1.service')
+    expect(cluster.pass(125)).toEqual(starts('v1', 1))
+  })
+})
+
+describe('a global unit', () => {
+  const edge = (version: string) => group('edge', version, 'Global=true')
+
+  it('is updated one machine at a time; a machine that joins meanwhile gets the good text first', () => {
+    const cluster = clusterWith(edge('v1'))
+    cluster.commit([edge('v2')])
+    expect(cluster.pass(3)).toEqual(['start edge v2'])
+    cluster.machines.set('m4', 'up')
+    expect([cluster.pass(1), cluster.units.get('edge.service')?.text]).toEqual([
+      ['start edge v1'],
+      expect.stringContaining('v1'),
+    ])
+    expect([cluster.pass(40).length, cluster.units.get('edge.service')?.text]).toEqual([
+      3,
+      expect.stringContaining('v2'),
+    ])
+  })
+
+  it('keeps its text while machines have yet to register again, and does not wait for a lost one', () => {
+    const cluster = clusterWith(edge('v1'))
+    for (const id of cluster.machines.keys()) cluster.machines.set(id, 'missing')
+    expect([cluster.apply(edge('v2')), cluster.application().state]).toEqual([[], 'rolling'])
+    cluster.machines.set('m1', 'up').set('m2', 'up').set('m3', 'lost')
+    cluster.pass(30)
+    expect(cluster.application().state).toBe('done')
+  })
+})
+
+describe('scale', () => {
+  it('restarts nothing, and does not hold up an update', () => {
+    const cluster = clusterWith(web('v1', 'MaxSurge=1'))
+    cluster.commit([web('v2', 'MaxSurge=1')])
+    expect(cluster.pass(10)).toEqual(starts('v2', 4, 1))
+    cluster.change({ scale: { 'web@.service': 5 } })
+    expect([cluster.pass(60), cluster.application().state]).toEqual([
+      [...starts('v2', 5, 6, 2, 3), 'stop web@6'],
+      'done',
+    ])
+  })
+
+  it('goes down only when the remaining members are ready', () => {
+    const cluster = clusterWith(web('v1'))
+    cluster.sick.add('web@1.service').add('web@3.service')
+    cluster.pass(1)
+    cluster.change({ scale: { 'web@.service': 1 } })
+    expect([cluster.pass(30), cluster.waitsFor('web@')]).toEqual([['stop web@3'], 'web@1.service is not ready'])
+    cluster.sick.clear()
+    expect(cluster.pass(10)).toEqual(['stop web@2'])
+  })
+})
+
+describe('changes by hand', () => {
+  it('a stopped member stays stopped, also through an update under way, until the next apply', () => {
+    const cluster = clusterWith(web('v1'))
+    cluster.commit([web('v2')])
+    cluster.pass(2)
+    cluster.setTargetState('web@3.service', 'loaded')
+    expect([cluster.pass(300), cluster.application().state]).toEqual([['stop web@3', ...starts('v2', 2)], 'done'])
+    expect(cluster.apply(web('v3'))).toEqual(starts('v3', 3, 1, 2))
+  })
+
+  it('another text is put back by steps, and an instance of somebody else is left alone', () => {
+    const cluster = clusterWith(web('v1', 'MaxSurge=1'))
+    cluster.put('web@4', web('theirs'))
+    cluster.put('web@2', web('edited'))
+    expect(cluster.pass(60).slice(-2)).toEqual([...starts('v1', 2), 'stop web@5'])
+    expect(cluster.units.get('web@4.service')?.text).toContain('theirs')
+  })
+})
+
+it('of two applications that claim one unit, the second halts and the first keeps it', () => {
+  const cluster = createFakeCluster()
+  cluster.commit([group('db', 'v1')])
+  cluster.commit([group('db', 'v2')], { name: 'blog' })
+  expect(cluster.pass(60)).toEqual(['start db v1'])
+  expect(cluster.application('blog')).toMatchObject({
+    state: 'halted',
+    revisions: [{ failure: { text: 'it belongs to the application shop' } }],
+  })
+  cluster.applications.set('blog', { ...cluster.application('blog'), state: 'destroying' })
+  expect([cluster.pass(10), [...cluster.applications.keys()]]).toEqual([[], ['shop']])
+})
+
+it('destroy stops dependants first, and ends by deleting the application', () => {
+  const cluster = clusterWith(group('db', 'v1'), { ...web('v1', 'StartAfter=db.service'), replicas: 1 })
+  cluster.change({ state: 'destroying' })
+  expect([cluster.pass(1), cluster.pass(1), cluster.pass(1)]).toEqual([['stop web@1'], ['stop db'], []])
+  expect([cluster.applications, cluster.units, cluster.owners, cluster.steps].map(({ size }) => size)).toEqual([
+    0, 0, 0, 0,
+  ])
+})

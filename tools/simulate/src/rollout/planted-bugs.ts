@@ -1,0 +1,63 @@
+/** Mistakes in rolling updates. The simulation must find each within 500 seeds. */
+import type { PlantedBug } from '../planted-bugs.ts'
+
+const planner = (file: string): string => `libs/rollout/src/planner/${file}.ts`
+
+export const rolloutBugs: readonly PlantedBug[] = [
+  {
+    name: 'step-not-counted',
+    about: 'a member does not count as unavailable in the round in which its step is admitted',
+    file: planner('admission'),
+    find: 'for (const each of hit) takeAway(ledgerOf(groupOf(each.unit.name)), each)',
+    replace: '',
+  },
+  {
+    name: 'follower-not-counted',
+    about: 'a move does not count in the groups of its followers',
+    file: planner('admission'),
+    find: "if (kind === 'move') return cluster.companionsOf(unit.name)",
+    replace: "if (kind === 'move') return []",
+  },
+  {
+    name: 'no-state-is-down',
+    about: 'a member whose state has expired is updated without a budget',
+    file: planner('members'),
+    find: "availability === 'unready' || availability === 'unplaced'",
+    replace: "availability === 'unready' || availability === 'unknown' || availability === 'unplaced'",
+  },
+  {
+    name: 'ready-is-passed',
+    about: 'a spare passes as soon as it is ready',
+    file: planner('member-timer'),
+    find: 'nowMs >= readySinceMs + minReadyMs',
+    replace: 'nowMs >= readySinceMs',
+  },
+  {
+    name: 'missing-is-lost',
+    about: 'a global unit gets its new text while machines have yet to register again after an outage',
+    file: 'libs/fleet/src/rollout/observation.ts',
+    find: '...missingMachines()].sort()',
+    replace: '].sort()',
+  },
+  {
+    name: 'no-deadline-alarm',
+    about: 'the leader does not wake up at a deadline',
+    file: 'libs/fleet/src/rollout/term.ts',
+    find: 'Math.min(wakeAtMs, nextLossAtMs)',
+    replace: 'nextLossAtMs',
+  },
+  {
+    name: 'hook-ignored',
+    about: 'a group does not wait for the groups before it',
+    file: planner('update-group'),
+    find: 'goal !== undefined && blockedBy === undefined',
+    replace: 'goal !== undefined',
+  },
+  {
+    name: 'home-ignored',
+    about: 'the scheduler moves a sticky unit off a lost machine',
+    file: 'libs/scheduler/src/rules/constraints.ts',
+    find: 'if (home !== undefined) homes.set(unit.name, home)',
+    replace: '',
+  },
+]

@@ -1,0 +1,19 @@
+import { sampleSize } from '@cluster/testing/support/sample-size'
+import { expect, it } from 'vitest'
+import { simulateRollout } from '../src/rollout/simulate-rollout.ts'
+
+it('rollouts under random faults violate no invariant, and reach every state and kind of step', async () => {
+  const reached = new Set<string>()
+  for (let seed = 1; seed <= sampleSize(400); seed++) {
+    const outcome = await simulateRollout(seed)
+    expect(outcome.violation, `npm run simulate -- --rollouts --seed ${seed}`).toBeUndefined()
+    for (const situation of outcome.reached) reached.add(situation)
+  }
+  const states = ['done', 'paused', 'rolled-back', 'halted', 'destroyed']
+  const steps = ['update', 'move', 'restart', 'recover-restart', 'recover-move']
+  expect([...reached]).toEqual(expect.arrayContaining([...states, ...steps, 'late-write']))
+}, 120_000)
+
+it('the same seed gives the same rollout', async () => {
+  expect(await simulateRollout(7)).toEqual(await simulateRollout(7))
+})
