@@ -13,7 +13,7 @@ import { type BrowserLibrary, bundleLibrary } from './browser-bundle.ts'
 const limits: readonly (readonly [BrowserLibrary, number])[] = [
   ['@cluster/unit-file', 78_000],
   ['@cluster/scheduler', 30_000],
-  ['@cluster/rollout', 1],
+  ['@cluster/rollout', 113_000],
   ['@cluster/fleet-ops', 71_500],
   ['@cluster/fleet-api', 15_800],
   ['@cluster/kv', 6_200],
