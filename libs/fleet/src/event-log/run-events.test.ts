@@ -67,3 +67,9 @@ it.each<readonly [string, readonly Spec[], readonly string[]]>([
   ],
   ['a unit that cannot be loaded', [['inactive', { reason }]], ['failed: status 7']],
 ])('%s', (_, specs, texts) => expect(textsOf(specs)).toEqual(texts))
+
+it('a stop in a shutdown is no failure', () => {
+  const report = { invocation: '1', reason: { kind: 'stopped', text: 'it was stopped on the machine' } }
+  const state = { loadState: 'loaded', activeState: 'inactive', subState: 'dead', machine: 'm', hash: '', report }
+  expect(deriveRunEvents(undefined, state, true).events).toEqual([{ kind: 'stopped', text: 'stopped by the shutdown' }])
+})

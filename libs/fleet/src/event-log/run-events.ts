@@ -16,7 +16,7 @@ export type RunMemory = {
 }
 
 /** The events between what the leader remembers and a new state, and what it remembers then. */
-export function deriveRunEvents(before: RunMemory | undefined, state: UnitState) {
+export function deriveRunEvents(before: RunMemory | undefined, state: UnitState, isShuttingDown = false) {
   const { activeState, subState, report = {} } = state
   const { invocation, reason, health, restarts = 0, restartLoop, job } = report
   const earlier = before?.state.report ?? {}
@@ -48,7 +48,8 @@ export function deriveRunEvents(before: RunMemory | undefined, state: UnitState)
     if (isNews) events.push({ kind: 'waits', text: reason.text })
   } else if (reason !== undefined && isOwnReason && !(isReported && reported?.text === reason.text)) {
     const kind = isDown && invocation !== undefined ? 'ended' : 'failed'
-    events.push({ kind, text: `${kind}: ${reason.text}`, lastLine: reason.log?.at(-1) })
+    if (isShuttingDown && reason.kind === 'stopped') events.push({ kind: 'stopped', text: 'stopped by the shutdown' })
+    else events.push({ kind, text: `${kind}: ${reason.text}`, lastLine: reason.log?.at(-1) })
     reported = { invocation, text: reason.text }
   } else if (reason === undefined && isDown && !isReported && job?.result !== 'running') {
     const wasRunning = before !== undefined && !hasEnded(before.state.activeState)
