@@ -307,7 +307,7 @@ describe('apply', () => {
 
   it('with --force waits for a machine, and says so', async () => {
     const world = await worldWith({ 'shop/mail.service': `${mail}MachineMetadata=disk=tape\n` })
-    const { exit, stdout, stderr } = await type(world, 'apply --force --timeout 5 shop/')
+    const { exit, stdout, stderr } = await type(world, 'apply --force --timeout 9 shop/')
     expect([exit, stdout, stderr]).toEqual([
       1,
       expect.stringMatching(/mail.service.*(no|a) machine/),
@@ -388,6 +388,29 @@ it('scale waits for the instances, and its count holds until the line Replicas= 
     expect.stringContaining('was scaled to 1'),
     4,
   ])
+})
+
+it('scale down after a rollback waits until the instance has stopped, and a long update is not called stuck', async () => {
+  const world = await deployed()
+  world.files.set('shop/web@.service', web('dies'))
+  await type(world, 'apply shop/')
+  expect([(await type(world, 'scale web@ 1')).exit, running(world)]).toEqual([0, ['web@1 web']])
+  world.files.set('shop/db.service', db().replace('MinReadySec=1', 'MinReadySec=8\nReadyTimeoutSec=9'))
+  world.files.set('shop/web@.service', web('second', 'MinReadySec=8', 'StartAfter=db.service'))
+  const stuck = new Set<unknown>()
+  world.meanwhile = async () => stuck.add((await world.cluster.client.listApplications())[0]?.isStuck)
+  expect([(await type(world, 'apply shop/')).exit, [...stuck]]).toEqual([0, [undefined]])
+})
+
+it('apply starts a member that was stopped with systemctl', async () => {
+  const world = await deployed({ 'shop/mail.service': mail })
+  await world.cluster
+    .machine(world.cluster.runsOn('mail.service')[0] ?? 0)
+    .systemd.open()
+    .stop('mail.service')
+  await advance(world, 5000)
+  expect(await type(world, 'diff shop/')).toMatchObject({ exit: 1, stdout: expect.stringContaining('stopped by hand') })
+  expect([(await type(world, 'apply shop/')).exit, running(world)]).toEqual([0, ['mail mail']])
 })
 
 it('scale exits with 1 if a new instance does not get ready', async () => {

@@ -136,6 +136,7 @@ export const status = wireObject({
   wanted: withOpenApiDescription('The revision that the members are to have', count),
   good: withOpenApiDescription('The last revision that was done', optionalCount),
   rollbackFailure: failure,
+  isStuck: withOpenApiDescription('An update waits, and no member has come up within ReadyTimeoutSec=', flag),
   groups: v.array(
     wireObject({
       name: text,

@@ -73,6 +73,11 @@ describe('a commit', () => {
     ['an empty instance', content({ ...web(), instances: [{ instance: '' }] }), /no instance/],
     ['a group twice', content(web(), web()), /twice/],
     ['a billion replicas', content({ ...web(), replicas: 1e9 }), /more than 10000/],
+    [
+      '9,999 copies of a long text',
+      content({ ...web(1, `MachineMetadata=a=${'b'.repeat(2000)}`), replicas: 9999 }),
+      /all instances/,
+    ],
     ['File= without its file set', content(web(1, 'File=a')), /FileSet=/],
     ['a source outside its directory', { ...content(web()), sources: [{ path: '../a' }] }, /leaves/],
   ])('with %s is refused, and writes nothing', async (_, revision, message) => {
@@ -338,6 +343,21 @@ describe('a blob', () => {
     for (const [sha256, { revision }] of await blobs.readIndex())
       if (sha256 === file) await collector.remove(file, revision)
     expect([await client.findMissingBlobs([file]), await client.getBlob(file)]).toEqual([[], btoa('a file')])
+  })
+
+  it('that was deleted or changed in the store is asked for again', async () => {
+    await using cluster = await startCluster({ size: 1 })
+    const { client, store } = cluster
+    const [fileSet, file] = await fileSetOf(client, 'a file')
+    const commit = () =>
+      client.commitApplication('shop', { revision: content(web(1, `FileSet=${fileSet}`)), basedOn: 0 })
+    await store.delete(keyspace.blob(fileSet))
+    expect([await commit(), await client.findMissingBlobs([fileSet, file])]).toEqual(['missing-blobs', [fileSet]])
+    await fileSetOf(client, 'a file')
+    await store.put(keyspace.blob(file), btoa('another'))
+    expect([await commit(), await client.findMissingBlobs([fileSet, file])]).toEqual(['missing-blobs', [file]])
+    await upload(client, 'a file')
+    expect([await commit(), await client.getBlob(file)]).toMatchObject([{ revision: 1 }, btoa('a file')])
   })
 
   it('comes along to another store', async () => {

@@ -156,9 +156,11 @@ export async function followApplication(
 function progressText(status: ApplicationStatus | undefined): string {
   if (status === undefined) return 'the cluster does not answer; trying again'
   const { ready, size } = countReady(status)
-  return status.state === 'destroying'
-    ? 'removing units'
-    : `${status.state.replace('-', ' ')}: ${ready} of ${size} ready`
+  if (status.state === 'destroying') return 'removing units'
+  const reason = status.groups.some(({ steps }) => steps > 0)
+    ? undefined
+    : status.groups.find(({ waitsFor }) => waitsFor)?.waitsFor
+  return escapeControlCharacters(`${ready} of ${size} ready${reason === undefined ? '' : `; ${reason}`}`)
 }
 
 /** A member's phase, with the reason if it is not ready. */

@@ -4,7 +4,7 @@ import { countReady, machineLabel, membersOf, readKnownMachines, renderApplicati
 import type { FleetContext } from '../context.ts'
 import { askAbout, forTerminal, memberPhaseText } from './application-command.ts'
 
-/** Returns exit code 1 if the last update has failed, or if a member is not ready while no update is under way. */
+/** Returns exit code 1 if the last update has failed or is stuck, or if a member is not ready while no update is under way. */
 export async function printApplicationStatus(
   context: FleetContext,
   name: string,
@@ -17,7 +17,7 @@ export async function printApplicationStatus(
   ])
   const { state, newest, good, groups } = status
   const { ready, size } = countReady(status)
-  const isWell = state === 'done' ? ready === size : state !== 'halted' && state !== 'rolled-back'
+  const isWell = state === 'done' ? ready === size : state !== 'halted' && state !== 'rolled-back' && !status.isStuck
   if (form === 'json') printJson(io, status)
   else {
     const verbs = {

@@ -30,8 +30,8 @@ export async function commitRevision(
   options: CommitOptions,
 ): Promise<ApplicationPlan> {
   const { fleet, signal } = context
-  // The leader may collect an old blob between the check and the commit, so there is a second attempt.
-  for (let attempt = 0; attempt < 2; attempt++) {
+  // A commit can find that a manifest, and then that a file, has been collected or damaged since the check.
+  for (let attempt = 0; attempt < 3; attempt++) {
     if (attempt > 0 || next !== basedOn) await uploadMissingBlobs(context, blobs)
     const committed = await fleet.commitApplication(application, { ...options, revision, basedOn }, signal)
     if (committed !== 'missing-blobs') return committed

@@ -16,7 +16,7 @@ export type ApplicationEvent =
   /** A member's phase, machine, revision or step has changed. `before` is absent for a new member. */
   | { readonly kind: 'member'; readonly member: ApplicationMember; readonly before?: ApplicationMember | undefined }
   | { readonly kind: 'member-removed'; readonly member: ApplicationMember }
-  /** The next step of a group has a new reason to wait. */
+  /** The next step of a group has waited for some seconds, for the same reason. */
   | { readonly kind: 'group-waits'; readonly group: string; readonly reason: string }
   | { readonly kind: 'rolling-back'; readonly status: ApplicationStatus }
   /** Before each pause. `status` is absent while the cluster does not answer. */
@@ -68,11 +68,18 @@ export async function* watchApplication(
 ): AsyncGenerator<ApplicationEvent, ApplicationOutcome> {
   const { fleet, signal } = context
   const planned = goal.kind === 'destroy' ? [] : (goal.plan?.groups.flatMap(({ members }) => members) ?? [])
+  // A new revision is done when the leader says so. Without one the state does not change, so the members are watched.
+  const hasRevision = goal.kind === 'revision' && goal.plan?.revision !== goal.plan?.basedOn
   const awaited = new Set(
     planned
-      .filter(({ change, isStopped }) => (goal.kind === 'scale' ? change === 'add' || change === 'remove' : isStopped))
+      .filter(({ change, isStopped }) =>
+        goal.kind === 'scale'
+          ? change === 'add' || change === 'remove'
+          : isStopped || (!hasRevision && change !== 'none'),
+      )
       .map(({ unit }) => unit),
   )
+  const lastingWaits = createLastingWaitFinder()
   const seen = new Set(goal.kind === 'destroy' ? goal.units : planned.map(({ unit }) => unit))
   let status: ApplicationStatus | undefined
   let outcome: ApplicationOutcome | undefined
@@ -90,7 +97,7 @@ export async function* watchApplication(
       const isProgress = (event: ApplicationEvent) =>
         event.kind === 'member-removed' || (event.kind === 'member' && event.member.isReady && !event.before?.isReady)
       if (events.some(isProgress) || isBusy(status)) changedAtMs = elapsedMs()
-      yield* events
+      yield* [...events, ...lastingWaits(status, elapsedMs())]
       outcome = outcomeOf(goal, status, awaited, elapsedMs() - changedAtMs)
       if (outcome?.kind === 'superseded' && (await wasDone(context, name, goal))) outcome = { kind: 'done', status }
       return outcome !== undefined
@@ -136,9 +143,12 @@ function outcomeOf(
     if (state === 'rolling' || state === 'rolling-back') return undefined
     if (state !== 'done') return { kind: state, status }
   }
-  const pending = membersOf(status).filter(
-    ({ unit, role, isReady }) => awaited.has(unit) && (role === 'leaving' || (role === 'member' && !isReady)),
-  )
+  const pending = membersOf(status).filter(({ unit, role, isReady, revision }) => {
+    if (!awaited.has(unit)) return false
+    // A paused update keeps its spare, which may be an instance that `scale` has given up.
+    if (role !== 'member') return role === 'leaving' || state !== 'paused'
+    return !isReady || (goal.kind === 'revision' && revision !== status.wanted)
+  })
   if (pending.length === 0) return { kind: 'done', status }
   const groups = status.groups.filter(({ name }) => pending.some(({ unit }) => groupOf(unit) === name))
   const hasFailed = goal.kind === 'scale' && pending.some(({ role, phase }) => role === 'member' && phase === 'failed')
@@ -174,11 +184,23 @@ function statusChanges(
   }
   const units = new Set(membersOf(after).map(({ unit }) => unit))
   for (const member of old.values()) if (!units.has(member.unit)) events.push({ kind: 'member-removed', member })
-  for (const { name: group, waitsFor: reason } of after?.groups ?? []) {
-    const isNews = reason !== before?.groups.find(({ name }) => name === group)?.waitsFor
-    if (reason !== undefined && isNews) events.push({ kind: 'group-waits', group, reason })
-  }
   return events
+}
+
+/** Every update waits for its members to pass. A wait is news when it outlasts the default of `MinReadySec=`. */
+const briefWaitMs = 7000
+
+/** Reports each reason for which a group waits once, when it has lasted. */
+function createLastingWaitFinder() {
+  const waits = new Map<string, { readonly reason: string | undefined; readonly dueMs: number }>()
+  return (status: ApplicationStatus | undefined, nowMs: number): readonly ApplicationEvent[] =>
+    (status?.groups ?? []).flatMap(({ name: group, waitsFor: reason }) => {
+      const before = waits.get(group)
+      if (before === undefined || before.reason !== reason) waits.set(group, { reason, dueMs: nowMs + briefWaitMs })
+      if (reason === undefined || before?.reason !== reason || nowMs < before.dueMs) return []
+      waits.set(group, { reason, dueMs: Infinity })
+      return [{ kind: 'group-waits', group, reason }]
+    })
 }
 
 /** The members of a global unit differ only in their machines. Any other member stays the same when it moves. */

@@ -5,10 +5,10 @@ import type { ClusterFacts } from './facts.ts'
 import type { ClusterProblem } from './problem.ts'
 
 /** A rolled-back application is reported until the next `apply`, because it does not run what was asked for. */
-export const applicationProblems = ({ applications, nowMs }: ClusterFacts): readonly ClusterProblem[] =>
-  applications.flatMap((application) => problemOf(application, nowMs) ?? [])
+export const applicationProblems = ({ applications }: ClusterFacts): readonly ClusterProblem[] =>
+  applications.flatMap((application) => problemOf(application) ?? [])
 
-function problemOf(application: ApplicationStatus, nowMs: number): ClusterProblem | undefined {
+function problemOf(application: ApplicationStatus): ClusterProblem | undefined {
   const { name, state, newest, good, groups, rollbackFailure } = application
   const problem = (text: string, reasons: readonly string[], next: string): ClusterProblem => ({
     kind: 'application',
@@ -24,11 +24,7 @@ function problemOf(application: ApplicationStatus, nowMs: number): ClusterProble
     const next = `apply a corrected version, or stay with revision ${good}: fleetctl rollback ${name}/`
     return problem(`revision ${newest.number} failed, and was rolled back`, reasons, next)
   }
-  if (state === 'done' || state === 'paused') return undefined
-  // A step ends by its own deadline. Without one, an update that is older than that deadline waits for an operator.
-  const isIdle = groups.every(({ steps, waitsFor }) => steps === 0 || waitsFor !== undefined)
-  const deadlineMs = Math.max(0, ...groups.map(({ readyTimeoutMs }) => readyTimeoutMs))
+  if (!application.isStuck) return undefined
   const waits = groups.flatMap((group) => (group.waitsFor === undefined ? [] : [`${group.name}: ${group.waitsFor}`]))
-  if (!isIdle || waits.length === 0 || nowMs - newest.atMs < deadlineMs) return undefined
   return problem(`the update to revision ${application.wanted} is waiting`, waits, `fleetctl status ${name}/`)
 }

@@ -21,19 +21,22 @@ import { type ErrorReply, errorReply } from './reply.ts'
 
 export const applicationNotFoundReply = (): ErrorReply => errorReply(404, 'application does not exist')
 
-export const listApplications: RouteHandler<'listApplications'> = async ({ readView, registry }, { signal }) => {
+export const listApplications: RouteHandler<'listApplications'> = async ({ readView, registry, nowMs }, { signal }) => {
   const view = await readView(1, signal)
   const listed: ApplicationStatus[] = []
   for (const [name, application] of [...view.records.application].sort(([one], [other]) => (one < other ? -1 : 1))) {
     const numbers = [wantedRecord(application)?.number]
     const stored = await registry.applications.withRevisions(name, application, { numbers, signal })
-    const status = describeApplication(stored, application, view)
+    const status = describeApplication(stored, application, view, nowMs())
     listed.push({ ...status, groups: status.groups.map((group) => ({ ...group, members: [] })) })
   }
   return listed
 }
 
-export const getApplication: RouteHandler<'getApplication'> = async ({ readView, registry }, { name, signal }) => {
+export const getApplication: RouteHandler<'getApplication'> = async (
+  { readView, registry, nowMs },
+  { name, signal },
+) => {
   const view = await readView(1, signal)
   // The second read throws if the key exists and cannot be decoded.
   const application = view.records.application.get(name) ?? (await registry.applications.read(name, signal)).application
@@ -42,6 +45,7 @@ export const getApplication: RouteHandler<'getApplication'> = async ({ readView,
     await registry.applications.withRevisions(name, application, { signal }),
     application,
     view,
+    nowMs(),
   )
 }
 
@@ -69,6 +73,7 @@ function describeApplication(
   stored: StoredApplication,
   application: Application,
   view: ClusterView,
+  nowMs: number,
 ): ApplicationStatus {
   const { state, good, scale, rollbackFailure } = application
   const newest = toHistoryFields(application.revisions.at(-1) ?? { number: 0, atMs: 0, user: '', cause: '' })
@@ -80,13 +85,15 @@ function describeApplication(
     .map(([unit]) => unit)
   const unitsByGroup = groupBy(new Set([...members.keys(), ...owned]), groupOf)
   const wantedGroups = new Map(revision?.groups.map((group) => [group.name, group]))
+  const isUnderWay = state === 'rolling' || state === 'paused' || state === 'rolling-back'
   const groups = [...new Set([...wantedGroups.keys(), ...unitsByGroup.keys()])].map((name) => {
     const group = wantedGroups.get(name)
     const { steps = [], waitsFor } = view.records.steps.get(name) ?? {}
     const { readyTimeoutMs, maxSurge } = readFleetSettings(name, readOptionsOrEmpty(group?.text ?? ''))
     const isSpare = (unit: string): boolean => {
       const above = Number(/@(\d+)\.\w+$/.exec(unit)?.[1]) - (scale[name] ?? group?.replicas ?? Number.NaN)
-      return above <= maxSurge && (state !== 'done' || steps.length > 0)
+      const isDrained = (member: string) => view.cordons.get(view.units.get(member)?.machine ?? '')?.drain === true
+      return above <= maxSurge && (isUnderWay || steps.length > 0 || (unitsByGroup.get(name) ?? []).some(isDrained))
     }
     const isGlobal = unitsByGroup.get(name)?.some((unit) => view.units.get(unit)?.requirements.global) ?? false
     const revisionOf = revisionsByHash(stored, name, wanted)
@@ -115,7 +122,22 @@ function describeApplication(
       members: listed,
     }
   })
-  return { name: stored.name, state, newest, wanted, good, rollbackFailure, groups }
+  const status = { name: stored.name, state, newest, wanted, good, rollbackFailure, groups }
+  return { ...status, isStuck: isStuck(status, view, nowMs) || undefined }
+}
+
+/** A step, a start and a fetch end by their own deadlines. An update without any of them waits for an operator. */
+function isStuck({ state, newest, groups }: ApplicationStatus, { states }: ClusterView, nowMs: number): boolean {
+  if ((state !== 'rolling' && state !== 'rolling-back') || groups.every(({ waitsFor }) => waitsFor === undefined))
+    return false
+  return groups.every(({ steps, waitsFor, readyTimeoutMs, members }) => {
+    const isBusy = ({ unit, machine = '', phase, role }: ApplicationMember): boolean =>
+      phase === 'fetching' ||
+      (role === 'spare' && phase === 'starting') ||
+      (phase === 'ready' && nowMs - (states.get(unit)?.get(machine)?.report?.startedAtMs ?? 0) < readyTimeoutMs)
+    const hasWaited = waitsFor === undefined ? steps === 0 : nowMs - newest.atMs >= readyTimeoutMs
+    return hasWaited && !members.some(isBusy)
+  })
 }
 
 /** Revisions are cached and never change, so the hashes of their texts are computed once. */

@@ -22,8 +22,18 @@ const rebuildHint = 'make the revision with "fleetctl apply", or with buildRevis
 /** What is wrong with the units of a revision, or with its size. Pure. */
 export function checkRevisionUnits(revision: Revision): readonly Refusal[] {
   const { groups } = revision
-  const members = groups.reduce((sum, { replicas = 1, instances = [] }) => sum + replicas + instances.length, 0)
+  const sumOf = (weigh: (group: RevisionGroup) => number): number =>
+    groups.reduce((sum, group) => sum + weigh(group) * ((group.replicas ?? 1) + (group.instances?.length ?? 0)), 0)
+  const members = sumOf(() => 1)
   if (members > membersMax) return [invalid(`${members} units are more than ${membersMax}`, 'split the application')]
+  // Every member's text is parsed, here and by the leader.
+  if (sumOf(({ text }) => text.length) > revisionLimits.totalBytesMax)
+    return [
+      invalid(
+        `the texts of all instances have more than ${revisionLimits.totalBytesMax} bytes`,
+        'move data from the template into a file (File=)',
+      ),
+    ]
   const [sizeBytes, { fileBytesMax }] = [encodeRevision(revision).length, revisionLimits]
   if (sizeBytes > fileBytesMax) {
     const text = `the unit texts and file names have ${sizeBytes} bytes together, and at most ${fileBytesMax} are stored`
@@ -76,6 +86,9 @@ export async function checkRevisionFiles(
   const lists = [revision.sources]
   for (const sha256 of fileSets.filter(isStored)) {
     const fileSet = await store.readFileSet(sha256, signal)
+    // `keep` marks a damaged blob as missing.
+    if (fileSet === undefined && !(await store.isIntact(sha256, signal)) && !(await store.keep(sha256, signal)))
+      return { kind: 'missing', blobs: [sha256] }
     if (fileSet === undefined) return refuse(`FileSet=${sha256} is not the manifest of a file set`)
     lists.push(fileSet.files)
   }

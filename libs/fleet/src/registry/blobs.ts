@@ -9,13 +9,13 @@
  * So an entry with a size always has its blob, and a crash at any point leaves an entry that is collected later.
  */
 import type { Kv, Revision as StoreRevision } from '@cluster/kv'
-import type { FileSet, Revision } from '@cluster/rollout'
+import { type FileSet, type Revision, sha256Hex } from '@cluster/rollout'
 import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import { decodeFileSet, decodeRevision } from './application-codecs.ts'
 import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 
-/** `sizeBytes` is absent while the blob is being written or deleted. */
+/** `sizeBytes` is absent while the blob is being written or deleted, and if it is damaged. */
 export type BlobIndexEntry = { readonly sizeBytes: number | undefined; readonly revision: StoreRevision }
 
 const sizeOf = (value: string | undefined) => (/^\d+$/.test(value ?? '') ? Number(value) : undefined)
@@ -37,17 +37,27 @@ export function createBlobStore(kv: Kv, keyspace: Keyspace) {
   let cachedBytes = 0
   const read = (sha256: string, signal?: AbortSignal) => keys.blob(sha256).get(signal)
 
-  /** Starts the grace period of a blob again. Returns whether the blob exists. */
+  /**
+   * Starts the grace period of a blob again, and returns whether the blob is intact. One that somebody has deleted or
+   * changed in the store counts as missing from then on, so that the next upload repairs it.
+   */
   async function keep(sha256: string, signal?: AbortSignal): Promise<boolean> {
     const key = keys.blobIndex(sha256)
     const value = await key.get(signal)
     if (value === undefined || sizeOf(value) === undefined) return false
-    return (await key.put(value, { onlyIf: key.holds(value), signal })).ok
+    const isWhole = await isIntact(sha256, signal)
+    return (await key.put(isWhole ? value : 'damaged', { onlyIf: key.holds(value), signal })).ok && isWhole
+  }
+
+  async function isIntact(sha256: string, signal?: AbortSignal): Promise<boolean> {
+    const bytes = await read(sha256, signal)
+    return bytes !== undefined && sha256Hex(bytes) === sha256
   }
 
   return {
     read,
     keep,
+    isIntact,
     /** Stores bytes whose hash the caller has checked. */
     async write(sha256: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void> {
       const key = keys.blobIndex(sha256)
