@@ -33,6 +33,7 @@ export default defineConfig(
     ...commands,
     ...rarelyNeeded,
     lazyFiles.eventParser,
+    lazyFiles.lazyRoutes,
     lazyFiles.tls,
     lazyFiles.age,
     ...lazyFiles.pki,

@@ -52,6 +52,8 @@ export const lazyFiles = {
   pki: ['../../libs/pki/src/x509-generators.ts', '../../libs/pki/src/password-encryption.ts'],
   /** The parser of server-sent events, which only a watch of fleet's API needs. */
   eventParser: '../../libs/fleet-api/src/event-parser.ts',
+  /** The routes of applications, events and administration. */
+  lazyRoutes: '../../libs/fleet-api/src/lazy-routes.ts',
   /** The age library, which encrypts backups. */
   age: '../../libs/trust/src/age.ts',
   /** TLS, with the code that reads certificates. */

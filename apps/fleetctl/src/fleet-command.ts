@@ -14,7 +14,7 @@ import { isClusterError } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from './context.ts'
 import type { QuadletArguments, QuadletCommandKind } from './files/quadlet-files.ts'
 import { unitCompletionArgs } from './flags.ts'
-import { printFailure, printHint, printStderr } from './print/messages.ts'
+import { printErrorLines, printFailure, printHint, printStderr } from './print/messages.ts'
 
 type FleetCommandDeclaration<F extends Flags> = CommandDeclaration<FleetContext, F> & {
   /** Printed before an error that `run` throws: `Error reading the engine: `. */
@@ -54,6 +54,12 @@ export const defineFleetCommand = <F extends Flags = Record<never, never>>({
         (error: unknown) => void printFailure(context, '', error),
       )
       if (expanded === undefined) return exitCodes.failed
+      const unknown = runForApplication && expanded.args.find((arg) => arg.endsWith('/'))
+      if (unknown !== undefined)
+        return printErrorLines(
+          context,
+          `${unknown} names no application, and no Quadlet units. See "fleetctl list-apps"`,
+        )
       const invocation = { ...given, args: expanded.args }
       const runWith = (signal: AbortSignal): Promise<number> =>
         run({ ...context, files: expanded.files, verbLimits: expanded.verbLimits, fleet, signal }, invocation).catch(

@@ -66,9 +66,6 @@ describe('apply', () => {
       mail.service on m2: ready with revision 1
       web@1.service on m3: ready with revision 1
       web@2.service on m1: ready with revision 1
-      db.service waits: db.service has not passed yet
-      mail.service waits: mail.service has not passed yet
-      web@.service waits: web@1.service has not passed yet
       shop: revision 1 is done; 4 of 4 ready
       "
     `)
@@ -89,9 +86,7 @@ describe('apply', () => {
       -tax = 7
       +tax = 19
 
-      web@.service waits: the spare web@3.service is being started
       web@3.service (spare) on m2: ready with revision 2
-      web@.service waits: the spare web@3.service has not passed yet
       web@1.service on m3: ready with revision 2
       web@1.service on m3: passed
       web@2.service on m1: ready with revision 2
@@ -160,7 +155,7 @@ describe('apply', () => {
        
        [X-Fleet]
 
-      web@.service waits: the spare web@3.service is being started
+      web@3.service (spare): removed
       shop: revision 2 failed, and was rolled back to revision 1
         web@3.service on m3: /bin/dies exited with status 7
         last lines of its log:
@@ -402,12 +397,9 @@ it('scale down after a rollback waits until the instance has stopped, and a long
   expect([(await type(world, 'apply shop/')).exit, [...stuck]]).toEqual([0, [undefined]])
 })
 
-it('apply starts a member that was stopped with systemctl', async () => {
+it('apply starts a member that is launched, but was stopped on its machine', async () => {
   const world = await deployed({ 'shop/mail.service': mail })
-  await world.cluster
-    .machine(world.cluster.runsOn('mail.service')[0] ?? 0)
-    .systemd.open()
-    .stop('mail.service')
+  await world.cluster.client.order('mail.service', { kind: 'stop' })
   await advance(world, 5000)
   expect(await type(world, 'diff shop/')).toMatchObject({ exit: 1, stdout: expect.stringContaining('stopped by hand') })
   expect([(await type(world, 'apply shop/')).exit, running(world)]).toEqual([0, ['mail mail']])
@@ -446,6 +438,7 @@ it.each([
   ['scale web@ -1', 2, /./],
   ['scale wbe@ 2', 1, /Did you mean web@.service/],
   ['history shpo/', 1, /no application shpo. Did you mean shop\//],
+  ['status nope/', 1, /nope\/ names no application/],
   ['history shop/ 9', 1, /no revision 9/],
   ['rollback shop/', 1, /no earlier revision/],
   ['rollback --to 9 shop/', 1, /no revision 9\n.*fleetctl history shop\//],

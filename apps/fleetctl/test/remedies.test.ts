@@ -79,7 +79,7 @@ async function commitShop({ cluster }: FaultyCluster, basedOn: number, ...lines:
     '',
   ].join('\n')
   const groups = [{ name: 'web.service', text, targetState: 'launched', source: 'web.service' } as const]
-  await cluster.client.commitApplication('shop', { revision: { groups, sources: [] }, basedOn, isForced: true })
+  await cluster.client.commitApplication('shop', { revision: { groups, sources: [] }, basedOn })
   await cluster.clock.advance(12_000)
 }
 
@@ -142,7 +142,7 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       async cause(faulty) {
         const lines = ['Sticky=yes', `MachineID=${testMachineId(3)}`]
         await commitShop(faulty, 0, ...lines)
-        await lose(faulty, 3)
+        await faulty.cluster.powerOff(3)
         await commitShop(faulty, 1, ...lines)
       },
       says: /application shop: the update to revision 2 is waiting/,

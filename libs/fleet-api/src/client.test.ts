@@ -1,9 +1,9 @@
 import { isClusterError } from '@cluster/prelude'
 import { describe, expect, it } from 'vitest'
+import { type RouteName, routes } from './all-routes.ts'
 import { createFleetClient } from './client.ts'
 import { catchUnsupportedRoute } from './errors.ts'
 import type { Route } from './route.ts'
-import { type RouteName, routes } from './routes.ts'
 import type { FleetRequest, FleetResponse } from './transport.ts'
 
 type Script = Readonly<Record<string, string | readonly [number, string]>>
@@ -37,6 +37,7 @@ describe('the client', () => {
       const route: Route = name === 'getState' ? routes.listStates : routes[name]
       const special: Partial<Record<RouteName, () => Promise<unknown>>> = {
         getState: () => client.getState('n'),
+        findMissingBlobs: () => client.findMissingBlobs([]),
         putUnit: () => client.putUnit('n', {}),
         changeMetadata: () => client.changeMetadata([]),
         cordon: () => client.cordon({ machineId: 'n', drain: true }),

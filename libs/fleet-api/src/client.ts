@@ -5,11 +5,13 @@
 
 import type { Clock } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
+import type { Routes } from './all-routes.ts'
 import { FleetApiError, wrongServerHint } from './errors.ts'
+import type { lazyRoutes } from './lazy-routes.ts'
 import { putUnit, type UnitChange } from './put-unit.ts'
 import type { Route, RouteInput, RouteResponseBody } from './route.ts'
 import { createRouteCaller, type RouteCaller } from './route-caller.ts'
-import { type Routes, routes } from './routes.ts'
+import { eagerRoutes } from './routes.ts'
 import type { FleetCordon, FleetUnit, FleetUnitState, PutUnitResult } from './schema.ts'
 import type { FleetTransport } from './transport.ts'
 import { type FleetEvent, type WatchOptions, watchEvents } from './watch.ts'
@@ -105,7 +107,7 @@ export function createFleetClient(
     },
     putUnit: (name, change, signal) => putUnit(caller, name, change, signal),
     async setTargetState(name, targetState, signal) {
-      await caller.send(routes.putUnit, { name, input: { name, targetState }, signal })
+      await caller.send(eagerRoutes.putUnit, { name, input: { name, targetState }, signal })
     },
     deleteUnit: async (name, signal) => (await methods.deleteUnit(name, signal)) === 'done',
     // Avoids `GET state/NAME`: the original fleetd drops the connection if there is none (docs/rules/fleet.md trap 14).
@@ -130,9 +132,44 @@ export function createFleetClient(
         endpoint,
         clock,
         signal,
-        open: (after, signal) => caller.send(routes.watch, { input: { after }, signal }),
+        open: (after, signal) => caller.send(eagerRoutes.watch, { input: { after }, signal }),
       }),
   }
+}
+
+/** The compiler checks that these are the keys of `lazyRoutes`. */
+const lazyRouteNames: Readonly<Record<keyof typeof lazyRoutes, true>> = {
+  listApplications: true,
+  getApplication: true,
+  commitApplication: true,
+  destroyApplication: true,
+  planApplication: true,
+  applicationHistory: true,
+  rollBackApplication: true,
+  promoteApplication: true,
+  scaleApplication: true,
+  findMissingBlobs: true,
+  getBlob: true,
+  putBlob: true,
+  listEvents: true,
+  revokeMachine: true,
+  authority: true,
+  renewCertificates: true,
+  rotateAuthority: true,
+  listJoinTokens: true,
+  createJoinToken: true,
+  cancelJoinToken: true,
+  backup: true,
+  saveBackup: true,
+  backupKey: true,
+  replaceBackupKey: true,
+  addStoreMember: true,
+  removeStoreMember: true,
+  accessRules: true,
+  switchAccess: true,
+  putUser: true,
+  deleteUser: true,
+  createLoginCode: true,
 }
 
 function routeMethods({ call }: RouteCaller): RouteMethods {
@@ -143,7 +180,12 @@ function routeMethods({ call }: RouteCaller): RouteMethods {
       const input = (route.body ?? route.query) === undefined ? undefined : args.shift()
       return call(route, { name, input, signal: args[0] as AbortSignal | undefined })
     }
-  const methods = Object.entries<Route>(routes).map(([name, route]) => [name, methodOf(route)])
+  const methods = Object.entries<Route>(eagerRoutes).map(([name, route]) => [name, methodOf(route)])
+  const lazyMethods = Object.keys(lazyRouteNames).map((name) => [
+    name,
+    async (...args: unknown[]) =>
+      methodOf((await import('./lazy-routes.ts')).lazyRoutes[name as keyof typeof lazyRoutes])(...args),
+  ])
   // The cast is safe: `methodOf` builds for each route the method that the type `RouteMethods` describes.
-  return Object.fromEntries(methods) as RouteMethods
+  return Object.fromEntries([...methods, ...lazyMethods]) as RouteMethods
 }

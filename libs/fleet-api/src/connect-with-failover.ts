@@ -6,7 +6,7 @@ import { createFleetClient, type FleetClient } from './client.ts'
 import { type ConnectFleetOptions, createHttpTransport } from './connect.ts'
 import { parseEndpoint } from './endpoint.ts'
 import { createFailoverTransport, noEndpointError } from './failover.ts'
-import { routes } from './routes.ts'
+import { eagerRoutes } from './routes.ts'
 
 export type ConnectWithFailoverOptions = Omit<ConnectFleetOptions, 'endpoint' | 'shownAs'> & {
   /** Daemons of one cluster, in order of preference. */
@@ -25,7 +25,7 @@ export function connectWithFailover(options: ConnectWithFailoverOptions): FleetC
   const transport = createFailoverTransport({
     endpoints: () => endpoints,
     send: (endpoint, request) => createHttpTransport(http, parseEndpoint(endpoint), options)(request),
-    probePath: routes.health.path,
+    probePath: eagerRoutes.health.path,
     explain: (failures) => noEndpointError(failures, failures[0]?.hint ?? 'check the addresses'),
     clock: systemClock,
     closed: closing.signal,

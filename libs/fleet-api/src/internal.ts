@@ -3,6 +3,8 @@
  * too. These names may change in any release.
  * @packageDocumentation
  */
+
+export { type RouteName, type Routes, routes } from './all-routes.ts'
 export {
   failure as updateFailureSchema,
   fileEntries as fileEntriesSchema,
@@ -15,7 +17,6 @@ export { openApiDocument } from './openapi.ts'
 export { decodePageToken, encodePageToken } from './page-token.ts'
 export { withRequestLog } from './request-log.ts'
 export type { Route, RouteInput, RoutePermission, RouteResponseBody } from './route.ts'
-export { type RouteName, type Routes, routes } from './routes.ts'
 export { type ServerEvent, toApiUnitExplanation } from './schema.ts'
 export { decodeAgentUnitReport, encodeAgentUnitReport, renderError, renderServerSentEvent } from './server-codec.ts'
 export type { FleetTransport } from './transport.ts'

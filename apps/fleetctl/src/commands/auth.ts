@@ -82,7 +82,8 @@ const loginLine = defineFleetCommand({
 export const command: CommandGroup<CommandContext> = {
   description:
     'Roles: viewer (sees everything), operator (also starts and stops units), deployer (also submits and removes\n' +
-    'units, which means root on every machine), admin (everything). "operator:web@*" is for some units only.\n' +
+    'units, which means root on every machine), admin (everything). "operator:web@*" is for some units only,\n' +
+    'and "deployer:shop/" for one application.\n' +
     'USER has a login, a token or a password, or is the common name of a client certificate. Roles always hold for\n' +
     'the first three, and for certificates after "auth on".\n' +
     'Whoever can use the unix socket of a fleetd may do everything.',

@@ -1,0 +1,273 @@
+/**
+ * The routes of applications, events and administration; see `routes.ts`. A client loads them at their first use,
+ * because most commands need none of them.
+ */
+import * as v from 'valibot'
+import * as applications from './application-schema.ts'
+import { eventList, eventQuery } from './event-log-schema.ts'
+import { route } from './route.ts'
+import * as schema from './schema.ts'
+import { singleFieldObject, wireObject, withOpenApiDescription, withWireConversion, withWireName } from './wire.ts'
+
+/** Compiles the pattern on use: a literal with a Unicode property would be built at every start of a client. */
+const matchesUnicode = (pattern: string) => (text: string) => new RegExp(pattern, 'u').test(text)
+
+const forceParameter = withWireConversion(
+  v.pipe(v.string(), v.regex(/^(true|false)$/, '"force" is true or false')),
+  (text) => text === 'true',
+  String,
+)
+
+const invalidPeerUrl = 'expect an object with a text such as https://10.0.0.12:2380 under "peerURL"'
+const invalidPassword = 'a password has 8 to 256 characters, and no control characters'
+const invalidRoles = 'expect an object with a list of texts under "roles"'
+const invalidSwitch = 'expect an object with true or false under "on"'
+
+const backupTimeoutMs = 600_000
+
+function wholeNumber(name: string, max: number) {
+  const invalid = `"${name}" is a whole number from 1 to ${max}`
+  return v.pipe(v.number(invalid), v.integer(invalid), v.minValue(1, invalid), v.maxValue(max, invalid))
+}
+
+const userName = v.pipe(
+  v.string(),
+  v.check(
+    matchesUnicode('^[^\\p{C}\\s:]{1,64}$'),
+    'a user has a name of up to 64 characters, without blanks and colons',
+  ),
+)
+const roleList = v.optional(v.array(v.string(invalidRoles), invalidRoles))
+
+const ofApplication = { name: applications.applicationName } as const
+const noSuchApplication = { ...ofApplication, outcomes: { 404: 'no-such-application' } } as const
+/** A commit writes once for each new unit name and each file. */
+const commitTimeoutMs = 60_000
+/** A revision has at most 1 MiB, and JSON may spell each byte as a six-byte escape. */
+const revisionBodyBytesMax = 8 * 1024 * 1024
+
+/** A refused change of an application has status 409, and a message with the reason and the remedy. */
+export const lazyRoutes = {
+  listApplications: route('GET', '/fleet/v1/apps', 'read', {
+    summary: 'List the applications',
+    reply: singleFieldObject('applications', v.array(applications.status)),
+  }),
+  getApplication: route('GET', '/fleet/v1/apps/{name}', 'read', {
+    summary: 'The state of an application and of its members',
+    ...noSuchApplication,
+    reply: applications.status,
+  }),
+  /** Needs `submit` for every unit that it affects. Upload the blobs first. */
+  commitApplication: route('PUT', '/fleet/v1/apps/{name}', 'submit-some', {
+    summary: 'Commit a revision; the leader then updates the units',
+    ...ofApplication,
+    isIdempotent: true,
+    timeoutMs: commitTimeoutMs,
+    body: applications.commitRequest,
+    bodyBytesMax: revisionBodyBytesMax,
+    reply: applications.plan,
+    outcomes: { 424: 'missing-blobs' },
+  }),
+  destroyApplication: route('DELETE', '/fleet/v1/apps/{name}', 'submit-some', {
+    summary: 'Remove the units of an application, and then its history',
+    ...noSuchApplication,
+    isIdempotent: true,
+  }),
+  planApplication: route('POST', '/fleet/v1/apps/{name}/plan', 'read', {
+    summary: 'What the commit of a revision would do; changes nothing',
+    ...ofApplication,
+    isIdempotent: true,
+    body: applications.planRequest,
+    bodyBytesMax: revisionBodyBytesMax,
+    reply: applications.plan,
+  }),
+  applicationHistory: route('GET', '/fleet/v1/apps/{name}/history', 'read', {
+    summary: 'The revisions of an application, oldest first',
+    ...noSuchApplication,
+    reply: singleFieldObject('revisions', v.array(applications.historyEntry)),
+  }),
+  rollBackApplication: route('POST', '/fleet/v1/apps/{name}/rollback', 'submit-some', {
+    summary: 'Commit the texts and files of an earlier revision',
+    ...noSuchApplication,
+    timeoutMs: commitTimeoutMs,
+    body: applications.rollbackRequest,
+    reply: applications.plan,
+  }),
+  promoteApplication: route('POST', '/fleet/v1/apps/{name}/promotion', 'run-some', {
+    summary: "End a canary's pause",
+    ...noSuchApplication,
+    isIdempotent: true,
+    reply: singleFieldObject('revision', v.number()),
+  }),
+  scaleApplication: route('PUT', '/fleet/v1/apps/{name}/scale', 'run-some', {
+    summary: 'Set the number of instances of a template',
+    ...noSuchApplication,
+    isIdempotent: true,
+    body: applications.scaleRequest,
+    reply: applications.plan,
+  }),
+  findMissingBlobs: route('POST', '/fleet/v1/blobs', 'read', {
+    summary: 'Which of these blobs the store lacks; changes nothing',
+    isIdempotent: true,
+    body: singleFieldObject('blobs', v.array(applications.sha256)),
+    reply: singleFieldObject('missing', v.array(v.string())),
+  }),
+  getBlob: route('GET', '/fleet/v1/blobs/{name}', 'read', {
+    summary: 'A file of an application, by its SHA-256',
+    name: applications.sha256,
+    reply: singleFieldObject('base64', v.string()),
+    outcomes: { 404: 'no-such-blob' },
+  }),
+  putBlob: route('PUT', '/fleet/v1/blobs/{name}', 'submit-some', {
+    summary: 'Store a file of at most 1 MiB; it is deleted unless a revision names it within ten minutes',
+    name: applications.sha256,
+    isIdempotent: true,
+    timeoutMs: commitTimeoutMs,
+    body: singleFieldObject('base64', v.string()),
+    bodyBytesMax: 2 * 1024 * 1024,
+  }),
+  /** The event log. With `after`, the reply may take five seconds. */
+  listEvents: route('GET', '/fleet/v1/events', 'read', {
+    summary: 'What happened to units, applications and machines, and why',
+    query: eventQuery,
+    timeoutMs: 20_000,
+    reply: eventList,
+  }),
+  /**
+   * Revokes a machine's certificate, and removes it from the store's members. Its keys in the store are gone when
+   * `authority` no longer lists it as revoking.
+   */
+  revokeMachine: route('DELETE', '/fleet/v1/certificates/{name}', 'manage', {
+    summary: 'Revoke the certificate of a machine',
+    isIdempotent: true,
+    name: schema.machineIdSchema(),
+    query: wireObject({
+      keep: withOpenApiDescription(
+        'identity: keep its labels and units for a successor',
+        v.optional(v.picklist(['nothing', 'identity'], '"keep" is nothing or identity')),
+      ),
+    }),
+  }),
+  /** The CA, and the certificates with their progress in a renewal, a rotation or a revocation. */
+  authority: route('GET', '/fleet/v1/authority', 'read', {
+    summary: "The state of the cluster's CA",
+    reply: schema.authority,
+  }),
+  renewCertificates: route('POST', '/fleet/v1/authority/renewal', 'manage', {
+    summary: 'Renew the certificates of all machines now',
+    isIdempotent: true,
+  }),
+  /** Begins to replace the CA, unless that is in progress. Returns the fingerprint of the new CA. */
+  rotateAuthority: route('POST', '/fleet/v1/authority/rotation', 'manage', {
+    summary: 'Replace the CA, and cancel all join tokens',
+    reply: singleFieldObject('fingerprint', v.string()),
+  }),
+  listJoinTokens: route('GET', '/fleet/v1/tokens', 'read', {
+    summary: 'List the join tokens that have not expired',
+    reply: singleFieldObject('tokens', v.array(schema.joinToken)),
+  }),
+  createJoinToken: route('POST', '/fleet/v1/tokens', 'manage', {
+    summary: 'Create a token with which machines join the cluster',
+    body: wireObject({
+      role: withOpenApiDescription(
+        'Default: that of the machine that is replaced, or agent',
+        v.optional(schema.machineRole),
+      ),
+      minutes: wholeNumber('minutes', 525_600),
+      uses: wholeNumber('uses', 10_000),
+      replaces: withOpenApiDescription(
+        'Revoked or expired machines, whose IDs the joining machines take over',
+        v.optional(v.pipe(v.array(schema.machineIdSchema()), v.maxLength(100))),
+      ),
+    }),
+    reply: wireObject({
+      id: v.string(),
+      role: schema.machineRole,
+      token: withOpenApiDescription('Shown only this once', v.string()),
+    }),
+  }),
+  cancelJoinToken: route('DELETE', '/fleet/v1/tokens/{name}', 'manage', {
+    summary: 'Cancel a join token, by its ID',
+    name: v.pipe(v.string(), v.regex(/^[0-9a-f]{8}$/, 'the ID of a token has 8 hex digits')),
+    isIdempotent: true,
+    outcomes: { 404: 'no-such-token' },
+  }),
+  backup: route('GET', '/fleet/v1/backup', 'manage', {
+    summary: 'An encrypted backup of the store and the CA, as an armored age file',
+    timeoutMs: backupTimeoutMs,
+    reply: 'text/plain',
+  }),
+  saveBackup: route('POST', '/fleet/v1/backup', 'manage', {
+    summary: 'Write a backup on the member that answers, as it does each night',
+    timeoutMs: backupTimeoutMs,
+    reply: singleFieldObject('path', v.string()),
+  }),
+  backupKey: route('GET', '/fleet/v1/backup/key', 'manage', {
+    summary: 'The key that decrypts backups',
+    reply: singleFieldObject('key', v.string()),
+  }),
+  replaceBackupKey: route('POST', '/fleet/v1/backup/key', 'manage', {
+    summary: 'Encrypt later backups for a new key',
+    timeoutMs: backupTimeoutMs,
+    reply: singleFieldObject('key', v.string()),
+  }),
+  /** Adds the fleetd with this peer URL to the store, as a learner that is promoted when it has caught up. */
+  addStoreMember: route('POST', '/fleet/v1/store', 'manage', {
+    summary: 'Add a machine to the members of the store',
+    body: singleFieldObject(
+      'peerURL',
+      v.pipe(v.string(invalidPeerUrl), v.regex(/^https?:\/\/[^/]+:\d+$/, invalidPeerUrl), v.url(invalidPeerUrl)),
+      invalidPeerUrl,
+    ),
+  }),
+  /** Removes a member by its ID. Refused if the remaining members would have no quorum, unless it is forced. */
+  removeStoreMember: route('DELETE', '/fleet/v1/store/{name}', 'manage', {
+    summary: 'Remove a member from the store, by its ID',
+    query: wireObject({
+      isForced: withWireName('force', v.optional(forceParameter), 'Even if the others would be no majority'),
+    }),
+  }),
+  /** The users and their roles. */
+  accessRules: route('GET', '/fleet/v1/access', 'read', {
+    summary: 'The users and their roles',
+    reply: schema.accessRules,
+  }),
+  /** Turns access control on or off. */
+  switchAccess: route('PUT', '/fleet/v1/access', 'manage', {
+    summary: 'Turn access control on or off',
+    isIdempotent: true,
+    body: singleFieldObject('on', v.boolean(invalidSwitch), invalidSwitch),
+  }),
+  /** Creates or changes a user. Returns the token if `token` asks for a new one. */
+  putUser: route('PUT', '/fleet/v1/access/{name}', 'manage', {
+    summary: 'Give a user roles, a password, or a new token',
+    name: userName,
+    body: wireObject(
+      {
+        roles: withOpenApiDescription('All roles of the user, such as viewer or operator:web@*', roleList),
+        password: withOpenApiDescription(
+          'A new password of 8 to 256 characters',
+          v.optional(v.pipe(v.string(invalidPassword), v.check(matchesUnicode('^\\P{Cc}{8,256}$'), invalidPassword))),
+        ),
+        token: withOpenApiDescription('Make a new token', v.optional(v.boolean())),
+      },
+      invalidRoles,
+    ),
+    reply: v.optional(wireObject({ token: withOpenApiDescription('Shown only this once', v.string()) })),
+    statuses: { 204: 'Done; no token was asked for' },
+  }),
+  /** Removes a user with all roles, token and password. */
+  deleteUser: route('DELETE', '/fleet/v1/access/{name}', 'manage', {
+    summary: 'Remove a user with all roles, token and password',
+  }),
+  /** Creates a login code for a user, and the user too if necessary. Returns the code and all roles of the user. */
+  createLoginCode: route('POST', '/fleet/v1/access/{name}/login-code', 'manage', {
+    summary: 'Create a code with which a user can log in once',
+    name: userName,
+    body: wireObject({
+      minutes: withOpenApiDescription('How long the code is valid', wholeNumber('minutes', 10_080)),
+      roles: withOpenApiDescription('All roles of the user; absent: the present ones, or else viewer', roleList),
+    }),
+    reply: wireObject({ code: withOpenApiDescription('Shown only this once', v.string()), roles: schema.stringArray }),
+  }),
+}
