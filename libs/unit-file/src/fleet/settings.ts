@@ -108,7 +108,7 @@ export const isFleetSettingKey = (name: string): name is FleetSettingKey => Obje
 type ValueOf<Key extends FleetSettingKey> = NonNullable<ReturnType<(typeof keys)[Key]['parse']>>
 
 /** One value of a key, or one word of a list. `value` is `undefined` if `text` is invalid. */
-export type SettingValue<Key extends FleetSettingKey> = {
+type SettingValue<Key extends FleetSettingKey> = {
   readonly option: UnitOption
   readonly text: string
   readonly value: ValueOf<Key> | undefined
