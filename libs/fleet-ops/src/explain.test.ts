@@ -90,11 +90,12 @@ describe('drain and what-if', () => {
     const states = [{ name: 'web.service', machineId: 'm1' }]
     const progress = (units: Parameters<typeof toClusterSnapshot>[0]) =>
       drainProgress(toClusterSnapshot(units, machines, states), new Set(['m1']), ['web.service', 'db.service'])
-    expect(progress([db, web])).toEqual({ leaving: ['web.service'], staying: ['db.service'], stopping: [] })
+    expect(progress([db, web])).toEqual({ leaving: ['web.service'], staying: ['db.service'], sticky: [], stopping: [] })
     expect(progress([db, { ...web, machineId: undefined }])).toMatchObject({ leaving: ['web.service'] })
     expect(progress([db, { ...web, machineId: 'm2' }])).toEqual({
       leaving: [],
       staying: ['db.service'],
+      sticky: [],
       stopping: ['web.service'],
     })
   })

@@ -56,7 +56,7 @@ export function createStartOutcomeChecker(expected: AwaitedStartRequest): StartO
     }
     if (loadState === 'stub') return undefined
     if (expectedHash !== undefined && state.hash !== (report.machineText ?? expectedHash)) return undefined
-    if (report.reason?.kind === 'name-taken') {
+    if (report.reason?.kind === 'name-taken' && !isUnitRunning(state)) {
       refusedSinceMs ??= elapsedMs
       if (elapsedMs - refusedSinceMs < refusalGraceMs) return undefined
     }

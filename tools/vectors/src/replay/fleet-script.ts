@@ -283,8 +283,9 @@ const anyMachine = (key: string, value: string, alive: ReadonlySet<string>): str
     ? value.replace(/[0-9a-f]{32}/, (id) => (alive.has(id) ? '{{any}}' : id))
     : value
 
-/** The state of a unit without `report`, which fleet does not write. */
-export const withoutReport = (value: string): string => value.replace(/,"report":\{.*\}(?=\}$)/, '')
+/** A value without the fields that fleet does not write: `report` of a unit's state, and `AgentKeys` of a machine. */
+export const withoutAddedFields = (value: string): string =>
+  value.replace(/,(?:"report":\{.*\}|"AgentKeys":\[[^\]]*\])(?=\}$)/, '')
 
 const shownValue = ({ key, value }: KvEntry, alive: ReadonlySet<string>): string =>
-  anyMachine(key, withoutReport(value), alive)
+  anyMachine(key, withoutAddedFields(value), alive)

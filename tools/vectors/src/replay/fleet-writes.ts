@@ -15,7 +15,7 @@ import {
 import { objectIn, objectsIn, type RecordedCase, textIn } from '../recorded-cases.ts'
 import { ttlDeviations } from '../sets/fleet-deviations.ts'
 import type { Difference } from '../vector-set.ts'
-import { addedKeysPattern, fleetKeyPrefix, withoutReport } from './fleet-script.ts'
+import { addedKeysPattern, fleetKeyPrefix, withoutAddedFields } from './fleet-script.ts'
 
 type Write = {
   readonly method: string
@@ -132,7 +132,7 @@ const told = (kv: ModelKv, tell: (write: Write) => void): ModelKv => ({
     const { onlyIf, ttlSeconds, isRefresh } = options
     // A refresh needs the key to be there, as fleet's renewals do.
     const condition = isRefresh === true ? 'prevExist=true' : conditionOf(onlyIf)
-    const seen = withoutReport(value)
+    const seen = withoutAddedFields(value)
     if (written.ok) tell({ method: 'PUT', key: key.slice(fleetKeyPrefix.length), condition, value: seen, ttlSeconds })
     return written
   },
