@@ -99,7 +99,10 @@ const isSocketInUse = (path: string): Promise<boolean> =>
     socket.once('error', (error) => resolve(systemErrorCode(error) !== 'ECONNREFUSED'))
   })
 
-/** The address that a server is bound to, with the actual port if port 0 was requested. */
+/**
+ * The address that a server is bound to, with the actual port if port 0 was requested. An inherited TCP socket becomes
+ * `tcp`. An inherited unix socket stays `fd`, because Node does not know its path.
+ */
 export function boundAddress(server: Server, listen: ListenAddress): ListenAddress {
   const bound = server.address()
   if (bound === null) return listen

@@ -71,7 +71,7 @@ export async function serveExchanges(handler: ExchangeHandler, options: Exchange
       log,
     })
   const address = await startListening(server, listen, log)
-  context.isUnix = address.kind === 'unix'
+  context.isUnix = address.kind !== 'tcp'
   context.guard = createHostOriginCheck(listen, address, tls !== undefined, access)
 
   const lookForSilent = setInterval(() => {

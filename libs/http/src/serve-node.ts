@@ -78,7 +78,7 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
   }
   const contextAt = (address: ListenAddress): AnswerContext => {
     const guard = createHostOriginCheck(listen, address, tls !== undefined, access)
-    return { guard, isUnix: address.kind === 'unix', limits, capacity, refusals, forced: forced.signal, log, onError }
+    return { guard, isUnix: address.kind !== 'tcp', limits, capacity, refusals, forced: forced.signal, log, onError }
   }
   // Set before listening, because a request can arrive before `listenOn` resolves.
   let context = contextAt(listen)

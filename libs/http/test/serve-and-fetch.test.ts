@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { pbkdf2 } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdtemp, rm, stat, writeFile } from 'node:fs/promises'
+import { mkdtemp, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -334,14 +334,14 @@ describe('unix sockets', () => {
 })
 
 describe('an inherited socket', () => {
-  it('is served by its number', async () => {
+  it('is served by its number, and its peers are known as TCP or unix', async () => {
     const folder = await temporaryFolder()
     const entry = join(folder, 'child.ts')
     await writeFile(
       entry,
       `import { socketActivationSockets, serve, textResponse } from ${JSON.stringify(join(import.meta.dirname, '../src/index.ts'))}
-       const [listen] = socketActivationSockets({ ...process.env, LISTEN_PID: String(process.pid) }, process.pid)
-       await serve(() => textResponse(200, 'inherited ' + listen.name), { listen })`,
+       for (const listen of socketActivationSockets({ ...process.env, LISTEN_PID: String(process.pid) }, process.pid))
+         await serve(({ peer }) => textResponse(200, listen.name + ' ' + peer.kind), { listen })`,
     )
     await build({
       entry: { child: entry },
@@ -361,14 +361,21 @@ describe('an inherited socket', () => {
     opened.listen(0, '127.0.0.1')
     await once(opened, 'listening')
     const url = `http://127.0.0.1:${portOf(opened)}/`
+    const local = createServer().listen(join(folder, 'opened'))
+    await once(local, 'listening')
+    // Closing a server removes its socket file.
+    const socketPath = join(folder, 'socket')
+    await rename(join(folder, 'opened'), socketPath)
     const child = spawn(process.execPath, [join(folder, 'child.mjs')], {
-      stdio: ['ignore', 'inherit', 'inherit', descriptorOf(opened)],
-      env: { ...process.env, LISTEN_FDS: '1', LISTEN_FDNAMES: 'api' },
+      stdio: ['ignore', 'inherit', 'inherit', descriptorOf(opened), descriptorOf(local)],
+      env: { ...process.env, LISTEN_FDS: '2', LISTEN_FDNAMES: 'api:local' },
     })
     toStop.push(() => child.kill('SIGKILL'))
     // From here on only the child accepts what arrives there.
     opened.close()
-    expect((await ask({ url, timeToHeadersMs: 200_000 })).text).toBe('inherited api\n')
+    local.close()
+    expect((await ask({ url, timeToHeadersMs: 200_000 })).text).toBe('api tcp\n')
+    expect((await ask({ url: 'http://localhost/', socketPath, timeToHeadersMs: 200_000 })).text).toBe('local unix\n')
   })
 })
 

@@ -58,6 +58,6 @@ it('a timer runs once for each of its times: when it moves back, and when its ti
     fleetctl stop bill.timer
     while kill -0 $! && ! grep -q 'stop requested' followed; do sleep 0.2; done
     kill $! || true; cat followed`)
-  expect(followed).toContain('stop requested by')
-  expect(followed.match(/start requested by/g)).toHaveLength(1)
+  expect(followed).toContain('stop requested by local')
+  expect(followed.match(/start requested by local/g)).toHaveLength(1)
 })
