@@ -111,11 +111,12 @@ export async function* watchApplication(
   })
   if (outcome === undefined) return { kind: 'timeout', status }
   const isSuccess = goal.kind === 'destroy' ? outcome.kind === 'destroyed' : outcome.kind === 'done'
-  if (!isSuccess) return outcome
+  // After a rollback the spare is removed, and `status` would report it until it has stopped.
+  if (!isSuccess && outcome.kind !== 'rolled-back') return outcome
   for (const { unit } of membersOf(status)) seen.delete(unit)
   const leftovers = yield* waitForRemoval(context, [...seen], { statesBefore: [], timeoutMs })
   const running = leftovers.filter(({ states }) => states.some(isActiveOrChanging)).map((leftover) => leftover.name)
-  return running.length === 0 ? outcome : { kind: 'not-stopped', status, running }
+  return running.length === 0 || !isSuccess ? outcome : { kind: 'not-stopped', status, running }
 }
 
 /** The members of all groups, with spares and units that leave. */
