@@ -235,7 +235,8 @@ async function changeStore({ cluster }: FleetCluster, request: string, form: Rec
 export const fleetKeyPrefix = '/_coreos.com/fleet'
 
 /** Keys that fleet does not have: docs/compatibility/fleet-v1.md. */
-export const addedKeysPattern = /^\/(job\/[^/]+\/(came-from|ended|order)|machines\/[^/]+\/record$|cordon\/|brake\/)/
+export const addedKeysPattern =
+  /^\/(job\/[^/]+\/(came-from|ended|order)|machines\/[^/]+\/record$|cordon\/|brake\/)|^-data\/events\//
 
 /**
  * Compares the directories that the dump shows, except empty ones, which the `Kv` port does not have. TTLs are only
