@@ -14,6 +14,13 @@ it('rollouts under random faults violate no invariant, and reach every state and
   expect([...reached]).toEqual(expect.arrayContaining([...states, ...steps, 'late-write']))
 }, 120_000)
 
+it.each([4105, 5106, 5497, 6492])(
+  'seed %i keeps a budget while the count changes or a spare is asked to restart',
+  async (seed) => {
+    expect((await simulateRollout(seed)).violation).toBeUndefined()
+  },
+)
+
 it('the same seed gives the same rollout', async () => {
   expect(await simulateRollout(7)).toEqual(await simulateRollout(7))
 })

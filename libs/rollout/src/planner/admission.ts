@@ -18,6 +18,8 @@ export type AdmissionInput = {
   readonly spares: readonly Member[]
   /** Set while a spare has not passed: only members that are down take a step then. */
   readonly spareWait: string | undefined
+  /** The instances above the count of another group, if the caller knows them better than that group's stored `spares`. */
+  readonly surplusOf?: ((group: string) => readonly string[] | undefined) | undefined
 }
 
 /** Keeps the stored value of a group far below the size limit. Further steps wait for these to end. */
@@ -28,6 +30,8 @@ type Ledger = {
   readonly members: ReadonlyMap<string, Member>
   readonly away: Set<string>
   readonly inStep: Set<string>
+  /** The size of the group, for a percentage. */
+  readonly size: number
   readonly passedSpares: number
 }
 
@@ -44,16 +48,19 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
   const passedSpares = input.spares.filter(({ hasPassed, key }) => hasPassed && !interrupted.has(key)).length
   const ledgers = new Map([[group, openLedger(input.members, interrupted, passedSpares)]])
   const ledgerOf = (name: string) =>
-    getOrCreate(ledgers, name, () => openLedger(observeMembers(round, name), interrupted, 0))
+    getOrCreate(ledgers, name, () => {
+      const surplus = input.surplusOf?.(name) ?? round.cluster.steps(name)?.spares
+      return openLedger(observeMembers(round, name), interrupted, 0, surplus)
+    })
 
   /** Why the budget of a group does not allow a step that interrupts these members of it. */
   const objection = (name: string, hit: readonly Member[], isForced = false): string | undefined => {
-    const { members, away, inStep, passedSpares } = ledgerOf(name)
+    const { members, away, inStep, size, passedSpares } = ledgerOf(name)
     const serving = hit.filter((member) => !isDown(member))
     const { maxUnavailable } = serving[0]?.settings ?? {}
     if (serving.length === 0 || (isForced && inStep.size === 0)) return undefined
     const added = serving.filter(({ key }) => !away.has(key)).length
-    if (away.size + added <= unavailableLimit(maxUnavailable, members.size, passedSpares)) return undefined
+    if (away.size + added <= unavailableLimit(maxUnavailable, size, passedSpares)) return undefined
     const [first] = away
     const other = members.get(first ?? '')
     if (other === undefined) return `the step would take ${added} of ${name} down, and ${renderBudget(maxUnavailable)}`
@@ -100,11 +107,23 @@ function* stepsOfOtherGroups({ cluster, plannedSteps }: Round, group: string): I
 const keysOf = ({ unit, machine, interrupts = [] }: Step): readonly string[] =>
   [unit, ...interrupts].flatMap((name) => [name, `${name}/${machine}`])
 
-function openLedger(all: readonly Member[], interrupted: ReadonlySet<string>, passedSpares: number): Ledger {
+/** @param surplus instances among `all` that count when they are away, because they may stand in for a member, but add no budget */
+function openLedger(
+  all: readonly Member[],
+  interrupted: ReadonlySet<string>,
+  passedSpares: number,
+  surplus: readonly string[] = [],
+): Ledger {
   const members = new Map(
     all.flatMap((member) => (member.availability === 'stopped' ? [] : [[member.key, member] as const])),
   )
-  const ledger: Ledger = { members, away: new Set(), inStep: new Set(), passedSpares }
+  const ledger: Ledger = {
+    members,
+    away: new Set(),
+    inStep: new Set(),
+    size: members.size - surplus.filter((unit) => members.has(unit)).length,
+    passedSpares,
+  }
   for (const member of members.values()) {
     if (interrupted.has(member.key)) takeAway(ledger, member)
     // A member whose restart is still to come is as good as down.

@@ -12,7 +12,7 @@ import { planGroup } from './plan-group.ts'
 import { planRemoval } from './removal.ts'
 import { type Decision, earliestAfter, type Round, type Write } from './round.ts'
 import { isJob, settingsOf } from './unit-text.ts'
-import { needsStart, updateGroup } from './update-group.ts'
+import { needsStart, prepareGroup, updateGroup } from './update-group.ts'
 
 /** The content of an application's newest revision and of its good one. */
 type Contents = { readonly last: ParsedRevision; readonly good: ParsedRevision | undefined }
@@ -70,9 +70,14 @@ export function planApplication(
     if (context.isRollback && goal !== undefined && isJob(goal.text)) return undefined
     return [...(context.isRollback ? order.later : order.earlier).get(group)].find((other) => unfinished.has(other))
   }
+  // These writes change which members count, so budgets are spent only after them.
+  const preparations = groups.flatMap((group) => prepareGroup(round, context, group, blockerOf(group)))
+  if (preparations.length > 0) return only(...preparations)
+
+  const surplusOf = (group: string) => groups.find((each) => each.name === group)?.surplus.map(({ unit }) => unit.name)
   const isRemovalDue = unfinished.size === 0 && application.state !== 'halted'
   const updates = groups.map((group) =>
-    updateGroup(round, context, group, { blockedBy: blockerOf(group), isRemovalDue }),
+    updateGroup(round, context, group, { blockedBy: blockerOf(group), isRemovalDue, surplusOf }),
   )
   const leaving = owned.filter((group) => !specs.some((spec) => spec.name === group))
   const decision = merge(round, [

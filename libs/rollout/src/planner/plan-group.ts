@@ -4,7 +4,7 @@
  */
 
 import type { GroupSteps, Step } from '../steps.ts'
-import { admitSteps, type Candidate } from './admission.ts'
+import { type AdmissionInput, admitSteps, type Candidate } from './admission.ts'
 import { isDown, keepTimers, type Member, observeMembers } from './members.ts'
 import type { UnitText } from './observation.ts'
 import { planRecovery } from './recovery.ts'
@@ -19,6 +19,7 @@ export type GroupDemands = {
   readonly surplus: readonly Member[]
   /** The instances above the count that must stay for now, and so have to leave a draining machine. */
   readonly retained: readonly Member[]
+  readonly surplusOf?: AdmissionInput['surplusOf']
   /** The text that a member is being updated to. */
   readonly goalOf: (member: Member) => UnitText | undefined
   readonly candidates: readonly Candidate[]
@@ -76,10 +77,14 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
     (member) => !busy.has(member) && member.step === undefined && !demands.isJudged(member),
   )
   const recovery = planRecovery(round, all, eligible, before?.recoveries ?? [])
-  const candidates = onePerMember([...asked, ...recovery.candidates], going)
+  // A spare stands in for a member, so it is not interrupted on request.
+  const candidates = onePerMember(
+    [...asked.filter(({ member }) => !spares.includes(member)), ...recovery.candidates],
+    going,
+  )
   const { admitted, waitsFor } = admitSteps(
     round,
-    { group, members, steps: [...going.values()], spares, spareWait },
+    { group, members, steps: [...going.values()], spares, spareWait, surplusOf: demands.surplusOf },
     candidates,
   )
   for (const { member, step } of admitted) going.set(member, step)

@@ -3,7 +3,7 @@ import type { Candidate } from './admission.ts'
 import type { ApplicationContext, GroupProgress } from './group-progress.ts'
 import { isDown, type Member } from './members.ts'
 import type { StoredUnit, UnitText } from './observation.ts'
-import { giveText, planSteps } from './plan-group.ts'
+import { type GroupDemands, giveText, planSteps } from './plan-group.ts'
 import { setTargetState } from './removal.ts'
 import { restartStep } from './requested-steps.ts'
 import type { Decision, Round, Write } from './round.ts'
@@ -15,26 +15,34 @@ type GroupTurn = {
   readonly blockedBy: string | undefined
   /** Whether all groups are updated, so that what the revision has dropped may go. */
   readonly isRemovalDue: boolean
+  readonly surplusOf: GroupDemands['surplusOf']
 }
 
-/** Plans one group of an application. `started` are the units of `unitsToStart` that need nothing more. */
+/** The writes that need no step: new units, texts that interrupt no member, and target states. */
+export function prepareGroup(
+  round: Round,
+  context: ApplicationContext,
+  group: GroupProgress,
+  blockedBy: string | undefined,
+): readonly Write[] {
+  const isOpen = isGroupOpen(group, blockedBy)
+  const changes = isOpen ? [...directWrites(round, context, group), ...planStarts(round, context, group).writes] : []
+  return [...creations(round, context, group, isOpen), ...changes]
+}
+
+const isGroupOpen = ({ goal }: GroupProgress, blockedBy: string | undefined): boolean =>
+  goal !== undefined && blockedBy === undefined
+
+/** Plans the steps of a group that is prepared. `started` are the units of `unitsToStart` that need nothing more. */
 export function updateGroup(
   round: Round,
   context: ApplicationContext,
   group: GroupProgress,
-  { blockedBy, isRemovalDue }: GroupTurn,
+  { blockedBy, isRemovalDue, surplusOf }: GroupTurn,
 ): Decision & { readonly started: readonly string[] } {
   const { name, goal, good, members, surplus, memberNames, outdated } = group
-  const isOpen = goal !== undefined && blockedBy === undefined
+  const isOpen = isGroupOpen(group, blockedBy)
   const starts = planStarts(round, context, isOpen ? group : undefined)
-  const preparations = [
-    ...creations(round, context, group, isOpen),
-    ...(isOpen ? directWrites(round, context, group) : []),
-    ...starts.writes,
-  ]
-  // These writes change which members count, so the budget is spent only after them.
-  if (preparations.length > 0) return { writes: preparations, wakeAtMs: Number.POSITIVE_INFINITY, started: [] }
-
   const updates = updateCandidates(context, group, isOpen)
   const isTryingGoal =
     updates.length > 0 || (goal !== undefined && members.some(({ step }) => step?.hash === goal.text.hash))
@@ -50,6 +58,7 @@ export function updateGroup(
     members,
     surplus,
     retained,
+    surplusOf,
     goalOf: group.goalOf,
     isJudged: group.isJudged,
     candidates: [...updates, ...starts.candidates],

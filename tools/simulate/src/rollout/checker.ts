@@ -224,8 +224,12 @@ export function createChecker(world: World, shape: Shape) {
         if (!mayWait) violated('without faults, every update ends', `${state}: ${reason}`)
         world.reached.add('waiting')
       }
-      if (state === undefined && view.units.size > 0)
-        violated('destroy removes all units', [...view.units.keys()].join())
+      // The delayed write of a deposed leader can leave an object without a target state, which no machine loads.
+      const left = [...view.units.values()].filter(
+        ({ targetState }) => targetState !== undefined || !world.reached.has('late-write'),
+      )
+      if (state === undefined && left.length > 0)
+        violated('destroy removes all units', left.map(({ name }) => name).join())
       const { last, good, isBack, isFrozen } = wantedGroups(view)
       if (mayWait || (state !== 'done' && state !== 'rolled-back')) return
       for (const { name, text } of (isBack ? good : last).filter((group) => !isFrozen(group.name))) {
