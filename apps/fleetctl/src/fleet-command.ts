@@ -54,7 +54,9 @@ export const defineFleetCommand = <F extends Flags = Record<never, never>>({
         (error: unknown) => void printFailure(context, '', error),
       )
       if (expanded === undefined) return exitCodes.failed
-      const unknown = runForApplication && expanded.args.find((arg) => arg.endsWith('/'))
+      // A directory without Quadlet files expands to nothing, which would mean the whole cluster to `status`.
+      const unknown =
+        runForApplication && (expanded.args.length === 0 ? others : expanded.args).find((arg) => arg.endsWith('/'))
       if (unknown !== undefined)
         return printErrorLines(
           context,

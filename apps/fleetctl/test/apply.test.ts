@@ -433,6 +433,11 @@ it('destroy removes an application, but not one of its members, nor for another 
   expect(world.cluster.runsOn('db.service')).toEqual(home)
 })
 
+it.each(['status', 'destroy'])('%s of a directory that was never applied exits with 1', async (verb) => {
+  const world = await worldWith({ 'shop/web@.service': web() })
+  expect(await type(world, `${verb} shop/`)).toMatchObject({ exit: 1, stdout: '' })
+})
+
 it.each([
   ['apply', 2, /Name one directory/],
   ['scale web@ -1', 2, /./],

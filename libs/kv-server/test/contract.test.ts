@@ -13,7 +13,7 @@ for (const threads of ['workers', 'none'] as const) {
       const built: BuiltEntries | undefined =
         threads === 'workers' ? await buildEntries(import.meta.url, { worker: '../src/worker.ts' }) : undefined
       const workerFile = built === undefined ? {} : { workerFile: built.file('worker') }
-      const options = { dir: directory, threads, segmentSizeBytes: 1024 * 1024, ...workerFile }
+      const options = { dir: directory, threads, segmentSizeBytes: 4 * 1024 * 1024, ...workerFile }
       const store = await openStore(options)
       return {
         kv: store,

@@ -24,7 +24,7 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
     return [`${name}: removed, but still running: ${joinTruncated(running, 10)}`, 'see: fleetctl list-units']
   if (kind === 'timeout') return [`${name}: not finished in time; the cluster goes on`, `see: fleetctl status ${name}/`]
   if (status === undefined || kind === 'destroyed')
-    return [`${name}: ${status === undefined ? 'is' : 'is being'} destroyed`]
+    return [`${name} ${status === undefined ? 'is' : 'is being'} destroyed`]
   const { newest, good, rollbackFailure } = status
   const revision = `${name}: revision ${newest.number}`
   switch (kind) {
