@@ -160,9 +160,19 @@ module.exports = {
     },
     {
       name: 'few-open-sockets',
-      comment: 'supervisor: its process is asked over a Unix socket and reads pipes; fleetctl: fd-forward is a socket',
+      comment:
+        'supervisor: its process is asked over a Unix socket and reads pipes; fleetctl: fd-forward is a socket; ' +
+        'port-allocator binds ports to test them; exec-probes reads the results of its companion units',
       severity: 'error',
-      from: allBut('libs/http', 'libs/grpc', 'libs/supervisor', 'apps/fleetctl/src/machines/forward', 'tools/[^/]+'),
+      from: allBut(
+        'libs/http',
+        'libs/grpc',
+        'libs/supervisor',
+        'libs/unit-manager/src/port-allocator',
+        'libs/systemd/src/exec-probes',
+        'apps/fleetctl/src/machines/forward',
+        'tools/[^/]+',
+      ),
       to: { path: builtin('net') },
     },
     {

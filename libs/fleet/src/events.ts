@@ -12,7 +12,6 @@ import {
 } from '@cluster/prelude'
 import type { Step } from '@cluster/rollout'
 import type { EngineTask, MachineTask } from '@cluster/scheduler'
-import type { AgentStep } from './agent/round-plan.ts'
 import { migrationEngineVersion } from './registry/codec.ts'
 
 export type FleetEvents = ReturnType<typeof createFleetEvents>
@@ -156,12 +155,12 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
       tasks.add({ type: `${kind}-step` })
       log.info('step began', { kind, unit, machine, cause })
     },
-    agentTask(task: MachineTask | AgentStep): void {
+    agentTask(task: AgentTask): void {
       agentTasks.add({ type: task.kind })
       failures.delete(task.kind === 'reload' ? '' : task.unit)
       if (task.kind !== 'reload') log.info(`unit ${done[task.kind]}`, { unit: task.unit, reason: task.reason })
     },
-    agentTaskFailed(task: MachineTask | AgentStep, error: unknown, retryInMs: number): void {
+    agentTaskFailed(task: AgentTask, error: unknown, retryInMs: number): void {
       agentFailures.add({ type: task.kind })
       const unit = task.kind === 'reload' ? undefined : task.unit
       const why = errorFields(error)
@@ -201,3 +200,5 @@ const done = {
   stop: 'stopped',
   'reload-unit': 'reloaded',
 } as const
+
+type AgentTask = MachineTask | { readonly kind: keyof typeof done; readonly unit: string; readonly reason: string }

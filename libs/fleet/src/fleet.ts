@@ -118,7 +118,10 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const base = await createContext(options, () => machine)
   const context = { ...base, logs: options.readLog && createRemoteLogs(base, options.readLog) }
   const { observed, registration, checkpointer, clock } = context
-  const controllers = [...controllerFactories.flatMap((create) => create(context)), context.eventWriter]
+  const controllers: readonly Controller[] = [
+    ...controllerFactories.flatMap((create) => create(context)),
+    context.eventWriter,
+  ]
 
   return {
     ...createApis(options, context),

@@ -5,12 +5,15 @@
  */
 
 import type { FleetLogLine } from '@cluster/fleet-api'
+import type { Kv } from '@cluster/kv'
+import type { Clock, Random } from '@cluster/prelude'
 import { describeError, isClusterError } from '@cluster/prelude'
 import type { JournalEntry } from '@cluster/unit-manager'
 import * as v from 'valibot'
-import type { ControllerContext } from './controller.ts'
 import { FleetError } from './errors.ts'
+import type { ObservedCluster } from './observed-cluster.ts'
 import { logTtlSeconds } from './registry/keys.ts'
+import type { Keyspace } from './registry/keyspace.ts'
 import {
   absentIfInvalid,
   agentValueLimits,
@@ -71,8 +74,17 @@ const answerSchema = caseInsensitiveObjectSchema({
   problem: sanitizedLineSchema,
 })
 
+type RemoteLogsOptions = {
+  readonly kv: Kv
+  readonly keyspace: Keyspace
+  readonly observed: ObservedCluster
+  readonly here: { readonly machine: string }
+  readonly clock: Clock
+  readonly random: Random
+}
+
 /** Serves other machines' requests for the logs of this one, and makes such requests. */
-export function createRemoteLogs(context: ControllerContext, readLog: ReadLog) {
+export function createRemoteLogs(context: RemoteLogsOptions, readLog: ReadLog) {
   const { kv, keyspace, observed, clock, random } = context
   const { machine } = context.here
   const readHere = async ({ unit, lines, afterMs }: LogQuery): Promise<readonly FleetLogLine[]> => {

@@ -2,7 +2,7 @@
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import fastGlob from 'fast-glob'
-import { tryOrUndefined } from './local-files.ts'
+import { tryOrUndefined } from './try-or-undefined.ts'
 
 /** Like a shell, treat an unreadable directory as empty. */
 const quiet = { extglob: false, onlyFiles: false, suppressErrors: true }

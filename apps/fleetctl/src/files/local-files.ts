@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync, realpathSync, type Stats, statSync } from 'node:fs'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import type { FileReadResult, FoundDropIn, LocalEntry, UnitFileReader } from '@cluster/fleet-ops'
+import { tryOrUndefined } from './try-or-undefined.ts'
 
 /** Size limit of a unit file. By default the store's own limit is much lower. */
 export const unitFileBytesMax = 4 * 1024 * 1024
@@ -22,15 +23,6 @@ export function createFileReader(folder: string): UnitFileReader {
     isFolder: async (path) => tryOrUndefined(() => statSync(resolve(folder, path)))?.isDirectory() === true,
     readEntry: async (root, path) => readEntry(resolve(folder, root), path),
     glob: async (pattern) => (await import('./glob-files.ts')).globFiles(pattern, folder),
-  }
-}
-
-/** Returns the result of `call`, or `undefined` if it throws. */
-export function tryOrUndefined<Value>(call: () => Value): Value | undefined {
-  try {
-    return call()
-  } catch {
-    return undefined
   }
 }
 

@@ -11,7 +11,8 @@ import {
   type SourceProblem,
   type SourceTree,
 } from '@cluster/rollout'
-import { attributesOf, classifyFileError, tryOrUndefined } from './local-files.ts'
+import { attributesOf, classifyFileError } from './local-files.ts'
+import { tryOrUndefined } from './try-or-undefined.ts'
 
 /** A revision, and the name of its application. */
 export type LocalApplication = BuiltRevision & { readonly name: string }

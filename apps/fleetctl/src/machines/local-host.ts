@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path'
 import { defaultConfigFile } from '@cluster/fleet-api'
 import type { RunProgram } from '../context.ts'
 import { parseFleetConf } from '../files/fleet-conf.ts'
-import { tryOrUndefined } from '../files/local-files.ts'
+import { tryOrUndefined } from '../files/try-or-undefined.ts'
 
 export { createFileReader } from '../files/local-files.ts'
 

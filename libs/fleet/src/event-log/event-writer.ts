@@ -1,13 +1,17 @@
 /** Writes the events of this fleetd, those of its API and those of the leader, one at a time and in the background. */
-import { createTrigger, isClusterError } from '@cluster/prelude'
-import type { Controller, ControllerContext } from '../controller.ts'
+import { type Clock, createTrigger, isClusterError, type Random } from '@cluster/prelude'
+import type { FleetEvents } from '../events.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { clusterSubject, type EventSubject, eventLogCodec, type StoredEvent } from '../registry/event-codec.ts'
+import type { Registry } from '../registry/registry.ts'
 import { utf8Length } from '../registry/stored-value.ts'
 import { createEventQueue, type PendingEvents } from './event-queue.ts'
 import { appendEvents } from './fold.ts'
 
-export type EventWriter = Controller & {
+/** A `Controller`, which the other controllers use. */
+export type EventWriter = {
+  readonly run: (signal: AbortSignal) => Promise<void>
+  readonly close: (signal: AbortSignal) => Promise<void>
   /** Queues an event, and returns at once. */
   readonly record: (subject: EventSubject, event: StoredEvent) => void
   /** Slows the writes down for a moment, because the engine is placing units. */
@@ -23,9 +27,12 @@ const idleMs = 3_600_000
 /** Most writes that delay the end of fleetd. */
 const lastWritesMax = 20
 
-export function createEventWriter(
-  context: Pick<ControllerContext, 'registry' | 'events' | 'clock' | 'random'>,
-): EventWriter {
+export function createEventWriter(context: {
+  readonly registry: Registry
+  readonly events: FleetEvents
+  readonly clock: Clock
+  readonly random: Random
+}): EventWriter {
   const { registry, events, clock, random } = context
   const queue = createEventQueue()
   const trigger = createTrigger(clock)

@@ -8,11 +8,9 @@ import { isValidKeySegment, utf8Length } from './stored-value.ts'
 /** One key of the event log. A value that cannot be decoded has no events. */
 export type StoredEventLog = EventSubject & EventLog & { readonly revision: Revision; readonly sizeBytes: number }
 
-/** All methods throw the KvErrors of the store. */
-export type EventStore = ReturnType<typeof createEventStore>
-
 const subjectKinds = ['unit', 'application', 'machine', 'cluster'] as const
 
+/** Reads and writes the event log. All methods throw the KvErrors of the store. */
 export function createEventStore(kv: Kv, keyspace: Keyspace) {
   const keyOf = ({ subjectKind, subject }: EventSubject) => keyspace.eventLog(subjectKind, subject)
   const unchanged = (before: StoredEventLog | undefined): Precondition =>

@@ -6,7 +6,7 @@ import { parseBoolean } from '../values/scalars.ts'
 import { parseFleetName } from './fleet-name.ts'
 import { findLocalData } from './local-data.ts'
 import { serviceValues } from './read-options.ts'
-import type { RequirementsFinding } from './requirements.ts'
+import type { RequirementsFinding } from './requirements-finding.ts'
 import {
   type FleetSettingKey,
   type FleetSettings,

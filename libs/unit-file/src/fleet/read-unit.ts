@@ -15,7 +15,8 @@ import {
   readOptions,
   type UnitParserDialect,
 } from './read-options.ts'
-import { checkRequirements, type RequirementsFinding, readRequirements } from './requirements.ts'
+import { checkRequirements, readRequirements } from './requirements.ts'
+import type { RequirementsFinding } from './requirements-finding.ts'
 import { findSyntaxProblems, type SyntaxProblem } from './text-problems.ts'
 import { hashOptions } from './unit-hash.ts'
 

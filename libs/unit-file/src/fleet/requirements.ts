@@ -20,25 +20,7 @@ import {
 } from './fleet-options.ts'
 import { expandFleetSpecifiers } from './fleet-specifiers.ts'
 import { joinContinuationLines, type UnitParserDialect } from './read-options.ts'
-
-/** An error or warning about a unit's [X-Fleet] requirements. */
-export type RequirementsFinding = {
-  readonly kind:
-    | 'refused-combination'
-    | 'malformed-metadata'
-    | 'bad-quoting'
-    | 'bad-peer'
-    | 'unlikely-value'
-    | 'unknown-key'
-    | 'bad-setting'
-    | 'apply-only'
-  /** `error`: the unit must not be created like this. */
-  readonly severity: 'error' | 'warning'
-  /** The offending option; the same object that was passed in. */
-  readonly option: UnitOption
-  readonly message: string
-  readonly remedy: string
-}
+import type { RequirementsFinding } from './requirements-finding.ts'
 
 /**
  * Reads a unit's requirements. Values for which {@link checkRequirements} reports an error are ignored.
