@@ -20,6 +20,7 @@ import { createChangeFeed } from './api/change-feed.ts'
 import type { ApiContext } from './api/context.ts'
 import { createApi, pathsServedWithoutStore } from './api/router.ts'
 import {
+  type Controller,
   type ControllerConfig,
   type ControllerFactory,
   type FleetConfig,
