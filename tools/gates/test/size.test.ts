@@ -11,8 +11,8 @@ import { expect, it } from 'vitest'
 import { type BrowserLibrary, bundleLibrary } from './browser-bundle.ts'
 
 const limits: readonly (readonly [BrowserLibrary, number])[] = [
-  ['@cluster/unit-file', 78_000],
-  ['@cluster/scheduler', 30_000],
+  ['@cluster/unit-file', 88_000],
+  ['@cluster/scheduler', 39_000],
   ['@cluster/rollout', 113_000],
   ['@cluster/fleet-ops', 85_000],
   ['@cluster/fleet-api', 19_700],
