@@ -45,14 +45,7 @@ export function checkAgainstClusterUnits(
       const remedy = `rename the file; if it is the one of that folder, call it ${owner}/${path}`
       return [fileError('duplicate-service', path, 1, message, remedy)]
     }
-    const [before, now = ''] = [cluster.get(name), readOptionsOrEmpty(text)].map((options) =>
-      unitOptionValue(options, 'ExecStart'),
-    )
-    const [, thing, called] = / (volume|network) create (?:.* )?(\S+)$/.exec(now) ?? []
-    if (thing === undefined || before === now || before?.endsWith(` ${called}`) !== true) return []
-    const message = `the ${thing} has changed, but a machine that has made it keeps it as it is`
-    const remedy = `to make it anew, and empty: stop its units, run "podman ${thing} rm ${called}" there, start them`
-    return [{ severity: 'warning', kind: 'not-recreated', path, line: 1, message, remedy }]
+    return checkRecreation(cluster, { name, path, text })
   })
   const names = new Set([`${folder}-files.service`, ...services.map(({ name }) => name)])
   const removed = (folder === undefined ? [] : unitsFromSourceDirectory(cluster, folder))
@@ -62,6 +55,21 @@ export function checkAgainstClusterUnits(
       return { severity: 'warning', kind: 'removed-file', path: '', line: 1, message, remedy }
     })
   return [...ofServices, ...removed]
+}
+
+/** Warns if the service of a volume or network has changed: podman does not change one that exists. */
+export function checkRecreation(
+  cluster: ClusterUnits,
+  { name, path, text }: Pick<QuadletService, 'name' | 'path' | 'text'>,
+): readonly QuadletProblem[] {
+  const [before, now = ''] = [cluster.get(name), readOptionsOrEmpty(text)].map((options) =>
+    unitOptionValue(options, 'ExecStart'),
+  )
+  const [, thing, called] = / (volume|network) create (?:.* )?(\S+)$/.exec(now) ?? []
+  if (thing === undefined || before === now || before?.endsWith(` ${called}`) !== true) return []
+  const message = `the ${thing} has changed, but a machine that has made it keeps it as it is`
+  const remedy = `to make it anew, and empty: stop its units, run "podman ${thing} rm ${called}" there, start them`
+  return [{ severity: 'warning', kind: 'not-recreated', path, line: 1, message, remedy }]
 }
 
 /** The networks, volumes and images among `units` that another unit uses, each with one such user. */

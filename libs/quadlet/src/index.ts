@@ -33,7 +33,7 @@ export {
 
 export { localPathsOf, placeOf, toFolderUnit } from './cluster-units.ts'
 export { asPeer, checkColocation, colocationLines, findStickyUnits, stickyLines } from './colocation.ts'
-export { applicationKey, findResourceUsers } from './existing-units.ts'
+export { applicationKey, checkRecreation, findResourceUsers } from './existing-units.ts'
 export { renderSeedScript } from './files-unit.ts'
 export { type FolderUnit, isOneshot, isResourceUnit, unitsNamedBy, valuesOfKey } from './folder-unit.ts'
 export { impliedSettingLines, needsApply } from './implied-settings.ts'

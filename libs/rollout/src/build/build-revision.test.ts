@@ -260,6 +260,29 @@ describe('placement', () => {
     expect(build(second, { cluster: clusterOf(built) }).revision).toEqual(built.revision)
   })
 
+  it('does not let the update of a network or image stop the containers that use it', () => {
+    const built = build({
+      'web.container': '[Container]\nImage=web.image\nNetwork=back.network\nVolume=data.volume:/data\n',
+      'web.image': '[Image]\nImage=docker.io/library/nginx:1\n',
+      'back.network': '[Network]\n',
+      'data.volume': '[Volume]\n',
+    })
+    expect(linesOf(built, 'Requires')['web.service']).toBe('Requires=data-volume.service')
+    expect(textOf(built, 'web.service')).toMatch(/^Wants=web-image\.service$/m)
+    expect(textOf(built, 'web.service')).toMatch(/^Wants=back-network\.service$/m)
+  })
+
+  it.each([
+    ['back.network', '[Network]\n'],
+    ['data.volume', '[Volume]\n'],
+  ])('warns that a change of %s does not reach the machines that have created it', (path, text) => {
+    const cluster = clusterOf(build({ [path]: text }))
+    expect(build({ [path]: text }, { cluster }).warnings).toEqual([])
+    expect(build({ [path]: `${text}Label=a=b\n` }, { cluster }).warnings).toMatchObject([
+      { path, message: expect.stringContaining('keeps it as it is') },
+    ])
+  })
+
   it('lets each instance create its own volume, so that any count works', () => {
     const built = build({
       'db@.container': container('Volume=data@.volume:/data\n[X-Fleet]\nReplicas=2'),

@@ -69,7 +69,7 @@ export function buildRevision(source: RevisionSource): Result<BuiltRevision, rea
   const withFiles = attachFiles(owned, { tree, place: placeOf({ name: usableName }), collector, lineOf, problems })
   problems.push(...read.unusable.filter(({ path }) => !collector.refused.has(path)))
   const placed = placeDrafts(withFiles, { cluster, sources: read.sources, lineOf, problems })
-  const groups = toGroups(placed, only, problems)
+  const groups = toGroups(withWeakResourceDependencies(placed), only, problems)
   const refused = new Set(problems.filter(isError).map(({ path }) => path))
   for (const group of groups) if (!refused.has(group.source)) problems.push(...checkStoredTexts(group, lineOf))
 
@@ -107,6 +107,21 @@ const refuseGeneratedKeys = (draft: Draft, lineOf: LineFinder): readonly SourceP
   ['FileSet', 'RestartGeneration', 'CompanionPorts']
     .filter((key) => hasFleetKey(draft, key))
     .map((key) => errorAt(lineOf(draft, `${key}=`), `fleetctl apply writes ${key}= itself`, 'remove the line'))
+
+/**
+ * Turns `Requires=` on a network or image into `Wants=`. Otherwise systemd would stop the containers whenever that unit
+ * is updated: before a spare runs, and also for an image that cannot be pulled. A volume stays required, because podman
+ * would create a missing one without its options.
+ */
+function withWeakResourceDependencies(drafts: readonly PlacedDraft[]): readonly PlacedDraft[] {
+  const weak = new Set(drafts.filter(({ path }) => /\.(?:network|image)$/.test(path)).map(({ name }) => name))
+  return drafts.map((draft) => ({
+    ...draft,
+    options: draft.options.map((option) =>
+      option.name === 'Requires' && weak.has(option.value) ? { ...option, name: 'Wants' } : option,
+    ),
+  }))
+}
 
 type Instances = { readonly replicas: number | undefined; readonly named: readonly string[] }
 

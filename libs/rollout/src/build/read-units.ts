@@ -2,6 +2,7 @@
 import { ok } from '@cluster/prelude'
 import {
   type ClusterUnits,
+  checkRecreation,
   directoryOf,
   fileNameOf,
   findIgnoredUnitFiles,
@@ -92,6 +93,7 @@ export function readUnits({ name, files: tree, only, cluster }: UnitSource): Rea
     ...translated
       .flatMap(({ problems }) => problems)
       .map((problem) => ({ ...problem, path: templatePathOf(problem.path) })),
+    ...services.flatMap((service) => checkRecreation(cluster, service)),
     ...lintDrafts(drafts, sources, {
       lineOf: ({ path }, text) => findSourceLine(sources, path, text),
       exists: (unit) => known.has(unit) || cluster.has(unit),
