@@ -1,4 +1,4 @@
-/** Completes the plan of a proposal with what only the cluster knows: who owns which unit, and where members would fit. */
+/** Completes the plan of a proposal with what only the cluster knows: the owners of units, and where members fit. */
 import { groupBy } from '@cluster/prelude'
 import {
   type GroupPlan,

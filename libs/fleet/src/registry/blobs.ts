@@ -38,7 +38,7 @@ export function createBlobStore(kv: Kv, keyspace: Keyspace) {
   const read = (sha256: string, signal?: AbortSignal) => keys.blob(sha256).get(signal)
 
   /**
-   * Starts the grace period of a blob again, and returns whether the blob is intact. One that somebody has deleted or
+   * Starts the grace period of a blob again, and returns whether the blob is intact. A blob that was deleted or
    * changed in the store counts as missing from then on, so that the next upload repairs it.
    */
   async function keep(sha256: string, signal?: AbortSignal): Promise<boolean> {

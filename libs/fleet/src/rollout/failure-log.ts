@@ -1,6 +1,6 @@
 /**
  * Adds a unit's last log lines to the failure of an update. An agent publishes them only for a process that has ended, and
- * a spare that never gets ready is gone by the time somebody looks.
+ * a spare that never gets ready is gone by the time an operator looks.
  */
 import type { UpdateFailure, Write } from '@cluster/rollout'
 import type { ControllerContext } from '../controller.ts'

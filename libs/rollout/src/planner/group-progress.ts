@@ -53,7 +53,7 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
   const isSurplus = ({ unit }: Member): boolean =>
     !memberNames.has(unit.name) && cluster.owner(unit.name) === context.name
   const surplus = all.filter(isSurplus)
-  // Instances that somebody has started by hand share the budget, and are otherwise left alone.
+  // Instances that an operator has started by hand share the budget, and are otherwise left alone.
   const members = all.filter((member) => !isSurplus(member))
   const goalOf = ({ unit }: Member): UnitText | undefined => goal?.members.get(unit.name)
   const wanted = members.flatMap((member) => {
