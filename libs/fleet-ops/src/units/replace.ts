@@ -8,7 +8,7 @@ import { classifyUnitChange, hashOptions } from '@cluster/unit-file'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import type { OpsContext } from '../context.ts'
 import type { OperationEvents, ReplaceEvent } from '../events.ts'
-import { templateNameOfInstance } from '../files/unit-argument.ts'
+import { groupOf } from '@cluster/rollout'
 import { pollUnits } from '../wait/poll-units.ts'
 import { isActiveOrChanging } from '../wait/unit-status.ts'
 import type { StartingUnit, StartWaitOptions as Wait } from '../wait/wait-for-start.ts'
@@ -30,9 +30,9 @@ export function findRollingReplacements(
     const isGlobal = isGlobalUnit(name, before.options) && isGlobalUnit(name, options)
     return [{ name, restarts, isGlobal, own }]
   })
-  const groups = groupBy(launched, ({ name }) => templateNameOfInstance(name) ?? name)
+  const groups = groupBy(launched, ({ name }) => groupOf(name))
   const rolling = launched.filter(({ name, restarts, isGlobal, own }) => {
-    if (restarts && (groups.get(templateNameOfInstance(name) ?? name)?.length ?? 0) > 1) return true
+    if (restarts && (groups.get(groupOf(name))?.length ?? 0) > 1) return true
     // An earlier replacement has stopped halfway, so some machines have a text of their own.
     const isHalfway = own.some(({ report }) => report?.machineText !== undefined)
     return isGlobal && (isHalfway || (restarts && own.length > 1 && own.some(isActiveOrChanging)))
@@ -50,7 +50,7 @@ export async function* replaceUnits(
   { timeoutMs }: Pick<Wait, 'timeoutMs'> = {},
 ): OperationEvents<ReplaceEvent> {
   const wait = { targetState: 'launched', timeoutMs } as const
-  for (const members of groupBy(units, ({ name }) => templateNameOfInstance(name) ?? name).values()) {
+  for (const members of groupBy(units, ({ name }) => groupOf(name)).values()) {
     if (members.every(({ replaces }) => replaces === undefined)) continue
     for (const unit of inSafeOrder(members, (each) => [each.statesBefore[0], each.replaces !== undefined])) {
       const isGlobal = unit.isGlobal && isGlobalUnit(unit.name, unit.replaces?.options ?? [])
@@ -61,7 +61,7 @@ export async function* replaceUnits(
 }
 
 /**
- * First the members that need the text and serve nobody, and last those that serve. Between them come members that have
+ * First the members that need the text and are not ready, and last those that serve. Between them come members that have
  * the text already and have crashed: they must pass too, or each retry of a bad version would take one more member down.
  */
 function inSafeOrder<Member>(

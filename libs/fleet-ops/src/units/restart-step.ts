@@ -2,7 +2,7 @@
 import { isFleetApiError } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
 import type { RestartEvent } from '../events.ts'
-import { templateNameOfInstance } from '../files/unit-argument.ts'
+import { groupOf } from '@cluster/rollout'
 import { pollUnits } from '../wait/poll-units.ts'
 import type { StartingUnit } from '../wait/wait-for-start.ts'
 
@@ -46,7 +46,7 @@ export async function* requestRestartStep(
       if (order !== undefined || elapsedMs - listedAtMs < stepsEveryMs) return { isDone: order !== undefined }
       listedAtMs = elapsedMs
       const { groups, requests } = await fleet.listSteps(signal)
-      const group = groups.find((each) => each.group === (templateNameOfInstance(name) ?? name))
+      const group = groups.find((each) => each.group === groupOf(name))
       misses = [...requests, ...(group?.steps ?? [])].some((each) => each.unit === name) ? 0 : misses + 1
       // The states were read before the steps, so after one miss the restart may just have happened.
       if (misses > 1) return { isDone: true, events: [refused('it was stopped, or has left its machine')] }

@@ -8,7 +8,7 @@ import { readFleetSettings } from '@cluster/unit-file'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import type { OpsContext } from '../context.ts'
 import type { OperationEvents, RestartEvent } from '../events.ts'
-import { templateNameOfInstance } from '../files/unit-argument.ts'
+import { groupOf } from '@cluster/rollout'
 import { storedUnitSource, type UnitSource } from '../files/unit-source.ts'
 import { type StartingUnit, type StartWaitOptions, waitForStart } from '../wait/wait-for-start.ts'
 import { isServing, waitForStableStart } from '../wait/wait-until-stable.ts'
@@ -36,8 +36,6 @@ type Turn = StartWaitOptions &
     readonly isFollowed: boolean
   }
 
-const groupOf = ({ name }: FleetUnit): string => templateNameOfInstance(name) ?? name
-
 const isRunning = ({ name, options, targetState, currentState }: FleetUnit): boolean =>
   (isGlobalUnit(name, options) ? targetState : currentState) === 'launched'
 
@@ -51,7 +49,7 @@ export async function* restartUnits(
   { timeoutMs, onlyIfRunning, isForced, sourceOf = storedUnitSource }: RestartOptions = {},
 ): OperationEvents<RestartEvent> {
   const units = await withBrokenMembersFirst(context, given)
-  const groups = groupBy(units.filter(isRunning), groupOf)
+  const groups = groupBy(units.filter(isRunning), ({ name }) => groupOf(name))
   let hasFailed = false
   for (const [index, stored] of units.entries()) {
     const { name, options, currentState } = stored
@@ -65,7 +63,7 @@ export async function* restartUnits(
     const statesBefore = await findUnitStates(context.fleet, [name], context.signal)
     const unit: StartingUnit = { name, options, isGlobal: global, source: sourceOf(stored), statesBefore }
     yield { kind: 'restart-begun', unit: name, stored, remaining: units.slice(index + 1).map((other) => other.name) }
-    const members = groups.get(groupOf(stored)) ?? []
+    const members = groups.get(groupOf(stored.name)) ?? []
     const place = { isOneOfSeveral: members.length > 1, isFollowed: members.length > 1 && members.at(-1) !== stored }
     const restart = global ? restartGlobal : wasRunning ? restartMember : startLoaded
     if (!(yield* restart(context, unit, { targetState: 'launched', timeoutMs, isForced, ...place }))) return false
@@ -76,7 +74,7 @@ export async function* restartUnits(
 
 /** A member that is not ready uses up the budget, so the others of its group would wait for its restart for ever. */
 async function withBrokenMembersFirst({ fleet, signal }: OpsContext, units: readonly FleetUnit[]) {
-  const names = units.filter((unit) => groupOf(unit) !== unit.name && hasBudget(unit)).map(({ name }) => name)
+  const names = units.filter((unit) => groupOf(unit.name) !== unit.name && hasBudget(unit)).map(({ name }) => name)
   const states = names.length > 1 ? await findUnitStates(fleet, names, signal) : []
   const broken = new Set(states.filter((state) => !isServing(state)).map(({ name }) => name))
   return units.toSorted((one, other) => Number(broken.has(other.name)) - Number(broken.has(one.name)))
