@@ -67,7 +67,9 @@ it('reads nothing from the registry in the store, and the certificates once a mi
     await cluster.scrape()
     await cluster.clock.advance(15_000)
   }
-  expect([range.mock.calls.length, cluster.certificates.mock.calls.length]).toEqual([0, 2])
+  // The leader also lists blobs and events now and then, to remove old ones. They are beside the registry.
+  const reads = range.mock.calls.filter(([key]) => !key.includes('-data/'))
+  expect([reads, cluster.certificates.mock.calls.length]).toEqual([[], 2])
 })
 
 it('reports a problem and no old numbers while the registry cannot be read', async () => {
