@@ -1,5 +1,5 @@
 /** Converts a published unit state into the planner's `Run`. Pure. */
-import { isUnitReady, type UnitFailureReason } from '@cluster/fleet-api'
+import { isUnitReady, type UnitFailureReason } from '@cluster/fleet-api/browser'
 import { getOrCreate } from '@cluster/prelude'
 import type { Problem, Run } from '@cluster/rollout'
 import { hasEnded } from '@cluster/unit-manager'
