@@ -56,6 +56,7 @@ it.each<[string, () => unknown, string]>([
   ['a link to itself', () => symlinkSync('x', at('conf/x')), 'lead in a circle'],
   ['a link to its own directory', () => symlinkSync('.', at('conf/x')), 'a directory that contains it'],
   ['a dangling link', () => symlinkSync('y', at('conf/x')), 'leads to no file'],
+  ['a name that is not UTF-8', () => writeFileSync(Buffer.from(at('conf/\xff'), 'latin1'), ''), 'not valid UTF-8'],
   ['a pipe', () => execFileSync('mkfifo', [at('conf/x')]), 'a pipe'],
   ['a private file', () => write('conf/x', 'PASSWORD=a', 0o640), 'it is private'],
   ['a file in a private directory', () => [write('conf/x', 'a'), chmodSync(at('conf'), 0o700)], 'conf is private'],

@@ -73,6 +73,8 @@ function readEntry(root: string, path: string): SourceEntry | undefined {
     if (!stats.isFile()) return refuse('it is a socket, a pipe or a device', 'move it out of the directory')
     return fileEntry(root, inside, stats)
   } catch (error) {
+    // A directory lists such a name with replacement characters, under which the file cannot be opened.
+    if (path.includes('\ufffd')) return unusable(error) ?? refuse('its name is not valid UTF-8', 'rename it')
     const isLink = tryOrUndefined(() => lstatSync(join(root, path)).isSymbolicLink()) === true
     return (
       unusable(error) ?? (isLink ? refuse('the link leads to no file', 'correct the link, or remove it') : undefined)
