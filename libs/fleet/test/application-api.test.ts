@@ -104,6 +104,13 @@ describe('a commit', () => {
     expect(await commit(await manifest({ path: 'a', sha256 }))).toMatchObject({ revision: 1 })
   })
 
+  it('of a count is refused if the texts of all instances would be too large', async () => {
+    await using cluster = await startCluster({ size: 1 })
+    await apply(cluster, 'shop', content({ ...web(), text: `[Unit]\nDescription=${'a'.repeat(2000)}\n${textOf(1)}` }))
+    const request = { group: 'web@.service', count: 9999, isForced: true }
+    await expectRefusal(cluster, () => cluster.client.scaleApplication('shop', request), 400, /all instances/)
+  })
+
   it('of more than 16 MiB is refused', async () => {
     await using cluster = await startCluster({ size: 1 })
     const sources = Array.from({ length: 17 }, (_, at) => ({ path: `${at}`, sha256: `${at}`.padStart(64, '0') }))

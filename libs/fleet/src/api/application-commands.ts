@@ -29,7 +29,7 @@ import type { ApplicationEntry } from '../registry/application-store.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { planInCluster, readForeignGroups } from './application-plan.ts'
 import { applicationNotFoundReply } from './application-status.ts'
-import { checkRevisionFiles, checkRevisionUnits } from './check-revision.ts'
+import { checkMemberLimits, checkRevisionFiles, checkRevisionUnits } from './check-revision.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
@@ -137,6 +137,9 @@ async function planCommand(
   const proposed = propose(stored, view)
   if (!proposed.ok) return proposed
   const { proposal, refusals = [] } = proposed.value
+  // A count from `scale` outlives revisions, so it can take any command over the limits.
+  const tooLarge = checkMemberLimits(proposal.revision, proposal.scale)
+  if (tooLarge !== undefined) return err(refusalReply([tooLarge], 400))
   const plan = await planInCluster(context, { stored, view, proposal }, { isForced, group, signal })
   return ok({ stored, view, proposal, plan: { ...plan, refusals: [...refusals, ...plan.refusals] } })
 }

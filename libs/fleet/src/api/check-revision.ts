@@ -5,6 +5,7 @@ import {
   groupMembers,
   groupOf,
   instanceName,
+  type Proposal,
   type Refusal,
   type Revision,
   type RevisionGroup,
@@ -19,21 +20,26 @@ const membersMax = 10_000
 const invalid = (text: string, hint: string, source?: string): Refusal => ({ kind: 'invalid', text, hint, source })
 const rebuildHint = 'make the revision with "fleetctl apply", or with buildRevision of @cluster/rollout'
 
+/** Refuses more members, or more text in all of them, than the API and the leader can parse. `scale` has counts by group. */
+export function checkMemberLimits({ groups }: Revision, scale: Proposal['scale'] = {}): Refusal | undefined {
+  const countOf = ({ name, replicas, instances = [] }: RevisionGroup): number =>
+    (replicas === undefined ? 1 : (scale[name] ?? replicas)) + instances.length
+  const members = groups.reduce((sum, group) => sum + countOf(group), 0)
+  if (members > membersMax)
+    return invalid(`${members} units are more than ${membersMax}`, 'use fewer instances, or split the application')
+  const { totalBytesMax } = revisionLimits
+  if (groups.reduce((sum, group) => sum + group.text.length * countOf(group), 0) <= totalBytesMax) return undefined
+  return invalid(
+    `the texts of all instances have more than ${totalBytesMax} bytes`,
+    'use fewer instances, or move data from the template into a file (File=)',
+  )
+}
+
 /** What is wrong with the units of a revision, or with its size. Pure. */
 export function checkRevisionUnits(revision: Revision): readonly Refusal[] {
   const { groups } = revision
-  const sumOf = (weigh: (group: RevisionGroup) => number): number =>
-    groups.reduce((sum, group) => sum + weigh(group) * ((group.replicas ?? 1) + (group.instances?.length ?? 0)), 0)
-  const members = sumOf(() => 1)
-  if (members > membersMax) return [invalid(`${members} units are more than ${membersMax}`, 'split the application')]
-  // Every member's text is parsed, here and by the leader.
-  if (sumOf(({ text }) => text.length) > revisionLimits.totalBytesMax)
-    return [
-      invalid(
-        `the texts of all instances have more than ${revisionLimits.totalBytesMax} bytes`,
-        'move data from the template into a file (File=)',
-      ),
-    ]
+  const tooLarge = checkMemberLimits(revision)
+  if (tooLarge !== undefined) return [tooLarge]
   const [sizeBytes, { fileBytesMax }] = [encodeRevision(revision).length, revisionLimits]
   if (sizeBytes > fileBytesMax) {
     const text = `the unit texts and file names have ${sizeBytes} bytes together, and at most ${fileBytesMax} are stored`
