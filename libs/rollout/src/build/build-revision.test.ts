@@ -54,6 +54,14 @@ const file = (text: string, more: { readonly isExecutable?: true; readonly priva
 describe('defaults', () => {
   const keys = 'MaxUnavailable|MaxSurge|AutoRollback|Recover|Sticky|Spread'
 
+  it.each(['Requires', 'BindsTo'])('give no spare to a template with %s= on an instance of its own number', (key) => {
+    const built = build({
+      'web@.service': `[Unit]\n${key}=side@%i.service\n${service('Replicas=2\nPort=auto')}`,
+      'side@.service': service('Replicas=2\nMachineOf=web@%i.service'),
+    })
+    expect(linesOf(built, 'MaxSurge')).toEqual({ 'web@.service': '', 'side@.service': '' })
+  })
+
   it.each([
     [
       'web@.service',

@@ -9,9 +9,12 @@ export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefi
   const { global } = readRequirements(name, options)
   const { ports, sticky } = readFleetSettings(name, options)
   // A spare would wait for an instance of another template that nothing creates.
-  const followsInstance = readRequirements('', options).machineOf.some((peer) => peer.includes('%i'))
+  const needsInstance = options.some(
+    ({ name, value }) =>
+      /^(?:(?:X-Condition)?MachineOf|Requires|Requisite|BindsTo)$/.test(name) && /@%[iI]/.test(value),
+  )
   const isSingular = keepsData || sticky === true || readAtMostOne(name, options) !== undefined
-  const canHaveSpare = replicas !== undefined && ports.length > 0 && !(global || isSingular || followsInstance)
+  const canHaveSpare = replicas !== undefined && ports.length > 0 && !(global || isSingular || needsInstance)
   const defaults = {
     MaxUnavailable: '1',
     MaxSurge: canHaveSpare ? '1' : undefined,
