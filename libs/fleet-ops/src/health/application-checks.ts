@@ -1,8 +1,55 @@
-/** Applications whose last update has failed, or does not get on. Pure. */
+/** Tells an update that is under way from one that has failed or is stuck. Pure. */
 import type { ApplicationStatus } from '@cluster/fleet-api/browser'
+import { groupOf } from '@cluster/rollout'
 import { haltedRemedy, renderUpdateFailure } from '../applications/outcome-text.ts'
 import type { ClusterFacts } from './facts.ts'
 import type { ClusterProblem } from './problem.ts'
+import type { UnitHealth, UnitHealthState } from './unit-health.ts'
+
+const isUpdating = ({ state, isStuck }: ApplicationStatus): boolean => state === 'rolling' && !isStuck
+
+/** One line for each update that is under way. */
+export const updateNotes = ({ applications }: ClusterFacts): readonly string[] =>
+  applications
+    .filter(isUpdating)
+    .map(({ name, wanted }) => `application ${name}: the update to revision ${wanted} is under way`)
+
+/** The states that a member or a spare goes through in a step that succeeds. */
+const stepStates: readonly UnitHealthState[] = ['outdated', 'pulling', 'not-loaded', 'waiting', 'starting', 'not-ready']
+
+const isInStep = ({ health, state }: UnitHealth): boolean =>
+  state?.report?.fetch?.reason === undefined &&
+  (stepStates.includes(health) ||
+    (health === 'stopped' && (state?.activeState === 'deactivating' || state?.report?.job?.result === 'running')))
+
+/** A spare, or an instance after `scale`, that has been removed and is in its `DrainSec=` or its stop. */
+const isLeaving = ({ health, state }: UnitHealth): boolean =>
+  health === 'stray' && state?.activeState === 'deactivating'
+
+/**
+ * The names of the groups that still serve, and lack at most one member, which is in a step. Broken members get their steps
+ * all at once, so several steps may hide an outage.
+ */
+const servingGroups = (applications: readonly ApplicationStatus[]): ReadonlySet<string> =>
+  new Set(
+    applications
+      .flatMap(({ groups }) => groups)
+      .flatMap(({ name, size, ready, steps }) => (ready > 0 && ready + Math.min(steps, 1) >= size ? name : [])),
+  )
+
+/**
+ * Leaves out the units of applications that are unavailable on purpose. `ReadyTimeoutSec=` limits how long a step is left
+ * out, because the update then fails.
+ */
+export function withoutPlannedOutages(
+  { applications }: ClusterFacts,
+  units: readonly UnitHealth[],
+): readonly UnitHealth[] {
+  const [serving, updating] = [servingGroups(applications), servingGroups(applications.filter(isUpdating))]
+  const isPlanned = (unit: UnitHealth): boolean =>
+    isLeaving(unit) ? serving.has(groupOf(unit.name)) : isInStep(unit) && updating.has(groupOf(unit.name))
+  return units.filter((unit) => !isPlanned(unit))
+}
 
 /** A rolled-back application is reported until the next `apply`, because it does not run what was asked for. */
 export const applicationProblems = ({ applications }: ClusterFacts): readonly ClusterProblem[] =>

@@ -1,7 +1,7 @@
 /** Decides whether a cluster is healthy. `fleetctl status` and fleetd's metrics both use this judgement. Pure. */
 import type { FleetCertificate, FleetKnownMachine, FleetStoreMembership } from '@cluster/fleet-api/browser'
 import type { MachinesById } from '../cluster/machine-label.ts'
-import { applicationProblems } from './application-checks.ts'
+import { applicationProblems, updateNotes, withoutPlannedOutages } from './application-checks.ts'
 import { authorityProblems, backupProblems, certificateProblems } from './certificate-checks.ts'
 import { assessData } from './data-checks.ts'
 import type { ClusterFacts, StoreFacts } from './facts.ts'
@@ -44,7 +44,7 @@ export type ClusterStatus =
       readonly unitsByState: Readonly<Record<UnitHealthState, number>>
       /** Automatic restarts of all units, each since its last start by fleet or by hand. */
       readonly restarts: number
-      /** Where units have their data, and which of them a move would part from it. They name machines by ID. */
+      /** Updates that are under way, sticky units, and units that would leave data behind. They name machines by ID. */
       readonly notes: readonly string[]
       /** Most urgent first. Empty if the cluster is healthy. */
       readonly problems: readonly ClusterProblem[]
@@ -96,8 +96,9 @@ export function assessCluster(facts: ClusterFacts | StoreFacts): ClusterStatus {
   const units = classifyUnits(facts)
   const data = assessData(facts)
   const homeless = new Set(data.problems.flatMap(({ kind, about }) => (kind === 'waiting' ? about : [])))
+  const unplanned = withoutPlannedOutages(facts, units)
   const others = checks
-    .flatMap((check) => check(facts, units))
+    .flatMap((check) => check(facts, unplanned))
     .filter(({ kind, about }) => kind !== 'waiting' || !homeless.has(about))
   return {
     kind: 'available',
@@ -108,7 +109,7 @@ export function assessCluster(facts: ClusterFacts | StoreFacts): ClusterStatus {
     certificates: certificates.filter(({ machineId }) => machines.has(machineId)),
     unitsByState: countUnits(units),
     restarts: states.reduce((sum, { report }) => sum + (report?.restarts ?? 0), 0),
-    notes: data.notes,
+    notes: [...updateNotes(facts), ...data.notes],
     problems: byUrgency([...data.problems, ...others]),
   }
 }
