@@ -43,3 +43,12 @@ it.each([
 ])('containers: before %j, the image that is fetched is %s', (lines, image) =>
   expect(/^ExecStartPre=.*' sh (.*)$/m.exec(guarded(lines))?.[1]).toBe(image),
 )
+
+it.each([
+  ['podman run --rm --name web-%i nginx', 'web-%i'],
+  ['podman run --name web nginx', undefined],
+  ['podman run --rm --cgroups=split --name web nginx', undefined],
+  ['docker run --rm --name web nginx', undefined],
+])('containers: after %j, the container that is removed is %s', (command, name) =>
+  expect(/^ExecStopPost=.* rm -fv .*' sh (.*)$/m.exec(guarded(`ExecStart=/usr/bin/${command}`))?.[1]).toBe(name),
+)

@@ -6,7 +6,12 @@
  * containers get a label, and an `ExecStopPost=` stops every container with that label. systemd reports the unit as
  * stopped only after that command.
  */
-import { containerRunOptionValue, findContainerRunCommands, readOptions } from '@cluster/unit-file'
+import {
+  type ContainerRunCommand,
+  containerRunOptionValue,
+  findContainerRunCommands,
+  readOptions,
+} from '@cluster/unit-file'
 import { imagePullUnitLines } from './image-pull.ts'
 
 /** The comment that starts each block of settings that a unit manager appends to its local copy of a unit file. */
@@ -31,6 +36,8 @@ const makesContainer = new RegExp(
 )
 /** Matches `docker start -a web` and captures client and name. Such a container may lack our label. */
 const startsContainer = new RegExp(String.raw`${anyClient} start (?:-\S+ )*([^\s;'"]+)`, 'g')
+/** A container name that needs no quoting in a unit file. */
+const plainName = /^[\w.%${}-]+$/
 const startCommands = /^ExecStart\w*=(?:.*\\\n)*.*/gm
 const addedLabel = /(?<=run|create) --label=fleet\.unit=[\w:.@-]+/g
 
@@ -94,10 +101,24 @@ function cleanupLines(label: string, commands: readonly string[]): readonly stri
     // client was killed: a client that exited by itself may have failed because an unrelated container has that name.
     const list = `ids=$(${client} ps -q --filter label=fleet.unit=${label}; echo $1; [ "$EXIT_CODE" != killed ] || echo $2)`
     const names = [starts.map(([, , name]) => name), runs.map((run) => containerRunOptionValue(run, 'name'))].map(
-      (all) => `"${all.filter((name = '') => /^[\w.%${}-]+$/.test(name)).join(' ')}"`,
+      (all) => `"${all.filter((name = '') => plainName.test(name)).join(' ')}"`,
     )
-    return atEnd(`-${silentShellCommand(`${list}; ${stopScript(client)}`)} sh ${names.join(' ')}`)
+    return [
+      ...atEnd(`-${silentShellCommand(`${list}; ${stopScript(client)}`)} sh ${names.join(' ')}`),
+      ...runs.filter((run) => run.client === client).flatMap((run) => removalLines(label, run)),
+    ]
   })
+}
+
+/**
+ * Completes podman's `--rm`. podman has no daemon: the process that removes the container is in the unit's cgroup, and
+ * systemd may end it halfway. The name would then stay taken, and the unit could not start on this machine again.
+ */
+function removalLines(label: string, run: ContainerRunCommand): readonly string[] {
+  const name = containerRunOptionValue(run, 'name') ?? ''
+  if (!run.client.endsWith('podman') || !run.options.includes('--rm') || !plainName.test(name)) return []
+  const list = `${run.client} ps -aq --filter label=fleet.unit=${label} --filter "name=^$1$"`
+  return [`ExecStopPost=-${silentShellCommand(`for id in $(${list}); do ${run.client} rm -fv $id; done`)} sh ${name}`]
 }
 
 /** Wraps a script for `Exec…=` and discards its output, so that the log tail shows the unit's own output. */
