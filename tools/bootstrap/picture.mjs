@@ -9,10 +9,19 @@ const record = new URL('../../docs/demonstration.md', import.meta.url)
 const picture = new URL('../../docs/demonstration.svg', import.meta.url)
 
 /** Each passage goes from the line with these words to the next empty line. */
-const passages = ['== kill -9 of', 'runs www@1 now']
+const passages = [
+  '== Update it',
+  "$ echo 'Shop 2'",
+  '$ node under-load.mjs',
+  '(spare) on',
+  '== A bad version',
+  'revision 3 failed',
+  '== kill -9 of',
+  'runs www@1 now',
+]
 
 const colours = { heading: '#7aa2f7', prompt: '#6b7a90', command: '#ffffff', output: '#b9c3d3' }
-const columns = 92
+const columns = 100
 const lineHeight = 19
 
 export function drawPicture(markdown = readFileSync(record, 'utf8')) {
