@@ -4,11 +4,11 @@
  */
 import { catchUnsupportedRoute, type FleetUnit, type FleetUnitState } from '@cluster/fleet-api/browser'
 import { groupBy } from '@cluster/prelude'
+import { groupOf } from '@cluster/rollout'
 import { classifyUnitChange, hashOptions } from '@cluster/unit-file'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import type { OpsContext } from '../context.ts'
 import type { OperationEvents, ReplaceEvent } from '../events.ts'
-import { groupOf } from '@cluster/rollout'
 import { pollUnits } from '../wait/poll-units.ts'
 import { isActiveOrChanging } from '../wait/unit-status.ts'
 import type { StartingUnit, StartWaitOptions as Wait } from '../wait/wait-for-start.ts'

@@ -1,8 +1,8 @@
 /** Restarts a member of a group as a step of the leader, which waits until the group's budget allows it. */
 import { isFleetApiError } from '@cluster/fleet-api/browser'
+import { groupOf } from '@cluster/rollout'
 import type { OpsContext } from '../context.ts'
 import type { RestartEvent } from '../events.ts'
-import { groupOf } from '@cluster/rollout'
 import { pollUnits } from '../wait/poll-units.ts'
 import type { StartingUnit } from '../wait/wait-for-start.ts'
 

@@ -4,11 +4,11 @@
  */
 import type { FleetUnit } from '@cluster/fleet-api/browser'
 import { groupBy } from '@cluster/prelude'
+import { groupOf } from '@cluster/rollout'
 import { readFleetSettings } from '@cluster/unit-file'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import type { OpsContext } from '../context.ts'
 import type { OperationEvents, RestartEvent } from '../events.ts'
-import { groupOf } from '@cluster/rollout'
 import { storedUnitSource, type UnitSource } from '../files/unit-source.ts'
 import { type StartingUnit, type StartWaitOptions, waitForStart } from '../wait/wait-for-start.ts'
 import { isServing, waitForStableStart } from '../wait/wait-until-stable.ts'
