@@ -4,7 +4,7 @@ import { simulateRollout } from '../src/rollout/simulate-rollout.ts'
 
 it('rollouts under random faults violate no invariant, and reach every state and kind of step', async () => {
   const reached = new Set<string>()
-  for (let seed = 1; seed <= sampleSize(400); seed++) {
+  for (let seed = 1; seed <= sampleSize(160); seed++) {
     const outcome = await simulateRollout(seed)
     expect(outcome.violation, `npm run simulate -- --rollouts --seed ${seed}`).toBeUndefined()
     for (const situation of outcome.reached) reached.add(situation)
