@@ -48,10 +48,12 @@ export function createLogTails(units: Pick<UnitManager, 'lastLines'>, clock: Clo
       const isRecent = before?.lines !== undefined && before.attempt === attempt && nowMs - before.atMs < readEveryMs
       // A run can fail more than once: each of its reloads can.
       if (isRecent || (before?.invocationId === invocationId && before.attempt === attempt)) return before?.lines
-      known.set(unit, { attempt, invocationId, atMs: nowMs, lines: undefined })
+      // A new text is loaded while the failed run of the old one is still shown. Its lines must not stand for the next run.
+      const atMs = before?.invocationId === invocationId ? Number.NEGATIVE_INFINITY : nowMs
+      known.set(unit, { attempt, invocationId, atMs, lines: undefined })
       void read(unit, invocationId, (lines) => {
         if (known.get(unit)?.invocationId !== invocationId) return
-        known.set(unit, { attempt, invocationId, atMs: nowMs, lines })
+        known.set(unit, { attempt, invocationId, atMs, lines })
         onRead()
       })
       return undefined
