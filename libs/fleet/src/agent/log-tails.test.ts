@@ -1,3 +1,4 @@
+import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { createLogTails } from './log-tails.ts'
 
@@ -20,4 +21,17 @@ it('cached lines serve the next runs of the same text, but not a run of another 
   await expect.poll(() => words.of('web', 'first', 'old')).toEqual(['first'])
   expect(words.of('web', 'second', 'old')).toEqual(['first'])
   await expect.poll(() => words.of('web', 'third', 'new')).toEqual(['third'])
+})
+
+it('the first run of a new text does not get the lines of the last run of the old one', async () => {
+  const manualClock = createManualClock()
+  const tails = createLogTails({ lastLines: async (_, invocation) => [invocation] }, manualClock, () => undefined)
+  const linesOf = async (invocation: string, attempt: string) => {
+    tails.of('web.service', invocation, attempt)
+    await manualClock.advance(1)
+    return tails.of('web.service', invocation, attempt)
+  }
+  await linesOf('first run', 'old text')
+  await linesOf('first run', 'new text')
+  expect(await linesOf('second run', 'new text')).toEqual(['second run'])
 })
