@@ -20,7 +20,7 @@ export type FileSetEntry = {
   readonly isExecutable?: boolean | undefined
 }
 
-/** What was installed at a path: a file with this SHA-256, or a directory. Parents come before their entries. */
+/** An installed entry: a file with this SHA-256, or a directory. Parents come before their entries. */
 type Installed = readonly (readonly [path: string, sha256?: string])[]
 
 /**

@@ -59,7 +59,7 @@ export function createFakeCluster() {
   /** Units, and `UNIT/MACHINE`, whose check fails. */
   const sick = new Set<string>()
   const timers: Timers = new Map()
-  /** What has happened to processes: `start web@1 v2`, `stop web@4`. */
+  /** The starts and stops of processes: `start web@1 v2`, `stop web@4`. */
   const log: string[] = []
   const state = { nowMs: 0, hasRoom: true, isSilent: false }
 

@@ -35,7 +35,7 @@ export function checkMemberLimits({ groups }: Revision, scale: Proposal['scale']
   )
 }
 
-/** What is wrong with the units of a revision, or with its size. Pure. */
+/** The faults of a revision: invalid units, and exceeded size limits. Pure. */
 export function checkRevisionUnits(revision: Revision): readonly Refusal[] {
   const { groups } = revision
   const tooLarge = checkMemberLimits(revision)

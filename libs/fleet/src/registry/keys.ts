@@ -409,7 +409,7 @@ export const registryDirectories = {
   logQuestions: { path: '/log/{machine}' },
   passwords: { path: '-passwords' },
   applications: { path: '/apps' },
-  /** What is too large, or changes too often, for every machine to follow it. */
+  /** The keys that are too large, or change too often, for every machine to watch them. */
   data: { path: '-data' },
   blobIndexes: { path: '-data/blob-index' },
   blobs: { path: '-data/blobs', agentMayRead: true },

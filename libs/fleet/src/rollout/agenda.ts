@@ -12,7 +12,7 @@ import { forEachYielding, type YieldingComputation } from '../yielding.ts'
 import { createGroupIndex } from './group-index.ts'
 import { type Topic, topicsOf } from './observation.ts'
 
-/** What is planned as a whole: an application with its groups, or a group that belongs to none. */
+/** The scope of one plan: an application with its groups, or a group that belongs to none. */
 export type Scope = `application ${string}` | `group ${string}`
 
 /** The name of the application or group. */
