@@ -50,3 +50,20 @@ it('containers: an error that the container printed is not taken for podman’s'
   const reason = { kind: 'exited', text: '/usr/bin/podman exited with status 1' } as const
   expect(explainContainerError('web.service', quadlet, reason, ['Error: no database'])).toEqual(reason)
 })
+
+it.each([
+  ['no secret with name or id "db": no such secret', 'db', 'line 4: Secret=db,type=env,target=PASSWORD'],
+  [
+    'running container create option: no secret with name or id "tls.key": no such secret',
+    'tls.key',
+    'line 3: Secret=tls.key',
+  ],
+  ['No secret with name or id db: no such secret', 'db', 'line 4: Secret=db,type=env,target=PASSWORD'],
+])('containers: "%s" names the secret, its line, and the command that creates it', (error, name, line) => {
+  const unit = `[X-Container]\nImage=db:1\nSecret=tls.key\nSecret=db,type=env,target=PASSWORD\n[Service]\nExecStart=/usr/bin/podman run db:1\n`
+  expect(explainContainerError('db.service', unit, { kind: 'exited', text: '' }, [`Error: ${error}`])).toMatchObject({
+    text: `a secret that it needs is not on this machine: ${name}`,
+    line,
+    hint: expect.stringContaining(`"podman secret create ${name} FILE"`),
+  })
+})

@@ -26,9 +26,9 @@ const causes: readonly (readonly [words: RegExp, text: string, hint: string])[] 
     'choose another port, or keep the units apart with Conflicts= in [X-Fleet]',
   ],
   [
-    /no such secret/,
+    /no such secret|no secret with name/i,
     'a secret that it needs is not on this machine',
-    'run "CLIENT secret create" there; MachineMetadata= in [X-Fleet] keeps the unit on machines that have it',
+    'run "CLIENT secret create SECRET FILE" there as root, and start the unit again; MachineMetadata= in [X-Fleet] keeps it on machines that have the secret',
   ],
   [
     /unknown (?:shorthand )?flag/,
@@ -78,7 +78,13 @@ export function explainContainerError(
   }
   const [run] = findContainerRunCommands(start?.value ?? '')
   const named = cause.replace('CLIENT', client).replace('its image', (words) => `${words} ${run?.image ?? ''}`.trim())
-  return { ...reason, text: named, line, hint: hint.replace('CLIENT', client) }
+  const [, secret] = /no secret with name or id "?(\w[\w.-]*)/i.exec(clientErrors.join('\n')) ?? []
+  return {
+    ...reason,
+    text: secret !== undefined && hint.includes('SECRET') ? `${named}: ${secret}` : named,
+    line,
+    hint: hint.replace('CLIENT', client).replace('SECRET', secret ?? 'NAME'),
+  }
 }
 
 /** The keys of a Quadlet file that an error is about, if the error quotes no value. */
@@ -102,7 +108,10 @@ function findQuadletLine(text: string, error: string): string | undefined {
   const quoted = own
     .filter(({ key }) => !/^(?:Environment|Label|Annotation|HealthCmd|\w+Name)$/.test(key))
     .filter(isQuoted)
+  // A secret often has the name of its image or network.
+  const secrets = /\bsecret\b/.test(error) ? own.filter(({ key }) => key === 'Secret') : []
   const [found] = [
+    ...secrets.filter(({ value }) => value.split(/[\s",]+/).some((word) => words.has(word.replace(/^source=/, '')))),
     ...quoted.filter(({ key }) => key !== 'Exec'),
     ...quoted.filter(() => /executable/.test(error)),
     ...keysByError.flatMap(([about, line]) =>
