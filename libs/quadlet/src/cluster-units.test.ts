@@ -117,3 +117,19 @@ it('containers: a build context ships the whole directory', () => {
   const files = { 'own.build': '[Build]\nImageTag=localhost/own\nSetWorkingDirectory=unit\n' }
   expect(translateQuadletSet(setOf(files)).beside).toEqual(['.'])
 })
+
+it.each([
+  ['Yaml=a.yaml', 'volumes: [{ name: a, persistentVolumeClaim: { claimName: a } }]', true],
+  ['Yaml=a.yaml', 'volumes:\n- name: a\n  hostPath:\n    path: /srv/a', true],
+  ['Yaml=a.yaml', '# no hostPath\nvolumes: [{ name: a, emptyDir: {} }]', false],
+  ['Yaml=/srv/a.yaml', '', true],
+  ['Yaml=/srv/b.yaml\nConfigMap=a.yaml', 'kind: ConfigMap', true],
+  ['Yaml=a.yaml\n[X-Fleet]\nSticky=no', 'kind: PersistentVolumeClaim', false],
+])('containers: a .kube file with %j and the YAML %j is sticky: %s', (lines, yaml, isSticky) => {
+  for (const only of [undefined, 'a.kube']) {
+    const draft = translateQuadletSet(setOf({ 'a.kube': `[Kube]\n${lines}\n` }, only))
+    const found = new Map(draft.beside.map((path) => [path, { kind: 'file', bytes: Buffer.from(yaml) } as const]))
+    const unit = buildClusterUnits(draft, found).units.find(({ name }) => name === 'a.service')
+    expect(unit?.text.includes('Sticky=true')).toBe(isSticky)
+  }
+})

@@ -2,7 +2,7 @@
  * Converts podman's Quadlet files into cluster units. Units that depend on each other are kept on one machine. Local
  * files that they reference are shipped by an extra unit, which writes them on that machine.
  */
-import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
+import { decodeBytes, hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
 import { asPeer, checkColocation, colocationLines, placementLines, stickyLines } from './colocation.ts'
 import {
   type ClusterUnits,
@@ -12,7 +12,7 @@ import {
   unitOptionValue,
 } from './existing-units.ts'
 import { type LocalFile, renderFileWriterService } from './files-unit.ts'
-import type { FolderUnit } from './folder-unit.ts'
+import { type FolderUnit, valuesOfKey } from './folder-unit.ts'
 import { dependsOnImpliedSettings, impliedSettingLines } from './implied-settings.ts'
 import { fileError, type QuadletProblem } from './problem.ts'
 import { isCopyOfSharedNetwork, linkSharedResources, standInsFor } from './shared-resources.ts'
@@ -144,6 +144,26 @@ export const localPathsOf = ({ text }: { readonly text: string }, place: string)
     .filter((path) => path === '' || path.startsWith('/'))
     .map((path) => path.replaceAll('\\x20', ' ').replace(/^\/|\/+$/g, '') || '.')
 
+/**
+ * The [Service] line that tells `findLocalData` that a `.kube` unit keeps no data. A unit gets it only if all its YAML
+ * comes along, and names no claim and no path of the machine. The YAML is not parsed, so a read-only one counts too.
+ *
+ * @param read gives the bytes of a file by its relative path
+ */
+export function kubeVolumeLines(
+  options: FolderUnit['options'],
+  place: string,
+  read: (path: string) => Uint8Array | undefined,
+): readonly string[] {
+  const named = valuesOfKey(options, 'X-Kube', 'Yaml')
+  if (named.length === 0 || named.some((value) => /(?:^|\s)["']?[/%]|\$|:\/\//.test(value))) return []
+  const files = localPathsOf({ text: valuesOfKey(options, 'Service', 'ExecStart').join(' ') }, place).map(read)
+  const isStateless = (bytes: Uint8Array | undefined): boolean =>
+    bytes !== undefined &&
+    !/persistentVolumeClaim|volumeClaimTemplates|hostPath/i.test(decodeBytes(bytes).replace(/^[ \t]*#.*/gm, ''))
+  return files.length > 0 && files.every(isStateless) ? ['X-KubeVolumes=none'] : []
+}
+
 /** Reports references to paths outside the directory, because only its contents are shipped. */
 const outsideOf = ({ path, text }: QuadletFile): readonly QuadletProblem[] =>
   text.split('\n').flatMap((line, index): readonly QuadletProblem[] => {
@@ -187,7 +207,13 @@ export function buildClusterUnits(
     }),
   ]
   if (all.some(isError)) return { units: [], problems: all }
-  const units = withFiles(set, services, found)
+  const read = (path: string): Uint8Array | undefined => {
+    const file = found.get(path)
+    return file?.kind === 'file' ? file.bytes : undefined
+  }
+  const units = withFiles(set, services, found).map((unit) =>
+    withLines(unit, 'Service', kubeVolumeLines(readOptionsOrEmpty(unit.text), placeOf(set), read)),
+  )
   return { units: colocate(units, set.only, set.only === undefined ? new Map() : cluster), problems: all }
 }
 

@@ -31,7 +31,7 @@ export {
 
 // ---- The rules for a directory that `@cluster/rollout` shares. They may change with any version. ----
 
-export { localPathsOf, placeOf, toFolderUnit } from './cluster-units.ts'
+export { kubeVolumeLines, localPathsOf, placeOf, toFolderUnit } from './cluster-units.ts'
 export { asPeer, checkColocation, colocationLines, findStickyUnits, stickyLines } from './colocation.ts'
 export { applicationKey, checkRecreation, findResourceUsers } from './existing-units.ts'
 export { renderSeedScript } from './files-unit.ts'

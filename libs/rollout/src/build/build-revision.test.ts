@@ -527,3 +527,15 @@ describe('any directory', () => {
     )
   })
 })
+
+it.each([
+  ['a.yaml', 'volumes: [{ name: a, persistentVolumeClaim: { claimName: a } }]', 'Sticky=true'],
+  ['/srv/a.yaml', '', 'Sticky=true'],
+  ['a.yaml', 'kind: Pod', ''],
+])('a .kube file with Yaml=%s and the YAML %j gets %j', (path, yaml, line) => {
+  const built = build({ 'a.kube': `[Kube]\nYaml=${path}\n`, 'a.yaml': yaml })
+  expect(linesOf(built, 'Sticky')).toEqual({ 'a.service': line })
+  expect(built.warnings).toEqual([])
+  // The YAML belongs to the revision, and is not seeded as data.
+  expect(textOf(built, 'a.service')).not.toContain('/var/lib/fleet/files/shop')
+})

@@ -12,6 +12,8 @@ import {
   isQuadletFile,
   isSkippedName,
   isUnitSourcePath,
+  kubeVolumeLines,
+  placeOf,
   type QuadletFile,
   selectUnitSources,
   systemdDropInsOf,
@@ -72,6 +74,11 @@ export function readUnits({ name, files: tree, only, cluster }: UnitSource): Rea
     ...new Map(translated.flatMap(({ services }) => services).map((each) => [each.name, each])).values(),
   ]
   const templatePathOf = (path: string): string => instances.find((each) => each.path === path)?.template ?? path
+  const read = (path: string): Uint8Array | undefined => {
+    const entry = tree.get(path)
+    const content = entry && readContent(entry)
+    return content?.ok ? content.value : undefined
+  }
   const drafts = services
     .map(({ name, path, needs, text }) => ({
       name,
@@ -80,6 +87,7 @@ export function readUnits({ name, files: tree, only, cluster }: UnitSource): Rea
       options: readOptionsOrEmpty(text),
     }))
     .map((draft) => withLines(draft, 'X-Fleet', impliedSettingLines(draft)))
+    .map((draft) => withLines(draft, 'Service', kubeVolumeLines(draft.options, placeOf({ name }), read)))
   const used = new Set(drafts.flatMap(({ name, path }) => [path, ...dropInsOf(all, name, path)]))
   const sources = all.filter(({ path }) => only === undefined || used.has(path))
   const unusable = contents.flatMap(({ path, content }) =>

@@ -32,6 +32,9 @@ it.each([
   ['ExecStartPre=/usr/bin/podman pod create --replace -v db:/data --name shop', ['volume db']],
   [`ExecStartPre=/usr/bin/docker run -v db:/data init:1\n${run('-v db:/data')}`, ['volume db']],
   [`${run('-v db:/data')}\nExecStart=\nExecStart=/bin/true`, []],
+  ['ExecStart=/usr/bin/podman kube play --replace /srv/a.yaml', ['volumes of its Kubernetes YAML']],
+  ['ExecStartPre=podman --log-level=info play kube a.yaml', ['volumes of its Kubernetes YAML']],
+  ['ExecStart=/usr/bin/podman kube play a.yaml\nX-KubeVolumes=none', []],
 ])('finds the data of %j', (lines, expected) => expect(dataOf(lines)).toEqual(expected))
 
 it('finds a named volume among any other options', () => {

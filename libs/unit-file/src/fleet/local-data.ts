@@ -12,13 +12,24 @@ export type LocalData = {
   readonly text: string
 }
 
-/** The unit's `StateDirectory=`, named volumes, and writable mounts of paths that survive a reboot. Each comes once. */
+/**
+ * The unit's `StateDirectory=`, named volumes, and writable mounts of paths that survive a reboot. Each comes once. The
+ * volumes of `podman kube play` are not in the unit, so it counts as data unless the unit says `X-KubeVolumes=none`.
+ */
 export function findLocalData(options: readonly UnitOption[]): readonly LocalData[] {
   const found = Object.entries(dataByKey).flatMap(([key, dataOf]) =>
     serviceValues(options, key).flatMap(({ option, value }) => dataOf(value).map((text) => ({ option, text }))),
   )
   const seen = new Set<string>()
-  return found.filter(({ text }) => !seen.has(text) && seen.add(text))
+  return [...found, ...kubeData(options)].filter(({ text }) => !seen.has(text) && seen.add(text))
+}
+
+function kubeData(options: readonly UnitOption[]): readonly LocalData[] {
+  const plays = ['ExecStart', 'ExecStartPre']
+    .flatMap((key) => serviceValues(options, key))
+    .filter(({ value }) => value.includes('podman') && /\s(?:kube\s+play|play\s+kube)\s/.test(value))
+  if (plays.length === 0 || serviceValues(options, 'X-KubeVolumes').at(-1)?.value === 'none') return []
+  return plays.map(({ option }) => ({ option, text: 'volumes of its Kubernetes YAML' }))
 }
 
 const dataByKey: Readonly<Record<string, (value: string) => readonly string[]>> = {
