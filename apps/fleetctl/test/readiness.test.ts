@@ -79,3 +79,21 @@ it("list-units keeps fleet's four columns for scripts, and adds the others on a 
   expect([await columns(['plain']), await columns(['--no-legend']), await columns(['--full'])]).toEqual([4, 4, 4])
   expect(await columns(['plain'], true)).toBe(8)
 })
+
+it('list-units shows no readiness for units that are only loaded', async () => {
+  const world = await worldWith({ ...files, 'job.service': service('Type=oneshot') })
+  await fleetctlIn(world, ['load', 'job', 'web@1'])
+  await fleetctlIn(world, ['start', 'plain'])
+  for (const { systemd } of world.cluster.machines) {
+    if (systemd.upNames().includes('plain.service')) systemd.crash('plain.service')
+  }
+  await advance(world)
+  const list = async (...args: string[]) => (await fleetctlIn(world, ['list-units', '--no-legend', ...args])).stdout
+  expect(cells(await list('--fields=unit,ready'))).toEqual([
+    ['job.service', '-'],
+    ['plain.service', 'no'],
+    ['web@1.service', '-'],
+  ])
+  expect(await list('--fields=unit', '--state=not-ready')).toBe('plain.service\n')
+  expect(JSON.parse(await list('web@1', '--output=json'))).toMatchObject([{ ready: false, health: null }])
+})

@@ -13,7 +13,7 @@ import {
 import { shortHash } from '@cluster/unit-file'
 import type { FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'
-import { hasPortsOrCheck, renderPorts, renderReady, renderUptime } from '../print/readiness.ts'
+import { hasPortsOrCheck, isOnlyLoaded, renderPorts, renderReady, renderUptime } from '../print/readiness.ts'
 import { machineFormatFor } from '../print/text-style.ts'
 import { buildListTable, defineListCommand, filterUnitRows, type ListColumns, unitListFlags } from '../shared/lists.ts'
 
@@ -73,7 +73,7 @@ export const command = defineListCommand({
         state.loadState,
         state.activeState,
         state.subState,
-        isUnitReady(state) ? 'ready' : 'not-ready',
+        ...(isOnlyLoaded(state) ? [] : [isUnitReady(state) ? 'ready' : 'not-ready']),
       ],
       missing: (unit) => `No machine has ${unit}`,
     })
@@ -99,7 +99,7 @@ export const command = defineListCommand({
         sub: state.subState,
         hash: state.hash,
         ready: isUnitReady(state),
-        health: state.report?.health ?? null,
+        health: isOnlyLoaded(state) ? null : (state.report?.health ?? null),
         ports: state.report?.ports ?? {},
         // `toJSON` gives null for an absent or impossible time.
         startedAt: new Date(state.report?.startedAtMs ?? Number.NaN).toJSON(),

@@ -5,8 +5,14 @@ import { type FleetUnitState, isUnitReady } from '@cluster/fleet-api/browser'
 export const hasPortsOrCheck = ({ report }: FleetUnitState): boolean =>
   report?.ports !== undefined || report?.health !== undefined
 
-/** `yes` or `no`. */
-export const renderReady = (state: FleetUnitState): string => (isUnitReady(state) ? 'yes' : 'no')
+/** Whether fleet has only loaded the unit, and it neither runs nor has failed: a job, or the service of a timer. */
+export const isOnlyLoaded = ({ activeState, report = {} }: FleetUnitState): boolean =>
+  (activeState === 'inactive' || activeState === 'activating') &&
+  [report.start, report.reason, report.restartLoop, report.fetch, report.hasEnded].every((each) => each === undefined)
+
+/** `yes`, `no`, or `-` for a unit that is only loaded. */
+export const renderReady = (state: FleetUnitState): string =>
+  isUnitReady(state) ? 'yes' : isOnlyLoaded(state) ? '-' : 'no'
 
 /** One word: `http:20417,admin:9000`, or `-`. */
 export const renderPorts = ({ report }: FleetUnitState): string =>
