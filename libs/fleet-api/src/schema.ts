@@ -339,6 +339,12 @@ export const steps = wireObject({
     'Not yet turned into steps',
     v.array(wireObject({ kind: requestKind, ...stepFields })),
   ),
+  transitions: withOpenApiDescription(
+    'Units that a move or restart took away while they were ready, and new spares and instances, until ReadyTimeoutSec=',
+    v.optional(
+      v.array(wireObject({ unit: v.string(), machineId: stepFields.machineId, cause: v.string(), ageMs: v.number() })),
+    ),
+  ),
 })
 
 /** Extension: the steps that are under way, each until its member has passed, and the requests that wait for one. */

@@ -48,6 +48,8 @@ export type Application = {
   readonly good?: number | undefined
   /** The counts that `scale` has set, by template. They hold until a revision changes `Replicas=`. */
   readonly scale: Readonly<Record<string, number>>
+  /** The last `scale` that added instances: those of `group` with a number over `above`. `atMs`: milliseconds since 1970. */
+  readonly scaledUp?: { readonly group: string; readonly above: number; readonly atMs: number } | undefined
   /** `promote` was called for the last revision, or it is a rollback: `Canary=` does not pause it. */
   readonly isPromoted?: true | undefined
   /** `--force`: members that are unavailable already do not count against the budget. */

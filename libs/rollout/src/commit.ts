@@ -42,6 +42,8 @@ export type Refusal = {
 export type Proposal = {
   readonly revision: Revision
   readonly scale: Application['scale']
+  /** Set if `scale` adds instances to a group that had `above` of them. */
+  readonly scaledUp?: { readonly group: string; readonly above: number } | undefined
   /** The cause of a new revision. Absent: `revision` is the wanted one already, and no new one is made. */
   readonly cause?: string | undefined
   readonly isRollback?: true | undefined
@@ -145,8 +147,9 @@ export function proposeScale(stored: StoredApplication, group: string, count: nu
     const hint = 'only a template with Replicas= in [X-Fleet] can be scaled: add that line, and apply it'
     return notPossible(`${group} of ${name} has no Replicas=`, hint)
   }
-  const { [group]: _, ...others } = application?.scale ?? {}
-  return ok({ revision, scale: count === replicas ? others : { ...others, [group]: count } })
+  const { [group]: above = replicas, ...others } = application?.scale ?? {}
+  const scale = count === replicas ? others : { ...others, [group]: count }
+  return ok({ revision, scale, scaledUp: count > above ? { group, above } : undefined })
 }
 
 export type CommitFacts = Pick<RevisionRecord, 'sha256' | 'atMs' | 'user'> & {
@@ -158,7 +161,7 @@ export type CommitFacts = Pick<RevisionRecord, 'sha256' | 'atMs' | 'user'> & {
 /** The application after a proposal. `sha256` is that of the proposal's revision. */
 export function commitProposal(
   application: Application | undefined,
-  { scale, cause, isRollback }: Proposal,
+  { scale, scaledUp, cause, isRollback }: Proposal,
   { isForced, stopped = [], ...record }: CommitFacts,
 ): Application {
   if (application !== undefined && cause === undefined) {
@@ -166,6 +169,7 @@ export function commitProposal(
     return {
       ...application,
       scale,
+      scaledUp: scaledUp === undefined ? application.scaledUp : { ...scaledUp, atMs: record.atMs },
       isForced: isForced && isUnderWay(application) ? true : application.isForced,
       unitsToStart: unitsToStart && [...new Set([...unitsToStart, ...stopped])],
     }

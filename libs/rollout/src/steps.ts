@@ -19,6 +19,8 @@ export type Step = {
   readonly avoid?: readonly string[] | undefined
   /** For events and progress: `revision 8`, `drain of m2`, `Recover=move: not ready for 120 s`. */
   readonly cause: string
+  /** `move`, `restart`: when the step took a ready member away, in milliseconds since 1970. Absent if it was not ready. */
+  readonly interruptedAtMs?: number | undefined
 }
 
 /** What `Recover=` has tried for one member. */
@@ -42,6 +44,8 @@ export type GroupSteps = {
   readonly waitsFor?: string | undefined
   /** The instances above the group's count. The scheduler does not count them for `Spread=`. */
   readonly spares?: readonly string[] | undefined
+  /** When the newest of `spares` was created, in milliseconds since 1970. */
+  readonly spareCreatedAtMs?: number | undefined
   readonly recoveries?: readonly Recovery[] | undefined
 }
 

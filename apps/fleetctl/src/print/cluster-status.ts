@@ -34,10 +34,20 @@ export async function printClusterStatus(context: FleetContext, form: 'json' | '
 /** The cluster status for `--output json`. Scripts rely on these keys. */
 function jsonOf(status: ClusterStatus): unknown {
   if (status.kind === 'unavailable') return { store: status.store, troubles: status.problems }
-  const { machines, engine = null, store = null, certificates, unitsByState, restarts, notes, problems } = status
+  const {
+    machines,
+    engine = null,
+    store = null,
+    certificates,
+    unitsByState,
+    restarts,
+    notes,
+    inProgress,
+    problems,
+  } = status
   const { running, waiting, failed, pulling } = unitsByState
   const counts = { units: unitTotal(unitsByState), running, waiting, failed, pulling, unitsByState, restarts }
-  return { machines: machines.size, engine, store, certificates, ...counts, notes, troubles: problems }
+  return { machines: machines.size, engine, store, certificates, ...counts, notes, inProgress, troubles: problems }
 }
 
 type UnitsByState = Readonly<Record<UnitHealthState, number>>
@@ -68,6 +78,7 @@ function summaryLines(status: ClusterStatus): readonly (string | undefined)[] {
     expiry && `${pluralize(certificates.length, 'certificate')}: good until ${expiry} or longer`,
     backupAt && `last backup: ${formatUtcMinute(backupAt)}`,
     unitsLine(status.unitsByState),
+    status.inProgress.length > 0 ? `in progress: ${joinTruncated(status.inProgress, shownPerKindMax)}` : undefined,
     ...status.notes.map((note) =>
       withMachineLabels(note, machinesById([...machines.values(), ...status.knownMachines])),
     ),
@@ -86,7 +97,10 @@ const remedyText = (next: string, machines: MachinesById | undefined): string =>
     .replace(/(?<= )([\da-f]{8})[\da-f]{24}(?= |$)/, '$1')
 
 function problemLines(status: ClusterStatus): readonly string[] {
-  if (status.problems.length === 0) return ['Everything is well.']
+  if (status.problems.length === 0) {
+    const isBusy = status.kind === 'available' && status.inProgress.length > 0
+    return [isBusy ? 'No problems, but work is in progress.' : 'Everything is well.']
+  }
   const machines =
     status.kind === 'available' ? machinesById([...status.machines.values(), ...status.knownMachines]) : undefined
   return problemKinds.flatMap((kind) => {

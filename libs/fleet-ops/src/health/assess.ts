@@ -18,6 +18,7 @@ import {
 } from './machine-checks.ts'
 import { type ClusterProblem, problemKinds, readFleetdLog } from './problem.ts'
 import { localStoreProblems, storeMemberProblems, storeToleranceProblems } from './store-checks.ts'
+import { separateTransitions } from './transitions.ts'
 import { unitProblems } from './unit-checks.ts'
 import { classifyUnits, countUnits, type UnitHealth, type UnitHealthState } from './unit-health.ts'
 
@@ -46,6 +47,8 @@ export type ClusterStatus =
       readonly restarts: number
       /** Updates that are under way, sticky units, and units that would leave data behind. They name machines by ID. */
       readonly notes: readonly string[]
+      /** Units that are unavailable for an orderly move, restart or scale-up, each with the cause. They are no problems. */
+      readonly inProgress: readonly string[]
       /** Most urgent first. Empty if the cluster is healthy. */
       readonly problems: readonly ClusterProblem[]
     }
@@ -96,7 +99,7 @@ export function assessCluster(facts: ClusterFacts | StoreFacts): ClusterStatus {
   const units = classifyUnits(facts)
   const data = assessData(facts)
   const homeless = new Set(data.problems.flatMap(({ kind, about }) => (kind === 'waiting' ? about : [])))
-  const unplanned = withoutPlannedOutages(facts, units)
+  const { others: unplanned, inProgress } = separateTransitions(facts, withoutPlannedOutages(facts, units))
   const others = checks
     .flatMap((check) => check(facts, unplanned))
     .filter(({ kind, about }) => kind !== 'waiting' || !homeless.has(about))
@@ -110,6 +113,7 @@ export function assessCluster(facts: ClusterFacts | StoreFacts): ClusterStatus {
     unitsByState: countUnits(units),
     restarts: states.reduce((sum, { report }) => sum + (report?.restarts ?? 0), 0),
     notes: [...updateNotes(facts), ...data.notes],
+    inProgress,
     problems: byUrgency([...data.problems, ...others]),
   }
 }

@@ -7,6 +7,7 @@ import {
   type FleetEngineLeader,
   type FleetHomes,
   type FleetKnownMachine,
+  type FleetSteps,
   type FleetStoreMembership,
   type FleetUnit,
   type FleetUnitState,
@@ -41,6 +42,7 @@ export type ClusterFacts = StoreFacts & {
   readonly brake: RescheduleBrakeStatus | undefined
   readonly anomalies: FleetAnomalies | undefined
   readonly homes?: FleetHomes | undefined
+  readonly steps?: FleetSteps | undefined
   /** Also of machines that are down. */
   readonly certificates: readonly FleetCertificate[]
   readonly applications: readonly ApplicationStatus[]
@@ -66,7 +68,7 @@ export async function readClusterFacts(context: OpsContext): Promise<ClusterFact
 
   const store = await ask('the members of the store', fleet.store(signal).catch(undefinedIfNotFound))
   if (store !== undefined && store.mayFail < 0) return { store, unanswered }
-  const [lists, knownMachines = [], engine, brake, anomalies, certificates = [], applications = [], homes] =
+  const [lists, knownMachines = [], engine, brake, anomalies, certificates = [], applications = [], homes, steps] =
     await Promise.all([
       Promise.all([fleet.listMachines(signal), fleet.listUnits(signal), fleet.listStates({}, signal)]).catch(
         (error: unknown) => (store === undefined ? Promise.reject(error) : note(listsSubject, error)),
@@ -78,6 +80,7 @@ export async function readClusterFacts(context: OpsContext): Promise<ClusterFact
       ask('the certificates of machines', fleet.certificates(signal)),
       ask('the applications', fleet.listApplications(signal)),
       ask('the homes of units', fleet.listHomes(signal)),
+      ask('the steps', fleet.listSteps(signal)),
     ])
   if (lists === undefined) return { store, unanswered: unanswered.filter(({ subject }) => subject === listsSubject) }
   const [listed, units, states] = lists
@@ -96,6 +99,7 @@ export async function readClusterFacts(context: OpsContext): Promise<ClusterFact
     certificates,
     applications,
     homes,
+    steps,
     unanswered,
   }
 }

@@ -1,5 +1,6 @@
 /** `steps` and `units/N/step-request`, extensions of fleet's API: the leader's steps, and an operator's requests for one. */
-import type { StepRequest } from '@cluster/rollout'
+import { instanceName, type StepRequest } from '@cluster/rollout'
+import { readFleetSettings } from '@cluster/unit-file'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { swapDataRecord } from '../registry/key-client.ts'
 import type { Registry } from '../registry/registry.ts'
@@ -10,9 +11,12 @@ import { requireReadableUnit, unitNotFoundReply } from './units.ts'
 
 const byKey = <Value>(map: ReadonlyMap<string, Value>) => [...map].sort(([one], [other]) => (one < other ? -1 : 1))
 
-export const listSteps: RouteHandler<'listSteps'> = async ({ readView }, { signal }) => {
-  const { records } = await readView(1, signal)
+export const listSteps: RouteHandler<'listSteps'> = async ({ readView, nowMs }, { signal }) => {
+  const view = await readView(1, signal)
+  const { records } = view
+  const transitions = listTransitions(view, nowMs())
   return {
+    transitions: transitions.length === 0 ? undefined : transitions,
     groups: byKey(records.steps).map(([group, { steps, waitsFor }]) => ({
       group,
       steps: steps.map(({ kind, unit, machine, to, cause }) => ({ kind, unit, machineId: machine, to, cause })),
@@ -25,6 +29,37 @@ export const listSteps: RouteHandler<'listSteps'> = async ({ readView }, { signa
       to,
     })),
   }
+}
+
+/** The units that may be unavailable on purpose, each for at most its `ReadyTimeoutSec=`. */
+function listTransitions({ records, units }: ClusterView, nowMs: number) {
+  const since = (atMs: number | undefined, names: readonly string[], cause: string, machineId?: string) =>
+    names.flatMap((name) => {
+      const unit = units.get(name)
+      if (atMs === undefined || unit === undefined) return []
+      const ageMs = nowMs - atMs
+      // The time comes from another machine's clock, which may be ahead.
+      const isRecent = Math.abs(ageMs) < readFleetSettings(name, unit.options).readyTimeoutMs
+      return isRecent ? [{ unit: name, machineId, cause, ageMs }] : []
+    })
+  const ofSteps = byKey(records.steps).flatMap(([, { steps, spares = [], spareCreatedAtMs }]) => [
+    ...steps.flatMap(({ unit, interrupts = [], machine, cause, interruptedAtMs }) =>
+      since(interruptedAtMs, [unit, ...interrupts], cause, machine),
+    ),
+    ...since(spareCreatedAtMs, spares, 'start as a spare'),
+  ])
+  const ofScale = byKey(records.application).flatMap(([, { scaledUp }]) => {
+    if (scaledUp === undefined) return []
+    const { group, above, atMs } = scaledUp
+    const added = []
+    // Instances have consecutive numbers and one timeout, so the first that is absent or too old ends the list.
+    for (let number = above + 1; ; number++) {
+      const [found] = since(atMs, [instanceName(group, number)], 'scale-up')
+      if (found === undefined) return added
+      added.push(found)
+    }
+  })
+  return [...ofSteps, ...ofScale]
 }
 
 export const listHomes: RouteHandler<'listHomes'> = async ({ readView }, { signal }) => {

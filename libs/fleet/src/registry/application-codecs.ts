@@ -42,6 +42,7 @@ export const application = jsonCodec<Application>(
     ),
     good: v.optional(count),
     scale: v.record(v.string(), count),
+    scaledUp: v.optional(v.object({ group: v.string(), above: count, atMs: v.number() })),
     isPromoted: flag,
     isForced: flag,
     unitsToStart: v.optional(v.array(v.string())),
@@ -62,10 +63,12 @@ export const groupSteps = jsonCodec<GroupSteps>(
         to: optionalText,
         avoid: v.optional(v.array(v.string())),
         cause: v.string(),
+        interruptedAtMs: v.optional(v.number()),
       }),
     ),
     waitsFor: optionalText,
     spares: v.optional(v.array(v.string())),
+    spareCreatedAtMs: v.optional(v.number()),
     recoveries: v.optional(
       v.array(
         v.object({

@@ -87,7 +87,10 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
     { group, members, steps: [...going.values()], spares, spareWait, surplusOf: demands.surplusOf },
     candidates,
   )
-  for (const { member, step } of admitted) going.set(member, step)
+  for (const { member, step } of admitted) {
+    const isOrderly = step.kind !== 'update' && member.availability === 'ready' && member.failing === undefined
+    going.set(member, isOrderly ? { ...step, interruptedAtMs: round.wallMs } : step)
+  }
   const records = new Map(recovery.records)
   for (const { member, step, record } of recovery.candidates) {
     if (going.get(member)?.cause === step.cause) records.set(member.key, record)
@@ -102,6 +105,7 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
     steps,
     waitsFor: isProgressing ? undefined : (waitsFor ?? demands.waitsFor ?? removalWait),
     spares: [...new Set([...surplus.map(({ unit }) => unit.name), ...created])],
+    spareCreatedAtMs: created.length > 0 ? round.wallMs : before?.spareCreatedAtMs,
     recoveries: [...records.values()],
   })
   const writes: readonly Write[] = [
@@ -169,11 +173,11 @@ export function giveText({ unit, machine }: Member, after: UnitText, machineText
 }
 
 /** The stored form has no empty lists but `steps`, and is absent if it would say nothing. */
-function storedSteps({ steps, waitsFor, spares, recoveries }: GroupSteps): GroupSteps | undefined {
+function storedSteps({ steps, waitsFor, spares, spareCreatedAtMs, recoveries }: GroupSteps): GroupSteps | undefined {
   const more = { waitsFor, spares: nonEmpty(spares), recoveries: nonEmpty(recoveries) }
   return steps.length === 0 && Object.values(more).every((value) => value === undefined)
     ? undefined
-    : { steps, ...more }
+    : { steps, ...more, spareCreatedAtMs: more.spares && spareCreatedAtMs }
 }
 
 const nonEmpty = <Item>(items: readonly Item[] | undefined) => (items?.length === 0 ? undefined : items)

@@ -1,0 +1,36 @@
+/** Tells a unit that is in an orderly move, restart or first start from one that has a problem. Pure. */
+import { groupBy } from '@cluster/prelude'
+import type { ClusterFacts } from './facts.ts'
+import type { UnitHealth, UnitHealthState } from './unit-health.ts'
+
+/** `status` must report a unit that has not run for 30 s. The margin is for the delay of reports, and for clock skew. */
+const downtimeMsMax = 25_000
+
+const transientStates: readonly UnitHealthState[] = ['stopped', 'not-loaded', 'starting', 'pulling', 'waiting']
+
+type Transition = NonNullable<NonNullable<ClusterFacts['steps']>['transitions']>[number]
+
+function isExplainedBy({ health, state, machineId, isGlobal }: UnitHealth, transition: Transition): boolean {
+  const isSameMachine = machineId === transition.machineId
+  if (isGlobal && !isSameMachine) return false
+  // This unit runs. The server ends its transition after ReadyTimeoutSec=.
+  if (health === 'not-ready') return state?.report?.health?.status === 'starting'
+  if (Math.abs(transition.ageMs) >= downtimeMsMax) return false
+  if (health === 'stray') return isSameMachine
+  return transientStates.includes(health) && (health !== 'stopped' || state?.report?.reason === undefined)
+}
+
+/** Separates the units whose state is part of work in progress, and gives one line for each of them. */
+export function separateTransitions(
+  { steps }: ClusterFacts,
+  units: readonly UnitHealth[],
+): { readonly others: readonly UnitHealth[]; readonly inProgress: readonly string[] } {
+  const byUnit = groupBy(steps?.transitions ?? [], ({ unit }) => unit)
+  const lines = new Set<string>()
+  const others = units.filter((unit) => {
+    const transition = byUnit.get(unit.name)?.find((each) => isExplainedBy(unit, each))
+    if (transition !== undefined) lines.add(`${unit.name}: ${transition.cause}`)
+    return transition === undefined
+  })
+  return { others, inProgress: [...lines] }
+}
