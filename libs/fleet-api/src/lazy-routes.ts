@@ -41,7 +41,7 @@ const roleList = v.optional(v.array(v.string(invalidRoles), invalidRoles))
 
 const ofApplication = { name: applications.applicationName } as const
 const noSuchApplication = { ...ofApplication, outcomes: { 404: 'no-such-application' } } as const
-/** A commit writes once for each new unit name and each file. */
+/** A plan places up to 10,000 units, and a commit also writes once for each new unit name and each file. */
 const commitTimeoutMs = 60_000
 /** A revision has at most 1 MiB, and JSON may spell each byte as a six-byte escape. */
 const revisionBodyBytesMax = 8 * 1024 * 1024
@@ -77,6 +77,7 @@ export const lazyRoutes = {
     summary: 'What the commit of a revision would do; changes nothing',
     ...ofApplication,
     isIdempotent: true,
+    timeoutMs: commitTimeoutMs,
     body: applications.planRequest,
     bodyBytesMax: revisionBodyBytesMax,
     reply: applications.plan,
@@ -103,6 +104,7 @@ export const lazyRoutes = {
     summary: 'Set the number of instances of a template',
     ...noSuchApplication,
     isIdempotent: true,
+    timeoutMs: commitTimeoutMs,
     body: applications.scaleRequest,
     reply: applications.plan,
   }),

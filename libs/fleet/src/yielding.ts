@@ -12,12 +12,13 @@ export function runSync<T>(work: YieldingComputation<T>): T {
   }
 }
 
-/** Runs the computation, and lets the event loop run at each yield. */
-export async function runYielding<T>(work: YieldingComputation<T>): Promise<T> {
+/** Runs the computation, and lets the event loop run at each yield. It is abandoned when the signal fires. */
+export async function runYielding<T>(work: YieldingComputation<T>, signal?: AbortSignal): Promise<T> {
   for (;;) {
     const { done, value } = work.next()
     if (done) return value
     await yieldToEventLoop()
+    signal?.throwIfAborted()
   }
 }
 

@@ -60,6 +60,28 @@ async function clientWithRoles(cluster: TestCluster, ...roles: string[]): Promis
   )
 }
 
+describe('a plan', () => {
+  const conflicts = (count: number) => Array.from({ length: count }, (_, at) => `Conflicts=a${at}.service`)
+  const refusalsOf = async (revision: Revision, isForced = false) => {
+    await using cluster = await startCluster({ size: 1 })
+    const { refusals } = await cluster.client.planApplication('shop', { revision, isForced })
+    return refusals.map(({ text }) => text)
+  }
+
+  it('explains only the first ten groups that fit nowhere', async () => {
+    const groups = Array.from({ length: 30 }, (_, at) => group(`a${at}.service`, textOf(1, 'Port=80')))
+    expect(await refusalsOf(content(...groups))).toHaveLength(10)
+  })
+
+  it.each<[string, RevisionGroup, RegExp]>([
+    ['a pattern for each instance', { ...web(1, 'Conflicts=*x%i*'), replicas: 1001 }, /1001 different patterns/],
+    ['too many rules in one unit', web(1, ...conflicts(1001)), /web@1.service has 1001 values/],
+    ['too many rules in all instances', { ...web(1, ...conflicts(1000)), replicas: 101 }, /have 101000 values/],
+  ])('with %s is refused, also by force', async (_, group, message) => {
+    expect(await refusalsOf(content(group), true)).toEqual([expect.stringMatching(message)])
+  })
+})
+
 describe('a commit', () => {
   it.each<[string, Revision, RegExp]>([
     ['an invalid name', content(group('a b.service')), /a b.service/],

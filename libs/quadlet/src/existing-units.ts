@@ -75,7 +75,8 @@ export function checkRecreation(
 /** The networks, volumes and images among `units` that another unit uses, each with one such user. */
 export function findResourceUsers(cluster: ClusterUnits, units: readonly string[]): ReadonlyMap<string, string> {
   const resources = new Set(units.filter((name) => createsResource(cluster.get(name))))
-  const others = resources.size === 0 ? [] : [...cluster].filter(([name]) => !units.includes(name))
+  const given = new Set(units)
+  const others = resources.size === 0 ? [] : [...cluster].filter(([name]) => !given.has(name))
   return new Map(
     others.flatMap(([user, options]) =>
       valuesOfKey(options, 'Unit', 'Wants').flatMap((name) => (resources.has(name) ? [[name, user] as const] : [])),

@@ -170,7 +170,8 @@ export function sharedResourceRefusals(
   { units, owners }: Pick<PlanCluster, 'units' | 'owners'>,
 ): readonly Refusal[] {
   if (removed.length === 0) return []
-  const relevant = [...units].filter(([unit]) => removed.includes(unit) || owners.get(unit) !== application)
+  const leaving = new Set(removed)
+  const relevant = [...units].filter(([unit]) => leaving.has(unit) || owners.get(unit) !== application)
   const users = findResourceUsers(new Map(relevant.map(([unit, { options }]) => [unit, options])), removed)
   return Array.from(users, ([unit, user]) => {
     const owner = owners.get(user)
@@ -178,6 +179,9 @@ export function sharedResourceRefusals(
     return { kind: 'not-possible', text: `${unit} cannot be removed: ${user} uses it`, hint }
   })
 }
+
+/** How a stored text differs from the proposed one, and whether it is the text of no revision. */
+type Comparison = { readonly change: UnitTextChange; readonly isUnknown: boolean }
 
 function createMemberPlanner(
   { name: application, revisions }: StoredApplication,
@@ -194,12 +198,23 @@ function createMemberPlanner(
     (knownGroups.get(group) ?? [])
       .flatMap(({ text, instances = [] }) => [text, ...instances.flatMap((each) => each.text ?? [])])
       .some((text) => classifyUnitChange(optionsOf(text), options) === 'none')
+  // The instances of a template share their text and their stored options, so each text is examined once.
+  const stickiness = new Map<string, boolean>()
+  const comparisons = new Map<RevisionGroup, Map<readonly UnitOption[], Map<string, Comparison>>>()
+  const compare = (group: RevisionGroup, stored: readonly UnitOption[], text: string): Comparison => {
+    const ofGroup = getOrCreate(comparisons, group, () => new Map())
+    const byText: Map<string, Comparison> = getOrCreate(ofGroup, stored, () => new Map())
+    return getOrCreate(byText, text, () => {
+      const change = classifyUnitChange(stored, optionsOf(text))
+      return { change, isUnknown: change !== 'none' && !isKnownText(group.name, stored) }
+    })
+  }
   return ({ name: unit, text, group }) => {
     const found = units.get(unit)
-    const options = optionsOf(text)
-    const home = readFleetSettings(unit, options).sticky ? (homes.get(unit) ?? found?.machine) : undefined
+    const isSticky = getOrCreate(stickiness, text, () => readFleetSettings(unit, optionsOf(text)).sticky === true)
+    const home = isSticky ? (homes.get(unit) ?? found?.machine) : undefined
     if (found === undefined) return { unit, change: 'add', home }
-    const change = classifyUnitChange(found.options, options)
+    const { change, isUnknown } = compare(group, found.options, text)
     const isOwn = owners.get(unit) === application
     const isSameTarget = isOwn && before.get(unit)?.group.targetState === group.targetState
     const differs = found.targetState !== group.targetState
@@ -209,7 +224,7 @@ function createMemberPlanner(
       home,
       isTakenOver: isOwn ? undefined : true,
       isStopped: isSameTarget && (differs ? found.targetState !== 'launched' : stopped.has(unit)) ? true : undefined,
-      isEdited: isOwn && change !== 'none' && !isKnownText(group.name, found.options) ? true : undefined,
+      isEdited: isOwn && isUnknown ? true : undefined,
       targetState: differs && !isSameTarget ? group.targetState : undefined,
     }
   }

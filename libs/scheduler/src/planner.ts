@@ -6,11 +6,11 @@
 import { type DryRun, dryRun, type ReplanResult, unitWithPlannedMachine } from './dry-run.ts'
 import { type ClusterModel, createClusterModel } from './indexes/cluster-model.ts'
 import { compareByName } from './indexes/entries.ts'
-import { buildUnitEntriesYielding, unitsPerBatch } from './indexes/prepare-units.ts'
-import type { ClusterChange, ClusterState, Machine, Unit } from './model.ts'
+import { buildUnitEntriesYielding, largeClusterUnits } from './indexes/prepare-units.ts'
+import type { ClusterChange, ClusterState, EngineTask, Machine, Unit } from './model.ts'
 import { compareUtf8 } from './order.ts'
 import { defaultPolicy, type Policy } from './policy.ts'
-import { planTasks, pruneReviewQueue } from './rules/decide.ts'
+import { planTasks, planTasksYielding, pruneReviewQueue } from './rules/decide.ts'
 import { type MachineVerdict, verdictsPerMachine } from './rules/placement-rules.ts'
 
 /** An incremental planner. It keeps a model of the cluster, and the caller reports changes to it. */
@@ -55,12 +55,13 @@ export type Planner = {
  * @throws SchedulerError scheduler/duplicate-machine, scheduler/duplicate-unit
  */
 export function createPlanner(state: ClusterState, policy: Policy = defaultPolicy): Planner {
-  return plannerOn(createClusterModel(state, policy), policy)
+  const model = createClusterModel(state, policy)
+  return plannerOn(model, planTasks(model))
 }
 
 /**
- * Like `createPlanner`, but yields so that the caller can keep its event loop responsive. With 10,000 units, most of
- * them placed, no step takes more than some tens of milliseconds. Below 1,000 units it does not yield.
+ * Like `createPlanner`, but yields so that the caller can keep its event loop responsive. With 10,000 units, placed
+ * or pending, no step takes more than some tens of milliseconds. Below 1,000 units it does not yield.
  * @throws SchedulerError scheduler/duplicate-machine, scheduler/duplicate-unit
  */
 export function* createPlannerYielding(
@@ -68,26 +69,26 @@ export function* createPlannerYielding(
   policy: Policy = defaultPolicy,
 ): Generator<undefined, Planner, undefined> {
   const prepared = yield* buildUnitEntriesYielding(state.units, policy)
-  const isLarge = prepared.entries.length >= unitsPerBatch
+  const isLarge = prepared.entries.length >= largeClusterUnits
   if (isLarge) yield
   const model = createClusterModel(state, policy, prepared)
   if (isLarge) yield
-  return plannerOn(model, policy)
+  return plannerOn(model, isLarge ? yield* planTasksYielding(model) : planTasks(model))
 }
 
-function plannerOn(model: ClusterModel, policy: Policy): Planner {
-  const { machines, units, stored } = model
-  let isReviewQueuePruned = true
+function plannerOn(model: ClusterModel, firstTasks: readonly EngineTask[]): Planner {
+  const { machines, units, stored, policy } = model
+  let isReviewQueuePruned = false
   /** Prune the queue of units to check only at the next change: a planner that is only queried never needs it. */
   const pruneOnce = (): void => {
     if (!isReviewQueuePruned) pruneReviewQueue(model)
     isReviewQueuePruned = true
   }
-  const planOnly = (): ReplanResult => {
-    const tasks = planTasks(model)
+  const resultOf = (tasks: readonly EngineTask[]): ReplanResult => {
     const { newly, noLonger } = stored.updateUnplaced()
     return { tasks, newlyUnplaced: newly, noLongerUnplaced: noLonger }
   }
+  const planOnly = (): ReplanResult => resultOf(planTasks(model))
   const planAfter = (changes: Iterable<ClusterChange>): ReplanResult => {
     pruneOnce()
     for (const change of changes) model.apply(change)
@@ -96,7 +97,7 @@ function plannerOn(model: ClusterModel, policy: Policy): Planner {
     return replan
   }
   return {
-    firstPlan: planAfter([]),
+    firstPlan: resultOf(firstTasks),
     apply: (change) => planAfter([change]),
     applyAll: planAfter,
     attempt(changes) {

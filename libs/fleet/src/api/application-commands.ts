@@ -27,6 +27,7 @@ import {
 import { forEachLimited } from '../for-each-limited.ts'
 import type { ApplicationEntry } from '../registry/application-store.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
+import { runYielding } from '../yielding.ts'
 import { planInCluster, readForeignGroups } from './application-plan.ts'
 import { applicationNotFoundReply } from './application-status.ts'
 import { checkMemberLimits, checkRevisionFiles, checkRevisionUnits } from './check-revision.ts'
@@ -54,7 +55,7 @@ type Command = {
 type Proposed = { readonly proposal: Proposal; readonly refusals?: readonly Refusal[] }
 
 export const planApplication: RouteHandler<'planApplication'> = async (context, call) => {
-  const invalid = checkRevisionUnits(call.input.revision)
+  const invalid = await runYielding(checkRevisionUnits(call.input.revision), call.signal)
   if (invalid.length > 0) return refusalReply(invalid, 400)
   const command = applyCommand(call.input)
   const planned = await planCommand(context, call, command)
@@ -68,7 +69,7 @@ export const planApplication: RouteHandler<'planApplication'> = async (context, 
 
 export const commitApplication: RouteHandler<'commitApplication'> = async (context, call) => {
   const { revision, basedOn, mayPrune } = call.input
-  const invalid = checkRevisionUnits(revision)
+  const invalid = await runYielding(checkRevisionUnits(revision), call.signal)
   if (invalid.length > 0) return refusalReply(invalid, 400)
   const committed = await commitCommand(context, call, applyCommand(call.input), ({ stored, proposal, plan }) => {
     // A commit that is sent again finds its own content, which makes no revision.

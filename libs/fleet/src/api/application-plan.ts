@@ -14,11 +14,15 @@ import {
   type StoredApplication,
 } from '@cluster/rollout'
 import { createPlannerYielding, explain, type Planner, verdictText } from '@cluster/scheduler'
-import { canPlace } from '../engine/placement-queries.ts'
+import { canPlace, planViewYielding } from '../engine/placement-queries.ts'
 import { type ClusterView, toSchedulerState, unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
 import { runOf } from '../rollout/runs.ts'
-import { runYielding } from '../yielding.ts'
+import { forEachYielding, runYielding } from '../yielding.ts'
+import { checkRuleLimits } from './check-revision.ts'
 import type { ApiContext } from './context.ts'
+
+/** The explanation of a refusal can take a step for each unit of the cluster, so a plan stops after this many. */
+const refusedGroupsMax = 10
 
 /** The groups that other applications ask for, with those applications. */
 export const readForeignGroups = async ({ registry }: ApiContext, name: string, signal: AbortSignal) =>
@@ -55,8 +59,9 @@ export async function planInCluster(
   if (plan.refusals.length > 0 || affected.size === 0) return plan
 
   const members = revisionMembers(proposal.revision, proposal.scale)
+  const withSpare = new Set(plan.groups.filter(({ spare }) => spare !== undefined).map(({ name }) => name))
   const spares = proposal.revision.groups
-    .filter(({ name }) => plan.groups.some((group) => group.name === name && group.spare !== undefined))
+    .filter(({ name }) => withSpare.has(name))
     .map((group) => ({
       name: instanceName(group.name, (replicaCount(group, proposal.scale) ?? 0) + 1),
       text: group.text,
@@ -70,20 +75,32 @@ export async function planInCluster(
     ],
     signal,
   )
-  const planner = await runYielding(createPlannerYielding(toSchedulerState(after), context.policy))
-  const withoutRoom = spares
-    .flatMap(({ name }) => after.units.get(name) ?? [])
-    .filter((unit) => !canPlace(after, context.policy, unit))
-    .map(({ name }) => groupOf(name))
+  const tooManyRules = checkRuleLimits([...members.keys()].flatMap((name) => after.units.get(name) ?? []))
+  if (tooManyRules !== undefined) return { ...plan, refusals: [tooManyRules] }
+  const withoutRoom = new Set<string>()
+  if (spares.length > 0) await runYielding(planViewYielding(after, context.policy), signal)
+  const placeSpares = forEachYielding(spares, 16, ({ name }) => {
+    const unit = after.units.get(name)
+    if (unit !== undefined && !canPlace(after, context.policy, unit)) withoutRoom.add(groupOf(name))
+  })
+  await runYielding(placeSpares, signal)
+  const groups = plan.groups.map(
+    (group): GroupPlan => (withoutRoom.has(group.name) ? { ...group, spare: 'no-room' } : group),
+  )
+  if (isForced) return { ...plan, groups }
+
+  const planner = await runYielding(createPlannerYielding(toSchedulerState(after), context.policy), signal)
   // A member that waits already, and that the proposal leaves alone, must not block the update of the others.
   const mustFit = (unit: string): boolean =>
     members.has(unit) && (affected.has(unit) || view.machines.has(view.units.get(unit)?.machine ?? ''))
   const textOf = (unit: string) => after.units.get(unit)?.text
-  return {
-    ...plan,
-    groups: plan.groups.map((group) => (withoutRoom.includes(group.name) ? { ...group, spare: 'no-room' } : group)),
-    refusals: isForced ? [] : plan.groups.flatMap((group) => noMachineRefusal(group, planner, mustFit, textOf) ?? []),
-  }
+  const refusals: Refusal[] = []
+  const findRefusals = forEachYielding(groups, 16, (group) => {
+    const refusal = refusals.length < refusedGroupsMax ? noMachineRefusal(group, planner, mustFit, textOf) : undefined
+    if (refusal !== undefined) refusals.push(refusal)
+  })
+  await runYielding(findRefusals, signal)
+  return { ...plan, groups, refusals }
 }
 
 /** The refusal for the members of a group that fit on no machine, with the answer of `why` for the first. */

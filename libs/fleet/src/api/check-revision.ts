@@ -13,9 +13,17 @@ import {
 } from '@cluster/rollout'
 import { checkUnit, parseFleetName, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import { type BlobStore, fileSetsOf } from '../registry/blobs.ts'
+import type { RegistryUnit } from '../registry/cluster-view.ts'
+import type { YieldingComputation } from '../yielding.ts'
 import { validateUnitContent } from './unit-request.ts'
 
 const membersMax = 10_000
+const rulesMax = { unit: 1000, total: 100_000 } as const
+const globsMax = 1000
+/** A longer glob counts as several. */
+const globLength = 64
+/** Characters of unit text that are checked between two yields. */
+const checkedLengthPerYield = 4096
 
 const invalid = (text: string, hint: string, source?: string): Refusal => ({ kind: 'invalid', text, hint, source })
 const rebuildHint = 'make the revision with "fleetctl apply", or with buildRevision of @cluster/rollout'
@@ -35,8 +43,36 @@ export function checkMemberLimits({ groups }: Revision, scale: Proposal['scale']
   )
 }
 
+/** Refuses more placement rules than the scheduler can index. It may test each glob with wildcards against every unit. */
+export function checkRuleLimits(members: readonly RegistryUnit[]): Refusal | undefined {
+  const tooMany = (subject: string, count: number, limit: number): Refusal =>
+    invalid(
+      `${subject} ${count} values of Conflicts=, Replaces=, MachineOf=, MachineMetadata= and Port=, and at most ${limit} are allowed`,
+      'use one pattern for several names, or fewer instances',
+    )
+  let total = 0
+  for (const { name, requirements, settings } of members) {
+    const { conflicts, replaces, machineOf, metadata } = requirements
+    const lists = [conflicts, replaces, machineOf, ...metadata.values(), settings?.ports ?? []]
+    const count = lists.reduce((sum, { length }) => sum + length, 0)
+    if (count > rulesMax.unit) return tooMany(`${name} has`, count, rulesMax.unit)
+    total += count
+  }
+  if (total > rulesMax.total) return tooMany('all instances have', total, rulesMax.total)
+  const globs = new Set(members.flatMap(({ requirements: { conflicts, replaces } }) => [...conflicts, ...replaces]))
+  const count = [...globs].reduce(
+    (sum, glob) => sum + (/[*?[\\]/.test(glob) ? Math.ceil(glob.length / globLength) : 0),
+    0,
+  )
+  if (count <= globsMax) return undefined
+  return invalid(
+    `Conflicts= and Replaces= of all instances have ${count} different patterns, and at most ${globsMax} are allowed`,
+    'use one pattern for all instances, such as Conflicts=web@*, or names without wildcards',
+  )
+}
+
 /** The faults of a revision: invalid units, and exceeded size limits. Pure. */
-export function checkRevisionUnits(revision: Revision): readonly Refusal[] {
+export function* checkRevisionUnits(revision: Revision): YieldingComputation<readonly Refusal[]> {
   const { groups } = revision
   const tooLarge = checkMemberLimits(revision)
   if (tooLarge !== undefined) return [tooLarge]
@@ -47,10 +83,19 @@ export function checkRevisionUnits(revision: Revision): readonly Refusal[] {
   }
   if (new Set(groups.map(({ name }) => name)).size < groups.length)
     return [invalid('a group is listed twice', rebuildHint)]
-  return groups.flatMap((group) => checkGroup(group) ?? [])
+  const refusals: Refusal[] = []
+  const progress = { checkedLength: 0 }
+  for (const group of groups) {
+    const refusal = yield* checkGroup(group, progress)
+    if (refusal !== undefined) refusals.push(refusal)
+  }
+  return refusals
 }
 
-function checkGroup(group: RevisionGroup): Refusal | undefined {
+function* checkGroup(
+  group: RevisionGroup,
+  progress: { checkedLength: number },
+): YieldingComputation<Refusal | undefined> {
   const { name, source, replicas, instances = [] } = group
   const refuse = (text: string, hint = rebuildHint) => invalid(`${name}: ${text}`, hint, source)
   const isTemplate = parseFleetName(name)?.isTemplate === true
@@ -59,6 +104,11 @@ function checkGroup(group: RevisionGroup): Refusal | undefined {
   // The longest name that `scale` can make stands for all numbered instances.
   const numbered = isTemplate ? [{ name: instanceName(name, 9999), text: group.text }] : []
   for (const member of [...numbered, ...groupMembers({ ...group, replicas: undefined }, {})]) {
+    progress.checkedLength += member.name.length + member.text.length
+    if (progress.checkedLength > checkedLengthPerYield) {
+      progress.checkedLength = 0
+      yield
+    }
     if (groupOf(member.name) !== name || (isTemplate && member.name === name))
       return refuse(`${member.name} is no instance`)
     const checked = checkUnit(member.name, [{ path: name, text: member.text }])

@@ -4,7 +4,7 @@
  */
 import {
   type ClusterChange,
-  createPlanner,
+  createPlannerYielding,
   deriveConstraints,
   indexCompanions,
   machineLossChanges,
@@ -14,6 +14,7 @@ import {
 } from '@cluster/scheduler'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { type NamedMove, placementFactsOf } from '../registry/view-constraints.ts'
+import { runSync, type YieldingComputation } from '../yielding.ts'
 import { schedulableClusterState } from './incremental-plan.ts'
 
 /** Where a move may lead. */
@@ -21,6 +22,7 @@ export type MoveOptions = { readonly to?: string | undefined; readonly avoid?: r
 
 const companions = new WeakMap<ClusterView['units'], ReturnType<typeof indexCompanions>>()
 const planners = new WeakMap<ClusterView, Planner>()
+const changesAhead = new WeakMap<Planner, readonly ClusterChange[]>()
 
 /** The other units that are tied to this one by `MachineOf=`, in either direction and transitively. They move with it. */
 export function companionsOf({ units }: ClusterView, unit: string): readonly string[] {
@@ -66,6 +68,16 @@ export function canPlace(view: ClusterView, policy: Policy, unit: Unit): boolean
   const machine = planner.attempt([spare(undefined)]).moves.find((move) => move.unit === unit.name)?.to
   const place = machine ?? planner.placeOf(unit.name)
   if (place === undefined) return false
+  const ahead = changesAhead.get(planner) ?? findChangesAhead(view, planner)
+  changesAhead.set(planner, ahead)
+  if (ahead.length === 0) return true
+  const countMoves = (changes: readonly ClusterChange[]): number =>
+    planner.attempt(changes).moves.filter((move) => move.unit !== unit.name).length
+  return countMoves([...ahead, spare(place)]) >= countMoves(ahead)
+}
+
+/** The moves and machine losses that have precedence over a spare. */
+function findChangesAhead(view: ClusterView, planner: Planner): readonly ClusterChange[] {
   const { units, unconfirmedMachines = [] } = planner.state()
   const held = units.flatMap(({ name, machine: from, constraints }) =>
     constraints?.isHeld && constraints.move?.from !== from ? { unit: name, from } : [],
@@ -73,21 +85,22 @@ export function canPlace(view: ClusterView, policy: Policy, unit: Unit): boolean
   const requested = [...view.records.stepRequest].flatMap(([name, { kind, machine: from, to }]) =>
     kind === 'move' ? { unit: name, from, to } : [],
   )
-  const ahead = [...changesForMoves(view, planner, [...held, ...requested]), ...machineLossChanges(unconfirmedMachines)]
-  if (ahead.length === 0) return true
-  const countMoves = (changes: readonly ClusterChange[]): number =>
-    planner.attempt(changes).moves.filter((move) => move.unit !== unit.name).length
-  return countMoves([...ahead, spare(place)]) >= countMoves(ahead)
+  return [...changesForMoves(view, planner, [...held, ...requested]), ...machineLossChanges(unconfirmedMachines)]
 }
 
-/** The cluster after the engine's next plan. Units stay on unregistered machines, because the brake may hold them. */
-function plannerOf(view: ClusterView, policy: Policy): Planner {
+const plannerOf = (view: ClusterView, policy: Policy): Planner => runSync(planViewYielding(view, policy))
+
+/**
+ * The cluster after the engine's next plan. Units stay on unregistered machines, because the brake may hold them. Later
+ * questions about the view reuse the result.
+ */
+export function* planViewYielding(view: ClusterView, policy: Policy): YieldingComputation<Planner> {
   const known = planners.get(view)
   if (known?.policy === policy) return known
   const absent = [...view.units.values()].flatMap(({ machine }) =>
     machine === undefined || view.machines.has(machine) ? [] : machine,
   )
-  const planner = createPlanner(schedulableClusterState(view, new Set(absent)), policy)
+  const planner = yield* createPlannerYielding(schedulableClusterState(view, new Set(absent)), policy)
   planners.set(view, planner)
   return planner
 }

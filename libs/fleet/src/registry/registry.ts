@@ -6,7 +6,7 @@ import type { Kv, KvEntry } from '@cluster/kv'
 import { getOrCreate } from '@cluster/prelude'
 import type { TargetState } from '@cluster/scheduler'
 import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
-import { runYielding } from '../yielding.ts'
+import { forEachYielding, runYielding } from '../yielding.ts'
 import { createAgentWrites } from './agent-writes.ts'
 import { createApiWrites } from './api-writes.ts'
 import { createApplicationStore } from './application-store.ts'
@@ -56,13 +56,14 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
       const byKey = new Map(entries.map((entry) => [entry.key, entry]))
       const put = (key: string, value: string) => byKey.set(key, { key, value, revision })
       const hashes = new Map<string, string>()
-      for (const { name, text, targetState } of units) {
+      const putUnits = forEachYielding(units, 256, ({ name, text, targetState }) => {
         const hash = getOrCreate(hashes, text, () => hashOptions(readOptionsOrEmpty(text)))
         put(keyspace.jobObject(name), encodeJobObject({ name, hash }))
         put(keyspace.targetState(name), targetState)
-      }
+      })
+      await runYielding(putUnits, signal)
       for (const [text, hash] of hashes) put(keyspace.unitText(hash), encodeUnitText(text))
-      return await runYielding(createClusterViewReader(keyspace).readYielding(byKey.values(), revision))
+      return await runYielding(createClusterViewReader(keyspace).readYielding(byKey.values(), revision), signal)
     },
     /** Reads a view of one unit, with its machine, states and orders; `undefined` if there is no such unit. */
     async readUnit(name: string, signal?: AbortSignal): Promise<ClusterView | undefined> {

@@ -13,7 +13,7 @@ import {
   readRequirements,
   type UnitOption,
 } from '@cluster/unit-file'
-import { forEachYielding, type YieldingComputation } from '../yielding.ts'
+import type { YieldingComputation } from '../yielding.ts'
 import type { ClusterView, KeyRevision, RegistryUnit, UnreadableUnit } from './cluster-view.ts'
 import { decodeCompletionRecord, decodeJobObject, decodeUnitText } from './codec.ts'
 import type { ParsedKey } from './keyspace.ts'
@@ -165,7 +165,15 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
     *settle(batchSize: number): YieldingComputation<ReadonlySet<string>> {
       const touched = stale
       stale = new Set()
-      yield* forEachYielding(touched, batchSize, settleUnit)
+      let batch = 0
+      for (const name of touched) {
+        settleUnit(name)
+        // Each instance reads its template's text for itself, so a long text counts as several units.
+        batch += 1 + Math.floor((units.get(name)?.text.length ?? 0) / 1024)
+        if (batch < batchSize) continue
+        batch = 0
+        yield
+      }
       for (const name of affinity.triggersAffectedBy(touched)) {
         const unit = units.get(name)
         const requirements = affinity.effectiveRequirements(name)

@@ -19,7 +19,7 @@ import { createUnitTable, type UnitTable } from './unit-table.ts'
 export type ClusterModel = {
   readonly policy: Policy
   readonly machines: Pick<MachineTable, 'inOrder' | 'byId' | 'byShortId' | 'leastLoaded' | 'trackLoads'>
-  readonly units: Pick<UnitTable, 'byName' | 'withPrefix' | 'moving' | 'hasSettings' | typeof Symbol.iterator>
+  readonly units: Pick<UnitTable, 'byName' | 'moving' | 'hasSettings' | typeof Symbol.iterator>
   readonly stored: StoredPlacements
   readonly dirty: DirtyUnits
   /** Whether the machine has the metadata that the unit requires. */

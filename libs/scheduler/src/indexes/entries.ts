@@ -51,6 +51,8 @@ export type UnitsOnMachine = {
   has(entry: UnitEntry): boolean
   add(entry: UnitEntry): void
   remove(entry: UnitEntry): void
+  /** The number of scheduled instances of a template, without spares. */
+  countInstances(template: string): number
   /** Whether the unit conflicts with any other member. The unit itself may be a member. */
   hasConflict(entry: UnitEntry): boolean
   /** The conflicting member with the smallest name. */

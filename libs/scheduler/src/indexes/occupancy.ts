@@ -2,6 +2,7 @@
  * The units on one machine, with counts of the globs that they declare and the globs that match their names. A conflict
  * check takes one lookup per glob of the unit, however many units the machine has.
  */
+import { parseFleetName } from '@cluster/unit-file'
 import {
   conflictBetween,
   findFirstUnitByName,
@@ -19,6 +20,8 @@ export class MachineOccupancy implements UnitsOnMachine {
   #conflictCarriers: Counts | undefined
   #replaceCarriers: Counts | undefined
   #matches: Counts | undefined
+  /** Instances by template. Counted from the first question on, because only `Spread=` asks. */
+  #instances: Map<string, number> | undefined
 
   get members(): readonly UnitEntry[] {
     return this.#globals === undefined ? this.#scheduled : [...this.#scheduled, ...this.#globals]
@@ -57,6 +60,14 @@ export class MachineOccupancy implements UnitsOnMachine {
     this.#count(entry, -1)
   }
 
+  countInstances(template: string): number {
+    if (this.#instances === undefined) {
+      this.#instances = new Map()
+      for (const entry of this.#scheduled) countInstance(this.#instances, entry, 1)
+    }
+    return this.#instances.get(template) ?? 0
+  }
+
   hasConflict(entry: UnitEntry): boolean {
     return this.#meets(entry, entry.shape.conflicts, this.#conflictCarriers)
   }
@@ -75,7 +86,9 @@ export class MachineOccupancy implements UnitsOnMachine {
     return findFirstUnitByName(this.members, (other) => replacesRelation(entry, other) !== undefined)
   }
 
-  #count({ shape: { conflicts, replaces, matchedBy } }: UnitEntry, by: number): void {
+  #count(entry: UnitEntry, by: number): void {
+    const { conflicts, replaces, matchedBy } = entry.shape
+    if (this.#instances !== undefined && !entry.isGlobal) countInstance(this.#instances, entry, by)
     if (conflicts.length > 0) this.#conflictCarriers = counted(this.#conflictCarriers, conflicts, by)
     if (replaces.length > 0) this.#replaceCarriers = counted(this.#replaceCarriers, replaces, by)
     if (matchedBy.length > 0) this.#matches = counted(this.#matches, matchedBy, by)
@@ -99,6 +112,14 @@ export class MachineOccupancy implements UnitsOnMachine {
     }
     return false
   }
+}
+
+function countInstance(counts: Map<string, number>, { unit }: UnitEntry, by: number): void {
+  const template = parseFleetName(unit.name)?.template
+  if (!template || unit.constraints?.isSpare) return
+  const sum = (counts.get(template) ?? 0) + by
+  if (sum === 0) counts.delete(template)
+  else counts.set(template, sum)
 }
 
 /** For each glob ID, the number of units on the machine that declare the glob, or whose names it matches. */

@@ -136,10 +136,10 @@ export function createPendingQueue() {
       if (queue.candidates === 'unknown' || queue.candidates.size > 0) rouse(queue)
     },
     /**
-     * Visits, in name order, the pending units that may fit a machine. Units with equal requirements are
+     * Yields, in name order, the pending units that may fit a machine. Units with equal requirements are
      * skipped together once no machine fits them, until a machine becomes a candidate again.
      */
-    inOrder(visit: (entry: UnitEntry) => void): void {
+    *inOrder(): Generator<UnitEntry, void, undefined> {
       const heap = createEntryHeap<Queue>()
       for (const queue of awake) {
         const first = queue.entries.after(undefined)
@@ -151,7 +151,7 @@ export function createPendingQueue() {
         if (awake.has(queue)) {
           pass.cursor = entry
           // The unit may already have been scheduled in this pass, right after its `MachineOf=` peer.
-          if (entry.machine === undefined && entry.shape === queue.shape) visit(entry)
+          if (entry.machine === undefined && entry.shape === queue.shape) yield entry
         }
         const later = awake.has(queue) ? queue.entries.after(entry) : undefined
         next = later === undefined ? heap.pop() : heap.pushAndPop(later, queue)

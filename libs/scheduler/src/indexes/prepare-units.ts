@@ -5,6 +5,7 @@ import { compareUtf8 } from '../order.ts'
 import type { Policy } from '../policy.ts'
 import { portKeysMatching } from '../rules/ports.ts'
 import { shouldBeScheduled } from '../rules/target-state.ts'
+import { runSync } from '../run-sync.ts'
 import type { UnitEntry } from './entries.ts'
 import { type GlobIndex, indexGlobs } from './glob-index.ts'
 import { createRequirementsInterner, type InternedRequirements, type RequirementsInterner } from './shape.ts'
@@ -21,15 +22,13 @@ export type BuiltUnitEntries = {
  * @throws SchedulerError scheduler/duplicate-unit
  */
 export function buildUnitEntries(units: ClusterState['units'], policy: Policy): BuiltUnitEntries {
-  const work = buildUnitEntriesYielding(units, policy)
-  for (;;) {
-    const { done, value } = work.next()
-    if (done) return value
-  }
+  return runSync(buildUnitEntriesYielding(units, policy))
 }
 
-/** Maximum number of units that are prepared between two yields. */
-export const unitsPerBatch = 1000
+/** A cluster with fewer units is planned without a yield. */
+export const largeClusterUnits = 1000
+/** Number of units that are prepared between two yields. Each name may have to be tested against every glob. */
+const unitsPerBatch = 100
 
 /** Like `buildUnitEntries`, but yields after each batch of units. */
 export function* buildUnitEntriesYielding(
@@ -37,7 +36,8 @@ export function* buildUnitEntriesYielding(
   policy: Policy,
 ): Generator<undefined, BuiltUnitEntries, undefined> {
   const sorted = sortByName(units)
-  if (sorted.length >= unitsPerBatch) yield
+  const isLarge = sorted.length >= largeClusterUnits
+  if (isLarge) yield
   const globs = globsOf(sorted)
   const shapes = createRequirementsInterner()
   const entries: UnitEntry[] = []
@@ -50,7 +50,7 @@ export function* buildUnitEntriesYielding(
   }
   for (let from = 0; from < sorted.length; from += unitsPerBatch) {
     prepareSome(sorted.slice(from, from + unitsPerBatch))
-    if (entries.length % unitsPerBatch === 0) yield
+    if (isLarge) yield
   }
   return { entries, globs, shapes }
 }

@@ -103,12 +103,12 @@ const isPlain = ({ machineId, machineOf, conflicts, replaces, metadata }: Unit['
 
 function idsOf(patterns: readonly string[], idOf: (glob: string) => number | undefined): readonly number[] {
   if (patterns.length === 0) return none
-  const ids: number[] = []
+  const ids = new Set<number>()
   for (const pattern of patterns) {
     const id = idOf(pattern)
-    if (id !== undefined && !ids.includes(id)) ids.push(id)
+    if (id !== undefined) ids.add(id)
   }
-  return ids
+  return [...ids]
 }
 
 // Each string is prefixed with its length, so that the key is unambiguous.

@@ -74,8 +74,6 @@ export function createUnitTable(
 
   return {
     byName: (name: string): UnitEntry | undefined => byName.get(name),
-    /** The units whose names begin with the prefix, in name order. */
-    withPrefix: (prefix: string): Iterable<UnitEntry> => inOrder.withPrefix(prefix),
     /** The units that have `UnitConstraints.move`. */
     moving,
     /** Whether any unit has placement settings. */

@@ -19,19 +19,19 @@ import { moveReplacedUnits } from './replace.ts'
 import { storedTargetState } from './target-state.ts'
 
 /** The tasks of the whole plan: for each unit at most one unschedule and one schedule, and none that cancel out. */
-export function planUntilConverged(draft: DraftPlan): readonly PlanStep[] {
+export function* planUntilConverged(draft: DraftPlan): Generator<undefined, readonly PlanStep[], undefined> {
   const { model } = draft
   evictUnable(draft)
   draft.endFirstPhase()
   if (model.policy.replacement === 'whichever-is-found') {
     displaceReplacedUnits(draft)
     evictUnable(draft)
-    do placeWaiting(draft)
+    do yield* placeWaiting(draft)
     while (moveRequestedUnits(draft))
     return netSteps(draft)
   }
   // Scheduling never frees a machine, so a pending unit needs another try only after other units have moved.
-  do placeWaiting(draft)
+  do yield* placeWaiting(draft)
   while (moveReplacedUnits(draft) || moveRequestedUnits(draft))
   return netSteps(draft)
 }
@@ -86,13 +86,18 @@ function evict(draft: DraftPlan, first: UnitEntry, firstReason: string): void {
   }
 }
 
+/** The search for one unit's machine can visit every machine and every scheduled unit. */
+const searchesPerYield = 32
+
 /** Schedules every pending unit that fits a machine, and right after it the pending units with `MachineOf=` on it. */
-function placeWaiting(draft: DraftPlan): void {
+function* placeWaiting(draft: DraftPlan): Generator<undefined, void, undefined> {
   const { model } = draft
-  model.dirty.waiting.inOrder((entry) => {
+  let searches = 0
+  for (const entry of model.dirty.waiting.inOrder()) {
     const open = [entry]
     for (let next = open.pop(); next !== undefined; next = open.pop()) {
       if (!isPending(next)) continue
+      if (++searches % searchesPerYield === 0) yield
       const machine = selectMachine(model, next)
       if (machine === undefined) continue
       // The unit fits its new machine. Any change that affects this queues it for another placement check.
@@ -100,7 +105,7 @@ function placeWaiting(draft: DraftPlan): void {
       draft.schedule(next, machine, scheduleReason(storedTargetState(next.unit)))
       if (next.followers !== undefined) open.push(...machineOfDependents(next).toReversed())
     }
-  })
+  }
 }
 
 /** Reduces the planned steps to each unit's first unschedule and last schedule. */

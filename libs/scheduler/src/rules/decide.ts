@@ -3,6 +3,7 @@ import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { UnitEntry } from '../indexes/entries.ts'
 import type { EngineTask } from '../model.ts'
 import { compareUtf8 } from '../order.ts'
+import { runSync } from '../run-sync.ts'
 import { isAwayFromHome } from './constraints.ts'
 import { planUntilConverged } from './converge.ts'
 import { createDraftPlan, type PlanStep } from './draft.ts'
@@ -11,10 +12,13 @@ import { planRound, unscheduleReason } from './plan-round.ts'
 import { unscheduleGlobalReason, unscheduleMissingUnitReason } from './reason.ts'
 
 /** Returns the engine's tasks. Afterwards the model shows the state in which they are done. */
-export function planTasks(model: ClusterModel): readonly EngineTask[] {
+export const planTasks = (model: ClusterModel): readonly EngineTask[] => runSync(planTasksYielding(model))
+
+/** Like `planTasks`, but yields while it searches machines for pending units. */
+export function* planTasksYielding(model: ClusterModel): Generator<undefined, readonly EngineTask[], undefined> {
   const { policy } = model
   const draft = createDraftPlan(model)
-  const decided = policy.rounds === 'until-settled' ? planUntilConverged(draft) : planRound(draft)
+  const decided = policy.rounds === 'until-settled' ? yield* planUntilConverged(draft) : planRound(draft)
   const complete = draft.withLateLeaves(decided)
   const moves = policy.lostPlaces === 'given-up' ? complete : withoutFutileMoves(model, complete)
   const stale = policy.staleTargets === 'cleared' ? clearStaleTargets(model) : []

@@ -18,11 +18,11 @@ export function planRound(draft: DraftPlan): readonly PlanStep[] {
   draft.endFirstPhase()
   if (model.policy.replacement === 'replaced-unit-if-it-fits') moveReplacedUnits(draft)
   moveRequestedUnits(draft)
-  model.dirty.waiting.inOrder((entry) => {
-    if (!isPending(entry)) return
+  for (const entry of model.dirty.waiting.inOrder()) {
+    if (!isPending(entry)) continue
     const machine = selectMachine(model, entry)
     if (machine !== undefined) draft.schedule(entry, machine, scheduleReason(storedTargetState(entry.unit)))
-  })
+  }
   return draft.steps
 }
 

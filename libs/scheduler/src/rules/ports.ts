@@ -17,10 +17,11 @@ export const reservedPorts = (unit: Unit): readonly string[] =>
 const withoutAddress = (port: string): string => port.slice(port.lastIndexOf(':') + 1)
 
 /** The first of `some` that collides with one of `others`. A port without an address is taken on all addresses. */
-export const findSharedPort = (some: readonly string[], others: readonly string[]): string | undefined =>
-  some.find((one) =>
-    others.some((other) => one === other || one === withoutAddress(other) || withoutAddress(one) === other),
-  )
+export function findSharedPort(some: readonly string[], others: readonly string[]): string | undefined {
+  if (some.length === 0 || others.length === 0) return undefined
+  const [exact, bare] = [new Set(others), new Set(others.map(withoutAddress))]
+  return some.find((one) => exact.has(one) || bare.has(one) || exact.has(withoutAddress(one)))
+}
 
 /** The keys that a unit declares. They begin with a slash, so as globs they match the name of no unit. */
 export const portKeysDeclared = (unit: Unit): readonly string[] => reservedPorts(unit).map((port) => `/${port}`)

@@ -41,18 +41,17 @@ function spreadOf(model: ClusterModel, { unit }: UnitEntry): Ranking | undefined
   const key = unit.settings?.spread
   const template = key === undefined ? undefined : parseFleetName(unit.name)?.template
   if (key === undefined || !template) return undefined
+  const countOn = ({ units }: MachineEntry): number => units.countInstances(template)
+  if (key === 'machine') return (machine) => [countOn(machine)]
   // Machines that lack the key count as one value.
-  const valueAt = ({ machine: { id, metadata } }: MachineEntry): string =>
-    key === 'machine' ? id : Object.hasOwn(metadata, key) ? `=${metadata[key]}` : ''
-  const [byValue, byMachine] = [new Map<string, number>(), new Map<MachineEntry, number>()]
-  const [prefix = '', suffix = ''] = template.split('@')
-  for (const { unit: member, liveMachine } of model.units.withPrefix(`${prefix}@`)) {
-    if (liveMachine === undefined || member.constraints?.isSpare || !member.name.endsWith(suffix)) continue
-    const value = valueAt(liveMachine)
-    byValue.set(value, (byValue.get(value) ?? 0) + 1)
-    byMachine.set(liveMachine, (byMachine.get(liveMachine) ?? 0) + 1)
+  const valueAt = ({ machine: { metadata } }: MachineEntry): string =>
+    Object.hasOwn(metadata, key) ? `=${metadata[key]}` : ''
+  const byValue = new Map<string, number>()
+  for (const machine of model.machines.inOrder) {
+    const value = valueAt(machine)
+    byValue.set(value, (byValue.get(value) ?? 0) + countOn(machine))
   }
-  return (machine) => [byValue.get(valueAt(machine)) ?? 0, byMachine.get(machine) ?? 0]
+  return (machine) => [byValue.get(valueAt(machine)) ?? 0, countOn(machine)]
 }
 
 /** The machine with the lowest finite penalty, then the best rank, then the lowest load, then the smallest ID. */
