@@ -335,6 +335,35 @@ describe('a blob', () => {
     await expectRefusal(cluster, () => upload(client, new Uint8Array(2 ** 20 + 1)), 413, /at most/)
   })
 
+  /** Adds an index entry for a blob of this size, as if another fleetd had stored it. */
+  const occupy = ({ store }: TestCluster, mebibytes: number) =>
+    store.put(keyspace.blobIndex('0'.repeat(64)), `${mebibytes * 2 ** 20}`)
+
+  it('is refused beyond the quota, also among uploads at once, until the collector has made room', async () => {
+    await using cluster = await startCluster(slowly)
+    const { client, clock } = cluster
+    await occupy(cluster, 78)
+    const large = (byte: number) => upload(client, new Uint8Array(2 ** 20).fill(byte))
+    const uploads = await Promise.allSettled([1, 2, 3, 4].map(large))
+    expect(uploads.filter(({ status }) => status === 'fulfilled')).toHaveLength(2)
+    await expectRefusal(cluster, () => upload(client, 'small'), 409, /quota of 80 MiB\n.*fleetctl destroy/)
+    await large(uploads.findIndex(({ status }) => status === 'fulfilled') + 1)
+    await clock.advance(13 * 60_000)
+    expect(await client.findMissingBlobs([await upload(client, 'small')])).toEqual([])
+  })
+
+  it('of a revision has room when files have none, up to a quota of its own', async () => {
+    await using cluster = await startCluster({ size: 1 })
+    const commit = (version: number) =>
+      cluster.client.commitApplication('shop', { revision: content(web(version)), basedOn: version - 1 })
+    await occupy(cluster, 96)
+    await expect(commit(1)).rejects.toMatchObject({
+      answer: { status: 409, message: expect.stringMatching(/quota of 96 MiB/) },
+    })
+    await occupy(cluster, 80)
+    expect(await commit(1)).toMatchObject({ revision: 1 })
+  })
+
   it('is deleted ten minutes after nothing names it', async () => {
     await using cluster = await startCluster(slowly)
     const { client, clock } = cluster

@@ -30,6 +30,7 @@ import type { ClusterView } from '../registry/cluster-view.ts'
 import { runYielding } from '../yielding.ts'
 import { planInCluster, readForeignGroups } from './application-plan.ts'
 import { applicationNotFoundReply } from './application-status.ts'
+import { blobQuotaReply } from './blobs.ts'
 import { checkMemberLimits, checkRevisionFiles, checkRevisionUnits } from './check-revision.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
@@ -213,7 +214,7 @@ async function writeProposal(
       async (blob) => void ((await blobs.keep(blob, signal)) || collected.push(blob)),
     )
     if (collected.length > 0) return err(missingBlobsReply(collected))
-    await blobs.write(sha256, bytes, signal)
+    if (!(await blobs.write(sha256, bytes, 'revision', signal))) return err(blobQuotaReply('revision'))
     return ok(await applications.commit(stored, next))
   } finally {
     await release()

@@ -9,7 +9,7 @@
  * So an entry with a size always has its blob, and a crash at any point leaves an entry that is collected later.
  */
 import type { Kv, Revision as StoreRevision } from '@cluster/kv'
-import { type FileSet, type Revision, sha256Hex } from '@cluster/rollout'
+import { type FileSet, type Revision, revisionLimits, sha256Hex } from '@cluster/rollout'
 import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import { decodeFileSet, decodeRevision } from './application-codecs.ts'
 import { createKeyClient } from './key-client.ts'
@@ -18,9 +18,22 @@ import type { Keyspace } from './keyspace.ts'
 /** `sizeBytes` is absent while the blob is being written or deleted, and if it is damaged. */
 export type BlobIndexEntry = { readonly sizeBytes: number | undefined; readonly revision: StoreRevision }
 
+type Claim = { readonly sizeBytes: number; readonly quotaBytes: number; readonly signal: AbortSignal | undefined }
+
 const sizeOf = (value: string | undefined) => (/^\d+$/.test(value ?? '') ? Number(value) : undefined)
 /** The decoded revisions that are kept in memory may come from this many bytes. */
 const cachedBytesMax = 16 * 1024 * 1024
+
+/**
+ * The total size of all blobs up to which a file, or a revision, is stored. The difference leaves room for a rollback
+ * when files have filled their quota. In base64 the larger one is half of the 256 MiB that a reader of the store accepts.
+ */
+export const blobQuotaBytes = { file: 80 * 1024 * 1024, revision: 96 * 1024 * 1024 } as const
+
+/** A small blob counts as 4 KiB, which limits the length of the index. One of unknown size counts as the largest. */
+const chargedBytes = (sizeBytes: number = revisionLimits.fileBytesMax): number => Math.max(sizeBytes, 4096)
+/** The index is read again after this many bytes. So each further fleetd can exceed the quota by about as much. */
+const uncountedBytesMax = 1024 * 1024
 
 /** The hashes of the file sets that a revision's units name. */
 export const fileSetsOf = ({ groups }: Revision): ReadonlySet<string> =>
@@ -54,31 +67,71 @@ export function createBlobStore(kv: Kv, keyspace: Keyspace) {
     return bytes !== undefined && sha256Hex(bytes) === sha256
   }
 
+  async function readIndex(signal?: AbortSignal): Promise<ReadonlyMap<string, BlobIndexEntry>> {
+    const { entries } = await kv.range(keyspace.blobIndexes, signal)
+    return new Map(
+      entries.map(({ key, value, revision }) => [
+        key.slice(keyspace.blobIndexes.length + 1),
+        { sizeBytes: sizeOf(value), revision },
+      ]),
+    )
+  }
+
+  let usage: { readonly countedBytes: number; addedBytes: number } | undefined
+  let lastClaim: Promise<unknown> = Promise.resolve()
+
+  /** Sets an entry from `found` to `writing`, if the quota has room. Claims run in turn, so each counts the earlier ones. */
+  function claim(sha256: string, found: string | undefined, { sizeBytes, quotaBytes, signal }: Claim) {
+    const bytes = chargedBytes(sizeBytes)
+    const run = async (): Promise<'claimed' | 'changed' | 'full'> => {
+      const addedBytes = (usage?.addedBytes ?? 0) + bytes
+      if (usage === undefined || addedBytes > uncountedBytesMax || usage.countedBytes + addedBytes > quotaBytes) {
+        const others = [...(await readIndex(signal))].filter(([other]) => other !== sha256)
+        usage = {
+          countedBytes: others.reduce((sum, [, entry]) => sum + chargedBytes(entry.sizeBytes), 0),
+          addedBytes: 0,
+        }
+      }
+      // A blob that has an entry was accepted before, and its repair must not fail.
+      if (found === undefined && usage.countedBytes + usage.addedBytes + bytes > quotaBytes) return 'full'
+      usage.addedBytes += bytes
+      const key = keys.blobIndex(sha256)
+      return (await key.put('writing', { onlyIf: key.holds(found), signal })).ok ? 'claimed' : 'changed'
+    }
+    const claiming = lastClaim.then(run, run)
+    lastClaim = claiming
+    return claiming
+  }
+
   return {
     read,
     keep,
     isIntact,
-    /** Stores bytes whose hash the caller has checked. */
-    async write(sha256: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void> {
+    /** Stores bytes whose hash the caller has checked. Returns false, and writes nothing, if the quota has no room. */
+    async write(
+      sha256: string,
+      bytes: Uint8Array,
+      kind: keyof typeof blobQuotaBytes,
+      signal?: AbortSignal,
+    ): Promise<boolean> {
       const key = keys.blobIndex(sha256)
       while (!(await keep(sha256, signal))) {
         const found = await key.get(signal)
         if (sizeOf(found) !== undefined) continue
-        if (!(await key.put('writing', { onlyIf: key.holds(found), signal })).ok) continue
+        const outcome = await claim(sha256, found, {
+          sizeBytes: bytes.length,
+          quotaBytes: blobQuotaBytes[kind],
+          signal,
+        })
+        if (outcome === 'full') return false
+        if (outcome === 'changed') continue
         await keys.blob(sha256).put(bytes, { signal })
-        if ((await key.put(`${bytes.length}`, { onlyIf: key.holds('writing'), signal })).ok) return
+        if ((await key.put(`${bytes.length}`, { onlyIf: key.holds('writing'), signal })).ok) break
       }
+      return true
     },
     /** All entries of the index, by hash. */
-    async readIndex(signal?: AbortSignal): Promise<ReadonlyMap<string, BlobIndexEntry>> {
-      const { entries } = await kv.range(keyspace.blobIndexes, signal)
-      return new Map(
-        entries.map(({ key, value, revision }) => [
-          key.slice(keyspace.blobIndexes.length + 1),
-          { sizeBytes: sizeOf(value), revision },
-        ]),
-      )
-    },
+    readIndex,
     /** Deletes a blob, unless its entry was written after `revision`. Returns whether it did. */
     async remove(sha256: string, revision: StoreRevision, signal?: AbortSignal): Promise<boolean> {
       const at = (revision: StoreRevision) => ({ onlyIf: { kind: 'revision', revision }, signal }) as const
