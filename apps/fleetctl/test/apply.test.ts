@@ -405,6 +405,42 @@ it('apply starts a member that is launched, but was stopped on its machine', asy
   expect([(await type(world, 'apply shop/')).exit, running(world)]).toEqual([0, ['mail mail']])
 })
 
+it('a refused command prints its result as JSON, and its reason on stderr', async () => {
+  const world = await deployed({ 'shop/web@.service': web(), 'shop/mail.service': mail })
+  world.files.set(
+    'shop/web@.service',
+    `[Unit]\nDescription=${'a'.repeat(2000)}\n${web().replace('Replicas=2', 'Replicas=9999')}`,
+  )
+  for (const [command, args, application] of [
+    ['rollback', 'shop/', 'shop'],
+    ['rollback', 'blog/', 'blog'],
+    ['promote', 'shop/', 'shop'],
+    ['scale', 'mail 2', 'shop'],
+    ['scale', 'api@ 2', null],
+    ['apply', 'shop/', null],
+  ]) {
+    const { exit, stdout, stderr } = await type(world, `${command} --output json ${args}`)
+    expect([exit, JSON.parse(stdout), stderr]).toEqual([
+      1,
+      { application, outcome: 'refused', plan: null, status: null },
+      expect.stringMatching(/\w/),
+    ])
+  }
+})
+
+it('restart of a member names apply as the way to deploy its changed file', async () => {
+  const world = await deployed()
+  world.files.set('shop/web@.service', web('new'))
+  const { exit, stderr } = await type(world, 'restart shop/web@1.service')
+  expect([exit, stderr]).toEqual([
+    0,
+    expect.stringMatching(/belongs to the application shop.*fleetctl apply DIRECTORY/),
+  ])
+  expect(stderr).not.toContain('--replace')
+  await type(world, 'apply shop/')
+  expect(running(world)).toEqual(['web@1 new', 'web@2 new'])
+})
+
 it('scale exits with 1 if a new instance does not get ready', async () => {
   const world = await deployed()
   for (const machine of world.cluster.machines) machine.failCheck('web@3.service', 'connection refused')

@@ -15,6 +15,7 @@ import {
   type ApplicationPlan,
   type ApplicationStatus,
   isFleetApiError,
+  isTransientError,
 } from '@cluster/fleet-api'
 import {
   type ApplicationEvent,
@@ -104,6 +105,21 @@ export const printResultJson = (
     problems?: readonly SourceProblem[]
   },
 ): void => printJson(io, { application, outcome, plan: plan ?? null, status: status ?? null, problems })
+
+/** Whether a request that has failed with this error may have been carried out. */
+export const isOutcomeUnknown = (error: unknown): boolean => isInterruption(error) || isTransientError(error)
+
+/** Like `askAbout`, for a request that changes the application: with `--output json`, a failure also prints its result. */
+export const askToChange = <Value>(
+  context: FleetContext,
+  name: string,
+  request: Promise<Value>,
+  { output, plan }: { readonly output: string; readonly plan?: ApplicationPlan },
+) =>
+  askAbout(context, name, request).catch((error: unknown) => {
+    if (output === 'json') printResultJson(context, name, isOutcomeUnknown(error) ? 'unknown' : 'refused', { plan })
+    throw error
+  })
 
 /** Shows the progress of a commit, and then its outcome. Returns the exit code. */
 export async function followApplication(

@@ -1,7 +1,7 @@
 /** `fleetctl destroy shop/`: the leader removes the units, dependants first, and then the history. Data and homes stay. */
 import { membersOf } from '@cluster/fleet-ops'
 import type { FleetContext } from '../context.ts'
-import { askAbout, followApplication } from './application-command.ts'
+import { askToChange, followApplication } from './application-command.ts'
 
 /** Returns the exit code. */
 export async function destroyApplication(
@@ -11,7 +11,8 @@ export async function destroyApplication(
 ): Promise<number> {
   const { fleet, signal } = context
   // The leader can be quicker than the first look of the watch, which must still wait for these units to stop.
-  const units = membersOf(await askAbout(context, name, fleet.getApplication(name, signal))).map(({ unit }) => unit)
-  await askAbout(context, name, fleet.destroyApplication(name, signal))
+  const status = await askToChange(context, name, fleet.getApplication(name, signal), flags)
+  const units = membersOf(status).map(({ unit }) => unit)
+  await askToChange(context, name, fleet.destroyApplication(name, signal), flags)
   return await followApplication(context, name, { kind: 'destroy', units }, flags)
 }

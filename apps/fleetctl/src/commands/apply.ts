@@ -1,11 +1,12 @@
 /** `fleetctl apply`: shows the plan for a directory, asks, commits with one write, and watches. Not in the original. */
 import { booleanFlag, exitCodes, isInterruption } from '@cluster/cli'
-import { type ApplicationPlan, isTransientError } from '@cluster/fleet-api'
+import type { ApplicationPlan } from '@cluster/fleet-api'
 import { commitRevision, joinTruncated } from '@cluster/fleet-ops'
 import {
-  askAbout,
+  askToChange,
   followApplication,
   forceFlag,
+  isOutcomeUnknown,
   printResultJson,
   watchFlags,
 } from '../applications/application-command.ts'
@@ -47,7 +48,10 @@ export const command = defineFleetCommand({
       return printUsage(context, 'Name one directory, or one file', 'apply shop/')
     const isJson = flags.output === 'json'
     const options = { isForced: flags.force, isRestart: flags.restart, isRetry: flags.retry }
-    const planned = await planDirectory(context, path, { ...options, name: flags.name })
+    const planned = await planDirectory(context, path, { ...options, name: flags.name }).catch((error: unknown) => {
+      if (isJson) printResultJson(context, flags.name || null, isInterruption(error) ? 'interrupted' : 'refused', {})
+      throw error
+    })
     if (!planned.ok) {
       if (isJson) printResultJson(context, flags.name || null, 'refused', { problems: planned.error })
       return printErrorLines(context, 'Nothing done')
@@ -68,16 +72,16 @@ export const command = defineFleetCommand({
       isNamed: flags.name !== '',
       mayPrune: mayAsk || flags.prune,
     })
-    const committed = await askAbout(context, name, committing).catch((error: unknown) => {
-      const isUnknown = isInterruption(error) || isTransientError(error)
-      if (isJson) printResultJson(context, name, isUnknown ? 'unknown' : 'refused', { plan })
-      if (!isUnknown) throw error
-      const exitCode = isInterruption(error)
-        ? exitCodes.interrupted
-        : printFailure(context, 'Error committing: ', error)
-      printStderr(context, 'The revision may have been committed. Run the same command again: it does nothing twice.')
-      return exitCode
-    })
+    const committed = await askToChange(context, name, committing, { output: flags.output, plan }).catch(
+      (error: unknown) => {
+        if (!isOutcomeUnknown(error)) throw error
+        const exitCode = isInterruption(error)
+          ? exitCodes.interrupted
+          : printFailure(context, 'Error committing: ', error)
+        printStderr(context, 'The revision may have been committed. Run the same command again: it does nothing twice.')
+        return exitCode
+      },
+    )
     if (typeof committed === 'number') return committed
     if (!isJson && hasDifferences(committed)) context.io.stdout.write('\n')
     return await followApplication(

@@ -2,7 +2,7 @@
 import { applicationNameOf } from '../applications/application-argument.ts'
 import {
   applicationCompletionArgs,
-  askAbout,
+  askToChange,
   followApplication,
   watchFlags,
 } from '../applications/application-command.ts'
@@ -19,7 +19,7 @@ export const command = defineFleetCommand({
   run: async (context, { args: [arg, ...rest], flags }) => {
     if (arg === undefined || rest.length > 0) return printUsage(context, 'Name one application', 'promote shop/')
     const name = applicationNameOf(arg)
-    const revision = await askAbout(context, name, context.fleet.promoteApplication(name, context.signal))
+    const revision = await askToChange(context, name, context.fleet.promoteApplication(name, context.signal), flags)
     return await followApplication(context, name, { kind: 'revision', revision }, flags)
   },
 })

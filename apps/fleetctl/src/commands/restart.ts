@@ -1,15 +1,18 @@
 /** `fleetctl restart`: a rolling restart of units. */
 
 import { booleanFlag, exitCodes, type Invocation, outputFlag } from '@cluster/cli'
+import { catchUnsupportedRoute } from '@cluster/fleet-api'
 import {
   chooseUnitSource,
   findUnits,
   localFileDiffers,
+  membersOf,
   type RestartEvent,
   readUnitFiles,
   resolveUnits,
   restartUnits,
 } from '@cluster/fleet-ops'
+import { parseFleetName } from '@cluster/unit-file'
 import type { FleetContext } from '../context.ts'
 import { blockAttemptsFlag } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
@@ -63,8 +66,14 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof res
       current = event
       const { path } = argumentOf(event.unit)
       if (!localFileDiffers(local, { name: event.unit, path }, event.stored)) return
-      const warning = `WARNING: ${path} differs from what the cluster has and restarts now`
-      printStderr(context, `${warning}; to run it: fleetctl start --replace ${path}`)
+      const application = await findApplicationOf(context, event.unit)
+      // `apply` adds its defaults, so a member differs from its file even if nobody has changed that.
+      printStderr(
+        context,
+        application === undefined
+          ? `WARNING: ${path} differs from what the cluster has and restarts now; to run it: fleetctl start --replace ${path}`
+          : `${event.unit} belongs to the application ${application}, and restarts without reading ${path}; to deploy a change: fleetctl apply DIRECTORY`,
+      )
     })
     return isDone ? exitCode : exitCodes.failed
   } catch (error) {
@@ -73,6 +82,16 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof res
   } finally {
     if (current?.remaining.length) printStderr(context, `Not restarted: ${current.remaining.join(' ')}.`)
   }
+}
+
+/** The application that has this unit as a member, if any. */
+async function findApplicationOf({ fleet, signal }: FleetContext, unit: string): Promise<string | undefined> {
+  const applications = await catchUnsupportedRoute(fleet.listApplications(signal))
+  if (applications === 'unsupported') return undefined
+  const group = parseFleetName(unit)?.template || unit
+  const name = applications.find(({ groups }) => groups.some((each) => each.name === group))?.name
+  const status = name === undefined ? 'no-such-application' : await fleet.getApplication(name, signal)
+  return status !== 'no-such-application' && membersOf(status).some((each) => each.unit === unit) ? name : undefined
 }
 
 function createRestartPrinter(context: FleetContext, results: UnitResultCollector, timeoutMs: number | undefined) {

@@ -4,7 +4,7 @@ import { readKnownMachinesOrNone } from '@cluster/fleet-ops'
 import { applicationNameOf } from '../applications/application-argument.ts'
 import {
   applicationCompletionArgs,
-  askAbout,
+  askToChange,
   followApplication,
   forceFlag,
   watchFlags,
@@ -37,7 +37,7 @@ export const command = defineFleetCommand({
     const name = applicationNameOf(arg)
     const machines = await readKnownMachinesOrNone(context)
     const request = { to: flags.to || undefined, isForced: flags.force }
-    const plan = await askAbout(context, name, fleet.rollBackApplication(name, request, signal))
+    const plan = await askToChange(context, name, fleet.rollBackApplication(name, request, signal), flags)
     if (flags.output === 'text') io.stdout.write(`${renderPlan(plan, detectTextStyle(context, 'stdout', machines))}\n`)
     return await followApplication(context, name, { kind: 'revision', revision: plan.revision, plan }, flags)
   },

@@ -3,7 +3,7 @@ import { booleanFlag } from '@cluster/cli'
 import { pluralize } from '@cluster/fleet-ops'
 import { nearestWord } from '@cluster/prelude'
 import { withDefaultServiceSuffix } from '@cluster/unit-file'
-import { askAbout, followApplication, watchFlags } from '../applications/application-command.ts'
+import { askToChange, followApplication, printResultJson, watchFlags } from '../applications/application-command.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printUsage, requireSupportedRoute } from '../print/messages.ts'
 
@@ -35,12 +35,14 @@ export const command = defineFleetCommand({
         near === undefined
           ? 'Give a template Replicas= in [X-Fleet], and deploy it with "fleetctl apply".'
           : `Did you mean ${near}?`
+      if (flags.output === 'json') printResultJson(context, null, 'refused', {})
       return printErrorLines(context, `No application has ${typed}. ${hint}`)
     }
-    const plan = await askAbout(
+    const plan = await askToChange(
       context,
       name,
       fleet.scaleApplication(name, { group, count: Number(count), isForced: flags.force }, signal),
+      flags,
     )
     if (flags.output === 'text')
       io.stdout.write(`${name}: ${group} is to have ${pluralize(Number(count), 'instance')}\n`)
