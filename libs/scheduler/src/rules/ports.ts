@@ -16,12 +16,15 @@ export const reservedPorts = (unit: Unit): readonly string[] =>
 
 const withoutAddress = (port: string): string => port.slice(port.lastIndexOf(':') + 1)
 
-/** The first of `some` that collides with one of `others`. A port without an address is taken on all addresses. */
-export function findSharedPort(some: readonly string[], others: readonly string[]): string | undefined {
-  if (some.length === 0 || others.length === 0) return undefined
-  const [exact, bare] = [new Set(others), new Set(others.map(withoutAddress))]
-  return some.find((one) => exact.has(one) || bare.has(one) || exact.has(withoutAddress(one)))
+/** Returns a test for whether a port collides with one of these. A port without an address is taken on all addresses. */
+export function collidesWith(ports: readonly string[]): (port: string) => boolean {
+  const [exact, bare] = [new Set(ports), new Set(ports.map(withoutAddress))]
+  return (port) => exact.has(port) || bare.has(port) || exact.has(withoutAddress(port))
 }
+
+/** The first of `some` that collides with one of `others`. */
+export const findSharedPort = (some: readonly string[], others: readonly string[]): string | undefined =>
+  some.length === 0 ? undefined : some.find(collidesWith(others))
 
 /** The keys that a unit declares. They begin with a slash, so as globs they match the name of no unit. */
 export const portKeysDeclared = (unit: Unit): readonly string[] => reservedPorts(unit).map((port) => `/${port}`)

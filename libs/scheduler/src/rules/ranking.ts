@@ -6,7 +6,7 @@ import { parseFleetName } from '@cluster/unit-file'
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
 import { unsupportedKeysOf } from './placement-rules.ts'
-import { declaredPorts, findSharedPort } from './ports.ts'
+import { collidesWith, declaredPorts } from './ports.ts'
 
 /** A machine's rank. Lower numbers are better, and earlier ones count more. */
 type Ranking = (machine: MachineEntry) => readonly number[]
@@ -21,10 +21,10 @@ export function rankingFor(model: ClusterModel, entry: UnitEntry): Ranking | und
   const needy = [...together].filter((member) => member !== entry && member.unit.settings?.agentKeys.length)
   const spread = [...together].map((member) => spreadOf(model, member)).find((ranking) => ranking !== undefined)
   if (ports.length === 0 && needy.length === 0 && spread === undefined) return undefined
+  const collides = collidesWith(ports)
   // Ports of stopped containers count here, so that a later start finds its port free.
   const isPortTaken = ({ units }: MachineEntry): boolean =>
-    ports.length > 0 &&
-    units.members.some((other) => !together.has(other) && findSharedPort(ports, expectedPorts(other)))
+    ports.length > 0 && units.members.some((other) => !together.has(other) && expectedPorts(other).some(collides))
   return (machine) => [
     Number(needy.some(({ unit }) => unsupportedKeysOf(unit, machine.machine).length > 0) || isPortTaken(machine)),
     ...(spread?.(machine) ?? []),
