@@ -60,3 +60,17 @@ it.each(Array.from({ length: sampleSize(12) }, (_, at) => at + 1))(
     expect([homes.size, fewest]).toEqual([1, 3])
   },
 )
+
+it('does not blame a version for a machine whose loss shows only after ReadyTimeoutSec=', async () => {
+  await using world = await createWorld({ config: { agentTtlSeconds: 60, engineIntervalMs: 6000 } })
+  await world.apply([web('v1', ['MaxSurge=0'])])
+  const leader = await world.leader()
+  const at = world.machines.findIndex((machine) => machine !== leader)
+  const [unit = ''] = world.machine(at).systemd.upNames()
+  world.machine(at).failCheck(unit, 'connection refused')
+  await world.commit([web('v2', ['MaxSurge=0'])])
+  await world.until(() => world.running().includes(unit.replace('.service', '=v2')))
+  await world.clock.advance(1000)
+  await world.powerOff(at)
+  expect(await world.outcome()).toBe('done')
+})

@@ -61,7 +61,7 @@ export function createFakeCluster() {
   const timers: Timers = new Map()
   /** The starts and stops of processes: `start web@1 v2`, `stop web@4`. */
   const log: string[] = []
-  const state = { nowMs: 0, hasRoom: true, isSilent: false }
+  const state = { nowMs: 0, hasRoom: true, isSilent: false, lossDelayMs: 0 }
 
   const usable = (avoid: readonly (string | undefined)[] = []) =>
     [...machines.keys()].filter((id) => machines.get(id) === 'up' && !avoid.includes(id))
@@ -88,6 +88,7 @@ export function createFakeCluster() {
     order: (unit, machine) => orders.get(`${unit}/${machine}`),
     nextOrder: () => `${state.nowMs}`.padStart(13, '0'),
     machine: (id) => ({ name: id, status: machines.get(id) ?? 'lost', metadata: {} }),
+    lossDelayMs: () => state.lossDelayMs,
     isAnyMachineMissing: () => [...machines.values()].includes('missing'),
     machinesOf,
     home: () => undefined,

@@ -133,7 +133,7 @@ function isStuck({ state, newest, groups }: ApplicationStatus, { states }: Clust
   return groups.every(({ steps, waitsFor, readyTimeoutMs, members }) => {
     const isBusy = ({ unit, machine = '', phase, role }: ApplicationMember): boolean =>
       phase === 'fetching' ||
-      (role === 'spare' && phase === 'starting') ||
+      (role === 'spare' && (phase === 'starting' || phase === 'not-ready')) ||
       (phase === 'ready' && nowMs - (states.get(unit)?.get(machine)?.report?.startedAtMs ?? 0) < readyTimeoutMs)
     const hasWaited = waitsFor === undefined ? steps === 0 : nowMs - newest.atMs >= readyTimeoutMs
     return hasWaited && !members.some(isBusy)

@@ -29,6 +29,7 @@ const scopesAtOnce = 8
  */
 export function createRolloutController(context: ControllerContext, holdsLease: () => boolean): Controller {
   const { observed, registry, health, policy, here, events, clock, random } = context
+  const machineTtlMs = context.config.agentTtlSeconds * 1000
   const trigger = createTrigger(clock)
   let term: (RolloutTerm & { readonly healthySinceMs: number }) | undefined
   let lastWrite: StoreRevision | undefined
@@ -69,8 +70,8 @@ export function createRolloutController(context: ControllerContext, holdsLease: 
     lastWrite = undefined
     if (term?.healthySinceMs !== healthySinceMs) {
       const lossConfirmedAtMs = (machine: string) => observed.losses.confirmedAtMs(machine, healthySinceMs)
-      const onFailure = events.rolloutFailed
-      term = { healthySinceMs, ...createRolloutTerm(view, { policy, revisions, lossConfirmedAtMs, onFailure }) }
+      const options = { policy, revisions, lossConfirmedAtMs, machineTtlMs, onFailure: events.rolloutFailed }
+      term = { healthySinceMs, ...createRolloutTerm(view, options) }
     }
     const current = term
     const plans = await runYielding(current.plan(view, clock.monotonicMs(), Math.floor(clock.nowMs())))

@@ -40,9 +40,13 @@ export type ObservationInput = {
   readonly policy: Policy
   /** Whether a machine that is not registered is lost for certain. */
   readonly isLost: (machine: string) => boolean
+  readonly machineTtlMs: number
   readonly wallMs: number
   readonly onRead: (topic: Topic) => void
 }
+
+/** A store removes an expired key, and tells its watchers, within this time. */
+const expiryDelayMs = 1000
 
 const answers = new WeakMap<ClusterView, Map<string, boolean>>()
 const rivals = new WeakMap<ClusterView, Map<string, ReadonlyMap<string | undefined, readonly StoredUnit[]>>>()
@@ -54,6 +58,7 @@ export function createObservation({
   index,
   policy,
   isLost,
+  machineTtlMs,
   wallMs,
   onRead,
 }: ObservationInput): Observation {
@@ -137,6 +142,7 @@ export function createObservation({
     order: (unit, machine) => view.orders.get(unit)?.findLast((order) => order.machine === machine)?.id,
     nextOrder: (unit) => nextOrderId(unit, view, wallMs),
     machine: (id) => of(`machine ${id}`, machineOf(id)),
+    lossDelayMs: () => machineTtlMs + expiryDelayMs,
     isAnyMachineMissing: () => missingMachines().length > 0,
     machinesOf(unit) {
       const states = view.states.get(unit.name)

@@ -18,6 +18,8 @@ export type RolloutTermOptions = {
   }
   /** The monotonic time from which a machine that is not registered counts as lost. */
   readonly lossConfirmedAtMs: (machine: string) => number | undefined
+  /** The TTL of a machine's key. */
+  readonly machineTtlMs: number
   /** Called if a scope cannot be planned. The others go on. */
   readonly onFailure: (error: unknown, fields: { readonly scope: Scope }) => void
 }
@@ -32,7 +34,7 @@ const scopesPerYield = 128
 /** Begins a term. The caller reports every later change to `agenda.note`. */
 export function createRolloutTerm(
   first: ClusterView,
-  { policy, revisions, lossConfirmedAtMs, onFailure }: RolloutTermOptions,
+  { policy, revisions, lossConfirmedAtMs, machineTtlMs, onFailure }: RolloutTermOptions,
 ) {
   const agenda = createAgenda(first)
   const timers: Timers = new Map()
@@ -54,7 +56,7 @@ export function createRolloutTerm(
       return atMs <= nowMs
     }
     const input = { view, placementView: agenda.placementView(), index: agenda.index, policy, isLost, wallMs }
-    const cluster = createObservation({ ...input, onRead: (topic) => read.add(topic) })
+    const cluster = createObservation({ ...input, machineTtlMs, onRead: (topic) => read.add(topic) })
     const round: Round = { cluster, timers, nowMs, wallMs, plannedSteps: new Map() }
     yield* forEachYielding(scopes, scopesPerYield, (scope) => {
       const [name, isApplication] = [nameOfScope(scope), scope.startsWith('application ')]

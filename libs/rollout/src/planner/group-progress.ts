@@ -40,6 +40,7 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
   const { name, goal, good, failed } = specs
   const all = observeMembers(round, name, {
     update: `${application.revisions.at(-1)?.number} ${isRolling}`,
+    isUpdating,
     // An instance with a text of its own has its own settings, too.
     settings:
       goal !== undefined && [...goal.members.values()].every((text) => text === goal.text)

@@ -15,6 +15,8 @@ export type MemberTimer = {
   readonly fetchingSinceMs: number | undefined
   readonly failedSinceMs: number | undefined
   readonly invocation: string | undefined
+  /** When this invocation was first seen. */
+  readonly invokedAtMs: number
   /** systemd's count of restarts: as last seen, when the member had last passed, and when the update began. */
   readonly restarts: { readonly now: number; readonly atPass: number; readonly atUpdate: number } | undefined
   /** When the count of restarts last rose. */
@@ -63,6 +65,7 @@ export function nextMemberTimer(last: MemberTimer | undefined, input: TimerInput
     fetchingSinceMs: isFetching ? (before?.fetchingSinceMs ?? nowMs) : undefined,
     failedSinceMs: current?.status === 'failed' ? (before?.failedSinceMs ?? nowMs) : undefined,
     invocation: current?.invocation,
+    invokedAtMs: sameRun?.invokedAtMs ?? nowMs,
     restarts:
       count === undefined
         ? before?.restarts

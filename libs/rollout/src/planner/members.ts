@@ -40,6 +40,8 @@ export type Member = {
 type ObserveOptions = {
   /** Identifies the application's update, from whose beginning exits are counted. */
   readonly update?: string | undefined
+  /** Whether a failure would fail an update. A timeout then counts only once the machine is known to have outlived it. */
+  readonly isUpdating?: boolean | undefined
   /** The settings for all members. Default: those of each member's own text. */
   readonly settings?: FleetSettings | undefined
 }
@@ -88,7 +90,7 @@ function observeMember(
   unit: StoredUnit,
   machine: string | undefined,
   step: Step | undefined,
-  { update, settings = settingsOf(unit) }: ObserveOptions,
+  { update, isUpdating, settings = settingsOf(unit) }: ObserveOptions,
 ): Member {
   const { cluster, nowMs } = round
   const key = memberKey(unit, machine)
@@ -116,7 +118,8 @@ function observeMember(
       : undefined
   const hasPassed = timer?.readySinceMs !== undefined && timer.notPassedSinceMs === undefined
   const problem = run === undefined ? { text: 'no machine can run it' } : (pending?.problem ?? timer?.problem)
-  const failing = timer && failingOf(timer, settings, problem, nowMs)
+  const graceMs = isUpdating && run !== undefined ? cluster.lossDelayMs() : 0
+  const failing = timer && failingOf(timer, settings, problem, { nowMs, graceMs })
   const { now = 0, atPass = 0, atUpdate = 0 } = timer?.restarts ?? {}
   const isReady = (run?.status === 'ready' || run?.status === 'succeeded') && now - atPass < exitsMax
   const hasQuit =
@@ -143,7 +146,7 @@ function observeMember(
     timer,
     changesAtMs: earliestAfter(nowMs, [
       plus(hasPassed ? undefined : timer?.readySinceMs, settings.minReadyMs),
-      plus(timer?.notPassedSinceMs, settings.readyTimeoutMs),
+      plus(timer?.notPassedSinceMs, settings.readyTimeoutMs + graceMs),
       plus(timer?.fetchingSinceMs, fetchTimeoutMs),
     ]),
   }
@@ -175,16 +178,19 @@ function failingOf(
   timer: MemberTimer,
   settings: FleetSettings,
   problem: Problem | undefined,
-  nowMs: number,
+  { nowMs, graceMs }: { readonly nowMs: number; readonly graceMs: number },
 ): Member['failing'] {
-  const { failedSinceMs, notPassedSinceMs, readySinceMs, fetchingSinceMs } = timer
+  const { failedSinceMs, notPassedSinceMs, readySinceMs, fetchingSinceMs, invokedAtMs } = timer
   if (failedSinceMs !== undefined) return { text: 'it has failed', ...problem, sinceMs: failedSinceMs }
   const fetchDeadlineMs = plus(fetchingSinceMs, fetchTimeoutMs)
   if (nowMs >= fetchDeadlineMs)
     return { text: 'its files or image were not fetched within an hour', sinceMs: fetchDeadlineMs }
   const deadlineMs = plus(notPassedSinceMs, settings.readyTimeoutMs)
   // A run that became ready in time may complete its `MinReadySec=`.
-  if (nowMs < deadlineMs || (readySinceMs !== undefined && readySinceMs <= deadlineMs)) return undefined
+  if (readySinceMs !== undefined && readySinceMs <= deadlineMs) return undefined
+  // A run that becomes ready too late shows that its machine was alive at the deadline.
+  const hasOutlivedDeadline = readySinceMs !== undefined && invokedAtMs <= deadlineMs
+  if (nowMs < deadlineMs + graceMs && !hasOutlivedDeadline) return undefined
   return { ...withPrefix(`not ready after ${settings.readyTimeoutMs / 1000} s`, problem), sinceMs: deadlineMs }
 }
 

@@ -72,6 +72,8 @@ export type Observation = {
   readonly nextOrder: (unit: string) => string
 
   readonly machine: (id: string) => ObservedMachine
+  /** How long a machine that has died may still be `up`, with the states that it last reported. */
+  readonly lossDelayMs: () => number
   /** Whether any machine is `missing`. An answer that a unit fits nowhere is then not final. */
   readonly isAnyMachineMissing: () => boolean
   /** The registered machines that run a global unit, and all `missing` ones. */

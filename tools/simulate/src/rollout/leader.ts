@@ -65,7 +65,13 @@ export function createLeader(world: World, checker: Checker, faults: { deposeRat
       throw error
     }
     timeline.after(machineTtlMs, wakeAll)
-    const term = createRolloutTerm(world.view(), { policy: defaultPolicy, revisions, lossConfirmedAtMs, onFailure })
+    const term = createRolloutTerm(world.view(), {
+      policy: defaultPolicy,
+      revisions,
+      lossConfirmedAtMs,
+      machineTtlMs,
+      onFailure,
+    })
     return { ...term, sinceMs, lossConfirmedAtMs, placement: createIncrementalPlan(defaultPolicy) }
   }
 
