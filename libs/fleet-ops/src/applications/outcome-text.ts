@@ -1,7 +1,7 @@
 /** The end of an update in words. Machines are named by their full ID, which printers replace by a label. */
-import type { ApplicationStatus } from '@cluster/fleet-api/browser'
+import type { ApplicationMember, ApplicationStatus } from '@cluster/fleet-api/browser'
 import { joinTruncated } from '../text.ts'
-import { type ApplicationOutcome, membersOf } from './watch-application.ts'
+import { type ApplicationOutcome, isAbsent, membersOf } from './watch-application.ts'
 
 /** Why an update or a rollback has failed: the member, the reason, and its last log lines. */
 export function renderUpdateFailure(failure: ApplicationStatus['rollbackFailure']): readonly string[] {
@@ -29,7 +29,10 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
   const revision = `${name}: revision ${newest.number}`
   switch (kind) {
     case 'done':
-      return [`${revision}${status.state === 'done' ? ' is done' : ` (${status.state})`}; ${readyText(status)}`]
+      return [
+        `${revision}${status.state === 'done' ? ' is done' : ` (${status.state})`}; ${readyText(status)}`,
+        ...renderPending(membersOf(status).filter(isAbsent)),
+      ]
     case 'paused':
       return [
         `${revision} is paused for its canary`,
@@ -59,17 +62,25 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
     }
     case 'superseded':
       return [`${revision} by ${newest.user} has taken over`, `see: fleetctl status ${name}/`]
-    case 'not-ready': {
-      const lines = pending.slice(0, 10).map(({ unit, machine, role, phase, detail }) => {
-        const state = role === 'leaving' ? 'is removed when all members are ready' : (detail ?? phase)
-        return `${unit}${machine === undefined ? '' : ` on ${machine}`}: ${state}`
-      })
-      return [`${name}: ${readyText(status)}; the cluster keeps trying`, ...lines, `see: fleetctl status ${name}/`]
-    }
+    case 'not-ready':
+      return [
+        `${name}: ${readyText(status)}; the cluster keeps trying`,
+        ...renderPending(pending),
+        `see: fleetctl status ${name}/`,
+      ]
     default:
       return kind satisfies never
   }
 }
+
+const absenceTexts: Readonly<Record<string, string>> = { lost: 'its machine is lost', unplaced: 'has no machine' }
+
+const renderPending = (members: readonly ApplicationMember[]): readonly string[] =>
+  members.slice(0, 10).map(({ unit, machine, role, phase, detail }) => {
+    const state =
+      role === 'leaving' ? 'is removed when all members are ready' : (detail ?? absenceTexts[phase] ?? phase)
+    return `${unit}${machine === undefined ? '' : ` on ${machine}`}: ${state}`
+  })
 
 /** The numbers of ready members and of all members, without spares. */
 export const countReady = ({ groups }: ApplicationStatus): { readonly ready: number; readonly size: number } => ({

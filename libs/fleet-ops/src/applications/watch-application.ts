@@ -26,7 +26,8 @@ export type ApplicationEvent =
 export type ApplicationOutcome = {
   /**
    * `superseded`: a newer revision has taken over. `not-ready`: the members in `pending` did not get ready, or did not
-   * leave, within their `ReadyTimeoutSec=`. `not-stopped`: the units in `running` are removed, but still run.
+   * leave, within their `ReadyTimeoutSec=`, or have no live machine.
+   * `not-stopped`: the units in `running` are removed, but still run.
    */
   readonly kind:
     | 'done'
@@ -79,6 +80,11 @@ export async function* watchApplication(
       )
       .map(({ unit }) => unit),
   )
+  const changed = new Set(
+    planned
+      .filter(({ change }) => change === 'add' || change === 'restart' || change === 'reload')
+      .map(({ unit }) => unit),
+  )
   const lastingWaits = createLastingWaitFinder()
   const seen = new Set(goal.kind === 'destroy' ? goal.units : planned.map(({ unit }) => unit))
   let status: ApplicationStatus | undefined
@@ -93,6 +99,12 @@ export async function* watchApplication(
       status = found === 'no-such-application' ? undefined : found
       const events = statusChanges(before, status)
       for (const { unit } of membersOf(status)) seen.add(unit)
+      for (const member of goal.kind === 'revision' ? membersOf(status) : []) {
+        if (member.step === 'update') changed.add(member.unit)
+        // `--force` ends an update without the members that have no live machine.
+        if (status?.state === 'done' && changed.has(member.unit) && (isAbsent(member) || member.phase === 'starting'))
+          awaited.add(member.unit)
+      }
       // A member that flaps must not extend the wait for ever, so only one that gets ready or leaves counts.
       const isProgress = (event: ApplicationEvent) =>
         event.kind === 'member-removed' || (event.kind === 'member' && event.member.isReady && !event.before?.isReady)
@@ -122,6 +134,10 @@ export async function* watchApplication(
 /** The members of all groups, with spares and units that leave. */
 export const membersOf = (status: ApplicationStatus | undefined): readonly ApplicationMember[] =>
   status?.groups.flatMap(({ members }) => members) ?? []
+
+/** Whether a member has no machine, or a lost one. */
+export const isAbsent = ({ role, phase }: ApplicationMember): boolean =>
+  role === 'member' && (phase === 'lost' || phase === 'unplaced')
 
 /** Whether the leader or an agent is at work, with a deadline of its own. */
 const isBusy = (status: ApplicationStatus | undefined): boolean =>
@@ -154,7 +170,8 @@ function outcomeOf(
   const groups = status.groups.filter(({ name }) => pending.some(({ unit }) => groupOf(unit) === name))
   const hasFailed = goal.kind === 'scale' && pending.some(({ role, phase }) => role === 'member' && phase === 'failed')
   const isLate = groups.every(({ readyTimeoutMs }) => idleMs > readyTimeoutMs)
-  return hasFailed || isLate ? { kind: 'not-ready', status, pending } : undefined
+  const isStranded = goal.kind === 'revision' && pending.every(isAbsent) && idleMs > briefWaitMs
+  return hasFailed || isLate || isStranded ? { kind: 'not-ready', status, pending } : undefined
 }
 
 /** Whether the awaited revision was done before a newer one was committed. */

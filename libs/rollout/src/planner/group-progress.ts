@@ -81,9 +81,14 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
   }
   const broken = all.find((member) => member.failure !== undefined && isJudged(member))
 
-  const isExcused = ({ availability }: Member): boolean =>
+  const isTextProven = wanted.some(({ member, text }) => member.hash === text.hash && member.hasPassed)
+  const hasHome = (unit: string) =>
+    [unit, ...cluster.companionsOf(unit)].some((each) => cluster.home(each) !== undefined)
+  // A lost member without a home lands elsewhere. It is waited for if no other member has tried the text.
+  const isExcused = ({ availability, unit }: Member): boolean =>
     availability === 'stopped' ||
-    (application.isForced === true && (availability === 'lost' || availability === 'unplaced'))
+    (application.isForced === true &&
+      (availability === 'unplaced' || (availability === 'lost' && (isTextProven || hasHome(unit.name)))))
   const unproven = wanted.find(
     ({ member, text }) =>
       member.hash === text.hash &&
