@@ -35,7 +35,14 @@ export { kubeVolumeLines, localPathsOf, placeOf, toFolderUnit } from './cluster-
 export { asPeer, checkColocation, colocationLines, findStickyUnits, stickyLines } from './colocation.ts'
 export { applicationKey, checkRecreation, findResourceUsers } from './existing-units.ts'
 export { renderSeedScript } from './files-unit.ts'
-export { type FolderUnit, isOneshot, isResourceUnit, unitsNamedBy, valuesOfKey } from './folder-unit.ts'
+export {
+  createsResource,
+  type FolderUnit,
+  isOneshot,
+  isResourceUnit,
+  unitsNamedBy,
+  valuesOfKey,
+} from './folder-unit.ts'
 export { impliedSettingLines, needsApply } from './implied-settings.ts'
 export { describeManualUnit, findLoadOnlyUnits } from './load-only.ts'
 export { holdsPrivateKey, shippedOwner } from './shipping-rules.ts'

@@ -1,6 +1,6 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables of unit files
 import { ok } from '@cluster/prelude'
-import { readOptionsOrEmpty } from '@cluster/unit-file'
+import { classifyUnitChange, readOptionsOrEmpty } from '@cluster/unit-file'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type FileSet, fileSetDirectory } from '../revision.ts'
@@ -268,16 +268,39 @@ describe('placement', () => {
     expect(build(second, { cluster: clusterOf(built) }).revision).toEqual(built.revision)
   })
 
-  it('does not let the update of a network or image stop the containers that use it', () => {
+  it('does not let the update of a network, volume or image stop the containers that use it', () => {
     const built = build({
       'web.container': '[Container]\nImage=web.image\nNetwork=back.network\nVolume=data.volume:/data\n',
       'web.image': '[Image]\nImage=docker.io/library/nginx:1\n',
       'back.network': '[Network]\n',
       'data.volume': '[Volume]\n',
     })
-    expect(linesOf(built, 'Requires')['web.service']).toBe('Requires=data-volume.service')
+    expect(linesOf(built, 'Requires|ExecStartPre')['web.service']).toBe(
+      'ExecStartPre=/usr/bin/podman volume exists systemd-data',
+    )
+    expect(textOf(built, 'web.service')).toMatch(/^Wants=data-volume\.service$/m)
     expect(textOf(built, 'web.service')).toMatch(/^Wants=web-image\.service$/m)
     expect(textOf(built, 'web.service')).toMatch(/^Wants=back-network\.service$/m)
+  })
+
+  it('rolls the containers of a changed build by their own steps', () => {
+    const webOf = (containerfile: string, lines = '') =>
+      textOf(
+        build({
+          'web@.container': '[Container]\nImage=web.build\n[X-Fleet]\nReplicas=2\n',
+          'web.build': `[Build]\nImageTag=localhost/web\nSetWorkingDirectory=file\nFile=src/Containerfile\n${lines}\n`,
+          'src/Containerfile': containerfile,
+        }),
+        'web@.service',
+      )
+    const before = webOf('FROM a')
+    expect(before.match(/^\w+=web-build\.service$/gm)).toEqual(['Wants=web-build.service', 'After=web-build.service'])
+    const changes = [webOf('FROM b'), webOf('FROM a', 'Label=a=b'), webOf('FROM a', '[X-Fleet]\nReadyTimeoutSec=900')]
+    expect(changes.map((text) => classifyUnitChange(readOptionsOrEmpty(before), readOptionsOrEmpty(text)))).toEqual([
+      'restart',
+      'restart',
+      'none',
+    ])
   })
 
   it.each([

@@ -9,7 +9,14 @@ import {
   isResourceUnit,
   placeOf,
 } from '@cluster/quadlet'
-import { checkUnit, parseFleetName, readFleetSettings, renderOptions } from '@cluster/unit-file'
+import {
+  checkUnit,
+  hashOptions,
+  parseFleetName,
+  readFleetSettings,
+  renderOptions,
+  type UnitOption,
+} from '@cluster/unit-file'
 import { type Revision, type RevisionGroup, revisionLimits } from '../revision.ts'
 import { groupOf } from '../steps.ts'
 import { withUpdateDefaults } from './defaults.ts'
@@ -109,18 +116,36 @@ const refuseGeneratedKeys = (draft: Draft, lineOf: LineFinder): readonly SourceP
     .map((key) => errorAt(lineOf(draft, `${key}=`), `fleetctl apply writes ${key}= itself`, 'remove the line'))
 
 /**
- * Turns `Requires=` on a network or image into `Wants=`. Otherwise systemd would stop the containers whenever that unit
- * is updated: before a spare runs, and also for an image that cannot be pulled. A volume stays required, because podman
- * would create a missing one without its options.
+ * Turns `Requires=` on a network, volume or image into `Wants=`. Otherwise systemd would stop the containers whenever that
+ * unit is updated: all on a machine at once, before a spare runs, and also for an image that cannot be pulled or built.
  */
 function withWeakResourceDependencies(drafts: readonly PlacedDraft[]): readonly PlacedDraft[] {
-  const weak = new Set(drafts.filter(({ path }) => /\.(?:network|image)$/.test(path)).map(({ name }) => name))
-  return drafts.map((draft) => ({
-    ...draft,
-    options: draft.options.map((option) =>
-      option.name === 'Requires' && weak.has(option.value) ? { ...option, name: 'Wants' } : option,
-    ),
-  }))
+  const weak = new Map(
+    drafts.filter(({ path }) => /\.(?:network|volume|image|build)$/.test(path)).map((draft) => [draft.name, draft]),
+  )
+  const resourceOf = ({ name, value }: UnitOption) => (name === 'Requires' ? weak.get(value) : undefined)
+  const resourcesOf = ({ options }: Draft) => options.flatMap((option) => resourceOf(option) ?? [])
+  return drafts.map((draft) => {
+    const resources = new Set(resourcesOf(draft))
+    const checks = [...resources].flatMap(volumeCheckOf)
+    for (const resource of resources) for (const other of resourcesOf(resource)) resources.add(other)
+    // A build keeps its tag, so its hash is what gives the containers a new text, and with that their own steps.
+    const builds = [...resources]
+      .filter(({ path }) => path.endsWith('.build'))
+      .map(({ options }) => `X-Build=${hashOptions(options.filter(({ section }) => section === 'Service'))}`)
+    const options = draft.options.map((option) => (resourceOf(option) ? { ...option, name: 'Wants' } : option))
+    const first = options.findIndex(({ section }) => section === 'Service')
+    return { ...draft, ...withLines({ ...draft, options: options.toSpliced(first, 0, ...checks) }, 'Unit', builds) }
+  })
+}
+
+/** The command that fails if a unit has not created its volume: podman would create a missing one without its options. */
+function volumeCheckOf({ options }: Draft): readonly UnitOption[] {
+  const start = options.findLast(({ name }) => name === 'ExecStart')?.value ?? ''
+  const [, podman, volume] = /^-?(.*?) volume create (?:.* )?(\S+)$/.exec(start) ?? []
+  return volume === undefined
+    ? []
+    : [{ section: 'Service', name: 'ExecStartPre', value: `${podman} volume exists ${volume}` }]
 }
 
 type Instances = { readonly replicas: number | undefined; readonly named: readonly string[] }

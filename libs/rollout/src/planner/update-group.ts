@@ -1,4 +1,5 @@
 /** Brings one group of an application to its goal: creates units, changes texts that need no step, and asks for the steps. */
+import { createsResource } from '@cluster/quadlet'
 import type { Candidate } from './admission.ts'
 import type { ApplicationContext, GroupProgress } from './group-progress.ts'
 import { isDown, type Member } from './members.ts'
@@ -111,7 +112,9 @@ function directWrites(round: Round, context: ApplicationContext, group: GroupPro
     const unit = cluster.unit(unitName)
     if (unit === undefined || unit.hash === after.hash) continue
     const { global } = unit.requirements
-    const skipsRun = context.isRollback && !global && isJob(after) && needsStep(unit, after)
+    // A build runs again, or its tag would stay on the image of the failed revision.
+    const skipsRun =
+      context.isRollback && !global && isJob(after) && !createsResource(after.options) && needsStep(unit, after)
     const isReplacedWhole = unit.targetState !== 'launched' || global !== requirementsOf(unitName, after).global
     if (skipsRun || isReplacedWhole || !needsStep(unit, after) || (global && isThrough)) {
       writes.push({ kind: 'text', unit: unitName, before: unit.hash, after, skipsRun })
