@@ -1,7 +1,7 @@
 /** `apply` and the other commands of applications, as an operator types them, against the real leader and agents. */
 import { describe, expect, it } from 'vitest'
 import type { FleetctlOptions } from './run-fleetctl.ts'
-import { advance, fleetctlIn, unitsIn, type World, worldWith } from './world.ts'
+import { advance, fleetctlIn, loseMachine, unitsIn, type World, worldWith } from './world.ts'
 
 const web = (program = 'web', ...fleet: string[]): string =>
   [
@@ -395,6 +395,52 @@ it('scale down after a rollback waits until the instance has stopped, and a long
   const stuck = new Set<unknown>()
   world.meanwhile = async () => stuck.add((await world.cluster.client.listApplications())[0]?.isStuck)
   expect([(await type(world, 'apply shop/')).exit, [...stuck]]).toEqual([0, [undefined]])
+})
+
+it.each([
+  ['follows it', '', 'MachineOf=web@%i.service'],
+  ['has the same Replicas=', '', 'MachineOf=web@%i.service\nReplicas=2'],
+  ['it requires', '[Unit]\nRequires=side@%i.service\n', 'MachineOf=web@%i.service'],
+  ['it starts after', '[Unit]\nBindsTo=side@%i.service\nAfter=side@%i.service\n', ''],
+])('scale and spares of a template include a sidekick that %s', async (_, unit, fleet) => {
+  const world = await deployed({
+    'shop/web@.service': unit + web('web', 'MaxSurge=1'),
+    'shop/side@.service': `${mail}${fleet}\n`,
+  })
+  const pairs = (program: string, ...numbers: number[]) =>
+    numbers.flatMap((number) => [`side@${number} mail`, `web@${number} ${program}`]).sort()
+  expect([(await type(world, 'scale web@ 3')).exit, running(world)]).toEqual([0, pairs('web', 1, 2, 3)])
+  expect([(await type(world, 'scale web@ 1')).exit, running(world)]).toEqual([0, pairs('web', 1)])
+
+  const seen = new Set<string>()
+  world.meanwhile = () => seen.add(running(world).join())
+  world.files.set('shop/web@.service', unit + web('second', 'MaxSurge=1'))
+  const { exit, stdout } = await type(world, 'apply shop/')
+  expect([exit, stdout, running(world)]).toEqual([0, expect.stringContaining('a spare first'), pairs('second', 1)])
+  expect(seen).toContain('side@1 mail,side@2 mail,web@1 web,web@2 second')
+
+  world.files.set('shop/web@.service', unit + web('dies', 'MaxSurge=1'))
+  expect([(await type(world, 'apply shop/')).exit, running(world)]).toEqual([1, pairs('second', 1)])
+})
+
+it('a sidekick that is added after scale gets the count of its peer', async () => {
+  const world = await deployed()
+  await type(world, 'scale web@ 1')
+  world.files.set('shop/side@.service', `${mail}MachineOf=web@%i.service\n`)
+  expect([(await type(world, 'apply shop/')).exit, running(world)]).toEqual([0, ['side@1 mail', 'web@1 web']])
+})
+
+it('apply --force exits with 1 if a changed member is on a lost machine, and names an unchanged one', async () => {
+  const world = await deployed({
+    'shop/db.service': `${db()}MachineMetadata=az=us-west-1b\n`,
+    'shop/mail.service': mail,
+  })
+  await loseMachine(world, world.cluster.machine(world.cluster.runsOn('db.service')[0] ?? 0).id)
+  world.files.set('shop/mail.service', mail.replace('/bin/mail', '/bin/second'))
+  const lost = expect.stringMatching(/1 of 2 ready.*\n +db.service.*: (its machine is lost|has no machine)/)
+  expect(await type(world, 'apply --force shop/')).toMatchObject({ exit: 0, stdout: lost })
+  world.files.set('shop/db.service', `${db('second')}MachineMetadata=az=us-west-1b\n`)
+  expect(await type(world, 'apply --force shop/')).toMatchObject({ exit: 1, stderr: lost })
 })
 
 it('apply starts a member that is launched, but was stopped on its machine', async () => {

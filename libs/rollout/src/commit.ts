@@ -6,7 +6,7 @@ import { err, ok, type Result } from '@cluster/prelude'
 import { readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
 import type { Application, RevisionRecord } from './application.ts'
 import type { Revision, RevisionGroup } from './revision.ts'
-import { wantedRecord } from './revision-members.ts'
+import { tiedGroups, wantedRecord } from './revision-members.ts'
 import { groupOf } from './steps.ts'
 
 /** An application with the content of its revisions, by number. `application` is absent before the first `apply`. */
@@ -84,7 +84,7 @@ export function proposeApply(
   const hasSameLine = ({ name, replicas }: RevisionGroup) =>
     replicas !== undefined && before.get(name)?.replicas === replicas
   const kept = new Set(content.groups.filter(hasSameLine).map((group) => group.name))
-  const scale = Object.fromEntries(Object.entries(application?.scale ?? {}).filter(([group]) => kept.has(group)))
+  const scale = keptCounts(application, content, kept)
   const failed = failedRecord(stored, content)
   const refusals: Refusal[] = []
   if (content.groups.length === 0) {
@@ -124,11 +124,13 @@ export function proposeRollback(stored: StoredApplication, units: UnitTexts, to?
     return notPossible(text, `choose one for --to: fleetctl history ${name}/`)
   }
   const today = new Map(wantedRevision(stored)?.groups.map((group) => [group.name, group.replicas]))
+  const replicasToday = (group: string) =>
+    [group, ...tiedGroups(old, group)].flatMap((each) => today.get(each) ?? [])[0]
   const groups = old.groups.map((group) =>
-    group.replicas === undefined ? group : { ...group, replicas: today.get(group.name) ?? group.replicas },
+    group.replicas === undefined ? group : { ...group, replicas: replicasToday(group.name) ?? group.replicas },
   )
   const scalable = new Set(groups.filter(({ replicas }) => replicas !== undefined).map((group) => group.name))
-  const scale = Object.fromEntries(Object.entries(application?.scale ?? {}).filter(([group]) => scalable.has(group)))
+  const scale = keptCounts(application, old, scalable)
   const generations = restartGenerations(stored, units)
   const revision = withGenerations({ ...old, groups }, (group) => generations.get(group))
   // A paused revision is not current: its rollback must not wait for `promote`.
@@ -147,10 +149,21 @@ export function proposeScale(stored: StoredApplication, group: string, count: nu
     const hint = 'only a template with Replicas= in [X-Fleet] can be scaled: add that line, and apply it'
     return notPossible(`${group} of ${name} has no Replicas=`, hint)
   }
-  const { [group]: above = replicas, ...others } = application?.scale ?? {}
-  const scale = count === replicas ? others : { ...others, [group]: count }
+  const tied = tiedGroups(revision, group)
+  const others = Object.entries(application?.scale ?? {}).filter(([each]) => !tied.includes(each))
+  const own = count === replicas ? [] : tied.map((each) => [each, count] as const)
+  const above = application?.scale[group] ?? replicas
+  const scale = Object.fromEntries([...others, ...own])
   return ok({ revision, scale, scaledUp: count > above ? { group, above } : undefined })
 }
+
+/** The counts that `scale` has set for these groups. A template that the revision ties to one of them gets its count. */
+const keptCounts = (application: Application | undefined, revision: Revision, groups: ReadonlySet<string>) =>
+  Object.fromEntries(
+    Object.entries(application?.scale ?? {})
+      .filter(([group]) => groups.has(group))
+      .flatMap(([group, count]) => tiedGroups(revision, group).map((each) => [each, count] as const)),
+  )
 
 export type CommitFacts = Pick<RevisionRecord, 'sha256' | 'atMs' | 'user'> & {
   readonly isForced?: boolean | undefined

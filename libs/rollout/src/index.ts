@@ -57,4 +57,11 @@ export {
   type SourceChange,
   sharedResourceRefusals,
 } from './plan.ts'
-export { groupMembers, instanceName, replicaCount, revisionMembers, wantedRecord } from './revision-members.ts'
+export {
+  groupMembers,
+  instanceName,
+  replicaCount,
+  revisionMembers,
+  tiedGroups,
+  wantedRecord,
+} from './revision-members.ts'

@@ -1,4 +1,6 @@
 /** The units that a revision asks for, and the revision that an application asks for. */
+import { getOrCreate } from '@cluster/prelude'
+import { listedUnits, readOptionsOrEmpty, triggeredUnitName } from '@cluster/unit-file'
 import type { Application, RevisionRecord } from './application.ts'
 import type { Revision, RevisionGroup } from './revision.ts'
 
@@ -12,6 +14,37 @@ export const instanceName = (template: string, instance: string | number): strin
 /** How many numbered instances a group has: the count of `scale`, or else `Replicas=`. Absent without that line. */
 export const replicaCount = ({ name, replicas }: RevisionGroup, scale: Application['scale']): number | undefined =>
   replicas === undefined ? undefined : (scale[name] ?? replicas)
+
+const ties = new WeakMap<Revision, ReadonlyMap<string, readonly string[]>>()
+
+/**
+ * A group and the templates that are tied to it instance by instance, such as a sidekick with `MachineOf=web@%i.service`.
+ * They have the same `Replicas=`, are scaled together, and a spare of one has an instance of each other beside it.
+ */
+export const tiedGroups = (revision: Revision, group: string): readonly string[] =>
+  getOrCreate(ties, revision, () => findTies(revision)).get(group) ?? [group]
+
+function findTies({ groups }: Revision): ReadonlyMap<string, readonly string[]> {
+  const templates = groups.filter(({ replicas }) => replicas !== undefined)
+  const tied = new Map(templates.map(({ name }) => [name, [name]]))
+  // Not a number, so that a reference to one fixed instance does not match.
+  const instance = 'any-instance'
+  const byInstance = new Map(templates.map((group) => [instanceName(group.name, instance), group]))
+  for (const { name, text, replicas } of templates) {
+    const [unit, options] = [instanceName(name, instance), readOptionsOrEmpty(text)]
+    const peers = [
+      ...listedUnits(unit, options, 'X-Fleet', ['MachineOf', 'X-ConditionMachineOf']),
+      ...listedUnits(unit, options, 'Unit', ['Requires', 'Requisite', 'BindsTo']),
+      triggeredUnitName(unit, options),
+    ]
+    for (const other of peers.flatMap((peer) => byInstance.get(peer ?? '') ?? [])) {
+      if (other.replicas !== replicas || tied.get(name) === tied.get(other.name)) continue
+      const all = [...new Set([name, other.name].flatMap((each) => tied.get(each) ?? []))]
+      for (const each of all) tied.set(each, all)
+    }
+  }
+  return tied
+}
 
 /** The members of a group, without its spares. */
 export function groupMembers(group: RevisionGroup, scale: Application['scale']): readonly RevisionMember[] {

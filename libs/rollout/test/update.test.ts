@@ -103,6 +103,15 @@ describe('an update', () => {
     expect([cluster.application().state, Math.min(...ready)]).toEqual(['done', 2])
   })
 
+  it('does not end when forced while the only member that could try the version is lost', () => {
+    const cluster = clusterWith(group('mail', 'v1'))
+    cluster.commit([group('mail', 'bad')], { isForced: true })
+    cluster.pass(2)
+    cluster.machines.set('m1', 'lost')
+    cluster.pass(30)
+    expect([cluster.application().good, cluster.waitsFor('mail')]).toEqual([1, 'mail.service is on m1, which is lost'])
+  })
+
   it('neither fails nor takes a step while the states are missing', () => {
     const cluster = clusterWith(web('v1'))
     cluster.commit([web('v2')])
@@ -152,6 +161,16 @@ describe('a failed update', () => {
     })
     expect(log).toEqual([...starts('v2', 2, 3), ...starts('v1', 3, 1, 2)])
     expect([cluster.application().state, Math.min(...ready)]).toEqual(['rolled-back', 3])
+  })
+
+  it('is certain at once if the member gets ready too late, because its machine is then alive', () => {
+    const cluster = clusterWith(web('v1'))
+    cluster.state.lossDelayMs = 60_000
+    cluster.sick.add('web@1.service')
+    cluster.commit([web('v2')])
+    expect([cluster.pass(130), cluster.application().state]).toEqual([starts('v2', 1), 'rolling'])
+    cluster.sick.clear()
+    expect(cluster.pass(3)).toEqual(starts('v1', 1))
   })
 
   it('keeps the process of a member whose image cannot be fetched', () => {
@@ -210,6 +229,14 @@ describe('a failed update', () => {
     cluster.apply(job('v3'))
     cluster.commit([job('v1')], { cause: 'rollback to 1', isPromoted: true })
     expect([cluster.pass(10), cluster.application().state]).toEqual([[], 'done'])
+  })
+
+  it('of a build builds the good image again', () => {
+    const image = (version: string) =>
+      group('image', version, '[Service]\nType=oneshot\nExecStart=/usr/bin/podman build --tag web /src')
+    const site = (version: string) => web(version, '[Unit]\nAfter=image.service')
+    const cluster = clusterWith(image('v1'), site('v1'))
+    expect(cluster.apply(image('v2'), site('dies'))).toContain('start image v1')
   })
 
   it('is taken over by the next revision, which begins with the broken member and keeps the good revision', () => {

@@ -22,6 +22,7 @@ import {
   revisionMembers,
   sha256Hex,
   sharedResourceRefusals,
+  tiedGroups,
   wantedRevision,
 } from '@cluster/rollout'
 import { forEachLimited } from '../for-each-limited.ts'
@@ -276,7 +277,7 @@ function authorizePlan(call: RouteRequest, { action, group }: Command, planned: 
   const before = textsByUnit(wantedRevision(stored), stored.application?.scale ?? {})
   const after = textsByUnit(proposal.revision, proposal.scale)
   const all = [...new Set([...before.keys(), ...after.keys()])].filter(
-    (unit) => groupOf(unit) === (group ?? groupOf(unit)),
+    (unit) => group === undefined || tiedGroups(proposal.revision, group).includes(groupOf(unit)),
   )
   const affected = [
     ...all.filter((unit) => before.get(unit) !== after.get(unit)),

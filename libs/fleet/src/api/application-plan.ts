@@ -12,6 +12,7 @@ import {
   replicaCount,
   revisionMembers,
   type StoredApplication,
+  tiedGroups,
 } from '@cluster/rollout'
 import { createPlannerYielding, explain, type Planner, verdictText } from '@cluster/scheduler'
 import { canPlace, planViewYielding } from '../engine/placement-queries.ts'
@@ -28,7 +29,7 @@ const refusedGroupsMax = 10
 export const readForeignGroups = async ({ registry }: ApiContext, name: string, signal: AbortSignal) =>
   new Map([...(await registry.applications.readGroupOwners(signal))].filter(([, owner]) => owner !== name))
 
-/** Plans a proposal against the present view. With `isForced`, a member that fits nowhere is no refusal. `group` limits the plan to one group. */
+/** Plans a proposal against the present view. With `isForced`, a member that fits nowhere is no refusal. `group` limits the plan to one group and those tied to it. */
 export async function planInCluster(
   context: ApiContext,
   { stored, view, proposal }: { stored: StoredApplication; view: ClusterView; proposal: Proposal },
@@ -52,7 +53,8 @@ export async function planInCluster(
     stopped,
     homes: view.records.home,
   })
-  const plan = { ...whole, groups: whole.groups.filter(({ name }) => name === (only ?? name)) }
+  const isPlanned = ({ name }: GroupPlan) => only === undefined || tiedGroups(proposal.revision, only).includes(name)
+  const plan = { ...whole, groups: whole.groups.filter(isPlanned) }
   const affected = new Set(
     plan.groups.flatMap(({ members }) => members.filter(isMemberAffected)).map(({ unit }) => unit),
   )
@@ -60,8 +62,9 @@ export async function planInCluster(
 
   const members = revisionMembers(proposal.revision, proposal.scale)
   const withSpare = new Set(plan.groups.filter(({ spare }) => spare !== undefined).map(({ name }) => name))
+  const tiedTo = (group: string) => tiedGroups(proposal.revision, group)
   const spares = proposal.revision.groups
-    .filter(({ name }) => withSpare.has(name))
+    .filter(({ name }) => tiedTo(name).some((group) => withSpare.has(group)))
     .map((group) => ({
       name: instanceName(group.name, (replicaCount(group, proposal.scale) ?? 0) + 1),
       text: group.text,
@@ -79,9 +82,11 @@ export async function planInCluster(
   if (tooManyRules !== undefined) return { ...plan, refusals: [tooManyRules] }
   const withoutRoom = new Set<string>()
   if (spares.length > 0) await runYielding(planViewYielding(after, context.policy), signal)
-  const placeSpares = forEachYielding(spares, 16, ({ name }) => {
-    const unit = after.units.get(name)
-    if (unit !== undefined && !canPlace(after, context.policy, unit)) withoutRoom.add(groupOf(name))
+  const spareOf = new Map(spares.map(({ name }) => [groupOf(name), after.units.get(name)]))
+  const placeSpares = forEachYielding([...withSpare], 16, (group) => {
+    const unit = spareOf.get(group)
+    const companions = tiedTo(group).flatMap((other) => (other === group ? [] : (spareOf.get(other) ?? [])))
+    if (unit !== undefined && !canPlace(after, context.policy, unit, companions)) withoutRoom.add(group)
   })
   await runYielding(placeSpares, signal)
   const groups = plan.groups.map(

@@ -9,6 +9,7 @@ import {
   type RevisionRecord,
   revisionMembers,
   type StoredApplication,
+  tiedGroups,
   wantedRecord,
   wantedRevision,
 } from '@cluster/rollout'
@@ -85,11 +86,15 @@ function describeApplication(
     .map(([unit]) => unit)
   const unitsByGroup = groupBy(new Set([...members.keys(), ...owned]), groupOf)
   const wantedGroups = new Map(revision?.groups.map((group) => [group.name, group]))
+  const settingsOf = (group: string) =>
+    readFleetSettings(group, readOptionsOrEmpty(wantedGroups.get(group)?.text ?? ''))
   const isUnderWay = state === 'rolling' || state === 'paused' || state === 'rolling-back'
   const groups = [...new Set([...wantedGroups.keys(), ...unitsByGroup.keys()])].map((name) => {
     const group = wantedGroups.get(name)
     const { steps = [], waitsFor } = view.records.steps.get(name) ?? {}
-    const { readyTimeoutMs, maxSurge } = readFleetSettings(name, readOptionsOrEmpty(group?.text ?? ''))
+    const { readyTimeoutMs } = settingsOf(name)
+    const tied = revision === undefined ? [name] : tiedGroups(revision, name)
+    const maxSurge = Math.max(...tied.map((each) => settingsOf(each).maxSurge))
     const isSpare = (unit: string): boolean => {
       const above = Number(/@(\d+)\.\w+$/.exec(unit)?.[1]) - (scale[name] ?? group?.replicas ?? Number.NaN)
       const isDrained = (member: string) => view.cordons.get(view.units.get(member)?.machine ?? '')?.drain === true

@@ -58,22 +58,25 @@ export function findMoveDestination(view: ClusterView, policy: Policy, unit: str
  * Whether a spare finds a machine that no other unit needs: one that is held on a draining machine, is on a lost
  * machine, or waits for a requested move.
  * @param unit from `unitFromText`, so that its ports and its other settings count
+ * @param companions the units that would be created with it
  */
-export function canPlace(view: ClusterView, policy: Policy, unit: Unit): boolean {
+export function canPlace(view: ClusterView, policy: Policy, unit: Unit, companions: readonly Unit[] = []): boolean {
   const planner = plannerOf(view, policy)
-  const spare = (machine: string | undefined): ClusterChange => ({
-    kind: 'put-unit',
-    unit: { ...unit, targetState: 'launched', machine, constraints: { isSpare: true } },
-  })
-  const machine = planner.attempt([spare(undefined)]).moves.find((move) => move.unit === unit.name)?.to
+  const added = [unit, ...companions]
+  const spare = (machine: string | undefined): readonly ClusterChange[] =>
+    added.map((each) => ({
+      kind: 'put-unit',
+      unit: { ...each, targetState: 'launched', machine, constraints: { isSpare: true } },
+    }))
+  const machine = planner.attempt(spare(undefined)).moves.find((move) => move.unit === unit.name)?.to
   const place = machine ?? planner.placeOf(unit.name)
   if (place === undefined) return false
   const ahead = changesAhead.get(planner) ?? findChangesAhead(view, planner)
   changesAhead.set(planner, ahead)
   if (ahead.length === 0) return true
   const countMoves = (changes: readonly ClusterChange[]): number =>
-    planner.attempt(changes).moves.filter((move) => move.unit !== unit.name).length
-  return countMoves([...ahead, spare(place)]) >= countMoves(ahead)
+    planner.attempt(changes).moves.filter((move) => added.every(({ name }) => name !== move.unit)).length
+  return countMoves([...ahead, ...spare(place)]) >= countMoves(ahead)
 }
 
 /** The moves and machine losses that have precedence over a spare. */

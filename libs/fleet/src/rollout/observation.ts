@@ -154,8 +154,15 @@ export function createObservation({
     },
     home: (unit) => records.home.get(unit),
     canMove: (unit, where) => ask([unit, where.to, where.avoid], () => canMove(placementView, policy, unit, where)),
-    canPlace: (name, { hash, text }) =>
-      ask([name, hash], () => canPlace(placementView, policy, unitFromText(name, text))),
+    canPlace: (name, { hash, text }, companions = []) =>
+      ask([name, hash, ...companions.map((each) => [each.name, each.text.hash])], () =>
+        canPlace(
+          placementView,
+          policy,
+          unitFromText(name, text),
+          companions.map((each) => unitFromText(each.name, each.text.text)),
+        ),
+      ),
     companionsOf: (unit) => of('placement', companionsOf(placementView, unit)),
     dependentsOf: (unit) => of('placement', index.dependentsOf(unit)),
   }

@@ -85,8 +85,12 @@ export type Observation = {
     unit: string,
     where: { readonly to?: string | undefined; readonly avoid?: readonly string[] | undefined },
   ) => boolean
-  /** Whether the scheduler finds a machine for this unit, without taking one that another unit needs. */
-  readonly canPlace: (name: string, text: UnitText) => boolean
+  /** Whether the scheduler finds a machine for this unit and its new companions, without taking one that another unit needs. */
+  readonly canPlace: (
+    name: string,
+    text: UnitText,
+    companions?: readonly { readonly name: string; readonly text: UnitText }[],
+  ) => boolean
   /** The other units that move with a unit, because `MachineOf=` ties them to it. */
   readonly companionsOf: (unit: string) => readonly string[]
   /** The units that systemd restarts with this one if they share its machine: they name it in `Requires=` or the like. */

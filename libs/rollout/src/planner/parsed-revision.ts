@@ -3,7 +3,7 @@ import { getOrCreate } from '@cluster/prelude'
 import { readRequirements, triggeredUnitName } from '@cluster/unit-file'
 import type { Application } from '../application.ts'
 import type { Revision, RevisionGroup } from '../revision.ts'
-import { groupMembers } from '../revision-members.ts'
+import { groupMembers, tiedGroups } from '../revision-members.ts'
 import { groupOf } from '../steps.ts'
 import { type GroupOrder, orderGroups } from './group-order.ts'
 import type { UnitText } from './observation.ts'
@@ -16,6 +16,8 @@ export type GroupSpec = Pick<RevisionGroup, 'name' | 'targetState' | 'replicas'>
   readonly members: ReadonlyMap<string, UnitText>
   /** Another group cannot start until this one is loaded beside it: it names it in `MachineOf=`, or triggers it. */
   readonly isAnchor: boolean
+  /** The other templates that are tied to this one instance by instance. */
+  readonly tied: readonly string[]
 }
 
 export type ParsedRevision = { readonly groups: ReadonlyMap<string, GroupSpec>; readonly order: GroupOrder }
@@ -50,6 +52,7 @@ export function parseRevision(revision: Revision, scale: Application['scale']): 
       text: textOf(group.text),
       members: new Map(groupMembers(group, scale).map(({ name, text }) => [name, textOf(text)])),
       isAnchor: anchors.has(group.name),
+      tied: tiedGroups(revision, group.name).filter((other) => other !== group.name),
     }),
   )
   const parsed = { groups: new Map(groups.map((group) => [group.name, group])), order: orderGroups(files) }

@@ -11,8 +11,9 @@ import { type ParsedRevision, parseRevision } from './parsed-revision.ts'
 import { planGroup } from './plan-group.ts'
 import { planRemoval } from './removal.ts'
 import { type Decision, earliestAfter, type Round, type Write } from './round.ts'
+import { heldCompanions } from './spares.ts'
 import { isJob, settingsOf } from './unit-text.ts'
-import { needsStart, prepareGroup, updateGroup } from './update-group.ts'
+import { companionSpec, needsStart, prepareGroup, updateGroup } from './update-group.ts'
 
 /** The content of an application's newest revision and of its good one. */
 type Contents = { readonly last: ParsedRevision; readonly good: ParsedRevision | undefined }
@@ -76,12 +77,16 @@ export function planApplication(
 
   const surplusOf = (group: string) => groups.find((each) => each.name === group)?.surplus.map(({ unit }) => unit.name)
   const isRemovalDue = unfinished.size === 0 && application.state !== 'halted'
+  const companionSpecOf = (group: string) =>
+    groups.filter((each) => each.name === group).map((each) => companionSpec(each, blockerOf(each)))[0]
   const updates = groups.map((group) =>
-    updateGroup(round, context, group, { blockedBy: blockerOf(group), isRemovalDue, surplusOf }),
+    updateGroup(round, context, group, { blockedBy: blockerOf(group), isRemovalDue, surplusOf, companionSpecOf }),
   )
+  const held = heldCompanions(updates)
+  const isDue = (write: Write): boolean => write.kind !== 'destroy' || !held.has(write.unit)
   const leaving = owned.filter((group) => !specs.some((spec) => spec.name === group))
   const decision = merge(round, [
-    ...updates,
+    ...updates.map(({ writes, wakeAtMs }) => ({ writes: writes.filter(isDue), wakeAtMs })),
     ...planPlainly(leaving),
     only(...(isRemovalDue ? planRemoval(round, name, leaving) : [])),
   ])

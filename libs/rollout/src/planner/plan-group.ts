@@ -3,7 +3,7 @@
  * step follows from the stored step, so any leader can finish it.
  */
 
-import type { GroupSteps, Step } from '../steps.ts'
+import { type GroupSteps, groupOf, type Step } from '../steps.ts'
 import { type AdmissionInput, admitSteps, type Candidate } from './admission.ts'
 import { isDown, keepTimers, type Member, observeMembers } from './members.ts'
 import type { UnitText } from './observation.ts'
@@ -32,7 +32,7 @@ export type GroupDemands = {
 /** Plans a group that no application updates: its requests, drains and recoveries. */
 export function planGroup(round: Round, group: string): Decision {
   const members = observeMembers(round, group)
-  const decision = planSteps(round, group, {
+  const { writes, wakeAtMs } = planSteps(round, group, {
     members,
     surplus: [],
     retained: [],
@@ -43,11 +43,11 @@ export function planGroup(round: Round, group: string): Decision {
   })
   const needsTimers = members.some(({ step, settings }) => step !== undefined || settings.recover !== 'no')
   keepTimers(round, group, needsTimers ? members : [])
-  return needsTimers ? decision : { ...decision, wakeAtMs: Number.POSITIVE_INFINITY }
+  return { writes, wakeAtMs: needsTimers ? wakeAtMs : Number.POSITIVE_INFINITY }
 }
 
 /** Plans the steps of a group. */
-export function planSteps(round: Round, group: string, demands: GroupDemands): Decision {
+export function planSteps(round: Round, group: string, demands: GroupDemands): Decision & Pick<SparesPlan, 'spares'> {
   const { members, surplus, goalOf } = demands
   const all = [...members, ...surplus]
   const before = round.cluster.steps(group)
@@ -100,7 +100,9 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   round.plannedSteps.set(group, steps)
   // A step under way is explanation enough, and a reason that changed with each step would double the writes.
   const isProgressing = [...going.keys()].some(({ run }) => run !== undefined && run.status !== 'held')
-  const created = spareWrites.flatMap((write) => (write.kind === 'create' ? write.unit : []))
+  const created = spareWrites.flatMap((write) =>
+    write.kind === 'create' && groupOf(write.unit) === group ? write.unit : [],
+  )
   const after = storedSteps({
     steps,
     waitsFor: isProgressing ? undefined : (waitsFor ?? demands.waitsFor ?? removalWait),
@@ -116,6 +118,7 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
   ]
   return {
     writes,
+    spares,
     wakeAtMs: earliestAfter(round.nowMs, [recovery.wakeAtMs, ...all.map(({ changesAtMs }) => changesAtMs)]),
   }
 }

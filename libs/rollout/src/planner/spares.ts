@@ -3,9 +3,11 @@
  * in for members. The others are removed when the group can do without them, which is also how `scale` goes down.
  */
 
+import { parseFleetName } from '@cluster/unit-file'
 import { instanceName } from '../revision-members.ts'
 import { describeMember, isDown, type Member } from './members.ts'
 import type { UnitText } from './observation.ts'
+import type { GroupSpec } from './parsed-revision.ts'
 import type { Round, Write } from './round.ts'
 import { settingsOf } from './unit-text.ts'
 
@@ -18,7 +20,8 @@ type SparesInput = {
   readonly surplus: readonly Member[]
   /** The text of a spare. Absent if the group has no numbered instances. */
   readonly text: UnitText | undefined
-
+  /** The templates of which a spare has an instance beside it. */
+  readonly tied: readonly GroupSpec[]
   /** The instances that must stay even if they are no spares. */
   readonly retained: readonly Member[]
 }
@@ -78,7 +81,8 @@ export function planSpares(round: Round, input: SparesInput, { doStepsWait, areS
   const unwanted = surplus.filter((instance) => !spares.includes(instance) && !input.retained.includes(instance))
   const removed = unwanted.filter((instance) => isComplete || isDown(instance) || instance.availability === 'lost')
   const removalWait = needed && removed.length < unwanted.length ? describeMember(round, needed) : undefined
-  const plan = { spares, writes: removed.map(destroy), removalWait }
+  const completions = spares.flatMap(({ unit }) => createCompanions(round, input, unit.name))
+  const plan = { spares, writes: [...removed.map(destroy), ...completions], removalWait }
 
   // A failing spare fails an update. Other steps go on without it.
   const pending = spares.find(({ hasPassed, failing }) => !hasPassed && failing === undefined)
@@ -88,13 +92,57 @@ export function planSpares(round: Round, input: SparesInput, { doStepsWait, areS
   if (removed.length > 0 || spares.some(({ machine }) => machine === undefined))
     return { ...plan, spareWait: spareWait ?? 'a spare is being started' }
   const name = freeInstanceName(round, input)
-  if (!cluster.canPlace(name, text))
+  if (!cluster.canPlace(name, text, missingCompanions(round, input, name)))
     return { ...plan, spareWait: spareWait ?? (isSure ? undefined : 'machines have yet to register again') }
   return {
     ...plan,
-    writes: createUnit(round, input.application, name, text, 'launched'),
+    writes: [...createCompanions(round, input, name), ...createUnit(round, input.application, name, text, 'launched')],
     spareWait: `the spare ${name} is being started`,
   }
+}
+
+/** The instance of another template that has the same number as `unit`. */
+const counterpart = (unit: string, template: string): string =>
+  instanceName(template, parseFleetName(unit)?.instance ?? '')
+
+const missingCompanions = ({ cluster }: Round, { tied }: SparesInput, spare: string) =>
+  tied
+    .map((spec) => ({ ...spec, name: counterpart(spare, spec.name) }))
+    .filter(({ name }) => cluster.unit(name) === undefined)
+
+const createCompanions = (round: Round, input: SparesInput, spare: string): readonly Write[] =>
+  missingCompanions(round, input, spare).flatMap(({ name, text, targetState }) =>
+    createUnit(round, input.application, name, text, targetState),
+  )
+
+/** What the plan of one group says about its instances above the count. */
+export type SurplusPlan = {
+  readonly tied: readonly string[]
+  readonly surplus: readonly Member[]
+  readonly spares: readonly Member[]
+  readonly writes: readonly Write[]
+}
+
+/**
+ * The instances that stay although their own group would remove them: those beside a spare of a tied template, and
+ * working ones beside a working instance that its group keeps.
+ */
+export function heldCompanions(plans: readonly SurplusPlan[]): ReadonlySet<string> {
+  const removed = new Set(
+    plans.flatMap(({ writes }) => writes.flatMap((write) => (write.kind === 'destroy' ? write.unit : []))),
+  )
+  const working = new Set(
+    plans.flatMap(({ surplus }) =>
+      surplus.filter(({ availability }) => availability === 'ready').map(({ unit }) => unit.name),
+    ),
+  )
+  return new Set(
+    plans.flatMap(({ tied, surplus, spares }) => {
+      const beside = ({ unit }: Member) => tied.map((template) => counterpart(unit.name, template))
+      const kept = surplus.filter(({ unit }) => working.has(unit.name) && !removed.has(unit.name))
+      return [...spares.flatMap(beside), ...kept.flatMap(beside).filter((unit) => working.has(unit))]
+    }),
+  )
 }
 
 const destroy = ({ unit }: Member): Write => ({ kind: 'destroy', unit: unit.name, before: unit.hash })
@@ -103,9 +151,11 @@ const isDraining = ({ cluster }: Round, { machine }: Member): boolean =>
   machine !== undefined && cluster.machine(machine).status === 'draining'
 
 /** The lowest number that is free. A name that a machine still reports is not, because that state would mislead. */
-function freeInstanceName({ cluster }: Round, { group, memberNames }: SparesInput): string {
+function freeInstanceName({ cluster }: Round, { group, memberNames, tied }: SparesInput): string {
+  const isFree = (unit: string): boolean => cluster.unit(unit) === undefined && !cluster.isLoaded(unit)
   for (let number = 1; ; number++) {
     const name = instanceName(group, number)
-    if (!memberNames.has(name) && cluster.unit(name) === undefined && !cluster.isLoaded(name)) return name
+    if (!memberNames.has(name) && isFree(name) && tied.every((spec) => isFree(instanceName(spec.name, number))))
+      return name
   }
 }

@@ -4,12 +4,13 @@ import type { Candidate } from './admission.ts'
 import type { ApplicationContext, GroupProgress } from './group-progress.ts'
 import { isDown, type Member } from './members.ts'
 import type { StoredUnit, UnitText } from './observation.ts'
+import type { GroupSpec } from './parsed-revision.ts'
 import { type GroupDemands, giveText, planSteps } from './plan-group.ts'
 import { setTargetState } from './removal.ts'
 import { restartStep } from './requested-steps.ts'
 import type { Decision, Round, Write } from './round.ts'
-import { createUnit, planSpares } from './spares.ts'
-import { isJob, needsStep, requirementsOf } from './unit-text.ts'
+import { createUnit, planSpares, type SurplusPlan } from './spares.ts'
+import { isJob, needsStep, requirementsOf, settingsOf } from './unit-text.ts'
 
 type GroupTurn = {
   /** A group that must be updated before this one begins. */
@@ -17,6 +18,8 @@ type GroupTurn = {
   /** Whether all groups are updated, so that what the revision has dropped may go. */
   readonly isRemovalDue: boolean
   readonly surplusOf: GroupDemands['surplusOf']
+  /** The `companionSpec` of another group. */
+  readonly companionSpecOf: (group: string) => GroupSpec | undefined
 }
 
 /** The writes that need no step: new units, texts that interrupt no member, and target states. */
@@ -39,8 +42,8 @@ export function updateGroup(
   round: Round,
   context: ApplicationContext,
   group: GroupProgress,
-  { blockedBy, isRemovalDue, surplusOf }: GroupTurn,
-): Decision & { readonly started: readonly string[] } {
+  { blockedBy, isRemovalDue, surplusOf, companionSpecOf }: GroupTurn,
+): Decision & SurplusPlan & { readonly started: readonly string[] } {
   const { name, goal, good, members, surplus, memberNames, outdated } = group
   const isOpen = isGroupOpen(group, blockedBy)
   const starts = planStarts(round, context, isOpen ? group : undefined)
@@ -54,8 +57,9 @@ export function updateGroup(
     ({ unit, hash }) =>
       (!isRemovalDue && good?.members.has(unit.name)) || (!isOpen && outdated.length > 0 && hash === goal?.text.hash),
   )
-  const instances = { application: context.name, group: name, members, memberNames, surplus, retained, text }
-  const { writes, wakeAtMs } = planSteps(round, name, {
+  const tied = spec?.tied.flatMap((other) => companionSpecOf(other) ?? []) ?? []
+  const instances = { application: context.name, group: name, members, memberNames, surplus, retained, text, tied }
+  const { writes, wakeAtMs, spares } = planSteps(round, name, {
     members,
     surplus,
     retained,
@@ -66,7 +70,20 @@ export function updateGroup(
     waitsFor: blockedBy !== undefined && !group.isUpdated ? `${blockedBy} is updated first` : group.waitsFor,
     planSpares: (need) => planSpares(round, instances, need),
   })
-  return { writes: [...writes, ...leftovers(round, context, group)], wakeAtMs, started: starts.started }
+  return {
+    writes: [...writes, ...leftovers(round, context, group)],
+    wakeAtMs,
+    started: starts.started,
+    tied: spec?.tied ?? [],
+    surplus,
+    spares,
+  }
+}
+
+/** What an instance of this group is made from if it runs beside the spare of another. Data is never made for a spare. */
+export function companionSpec(group: GroupProgress, blockedBy: string | undefined): GroupSpec | undefined {
+  const spec = specOfNewUnits(group, isGroupOpen(group, blockedBy)) ?? (group.goal?.isAnchor ? group.goal : undefined)
+  return spec === undefined || settingsOf(spec.text).sticky ? undefined : spec
 }
 
 /** A new unit gets the good text while its group waits for its turn or for `promote`, and after a failure. */
