@@ -130,7 +130,7 @@ export { type ClusterFacts, readClusterFacts } from './health/facts.ts'
 export { recordHealthMetrics } from './health/metrics.ts'
 export { type ClusterProblem, type ProblemKind, problemKinds } from './health/problem.ts'
 export { explainedUnitsMax, readClusterStatus } from './health/status.ts'
-export { type UnitHealthState, unitHealthStates } from './health/unit-health.ts'
+export { classifyUnits, type UnitHealth, type UnitHealthState, unitHealthStates } from './health/unit-health.ts'
 
 // Explaining where units are placed (`why`), and simulating changes (`what-if`).
 

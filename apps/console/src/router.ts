@@ -1,0 +1,44 @@
+/** The screens by address. Addresses are in the fragment, so that the playground works from any folder of static files. */
+import { createHashHistory, createRouter } from '@tanstack/react-router'
+import { accessRoute } from './screens/access/route.ts'
+import { applicationRoute } from './screens/application/route.ts'
+import { applicationsRoute } from './screens/applications/route.ts'
+import { editorRoute } from './screens/editor/route.ts'
+import { eventsRoute } from './screens/events/route.ts'
+import { machineRoute } from './screens/machine/route.ts'
+import { machinesRoute } from './screens/machines/route.ts'
+import { overviewRoute } from './screens/overview/route.ts'
+import { storeRoute } from './screens/store/route.ts'
+import { unitRoute } from './screens/unit/route.ts'
+import { unitsRoute } from './screens/units/route.ts'
+import { whatIfRoute } from './screens/what-if/route.ts'
+import { rootRoute } from './shell/root-route.ts'
+
+const routeTree = rootRoute.addChildren([
+  overviewRoute,
+  applicationsRoute,
+  applicationRoute,
+  unitsRoute,
+  unitRoute,
+  editorRoute,
+  machinesRoute,
+  machineRoute,
+  whatIfRoute,
+  eventsRoute,
+  storeRoute,
+  accessRoute,
+])
+
+export const createAppRouter = () =>
+  createRouter({
+    routeTree,
+    history: createHashHistory(),
+    pathParamsAllowedCharacters: ['@', ':'],
+    defaultPreload: 'intent',
+  })
+
+declare module '@tanstack/react-router' {
+  interface Register {
+    router: ReturnType<typeof createAppRouter>
+  }
+}

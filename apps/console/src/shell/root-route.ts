@@ -1,0 +1,8 @@
+import { createRootRoute } from '@tanstack/react-router'
+import { Shell } from './shell.tsx'
+
+export const rootRoute = createRootRoute({ component: Shell })
+
+/** A search parameter as a text. The router parses `?q=5` as a number. */
+export const textParam = (value: unknown): string | undefined =>
+  typeof value === 'string' || typeof value === 'number' ? String(value) || undefined : undefined

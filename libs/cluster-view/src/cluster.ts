@@ -1,0 +1,113 @@
+/** The read model of a cluster at one revision. Everything derived is computed at its first use, and once. */
+import type { FleetKnownMachine, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
+import {
+  assessCluster,
+  type ClusterFacts,
+  type ClusterStatus,
+  classifyUnits,
+  type FleetSnapshot,
+  isMachineUp,
+  type MachinesById,
+  machineLabel,
+  machinesById,
+  toClusterSnapshot,
+  withMachineLabels,
+} from '@cluster/fleet-ops'
+import { groupBy } from '@cluster/prelude'
+import { createPlanner, type Planner } from '@cluster/scheduler'
+import { toUnitStatus, type UnitStatus, worstHealth } from './status.ts'
+
+/** What is known of a cluster besides its units, their states and its machines. */
+export type ClusterDetails = Omit<ClusterFacts, 'nowMs' | 'machines' | 'knownMachines' | 'units' | 'states'> & {
+  readonly name: string
+  /** The ID of the machine whose fleetd answers. */
+  readonly servedBy: string | undefined
+  /** The version of that fleetd. */
+  readonly version: string | undefined
+}
+
+/** The data of a {@link Cluster}. The maps are never changed afterwards. */
+export type ClusterData = {
+  readonly units: ReadonlyMap<string, FleetUnit>
+  /** By unit. */
+  readonly states: ReadonlyMap<string, readonly FleetUnitState[]>
+  /** By ID, also those that are down. */
+  readonly machines: ReadonlyMap<string, FleetKnownMachine>
+  readonly details: ClusterDetails
+}
+
+export type Cluster = ClusterData & {
+  /** The server's time in milliseconds since 1970. Ages are computed from it, because a laptop's clock may be wrong. */
+  readonly nowMs: number
+  /** The machines that are up. */
+  readonly upMachines: () => MachinesById
+  /** The scheduled units that the engine has placed on a machine, by name. Global units are not among them. */
+  readonly unitsOn: (machineId: string) => readonly FleetUnit[]
+  /** The state of a unit, on the machine where it is worst; `undefined` if the cluster does not know the name. */
+  readonly unitStatus: (unit: string) => UnitStatus | undefined
+  /** The state of a unit on each machine that has it or should have it. */
+  readonly unitStatuses: (unit: string) => readonly UnitStatus[]
+  /** The judgement of `fleetctl status`. */
+  readonly status: () => ClusterStatus
+  /** The input of the explanations and predictions of `@cluster/fleet-ops`. */
+  readonly snapshot: () => FleetSnapshot
+  /** For questions only: it takes its own plan as done, while the engine may wait. Show places from `units`. */
+  readonly planner: () => Planner
+  /** The name by which `fleetctl` shows a machine. */
+  readonly label: (machineId: string) => string
+  /** Replaces the machine IDs in a sentence by their labels. */
+  readonly withLabels: (text: string) => string
+}
+
+export function createCluster(data: ClusterData, nowMs: number): Cluster {
+  const { units, states, machines, details } = data
+  const upMachines = once(() => machinesById([...machines.values()].filter(isMachineUp)))
+  const facts = once(
+    (): ClusterFacts => ({
+      ...details,
+      nowMs,
+      machines: upMachines(),
+      knownMachines: [...machines.values()],
+      units: [...units.values()],
+      states: [...states.values()].flat(),
+    }),
+  )
+  const healths = once(() => groupBy(classifyUnits(facts()), ({ name }) => name))
+  const placed = once(() => groupBy(facts().units, ({ machineId }) => machineId ?? ''))
+  const snapshot = once(
+    (): FleetSnapshot => ({
+      ...toClusterSnapshot(facts().units, [...upMachines().values()], facts().states, details.homes),
+      states: facts().states,
+      machines: upMachines(),
+      knownMachines: machines,
+    }),
+  )
+  return {
+    ...data,
+    nowMs,
+    upMachines,
+    unitsOn: (machineId) =>
+      (placed().get(machineId) ?? []).toSorted((one, other) => compareNames(one.name, other.name)),
+    unitStatus(unit) {
+      const worst = worstHealth(healths().get(unit) ?? [])
+      return worst && toUnitStatus(worst)
+    },
+    unitStatuses: (unit) => (healths().get(unit) ?? []).map(toUnitStatus),
+    status: once(() => assessCluster(facts())),
+    snapshot,
+    planner: once(() => createPlanner(snapshot().state)),
+    label: (machineId) => machineLabel(machineId, machines),
+    withLabels: (text) => withMachineLabels(text, machines),
+  }
+}
+
+/** Orders names as people expect: `web@2` before `web@10`. */
+export const compareNames: (one: string, other: string) => number = new Intl.Collator('en', { numeric: true }).compare
+
+function once<Value>(compute: () => Value): () => Value {
+  let known: { readonly value: Value } | undefined
+  return () => {
+    known ??= { value: compute() }
+    return known.value
+  }
+}

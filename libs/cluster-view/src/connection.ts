@@ -1,0 +1,14 @@
+/** Whether the replica is current. A user interface must show this, because old data looks like live data. */
+
+export type Connection =
+  /** No complete snapshot has arrived yet. */
+  | { readonly kind: 'loading' }
+  | { readonly kind: 'live' }
+  | {
+      /** `store-away`: fleetd answers and cannot read its store. `refused`: fleetd or the proxy rejects the caller. */
+      readonly kind: 'store-away' | 'disconnected' | 'refused'
+      /** What is wrong, and the remedy, one line each. */
+      readonly lines: readonly string[]
+      /** When the replica was last known to be current, by the session's clock. Absent if it never was. */
+      readonly lastLiveAtMs: number | undefined
+    }

@@ -1,0 +1,13 @@
+/**
+ * The data layer of a user interface for fleet. Begin with `openSession({ fleet })`: it keeps a replica of the cluster
+ * from one event stream, computes the views that you subscribe to, and runs actions. It runs in Node and in a browser.
+ * @packageDocumentation
+ */
+export type { Action, ActionResult } from './actions.ts'
+export type { Cluster } from './cluster.ts'
+export type { Connection } from './connection.ts'
+export { formatAge } from './format-age.ts'
+export { createReplica, type Replica } from './replica.ts'
+export { openSession, type Session, type SessionOptions, type ViewUpdate } from './session.ts'
+export type { Status, Tone } from './status.ts'
+export type { QueryOf, ValueOf, ViewName } from './views.ts'

@@ -1,0 +1,60 @@
+/** The one word for the state of a unit or a machine, from the same classification as `fleetctl status`. */
+import { type MachineDetails, type UnitHealth, type UnitHealthState, unitHealthStates } from '@cluster/fleet-ops'
+
+/** How much attention a state needs. Each tone has its own shape, and `ok` and `idle` have no colour. */
+export type Tone = 'failed' | 'waiting' | 'progress' | 'ok' | 'idle'
+
+/** A state as a user interface shows it. */
+export type Status = { readonly tone: Tone; readonly word: string }
+
+/** The state of a unit on the machine where it is worst. */
+export type UnitStatus = Status & UnitHealth
+
+const unitStatuses: Readonly<Record<UnitHealthState, Status>> = {
+  unreadable: { tone: 'failed', word: 'Unreadable' },
+  failed: { tone: 'failed', word: 'Failed' },
+  restarting: { tone: 'failed', word: 'Restarting' },
+  'not-ready': { tone: 'waiting', word: 'Not ready' },
+  stopped: { tone: 'waiting', word: 'Stopped' },
+  stray: { tone: 'waiting', word: 'Stray' },
+  outdated: { tone: 'progress', word: 'Outdated' },
+  'not-loaded': { tone: 'progress', word: 'Not loaded' },
+  unknown: { tone: 'waiting', word: 'Unknown' },
+  starting: { tone: 'progress', word: 'Starting' },
+  pulling: { tone: 'progress', word: 'Pulling' },
+  waiting: { tone: 'waiting', word: 'Waiting' },
+  running: { tone: 'ok', word: 'Running' },
+  finished: { tone: 'ok', word: 'Finished' },
+  skipped: { tone: 'idle', word: 'Skipped' },
+  loaded: { tone: 'idle', word: 'Loaded' },
+  inactive: { tone: 'idle', word: 'Inactive' },
+}
+
+/** The status of a unit on one machine. A health check that has not passed for the first time is not a failure. */
+export function toUnitStatus(health: UnitHealth): UnitStatus {
+  const isWarmingUp = health.health === 'not-ready' && health.state?.report?.health?.status === 'starting'
+  return { ...health, ...unitStatuses[isWarmingUp ? 'starting' : health.health] }
+}
+
+/** The worst of a unit's entries; a global unit has one for each machine. */
+export const worstHealth = (healths: readonly UnitHealth[]): UnitHealth | undefined =>
+  healths.reduce<UnitHealth | undefined>(
+    (worst, each) =>
+      worst === undefined || unitHealthStates.indexOf(each.health) < unitHealthStates.indexOf(worst.health)
+        ? each
+        : worst,
+    undefined,
+  )
+
+const machineStatuses: Readonly<Record<NonNullable<MachineDetails['state']>, Status>> = {
+  up: { tone: 'ok', word: 'Up' },
+  cordoned: { tone: 'idle', word: 'Cordoned' },
+  draining: { tone: 'progress', word: 'Draining' },
+  drained: { tone: 'idle', word: 'Drained' },
+  'shutting-down': { tone: 'progress', word: 'Shutting down' },
+  'shut-down': { tone: 'idle', word: 'Shut down' },
+  lost: { tone: 'failed', word: 'Lost' },
+}
+
+/** The status of a machine. */
+export const machineStatus = ({ state, cordon }: MachineDetails): Status => machineStatuses[state ?? cordon ?? 'up']

@@ -1,0 +1,73 @@
+/** A view answers one question of a screen, again whenever its answer may have changed. */
+import type { FleetClient } from '@cluster/fleet-api/browser'
+import type { Clock } from '@cluster/prelude'
+import type { Cluster } from './cluster.ts'
+import type { Connection } from './connection.ts'
+
+export type ViewContext = {
+  readonly fleet: FleetClient
+  readonly clock: Clock
+  /** Fires when the subscription ends. */
+  readonly signal: AbortSignal
+  /** The cluster now and after each change, at most ten times a second; also every second without one, for ages. */
+  readonly clusters: () => AsyncIterable<Cluster>
+  /** The state of the connection now and after each change. */
+  readonly connections: () => AsyncIterable<Connection>
+}
+
+/**
+ * Yields JSON values: no `Map`, and no `undefined` in an array. The session drops a value that equals the one before. If
+ * a view throws, its subscriber gets the error, and the view is started again after a pause.
+ */
+export type View<Query, Value> = (context: ViewContext, query: Query) => AsyncIterable<Value>
+
+/** A view that is a function of the cluster. */
+export const computedView = <Query, Value>(compute: (cluster: Cluster, query: Query) => Value): View<Query, Value> =>
+  async function* ({ clusters }, query) {
+    for await (const cluster of clusters()) yield compute(cluster, query)
+  }
+
+/**
+ * A view whose computation is long. `compute` yields after each small piece of work, with a partial value or
+ * `undefined`, and last the complete value. Partial values are shown only until the first complete one exists.
+ */
+export const slicedView = <Query, Value>(
+  compute: (cluster: Cluster, query: Query) => Iterable<Value | undefined>,
+): View<Query, Value> =>
+  async function* ({ clusters, clock, signal }, query) {
+    let hasCompleted = false
+    for await (const cluster of clusters()) {
+      let [last, sinceMs]: [Value | undefined, number] = [undefined, clock.monotonicMs()]
+      for (const step of compute(cluster, query)) {
+        last = step ?? last
+        if (clock.monotonicMs() - sinceMs < sliceMs) continue
+        if (!hasCompleted && last !== undefined) yield last
+        await clock.sleep(0, signal)
+        if (signal.aborted) return
+        sinceMs = clock.monotonicMs()
+      }
+      hasCompleted = true
+      if (last !== undefined) yield last
+    }
+  }
+
+/** A sliced view lets other views and events have their turn this often. */
+const sliceMs = 20
+
+/** A view of something that the event stream does not carry. It asks fleetd every `intervalMs`. */
+export const polledView = <Query, Value>(
+  intervalMs: number,
+  read: (context: ViewContext & { readonly cluster: Cluster }, query: Query) => Promise<Value>,
+): View<Query, Value> =>
+  async function* (context, query) {
+    for await (const cluster of context.clusters()) {
+      yield await read({ ...context, cluster }, query)
+      await context.clock.sleep(intervalMs, context.signal)
+    }
+  }
+
+/** A view whose code is loaded at its first use, so that the first screen does not wait for it. */
+export const lazyView = <Query, Value>(load: () => Promise<View<Query, Value>>): View<Query, Value> =>
+  async function* (context, query) {
+    yield* (await load())(context, query)
+  }

@@ -1,0 +1,25 @@
+/** All views by name. A subscriber gets the types of queries and values from this table. */
+import type { View } from './view.ts'
+import { connectionView, navigationView } from './views/navigation.ts'
+
+export const views = {
+  connection: connectionView,
+  navigation: navigationView,
+
+  // Overview and machines
+
+  // One unit
+
+  // What if, and actions
+
+  // Lists and search
+
+  // Applications, events and the editor
+
+  // Store and access
+} satisfies Record<string, View<never, unknown>>
+
+export type ViewName = keyof typeof views
+export type QueryOf<Name extends ViewName> = Parameters<(typeof views)[Name]>[1]
+export type ValueOf<Name extends ViewName> =
+  ReturnType<(typeof views)[Name]> extends AsyncIterable<infer Value> ? Value : never
