@@ -52,7 +52,7 @@ beforeAll(async () => {
   await freshCluster()
   await everywhere((machine) => run(machine, 'systemctl', 'stop', 'fleetd'))
   // What is left of the lab's cluster is no part of the one that comes.
-  for (const key of [prefix, '/coreos.com/network']) await theLab().keys.remove(key)
+  for (const key of [prefix, `${prefix}-data`, '/coreos.com/network']) await theLab().keys.remove(key)
   const own = [
     'store_dir = "/var/lib/fleet/store"',
     'store_listen = "172.30.0.11:2379"',
