@@ -14,7 +14,8 @@ import {
   withMachineLabels,
 } from '@cluster/fleet-ops'
 import { groupBy } from '@cluster/prelude'
-import { createPlanner, type Planner } from '@cluster/scheduler'
+import type { Planner } from '@cluster/scheduler'
+import { createSharedPlanner } from './shared-planner.ts'
 import { toUnitStatus, type UnitStatus, worstHealth } from './status.ts'
 
 /** What is known of a cluster besides its units, their states and its machines. */
@@ -51,7 +52,10 @@ export type Cluster = ClusterData & {
   readonly status: () => ClusterStatus
   /** The input of the explanations and predictions of `@cluster/fleet-ops`. */
   readonly snapshot: () => FleetSnapshot
-  /** For questions only: it takes its own plan as done, while the engine may wait. Show places from `units`. */
+  /**
+   * For questions only: it takes its own plan as done, while the engine may wait. Show places from `units`. All read
+   * models share it, so never `apply` a change to it, and expect a newer state in it after a pause.
+   */
   readonly planner: () => Planner
   /** The name by which `fleetctl` shows a machine. */
   readonly label: (machineId: string) => string
@@ -59,20 +63,38 @@ export type Cluster = ClusterData & {
   readonly withLabels: (text: string) => string
 }
 
-export function createCluster(data: ClusterData, nowMs: number): Cluster {
+/** Ages and `status` are computed again this often while nothing changes. */
+export const tickMs = 1000
+
+/** Returns a function that gives the read model of a replica's data. It reuses what earlier calls have computed. */
+export function createClusterReader(): (data: ClusterData, nowMs: number) => Cluster {
+  const plannerFor = createSharedPlanner()
+  let last:
+    | { readonly data: ClusterData; readonly at: (nowMs: number) => Cluster; readonly cluster: Cluster }
+    | undefined
+  return (data, nowMs) => {
+    if (last?.data === data && Math.abs(nowMs - last.cluster.nowMs) < tickMs) return last.cluster
+    const at = last?.data === data ? last.at : deriveCluster(data, plannerFor)
+    last = { data, at, cluster: at(nowMs) }
+    return last.cluster
+  }
+}
+
+function deriveCluster(
+  data: ClusterData,
+  plannerFor: ReturnType<typeof createSharedPlanner>,
+): (nowMs: number) => Cluster {
   const { units, states, machines, details } = data
   const upMachines = once(() => machinesById([...machines.values()].filter(isMachineUp)))
-  const facts = once(
-    (): ClusterFacts => ({
-      ...details,
-      nowMs,
-      machines: upMachines(),
-      knownMachines: [...machines.values()],
-      units: [...units.values()],
-      states: [...states.values()].flat(),
-    }),
-  )
-  const healths = once(() => groupBy(classifyUnits(facts()), ({ name }) => name))
+  const facts = once(() => ({
+    ...details,
+    machines: upMachines(),
+    knownMachines: [...machines.values()],
+    units: [...units.values()],
+    states: [...states.values()].flat(),
+  }))
+  const healths = once(() => classifyUnits(facts()))
+  const healthsByUnit = once(() => groupBy(healths(), ({ name }) => name))
   const placed = once(() => groupBy(facts().units, ({ machineId }) => machineId ?? ''))
   const snapshot = once(
     (): FleetSnapshot => ({
@@ -82,23 +104,23 @@ export function createCluster(data: ClusterData, nowMs: number): Cluster {
       knownMachines: machines,
     }),
   )
-  return {
+  return (nowMs) => ({
     ...data,
     nowMs,
     upMachines,
     unitsOn: (machineId) =>
       (placed().get(machineId) ?? []).toSorted((one, other) => compareNames(one.name, other.name)),
     unitStatus(unit) {
-      const worst = worstHealth(healths().get(unit) ?? [])
+      const worst = worstHealth(healthsByUnit().get(unit) ?? [])
       return worst && toUnitStatus(worst)
     },
-    unitStatuses: (unit) => (healths().get(unit) ?? []).map(toUnitStatus),
-    status: once(() => assessCluster(facts())),
+    unitStatuses: (unit) => (healthsByUnit().get(unit) ?? []).map(toUnitStatus),
+    status: once(() => assessCluster({ ...facts(), nowMs }, { healths, snapshot })),
     snapshot,
-    planner: once(() => createPlanner(snapshot().state)),
+    planner: () => plannerFor(snapshot().state),
     label: (machineId) => machineLabel(machineId, machines),
     withLabels: (text) => withMachineLabels(text, machines),
-  }
+  })
 }
 
 /** Orders names as people expect: `web@2` before `web@10`. */

@@ -4,7 +4,7 @@ import { readClusterFacts } from '@cluster/fleet-ops'
 import { type Clock, createTrigger, describeError, escapeControlCharacters, type Trigger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { type Action, type ActionResult, runAction } from './actions.ts'
-import { type Cluster, type ClusterData, createCluster } from './cluster.ts'
+import { type Cluster, createClusterReader, tickMs } from './cluster.ts'
 import type { Connection } from './connection.ts'
 import { createReplica } from './replica.ts'
 import type { View } from './view.ts'
@@ -31,7 +31,6 @@ export type Session = AsyncDisposable & {
 }
 
 const updateIntervalMs = 100
-const tickMs = 1000
 const retryMs = 2000
 
 /** Starts to follow the cluster. Failures do not throw: the view `connection` reports them. */
@@ -42,7 +41,7 @@ export function openSession({ fleet, clock = systemClock }: SessionOptions): Ses
   const subscriptions = new Set<AbortController>()
   let connection: Connection = { kind: 'loading' }
   let serverOffsetMs = 0
-  let current: { readonly data: ClusterData; readonly cluster: Cluster } | undefined
+  const readCluster = createClusterReader()
 
   const notify = (): void => {
     for (const trigger of triggers) trigger.notify()
@@ -57,11 +56,8 @@ export function openSession({ fleet, clock = systemClock }: SessionOptions): Ses
     setConnection({ kind, lines: describeError(error), lastLiveAtMs })
   }
   const cluster = (): Cluster | undefined => {
-    const [data, nowMs] = [replica.data(), clock.nowMs() + serverOffsetMs]
-    if (data === undefined) return undefined
-    if (current?.data !== data || Math.abs(nowMs - current.cluster.nowMs) >= tickMs)
-      current = { data, cluster: createCluster(data, nowMs) }
-    return current.cluster
+    const data = replica.data()
+    return data && readCluster(data, clock.nowMs() + serverOffsetMs)
   }
 
   async function follow({ signal }: AbortController): Promise<void> {

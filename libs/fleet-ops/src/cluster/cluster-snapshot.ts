@@ -1,6 +1,7 @@
 /** Converts the lists of the fleet API into the scheduler's input. */
 
 import type { FleetHomes, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
+import { getOrCreate } from '@cluster/prelude'
 import {
   type ClusterState,
   isTargetState,
@@ -60,10 +61,19 @@ export const toFleet1SchedulerState = ({ state, units }: ClusterSnapshot): Clust
 
 /** Converts API units for the scheduler. A socket or timer gets an implicit `MachineOf=` on the unit that it starts. */
 export const toSchedulerUnits = (units: readonly FleetUnit[], homes: FleetHomes = noHomes): readonly Unit[] =>
-  withConstraints(
-    withTriggerAffinity(units.map((unit) => ({ ...plannedUnit(unit), options: unit.options }))),
-    toPlacementFacts(homes),
-  )
+  withConstraints(withTriggerAffinity(units.map(convertOnce)), toPlacementFacts(homes))
+
+/** A follower of the event stream asks again after each change, and only the changed units are new objects. */
+const converted = new WeakMap<FleetUnit, Unit & Pick<FleetUnit, 'options'>>()
+/** The event stream gives all units with the same text one array of options. */
+const hashes = new WeakMap<readonly UnitOption[], string>()
+
+const convertOnce = (unit: FleetUnit) =>
+  getOrCreate(converted, unit, () => ({ ...plannedUnit(unit), options: unit.options }))
+
+/** The hash of a unit's text, as its states have it. */
+const unitHash = ({ options }: Pick<FleetUnit, 'options'>): string =>
+  getOrCreate(hashes, options, () => hashOptions(options))
 
 /** What the scheduler must know of homes. Steps are left out, so a prediction shows the cluster after all of them. */
 export function toPlacementFacts({ homes, dataLocations }: FleetHomes): PlacementFacts {
@@ -78,7 +88,7 @@ const plannedUnit = ({ name, options, targetState, machineId }: FleetUnit, rules
   const isKnown = targetState === undefined || isTargetState(targetState)
   return {
     name,
-    hash: hashOptions(options),
+    hash: unitHash({ options }),
     requirements: readRequirements(name, options, rules),
     settings: rules === 'fleet' ? undefined : readPlacementSettings(name, options),
     targetState: isKnown ? targetState : undefined,

@@ -1,5 +1,6 @@
 /** Decides whether a cluster is healthy. `fleetctl status` and fleetd's metrics both use this judgement. Pure. */
 import type { FleetCertificate, FleetKnownMachine, FleetStoreMembership } from '@cluster/fleet-api/browser'
+import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
 import type { MachinesById } from '../cluster/machine-label.ts'
 import { applicationProblems, updateNotes, withoutPlannedOutages } from './application-checks.ts'
 import { authorityProblems, backupProblems, certificateProblems } from './certificate-checks.ts'
@@ -90,14 +91,17 @@ const checks: readonly ((facts: ClusterFacts, units: readonly UnitHealth[]) => r
 const byUrgency = (problems: readonly ClusterProblem[]): readonly ClusterProblem[] =>
   problems.toSorted((one, other) => problemKinds.indexOf(one.kind) - problemKinds.indexOf(other.kind))
 
+/** The costly values that follow from the facts, for a caller that has them already. */
+export type DerivedFacts = { readonly healths: () => readonly UnitHealth[]; readonly snapshot: () => ClusterSnapshot }
+
 /** Counts the units of a cluster, and lists its problems. */
-export function assessCluster(facts: ClusterFacts | StoreFacts): ClusterStatus {
+export function assessCluster(facts: ClusterFacts | StoreFacts, derived?: DerivedFacts): ClusterStatus {
   const { store } = facts
   if (!('units' in facts))
     return { kind: 'unavailable', store, problems: byUrgency(storeChecks.flatMap((check) => check(facts))) }
   const { machines, knownMachines, engine, certificates, states } = facts
-  const units = classifyUnits(facts)
-  const data = assessData(facts)
+  const units = derived?.healths() ?? classifyUnits(facts)
+  const data = assessData(facts, derived?.snapshot)
   const homeless = new Set(data.problems.flatMap(({ kind, about }) => (kind === 'waiting' ? about : [])))
   const { others: unplanned, inProgress } = separateTransitions(facts, withoutPlannedOutages(facts, units))
   const others = checks

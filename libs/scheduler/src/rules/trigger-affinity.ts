@@ -59,12 +59,13 @@ export function createTriggerAffinity() {
   }
 }
 
-/** Returns the units with the implicit `MachineOf=` of sockets, timers, paths and automounts added. */
+/** Returns the units with the implicit `MachineOf=` of sockets, timers, paths and automounts added. Others keep their identity. */
 export function withTriggerAffinity<Given extends Unit & WrittenUnit>(units: readonly Given[]): readonly Given[] {
+  if (units.every(({ name, options }) => triggeredUnitName(name, options) === undefined)) return units
   const affinity = createTriggerAffinity()
   for (const unit of units) affinity.take(unit.name, unit)
-  return units.map((unit) => ({
-    ...unit,
-    requirements: affinity.effectiveRequirements(unit.name) ?? unit.requirements,
-  }))
+  return units.map((unit) => {
+    const requirements = affinity.effectiveRequirements(unit.name) ?? unit.requirements
+    return requirements === unit.requirements ? unit : { ...unit, requirements }
+  })
 }
