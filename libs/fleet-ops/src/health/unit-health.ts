@@ -3,7 +3,7 @@
  * `healthyUnitStates`; a combination that no rule here knows counts as `stopped`. Pure.
  */
 import type { FleetMachine, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
-import { groupBy } from '@cluster/prelude'
+import { getOrCreate, groupBy } from '@cluster/prelude'
 import { computeTargetUnits, isTargetState } from '@cluster/scheduler'
 import { hashOptions, parseBoolean, triggeredUnitName, type UnitOption } from '@cluster/unit-file'
 import { isGlobalUnit, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
@@ -62,31 +62,32 @@ type UnitFacts = Pick<ClusterFacts, 'units' | 'states' | 'machines' | 'anomalies
 /** One entry for each unit and machine, and at least one for each unit. */
 export function classifyUnits(facts: UnitFacts): readonly UnitHealth[] {
   const { units, states, machines, anomalies } = facts
-  const statesByUnit = new Map<string, Map<string, FleetUnitState>>()
-  for (const state of states)
-    statesByUnit.set(state.name, (statesByUnit.get(state.name) ?? new Map()).set(state.machineId, state))
+  const statesByUnit = groupBy(states, ({ name }) => name)
+  const stateOn = indexStates(statesByUnit)
   const stale = new Set(anomalies?.staleMachines)
-  const globalMachines = machinesOfGlobalUnits(facts, statesByUnit)
+  const globalMachines = machinesOfGlobalUnits(facts, stateOn)
   const triggers = groupBy(units, ({ name, options }) => triggeredUnitName(name, options) ?? '')
   const hasActiveTrigger = ({ name, machineId }: FleetUnitState): boolean =>
-    (triggers.get(name) ?? []).some(
-      (trigger) => statesByUnit.get(trigger.name)?.get(machineId)?.activeState === 'active',
-    )
+    (triggers.get(name) ?? []).some((trigger) => stateOn(trigger.name, machineId)?.activeState === 'active')
 
-  const strays = (name: string, expected: ReadonlySet<string>): readonly UnitHealth[] =>
-    [...(statesByUnit.get(name)?.values() ?? [])]
-      .filter((state) => !expected.has(state.machineId) && isActiveOrChanging(state))
+  const strays = (name: string, expected: readonly string[] = []): readonly UnitHealth[] => {
+    const all = statesByUnit.get(name) ?? []
+    if (all.length === 1 && all[0]?.machineId === expected[0]) return []
+    const wanted = new Set(expected)
+    return all
+      .filter((state) => !wanted.has(state.machineId) && isActiveOrChanging(state))
       .map((state) => ({ name, health: 'stray', machineId: state.machineId, state }))
+  }
 
   const classify = (unit: FleetUnit): readonly UnitHealth[] => {
     const { name, targetState, machineId: placedOn = '' } = unit
     if (targetState !== undefined && !isTargetState(targetState)) return [{ name, health: 'unreadable' }]
-    if (!isWanted(unit)) return [{ name, health: 'inactive' }, ...strays(name, new Set())]
+    if (!isWanted(unit)) return [{ name, health: 'inactive' }, ...strays(name)]
     const { isGlobal } = traitsOf(unit)
     // A unit that fits nowhere else stays assigned to its lost machine.
     const expected = isGlobal ? (globalMachines.get(name) ?? []) : machines.has(placedOn) ? [placedOn] : []
     const onMachines = expected.map((machineId): UnitHealth => {
-      const state = statesByUnit.get(name)?.get(machineId)
+      const state = stateOn(name, machineId)
       const health = stale.has(machineId)
         ? 'unknown'
         : state === undefined
@@ -94,14 +95,32 @@ export function classifyUnits(facts: UnitFacts): readonly UnitHealth[] {
           : healthOfState(unit, state, hasActiveTrigger)
       return { name, health, machineId, isGlobal, state }
     })
-    const unplaced: readonly UnitHealth[] = expected.length === 0 ? [{ name, health: 'waiting' }] : []
-    return [...unplaced, ...onMachines, ...strays(name, new Set(expected))]
+    if (expected.length === 0) onMachines.push({ name, health: 'waiting' })
+    onMachines.push(...strays(name, expected))
+    return onMachines
   }
 
   const unreadable = (anomalies?.unreadableUnits ?? []).map(({ name }): UnitHealth => ({ name, health: 'unreadable' }))
-  const known = new Set([...units, ...unreadable].map(({ name }) => name))
-  const unknown = [...statesByUnit.keys()].filter((name) => !known.has(name))
-  return [...units.flatMap(classify), ...unreadable, ...unknown.flatMap((name) => strays(name, new Set()))]
+  // A console classifies 10,000 units several times a second, and `flatMap` takes twice as long as this loop.
+  const healths: UnitHealth[] = []
+  for (const unit of units) for (const health of classify(unit)) healths.push(health)
+  for (const { name } of [...units, ...unreadable]) statesByUnit.delete(name)
+  return healths.concat(
+    unreadable,
+    [...statesByUnit.keys()].flatMap((name) => strays(name)),
+  )
+}
+
+type StateLookup = (unit: string, machineId: string) => FleetUnitState | undefined
+
+/** Most units have one state. Only the others get an index by machine. */
+function indexStates(statesByUnit: ReadonlyMap<string, readonly FleetUnitState[]>): StateLookup {
+  const indexes = new Map<string, ReadonlyMap<string, FleetUnitState>>()
+  return (unit, machineId) => {
+    const all = statesByUnit.get(unit) ?? []
+    if (all.length < 2) return all[0]?.machineId === machineId ? all[0] : undefined
+    return getOrCreate(indexes, unit, () => new Map(all.map((state) => [state.machineId, state]))).get(machineId)
+  }
 }
 
 const isWanted = ({ targetState }: FleetUnit): boolean => targetState === 'launched' || targetState === 'loaded'
@@ -144,7 +163,7 @@ function healthOfState(
 /** For each wanted global unit, the machines whose agents should have it. */
 function machinesOfGlobalUnits(
   { units, machines }: UnitFacts,
-  statesByUnit: ReadonlyMap<string, ReadonlyMap<string, FleetUnitState>>,
+  stateOn: StateLookup,
 ): ReadonlyMap<string, readonly string[]> {
   const globals = toSchedulerUnits(units.filter((unit) => isWanted(unit) && traitsOf(unit).isGlobal))
   const found = new Map(globals.map(({ name }): [string, string[]] => [name, []]))
@@ -157,7 +176,7 @@ function machinesOfGlobalUnits(
   for (const machine of machines.values()) {
     const fitting = targetsOf(machine, [])
     // A scheduled unit may conflict with a global one. Checking that is costly, and only matters if one is missing.
-    const isComplete = fitting.every((name) => statesByUnit.get(name)?.has(machine.id))
+    const isComplete = fitting.every((name) => stateOn(name, machine.id) !== undefined)
     for (const name of isComplete ? fitting : targetsOf(machine, placed.get(machine.id) ?? []))
       found.get(name)?.push(machine.id)
   }
