@@ -1,0 +1,61 @@
+import './filter-field.css'
+import { useEffect, useRef, useState } from 'react'
+import { Icon } from './icon.tsx'
+import { useKey } from './use-key.ts'
+
+type FilterFieldProps = {
+  readonly label: string
+  /** An example of a filter. */
+  readonly placeholder: string
+  /** From the address; `undefined` is the empty filter. */
+  readonly value: string | undefined
+  readonly onChange: (value: string | undefined) => void
+}
+
+/** The filter of a list. `/` focuses it, Escape clears it, and Enter or the down arrow go on to the list. */
+export function FilterField({ label, placeholder, value = '', onChange }: FilterFieldProps) {
+  const input = useRef<HTMLInputElement>(null)
+  // The address follows the keys with a delay. Its echoes must not overwrite what has been typed since.
+  const [text, setText] = useState(value)
+  const unechoed = useRef<string[]>([])
+  useEffect(() => {
+    const index = unechoed.current.lastIndexOf(value)
+    unechoed.current = index === -1 ? [] : unechoed.current.slice(index + 1)
+    if (index === -1) setText(value)
+  }, [value])
+  const change = (next: string): void => {
+    unechoed.current.push(next)
+    setText(next)
+    onChange(next || undefined)
+  }
+  useKey('/', () => {
+    input.current?.focus()
+    input.current?.select()
+  })
+  return (
+    <label className="filter-field input">
+      <Icon name="search" />
+      <input
+        ref={input}
+        type="search"
+        aria-label={label}
+        aria-keyshortcuts="/"
+        placeholder={placeholder}
+        value={text}
+        spellCheck={false}
+        autoCapitalize="off"
+        autoComplete="off"
+        onChange={({ target }) => change(target.value)}
+        onKeyDown={(event) => {
+          if (event.key === 'Escape' && text !== '') change('')
+          else if (event.key === 'Escape') input.current?.blur()
+          else if (event.key === 'Enter' || event.key === 'ArrowDown')
+            document.querySelector<HTMLElement>('.table')?.focus()
+          else return
+          event.preventDefault()
+        }}
+      />
+      {text === '' && <kbd>/</kbd>}
+    </label>
+  )
+}
