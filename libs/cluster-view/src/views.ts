@@ -1,5 +1,6 @@
 /** All views by name. A subscriber gets the types of queries and values from this table. */
 import type { View } from './view.ts'
+import { machineMapView } from './views/machine-map.ts'
 import { connectionView, navigationView } from './views/navigation.ts'
 
 export const views = {
@@ -7,6 +8,7 @@ export const views = {
   navigation: navigationView,
 
   // Overview and machines
+  machineMap: machineMapView,
 
   // One unit
 

@@ -1,0 +1,10 @@
+/** Names and counts as a user interface shows them. */
+
+/** A unit's name without the suffix `.service`, which `fleetctl` also takes as the default. */
+export const shortUnitName = (name: string): string => name.replace(/\.service$/, '')
+
+/** A count with separators: `10,000`. */
+export const formatCount: (count: number) => string = new Intl.NumberFormat('en').format
+
+/** A count with its noun: `1 machine`, `1,000 machines`. */
+export const countOf = (count: number, noun: string): string => `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`
