@@ -1,5 +1,6 @@
 /** All views by name. A subscriber gets the types of queries and values from this table. */
-import type { View } from './view.ts'
+import { lazyView, type View } from './view.ts'
+import { eventsView } from './views/events.ts'
 import { machineMapView } from './views/machine-map.ts'
 import { connectionView, navigationView } from './views/navigation.ts'
 
@@ -17,6 +18,8 @@ export const views = {
   // Lists and search
 
   // Applications, events and the editor
+  events: eventsView,
+  history: lazyView(async () => (await import('./views/history.ts')).historyView),
 
   // Store and access
 } satisfies Record<string, View<never, unknown>>

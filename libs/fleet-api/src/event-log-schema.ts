@@ -29,6 +29,11 @@ export const eventQuery = wireObject({
   application: withOpenApiDescription('Only of this application and its units', optionalString),
   machineId: withWireName('machineID', v.optional(machineIdSchema()), 'Only those that name this machine'),
   sinceMs: withWireName('since', wholeNumber('"since" is a time in milliseconds since 1970'), 'Only from this time on'),
+  untilMs: withWireName('until', wholeNumber('"until" is a time in milliseconds since 1970'), 'Only up to this time'),
+  limit: withOpenApiDescription(
+    'Only the newest so many, and the others of the same millisecond as the oldest of them',
+    wholeNumber('"limit" is a number of events'),
+  ),
   after: withOpenApiDescription(
     'The cursor of an earlier reply. Waits up to 5 s, and returns all events of the subjects that have new ones',
     wholeNumber('"after" is the cursor of an earlier reply'),
@@ -40,6 +45,10 @@ export type EventQuery = DecodedValue<typeof eventQuery>
 
 export const eventList = wireObject({
   events: withOpenApiDescription('Oldest first', v.array(recordedEvent)),
-  isTruncated: withWireName('truncated', v.optional(v.literal(true)), 'Only the newest 10,000 are listed'),
+  isTruncated: withWireName(
+    'truncated',
+    v.optional(v.literal(true)),
+    'Older ones are left out: by limit, or beyond 10,000',
+  ),
   cursor: v.number(),
 })

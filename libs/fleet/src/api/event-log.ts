@@ -24,8 +24,13 @@ export const listEvents: RouteHandler<'listEvents'> = async (context, { input: q
   const changes = after === undefined || after > revision ? undefined : await readChanges(context, after, signal)
   const logs = changes?.logs ?? (await readLogs(context, query, signal))
   const events = logs.flatMap((log) => selectEvents(log, query)).sort((one, other) => one.atMs - other.atMs)
-  const isTruncated = events.length > listedMax || undefined
-  return { events: events.slice(-listedMax), isTruncated, cursor: changes?.revision ?? revision }
+  const oldestMs = events.at(-(query.limit || listedMax))?.atMs ?? 0
+  const listed = events.filter(({ atMs }) => atMs >= oldestMs).slice(-listedMax)
+  return {
+    events: listed,
+    isTruncated: listed.length < events.length || undefined,
+    cursor: changes?.revision ?? revision,
+  }
 }
 
 async function readLogs({ registry: { eventLog } }: ApiContext, { unit }: EventQuery, signal: AbortSignal) {
@@ -59,13 +64,13 @@ async function readChanges({ registry, clock }: ApiContext, after: number, signa
 
 function selectEvents(log: StoredEventLog, query: EventQuery): readonly RecordedEvent[] {
   const { subjectKind, subject, application, events } = log
-  const { unit, machineId, sinceMs = 0 } = query
+  const { unit, machineId, sinceMs = 0, untilMs = Infinity } = query
   const owner = subjectKind === 'application' ? subject : application
   if (unit !== undefined && !(subjectKind === 'unit' && [subject, groupOf(subject)].includes(unit))) return []
   if (query.application !== undefined && owner !== query.application) return []
   const isOfMachine = machineId === undefined || (subjectKind === 'machine' && subject === machineId)
   return events
-    .filter((event) => lastTimeOf(event) >= sinceMs)
+    .filter((event) => lastTimeOf(event) >= sinceMs && event.atMs <= untilMs)
     .filter((event) => isOfMachine || event.machineId === machineId || event.text.includes(machineId))
     .map((event) => ({ ...event, subjectKind, subject, application }))
 }

@@ -1,0 +1,106 @@
+/** The event log, newest first: one page of it, which follows new events. */
+import type { RecordedEvent } from '@cluster/fleet-api/browser'
+import { followEvents, machineArgument, shellQuoted } from '@cluster/fleet-ops'
+import type { Cluster } from '../cluster.ts'
+import type { View } from '../view.ts'
+import { type EventRow, eventKey, toEventRow } from './event-row.ts'
+
+/** Where a page begins: at the events of `untilMs`, without the first `skip` of them. Many events share one time. */
+type EventCursor = { readonly untilMs: number; readonly skip: number }
+
+/** All given conditions must hold. */
+type EventsQuery = {
+  /** A unit, or a template for its instances. */
+  readonly unit?: string | undefined
+  readonly application?: string | undefined
+  /** A full ID. */
+  readonly machine?: string | undefined
+  /** Words that must all occur in a row. */
+  readonly text?: string | undefined
+  /** Only failures and waits. */
+  readonly isProblem?: boolean | undefined
+  /** The size of the page; at most 200. */
+  readonly limit: number
+  /** Absent for the newest page. */
+  readonly from?: EventCursor | undefined
+}
+
+type EventsValue = {
+  readonly rows: readonly EventRow[]
+  /** The next page, if there is one. */
+  readonly older: EventCursor | undefined
+  readonly command: string
+}
+
+const limitMax = 200
+/** fleetd lists at most this many events at once. A search reads that many for each page. */
+const listedMax = 10_000
+
+export const eventsView: View<EventsQuery, EventsValue> = async function* ({ fleet, clock, signal, clusters }, query) {
+  const { unit, application, machine, text = '', isProblem = false, from } = query
+  const [limit, skip] = [Math.min(query.limit, limitMax), from?.skip ?? 0]
+  const words = text.toLowerCase().split(/\s+/).filter(Boolean)
+  const isSearch = isProblem || words.length > 0
+  const keptMax = skip + limit + 1
+  const matches = (row: EventRow): boolean => {
+    const line = `${row.subject.label}${row.text} ${row.subject.name} ${row.detail} ${row.application}/`.toLowerCase()
+    return (!isProblem || row.tone === 'failed' || row.tone === 'waiting') && words.every((word) => line.includes(word))
+  }
+  const batches = followEvents(
+    { fleet, clock, signal },
+    { unit, application, machineId: machine, untilMs: from?.untilMs, limit: isSearch ? undefined : keptMax },
+  )
+  const first = (await batches.next()).value ?? []
+  const unsearched = first.length >= listedMax ? first[0] : undefined
+  let arrived = [first]
+  let failure: { readonly error: unknown } | undefined
+  const receive = async (): Promise<void> => {
+    for await (const batch of batches) arrived.push(batch)
+  }
+  receive().catch((error: unknown) => {
+    failure = { error }
+  })
+
+  let kept: readonly RecordedEvent[] = []
+  for await (const cluster of clusters()) {
+    if (failure !== undefined) throw failure.error
+    const added = arrived.flat().filter((event) => !isSearch || matches(toEventRow(event, cluster)))
+    arrived = []
+    if (added.length > 0) kept = mergeEvents(kept, added).slice(0, keptMax)
+    const next = kept[skip + limit]
+    yield {
+      rows: kept.slice(skip, skip + limit).map((event) => toEventRow(event, cluster)),
+      older:
+        next === undefined
+          ? unsearched && { untilMs: unsearched.atMs - 1, skip: 0 }
+          : { untilMs: next.atMs, skip: skip + limit - kept.findIndex(({ atMs }) => atMs === next.atMs) },
+      command: commandOf(query, cluster),
+    }
+  }
+}
+
+/** @param known newest first @param added oldest first; an event that has repeated replaces its earlier entry */
+function mergeEvents(known: readonly RecordedEvent[], added: readonly RecordedEvent[]): readonly RecordedEvent[] {
+  const byKey = new Map(known.toReversed().map((event) => [eventKey(event), event]))
+  for (const event of added) {
+    const key = eventKey(event)
+    // fleetd has turned the last entry of one machine into the count for several.
+    const replaced = event.isOnManyMachines && !byKey.has(key) && [...byKey.keys()].findLast((it) => it.startsWith(key))
+    if (replaced) byKey.delete(replaced)
+    byKey.set(key, event)
+  }
+  // The order within one millisecond must not depend on the arrival, because a cursor counts in it.
+  const subjectOf = ({ subjectKind, subject }: RecordedEvent): string => `${subjectKind} ${subject}`
+  return [...byKey.values()]
+    .reverse()
+    .sort((one, other) => other.atMs - one.atMs || subjectOf(one).localeCompare(subjectOf(other), 'en'))
+}
+
+const commandOf = ({ unit, application, machine }: EventsQuery, { machines }: Cluster): string =>
+  [
+    'fleetctl events --follow',
+    machine && `--machine ${shellQuoted(machines.has(machine) ? machineArgument(machine, machines) : machine)}`,
+    unit ? shellQuoted(unit) : application && shellQuoted(`${application}/`),
+  ]
+    .filter(Boolean)
+    .join(' ')

@@ -1,0 +1,89 @@
+/** The revisions of an application, newest first, and the changed lines of one of them. */
+import type { ApplicationHistoryEntry } from '@cluster/fleet-api/browser'
+import { joinTruncated, type OpsContext, readSourceChange } from '@cluster/fleet-ops'
+import type { Cluster } from '../cluster.ts'
+import { formatAge } from '../format-age.ts'
+import type { Status } from '../status.ts'
+import { diffTexts, type TextDiff } from '../text-diff.ts'
+import type { View } from '../view.ts'
+
+type HistoryQuery = {
+  readonly application: string
+  /** The revision whose changes are wanted. Default: none. */
+  readonly revision?: number | undefined
+}
+
+type FileChange = { readonly heading: string; readonly diff: TextDiff }
+
+type HistoryValue = {
+  /** Empty if the application does not exist. */
+  readonly revisions: readonly ReturnType<typeof toRevisionRow>[]
+  /** The files in which `revision` differs from the one before. */
+  readonly changes:
+    | { readonly revision: number; readonly files: readonly FileChange[]; readonly omitted: number }
+    | undefined
+  readonly command: string
+}
+
+const filesMax = 20
+/** For all files of a revision together. */
+const linesMax = 400
+
+const outcomes: ReadonlyMap<string | undefined, Status> = new Map([
+  ['done', { tone: 'ok', word: 'Done' }],
+  ['rolled-back', { tone: 'waiting', word: 'Rolled back' }],
+  ['halted', { tone: 'failed', word: 'Halted' }],
+  ['superseded', { tone: 'idle', word: 'Superseded' }],
+])
+
+export const historyView: View<HistoryQuery, HistoryValue> = async function* (context, { application, revision }) {
+  const { fleet, signal, clusters } = context
+  let readAt: string | undefined
+  let history: readonly ApplicationHistoryEntry[] = []
+  let changes: HistoryValue['changes']
+  for await (const cluster of clusters()) {
+    const status = cluster.details.applications.find(({ name }) => name === application)
+    const version = JSON.stringify([status?.newest, status?.state, status?.good])
+    if (version !== readAt) {
+      const answer = await fleet.applicationHistory(application, signal)
+      history = answer === 'no-such-application' ? [] : answer
+      const entry = history.find(({ number }) => number === revision)
+      changes = entry && (await readChanges(context, entry))
+      readAt = version
+    }
+    yield {
+      revisions: history.map((entry) => toRevisionRow(entry, status?.wanted, cluster)).reverse(),
+      changes,
+      command: `fleetctl history ${application}/${changes === undefined ? '' : ` ${revision}`}`,
+    }
+  }
+}
+
+function toRevisionRow(entry: ApplicationHistoryEntry, wanted: number | undefined, cluster: Cluster) {
+  const { number, atMs, user, cause, outcome, failure, sources } = entry
+  const paths = sources.map(({ path }) => path)
+  const status: Status = outcomes.get(outcome) ?? { tone: 'progress', word: 'Under way' }
+  return {
+    number,
+    status,
+    atMs,
+    age: formatAge(cluster.nowMs - atMs),
+    summary: `${cause} by ${user}`,
+    files: joinTruncated(paths, 3),
+    failure: failure && cluster.withLabels(`${failure.unit}: ${failure.text}`),
+    /** The members have it, or are to get it. */
+    isWanted: number === wanted,
+  }
+}
+
+async function readChanges(context: OpsContext, { number, sources }: ApplicationHistoryEntry) {
+  const files: FileChange[] = []
+  let linesLeft = linesMax
+  for (const source of sources.slice(0, filesMax)) {
+    const { heading, texts, binary } = await readSourceChange(context, source)
+    const diff = texts ? diffTexts(...texts, linesLeft) : { lines: [], added: 0, removed: 0, note: binary }
+    linesLeft -= diff.lines.length
+    files.push({ heading, diff })
+  }
+  return { revision: number, files, omitted: sources.length - files.length }
+}
