@@ -1,6 +1,9 @@
 /** All views by name. A subscriber gets the types of queries and values from this table. */
 import { lazyView, type View } from './view.ts'
+
 import { eventsView } from './views/events.ts'
+
+import { lossesView } from './views/losses.ts'
 import { machineMapView } from './views/machine-map.ts'
 import { connectionView, navigationView } from './views/navigation.ts'
 
@@ -14,6 +17,8 @@ export const views = {
   // One unit
 
   // What if, and actions
+  whatIf: lazyView(async () => (await import('./views/what-if.ts')).whatIfView),
+  losses: lossesView,
 
   // Lists and search
 

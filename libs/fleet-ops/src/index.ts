@@ -150,6 +150,8 @@ export {
   type MachinePlacementReason,
   type PlacementReasonGroup,
 } from './explain/machine-reasons.ts'
+export { planQuestions, type QuestionScenario } from './explain/plan-questions.ts'
+export { parseQuestions, type Question, type QuestionKind, renderQuestions } from './explain/questions.ts'
 export { renderFailureDetails, renderFailureReasons } from './explain/reason-text.ts'
 export { runCooperatively } from './explain/run-cooperatively.ts'
 export {

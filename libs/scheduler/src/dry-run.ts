@@ -31,8 +31,17 @@ export type DryRun = ReplanResult & {
   }[]
 }
 
-/** Plans the changes and restores the model afterwards. @param plan plans the model's current state */
-export function dryRun(model: ClusterModel, changes: readonly ClusterChange[], plan: () => ReplanResult): DryRun {
+/**
+ * Plans the changes and restores the model afterwards.
+ * @param plan plans the model's current state
+ * @param read is called while the model has the changes; its result is returned
+ */
+export function dryRun<Result>(
+  model: ClusterModel,
+  changes: readonly ClusterChange[],
+  plan: () => ReplanResult,
+  read: (outcome: DryRun) => Result,
+): Result {
   const { dirty, machines, stored, units } = model
   const { review } = dirty
   const orphans = [...stored.orphans]
@@ -60,8 +69,9 @@ export function dryRun(model: ClusterModel, changes: readonly ClusterChange[], p
   }
   for (const [name, from] of named) noteMove(units.byName(name), from)
   for (const [entry, from] of storedBefore) if (!named.has(entry.unit.name)) noteMove(entry, from)
-  const answer = { ...replan, moves, loads: changedLoads(loadsBefore, model) }
+  const outcome = { ...replan, moves, loads: changedLoads(loadsBefore, model) }
   machines.trackLoads(undefined)
+  const answer = read(outcome)
 
   for (const change of back.toReversed()) model.apply(change)
   for (const [entry, machine] of storedBefore) if (!named.has(entry.unit.name)) restore(model, entry, machine)

@@ -28,6 +28,11 @@ export type Planner = {
   readonly applyAll: (changes: Iterable<ClusterChange>) => ReplanResult
   /** Dry run: returns what `applyAll` would, with the moves and loads, and leaves the planner unchanged. */
   readonly attempt: (changes: readonly ClusterChange[]) => DryRun
+  /**
+   * Like `attempt`, but returns the result of `read`, during which the planner answers as if the changes were made.
+   * This avoids a copy of the planner. `read` must not throw, and must not apply or attempt changes.
+   */
+  readonly inspect: <Result>(changes: readonly ClusterChange[], read: (outcome: DryRun) => Result) => Result
   /** Plans another round without any change, for policies that plan one round at a time. */
   readonly round: () => ReplanResult
   /** The unit, with its machine after all planned tasks. */
@@ -96,14 +101,16 @@ function plannerOn(model: ClusterModel, firstTasks: readonly EngineTask[]): Plan
     isReviewQueuePruned = false
     return replan
   }
+  const inspect: Planner['inspect'] = (changes, read) => {
+    pruneOnce()
+    return dryRun(model, changes, planOnly, read)
+  }
   return {
     firstPlan: resultOf(firstTasks),
     apply: (change) => planAfter([change]),
     applyAll: planAfter,
-    attempt(changes) {
-      pruneOnce()
-      return dryRun(model, changes, planOnly)
-    },
+    attempt: (changes) => inspect(changes, (outcome) => outcome),
+    inspect,
     round: () => planAfter([]),
     unitByName(name) {
       const entry = units.byName(name)

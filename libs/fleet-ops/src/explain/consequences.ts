@@ -7,10 +7,9 @@ import {
   machineDrainChanges,
   machineLossChanges,
   type Planner,
-  plannerAfterChanges,
 } from '@cluster/scheduler'
 import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
-import { createUnitSourceLookup, type UnitSource } from '../files/unit-source.ts'
+import { createUnitSourceLookup, type UnitSource, type UnitSourceLookup } from '../files/unit-source.ts'
 import { groupPlacementReasons, listPlacementReasons, type PlacementReasonGroup } from './machine-reasons.ts'
 import { findUnitsWithData, type UnprotectedUnit } from './unit-data.ts'
 
@@ -34,6 +33,8 @@ export type ClusterLoadSummary = {
 
 export type PlacementImpact = {
   readonly moves: DryRun['moves']
+  /** The engine's tasks, by which the brake decides. */
+  readonly tasks: DryRun['tasks']
   /** Moving units that have exited by themselves. They are not run again on their new machine. */
   readonly ended: readonly string[]
   /** Moving units with data and without `Sticky=`. Their data stays on their present machine. */
@@ -52,9 +53,6 @@ export type PlacementImpact = {
   readonly after: ClusterLoadSummary
 }
 
-/** Explain at most this many units, because each explanation checks every machine. The rest are only named. */
-const explainedMax = 200
-
 /** Hypothetical changes to a cluster. `planWhatIf` builds them from a `what-if` request. */
 export type WhatIfScenario = {
   readonly changes: readonly ClusterChange[]
@@ -62,6 +60,8 @@ export type WhatIfScenario = {
   readonly drained?: readonly string[] | undefined
   /** Texts of new or edited units, by name, so that reasons can cite their lines. */
   readonly sources?: ReadonlyMap<string, UnitSource> | undefined
+  /** Explain at most this many units, because each explanation checks every machine. The rest are only named. Default 200. */
+  readonly explainedMax?: number | undefined
 }
 
 /**
@@ -72,7 +72,7 @@ export type WhatIfScenario = {
  */
 export function predictPlacementImpact(
   planner: Planner,
-  { changes, drained = [], sources = new Map() }: WhatIfScenario,
+  { changes, drained = [], sources = new Map(), explainedMax = 200 }: WhatIfScenario,
   snapshot: ClusterSnapshot,
   given?: DryRun,
 ): PlacementImpact {
@@ -84,21 +84,23 @@ export function predictPlacementImpact(
   const globals = changes.flatMap((change) =>
     change.kind === 'put-unit' && change.unit.requirements.global ? [change.unit.name] : [],
   )
-  const isAfterAsked = unplaced.length > 0 || globals.length > 0
-  const after = isAfterAsked ? plannerAfterChanges(planner, changes) : planner
+  const readAfter = () => ({
+    unplaced: explained(planner, unplaced, createUnitSourceLookup(snapshot, sources), explainedMax),
+    globals: globals.map((unit) => ({ unit, machines: fitting(planner, unit) })),
+  })
   const ended = new Set(snapshot.states.flatMap(({ name, report }) => (report?.hasEnded === true ? [name] : [])))
   const withData = findUnitsWithData(snapshot)
   return {
     moves: attempt.moves,
+    tasks: attempt.tasks,
     leftBehind: attempt.moves.flatMap(({ unit, from }) => {
       const found = withData.get(unit)
       return found?.kind === 'unprotected' && found.machine === from ? found : []
     }),
     ended: attempt.moves.flatMap(({ unit }) => (ended.has(unit) ? [unit] : [])),
-    unplaced: explained(after, unplaced, snapshot, sources),
+    ...(unplaced.length + globals.length > 0 ? planner.inspect(changes, readAfter) : readAfter()),
     placed: attempt.noLongerUnplaced,
     stillUnplaced: planner.unplaced().filter((unit) => !gone.has(unit)),
-    globals: globals.map((unit) => ({ unit, machines: fitting(after, unit) })),
     loads: loads.map(({ machine, before, after: then }) => ({ machine, before: before ?? null, after: then ?? null })),
     ...summaries(planner, loads),
   }
@@ -106,7 +108,12 @@ export function predictPlacementImpact(
 
 /** Machines that are being drained already. The scenario may make room for their remaining units. */
 function drainingBeside(changes: readonly ClusterChange[], { state }: ClusterSnapshot): readonly string[] {
-  const named = new Set(changes.flatMap((change) => (change.kind === 'remove-machine' ? [change.machine] : [])))
+  const named = new Set(
+    changes.flatMap((change) => {
+      if (change.kind === 'remove-machine') return change.machine
+      return change.kind === 'put-machine' && change.machine.isDrained !== true ? change.machine.id : []
+    }),
+  )
   return state.machines.flatMap(({ id, isDrained }) => (isDrained === true && !named.has(id) ? [id] : []))
 }
 
@@ -130,10 +137,9 @@ const fitting = (planner: Planner, unit: string): readonly string[] => {
 function explained(
   after: Planner,
   units: readonly string[],
-  snapshot: ClusterSnapshot,
-  given: ReadonlyMap<string, UnitSource>,
+  sources: UnitSourceLookup,
+  explainedMax: number,
 ): readonly UnplacedUnit[] {
-  const sources = createUnitSourceLookup(snapshot, given)
   return units.map((unit, index) => {
     const home = after.unitByName(unit)?.constraints?.home?.machine
     if (index >= explainedMax) return { unit, home, lines: [], reasons: [] }

@@ -101,7 +101,8 @@ function planSets(which: LossScenarioSelector, machines: readonly Machine[]): Re
   return ok({ kind: 'sets', sets })
 }
 
-function newIds(count: number, machines: ReadonlySet<string>): readonly string[] {
+/** Placeholder IDs for added machines. */
+export function newIds(count: number, machines: ReadonlySet<string>): readonly string[] {
   const ids: string[] = []
   for (let number = 1; ids.length < count; number++) {
     const id = `new-machine-${String(number).padStart(String(count).length, '0')}`
@@ -138,7 +139,7 @@ function planUnits(
 }
 
 /** The changes for new, edited and removed units, and for the others whose implicit `MachineOf=` or home they alter. */
-function unitChanges(
+export function unitChanges(
   planner: Planner,
   snapshot: ClusterSnapshot,
   put: readonly FleetUnit[],

@@ -1,0 +1,91 @@
+/** What the loss of machines would do to the store, the brake and the engine's leader. */
+import { canAcknowledge, failureTolerance } from '@cluster/fleet-api/browser'
+import { findStoreMembers, pluralize } from '@cluster/fleet-ops'
+import {
+  applyRescheduleBrake,
+  createPlanner,
+  defaultBrakePolicy,
+  type EngineTask,
+  type Planner,
+} from '@cluster/scheduler'
+import type { Cluster } from './cluster.ts'
+import type { Tone } from './status.ts'
+
+/** A consequence other than the move of a unit, as a sentence. */
+export type Effect = {
+  readonly kind: 'store' | 'brake' | 'leader' | 'data' | 'units'
+  readonly tone: Tone
+  readonly text: string
+}
+
+/** The effect on the store; `undefined` if none of the machines has a member that works. Its tone is `failed` without a quorum. */
+export function storeEffect({ details: { store }, machines }: Cluster, lost: readonly string[]): Effect | undefined {
+  if (store === undefined) return undefined
+  const gone = new Set(lost.flatMap((id) => findStoreMembers(id, store, machines)))
+  if (![...gone].some((member) => member.votes && canAcknowledge(member))) return undefined
+  const members = store.members.map((member) => (gone.has(member) ? { ...member, behind: undefined } : member))
+  const voters = members.filter(({ votes }) => votes)
+  const left = `${voters.filter(canAcknowledge).length} of ${pluralize(voters.length, 'member')}`
+  const mayFail = failureTolerance(members)
+  if (mayFail < 0) {
+    const text = `The store would have ${left}, and no quorum. Units on other machines keep running, but nothing can move or be changed.`
+    return { kind: 'store', tone: 'failed', text }
+  }
+  const text = `The store goes on with ${left}, and may lose ${mayFail === 0 ? 'no' : mayFail} more.`
+  return { kind: 'store', tone: mayFail === 0 ? 'waiting' : 'ok', text }
+}
+
+/** Whether the brake would keep the units on the lost machines. Moves of the last minute are not known here. */
+export function brakeEffect(
+  cluster: Cluster,
+  lost: readonly string[],
+  tasks: readonly EngineTask[],
+): Effect | undefined {
+  const { details, machines, units, nowMs } = cluster
+  const policy = defaultBrakePolicy
+  if (!lost.some((id) => cluster.unitsOn(id).length > 0)) return undefined
+  const until = 'until the machines return, or an admin releases it'
+  if (details.brake?.kind === 'held')
+    return {
+      kind: 'brake',
+      tone: 'waiting',
+      text: `The brake holds already, and would hold these units too, ${until}.`,
+    }
+  const lostAtMs = new Map(lost.map((id) => [id, nowMs]))
+  for (const { id, state, downSinceMs } of machines.values())
+    if (state === 'lost' && downSinceMs !== undefined) lostAtMs.set(id, downSinceMs)
+  const decision = applyRescheduleBrake(
+    // Units that leave a drained machine are not counted.
+    tasks.filter(({ machine }) => lostAtMs.has(machine)),
+    {
+      nowMs,
+      placedUnits: [...units.values()].filter(({ machineId }) => machineId !== undefined).length,
+      liveMachines: new Set([...cluster.upMachines().keys()].filter((id) => !lostAtMs.has(id))),
+      history: { lostAtMs, movedAtMs: [] },
+    },
+    policy,
+  )
+  if (decision.kind === 'allowed') return undefined
+  const { wouldMove, allowed, placedUnits } = decision.reason
+  const text = `The brake would hold: ${wouldMove} of ${placedUnits} units would move at once, and it allows ${allowed}. They stay ${until}.`
+  return { kind: 'brake', tone: 'waiting', text }
+}
+
+export function leaderEffect({ details, label }: Cluster, lost: readonly string[]): Effect | undefined {
+  const leader = details.engine?.machineId
+  if (leader === undefined || !lost.includes(leader)) return undefined
+  return { kind: 'leader', tone: 'idle', text: `${label(leader)} leads the engine; another member takes over first.` }
+}
+
+const heldPlanners = new WeakMap<object, Planner>()
+
+/** A planner that, like the engine, leaves units on the lost machines for which the brake holds. */
+export function plannerWithBrake(cluster: Cluster): Planner {
+  const [planner, { brake }] = [cluster.planner(), cluster.details]
+  if (brake?.kind !== 'held') return planner
+  const { state } = cluster.snapshot()
+  const unconfirmedMachines = [...(state.unconfirmedMachines ?? []), ...brake.lostMachines]
+  const held = heldPlanners.get(state) ?? createPlanner({ ...state, unconfirmedMachines }, planner.policy)
+  heldPlanners.set(state, held)
+  return held
+}

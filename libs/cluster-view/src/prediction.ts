@@ -1,0 +1,205 @@
+/** Predicts the answer to a stack of questions, in sentences and bounded lists. What if and the confirmations show it. */
+import {
+  groupBy,
+  joinTruncated,
+  type PlacementImpact,
+  type PlacementReasonGroup,
+  pluralize,
+  predictPlacementImpact,
+  type QuestionScenario,
+  type UnplacedUnit,
+} from '@cluster/fleet-ops'
+import { hasMetadata } from '@cluster/scheduler'
+import { type Cluster, compareNames } from './cluster.ts'
+import { brakeEffect, type Effect, leaderEffect, plannerWithBrake, storeEffect } from './loss-effects.ts'
+import type { Tone } from './status.ts'
+
+/** `from` and `to` are machine IDs. `from` is where the event stream has the unit; it is absent for a waiting one. */
+export type PredictedMove = {
+  readonly unit: string
+  readonly from: string | undefined
+  readonly to: string
+  readonly fromLabel: string | undefined
+  readonly toLabel: string
+  /** The unit would move only after the brake is released, or the store has a quorum again. */
+  readonly isHeld: boolean
+}
+
+export type PredictedWait = {
+  readonly unit: string
+  /** The ID of the machine that has the unit now. */
+  readonly machine: string | undefined
+  /** That machine is drained, so the unit keeps running there. */
+  readonly stays: boolean
+  /** Each with the deciding line. Only the first few units are explained. */
+  readonly reasons: readonly { readonly text: string; readonly line: string | undefined }[]
+}
+
+/** The first entries of a list, and its length. */
+export type Bounded<Item> = { readonly count: number; readonly items: readonly Item[] }
+
+export type Prediction = {
+  /** The most important consequence, as a clause: `2 units have no place`. */
+  readonly verdict: string
+  readonly tone: Tone
+  /** The other counts, as sentences. */
+  readonly detail: string
+  readonly effects: readonly Effect[]
+  readonly moves: Bounded<PredictedMove>
+  readonly unplaced: Bounded<PredictedWait>
+  /** Units that have no machine now, and would have none. */
+  readonly stillWaiting: Bounded<string>
+}
+
+const explainedMax = 6
+
+export const bounded = <Item>(all: readonly Item[], limit: number): Bounded<Item> => ({
+  count: all.length,
+  items: all.slice(0, limit),
+})
+
+/** Predicts a scenario. Its lists are complete; cut them before they leave the worker. */
+export function predict(cluster: Cluster, scenario: QuestionScenario): Prediction {
+  const { units, label } = cluster
+  const { lost, drained } = scenario
+  const impact = predictPlacementImpact(plannerWithBrake(cluster), { ...scenario, explainedMax }, cluster.snapshot())
+  const store = storeEffect(cluster, lost)
+  const hasQuorum = store?.tone !== 'failed'
+  const brake = hasQuorum ? brakeEffect(cluster, lost, impact.tasks) : undefined
+  const isLost = new Set(lost)
+  const moves = impact.moves
+    .flatMap(({ unit, to }): PredictedMove | [] => {
+      // The planner takes its own earlier plan as done, so its `from` may be a place that the unit never had.
+      const from = units.get(unit)?.machineId
+      if (from === to) return []
+      const isHeld = !hasQuorum || (brake !== undefined && isLost.has(from ?? ''))
+      const toLabel = cluster.machines.has(to) ? label(to) : to
+      return { unit, from, to, fromLabel: from && label(from), toLabel, isHeld }
+    })
+    .sort((one, other) => compareNames(one.unit, other.unit))
+  const unplaced = impact.unplaced.map((each): PredictedWait => {
+    const machine = units.get(each.unit)?.machineId
+    return { unit: each.unit, machine, stays: drained.includes(machine ?? ''), reasons: reasonsOf(cluster, each) }
+  })
+  const counts = countClauses(moves, unplaced, scenario.stopped.length)
+  const [first = { tone: 'ok', text: 'no unit moves' }, ...others] = hasQuorum
+    ? counts
+    : [{ tone: 'failed', text: 'the store has no quorum, and nothing moves' } as const]
+  return {
+    verdict: first.text,
+    tone: first.tone,
+    detail: others.map(({ text }) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`).join(' '),
+    effects: [
+      store,
+      brake,
+      ...dataEffects(cluster, impact),
+      ...unitEffects(cluster, scenario, impact),
+      hasQuorum ? leaderEffect(cluster, lost) : undefined,
+    ].filter((effect) => effect !== undefined),
+    moves: bounded(moves, Infinity),
+    unplaced: bounded(unplaced, Infinity),
+    stillWaiting: bounded(impact.stillUnplaced.toSorted(compareNames), Infinity),
+  }
+}
+
+/** A prediction with at most `limit` entries in each list. */
+export const limitPrediction = (prediction: Prediction, limit: number): Prediction => ({
+  ...prediction,
+  moves: bounded(prediction.moves.items, limit),
+  unplaced: bounded(prediction.unplaced.items, limit),
+  stillWaiting: bounded(prediction.stillWaiting.items, limit),
+})
+
+/** `1 unit moves`, `2 units move`. */
+const unitsThat = (count: number, one: string, many: string): string =>
+  `${pluralize(count, 'unit')} ${count === 1 ? one : many}`
+
+/** One clause for each count that is not zero, the most important first. */
+function countClauses(moves: readonly PredictedMove[], unplaced: readonly PredictedWait[], stopped: number) {
+  const held = moves.filter(({ isHeld }) => isHeld).length
+  const placed = moves.filter(({ from }) => from === undefined).length
+  const staying = unplaced.filter(({ stays }) => stays).length
+  const [waiting, moving] = [unplaced.length - staying, moves.length - held - placed]
+  const clauses: readonly (readonly [count: number, tone: Tone, text: string])[] = [
+    [held, 'waiting', `the brake would hold ${pluralize(held, 'unit')}`],
+    [waiting, 'waiting', unitsThat(waiting, 'has no place', 'have no place')],
+    [staying, 'waiting', unitsThat(staying, 'cannot leave, and stays', 'cannot leave, and stay')],
+    [stopped, 'idle', unitsThat(stopped, 'stops', 'stop')],
+    [placed, 'ok', unitsThat(placed, 'gets a machine', 'get a machine')],
+    [moving, 'ok', unitsThat(moving, 'moves', 'move')],
+  ]
+  return clauses.flatMap(([count, tone, text]) => (count > 0 ? { tone, text } : []))
+}
+
+function reasonsOf({ withLabels, label }: Cluster, { lines, reasons }: UnplacedUnit): PredictedWait['reasons'] {
+  const isAboutPeer = ({ rule }: PlacementReasonGroup): boolean => rule === 'home' || rule === 'peer-missing'
+  // These rules exclude every machine for one cause, which `lines` names.
+  const told = lines.length > 0 ? reasons.find(isAboutPeer) : undefined
+  const byLine = groupBy(
+    told === undefined ? reasons.flatMap((group) => group.reasons) : [],
+    ({ rule, line }) => `${rule} ${line?.text}`,
+  )
+  return [
+    ...lines.map((text, at) => ({ text: withLabels(text), line: at === 0 ? told?.reasons[0].line?.text : undefined })),
+    ...byLine.map((group) => {
+      const [{ rule, text, line, machineId }] = group
+      const subject = group.length === 1 ? label(machineId) : `${group.length} machines`
+      const verb = ruleVerbs.get(rule)?.[group.length === 1 ? 0 : 1]
+      return { text: verb === undefined ? `${subject}: ${withLabels(text)}` : `${subject} ${verb}`, line: line?.text }
+    }),
+  ]
+}
+
+/** Short forms for rules whose deciding line says the rest. */
+const ruleVerbs = new Map([
+  ['cordoned', ['is cordoned', 'are cordoned']],
+  ['metadata', ['lacks the metadata', 'lack the metadata']],
+  ['conflict', ['has a conflicting unit', 'have a conflicting unit']],
+  ['port', ['has the port in use', 'have the port in use']],
+  ['machine-id', ['is not the required machine', 'are not the required machine']],
+])
+
+const namedMax = 3
+
+function dataEffects({ label }: Cluster, { leftBehind }: PlacementImpact): readonly Effect[] {
+  const texts = leftBehind
+    .slice(0, namedMax)
+    .map(
+      ({ unit, machine, data }) => `${unit} would start without its data, which stays on ${label(machine)} (${data}).`,
+    )
+  if (leftBehind.length > namedMax) texts.push(`${leftBehind.length - namedMax} more would start without their data.`)
+  return texts.map((text) => ({ kind: 'data', tone: 'waiting', text }))
+}
+
+function unitEffects(
+  cluster: Cluster,
+  scenario: QuestionScenario,
+  { ended, globals }: PlacementImpact,
+): readonly Effect[] {
+  const before = cluster.upMachines()
+  const byMetadata = scenario.machines.length === 0 ? [] : cluster.snapshot().state.units
+  const texts = [
+    ...(ended.length === 0 ? [] : [`Ended, and not run again: ${joinTruncated(ended, namedMax)}.`]),
+    ...globals.flatMap(({ unit, machines }) =>
+      scenario.stopped.includes(unit)
+        ? []
+        : `${unit} is global, and would run on ${pluralize(machines.length, 'machine')}.`,
+    ),
+    ...byMetadata.flatMap(({ name, requirements, targetState }) => {
+      if (!requirements.global || targetState !== 'launched') return []
+      const fits = (metadata?: Readonly<Record<string, string>>): boolean =>
+        metadata !== undefined && hasMetadata(requirements.metadata, metadata)
+      return [true, false].flatMap((isStart) => {
+        const labels = scenario.machines
+          .filter(
+            ({ id, metadata }) =>
+              before.has(id) && fits(metadata) === isStart && fits(before.get(id)?.metadata) !== isStart,
+          )
+          .map(({ id }) => cluster.label(id))
+        if (labels.length === 0) return []
+        return `The global unit ${name} would ${isStart ? 'start' : 'stop'} on ${joinTruncated(labels, namedMax)}.`
+      })
+    }),
+  ]
+  return texts.slice(0, 2 * namedMax).map((text) => ({ kind: 'units', tone: 'idle', text }))
+}

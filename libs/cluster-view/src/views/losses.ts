@@ -1,0 +1,75 @@
+/** Whether any one machine may be lost: each machine that is up, lost alone. */
+import { machineArgument, pluralize, renderQuestions } from '@cluster/fleet-ops'
+import { machineLossChanges } from '@cluster/scheduler'
+import { type Cluster, compareNames } from '../cluster.ts'
+import { plannerWithBrake, storeEffect } from '../loss-effects.ts'
+import type { Status } from '../status.ts'
+import { slicedView } from '../view.ts'
+
+export type MachineLoss = Status & {
+  readonly id: string
+  readonly label: string
+  /** The number of units that would have no place. */
+  readonly unplaced: number
+  /** The question for the What if screen. */
+  readonly q: string
+}
+
+export type Losses = {
+  /** The machines that were simulated so far, out of `total`. */
+  readonly done: number
+  readonly total: number
+  /** Those whose loss would leave a unit without a place, or the store without a quorum. */
+  readonly failing: number
+  readonly summary: string
+  /** All machines by name if they fit the limit; otherwise only the failing ones, the worst first. */
+  readonly machines: readonly MachineLoss[]
+}
+
+/** `limit` bounds `machines`; default 60. */
+export const lossesView = slicedView(function* (cluster, query: { readonly limit?: number } | undefined) {
+  const ids = [...cluster.upMachines().keys()]
+  const results: MachineLoss[] = []
+  const summarize = () => summaryOf(results, ids.length, query?.limit ?? 60)
+  // Asked once: a call with an older read model would take the shared planner back to that state.
+  const planner = plannerWithBrake(cluster)
+  for (const id of ids) {
+    results.push(lossOf(cluster, id, planner.attempt(machineLossChanges([id])).newlyUnplaced.length))
+    yield results.length % 50 === 0 ? summarize() : undefined
+  }
+  yield summarize()
+})
+
+function lossOf(cluster: Cluster, id: string, unplaced: number): MachineLoss {
+  const status: Status =
+    storeEffect(cluster, [id])?.tone === 'failed'
+      ? { tone: 'failed', word: 'no quorum' }
+      : unplaced > 0
+        ? { tone: 'waiting', word: `${unplaced} ${unplaced === 1 ? 'waits' : 'wait'}` }
+        : { tone: 'ok', word: 'safe' }
+  const q = renderQuestions([{ kind: 'lose', args: [machineArgument(id, cluster.machines)] }])
+  return { ...status, id, label: cluster.label(id), unplaced, q }
+}
+
+function summaryOf(results: readonly MachineLoss[], total: number, limit: number): Losses {
+  const failing = results.filter(({ tone }) => tone !== 'ok')
+  const harm = ({ tone, unplaced }: MachineLoss): number => (tone === 'failed' ? Number.MAX_SAFE_INTEGER : unplaced)
+  const machines =
+    total <= limit
+      ? results.toSorted((one, other) => compareNames(one.label, other.label))
+      : failing
+          .toSorted((one, other) => harm(other) - harm(one) || compareNames(one.label, other.label))
+          .slice(0, limit)
+  const harms = [
+    ...(failing.some(({ unplaced }) => unplaced > 0) ? ['some unit would have no place'] : []),
+    ...(failing.some(({ tone }) => tone === 'failed') ? ['the store would have no quorum'] : []),
+  ]
+  const verdict =
+    failing.length > 0
+      ? `For ${failing.length} of ${total}, ${harms.join(' or ')}`
+      : total === 0
+        ? 'No machine is up'
+        : 'Any one machine may be lost'
+  const summary = results.length < total ? `Checked ${results.length} of ${pluralize(total, 'machine')}` : verdict
+  return { done: results.length, total, failing: failing.length, summary, machines }
+}

@@ -1,0 +1,32 @@
+/**
+ * The stack of questions of the What if screen. In the address it is one line, `?q=lose fra-b1; relabel fra-a3 role=db`:
+ * `renderQuestions([{ kind: 'lose', args: ['fra-b1'] }])`.
+ */
+import type { Question } from '@cluster/fleet-ops'
+import type { RemedyAction } from '@cluster/scheduler'
+
+export { parseQuestions, type Question, renderQuestions } from '@cluster/fleet-ops'
+
+/** The question that tries a remedy of the scheduler. @param nameOf gives a machine's name; default: its ID */
+export function questionOfRemedy(remedy: RemedyAction, nameOf = (machineId: string) => machineId): Question {
+  const labels = 'metadata' in remedy ? Object.entries(remedy.metadata).map(([key, value]) => `${key}=${value}`) : []
+  switch (remedy.kind) {
+    case 'uncordon':
+    case 'relabel':
+      return { kind: remedy.kind, args: [nameOf(remedy.machine), ...labels] }
+    case 'start-peer':
+      return { kind: 'start', args: [remedy.peer] }
+    case 'drop-conflict':
+      return { kind: 'edit', args: [remedy.unit, ...remedy.globs.map((glob) => `-Conflicts=${glob}`)] }
+    case 'drop-peer':
+      return { kind: 'edit', args: [remedy.unit, `-MachineOf=${remedy.peer}`] }
+    case 'drop-machine-id':
+      return { kind: 'edit', args: [remedy.unit, `-MachineID=${remedy.required}`] }
+    case 'add-machine':
+      return remedy.machine === undefined
+        ? { kind: 'add', args: labels }
+        : { kind: 'recover', args: [remedy.machine, ...labels] }
+    default:
+      return remedy satisfies never
+  }
+}

@@ -1,0 +1,235 @@
+/** Translates a stack of what-if questions into one scenario. All of them happen at once; a later one wins. */
+import type { FleetUnit } from '@cluster/fleet-api/browser'
+import { err, nearestWords, ok, type Result } from '@cluster/prelude'
+import { type ClusterChange, type Machine, machineLossChanges, type Planner, withConstraints } from '@cluster/scheduler'
+import { readRequirements, type UnitOption, withDefaultServiceSuffix } from '@cluster/unit-file'
+import { toPlacementFacts } from '../cluster/cluster-snapshot.ts'
+import { drainChanges } from '../cluster/drain-progress.ts'
+import { findMachine, findUpMachine } from '../cluster/find-machine.ts'
+import { parseLabelChanges } from '../cluster/label-changes.ts'
+import type { FleetSnapshot } from '../cluster/read-snapshot.ts'
+import { isTemplate, templateNameOfInstance } from '../files/unit-argument.ts'
+import { storedUnitSource } from '../files/unit-source.ts'
+import type { WhatIfScenario } from './consequences.ts'
+import type { Question } from './questions.ts'
+import { newIds, unitChanges } from './what-if.ts'
+
+/** A scenario, with the machines and units that its questions name. */
+export type QuestionScenario = WhatIfScenario & {
+  readonly lost: readonly string[]
+  readonly drained: readonly string[]
+  /** The machines that are new or changed, as they would be. */
+  readonly machines: readonly Machine[]
+  /** The units that are stopped or removed. */
+  readonly stopped: readonly string[]
+}
+
+type Draft = {
+  readonly snapshot: FleetSnapshot
+  /** The machines that are up, with the changes so far. */
+  readonly machines: Map<string, Machine>
+  readonly lost: Set<string>
+  readonly drained: Set<string>
+  /** The changed units; `undefined` for a removed one. */
+  readonly units: Map<string, FleetUnit | undefined>
+  readonly moves: { readonly unit: string; readonly from: string | undefined; readonly to: string | undefined }[]
+}
+
+/** Looks up the arguments of the questions, and returns their changes. The error is a one-line message. */
+export function planQuestions(
+  questions: readonly Question[],
+  planner: Planner,
+  snapshot: FleetSnapshot,
+): Result<QuestionScenario, string> {
+  const before = new Map(snapshot.state.machines.map((machine) => [machine.id, machine]))
+  const draft: Draft = {
+    snapshot,
+    machines: new Map(before),
+    lost: new Set(),
+    drained: new Set(),
+    units: new Map(),
+    moves: [],
+  }
+  for (const question of questions) {
+    const problem = take(draft, question)
+    if (problem !== undefined) return err(problem)
+  }
+  const lost = [...draft.lost]
+  const drained = [...draft.drained].filter((id) => !draft.lost.has(id))
+  const machines = [...draft.machines.values()].filter((machine) => before.get(machine.id) !== machine)
+  const put = [...draft.units.values()].filter((unit) => unit !== undefined)
+  const removed = [...draft.units].flatMap(([name, unit]) => (unit === undefined ? name : []))
+  const ofUnits = draft.units.size === 0 ? [] : unitChanges(planner, snapshot, put, removed)
+  const after = ofUnits.length === 0 ? snapshot : withUnitChanges(snapshot, ofUnits)
+  const staying = machines.filter(({ id, isDrained }) => !draft.lost.has(id) && !draft.drained.has(id) && !isDrained)
+  return ok({
+    changes: [
+      ...staying.map((machine) => ({ kind: 'put-machine', machine }) as const),
+      ...ofUnits,
+      ...moveChanges(after, draft.moves),
+      ...(drained.length === 0 ? [] : drainChanges(after, drained)),
+      ...machineLossChanges(lost),
+    ],
+    sources: new Map(put.map((unit) => [unit.name, storedUnitSource(unit)])),
+    lost,
+    drained,
+    machines,
+    stopped: [...removed, ...put.flatMap(({ name, targetState }) => (targetState === 'loaded' ? name : []))],
+  })
+}
+
+/** Adds one question to the draft. Returns why it does not apply, if it does not. */
+function take(draft: Draft, { kind, args }: Question): string | undefined {
+  const { snapshot, machines, lost, drained, units } = draft
+  const [first = '', ...rest] = args
+  switch (kind) {
+    case 'lose':
+    case 'drain':
+      return eachMachine(draft, args, ({ id }) => void (kind === 'lose' ? lost : drained).add(id))
+    case 'cordon':
+      return eachMachine(draft, args, (machine) => void machines.set(machine.id, { ...machine, isCordoned: true }))
+    case 'uncordon':
+      return eachMachine(draft, args, (machine) => {
+        drained.delete(machine.id)
+        machines.set(machine.id, { ...machine, isCordoned: false, isDrained: false })
+      })
+    case 'add':
+      return label(draft, { id: newIds(1, new Set(machines.keys()))[0] ?? '', metadata: {} }, args)
+    case 'recover': {
+      const found = findMachine(first, snapshot.knownMachines)
+      if (!found.ok && !/^[\da-f]{32}$/.test(first)) return found.error
+      const { id, metadata } = found.ok ? found.value : { id: first, metadata: {} }
+      lost.delete(id)
+      return label(draft, machines.get(id) ?? { id, metadata }, rest)
+    }
+    case 'relabel':
+      return eachMachine(draft, [first], (machine) => label(draft, machine, rest))
+    case 'start':
+    case 'stop':
+      return eachUnit(draft, args, kind === 'start', (unit) => {
+        if (isTemplate(unit.name)) return `${unit.name} is a template; name an instance of it`
+        if (kind === 'start' || unit.targetState === 'launched')
+          units.set(unit.name, { ...unit, targetState: kind === 'start' ? 'launched' : 'loaded' })
+        return undefined
+      })
+    case 'remove':
+      return eachUnit(draft, args, false, ({ name }) => void units.set(name, undefined))
+    case 'edit':
+      return eachUnit(draft, [first], false, (unit) => {
+        const options = editOptions(unit, rest)
+        if (!options.ok) return options.error
+        units.set(unit.name, { ...unit, options: options.value })
+        return undefined
+      })
+    case 'move':
+      return eachUnit(draft, [first], false, ({ name: unit, machineId: from }) => {
+        const to = rest[0] === undefined ? undefined : findUpMachine(rest[0], snapshot.knownMachines)
+        if (to?.ok === false) return to.error
+        draft.moves.push({ unit, from, to: to?.value.id })
+        return undefined
+      })
+    default:
+      return kind satisfies never
+  }
+}
+
+function eachMachine(
+  { snapshot, machines }: Draft,
+  args: readonly string[],
+  change: (machine: Machine) => string | undefined,
+): string | undefined {
+  for (const arg of args) {
+    const at = arg.indexOf('=')
+    const found = at !== -1 || machines.has(arg) ? undefined : findMachine(arg, snapshot.knownMachines)
+    const id = found?.ok ? found.value.id : arg
+    const selected = [...machines.values()].filter((machine) =>
+      at === -1 ? machine.id === id : machine.metadata[arg.slice(0, at)] === arg.slice(at + 1),
+    )
+    if (found?.ok === false) return found.error
+    if (selected.length === 0) return at === -1 ? `${arg} is down already` : `no machine that is up has ${arg}`
+    const problem = selected.map(change).find((each) => each !== undefined)
+    if (problem !== undefined) return problem
+  }
+  return undefined
+}
+
+/** @param mayBeNew whether a new instance of a stored template counts */
+function eachUnit(
+  { snapshot, units }: Draft,
+  args: readonly string[],
+  mayBeNew: boolean,
+  change: (unit: FleetUnit) => string | undefined,
+): string | undefined {
+  const find = (name: string) => (units.has(name) ? units.get(name) : snapshot.units.get(name))
+  for (const name of args.map((arg) => withDefaultServiceSuffix(arg))) {
+    const template = mayBeNew ? find(templateNameOfInstance(name) ?? '') : undefined
+    const unit = find(name) ?? (template && { name, options: template.options })
+    if (unit === undefined) {
+      const near = nearestWords(name, snapshot.units.keys()).filter((each) => each !== name)
+      return `there is no unit ${name}${near.length === 0 ? '' : `; did you mean ${near.slice(0, 3).join(', ')}?`}`
+    }
+    const problem = change(unit)
+    if (problem !== undefined) return problem
+  }
+  return undefined
+}
+
+function label({ machines }: Draft, machine: Machine, args: readonly string[]): string | undefined {
+  const changes = parseLabelChanges(machine.id, args)
+  if (!changes.ok) return changes.error
+  const metadata = new Map(Object.entries(machine.metadata))
+  for (const change of changes.value) {
+    if (change.kind === 'set') metadata.set(change.key, change.value)
+    else metadata.delete(change.key)
+  }
+  machines.set(machine.id, { ...machine, metadata: Object.fromEntries(metadata) })
+  return undefined
+}
+
+/** Values are compared by their meaning, so that `-MachineOf=db@1.service` drops `MachineOf=db@%i.service`. */
+function editOptions({ name, options }: FleetUnit, args: readonly string[]): Result<readonly UnitOption[], string> {
+  const section = 'X-Fleet'
+  const meaningOf = (...some: readonly UnitOption[]): string =>
+    JSON.stringify(readRequirements(name, some), (_key, value) => (value instanceof Map ? [...value] : value))
+  let edited = options
+  for (const arg of args) {
+    const [, minus, key, value] = /^(-?)([A-Za-z][\w-]*)(?:=(.*))?$/.exec(arg) ?? []
+    if (key === undefined || (minus === '' && value === undefined))
+      return err(`${arg} is neither a line of [X-Fleet], such as MachineMetadata=disk=ssd, nor -KEY or -KEY=VALUE`)
+    if (minus === '') {
+      edited = [...edited, { section, name: key, value: value ?? '' }]
+      continue
+    }
+    const dropped = meaningOf({ section, name: key, value: value ?? '' })
+    const isDropped = (option: UnitOption): boolean =>
+      (option.name === key && (value === undefined || option.value === value)) ||
+      (value !== undefined && dropped !== meaningOf() && meaningOf(option) === dropped)
+    const kept = edited.flatMap((option) => {
+      if (option.section !== section) return option
+      if (isDropped(option)) return []
+      const words = option.value.split(/\s+/)
+      const others = words.filter((word) => !isDropped({ ...option, value: word }))
+      return others.length === words.length ? option : { ...option, value: others.join(' ') }
+    })
+    if (kept.length === edited.length && kept.every((option, at) => option === edited[at]))
+      return err(`${name} has no ${arg.slice(1)} in [X-Fleet]`)
+    edited = kept
+  }
+  return ok(edited)
+}
+
+function withUnitChanges(snapshot: FleetSnapshot, changes: readonly ClusterChange[]): FleetSnapshot {
+  const units = new Map(snapshot.state.units.map((unit) => [unit.name, unit]))
+  for (const change of changes) {
+    if (change.kind === 'put-unit') units.set(change.unit.name, change.unit)
+    else if (change.kind === 'remove-unit') units.delete(change.unit)
+  }
+  return { ...snapshot, state: { ...snapshot.state, units: [...units.values()] } }
+}
+
+const moveChanges = ({ state, homes }: FleetSnapshot, moves: Draft['moves']): readonly ClusterChange[] =>
+  moves.length === 0
+    ? []
+    : withConstraints(state.units, { ...toPlacementFacts(homes), moves }).flatMap((unit) =>
+        unit.constraints?.move === undefined ? [] : { kind: 'put-unit' as const, unit },
+      )
