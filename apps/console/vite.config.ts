@@ -1,12 +1,18 @@
 import react from '@vitejs/plugin-react'
-import { defaultClientConditions, defineConfig } from 'vite'
+import { defaultClientConditions, defineConfig, type Plugin } from 'vite'
+
+/** The playground has an entry of its own, so that nothing of it is in the files that fleetd serves. */
+const playgroundEntry: Plugin = {
+  name: 'playground-entry',
+  transformIndexHtml: { order: 'pre', handler: (html) => html.replace('src/main.tsx', 'src/playground/main.tsx') },
+}
 
 /** `vite build` makes the files that fleetd serves; `vite build --mode playground` makes a folder for any web host. */
 export default defineConfig(({ mode }) => ({
   base: './',
-  plugins: [react()],
+  plugins: [react(), mode === 'playground' && playgroundEntry],
   resolve: { conditions: ['@cluster/source', ...defaultClientConditions] },
-  worker: { format: 'es' },
+  worker: { format: 'es', rolldownOptions: { checks: { ineffectiveDynamicImport: false } } },
   logLevel: 'warn',
   build: {
     outDir: mode === 'playground' ? 'dist/playground' : 'dist/console',

@@ -6,6 +6,7 @@ export default defineConfig({
   entry: [
     'src/index.ts',
     'src/sim.ts',
+    'src/playground.ts',
     'src/fakes/memory-disk.ts',
     'src/fakes/model-kernel.ts',
     'src/contracts/kv.ts',

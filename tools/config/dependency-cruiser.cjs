@@ -37,6 +37,7 @@ const allBut = (...places) => ({
 })
 
 const tests = '(\\.test\\.ts$|/test/|/e2e/)'
+const playground = '^apps/console/src/playground/'
 const builtin = (...names) => `^(node:)?(${names.join('|')})(/|$)`
 /** Also where it is not installed: then the bare name is all there is. */
 const npm = (...names) => `((^|/)node_modules/|^)(${names.join('|')})(/|$)`
@@ -67,8 +68,22 @@ module.exports = {
       name: 'testing-is-for-tests',
       comment: 'tests of any layer, and tools, may import @cluster/testing; product code may not',
       severity: 'error',
-      from: { path: sources('prelude', 'pure', 'adapter', 'service', 'app'), pathNot: tests },
+      from: { path: sources('prelude', 'pure', 'adapter', 'service', 'app'), pathNot: [tests, playground] },
       to: { path: '^libs/testing/' },
+    },
+    {
+      name: 'playground-knows-its-model',
+      comment: 'the playground is the console on a test cluster: of @cluster/testing it may import its own entry only',
+      severity: 'error',
+      from: { path: playground },
+      to: { path: '^libs/testing/', pathNot: '^libs/testing/src/playground\\.ts$' },
+    },
+    {
+      name: 'console-knows-no-playground',
+      comment: 'the console that fleetd serves holds no test cluster',
+      severity: 'error',
+      from: { path: '^apps/console/src/', pathNot: playground },
+      to: { path: playground },
     },
     {
       name: 'pure-has-no-io',

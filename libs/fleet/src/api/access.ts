@@ -163,8 +163,8 @@ export const putUser: RouteHandler<'putUser'> = async ({ registry }, { name, inp
   const token = wantsToken ? createSecret() : undefined
   const changes = [roles && `roles [${roles.join(', ')}]`, token && 'new token', password && 'new password']
   noteChange(changes.filter(Boolean).join('; '))
-  const passwordId = nodeCrypto().randomBytes(16).toString('hex')
-  if (password !== undefined)
+  const passwordId = password === undefined ? undefined : nodeCrypto().randomBytes(16).toString('hex')
+  if (password !== undefined && passwordId !== undefined)
     await registry.api.keys.password(passwordId).put(await hashPassword(Buffer.from(password)))
   await registry.api.changeAccess(({ isOn, users }) => {
     const before: AccessUser = users.get(name) ?? { roles: [] }
@@ -172,7 +172,7 @@ export const putUser: RouteHandler<'putUser'> = async ({ registry }, { name, inp
       ...before,
       roles: roles ?? before.roles,
       tokenHash: token === undefined ? before.tokenHash : hashOf(token),
-      passwordId: password === undefined ? before.passwordId : passwordId,
+      passwordId: passwordId ?? before.passwordId,
     }
     return { isOn, users: new Map(users).set(name, after) }
   })

@@ -1,7 +1,7 @@
 /** Codecs for the values of applications, steps and blobs. None of them is in fleet. */
 
 import { fileEntriesSchema, revisionSchema, sha256Schema, updateFailureSchema } from '@cluster/fleet-api/internal'
-import { err, ok, type Result } from '@cluster/prelude'
+import { err, ok, portableLatin1Codec, type Result } from '@cluster/prelude'
 import {
   type Application,
   applicationStates,
@@ -96,9 +96,15 @@ export const stepRequest = jsonCodec<StepRequest>(
 
 /** Base64, because etcd's v2 API stores only text. */
 export const blob = {
-  encode: (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64'),
-  decode: (text: string): Result<Uint8Array, DecodeError> =>
-    /^[A-Za-z0-9+/]*={0,2}$/.test(text) ? ok(Buffer.from(text, 'base64')) : err({ message: 'not base64' }),
+  encode: (bytes: Uint8Array): string => btoa(portableLatin1Codec.latin1Slice(bytes, 0, bytes.length)),
+  decode(text: string): Result<Uint8Array, DecodeError> {
+    const [, digits] = /^([A-Za-z0-9+/]*)={0,2}$/.exec(text) ?? []
+    if (digits === undefined || digits.length % 4 === 1) return err({ message: 'not base64' })
+    const binary = atob(digits)
+    const bytes = new Uint8Array(binary.length)
+    for (let at = 0; at < bytes.length; at++) bytes[at] = binary.charCodeAt(at)
+    return ok(bytes)
+  },
 }
 
 const fileSet = jsonCodec<FileSet>(v.object({ files: fileEntriesSchema }))

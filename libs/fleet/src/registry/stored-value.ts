@@ -28,7 +28,7 @@ export const agentValueLimits = {
 } as const
 
 /** The length of a text in UTF-8. */
-export const utf8Length = (text: string): number => Buffer.byteLength(text)
+export const utf8Length = (text: string): number => new TextEncoder().encode(text).length
 
 /** How to read a registry that is too large as a whole. A unit whose file is left out is unreadable, and keeps running. */
 export const registryRangeOptions = { omitValuesAboveBytes: 64 * 1024 } as const

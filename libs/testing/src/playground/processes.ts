@@ -1,0 +1,102 @@
+/**
+ * What the programs of the playground's units do, since the fake systemd starts none: they log, take a moment to
+ * become ready, and fail if their unit file names a host below `.invalid`.
+ */
+import type { Clock } from '@cluster/prelude'
+import { getOrCreate } from '@cluster/prelude'
+import type { JournalEntry } from '@cluster/unit-manager'
+import type { FakeSystemd } from '../fakes/fake-systemd.ts'
+import type { HealthScript } from '../machine.ts'
+
+/** The programs of one machine, and their journal. */
+export type Processes = {
+  /** Lets one second pass. */
+  readonly tick: () => void
+  readonly health: HealthScript
+  readonly readLog: (query: { unit: string; lines: number; sinceMs?: number }) => AsyncIterable<JournalEntry>
+  /** Ends the unit's main process with SIGSEGV. */
+  readonly crash: (unit: string) => void
+  /** Writes a line to the unit's log. */
+  readonly say: (unit: string, message: string, priority?: number) => void
+}
+
+const warmUpMs = 3000
+const linesMax = 1000
+const [errorPriority, warningPriority, infoPriority] = [3, 4, 6]
+
+const unresolvedHost = (text: string): string | undefined => /[\w.-]{1,63}\.invalid\b/.exec(text)?.[0]
+
+export function createProcesses(systemd: FakeSystemd, clock: Clock): Processes {
+  const journals = new Map<string, JournalEntry[]>()
+  /** The invocation of each unit that ran at the last tick. */
+  const running = new Map<string, string | undefined>()
+  let count = 0
+
+  function write(unit: string, entry: Pick<JournalEntry, 'message' | 'priority' | 'program' | 'pid'>): void {
+    const journal = getOrCreate(journals, unit, () => [])
+    // Readers go on from the time of the last line, so no two lines may have the same.
+    const timeMs = Math.max(clock.nowMs(), (journal.at(-1)?.timeMs ?? 0) + 1)
+    if (journal.push({ ...entry, unit, timeMs }) > linesMax) journal.shift()
+  }
+  const announce = (unit: string, message: string, priority = infoPriority): void =>
+    write(unit, { message, priority, program: 'systemd', pid: 1 })
+  function say(unit: string, message: string, priority = infoPriority): void {
+    write(unit, { message, priority, program: programOf(unit), pid: systemd.runtimeOf(unit)?.mainPid })
+    if (priority <= errorPriority) systemd.say(unit, message)
+  }
+  function end(unit: string, exit: Parameters<FakeSystemd['crash']>[1], status: string): void {
+    announce(unit, `${unit}: Main process exited, ${status}`, warningPriority)
+    running.delete(unit)
+    systemd.crash(unit, exit)
+  }
+  const ageMs = (unit: string): number => clock.nowMs() - (systemd.runtimeOf(unit)?.startedAtMs ?? clock.nowMs())
+
+  function run(unit: string): void {
+    const { invocationId, mainPid } = systemd.runtimeOf(unit) ?? {}
+    const text = systemd.startedTextOf(unit) ?? ''
+    const host = unresolvedHost(text)
+    if (running.get(unit) !== invocationId) {
+      running.set(unit, invocationId)
+      announce(unit, `Started ${unit}.`)
+      if (mainPid !== undefined) say(unit, `${programOf(unit)} ${/VERSION=(\S+)/.exec(text)?.[1] ?? '1.0'} is starting`)
+    } else if (mainPid !== undefined && host !== undefined) {
+      say(unit, `cannot connect to ${host}: no such host`, errorPriority)
+      if (!/^HealthCheck=/m.test(text)) end(unit, { kind: 'exited', status: 1 }, 'code=exited, status=1/FAILURE')
+    } else if (mainPid !== undefined) say(unit, routineLine(++count, /^Port=/m.test(text)))
+  }
+
+  return {
+    say,
+    tick() {
+      const up = systemd.upNames()
+      for (const unit of running.keys()) {
+        if (up.includes(unit)) continue
+        running.delete(unit)
+        announce(unit, `Stopped ${unit}.`)
+      }
+      for (const unit of up) run(unit)
+    },
+    health: ({ unit, text }) => {
+      if (ageMs(unit) < warmUpMs) return 'connection refused'
+      return unresolvedHost(text) && 'GET /healthz: 500'
+    },
+    async *readLog({ unit, lines, sinceMs = 0 }) {
+      yield* (journals.get(unit) ?? []).filter(({ timeMs }) => timeMs >= sinceMs).slice(-lines)
+    },
+    crash(unit) {
+      say(unit, 'fatal error: segmentation violation', errorPriority)
+      end(unit, { kind: 'killed', signal: 11 }, 'code=killed, status=11/SEGV')
+    },
+  }
+}
+
+const programOf = (unit: string): string => unit.replace(/[@.].*/, '')
+
+const paths = ['/', '/cart', '/products/1042', '/search?q=lamp', '/products/77', '/checkout', '/account']
+
+function routineLine(count: number, isServer: boolean): string {
+  const tookMs = 3 + ((count * 37) % 91)
+  return isServer
+    ? `GET ${paths[tookMs % paths.length]} 200 ${tookMs} ms`
+    : `batch ${4000 + count} done in ${tookMs} ms`
+}

@@ -1,0 +1,158 @@
+/** The machines of a playground, their store, and the clients of its users. */
+import type { FleetConfig, StoreMembers } from '@cluster/fleet'
+import type { FleetClient } from '@cluster/fleet-api/browser'
+import { createFleetClient, createInProcessTransport, type FleetTransport } from '@cluster/fleet-api/internal'
+import { sha256Hex } from '@cluster/rollout'
+import { createFakeSystemd } from '../fakes/fake-systemd.ts'
+import { createModelKv } from '../fakes/model-kv.ts'
+import { createTestMachine, type TestMachine } from '../machine.ts'
+import { createManualClock } from '../manual-clock.ts'
+import { advanceUntilSettled, runEventLoopTurns } from '../virtual-time.ts'
+import { createProcesses, type Processes } from './processes.ts'
+
+export type HostSpec = {
+  readonly name: string
+  readonly metadata: Readonly<Record<string, string>>
+  /** Whether it is a member of the store. Without a majority of the members, the store is away. */
+  readonly isMember?: boolean | undefined
+}
+
+export type Host = HostSpec & {
+  readonly machine: TestMachine
+  readonly processes: Processes
+  readonly address: string
+  isCut: boolean
+  /** Aborts when the host is powered off or cut off, and so ends the requests that it serves. */
+  link: AbortController
+}
+
+export type World = ReturnType<typeof createWorld>
+
+/** A machine ID that looks like a real one, and is the same for the same name. */
+export const machineIdOf = (name: string): string => sha256Hex(new TextEncoder().encode(name)).slice(0, 32)
+
+const stepMs = 500
+const certificateLifeMs = 21.5 * 86_400_000
+
+export function createWorld(startMs: number, config: FleetConfig) {
+  const clock = createManualClock(startMs)
+  const store = createModelKv({ clock })
+  const hosts: Host[] = []
+  const closing = new AbortController()
+  let isStoreStopped = false
+
+  const isReachable = ({ machine, isCut }: Host): boolean => machine.isRunning() && !isCut
+  const members = (): readonly Host[] => hosts.filter(({ isMember }) => isMember)
+  const isStoreAway = (): boolean =>
+    isStoreStopped || (members().length > 0 && members().filter(isReachable).length * 2 <= members().length)
+  const refuse = (): Promise<never> => Promise.reject(new Error('the members of the playground’s store are fixed'))
+  const membership: StoreMembers = {
+    add: refuse,
+    remove: refuse,
+    list: async () =>
+      members().map((host) => ({
+        id: host.machine.id.slice(-16),
+        name: host.name,
+        peerUrls: [`https://${host.address}:2380`],
+        votes: true,
+        leads: !isStoreAway() && host === members().find(isReachable),
+        ...(isReachable(host) && !isStoreStopped && { behind: 0, ...(isStoreAway() && { stall: 'no-leader' }) }),
+      })),
+  }
+  const certificates = async () =>
+    hosts.map(({ machine, name }) => ({
+      machineId: machine.id,
+      hostName: name,
+      notAfter: new Date(clock.nowMs() - (clock.nowMs() % 3_600_000) + certificateLifeMs).toISOString(),
+      isOverdue: false,
+    }))
+
+  /** Makes the faults of the store and of each connection follow from the state of the hosts. */
+  function rewire(): void {
+    if (isStoreAway()) store.freeze()
+    else store.thaw()
+    for (const host of hosts) {
+      host.machine.kv.setUnavailable(host.isCut)
+      if (!isReachable(host)) host.link.abort()
+      else if (host.link.signal.aborted) host.link = new AbortController()
+    }
+  }
+
+  /** Requests of a user with a client certificate. They go to the first machine that can be reached. */
+  const transportOf = (user: string): FleetTransport =>
+    createInProcessTransport((request) => {
+      const host = hosts.find(isReachable)
+      if (host === undefined) throw new Error('no machine can be reached; power one on')
+      const certificate = { commonName: user, fingerprint256: '' }
+      const peer = { kind: 'tcp', address: '192.0.2.1', port: 50_000, isSecure: true, certificate } as const
+      return host.machine.fleet().api({ ...request, peer, signal: AbortSignal.any([request.signal, host.link.signal]) })
+    })
+
+  async function runProcesses(): Promise<void> {
+    while (!closing.signal.aborted) {
+      for (const { processes, machine } of hosts) {
+        processes.tick()
+        // Nobody reads fleetd's log here, and a playground may run for days.
+        machine.log.length = 0
+      }
+      await clock.sleep(1000, closing.signal)
+    }
+  }
+  void runProcesses()
+
+  return {
+    clock,
+    store,
+    hosts: hosts as readonly Host[],
+    signal: closing.signal,
+    isStoreAway,
+    transportOf,
+    clientOf: (user: string): FleetClient => createFleetClient('the playground', transportOf(user)),
+    wait: <T>(work: Promise<T>): Promise<T> => advanceUntilSettled(clock, work),
+    /** Advances time, and lets the daemons finish the work for which they yield to the event loop. */
+    async pass(ms: number): Promise<void> {
+      for (let leftMs = ms; leftMs > 0; leftMs -= stepMs) {
+        await clock.advance(Math.min(leftMs, stepMs))
+        await runEventLoopTurns(2)
+      }
+    },
+    async add(spec: HostSpec): Promise<void> {
+      const [index, systemd] = [hosts.length, createFakeSystemd({ clock })]
+      const [processes, address] = [createProcesses(systemd, clock), `10.0.0.${index + 11}`]
+      const machine = createTestMachine({
+        ...{ clock, index, systemd, config, kv: store.connect(), health: processes.health },
+        ...{ id: machineIdOf(spec.name), hostName: spec.name, publicIp: address, metadata: spec.metadata },
+        ports: { readLog: processes.readLog, store: membership, certificates },
+      })
+      hosts.push({ ...spec, machine, processes, address, isCut: false, link: new AbortController() })
+      await machine.start()
+      rewire()
+    },
+    /** All lose their power in the same instant. */
+    async powerOff(chosen: readonly Host[]): Promise<void> {
+      for (const { machine } of chosen) machine.kv.setUnavailable(true)
+      for (const { machine } of chosen) await machine.powerOff()
+      rewire()
+    },
+    async powerOn(chosen: readonly Host[]): Promise<void> {
+      for (const { machine } of chosen) if (!machine.isRunning()) await machine.start()
+      rewire()
+    },
+    setCut(chosen: readonly Host[], isCut: boolean): void {
+      for (const host of chosen) host.isCut = isCut
+      rewire()
+    },
+    setStoreStopped(isStopped: boolean): void {
+      isStoreStopped = isStopped
+      rewire()
+    },
+    async [Symbol.asyncDispose](): Promise<void> {
+      closing.abort()
+      for (const { machine, link } of hosts) {
+        link.abort()
+        await machine.kill()
+      }
+      await store[Symbol.asyncDispose]()
+    },
+  }
+}
