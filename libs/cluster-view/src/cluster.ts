@@ -14,25 +14,31 @@ import {
   withMachineLabels,
 } from '@cluster/fleet-ops'
 import { groupBy } from '@cluster/prelude'
-import type { Planner } from '@cluster/scheduler'
+import type { Planner, Policy, RescheduleBrakePolicy } from '@cluster/scheduler'
 import { createSharedPlanner } from './shared-planner.ts'
 import { toUnitStatus, type UnitStatus, worstHealth } from './status.ts'
 
-/** What is known of a cluster besides its units, their states and its machines. */
+/** What is known of a cluster besides its units, their states and its machines. Applications have their members. */
 export type ClusterDetails = Omit<ClusterFacts, 'nowMs' | 'machines' | 'knownMachines' | 'units' | 'states'> & {
   readonly name: string
   /** The ID of the machine whose fleetd answers. */
   readonly servedBy: string | undefined
   /** The version of that fleetd. */
   readonly version: string | undefined
+  /** The version of the leader's fleetd. If it differs from `version`, the engine may decide differently. */
+  readonly leaderVersion: string | undefined
+  readonly policy: Policy
+  readonly brakePolicy: RescheduleBrakePolicy | 'off'
+  /** The IDs of machines that are missing and whose loss is not confirmed yet. The engine leaves their units alone. */
+  readonly unconfirmedMachines: readonly string[]
 }
 
 /** The data of a {@link Cluster}. The maps are never changed afterwards. */
 export type ClusterData = {
   readonly units: ReadonlyMap<string, FleetUnit>
-  /** By unit. */
+  /** By unit. A state has `sinceMs`, and a unit without a machine `waitingSinceMs`, if the time is known. */
   readonly states: ReadonlyMap<string, readonly FleetUnitState[]>
-  /** By ID, also those that are down. */
+  /** By ID, also those that are down. A cordoned one has `cordonedBy` and `cordonedAtMs`. */
   readonly machines: ReadonlyMap<string, FleetKnownMachine>
   readonly details: ClusterDetails
 }

@@ -3,6 +3,7 @@ import { type FleetClient, isTransientError } from '@cluster/fleet-api/browser'
 import { readClusterFacts } from '@cluster/fleet-ops'
 import { type Clock, createTrigger, describeError, escapeControlCharacters, type Trigger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
+import { defaultBrakePolicy, defaultPolicy } from '@cluster/scheduler'
 import { type Action, type ActionResult, runAction } from './actions.ts'
 import { type Cluster, createClusterReader, tickMs } from './cluster.ts'
 import type { Connection } from './connection.ts'
@@ -80,7 +81,19 @@ export function openSession({ fleet, clock = systemClock }: SessionOptions): Ses
       const facts = await readClusterFacts({ fleet, signal, clock }).catch(() => undefined)
       if (facts !== undefined && 'units' in facts) {
         serverOffsetMs = 0
-        replica.setDetails({ ...facts, name: 'cluster', servedBy: undefined, version: undefined }, facts.knownMachines)
+        replica.setDetails(
+          {
+            ...facts,
+            name: 'cluster',
+            servedBy: undefined,
+            version: undefined,
+            leaderVersion: undefined,
+            policy: defaultPolicy,
+            brakePolicy: defaultBrakePolicy,
+            unconfirmedMachines: [],
+          },
+          facts.knownMachines,
+        )
         notify()
       }
       await clock.sleep(tickMs, signal)

@@ -60,6 +60,10 @@ export const unit = wireObject({
   machineId: withWireName('machineID', optionalString, 'The machine that the unit is placed on'),
   name: v.string(),
   options: v.optional(v.array(unitOption), []),
+  waitingSinceMs: withOpenApiDescription(
+    'Extension, only in a watch with details: since when it has had no machine that is up, in milliseconds since 1970',
+    v.optional(v.number()),
+  ),
 })
 
 /** A unit: its content, its target state and its placement. `targetState` is whatever the store holds, unchecked. */
@@ -207,6 +211,10 @@ export const unitState = wireObject({
   name: v.string(),
   // A report in a newer daemon's format must not make the whole list unreadable.
   report: v.fallback(v.optional(agentUnitReportSchema), undefined),
+  sinceMs: withOpenApiDescription(
+    'Extension, only in a watch with details: since when it has been running, or not, in milliseconds since 1970',
+    v.optional(v.number()),
+  ),
   activeState: withWireName('systemdActiveState', stringOrEmpty),
   loadState: withWireName('systemdLoadState', stringOrEmpty),
   subState: withWireName('systemdSubState', stringOrEmpty),
@@ -244,6 +252,8 @@ export type FleetMachine = DecodedValue<typeof machine>
 
 export const knownMachine = wireObject({
   ...machineFields,
+  cordonedAtMs: withOpenApiDescription('When it was cordoned, in milliseconds since 1970', v.optional(v.number())),
+  cordonedBy: withOpenApiDescription('The user who cordoned it', optionalString),
   downSinceMs: withOpenApiDescription('When it was found missing, in milliseconds since 1970', v.optional(v.number())),
   role: withOpenApiDescription('As the machine reports it', v.optional(v.picklist(['member', 'agent']))),
   state: v.picklist(['up', 'cordoned', 'draining', 'drained', 'shutting-down', 'shut-down', 'lost']),
