@@ -1,5 +1,8 @@
 import react from '@vitejs/plugin-react'
 import { defaultClientConditions, defineConfig, type Plugin } from 'vite'
+import { createLicencePlugins } from './licence-plugins.ts'
+
+const licences = createLicencePlugins()
 
 /** The playground has an entry of its own, so that nothing of it is in the files that fleetd serves. */
 const playgroundEntry: Plugin = {
@@ -10,9 +13,15 @@ const playgroundEntry: Plugin = {
 /** `vite build` makes the files that fleetd serves; `vite build --mode playground` makes a folder for any web host. */
 export default defineConfig(({ mode }) => ({
   base: './',
-  plugins: [react(), mode === 'playground' && playgroundEntry],
+  plugins: [react(), mode === 'playground' && playgroundEntry, licences.page],
+  // fleetd replaces the placeholder for each page.
+  html: mode === 'playground' ? {} : { cspNonce: 'NONCE' },
   resolve: { conditions: ['@cluster/source', ...defaultClientConditions] },
-  worker: { format: 'es', rolldownOptions: { checks: { ineffectiveDynamicImport: false } } },
+  worker: {
+    format: 'es',
+    plugins: () => [licences.worker],
+    rolldownOptions: { checks: { ineffectiveDynamicImport: false } },
+  },
   logLevel: 'warn',
   build: {
     outDir: mode === 'playground' ? 'dist/playground' : 'dist/console',

@@ -98,11 +98,17 @@ const licences: Plugin = {
   setup: ({ onEnd }) =>
     onEnd(({ metafile }) => {
       const files = Object.values(metafile?.outputs ?? {}).flatMap(({ inputs }) => Object.keys(inputs))
-      const folders = new Set(files.flatMap((file) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file) ?? []))
-      if (folders.size === 0) return
+      const text = renderLicences(files)
+      if (text === '') return
       mkdirSync('dist', { recursive: true })
-      writeFileSync('dist/LICENSES.txt', [...folders].map(licenceOf).sort().join('\n'))
+      writeFileSync('dist/LICENSES.txt', text)
     }),
+}
+
+/** The licences of the npm packages to which these files belong. */
+export function renderLicences(files: readonly string[]): string {
+  const folders = new Set(files.flatMap((file) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file) ?? []))
+  return [...new Set([...folders].map(licenceOf))].sort().join('\n')
 }
 
 function licenceOf(folder: string): string {
@@ -128,7 +134,10 @@ export function commandFiles(entry: Entries, lazy: readonly string[]): Options {
 }
 
 /** As `appFiles`, for an app with the udp tunnel's worker thread: koffi's native files are copied beside the bundles. */
-export const appFilesWithTunnel = (entry: Entries, lazy: readonly string[]): Options => {
+export const appFilesWithTunnel = (
+  entry: Entries,
+  lazy: readonly string[],
+): Options & { onSuccess: () => Promise<void> } => {
   const base = appFiles(entry, lazy)
   const { resolve } = createRequire(new URL('../../libs/linux-net/package.json', import.meta.url))
   return {

@@ -30,6 +30,7 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   store: ['members', 'member'],
   lint: ['check', 'validate'],
   'what-if': ['plan', 'simulate'],
+  console: ['ui', 'web', 'dashboard', 'gui'],
   doctor: ['debug-info'],
   context: ['config', 'use-context', 'profile'],
   cluster: ['init', 'join', 'restore', 'recover'],
@@ -117,6 +118,9 @@ const commands: readonly CommandEntry<CommandContext>[] = [
     ],
     ['logout', 'End a login', () => import('./commands/logout.ts')],
     ['context', 'List the clusters that you are logged in to, and choose one', () => import('./commands/context.ts')],
+  ]),
+  ...listed({ section: 'Other', needsFullName: true }, [
+    ['console', 'Open the cluster in a browser', () => import('./commands/console.ts')],
   ]),
   ...listed({ section: 'Other' }, [
     [

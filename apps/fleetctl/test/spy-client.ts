@@ -1,7 +1,7 @@
 /** A wrapper of the real API client that records requests, and lets a test inject faults and answers. */
 import { FleetApiError, type FleetClient, type FleetUnit } from '@cluster/fleet-api'
 
-type Methods = Omit<FleetClient, 'endpoint' | 'watch'>
+type Methods = Omit<FleetClient, 'endpoint' | 'transport' | 'watch'>
 
 export type ClientSpy = {
   readonly client: FleetClient & AsyncDisposable
@@ -35,7 +35,7 @@ const labels: { readonly [Name in keyof Methods]?: (...args: Parameters<Methods[
 }
 
 export function spyOnClient(real: FleetClient): ClientSpy {
-  const { endpoint: _, watch, ...methods } = real
+  const { endpoint: _, transport: __, watch, ...methods } = real
   const original = originalMethods(real)
   const wrap =
     (name: keyof Methods) =>

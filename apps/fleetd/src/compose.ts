@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path'
 import { createProcessMetrics, createSystemdNotifier, type DaemonLifecycle } from '@cluster/daemon'
 import { findPublicIp, isSystemdRestartingService, isSystemdShuttingDown } from '@cluster/daemon/system'
 import { createFleet, type Fleet, type StoreMembers } from '@cluster/fleet'
+import { withConsole } from '@cluster/fleet-api/console'
 import { createFileSetDirectory } from '@cluster/fs'
 import { defaultCrlFileForCa, readReloadableTlsFiles } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
@@ -19,6 +20,7 @@ import type { ProbingUnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'
 import { createClusterInfoReader } from './cluster-info.ts'
 import { type FleetdConfig, rescheduleBrakePolicy, usesLocalStore, watchProbeIntervalMs } from './config.ts'
+import { chooseConsoleSite } from './console-site.ts'
 import type { EmbeddedStoreOptions } from './embedded-store.ts'
 import { createHealthProber } from './health-prober.ts'
 import { chooseListeners, serveApi } from './listeners.ts'
@@ -126,8 +128,9 @@ export async function composeFleetd(
   })
   // Require client certificates only with an explicit `api_cafile`: users without one send a token or a password.
   const clientAuth = given.apiCafile === '' ? 'optional' : 'required'
-  await serveApi(fleet.api, listeners, { ...config, clientAuth }, wiring)
-  trust?.serveApi(fleet.api)
+  const api = withConsole(fleet.api, chooseConsoleSite(config, { isAgent, programFolder }))
+  await serveApi(api, listeners, { ...config, clientAuth }, wiring)
+  trust?.serveApi(api)
   const overlayOptions = { kv, isAgent, storeAddresses: store.addresses, programFolder, log, meter: metrics.meter }
   const overlay =
     config.overlay !== 'none' &&

@@ -136,6 +136,10 @@ const options = {
   listen: quotedListFlag({
     help: 'where the API listens: unix:///PATH, 127.0.0.1:PORT or https://ADDRESS:PORT; default: sockets from systemd, else /run/fleet.sock',
   }),
+  console: booleanFlag({
+    help: 'serve the files of the console under /console/, for "fleetctl console"',
+    default: true,
+  }),
   apiCertfile: pathFlag({ help: 'certificate for https:// in listen and store_listen' }),
   apiKeyfile: pathFlag({ help: 'key of that certificate' }),
   apiCafile: pathFlag({

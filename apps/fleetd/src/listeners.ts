@@ -3,6 +3,7 @@ import { existsSync, fstatSync, readFileSync, realpathSync } from 'node:fs'
 import type { DaemonLifecycle } from '@cluster/daemon'
 import { findPublicIp } from '@cluster/daemon/system'
 import { type AuditEntry, assertLocalListener } from '@cluster/fleet'
+import { consolePath } from '@cluster/fleet-api/console'
 import {
   type AllowedHostsAndOrigins,
   type Handler,
@@ -97,10 +98,11 @@ const dialledNames = (listeners: readonly FleetdListener[]): readonly string[] =
     one.isSecure === true && one.kind === 'tcp' && !['0.0.0.0', '::'].includes(one.host) ? [one.host] : [],
   )
 
-/** The Host header check of all listeners. No cross-origin browser requests are allowed. */
+/** The Host header check of all listeners. Other sites may only link to the console. */
 export const allowedHostHeaders = ({ hostWhitelist }: Pick<FleetdConfig, 'hostWhitelist'>): AllowedHostsAndOrigins => ({
   hosts: hostWhitelist,
   hostsEverywhere: hostWhitelist.length > 0,
+  publicPaths: [consolePath],
   settings: { hosts: 'host_whitelist' },
 })
 

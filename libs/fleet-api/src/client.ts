@@ -79,6 +79,8 @@ export type FleetClient = Omit<RouteMethods, keyof CustomMethods> &
   CustomMethods & {
     /** The daemon's endpoint, as the caller gave it. */
     readonly endpoint: string
+    /** Sends any request with the client's credentials. */
+    readonly transport: FleetTransport
   }
 
 export type FleetClientOptions = {
@@ -101,6 +103,7 @@ export function createFleetClient(
   return {
     ...methods,
     endpoint,
+    transport,
     async getUnit(name, signal) {
       const unit = await methods.getUnit(name, signal)
       return unit === 'no-such-unit' ? undefined : unit

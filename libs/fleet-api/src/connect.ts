@@ -68,7 +68,16 @@ export function createHttpTransport(
 
 const httpTransport =
   (http: HttpClient, endpoint: FleetEndpoint, { answerBytesMax, authorization, ...limits }: Limits): FleetTransport =>
-  async ({ method, path, headers: given = {}, body, isStream = false, timeoutMs: longerMs = 0, signal }) => {
+  async ({
+    method,
+    path,
+    headers: given = {},
+    body,
+    isStream = false,
+    isRaw = false,
+    timeoutMs: longerMs = 0,
+    signal,
+  }) => {
     const timeoutMs = Math.max(limits.timeoutMs, longerMs)
     // HTTP needs a host name even on a unix socket; this is the one that the original fleetctl sends.
     const base = endpoint.kind === 'unix' ? 'http://domain-sock' : endpoint.baseUrl
@@ -82,10 +91,10 @@ const httpTransport =
         ...(body === undefined ? {} : { body }),
         socketPath: endpoint.kind === 'unix' ? endpoint.socketPath : undefined,
         timeToHeadersMs: timeoutMs,
-        idleTimeoutMs: isStream ? streamIdleTimeoutMs : timeoutMs,
+        idleTimeoutMs: isStream || isRaw ? streamIdleTimeoutMs : timeoutMs,
         signal,
       })
-      if (isStream && answer.status === 200) {
+      if (isRaw || (isStream && answer.status === 200)) {
         const stream = (async function* () {
           try {
             yield* answer.body
@@ -93,7 +102,8 @@ const httpTransport =
             throw asApiError(error, endpoint, streamIdleTimeoutMs)
           }
         })()
-        return { status: 200, body: '', stream, warnings: [] }
+        const raw = isRaw ? { endpoint: endpoint.text, headers: answer.headers } : undefined
+        return { status: answer.status, body: '', stream, raw, warnings: [] }
       }
       return {
         status: answer.status,

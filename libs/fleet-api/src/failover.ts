@@ -82,6 +82,11 @@ export function createFailoverTransport(options: FailoverOptions): FleetTranspor
   }
 
   return async (request) => {
+    if (request.endpoint !== undefined) {
+      // The health check still runs, because `onHealthy` learns of new CAs and CRLs from it.
+      choose([], headStartMs).catch(() => undefined)
+      return await send(request.endpoint, request)
+    }
     const tried: string[] = []
     /** Another healthy endpoint. Without one, the caller reports the failure that it has. */
     const next = async ({ endpoint, isHealthy }: Choice): Promise<Choice | undefined> => {

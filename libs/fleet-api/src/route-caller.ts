@@ -119,7 +119,7 @@ function decodeJson<Of extends Schema>(schema: Of, json: string, place: string, 
 }
 
 /** The message in an error body; `''` if there is none. */
-function messageOf(body: string): string {
+export function messageOf(body: string): string {
   try {
     const decoded = decode(errorBody, JSON.parse(body))
     return decoded.ok ? decoded.value.error.message : ''
@@ -146,6 +146,11 @@ function failure(place: string, endpoint: string, { status, body, warnings }: Fl
     new FleetApiError(code, `${place}: HTTP ${status}${message === '' ? '' : `: ${message}`}`, { answer, hint })
   const wrongServer = isFromStore({ status, body }) ? storeEndpointHint(endpoint) : wrongServerHint(endpoint)
   if (status < 400) return error('fleet-api/invalid-answer', wrongServer)
+  // A listener that refuses a Host or an Origin answers in plain text, with the remedy in the second line.
+  if (body.startsWith('403 Forbidden: ')) return error('fleet-api/refused', body.split('\n')[1]?.slice(0, 500))
+  // The proxy of `fleetctl console` cannot reach fleetd.
+  if (status === 502 && message !== '')
+    return new FleetApiError('fleet-api/unreachable', message, { answer, hint: warnings.join('\n') })
   if (status < 500) return error('fleet-api/refused', status === 404 && message === '' ? wrongServer : undefined)
   const hint =
     status === 503

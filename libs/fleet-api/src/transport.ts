@@ -1,4 +1,5 @@
 /** The HTTP transport interface of the API client. Node, browsers and in-process handlers each implement it. */
+import type { HttpHeaders } from '@cluster/http/portable'
 
 export type FleetRequest = {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE' | 'PATCH'
@@ -10,6 +11,10 @@ export type FleetRequest = {
   readonly body?: string | undefined
   /** The reply is an event stream: with status 200, the transport returns `stream` and leaves `body` empty. */
   readonly isStream?: boolean | undefined
+  /** For a proxy: whatever the status, the transport returns `raw`, and the body in `stream` as it was sent. */
+  readonly isRaw?: boolean | undefined
+  /** Turns failover off: a transport with several endpoints uses only this one, which is from an earlier `raw`. */
+  readonly endpoint?: string | undefined
   /** The request may be resent although it may have been applied. */
   readonly isIdempotent?: boolean | undefined
   /** Extends the transport's timeout. */
@@ -22,6 +27,8 @@ export type FleetResponse = {
   readonly body: string
   /** The body as it arrives, if the request had `isStream`. Throws like the transport itself. */
   readonly stream?: AsyncIterable<Uint8Array> | undefined
+  /** The endpoint that has answered, and its headers, if the request had `isRaw` and went over a network. */
+  readonly raw?: { readonly endpoint: string; readonly headers: HttpHeaders } | undefined
   /** Texts of `Warning` headers with code 299, decoded. */
   readonly warnings: readonly string[]
 }

@@ -97,6 +97,7 @@ export {
 export { type DrainEvent, type DrainOptions, type DrainResult, drain, previewDrain } from './cluster/drain.ts'
 export { type DrainProgress, drainProgress } from './cluster/drain-progress.ts'
 export { filterMachines, findMachine, findMachines, findUpMachine } from './cluster/find-machine.ts'
+export { findUnitOrMachine, type UnitOrMachine } from './cluster/find-unit-or-machine.ts'
 export { followEvents } from './cluster/follow-events.ts'
 export { type InventoryMachine, readInventory } from './cluster/inventory.ts'
 export { type LabelImpact, parseLabelChanges, previewLabelChanges } from './cluster/label-changes.ts'

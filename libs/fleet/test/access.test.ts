@@ -187,3 +187,33 @@ describe('access', () => {
     expect((await cluster.ask('DELETE', '/fleet/v1/access/eve')).status).toBe(404)
   })
 })
+
+describe('a request that a web proxy has forwarded', () => {
+  const peers: readonly HttpPeer[] = [{ kind: 'unix' }, over(undefined, false)]
+
+  it.each(['Forwarded', 'x-forwarded-for', 'X-Real-IP'])(
+    'with %s has only the rights of its own token',
+    async (name) => {
+      await using open = await startCluster({ size: 1 })
+      const created = await open.ask('PUT', '/fleet/v1/access/vera', { roles: ['viewer'], token: true })
+      const { token } = JSON.parse(created.text)
+      const statusOf = async (peer: HttpPeer, method: string, path: string, authorization?: string) => {
+        const request = createApiRequest(method, `/fleet/v1/${path}`)
+        const credentials = authorization === undefined ? [] : [['Authorization', authorization] as const]
+        const headers = [...request.headers, [name, '203.0.113.7'] as const, ...credentials]
+        return (
+          await open
+            .machine(0)
+            .fleet()
+            .api({ ...request, headers, peer })
+        ).status
+      }
+      for (const peer of peers) {
+        expect(await statusOf(peer, 'GET', 'units')).toBe(401)
+        expect(await statusOf(peer, 'GET', 'units', 'Bearer made-up')).toBe(401)
+        expect(await statusOf(peer, 'GET', 'units', `Bearer ${token}`)).toBe(200)
+        expect(await statusOf(peer, 'DELETE', 'brake', `Bearer ${token}`)).toBe(403)
+      }
+    },
+  )
+})

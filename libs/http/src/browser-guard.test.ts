@@ -80,6 +80,13 @@ describe('a page of another site', () => {
     expect(statusOf(loopback, asked, { origins: ['*'] })).toBe(200)
   })
 
+  it('may link to a public path, but neither load it nor link to another', () => {
+    const guard = createHostOriginCheck(loopback, loopback, false, { publicPaths: ['/page/'] })
+    const ask = (path: string, mode: string) =>
+      guard((name) => ({ 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': mode })[name], path)?.status ?? 200
+    expect([ask('/page/', 'navigate'), ask('/page/', 'no-cors'), ask('/keys', 'navigate')]).toEqual([200, 403, 403])
+  })
+
   it('cannot write over the network under a name that it brought along', () =>
     expect(statusOf(network, { host: 'evil.example:2379', origin: 'http://evil.example:2379' })).toBe(403))
 })

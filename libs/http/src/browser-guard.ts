@@ -14,6 +14,8 @@ export type AllowedHostsAndOrigins = {
   readonly hostsEverywhere?: boolean
   /** The allowed origins, as browsers send them (`https://ui.example`). `*` allows all. */
   readonly origins?: readonly string[]
+  /** The paths of pages to which any site may link. Only `serve` supports them. */
+  readonly publicPaths?: readonly string[]
   /** The names of the flags or settings that configure `hosts` and `origins`, for error messages. */
   readonly settings?: { readonly hosts: string; readonly origins?: string }
 }
@@ -22,12 +24,13 @@ export type AllowedHostsAndOrigins = {
  * Checks a request's headers, which it reads by lower-case name. Returns the error response, or undefined if the
  * request is allowed.
  */
-export type HostOriginCheck = (field: (name: string) => string | undefined) => ErrorResponse | undefined
+export type HostOriginCheck = (field: (name: string) => string | undefined, path?: string) => ErrorResponse | undefined
 
 /**
  * Creates the check for one listener:
  *
  * - A web page is allowed if its origin is listed, or is the listener itself under a known name.
+ * - A link from any site may lead to one of `publicPaths`.
  * - On loopback, `Host` must be a known name. The same holds on a unix socket, which may be forwarded to a port. There
  *   a name without a dot is accepted too, because clients send placeholders such as `domain-sock`.
  * - On the network, any `Host` is accepted unless `hostsEverywhere` is set, because a machine does not know all its
@@ -41,24 +44,36 @@ export function createHostOriginCheck(
   listen: ListenAddress,
   address: ListenAddress,
   isTls: boolean,
-  { hosts = [], hostsEverywhere = false, origins = [], settings = { hosts: 'hosts' } }: AllowedHostsAndOrigins,
+  {
+    hosts = [],
+    hostsEverywhere = false,
+    origins = [],
+    publicPaths = [],
+    settings = { hosts: 'hosts' },
+  }: AllowedHostsAndOrigins,
 ): HostOriginCheck {
   const names = new Set([...hosts, ...(listen.kind === 'tcp' ? [listen.host] : [])].map(nameOf))
   const listed = new Set(origins)
   const isHostChecked = !isTls && !names.has('*') && (hostsEverywhere || isLocalOnly(address))
   const isKnown = (name: string): boolean => names.has('*') || names.has(name) || isOwnName(name)
 
-  return (field) => {
+  return (field, path = '') => {
     const host = field('host')
     const name = host === undefined ? '' : nameOf(host)
     const isPlaceholder = address.kind === 'unix' && !name.includes('.')
     if (isHostChecked && name !== '' && !isPlaceholder && !isKnown(name)) return unknownHost(name, settings.hosts)
     if (listed.has('*')) return undefined
     const origin = field('origin')
-    if (origin === undefined) return field('sec-fetch-site') === 'cross-site' ? foreignPage('', settings) : undefined
+    if (origin === undefined) {
+      if (field('sec-fetch-site') !== 'cross-site') return undefined
+      return publicPaths.includes(path) && field('sec-fetch-mode') === 'navigate'
+        ? undefined
+        : foreignPage('', settings)
+    }
     if (listed.has(origin)) return undefined
-    const isOwn = origin.slice(origin.indexOf('://') + 3).toLowerCase() === host?.toLowerCase() && isKnown(name)
-    return isOwn ? undefined : foreignPage(origin, settings)
+    const isOwn = origin.slice(origin.indexOf('://') + 3).toLowerCase() === host?.toLowerCase()
+    if (!isOwn) return foreignPage(origin, settings)
+    return isKnown(name) ? undefined : unknownHost(name, settings.hosts)
   }
 }
 

@@ -168,7 +168,7 @@ async function answer(
   incoming.on('error', () => undefined)
   outgoing.on('error', () => undefined)
 
-  const refusal = guard((name) => firstOf(incoming.headers[name]))
+  const refusal = guard((name) => firstOf(incoming.headers[name]), incoming.url)
   if (refusal !== undefined) refusals.add(refusal.reason, incoming.socket.remoteAddress)
   const held = (sizeBytes: number): void => capacity.incoming.hold(body, sizeBytes)
   const request =

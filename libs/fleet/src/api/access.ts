@@ -1,6 +1,6 @@
 /**
  * Authentication of API callers, and the `access` routes that manage users (an extension of fleet's API). A caller
- * on the unix socket has all rights. The authorization rules are `fleetAccessRules` in `@cluster/auth`.
+ * on the unix socket has all rights, unless it is a web proxy. The authorization rules are `fleetAccessRules` in `@cluster/auth`.
  */
 
 import { type FleetAccess, type Principal, parseAuthorization, validateFleetRole } from '@cluster/auth'
@@ -30,18 +30,23 @@ export const agentOnlyDenialMessage = 'this machine is only an agent: run the co
 /** Identifies the caller from the kind of listener, the client certificate and the `Authorization` header. */
 export async function authenticate(context: ApiContext, request: HttpRequest): Promise<Caller> {
   const { peer, headers, method } = request
-  if (peer.kind === 'unix') return admin('local')
-  const { certificate, isSecure = false } = peer
+  // A web proxy has the rights of a local user, which must not go to its visitors.
+  const isProxied = headers.some(([name]) => /^(forwarded|x-forwarded-(for|host|proto)|x-real-ip)$/i.test(name))
+  if (peer.kind === 'unix' && !isProxied) return admin('local')
+  const { certificate, isSecure = false, address = '127.0.0.1' } = peer.kind === 'tcp' ? peer : {}
   const { role, commonName = '' } = certificate ?? {}
   if (role !== undefined && role.role !== 'operator') return agentPrincipal(role.holder)
   const name = role?.holder ?? commonName
   const given = getHeader(headers, 'Authorization') ?? ''
   if (isSecure && certificate === undefined && given === '') return { kind: 'guest' }
+  if (isProxied && certificate === undefined && given === '')
+    return { kind: 'stranger', why: 'a request through a web proxy needs a token or a password' }
   // The routes that diagnose an outage of the store must work for remote users too. They change nothing.
   const duringOutage = method === 'GET' && !context.isServing() ? context.lastSeenAccess?.() : undefined
   const rules = duringOutage ?? (await context.readAccess())
-  if (!rules.isOn && (certificate !== undefined || !isSecure)) return admin(name === '' ? 'anybody' : name)
-  if (given !== '') return await authenticateByHeader(context, given, peer.address, rules)
+  if (!rules.isOn && (certificate !== undefined || !(isSecure || isProxied)))
+    return admin(name === '' ? 'anybody' : name)
+  if (given !== '') return await authenticateByHeader(context, given, address, rules)
   return name === '' ? { kind: 'guest' } : { kind: 'user', name, roles: rules.users.get(name)?.roles ?? [] }
 }
 

@@ -1,0 +1,74 @@
+/** `fleetctl console`: serves the console of fleetd to a browser on this computer. Not in the original. */
+import { booleanFlag, defineCommand, exitCodes, type Invocation, integerFlag } from '@cluster/cli'
+import { isTransientError } from '@cluster/fleet-api'
+import { type ConsoleServer, openConsoleServer } from '@cluster/fleet-api/console'
+import { findUnitOrMachine } from '@cluster/fleet-ops'
+import type { CommandContext } from '../context.ts'
+import { unitCompletionArgs } from '../flags.ts'
+import { openInBrowser, waitForEnter } from '../machines/desktop.ts'
+import { printFailure, printStderr, unwrapOrThrow } from '../print/messages.ts'
+
+const consoleFlags = {
+  noOpen: booleanFlag({ help: 'Only print the link; do not open a browser' }),
+  port: integerFlag({ default: 0, min: 0, max: 65_535, help: 'Listen on this port of 127.0.0.1; 0 is a free one' }),
+  readOnly: booleanFlag({ help: 'Refuse every change, whatever your roles are' }),
+}
+
+export const command = defineCommand<CommandContext, typeof consoleFlags>({
+  usage: '[--port N] [--read-only] [--no-open] [UNIT|MACHINE]',
+  description:
+    'Prints a link that works once, and opens it if there is a desktop. The page has your rights.\n' +
+    'It works for as long as this command runs, and only on this computer.',
+  examples: [
+    { line: 'fleetctl console', about: 'The whole cluster' },
+    { line: 'fleetctl --tunnel core-01 console hello.service', about: 'One unit, through SSH' },
+    { line: 'fleetctl console --port 7070', about: 'After "ssh -t -L 7070:127.0.0.1:7070 core-01"' },
+  ],
+  flags: consoleFlags,
+  argsMax: 1,
+  completionsFrom: unitCompletionArgs,
+  run: (context, invocation) =>
+    run(context, invocation).catch((error: unknown) => printFailure(context, 'No console: ', error)),
+})
+
+async function run(context: CommandContext, { args, flags }: Invocation<typeof consoleFlags>): Promise<number> {
+  const { io, clock, signal } = context
+  await using server = await openConsoleServer({
+    connect: () => context.openFleet(context),
+    port: flags.port,
+    isReadOnly: flags.readOnly,
+    onCodeReused: () =>
+      printStderr(context, 'A link was used twice, so its session has ended. Enter gives another link.'),
+    clock,
+    signal,
+  })
+  const screen = args[0] === undefined ? undefined : await findScreen(server, args[0], signal)
+  const printLink = async (): Promise<void> => {
+    const heading = await describeUpstream(server, flags.readOnly, signal)
+    printStderr(context, `${heading}. Open this link; it works once, for two minutes:`)
+    io.stdout.write(`${io.stdout.isTerminal ? '  ' : ''}${server.createLink(screen)}\n`)
+  }
+  await printLink()
+  // The browser gets a link of its own, so that a click on the printed one does not end its session.
+  using _page = flags.noOpen ? undefined : openInBrowser(() => server.createLink(screen))
+  printStderr(context, 'Enter gives another link. Ctrl-C ends the console.')
+  for (await waitForEnter(signal); !signal.aborted; await waitForEnter(signal)) {
+    await server
+      .reconnect()
+      .then(printLink)
+      .catch((error: unknown) => signal.aborted || printFailure(context, 'No link: ', error))
+  }
+  return exitCodes.done
+}
+
+async function findScreen(server: ConsoleServer, text: string, signal: AbortSignal): Promise<string> {
+  const { kind, id } = unwrapOrThrow('', await findUnitOrMachine({ fleet: server.upstream().fleet, signal }, text))
+  return `/${kind}s/${encodeURIComponent(id).replaceAll('%40', '@')}`
+}
+
+/** Throws if fleetd refuses the user's credentials. A store that is down is something that the console shows. */
+async function describeUpstream(server: ConsoleServer, isReadOnly: boolean, signal: AbortSignal): Promise<string> {
+  const { fleet, endpoint } = server.upstream()
+  await fleet.engine(signal).catch((error: unknown) => (isTransientError(error) ? undefined : Promise.reject(error)))
+  return `The console of ${endpoint}${isReadOnly ? ', read-only' : ''}`
+}

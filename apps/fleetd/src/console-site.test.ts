@@ -1,0 +1,13 @@
+import { expect, it } from 'vitest'
+import { chooseConsoleSite } from './console-site.ts'
+
+it.each([
+  [{ console: true, agentView: 'cluster' }, true, 'only an agent'],
+  [{ console: true, agentView: 'slice' }, false, 'agent_view = slice'],
+  [{ console: false, agentView: 'cluster' }, false, 'console = false'],
+] as const)('with %j, and isAgent %s, fleetd serves no console and says why', (config, isAgent, reason) =>
+  expect(chooseConsoleSite(config, { isAgent, programFolder: '/' })).toEqual({
+    kind: 'off',
+    reason: expect.stringContaining(reason),
+  }),
+)
