@@ -2,7 +2,7 @@
 import { asksForEtcd, build, ensurePackages, handOver, prepareLab, Refusal, runMain } from './prepare.mjs'
 
 const usage = `npm start                     run a cluster of three machines on this computer, show what it does, and keep it
-                              running until Ctrl-C; needs only Linux and Node, no root, no systemd
+                              running with its console until Ctrl-C; needs only Linux and Node, no root, no systemd
 npm start -- --exit           the same, then lose a machine, bring it back, and exit
 npm start -- --lab [--exit]   the same on three real systemd machines; needs Debian and root
 npm start -- --lab --etcd     the same with Debian's etcd as the store

@@ -1,12 +1,13 @@
 /**
- * Entry point of `npm start`. `--exit` kills one machine and then exits; otherwise the cluster stays up until Ctrl-C.
+ * Entry point of `npm start`. `--exit` kills one machine and then exits; otherwise the cluster and its console
+ * stay up until Ctrl-C.
  * `--machine FOLDER lose|return NAME` is what `machine` in a cluster's bin/ calls.
  */
 import { once } from 'node:events'
 import { createProcessIo, exitCodes, isInterruption, printError } from '@cluster/cli'
 import { LabError } from './errors.ts'
 import { killMachine, makeLocalFolder, openLocal, restartMachine, takeDownLocal } from './local-cluster.ts'
-import { demonstrateLocally, localNextStepsText } from './local-demo.ts'
+import { demonstrateLocally, localNextStepsText, runLocalConsole } from './local-demo.ts'
 import { programs } from './repository.ts'
 
 const io = createProcessIo(process)
@@ -26,6 +27,7 @@ async function runDemo(losesMachine: boolean): Promise<number> {
     isComplete = true
     if (losesMachine) return exitCodes.done
     io.stdout.write(localNextStepsText(cluster))
+    await runLocalConsole(cluster, programs, signal)
     if (!signal.aborted) {
       // A pending promise alone does not keep a process alive.
       const alive = setInterval(() => undefined, 60_000)
