@@ -8,3 +8,6 @@ export const formatCount: (count: number) => string = new Intl.NumberFormat('en'
 
 /** A count with its noun: `1 machine`, `1,000 machines`. */
 export const countOf = (count: number, noun: string): string => `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`
+
+/** The text with a capital first letter. */
+export const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)

@@ -6,13 +6,17 @@ import { eventsView } from './views/events.ts'
 import { lossesView } from './views/losses.ts'
 import { machineMapView } from './views/machine-map.ts'
 import { connectionView, navigationView } from './views/navigation.ts'
+import { overviewView } from './views/overview.ts'
 
 export const views = {
   connection: connectionView,
   navigation: navigationView,
 
   // Overview and machines
+  overview: overviewView,
   machineMap: machineMapView,
+  machines: lazyView(async () => (await import('./views/machines.ts')).machinesView),
+  machine: lazyView(async () => (await import('./views/machine.ts')).machineView),
 
   // One unit
 

@@ -22,6 +22,8 @@ export type Losses = {
   /** Those whose loss would leave a unit without a place, or the store without a quorum. */
   readonly failing: number
   readonly summary: string
+  /** The summary in a few words: `safe`, `unsafe for 6 of 9`. */
+  readonly verdict: string
   /** All machines by name if they fit the limit; otherwise only the failing ones, the worst first. */
   readonly machines: readonly MachineLoss[]
 }
@@ -71,5 +73,7 @@ function summaryOf(results: readonly MachineLoss[], total: number, limit: number
         ? 'No machine is up'
         : 'Any one machine may be lost'
   const summary = results.length < total ? `Checked ${results.length} of ${pluralize(total, 'machine')}` : verdict
-  return { done: results.length, total, failing: failing.length, summary, machines }
+  const brief = failing.length > 0 ? `unsafe for ${failing.length} of ${total}` : total === 0 ? 'none is up' : 'safe'
+  const progress = results.length < total ? `checked ${results.length} of ${total}` : undefined
+  return { done: results.length, total, failing: failing.length, summary, verdict: progress ?? brief, machines }
 }

@@ -116,15 +116,15 @@ export function drawMachineMap(
   )
   const groups = <Item>(toItem: (entry: Entry) => Item): readonly MapGroup<Item>[] =>
     grouped.map(([value, members]) => {
-      const filter = value === undefined ? undefined : `${key}=${value}`
+      const pair = value === undefined ? undefined : `${key}=${value}`
       const up = members.filter(({ isDown }) => !isDown).length
       const [before, after] = [sum(members, 'before'), sum(members, 'after')]
       const units = `${before === after ? '' : `${formatCount(before)} → `}${countOf(after, 'unit')}`
       const machines = `${up < members.length ? `${formatCount(up)} of ` : ''}${formatCount(members.length)} up`
       return {
-        title: filter ?? (key === undefined ? '' : `no ${key}`),
+        title: pair ?? (key === undefined ? '' : `no ${key}`),
         detail: entries.length > cardsMax ? `${machines} · ${units}` : units,
-        filter,
+        filter: pair === undefined ? key && `-${key}=*` : /\s/.test(pair) ? `"${pair}"` : pair,
         machines: members.map(toItem),
       }
     })

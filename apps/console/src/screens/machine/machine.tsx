@@ -1,9 +1,140 @@
-import { Headline, Page } from '../../ui/page.tsx'
+import './machine.css'
+import { type MachineUnit, type MachineValue, shortUnitName } from '@cluster/cluster-view'
+import { Link, useParams } from '@tanstack/react-router'
+import { useView } from '../../data/hooks.ts'
+import { Facts } from '../../ui/facts.tsx'
+import { LatestEvents } from '../../ui/latest-events.tsx'
+import { Empty, Headline, Page, SectionHead } from '../../ui/page.tsx'
+import { Callout, ErrorLines, StatusTag, ToneIcon } from '../../ui/status.tsx'
+import { MachineActionButtons } from '../machines/machine-actions.tsx'
+import { MetadataEditor } from './metadata-editor.tsx'
+
+type Found = Extract<MachineValue, { kind: 'found' }>
+
+const parent = <Link to="/machines">Machines</Link>
 
 export function MachineScreen() {
+  const { id } = useParams({ from: '/machines/$id' })
+  // With the key, the previous machine and its buttons never stand under the new address.
+  return <Machine key={id} machine={id} />
+}
+
+function Machine({ machine }: { readonly machine: string }) {
+  const { value, error } = useView('machine', { machine })
+  if (value?.kind !== 'found')
+    return (
+      <Page title="Machine" parent={parent} command="fleetctl list-machines" error={error}>
+        {value && <Headline detail={value.message}>This machine is not in the cluster</Headline>}
+      </Page>
+    )
+  const { id, label, status, notices, drain, units, globals, omitted } = value
   return (
-    <Page title="Machine" command="fleetctl status">
-      <Headline>Machine</Headline>
+    <Page
+      title={label}
+      parent={parent}
+      command={value.command}
+      error={error}
+      actions={<MachineActionButtons actions={value.actions} />}
+      aside={<Aside value={value} />}
+    >
+      <Headline tag={<StatusTag {...status} />} detail={value.detail}>
+        {value.headline}
+      </Headline>
+      <div className="machine-notices">
+        {[...notices, ...(drain ? [drain] : [])].map(({ tone, lines }) => (
+          <Callout key={lines[0]} tone={tone}>
+            {lines.map((line) => (
+              <p key={line}>{line}</p>
+            ))}
+          </Callout>
+        ))}
+      </div>
+      {units.length > 0 && <Units title="Units" units={units} />}
+      {units.length === 0 && status.tone === 'ok' && (
+        <Empty title="No scheduled units">
+          The engine places each new unit on the least loaded machine that can run it.
+        </Empty>
+      )}
+      {drain && drain.moved.length > 0 && <Units title="Moved away" units={drain.moved} />}
+      {globals.length > 0 && <Units title="Global units" units={globals} />}
+      {omitted > 0 && (
+        <Link to="/units" search={{ q: `machine:${label}` }} className="note link">
+          Show all, with {omitted.toLocaleString('en')} more
+        </Link>
+      )}
+      {value.isUp && <Loss key={id} question={value.lossQuestion} />}
     </Page>
   )
 }
+
+const Units = ({ title, units }: { readonly title: string; readonly units: readonly MachineUnit[] }) => (
+  <>
+    <SectionHead title={title} detail={units.length} />
+    <ul className="list machine-units">
+      {units.map(({ name, text, tone, word, detail, age }) => (
+        <li key={name}>
+          <ToneIcon tone={tone} />
+          <Link to="/units/$name" params={{ name }} className="truncate">
+            {text}
+          </Link>
+          <span className="truncate faint" title={detail}>
+            {detail}
+          </span>
+          <span data-tone={tone}>{word}</span>
+          <time className="faint">{age}</time>
+        </li>
+      ))}
+    </ul>
+  </>
+)
+
+function Loss({ question }: { readonly question: string }) {
+  const { value, error } = useView('whatIf', { q: question, limit: 6 })
+  const answer = value?.kind === 'answer' ? value : undefined
+  return (
+    <>
+      <SectionHead title="If it dies">
+        <Link to="/what-if" search={{ q: question }} className="link">
+          Show on the map
+        </Link>
+      </SectionHead>
+      {error ? (
+        <ErrorLines lines={error} />
+      ) : answer === undefined ? (
+        <p className="faint">{value?.kind === 'invalid' ? value.problem : 'Checking…'}</p>
+      ) : (
+        <div className="list machine-loss">
+          <ToneIcon tone={answer.tone} />
+          <div>
+            <b>{answer.headline}</b>
+            <p className="soft">{[answer.detail, ...answer.effects.map(({ text }) => text)].join(' ')}</p>
+            {answer.unplaced.count > 0 && (
+              <div className="chips">
+                {answer.unplaced.items.map(({ unit }) => (
+                  <Link key={unit} to="/units/$name" params={{ name: unit }} className="chip" data-tone="waiting">
+                    <ToneIcon tone="waiting" />
+                    {shortUnitName(unit)}
+                  </Link>
+                ))}
+              </div>
+            )}
+          </div>
+        </div>
+      )}
+    </>
+  )
+}
+
+const Aside = ({ value: { id, label, facts, metadata } }: { readonly value: Found }) => (
+  <>
+    <SectionHead title="Details" />
+    <div className="machine-facts">
+      <Facts facts={facts} />
+    </div>
+    <hr className="rule" />
+    <SectionHead title="Metadata" />
+    <MetadataEditor machine={id} metadata={metadata} />
+    <hr className="rule" />
+    <LatestEvents machine={{ id, label }} />
+  </>
+)

@@ -1,9 +1,16 @@
 import { createRoute, lazyRouteComponent } from '@tanstack/react-router'
 import { rootRoute, textParam } from '../../shell/root-route.ts'
 
+/** `selected` holds IDs, each followed by a comma, so that the router never reads one as a number. */
+export type MachinesSearch = Partial<Record<'q' | 'sort' | 'selected', string | undefined>>
+
 export const machinesRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: '/machines',
-  validateSearch: (search): { q?: string | undefined } => ({ q: textParam(search['q']) }),
+  validateSearch: (search): MachinesSearch => ({
+    q: textParam(search['q']),
+    sort: textParam(search['sort']),
+    selected: textParam(search['selected']),
+  }),
   component: lazyRouteComponent(() => import('./machines.tsx'), 'MachinesScreen'),
 })

@@ -1,0 +1,68 @@
+import { parseLabelAction } from '@cluster/cluster-view'
+import { useId, useState } from 'react'
+import { ActionButton } from '../../actions/action-button.tsx'
+
+type MetadataEditorProps = {
+  readonly machine: string
+  readonly metadata: readonly (readonly [key: string, value: string])[]
+}
+
+/** Shows a machine's metadata, and changes it with the arguments of `fleetctl machine label`. */
+export function MetadataEditor({ machine, metadata }: MetadataEditorProps) {
+  const [text, setText] = useState('')
+  const [isChecked, setIsChecked] = useState(false)
+  const hintId = useId()
+  const action = parseLabelAction(machine, text)
+  const problem = isChecked && !action.ok ? action.error : undefined
+  const change = (next: string): void => {
+    setText(next)
+    setIsChecked(false)
+  }
+  return (
+    <>
+      <ul className="machine-metadata">
+        {metadata.map(([key, value]) => (
+          <li key={key}>
+            <code className="truncate" title={`${key}=${value}`}>
+              {key}={value}
+            </code>
+            <ActionButton action={{ kind: 'label', machine, set: [], remove: [key] }}>
+              Remove<span className="machine-metadata-key"> {key}</span>
+            </ActionButton>
+          </li>
+        ))}
+      </ul>
+      <div className="row machine-label">
+        <input
+          className="input"
+          aria-label="Metadata to set"
+          aria-describedby={hintId}
+          aria-invalid={problem !== undefined}
+          placeholder="key=value"
+          spellCheck={false}
+          autoCapitalize="off"
+          value={text}
+          onChange={({ target }) => change(target.value)}
+          onKeyDown={(event) => {
+            if (event.key !== 'Enter') return
+            // Otherwise the same key would go on to press the first button of the confirmation.
+            event.preventDefault()
+            event.currentTarget.parentElement?.querySelector('button')?.click()
+          }}
+        />
+        {action.ok ? (
+          <ActionButton action={action.value} onResult={({ kind }) => kind === 'accepted' && change('')}>
+            Set
+          </ActionButton>
+        ) : (
+          <button type="button" className="button" onClick={() => setIsChecked(true)}>
+            Set
+          </button>
+        )}
+      </div>
+      <p id={hintId} className="note" data-tone={problem && 'failed'}>
+        {problem ?? 'Units choose machines by these, with MachineMetadata=.'}
+      </p>
+    </>
+  )
+}

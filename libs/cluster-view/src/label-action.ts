@@ -1,0 +1,17 @@
+/** A change of a machine's metadata, typed as the arguments of `fleetctl machine label`. */
+import { parseLabelChanges } from '@cluster/fleet-ops'
+import { ok, type Result } from '@cluster/prelude'
+import type { Action } from './actions.ts'
+
+/** Parses `KEY=VALUE KEY-`. Double quotes keep spaces. The error is a one-line message. */
+export function parseLabelAction(machine: string, text: string): Result<Action, string> {
+  const args = (text.match(/(?:[^\s"]|"[^"]*"?)+/g) ?? ['']).map((word) => word.replaceAll('"', ''))
+  const changes = parseLabelChanges(machine, args)
+  if (!changes.ok) return changes
+  return ok({
+    kind: 'label',
+    machine,
+    set: changes.value.flatMap((change) => (change.kind === 'set' ? [[change.key, change.value] as const] : [])),
+    remove: changes.value.flatMap((change) => (change.kind === 'remove' ? change.key : [])),
+  })
+}

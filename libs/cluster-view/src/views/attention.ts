@@ -1,0 +1,302 @@
+/**
+ * The rows at the top of the overview. Every problem of `fleetctl status` is in exactly one row, and problems with the
+ * same cause share a row.
+ */
+import type { ApplicationStatus } from '@cluster/fleet-api/browser'
+import { type ClusterProblem, countReady, joinTruncated, membersOf, type ProblemKind } from '@cluster/fleet-ops'
+import { groupBy } from '@cluster/prelude'
+import { parseFleetName } from '@cluster/unit-file'
+import { type Cluster, compareNames } from '../cluster.ts'
+import { formatAge } from '../format-age.ts'
+import type { Tone } from '../status.ts'
+import { capitalize, countOf, formatCount, shortUnitName } from '../text.ts'
+import { groupingKeys, metadataValue } from './machine-map.ts'
+
+/** The screen that a row's button opens. */
+export type Destination =
+  | { readonly screen: 'unit'; readonly name: string; readonly tab?: 'log' | undefined }
+  | { readonly screen: 'application'; readonly name: string }
+  | { readonly screen: 'machine'; readonly id: string }
+  | { readonly screen: 'units' | 'machines'; readonly filter: string }
+  | { readonly screen: 'store' }
+
+export type AttentionRow = {
+  readonly key: string
+  readonly tone: Tone
+  readonly subject: string
+  /** A list of the row's units, if it has several. */
+  readonly subjectLink?: Destination | undefined
+  readonly text: string
+  /** Reasons, and a remedy that no screen offers. */
+  readonly details: readonly string[]
+  /** Of the oldest problem in the row. */
+  readonly age: string | undefined
+  /** Of an update: how many members have the new revision and are ready, and how many are in a step. */
+  readonly progress?: { readonly done: number; readonly active: number; readonly total: number } | undefined
+  readonly next: { readonly text: string; readonly to: Destination } | undefined
+  /** A unit of the row that has no machine. The scheduler can tell why. */
+  readonly unplaced?: string | undefined
+}
+
+type Category = 'unit' | 'machine' | 'application' | 'store' | 'cluster'
+
+/** What each kind of problem is about, and its tone. A unit's kind also has a predicate for several units. */
+export const problemTraits: Readonly<Record<ProblemKind, readonly [Category, Tone, predicate?: string]>> = {
+  'store-quorum': ['store', 'failed'],
+  store: ['store', 'failed'],
+  'store-tolerance': ['store', 'waiting'],
+  unanswered: ['cluster', 'waiting'],
+  'duplicate-id': ['machine', 'failed'],
+  away: ['machine', 'failed'],
+  address: ['machine', 'failed'],
+  certificate: ['machine', 'waiting'],
+  authority: ['machine', 'waiting'],
+  engine: ['cluster', 'waiting'],
+  brake: ['cluster', 'failed'],
+  backup: ['machine', 'waiting'],
+  stale: ['machine', 'waiting'],
+  machine: ['machine', 'waiting'],
+  application: ['application', 'failed'],
+  unreadable: ['unit', 'failed', 'cannot be used'],
+  data: ['unit', 'waiting', 'have left data behind'],
+  failed: ['unit', 'failed', 'fail'],
+  restarting: ['unit', 'failed', 'keep restarting'],
+  'not-ready': ['unit', 'waiting', 'are not ready'],
+  stopped: ['unit', 'waiting', 'do not run'],
+  stray: ['unit', 'waiting', 'still run where they should not'],
+  outdated: ['unit', 'progress', 'have an old unit file'],
+  'not-loaded': ['unit', 'progress', 'are not loaded yet'],
+  starting: ['unit', 'progress', 'are starting'],
+  waiting: ['unit', 'waiting', 'wait'],
+}
+
+const toneOrder: readonly Tone[] = ['failed', 'waiting', 'progress', 'idle', 'ok']
+const namedMax = 3
+
+type Problems = readonly [ClusterProblem, ...ClusterProblem[]]
+
+/** The rows, worst first, without the brake. Each is computed at its call, because only the first ones are shown. */
+export function listAttention(cluster: Cluster): readonly (() => AttentionRow)[] {
+  const status = cluster.status()
+  const problems = status.problems.filter(({ kind }) => kind !== 'brake')
+  const groups = groupBy(problems, (problem) => `${problem.kind} ${causeOf(cluster, problem)}`)
+  const rows = [...groups].flatMap(([key, [first, ...others]]) =>
+    first === undefined
+      ? []
+      : { tone: toneOf(cluster, first), row: () => problemRow(cluster, key, [first, ...others]) },
+  )
+  const work = [
+    ...updatesOf(cluster).map((application) => updateRow(cluster, application)),
+    ...transitionRows(cluster, status.kind === 'available' ? status.inProgress : []),
+  ]
+  return [...rows, ...work.map((row) => ({ tone: row.tone, row: () => row }))]
+    .sort((one, other) => toneOrder.indexOf(one.tone) - toneOrder.indexOf(other.tone))
+    .map(({ row }) => row)
+}
+
+/** The applications with an update that is neither over nor a problem. */
+export const updatesOf = ({ details }: Cluster): readonly ApplicationStatus[] =>
+  details.applications.filter(({ state, isStuck }) => !isStuck && ['rolling', 'paused', 'rolling-back'].includes(state))
+
+/** The state of the machine, if the problem says no more than that it is lost, shut down, cordoned or draining. */
+export function plainMachineState({ machines }: Cluster, { about = '', message }: ClusterProblem) {
+  const machine = machines.get(about)
+  return / is (away|shut down|cordoned|draining)$/.test(message) ? machine?.state : undefined
+}
+
+function toneOf(cluster: Cluster, problem: ClusterProblem): Tone {
+  const state = plainMachineState(cluster, problem)
+  if (state === undefined || state === 'lost') return problemTraits[problem.kind][1]
+  return state === 'draining' ? 'progress' : 'idle'
+}
+
+/** A problem's message without what differs between equal causes: the names of its unit and of its machine. */
+function causeOf(cluster: Cluster, problem: ClusterProblem): string {
+  const { about = '', message } = problem
+  const [category] = problemTraits[problem.kind]
+  if (category === 'machine') return plainMachineState(cluster, problem) ?? message.replaceAll(about, '')
+  if (category !== 'unit') return message
+  if (isUnplaced(problem)) return isHeld(cluster, about) ? 'brake' : `unplaced ${familyOf(about)}`
+  const reason = reasonOf(problem)?.replaceAll(about, '')
+  // Without a reason of its own, a state says nothing about a common cause.
+  return reason === undefined || reason.startsWith('systemd says') ? `${familyOf(about)} ${reason}` : reason
+}
+
+const isUnplaced = ({ kind, about, message }: ClusterProblem): boolean =>
+  kind === 'waiting' && message === `${about} waits for a machine`
+
+const isHeld = ({ details: { brake }, units }: Cluster, unit: string): boolean =>
+  brake?.kind === 'held' && brake.lostMachines.includes(units.get(unit)?.machineId ?? '')
+
+const reasonOf = ({ message }: ClusterProblem): string | undefined => /: (.*)$/s.exec(message)?.[1]
+
+/** The template of an instance, or else the unit itself. */
+const familyOf = (unit: string): string => parseFleetName(unit)?.template || unit
+
+function ageOf({ nowMs }: Cluster, times: readonly (number | undefined)[]): string | undefined {
+  const oldest = times.reduce<number>((min, time) => Math.min(min, time ?? min), Number.POSITIVE_INFINITY)
+  return Number.isFinite(oldest) ? formatAge(nowMs - oldest) : undefined
+}
+
+function problemRow(cluster: Cluster, key: string, problems: Problems): AttentionRow {
+  const [first] = problems
+  const [category] = problemTraits[first.kind]
+  const reasons = (first.reasons ?? []).slice(0, namedMax).map((reason) => cluster.withLabels(reason))
+  const row = {
+    key,
+    tone: toneOf(cluster, first),
+    subject: category === 'store' ? 'Store' : 'Cluster',
+    text: sentence(cluster, first.message),
+    details: [...reasons, cluster.withLabels(`Next: ${first.next}`)],
+    age: undefined,
+    next: undefined,
+  }
+  if (category === 'unit') return { ...row, ...unitParts(cluster, problems) }
+  if (category === 'store') return { ...row, details: reasons, next: { text: 'Show', to: { screen: 'store' } } }
+  if (category === 'machine' && first.about !== undefined) return { ...row, ...machineParts(cluster, problems) }
+  const application = cluster.details.applications.find(({ name }) => `${name}/` === first.about)
+  if (application === undefined) return row
+  const { name, newest } = application
+  return {
+    ...row,
+    subject: name,
+    text: sentence(cluster, first.message.replace(`application ${name}: `, '')),
+    details: reasons,
+    age: ageOf(cluster, [newest.atMs]),
+    next: { text: 'Review', to: { screen: 'application', name } },
+  }
+}
+
+/** Names keep their case: a message that begins with a machine's ID is not capitalized. */
+export const sentence = (cluster: Cluster, message: string): string =>
+  cluster.withLabels(/^[a-z]+ /.test(message) && !/^[\da-f]{32}/.test(message) ? capitalize(message) : message)
+
+function unitParts(cluster: Cluster, problems: Problems): Partial<AttentionRow> {
+  const [first] = problems
+  const names = [...new Set(problems.map(({ about = '' }) => about))].sort(compareNames)
+  const [name = ''] = names
+  const families = [...new Set(names.map(familyOf))]
+  const family = families.length === 1 ? families[0] : undefined
+  const times = names.flatMap((unit) =>
+    cluster
+      .unitStatuses(unit)
+      .flatMap(({ tone, state }) => (tone === 'ok' ? [] : (state?.sinceMs ?? cluster.units.get(unit)?.waitingSinceMs))),
+  )
+  const hasLog = ['failed', 'restarting', 'not-ready'].includes(first.kind)
+  const isBraked = isUnplaced(first) && isHeld(cluster, name)
+  const common = {
+    subject: names.length === 1 ? shortUnitName(name) : family ? shortUnitName(family) : countOf(names.length, 'unit'),
+    details: [],
+    age: ageOf(cluster, times),
+    next: { text: hasLog ? 'Show log' : 'Why?', to: { screen: 'unit', name, tab: hasLog ? 'log' : undefined } },
+    unplaced: isUnplaced(first) && !isBraked ? name : undefined,
+  } as const
+  if (isBraked && names.length === 1) return { ...common, text: 'The brake keeps it on its lost machine' }
+  if (problems.length === 1) return { ...common, text: sentence(cluster, first.message.replace(`${name} `, '')) }
+
+  const total =
+    names.length === 1
+      ? cluster.unitStatuses(name).length
+      : family && [...cluster.units.keys()].filter((unit) => unit !== family && familyOf(unit) === family).length
+  const who = total
+    ? `${formatCount(names.length === 1 ? problems.length : names.length)} of ${formatCount(total)}`
+    : joinTruncated(names.map(shortUnitName), namedMax)
+  const reason = isBraked ? 'the brake keeps them on lost machines' : reasonOf(first)
+  const cause = isUnplaced(first) && !isBraked ? ' for a machine' : reason ? ` for one reason: ${reason}` : ''
+  const word = cluster.unitStatus(name)?.word.toLowerCase().replace(' ', '-')
+  const filter = `${family === undefined ? '' : `${family.replace('@.', '@*.')} `}state:${word}`
+  return {
+    ...common,
+    subjectLink: { screen: 'units', filter },
+    text: cluster.withLabels(`${who} ${problemTraits[first.kind][2]}${cause}`),
+  }
+}
+
+const machineStateTexts = {
+  lost: ['Lost', 'It has stopped reporting to the cluster'],
+  'shut-down': ['Shut down', 'It left the cluster in an orderly way'],
+  cordoned: ['Cordoned', 'It gets no new units'],
+  draining: ['Draining', 'Its units move to other machines'],
+  drained: ['Drained', 'It gets no units until it is uncordoned'],
+  'shutting-down': ['Shutting down', 'It gets no new units'],
+} as const
+
+function machineParts(cluster: Cluster, problems: Problems): Partial<AttentionRow> {
+  const [first] = problems
+  const id = first.about ?? ''
+  const machines = problems.flatMap(({ about = '' }) => cluster.machines.get(about) ?? [])
+  const labels = problems.map(({ about = '' }) => cluster.label(about)).sort(compareNames)
+  const state = plainMachineState(cluster, first)
+  const [word, meaning] = state === undefined || state === 'up' ? [] : machineStateTexts[state]
+  const times = machines.map(({ downSinceMs, cordonedAtMs }) => downSinceMs ?? cordonedAtMs)
+  const common = word === undefined ? {} : { details: [], age: ageOf(cluster, times) }
+  const isKnown = cluster.machines.has(id)
+  if (problems.length === 1) {
+    const by = first.kind === 'machine' && machines[0]?.cordonedBy ? ` by ${machines[0].cordonedBy}` : ''
+    return {
+      ...common,
+      ...(word && { text: `${word}${by}. ${meaning}` }),
+      subject: cluster.label(id),
+      next: isKnown ? { text: 'Show', to: { screen: 'machine', id } } : undefined,
+    }
+  }
+  const subject = countOf(problems.length, 'machine')
+  if (word === undefined) {
+    const others = labels.filter((label) => label !== cluster.label(id))
+    const text = `${sentence(cluster, first.message)}. The same for ${joinTruncated(others, namedMax)}`
+    return { subject, text, next: isKnown ? { text: 'Show', to: { screen: 'machine', id } } : undefined }
+  }
+  const shared = groupingKeys(cluster).flatMap((key) => {
+    const [value, ...others] = new Set(machines.map(({ metadata }) => metadataValue(metadata, key)))
+    return value !== undefined && others.length === 0 ? `${key}=${value}` : []
+  })
+  return {
+    ...common,
+    subject,
+    text: `${word}: ${joinTruncated(labels, namedMax)}${shared.length > 0 ? `. All have ${shared.join(', ')}` : ''}`,
+    next: { text: 'Show', to: { screen: 'machines', filter: `state:${state}` } },
+  }
+}
+
+function updateRow(cluster: Cluster, application: ApplicationStatus): AttentionRow {
+  const { name, state, wanted, newest, groups } = application
+  const { ready, size } = countReady(application)
+  const members = membersOf(application).filter(({ role }) => role === 'member')
+  const done = members.filter(({ revision, isReady, step }) => revision === wanted && isReady && !step).length
+  const active = groups.reduce((sum, { steps }) => sum + steps, 0)
+  const counts = `${formatCount(members.length > 0 ? done : ready)} of ${formatCount(size)}`
+  const waitsFor = groups.find((group) => group.waitsFor !== undefined)?.waitsFor
+  const verb = state === 'rolling-back' ? 'Rolling back' : 'Updating'
+  return {
+    key: `update ${name}`,
+    tone: state === 'paused' ? 'waiting' : 'progress',
+    subject: name,
+    text:
+      state === 'paused'
+        ? `The canary of revision ${wanted} runs. Promote it, or roll back`
+        : `${verb} to revision ${wanted}: ${counts} ${members.length > 0 ? 'done' : 'ready'}`,
+    details: state === 'paused' || waitsFor === undefined || active > 0 ? [] : [cluster.withLabels(waitsFor)],
+    age: ageOf(cluster, [newest.atMs]),
+    progress: members.length > 0 ? { done, active, total: size } : undefined,
+    next: { text: state === 'paused' ? 'Review' : 'Follow', to: { screen: 'application', name } },
+  }
+}
+
+/** One row for the units that are in an orderly move or restart. @param lines `UNIT: CAUSE` */
+function transitionRows(cluster: Cluster, lines: readonly string[]): readonly AttentionRow[] {
+  const entries = lines.map((line) => line.split(/: (.*)/s))
+  return [...groupBy(entries, ([, cause = '']) => cause)].map(([cause, found]) => {
+    const names = found.map(([name = '']) => name)
+    const [name = ''] = names
+    const text = sentence(cluster, cause)
+    return {
+      key: `transition ${cause}`,
+      tone: 'progress',
+      subject: names.length === 1 ? shortUnitName(name) : countOf(names.length, 'unit'),
+      text: names.length === 1 ? text : `${text}: ${joinTruncated(names.map(shortUnitName), namedMax)}`,
+      details: [],
+      age: undefined,
+      next: { text: 'Show', to: { screen: 'unit', name } },
+    }
+  })
+}

@@ -1,0 +1,222 @@
+/** One machine: what runs on it, and how far its drain has come. */
+import type { FleetKnownMachine } from '@cluster/fleet-api/browser'
+import {
+  type DrainProgress,
+  deriveUnitFailureReason,
+  drainProgress,
+  type FleetSnapshot,
+  findMachine,
+  isMachineUp,
+  machineArgument,
+  renderQuestions,
+  shellQuoted,
+} from '@cluster/fleet-ops'
+import { type Cluster, compareNames } from '../cluster.ts'
+import { formatAge } from '../format-age.ts'
+import { machineStatus, type Status, type Tone, type UnitStatus } from '../status.ts'
+import { capitalize, countOf, shortUnitName } from '../text.ts'
+import type { View } from '../view.ts'
+import { plainMachineState, problemTraits, sentence } from './attention.ts'
+import { isStoreMember } from './machine-map.ts'
+import { actionsFor, type MachineActions, stateAge } from './machines.ts'
+import { describeValidity, type Fact } from './overview.ts'
+
+export type MachineUnit = Status & {
+  readonly name: string
+  readonly text: string
+  /** Why it is not healthy, what the drain does with it, or its description. */
+  readonly detail: string
+  readonly age: string | undefined
+}
+
+type Notice = { readonly tone: Tone; readonly lines: readonly string[] }
+
+export type MachineValue =
+  | { readonly kind: 'missing'; readonly message: string }
+  | {
+      readonly kind: 'found'
+      readonly id: string
+      readonly label: string
+      readonly isUp: boolean
+      readonly headline: string
+      readonly detail: string
+      readonly status: Status
+      /** Its problems in `fleetctl status`, each with the remedy. */
+      readonly notices: readonly Notice[]
+      /** Present while it is draining or drained. `moved` has the units that left while this view was open. */
+      readonly drain: (Notice & { readonly moved: readonly MachineUnit[]; readonly left: number }) | undefined
+      readonly units: readonly MachineUnit[]
+      readonly globals: readonly MachineUnit[]
+      /** How many units are not listed. Healthy ones are left out first. */
+      readonly omitted: number
+      readonly metadata: readonly (readonly [key: string, value: string])[]
+      readonly facts: readonly Fact[]
+      readonly actions: MachineActions
+      /** The question of its loss, for the What if screen. */
+      readonly lossQuestion: string
+      readonly command: string
+    }
+
+const unitsMax = 150
+
+/** `machine` is anything that `fleetctl` takes as a machine: an ID, a host name or an address. */
+export const machineView: View<{ readonly machine: string }, MachineValue> = async function* ({ clusters }, query) {
+  let before = new Set<string>()
+  let known: { readonly snapshot: FleetSnapshot; readonly progress: DrainProgress } | undefined
+  for await (const cluster of clusters()) {
+    const found = findMachine(query.machine, cluster.machines)
+    const machine = found.ok ? cluster.machines.get(found.value.id) : undefined
+    if (machine === undefined) {
+      yield { kind: 'missing', message: found.ok ? '' : capitalize(found.error) }
+      continue
+    }
+    const isDraining = machine.cordon === 'draining' && isMachineUp(machine)
+    const present = cluster.unitsOn(machine.id).map(({ name }) => name)
+    before = new Set(isDraining ? [...before, ...present] : present)
+    if (!isDraining) known = undefined
+    // This plans the whole cluster, so it is not repeated when only time has passed.
+    else if (known?.snapshot !== cluster.snapshot()) {
+      const snapshot = cluster.snapshot()
+      known = { snapshot, progress: drainProgress(snapshot, new Set([machine.id]), before) }
+    }
+    yield describeMachine(cluster, machine, known && { ...known.progress, before })
+  }
+}
+
+type Drain = DrainProgress & { readonly before: ReadonlySet<string> }
+
+function describeMachine(cluster: Cluster, machine: FleetKnownMachine, drain: Drain | undefined): MachineValue {
+  const { id } = machine
+  const [label, argument] = [cluster.label(id), machineArgument(id, cluster.machines)]
+  const placed = cluster.unitsOn(id).flatMap(({ name }) => cluster.unitStatus(name) ?? [])
+  // Global units, and units that have yet to stop here, are not placed on the machine.
+  const others = [...cluster.units.values()]
+    .filter(({ name, machineId }) => !machineId || (machineId !== id && (cluster.states.get(name)?.length ?? 0) > 0))
+    .flatMap(({ name }) => cluster.unitStatuses(name).filter(({ machineId }) => machineId === id))
+    .sort((one, other) => compareNames(one.name, other.name))
+  const all = [...placed, ...others]
+  const isHealthy = ({ tone }: Status): boolean => tone === 'ok' || tone === 'idle'
+  const listed = new Set([...all.filter((unit) => !isHealthy(unit)), ...all.filter(isHealthy)].slice(0, unitsMax))
+  const rows = (isGlobal: boolean) =>
+    all
+      .filter((unit) => listed.has(unit) && (unit.isGlobal === true) === isGlobal)
+      .map((unit) => toUnit(cluster, unit, drain && drainNote(drain, unit.name)))
+  const [status, age] = [machineStatus(machine), stateAge(cluster, machine)]
+  const troubled = all.filter(({ tone }) => tone === 'failed' || tone === 'waiting').length
+  return {
+    kind: 'found',
+    id,
+    label,
+    isUp: isMachineUp(machine),
+    headline:
+      machine.state === 'up'
+        ? `${label} has ${placed.length === 0 ? 'no scheduled units' : countOf(placed.length, 'unit')}`
+        : `${label} is ${status.word.toLowerCase()}`,
+    detail: [
+      stateDetail(machine, placed.length),
+      troubled > 0 && isMachineUp(machine) && `${countOf(troubled, 'unit')} ${troubled === 1 ? 'needs' : 'need'} you.`,
+    ]
+      .filter(Boolean)
+      .join(' '),
+    status: { ...status, word: age === undefined ? status.word : `${status.word}, ${age}` },
+    notices: noticesOf(cluster, id),
+    drain: drain && describeDrain(cluster, machine, drain),
+    units: rows(false),
+    globals: rows(true),
+    omitted: all.length - listed.size,
+    metadata: Object.entries(machine.metadata),
+    facts: factsOf(cluster, machine),
+    actions: actionsFor([machine]),
+    lossQuestion: renderQuestions([{ kind: 'lose', args: [argument] }]),
+    command: `fleetctl list-machines ${shellQuoted(argument)}`,
+  }
+}
+
+function stateDetail({ state, cordonedBy }: FleetKnownMachine, units: number): string {
+  const by = cordonedBy === undefined ? '' : ` Asked for by ${cordonedBy}.`
+  const stranded = units === 0 ? 'No unit waits for it.' : `${countOf(units, 'unit')} could not be moved away.`
+  const details: Readonly<Record<typeof state, string>> = {
+    up: 'Before maintenance, drain it: its units move to other machines, and you see where before you confirm.',
+    cordoned: `Its units stay, and it gets no new ones.${by}`,
+    draining: `Its units move to other machines, and it gets no new ones.${by}`,
+    drained: `It gets no units until you uncordon it.${by}`,
+    'shutting-down': 'It has announced its shutdown, and gets no new units.',
+    'shut-down': `It left the cluster in an orderly way. ${stranded}`,
+    lost: `It has stopped reporting to the cluster. ${stranded}`,
+  }
+  return details[state]
+}
+
+const noticesOf = (cluster: Cluster, id: string): readonly Notice[] =>
+  cluster
+    .status()
+    // The headline tells of a cordon, and the button that ends it is beside it.
+    .problems.filter((each) => each.about === id && (each.kind === 'away' || !plainMachineState(cluster, each)))
+    .map(({ kind, message, reasons = [], next }) => ({
+      tone: problemTraits[kind][1],
+      lines: [message, ...reasons, next.startsWith('fleetctl') ? `next: ${next}` : next].map((line) =>
+        sentence(cluster, line),
+      ),
+    }))
+
+function toUnit(cluster: Cluster, { name, tone, word, state }: UnitStatus, note: string | undefined): MachineUnit {
+  const reason = tone === 'ok' || tone === 'idle' || state === undefined ? undefined : deriveUnitFailureReason(state)
+  const description = cluster.units
+    .get(name)
+    ?.options.findLast((option) => option.section === 'Unit' && option.name === 'Description')
+    ?.value.replace(/%i/gi, () => /@(.*)\./.exec(name)?.[1] ?? '')
+  return {
+    name,
+    text: shortUnitName(name),
+    tone,
+    word,
+    detail: note ?? (reason && cluster.withLabels(reason.text)) ?? description ?? '',
+    age: state?.sinceMs === undefined ? undefined : formatAge(cluster.nowMs - state.sinceMs),
+  }
+}
+
+function drainNote({ leaving, staying, sticky, stopping }: Drain, unit: string): string | undefined {
+  if (sticky.includes(unit)) return 'Stays with its data'
+  if (staying.includes(unit)) return 'Stays, because no other machine can run it'
+  if (stopping.includes(unit)) return 'Has a new machine, and is stopping here'
+  return leaving.includes(unit) ? 'Is about to move' : undefined
+}
+
+function describeDrain(cluster: Cluster, { id }: FleetKnownMachine, { before, leaving, staying, stopping }: Drain) {
+  const moved = [...before].slice(0, unitsMax).flatMap((name) => {
+    const [to, status] = [cluster.units.get(name)?.machineId, cluster.unitStatus(name)]
+    return !to || to === id || status === undefined ? [] : toUnit(cluster, status, `Now on ${cluster.label(to)}`)
+  })
+  const left = new Set([...leaving, ...stopping]).size
+  const stay = `${countOf(staying.length, 'unit')} cannot move, and would stop with this machine.`
+  const unwell = moved.filter(({ tone }) => tone !== 'ok' && tone !== 'idle').length
+  const notice = (tone: Tone, ...lines: string[]) => ({ tone, lines, moved, left })
+  if (left > 0)
+    return notice('progress', `${countOf(left, 'unit')} still to move`, ...(staying.length > 0 ? [stay] : []))
+  if (staying.length > 0) return notice('waiting', 'The drain cannot finish', stay)
+  if (unwell > 0) return notice('progress', 'All scheduled units have left', `${unwell} of them not running yet.`)
+  return notice('ok', 'All scheduled units have left', 'The machine is ready for maintenance. Uncordon it afterwards.')
+}
+
+function factsOf(cluster: Cluster, machine: FleetKnownMachine): readonly Fact[] {
+  const { id, primaryIp, version, unsupportedKeys = [] } = machine
+  const { certificates, engine } = cluster.details
+  const certificate = certificates.find(({ machineId }) => machineId === id)
+  // A machine reports its own role and address. Its certificate proves them.
+  const roles = [
+    isStoreMember(cluster, machine) ? 'store member' : (certificate?.role ?? machine.role),
+    engine?.machineId === id && 'engine leader',
+  ]
+  const validity =
+    certificate && describeValidity(Date.parse(certificate.notAfter) - cluster.nowMs, certificate.isOverdue)
+  const facts: readonly Fact[] = [
+    { term: 'Address', text: certificate?.address ?? primaryIp },
+    { term: 'Role', text: roles.filter(Boolean).join(', ') },
+    { term: 'Version', text: version ?? '' },
+    { term: 'Too old for', text: unsupportedKeys.join(', '), tone: 'waiting' },
+    { term: 'Certificate', text: 'none', ...validity },
+    { term: 'Joined', text: certificate?.joinedAt?.slice(0, 10) ?? '' },
+    { term: 'ID', text: id },
+  ]
+  return facts.filter(({ text }) => text !== '')
+}

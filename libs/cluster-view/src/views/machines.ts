@@ -1,0 +1,152 @@
+/** The list of machines, with what can be done to a selection. */
+import type { FleetKnownMachine } from '@cluster/fleet-api/browser'
+import { isMachineUp } from '@cluster/fleet-ops'
+import { groupBy } from '@cluster/prelude'
+import type { Action } from '../actions.ts'
+import { type Cluster, compareNames } from '../cluster.ts'
+import { compileFilter } from '../filter.ts'
+import { formatAge } from '../format-age.ts'
+import { listView } from '../list-view.ts'
+import { machineStatus, type Status } from '../status.ts'
+import { capitalize, countOf, formatCount, shortUnitName } from '../text.ts'
+
+export type MachineRow = {
+  readonly id: string
+  readonly label: string
+  readonly status: Status
+  /** How long it has been down or cordoned. */
+  readonly age: string | undefined
+  /** Scheduled units; global ones are not counted. */
+  readonly units: number
+  /** Its units in the worst state, if that is not a healthy one: `2 failed`. */
+  readonly trouble: Status | undefined
+  readonly metadata: string
+  readonly address: string
+  readonly role: string
+  readonly version: string
+}
+
+/** What can be asked of some machines. An action names only the machines that it would change. */
+export type MachineActions = Readonly<Partial<Record<'cordon' | 'uncordon' | 'drain', Action | undefined>>>
+
+type MachinesQuery = {
+  readonly filter?: string | undefined
+  /** `name`, `state` or `units`, with a leading `-` for the reverse order. */
+  readonly sort?: string | undefined
+  /** Full IDs. */
+  readonly selected?: readonly string[] | undefined
+}
+
+const stateOrder: readonly FleetKnownMachine['state'][] = [
+  'lost',
+  'shutting-down',
+  'shut-down',
+  'draining',
+  'drained',
+  'cordoned',
+  'up',
+]
+
+export const machinesView = listView((cluster, { filter = '', sort = 'name', selected = [] }: MachinesQuery) => {
+  const { machines, label } = cluster
+  const all = [...machines.values()]
+  const matches = compileFilter<FleetKnownMachine>(filter, {
+    names: ({ id, hostName = '', primaryIp }) => [label(id), hostName, primaryIp],
+    fields: {
+      state: ({ state }) => [state],
+      id: ({ id }) => [id, id.slice(0, 8)],
+      role: ({ role = '' }) => [role],
+      version: ({ version = '' }) => [version],
+      unit: ({ id }) => cluster.unitsOn(id).flatMap(({ name }) => [name, shortUnitName(name)]),
+    },
+    metadata: ({ metadata }) => [metadata],
+  })
+  const by = sort.replace(/^-/, '')
+  const rankOf = ({ id, state }: FleetKnownMachine): number =>
+    by === 'state' ? stateOrder.indexOf(state) : by === 'units' ? cluster.unitsOn(id).length : 0
+  const keys = all
+    .filter(matches)
+    .map((machine) => ({ id: machine.id, name: label(machine.id), rank: rankOf(machine) }))
+    .sort((one, other) => (by === sort ? 1 : -1) * (one.rank - other.rank || compareNames(one.name, other.name)))
+    .map(({ id }) => id)
+  const chosen = selected.flatMap((id) => machines.get(id) ?? [])
+  const shown = new Set(keys)
+  const hidden = chosen.filter(({ id }) => !shown.has(id)).length
+  const states = groupBy(all, ({ state }) => state)
+  return {
+    keys,
+    row(id) {
+      const machine = machines.get(id)
+      return machine && toRow(cluster, machine)
+    },
+    summary: {
+      headline: headlineOf(all, filter.trim() === '' ? undefined : keys.length),
+      /** The states that occur, each with the filter that shows it. */
+      states: stateOrder.flatMap((state) => {
+        const [first, ...others] = states.get(state) ?? []
+        if (first === undefined) return []
+        const { tone, word } = machineStatus(first)
+        return { tone, word: `${formatCount(others.length + 1)} ${word.toLowerCase()}`, filter: `state:${state}` }
+      }),
+      isAlone: all.length === 1,
+      /** The IDs of all rows, for "select all". */
+      matching: keys,
+      selection: {
+        text: `${countOf(chosen.length, 'machine')} selected${hidden > 0 ? `, ${hidden} hidden by the filter` : ''}`,
+        ids: selected,
+        actions: actionsFor(chosen),
+      },
+    },
+  }
+})
+
+function headlineOf(all: readonly FleetKnownMachine[], matching: number | undefined): string {
+  const total = countOf(all.length, 'machine')
+  const up = all.filter(isMachineUp).length
+  if (matching !== undefined) return `${formatCount(matching)} of ${total} ${matching === 1 ? 'matches' : 'match'}`
+  if (up < all.length || up === 0) return `${formatCount(up)} of ${total} ${up === 1 ? 'is' : 'are'} up`
+  return capitalize(up === 1 ? 'one machine is up' : `all ${total} are up`)
+}
+
+/** A cordon would end a drain, and a machine that is down has nothing to drain. */
+export function actionsFor(machines: readonly FleetKnownMachine[]): MachineActions {
+  const action = (kind: keyof MachineActions, applies: (machine: FleetKnownMachine) => boolean): Action | undefined => {
+    const ids = machines.filter(applies).map(({ id }) => id)
+    return ids.length === 0 ? undefined : { kind, machines: ids }
+  }
+  return {
+    cordon: action('cordon', ({ cordon }) => cordon === undefined),
+    uncordon: action('uncordon', ({ cordon }) => cordon !== undefined),
+    drain: action('drain', (machine) => isMachineUp(machine) && machine.cordon !== 'draining'),
+  }
+}
+
+/** How long a machine has been down, or else cordoned. */
+export function stateAge({ nowMs }: Cluster, { downSinceMs, cordonedAtMs }: FleetKnownMachine): string | undefined {
+  const sinceMs = downSinceMs ?? cordonedAtMs
+  return sinceMs === undefined ? undefined : formatAge(nowMs - sinceMs)
+}
+
+function toRow(cluster: Cluster, machine: FleetKnownMachine): MachineRow {
+  const { id, metadata, primaryIp, role = '', version = '' } = machine
+  const units = cluster.unitsOn(id)
+  const statuses = units.flatMap(({ name }) => cluster.unitStatus(name) ?? [])
+  const [worst] = (['failed', 'waiting', 'progress'] as const).flatMap(
+    (tone) => statuses.find((status) => status.tone === tone) ?? [],
+  )
+  const affected = statuses.filter(({ word }) => word === worst?.word).length
+  return {
+    id,
+    label: cluster.label(id),
+    status: machineStatus(machine),
+    age: stateAge(cluster, machine),
+    units: units.length,
+    trouble: worst && { tone: worst.tone, word: `${affected} ${worst.word.toLowerCase()}` },
+    metadata: Object.entries(metadata)
+      .map(([key, value]) => `${key}=${value}`)
+      .join(' · '),
+    address: primaryIp,
+    role,
+    version,
+  }
+}

@@ -1,0 +1,190 @@
+/** The overview: whether a person must do something. Its verdict is that of `fleetctl status`. */
+import { type ClusterProblem, joinTruncated } from '@cluster/fleet-ops'
+import { explain, findRemedies, remedyText } from '@cluster/scheduler'
+import { type Cluster, compareNames } from '../cluster.ts'
+import { formatAge } from '../format-age.ts'
+import type { Tone } from '../status.ts'
+import { capitalize, countOf, formatCount } from '../text.ts'
+import { slicedView } from '../view.ts'
+import { type AttentionRow, listAttention, plainMachineState, problemTraits, updatesOf } from './attention.ts'
+
+/** A line of a side panel. */
+export type Fact = { readonly term: string; readonly text: string; readonly tone?: Tone | undefined }
+
+export type Overview = {
+  readonly headline: string
+  /** The headline for data that is no longer live. */
+  readonly lastKnownHeadline: string
+  readonly detail: string
+  readonly brake: { readonly title: string; readonly text: string; readonly age: string } | undefined
+  readonly rows: readonly AttentionRow[]
+  /** How many more rows there are. */
+  readonly omitted: number
+  /** The first steps that the cluster has yet to take. */
+  readonly firstSteps: readonly { readonly title: string; readonly text: string; readonly command: string }[]
+  readonly facts: readonly Fact[]
+}
+
+const rowsMax = 50
+/** An explanation checks every machine, so a larger cluster gets fewer, and no remedies. */
+const smallClusterMax = 60
+
+/** `limit` bounds the rows. The reasons of waiting units come last, because the first one has to wait for the planner. */
+export const overviewView = slicedView(function* (cluster, { limit }: { readonly limit: number }) {
+  const all = listAttention(cluster)
+  // A button that reveals one row would take as much room as that row.
+  const rows = all.slice(0, Math.min(all.length === limit + 1 ? all.length : limit, rowsMax)).map((row) => row())
+  const headline = headlineOf(cluster)
+  const overview = (): Overview => ({
+    headline: capitalize(headline),
+    lastKnownHeadline: `Last known state: ${headline}`,
+    detail: detailOf(cluster),
+    brake: brakeOf(cluster),
+    rows: [...rows],
+    omitted: all.length - rows.length,
+    firstSteps: firstStepsOf(cluster),
+    facts: [storeFact(cluster), ...certificateFacts(cluster)],
+  })
+  yield overview()
+  const isSmall = cluster.machines.size <= smallClusterMax
+  const unplaced = rows.filter((row) => row.unplaced !== undefined).slice(0, isSmall ? 8 : 2)
+  const planner = unplaced.length > 0 ? cluster.planner() : undefined
+  for (const row of unplaced) {
+    const unit = row.unplaced ?? ''
+    if (planner?.isUnplaced(unit) !== true) continue
+    const { machines } = explain(planner, unit)
+    const fitting = machines.filter(({ verdict }) => verdict.kind === 'fits').length
+    const [remedy] = isSmall ? findRemedies(planner, unit, { most: 1, tries: 20 }) : []
+    const help = remedy?.outcome.newlyUnplaced.length === 0 ? `. What would help: ${remedyText(remedy)}` : ''
+    const able = `${fitting} of ${countOf(machines.length, 'machine')} can run ${row.subjectLink ? 'them' : 'it'}`
+    const text = `${row.text.replace(/ for a machine$/, '')}: ${able}${help}`
+    rows[rows.indexOf(row)] = { ...row, text: cluster.withLabels(text) }
+    yield overview()
+  }
+})
+
+const numberWords = ['no', 'one', 'two', 'three', 'four', 'five', 'six', 'seven', 'eight', 'nine']
+
+/** `one unit needs you`, `12 units need you`; nothing for 0. */
+function clause(count: number, noun: string, singular: string, plural: string): readonly string[] {
+  const number = numberWords[count] ?? formatCount(count)
+  return count === 0 ? [] : [count === 1 ? `one ${noun} ${singular}` : `${number} ${noun}s ${plural}`]
+}
+
+/** The two most urgent clauses, in lower case. Every problem falls under a clause, so none is reported as "all is well". */
+function headlineOf(cluster: Cluster): string {
+  const topicOf = (problem: ClusterProblem): string => {
+    const [category, tone] = problemTraits[problem.kind]
+    if (problem.kind === 'brake' || problem.kind === 'store-quorum') return problem.kind
+    if (category === 'unit') return tone === 'progress' ? 'starting' : 'unit'
+    if (category === 'machine' && problem.about === undefined) return 'cluster'
+    return plainMachineState(cluster, problem) ?? category
+  }
+  const subjects = new Map<string, Set<string>>()
+  for (const problem of cluster.status().problems) {
+    const topic = topicOf(problem)
+    subjects.set(topic, (subjects.get(topic) ?? new Set()).add(problem.about ?? ''))
+  }
+  const count = (topic: string): number => subjects.get(topic)?.size ?? 0
+  const when = (topic: string, text: string) => (count(topic) > 0 ? [text] : [])
+  const paused = updatesOf(cluster).filter(({ state }) => state === 'paused').length
+  const urgent = [
+    ...when('store-quorum', 'the store has no quorum'),
+    ...when('brake', 'the brake holds'),
+    ...clause(count('lost'), 'machine', 'is lost', 'are lost'),
+    ...clause(count('application') + paused, 'update', 'needs you', 'need you'),
+    ...clause(count('unit'), 'unit', 'needs you', 'need you'),
+    ...when('store', 'the store is at risk'),
+    ...clause(count('machine'), 'machine', 'has a problem', 'have problems'),
+    ...when('cluster', 'the cluster has a problem'),
+  ]
+  const planned = [
+    ...clause(count('shutting-down'), 'machine', 'is shutting down', 'are shutting down'),
+    ...clause(count('draining'), 'machine', 'is draining', 'are draining'),
+    ...clause(count('shut-down'), 'machine', 'is shut down', 'are shut down'),
+    ...clause(count('drained'), 'machine', 'is drained', 'are drained'),
+    ...clause(count('cordoned'), 'machine', 'is cordoned', 'are cordoned'),
+    ...clause(count('starting'), 'unit', 'is not up to date', 'are not up to date'),
+  ]
+  const clauses = (urgent.length > 0 ? urgent : planned).slice(0, 2)
+  if (clauses.length > 0) return clauses.join(', and ')
+  if (subjects.size > 0) return 'the cluster has a problem'
+  return cluster.units.size === 0 ? 'the cluster is ready for its first unit' : 'all is well'
+}
+
+function detailOf(cluster: Cluster): string {
+  const status = cluster.status()
+  const [up, all] = [cluster.upMachines().size, cluster.machines.size]
+  const machines =
+    up < all || all === 0
+      ? `${formatCount(up)} of ${countOf(all, 'machine')} ${up === 1 ? 'is' : 'are'} up`
+      : all === 1
+        ? 'One machine is up'
+        : `All ${countOf(all, 'machine')} are up`
+  const running = status.kind === 'available' ? status.unitsByState.running : 0
+  const updates = updatesOf(cluster).filter(({ state }) => state !== 'paused').length
+  const parts = [
+    machines,
+    ...clause(running, 'unit', 'is running', 'are running'),
+    ...clause(updates, 'update', 'is under way', 'are under way'),
+  ]
+  return `${parts.map((part, index) => (index > 0 && index === parts.length - 1 ? `and ${part}` : part)).join(', ')}.`
+}
+
+function brakeOf({ details: { brake }, nowMs, label, withLabels }: Cluster): Overview['brake'] {
+  if (brake?.kind !== 'held') return undefined
+  const lost = joinTruncated(brake.lostMachines.map(label).sort(compareNames), 5)
+  return {
+    title: `${countOf(brake.wouldMove, 'unit')} ${brake.wouldMove === 1 ? 'stays' : 'stay'} on ${lost}`,
+    text: `${capitalize(withLabels(brake.text))}. If the machines are only cut off, their units still run. Release the brake if they are really gone.`,
+    age: formatAge(nowMs - brake.sinceMs),
+  }
+}
+
+const firstStepsOf = ({ units, machines }: Cluster): Overview['firstSteps'] => [
+  ...(units.size > 0
+    ? []
+    : [
+        {
+          title: 'Start your first unit',
+          text: 'A unit is an ordinary systemd unit file. The cluster chooses a machine for it, and moves it if that machine is lost.',
+          command: 'fleetctl start hello.service',
+        },
+      ]),
+  ...(machines.size > 1
+    ? []
+    : [
+        {
+          title: 'Add a second machine',
+          text: 'With one machine, units have nowhere to move. This command prints a line to paste on the new machine.',
+          command: 'fleetctl token create',
+        },
+      ]),
+]
+
+function storeFact({ details: { store, unanswered } }: Cluster): Fact {
+  const term = 'Store'
+  if (store === undefined) return { term, text: unanswered.length > 0 ? 'unknown' : 'no replicas' }
+  const voters = store.members.filter(({ votes }) => votes).length
+  if (store.mayFail < 0) return { term, text: 'no quorum', tone: 'failed' }
+  if (store.mayFail > 0) return { term, text: `${store.mayFail} of ${voters} may fail` }
+  return voters === 1 ? { term, text: 'no replicas' } : { term, text: `none of ${voters} may fail`, tone: 'waiting' }
+}
+
+function certificateFacts({ details, upMachines, nowMs }: Cluster): readonly Fact[] {
+  const certificates = details.certificates.filter(({ machineId }) => upMachines().has(machineId))
+  if (certificates.length === 0) return []
+  const endMs = certificates.reduce((min, { notAfter }) => Math.min(min, Date.parse(notAfter)), Number.MAX_SAFE_INTEGER)
+  const isOverdue = certificates.some((certificate) => certificate.isOverdue)
+  return [{ term: 'Certificates', ...describeValidity(endMs - nowMs, isOverdue) }]
+}
+
+/** How long a certificate lasts. */
+export function describeValidity(leftMs: number, isOverdue: boolean): Omit<Fact, 'term'> {
+  if (leftMs <= 0) return { text: 'expired', tone: 'failed' }
+  const days = Math.floor(leftMs / 86_400_000)
+  return {
+    text: `valid for ${days > 0 ? countOf(days, 'day') : formatAge(leftMs)}`,
+    tone: isOverdue ? 'waiting' : undefined,
+  }
+}
