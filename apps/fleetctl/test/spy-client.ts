@@ -26,7 +26,7 @@ const labels: { readonly [Name in keyof Methods]?: (...args: Parameters<Methods[
   setTargetState: (name, targetState) => `PUT ${name} - ${targetState}`,
   deleteUnit: (name) => `DELETE ${name}`,
   order: (name, { kind, machineId = '' }) => `ORDER ${name} ${kind} ${machineId}`.trim(),
-  readLog: (name) => `LOG ${name}`,
+  readLog: (name, query) => `LOG ${name}${query?.follow ? ' follow' : ''}`,
   cordon: ({ machineId, drain }) => `CORDON ${machineId} ${drain}`,
   uncordon: (machineId) => `UNCORDON ${machineId}`,
   releaseBrake: () => 'DELETE brake',

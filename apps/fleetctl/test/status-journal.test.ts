@@ -62,7 +62,7 @@ describe('through fleetd, without ssh', () => {
       interruptAfterMs: 5000,
     })
     expect(stdout.startsWith('ready\nhello\n')).toBe(true)
-    expect(world.api.requests.filter((request) => request.startsWith('LOG b.service')).length).toBeGreaterThan(1)
+    expect(world.api.requests).toContain('LOG b.service follow')
   })
 
   it('status shows what the machine reports, and exits as systemctl', async () => {

@@ -164,3 +164,16 @@ describe('a thousand machines', () => {
     expect(render(true, () => 'no disk')).toContain('m998, m999\n')
   })
 })
+
+it('why shows with --all and --machine the rules that a cordon hides', async () => {
+  const world = await worldWith({ 'db.service': service('[X-Fleet]', 'MachineMetadata=disk=hdd') }, 'db.service')
+  await fleetctlIn(world, ['cordon', 'm1'])
+  const why = async (...flags: string[]) => (await fleetctlIn(world, ['why', 'db', ...flags])).stdout
+  expect(await why()).toContain('Other rules fail too on 1 machine (--all shows them)\n')
+  expect(await why('--all')).not.toContain('Other rules')
+  const rules = (await why('--machine', 'm1', '--output', 'plain')).trim().split('\n')
+  expect(rules.map((line) => line.split('\t')[2])).toEqual(['cordoned', 'metadata'])
+  expect(JSON.parse(await why('--output', 'json')).machines[0].otherFailures).toMatchObject([
+    { rule: 'metadata', place: { text: 'MachineMetadata=disk=hdd' } },
+  ])
+})

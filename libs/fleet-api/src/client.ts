@@ -16,7 +16,7 @@ import type { FleetCordon, FleetUnit, FleetUnitState, PutUnitResult } from './sc
 import type { FleetTransport } from './transport.ts'
 import { type FleetEvent, type WatchOptions, watchEvents } from './watch.ts'
 
-/** The last `lines` lines, later than `afterMs` (milliseconds since 1970), from the machine `machineId`. */
+/** The last `lines` lines, later than `afterMs` (milliseconds since 1970), from the machine `machineId`. With `follow`, the reply waits for a line. */
 export type FleetLogQuery = RouteInput<Routes['readLog']>
 
 type NameArgument<Of> = Of extends { path: `${string}{name}${string}` } ? [name: string] : []

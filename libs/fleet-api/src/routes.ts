@@ -93,6 +93,14 @@ const invalidLogQuery = '"lines" is a number, and "after" a time in milliseconds
 const logNumber = (pattern: RegExp) =>
   withWireConversion(v.pipe(v.string(), v.regex(pattern, invalidLogQuery)), Number, String)
 
+const flag = v.optional(
+  withWireConversion(
+    v.picklist(['true', 'false'], 'expect true or false as the value of a flag'),
+    (text) => text === 'true',
+    (isSet) => (isSet ? 'true' : 'false'),
+  ),
+)
+
 const invalidDrain = 'expect an object with true or false under "drain"'
 
 /** The routes that a client has from its start. `lazy-routes.ts` has the others. */
@@ -132,6 +140,7 @@ export const eagerRoutes = {
   /** Why the unit is placed where it is, or why it is not placed. */
   why: route('GET', '/fleet/v1/units/{name}/why', 'read', {
     summary: 'Why a unit is placed where it is, or nowhere',
+    query: wireObject({ allRules: withWireName('all', flag, 'true: all rules that fail, not only the first') }),
     reply: schema.placementExplanationSchema,
     outcomes: { 404: 'no-such-unit' },
   }),
@@ -177,7 +186,9 @@ export const eagerRoutes = {
         v.optional(schema.machineIdSchema()),
         'From this machine, also when the unit has left it',
       ),
+      follow: withOpenApiDescription('true: if there is no line after "after", wait up to 20 s for one', flag),
     }),
+    timeoutMs: 30_000,
     reply: schema.unitLog,
   }),
   watch: route('GET', '/fleet/v1/watch', 'read', {

@@ -600,15 +600,23 @@ const verdict: Schema<PlacementVerdict> = v.variant('kind', [
   v.object({ kind: v.literal('replace'), unit: v.string(), direction: v.picklist(['replaces', 'replaced-by']) }),
 ])
 
-const machineVerdict = wireObject({
-  fits: v.boolean(),
-  machineId: withWireName('machineID', v.string()),
+const ruleFields = {
   rule: withOpenApiDescription(
     'The rule that decided, such as metadata or conflict; fits if none objected',
     v.string(),
   ),
   text: withOpenApiDescription('The same as a sentence', v.string()),
   verdict: v.fallback(v.optional(verdict), undefined),
+}
+
+const machineVerdict = wireObject({
+  fits: v.boolean(),
+  machineId: withWireName('machineID', v.string()),
+  otherFailures: withOpenApiDescription(
+    'With all=true: the other rules that keep the unit off this machine; absent if there are none',
+    v.optional(v.array(wireObject(ruleFields))),
+  ),
+  ...ruleFields,
 })
 
 /** Whether one machine can run a unit, and by which rule. `verdict` is absent for a rule unknown to this client. */
@@ -637,12 +645,13 @@ export function toApiUnitExplanation({ unit, situation, summary, lines, machines
     summary,
     lines,
     machineId: 'machine' in situation ? situation.machine : undefined,
-    machines: machines.map(({ machine, verdict }) => ({
+    machines: machines.map(({ machine, verdict, otherFailures }) => ({
       machineId: machine,
       fits: verdict.kind === 'fits' || verdict.kind === 'replace',
       rule: verdict.kind,
       text: verdictText(verdict),
       verdict,
+      otherFailures: otherFailures?.map((other) => ({ rule: other.kind, text: verdictText(other), verdict: other })),
     })),
   }
 }

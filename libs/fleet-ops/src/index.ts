@@ -146,6 +146,7 @@ export {
 } from './explain/consequences.ts'
 export { explainUnit } from './explain/explain-unit.ts'
 export {
+  expandPlacementReasons,
   groupBy,
   groupPlacementReasons,
   type MachinePlacementReason,
@@ -173,6 +174,7 @@ export {
 } from './explain/what-if.ts'
 export {
   explainStoredUnit,
+  leaveDataFix,
   type PlacementDiagnosis,
   predictUnitPlacement,
   type VerifiedPlacementFix,

@@ -137,6 +137,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
       const onStopped = async (): Promise<void> => {
         isRestarting = (await options.isRestarting?.()) ?? false
       }
+      signal.addEventListener('abort', () => context.logs?.stopWaiting(), { once: true })
       const services = [observed.run, registration.run]
       const failures = await runControllers(
         { controllers, services, registered: registration.registered, onStopped },

@@ -1,7 +1,7 @@
 /**
  * Reads unit logs from other machines through the store, so that machines need no direct connection. One machine writes
  * a request key and the other writes a reply key. Both have a short TTL, and replies lie beside the registry's prefix,
- * where no machine watches.
+ * where no machine watches. A request that follows a log is a long poll: its reply is held until there is a new line.
  */
 
 import type { FleetLogLine } from '@cluster/fleet-api'
@@ -33,11 +33,16 @@ export type LogQuery = {
   readonly afterMs?: number | undefined
 }
 
-/** Reads the log of a unit of this machine, oldest first. */
+/** A query whose reply is held for up to `waitMs` while there is no line. */
+type HeldLogQuery = LogQuery & { readonly waitMs?: number | undefined }
+
+/** Reads the log of a unit of this machine, oldest first. With `follow`, it may go on until the signal fires. */
 export type ReadLog = (query: {
   readonly unit: string
   readonly lines: number
   readonly sinceMs?: number
+  readonly follow?: boolean
+  readonly signal?: AbortSignal
 }) => AsyncIterable<JournalEntry>
 
 export type RemoteLogs = ReturnType<typeof createRemoteLogs>
@@ -49,16 +54,25 @@ const linesBytesMax = agentValueLimits.logAnswerBytesMax - '{"lines":[]}'.length
 
 /** Limit of open requests to one machine. Each is a key in the registry, and an agent may ask for its own log. */
 const questionsAtOnceMax = 64
-/** Limit of concurrent journal reads. Further requests get no reply. */
+/** Limit of concurrent journal reads. Further requests queue, and beyond `questionsAtOnceMax` get no reply. */
 const answersAtOnceMax = 8
 /** Shorter than the timeout of API clients, so that they get an error with the reason. */
 const answerTimeoutMs = 8000
 const pollIntervalMs = 50
+/** With `answerTimeoutMs`, less than the TTL of a request: an agent may reply only while that key exists. */
+const followWaitMs = 20_000
+/** While a reply is held, the store is read for it this often. */
+const heldPollIntervalMs = 500
+/** Limits of held requests; further ones are answered at once. Each takes a journalctl process on its machine. */
+const [heldPerCallerMax, heldPerMachineMax] = [16, 32]
+/** The pause before the next attempt, if a reader ends although it was asked to follow. */
+const rereadMs = 1000
 
 const querySchema = caseInsensitiveObjectSchema({
   unit: sanitizedLineSchema,
   lines: nonNegativeIntegerSchema,
   afterMs: absentIfInvalid(v.number()),
+  waitMs: absentIfInvalid(v.number()),
 })
 
 const logLineSchema = v.object({
@@ -103,15 +117,60 @@ export function createRemoteLogs(context: RemoteLogsOptions, readLog: ReadLog) {
     return kept < 0 ? found : found.slice(-kept)
   }
 
+  const waits = new Set<AbortController>()
+  let hasStopped = false
+
+  /** Whether the log may have a line for the query. It waits for one, unless too many requests wait already. */
+  const waitForLine = async ({ unit, afterMs, waitMs = 0 }: HeldLogQuery, cancel: AbortSignal): Promise<boolean> => {
+    if (waitMs <= 0 || waits.size >= heldPerMachineMax || hasStopped || cancel.aborted) return true
+    const wait = new AbortController()
+    const { signal } = wait
+    const end = (): void => wait.abort()
+    waits.add(wait)
+    cancel.addEventListener('abort', end, { signal })
+    void clock.sleep(Math.min(waitMs, followWaitMs), signal).then(end)
+    try {
+      const since = afterMs === undefined ? {} : { sinceMs: afterMs }
+      for (; !signal.aborted; await clock.sleep(rereadMs, signal)) {
+        // Two lines, because the one at `afterMs` is included.
+        for await (const { timeMs } of readLog({ unit, lines: 2, ...since, follow: true, signal }))
+          if (afterMs === undefined || timeMs > afterMs) return true
+      }
+      return false
+    } finally {
+      end()
+      waits.delete(wait)
+    }
+  }
+
+  /** The requests that this machine works on, by ID. A held one is cancelled when its key is deleted. */
+  const answering = new Map<string, AbortController>()
+  let reading = 0
+
   /** Replies to another machine's request. */
   const answer = async (id: string): Promise<void> => {
     const question = await kv.get(keyspace.logQuestion(machine, id))
-    const query = parseStoredJson(querySchema, question?.value ?? '')
-    if (!query.ok) return
-    const value = await readHere({ ...query.value, lines: Math.min(query.value.lines, logLinesMax) }).then(
-      (found) => JSON.stringify({ lines: found }),
-      encodeProblem,
-    )
+    if (question === undefined) return answering.get(id)?.abort()
+    const query = parseStoredJson(querySchema, question.value)
+    if (!query.ok || answering.has(id)) return
+    const cancel = new AbortController()
+    answering.set(id, cancel)
+    try {
+      // The read reports why the log cannot be followed.
+      const hasLine = await waitForLine(query.value, cancel.signal).catch(() => true)
+      while (reading >= answersAtOnceMax && !cancel.signal.aborted) await clock.sleep(pollIntervalMs, cancel.signal)
+      if (cancel.signal.aborted) return
+      reading += 1
+      const lines = hasLine ? readHere({ ...query.value, lines: Math.min(query.value.lines, logLinesMax) }) : []
+      const value = await Promise.resolve(lines).then((found) => JSON.stringify({ lines: found }), encodeProblem)
+      reading -= 1
+      await putAnswer(id, value)
+    } finally {
+      answering.delete(id)
+    }
+  }
+
+  const putAnswer = async (id: string, value: string): Promise<void> => {
     const reply = (text: string) => kv.put(keyspace.logAnswer(id), text, { ttlSeconds: logTtlSeconds })
     await reply(value).catch(async (error: unknown) => {
       // An agent's quota may have no room for the lines, but for the reason.
@@ -122,7 +181,8 @@ export function createRemoteLogs(context: RemoteLogsOptions, readLog: ReadLog) {
   let atWork = 0
   observed.onChange(({ keys }) => {
     for (const meaning of keys) {
-      if (meaning.kind !== 'log-question' || meaning.machine !== machine || atWork >= answersAtOnceMax) continue
+      if (meaning.kind !== 'log-question' || meaning.machine !== machine) continue
+      if (atWork >= questionsAtOnceMax && !answering.has(meaning.id)) continue
       atWork += 1
       // Errors are ignored: the requesting machine times out and reports that.
       void answer(meaning.id)
@@ -134,16 +194,19 @@ export function createRemoteLogs(context: RemoteLogsOptions, readLog: ReadLog) {
   })
 
   const openQuestions = new Map<string, number>()
+  const heldByCaller = new Map<string, number>()
 
-  const ask = async (from: string, { unit, lines, afterMs }: LogQuery, signal: AbortSignal): Promise<string> => {
+  const ask = async (from: string, query: HeldLogQuery, signal: AbortSignal): Promise<string> => {
     const id = `${Math.floor(random.next() * 1e15).toString(36)}${clock.nowMs().toString(36)}`
-    const question = JSON.stringify({ unit, lines, afterMs })
+    const { unit, lines, afterMs, waitMs } = query
+    const question = JSON.stringify({ unit, lines, afterMs, waitMs })
     try {
       // Not aborted by the signal, so that the key cannot appear after its deletion below.
       await kv.put(keyspace.logQuestion(from, id), question, { ttlSeconds: logTtlSeconds })
-      const untilMs = clock.monotonicMs() + answerTimeoutMs
-      while (clock.monotonicMs() < untilMs && !signal.aborted) {
-        await clock.sleep(pollIntervalMs, signal)
+      const untilMs = clock.monotonicMs() + answerTimeoutMs + (waitMs ?? 0)
+      for (let polls = 1; clock.monotonicMs() < untilMs && !signal.aborted; polls++) {
+        if (waitMs !== undefined && hasStopped) return JSON.stringify({ lines: [] })
+        await clock.sleep(waitMs ? Math.min(polls * pollIntervalMs, heldPollIntervalMs) : pollIntervalMs, signal)
         const found = await kv.get(keyspace.logAnswer(id), signal)
         if (found !== undefined) return found.value
       }
@@ -157,29 +220,46 @@ export function createRemoteLogs(context: RemoteLogsOptions, readLog: ReadLog) {
     })
   }
 
+  const read = async (from: string, query: HeldLogQuery, signal: AbortSignal): Promise<readonly FleetLogLine[]> => {
+    if (from === machine) {
+      try {
+        return (await waitForLine(query, signal).catch(() => true)) ? await readHere(query) : []
+      } catch (error) {
+        throw cannotRead(query.unit, machine, describeError(error).join(': '))
+      }
+    }
+    const open = openQuestions.get(from) ?? 0
+    if (open >= questionsAtOnceMax) {
+      throw new FleetError('fleet/no-log', `machine ${from} has ${open} open requests for logs`, { hint: 'try again' })
+    }
+    return readAnswer(await whileCounted(openQuestions, from, () => ask(from, query, signal)), query.unit, from)
+  }
+
   return {
     /** @throws FleetError `fleet/no-log` when the machine does not answer, or cannot read its log */
-    async read(from: string, query: LogQuery, signal: AbortSignal): Promise<readonly FleetLogLine[]> {
-      if (from === machine) {
-        return await readHere(query).catch((error: unknown) => {
-          throw cannotRead(query.unit, machine, describeError(error).join(': '))
-        })
-      }
-      const open = openQuestions.get(from) ?? 0
-      if (open >= questionsAtOnceMax) {
-        throw new FleetError('fleet/no-log', `machine ${from} has ${open} open requests for logs`, {
-          hint: 'try again',
-        })
-      }
-      openQuestions.set(from, open + 1)
-      try {
-        return readAnswer(await ask(from, query, signal), query.unit, from)
-      } finally {
-        const left = (openQuestions.get(from) ?? 1) - 1
-        if (left === 0) openQuestions.delete(from)
-        else openQuestions.set(from, left)
-      }
+    read: (from: string, query: LogQuery, signal: AbortSignal) => read(from, query, signal),
+    /** Like `read`, but waits up to 20 s for a line, unless the caller or the machine has too many such requests. */
+    follow: (from: string, query: LogQuery, caller: string, signal: AbortSignal) =>
+      (heldByCaller.get(caller) ?? 0) >= heldPerCallerMax
+        ? read(from, query, signal)
+        : whileCounted(heldByCaller, caller, () => read(from, { ...query, waitMs: followWaitMs }, signal)),
+    /** Answers the held requests now, so that they do not delay a shutdown. */
+    stopWaiting(): void {
+      hasStopped = true
+      for (const wait of waits) wait.abort()
     },
+  }
+}
+
+/** Adds one to the count of `key` until `work` has ended. */
+async function whileCounted<Value>(counts: Map<string, number>, key: string, work: () => Promise<Value>) {
+  counts.set(key, (counts.get(key) ?? 0) + 1)
+  try {
+    return await work()
+  } finally {
+    const left = (counts.get(key) ?? 1) - 1
+    if (left === 0) counts.delete(key)
+    else counts.set(key, left)
   }
 }
 

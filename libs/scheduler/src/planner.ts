@@ -11,7 +11,7 @@ import type { ClusterChange, ClusterState, EngineTask, Machine, Unit } from './m
 import { compareUtf8 } from './order.ts'
 import { defaultPolicy, type Policy } from './policy.ts'
 import { planTasks, planTasksYielding, pruneReviewQueue } from './rules/decide.ts'
-import { type MachineVerdict, verdictsPerMachine } from './rules/placement-rules.ts'
+import { failedRules, type MachineVerdict, type PlacementVerdict, verdictsPerMachine } from './rules/placement-rules.ts'
 
 /** An incremental planner. It keeps a model of the cluster, and the caller reports changes to it. */
 export type Planner = {
@@ -43,6 +43,8 @@ export type Planner = {
   readonly loadOf: (machine: string) => number | undefined
   /** For each machine in ID order, whether it can run the unit, and why not. Empty if there is no such unit. */
   readonly ableToRun: (name: string) => readonly MachineVerdict[]
+  /** All rules that keep the unit off a machine; `ableToRun` has the first of them. Empty if it fits. */
+  readonly failedRules: (name: string, machine: string) => readonly PlacementVerdict[]
   readonly policy: Policy
   /** The live machines, in ID order. */
   readonly machines: () => readonly Machine[]
@@ -119,6 +121,7 @@ function plannerOn(model: ClusterModel, firstTasks: readonly EngineTask[]): Plan
     placeOf: (name) => units.byName(name)?.storedMachine,
     loadOf: (machine) => machines.byId(machine)?.load,
     ableToRun: (name) => verdictsPerMachine(model, name),
+    failedRules: (name, machine) => failedRules(model, name, machine),
     policy,
     machines: () => machines.inOrder.map(({ machine }) => machine),
     isUnplaced(name) {

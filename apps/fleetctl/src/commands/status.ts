@@ -105,7 +105,7 @@ async function printNotLoaded(context: FleetContext, argument: UnitArgument, uni
   printStderr(context, `Unit ${name} does not appear to be loaded.`)
   if (unit.targetState === 'inactive') printHint(context, `Nobody has started it: fleetctl start ${name}`)
   else {
-    const explanation = await catchUnsupportedRoute(context.fleet.why(name, context.signal))
+    const explanation = await catchUnsupportedRoute(context.fleet.why(name, {}, context.signal))
     const [line] = typeof explanation === 'string' ? [] : explanation.lines
     if (line !== undefined) printStderr(context, withMachineLabels(line, await readKnownMachines(context)))
   }

@@ -5,6 +5,7 @@
 
 import { booleanFlag, exitCodes, outputFlag, printJson, stringFlag } from '@cluster/cli'
 import {
+  expandPlacementReasons,
   explainUnit,
   type FleetSnapshot,
   findUpMachine,
@@ -35,9 +36,9 @@ export const command = defineFleetCommand({
     { line: 'fleetctl why units/web.service', about: 'A file, before you start it' },
   ],
   flags: {
-    all: booleanFlag({ help: 'Name every machine, not only the first few' }),
+    all: booleanFlag({ help: 'Name every machine and every rule that it fails, not only the first' }),
     full: fullIdsFlag,
-    machine: stringFlag({ placeholder: 'MACHINE', help: 'Show only what this machine says' }),
+    machine: stringFlag({ placeholder: 'MACHINE', help: 'Show only this machine, with every rule that it fails' }),
     output: outputFlag,
   },
   completionsFrom: unitCompletionArgs,
@@ -58,10 +59,11 @@ export const command = defineFleetCommand({
     const reasons = answer.reasons.filter(({ machineId }) => machineId === id)
     const shown = id === '' ? answer : { ...answer, lines: answer.summary, reasons }
     const style = detectTextStyle(context, 'stdout', machines, flags)
+    const listed = flags.all || id !== '' ? { ...shown, reasons: expandPlacementReasons(shown.reasons) } : shown
     if (flags.output === 'json') printJson(context.io, jsonOf(shown, snapshot))
     else if (flags.output === 'plain')
-      printPlain(context, replaceMachineIdsByLabels(shown, machines, flags.full), style)
-    else context.io.stdout.write(renderUnitExplanation(shown, statesForUnit(snapshot, shown.unit), style))
+      printPlain(context, replaceMachineIdsByLabels(listed, machines, flags.full), style)
+    else context.io.stdout.write(renderUnitExplanation(listed, statesForUnit(snapshot, shown.unit), style))
     return exitCodes.done
   },
 })
@@ -90,6 +92,7 @@ const jsonOf = (
     rule: reason.rule,
     text: reason.text,
     place: reason.line ?? null,
+    otherFailures: (reason.otherFailures ?? []).map(({ rule, text, line }) => ({ rule, text, place: line ?? null })),
   })),
   remedies: remedies ?? null,
   states: statesForUnit(snapshot, unit).map((state) => ({

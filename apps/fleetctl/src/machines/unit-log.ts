@@ -55,9 +55,10 @@ async function printSupervisorLog(
 }
 
 const apiLinesMax = 1000
-const pollMs = 1000
+/** The pause between requests. fleetd holds each until there is a new line; an older one answers at once. */
+const pauseMs = 1000
 
-/** Prints the latest lines, and with `follow` polls for more. Returns false if fleetd has no log in this format. */
+/** Prints the latest lines, and with `follow` waits for more. Returns false if fleetd has no log in this format. */
 async function printApiLog(
   context: FleetContext,
   { unit, machineId }: LogLocation,
@@ -74,13 +75,13 @@ async function printApiLog(
   print(first)
   if (lines > apiLinesMax && first.length === apiLinesMax)
     printStderr(context, `fleetd gives the latest ${apiLinesMax} lines; --sudo reads more, by SSH`)
-  // Poll for lines after the last one. Use the local clock only for `--lines 0`: it may be ahead of the machine's.
+  // Ask for lines after the last one. Use the local clock only for `--lines 0`: it may be ahead of the machine's.
   let afterMs = first.at(-1)?.timeMs ?? (lines === 0 ? clock.nowMs() : sinceMs)
   while (follow) {
-    await clock.sleep(pollMs, signal)
+    await clock.sleep(pauseMs, signal)
     signal.throwIfAborted()
     // Keep following through a short outage of the machine or of fleetd.
-    const next = (await fetchUnitLogViaApi(context, unit, { lines: apiLinesMax, afterMs, machineId })) ?? []
+    const next = (await fetchUnitLogViaApi(context, unit, { lines: apiLinesMax, afterMs, machineId, follow })) ?? []
     print(next)
     afterMs = next.at(-1)?.timeMs ?? afterMs
   }

@@ -30,7 +30,7 @@ function renderGroup(
   const more = left === 0 ? [] : [`and ${left} more (--all names them)`]
   const texts = new Set(reasons.map(({ text }) => text))
   const verdict = fits ? ' can run it' : `: ${texts.size > 1 ? rule : reasons[0].text}`
-  const head = `${pluralize(reasons.length, 'machine')}${verdict}`
+  const head = `${pluralize(new Set(reasons.map(({ machineId }) => machineId)).size, 'machine')}${verdict}`
   const words =
     texts.size > 1
       ? [...shown.map((reason) => `${cell(reason.machineId)}: ${reason.text}`), ...more]

@@ -45,6 +45,7 @@ export function renderUnitExplanation(
   const [head = '', ...more] = summary
   const isHere = ({ machineId: id, fits }: MachinePlacementReason): boolean => fits && id === machineId
   const elsewhere = reasons.filter((reason) => !isHere(reason))
+  const hidden = elsewhere.filter(({ otherFailures }) => otherFailures !== undefined).length
   return [
     `${paint.bold(wrapText(head, { width, hanging: '  ' }).trimEnd())}\n`,
     ...more.map((line) => wrapText(line, { width, hanging: '  ' })),
@@ -58,6 +59,7 @@ export function renderUnitExplanation(
     }),
     ...(elsewhere.length > 0 ? ['\n'] : []),
     renderPlacementReasons(groupPlacementReasons(elsewhere), { cell, all, width }),
+    ...(hidden === 0 ? [] : [`Other rules fail too on ${pluralize(hidden, 'machine')} (--all shows them)\n`]),
     ...(remedies === undefined ? [] : renderRemedies(remedies, style)),
   ].join('')
 }

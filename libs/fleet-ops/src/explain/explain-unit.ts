@@ -25,7 +25,7 @@ export async function explainUnit(
 > {
   const { name } = argument
   const [explanation, snapshot, files] = await Promise.all([
-    catchUnsupportedRoute(fleet.why(name, signal)),
+    catchUnsupportedRoute(fleet.why(name, { allRules: true }, signal)),
     readSnapshot(fleet, signal),
     readUnitFiles(reader, [argument]),
   ])

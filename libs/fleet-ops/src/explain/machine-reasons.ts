@@ -2,11 +2,13 @@
 
 import type { MachinePlacementVerdict } from '@cluster/fleet-api/browser'
 import { groupBy as groupByKey } from '@cluster/prelude'
-import { type Explanation, verdictText } from '@cluster/scheduler'
+import { type Explanation, type PlacementVerdict, verdictText } from '@cluster/scheduler'
 import { createVerdictLineLookup, type FileLine, type UnitSourceLookup } from '../files/unit-source.ts'
 
 /** Why the scheduler would or would not place a unit on one machine. */
-export type MachinePlacementReason = Omit<MachinePlacementVerdict, 'verdict'> & {
+export type MachinePlacementReason = Omit<MachinePlacementVerdict, 'verdict' | 'otherFailures'> & {
+  /** The other rules that keep the unit off this machine, if they were asked for. */
+  readonly otherFailures?: readonly Pick<MachinePlacementReason, 'rule' | 'text' | 'line'>[] | undefined
   /** The unit file line, such as `Conflicts=…`, that decided for this machine; absent if no line did. */
   readonly line?: FileLine | undefined
 }
@@ -24,14 +26,25 @@ export function listPlacementReasons(
   sources: UnitSourceLookup,
 ): readonly MachinePlacementReason[] {
   const lineOf = createVerdictLineLookup(sources)
-  return machines.map(({ machine, verdict }) => ({
-    machineId: machine,
-    fits: verdict.kind === 'fits',
+  const reasonOf = (verdict: PlacementVerdict) => ({
     rule: verdict.kind,
     text: verdictText(verdict),
     line: lineOf(unit, verdict),
+  })
+  return machines.map(({ machine, verdict, otherFailures }) => ({
+    machineId: machine,
+    fits: verdict.kind === 'fits',
+    ...reasonOf(verdict),
+    otherFailures: otherFailures?.map(reasonOf),
   }))
 }
+
+/** One reason for each rule that a machine fails, instead of one for each machine. */
+export const expandPlacementReasons = (reasons: readonly MachinePlacementReason[]): readonly MachinePlacementReason[] =>
+  reasons.flatMap(({ otherFailures = [], ...first }) => [
+    first,
+    ...otherFailures.map((each) => ({ ...first, ...each })),
+  ])
 
 /** If a scheduling rule yields more distinct messages than this, all machines that it applies to form one group. */
 const wordingsMax = 3

@@ -3,7 +3,7 @@
  * would make the unit schedulable.
  */
 
-import type { FleetUnit, PlacementExplanation } from '@cluster/fleet-api/browser'
+import type { FleetUnit, MachinePlacementVerdict, PlacementExplanation } from '@cluster/fleet-api/browser'
 import {
   createPlanner,
   type Explanation,
@@ -58,14 +58,18 @@ export function explainStoredUnit(
   const sources = createUnitSourceLookup(snapshot, new Map([[name, source]]))
   if (told === 'unsupported') {
     const state = toFleet1SchedulerState(snapshot)
-    const here = explain(state, name, { policy: fleetPolicy })
+    const here = explain(state, name, { policy: fleetPolicy, allRules: true })
     const remedies = testedRemedies(createPlanner(state, fleetPolicy), name)
     const reasons = listPlacementReasons(here, sources)
     return { ...answerOf(here), machineId: unit.machineId, isSubmitted: true, reasons, source, remedies }
   }
   const { machines, ...words } = told
   const lineOf = createVerdictLineLookup(sources)
-  const reasons = machines.map(({ verdict, ...reason }) => ({ ...reason, line: verdict && lineOf(name, verdict) }))
+  const withLine = <Rule extends Pick<MachinePlacementVerdict, 'verdict'>>({ verdict, ...rule }: Rule) => ({
+    ...rule,
+    line: verdict && lineOf(name, verdict),
+  })
+  const reasons = machines.map((each) => ({ ...withLine(each), otherFailures: each.otherFailures?.map(withLine) }))
   const remedies = told.situation === 'waiting' ? testedRemedies(createPlanner(snapshot.state), name) : undefined
   const notes = dataLines(snapshot, name)
   const [summary, lines] = [
@@ -95,7 +99,7 @@ export function predictUnitPlacement(
     snapshot.homes,
   )
   const planner = createPlanner({ ...snapshot.state, units })
-  const explanation = explain(planner, name)
+  const explanation = explain(planner, name, { allRules: true })
   const head = `${name} is not in the cluster; ${ifStarted(explanation)}`
   const { lines, summary, ...answer } = answerOf(explanation)
   return {
@@ -145,7 +149,7 @@ function testedRemedies(planner: Planner, unit: string): readonly VerifiedPlacem
 }
 
 /** The way out for a sticky unit, if it would run without its home. It comes last, because it gives data up. */
-function leaveDataFix(planner: Planner, unit: string): readonly VerifiedPlacementFix[] {
+export function leaveDataFix(planner: Planner, unit: string): readonly VerifiedPlacementFix[] {
   const home = planner.unitByName(unit)?.constraints?.home
   if (home === undefined) return []
   const units = new Map(planner.state().units.map((each) => [each.name, each]))

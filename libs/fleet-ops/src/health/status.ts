@@ -20,7 +20,7 @@ export async function readClusterStatus(context: OpsContext): Promise<ClusterSta
 
 /** Adds the scheduler's reasons. Without them the problem is still reported, so a failed request is no error. */
 async function explain({ fleet, signal }: OpsContext, problem: ClusterProblem): Promise<ClusterProblem> {
-  const answer = await fleet.why(problem.about ?? '', signal).catch((error: unknown) => {
+  const answer = await fleet.why(problem.about ?? '', {}, signal).catch((error: unknown) => {
     if (isAborted(error)) throw error
   })
   if (typeof answer !== 'object') return problem

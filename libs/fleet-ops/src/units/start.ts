@@ -77,7 +77,7 @@ async function* ensureActive(
   if (expectedHash !== undefined && states.some((state) => isUnconfirmed(state, expectedHash))) return unit
   const isOriginal =
     states.length === 0
-      ? (await catchUnsupportedRoute(context.fleet.why(name, context.signal))) === 'unsupported'
+      ? (await catchUnsupportedRoute(context.fleet.why(name, {}, context.signal))) === 'unsupported'
       : states.some((state) => state.report === undefined)
   const hasExited = verb === 'start' && !states.every(isUpOrStarting)
   // With the original fleetd a restart toggles the target state, which would also stop a global unit where it runs.

@@ -116,7 +116,7 @@ export function createThrottledPlacementQuery(
   let nextMs = firstMs
   return async (elapsedMs) => {
     if (elapsedMs < nextMs) return undefined
-    const explanation = await catchUnsupportedRoute(fleet.why(unit, signal))
+    const explanation = await catchUnsupportedRoute(fleet.why(unit, {}, signal))
     nextMs = explanation === 'unsupported' ? Infinity : elapsedMs + backoffMs(whyBackoff, retry++)
     return explanation === 'no-such-unit' ? undefined : explanation
   }

@@ -6,9 +6,11 @@ import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
 import { lookUpUnit, unitNotFoundReply } from './units.ts'
 
-export const readLog: RouteHandler<'readLog'> = async ({ registry, logs }, { name, input, signal, guard }) => {
+export const readLog: RouteHandler<'readLog'> = async ({ registry, logs }, call) => {
+  const { name, input, request, signal, user, guard } = call
   if (logs === undefined) return errorReply(404, '')
-  const { lines = 10, afterMs, machineId } = input
+  // `?follow` needs no value.
+  const { lines = 10, afterMs, machineId, follow = request.query.has('follow') } = input
   const stored = await lookUpUnit(registry, name, signal)
   if (stored === undefined) return unitNotFoundReply()
   const own = stored.units.get(name)?.machine
@@ -21,7 +23,8 @@ export const readLog: RouteHandler<'readLog'> = async ({ registry, logs }, { nam
     return errorReply(409, `there is no machine ${machine}, or it is lost`)
   }
   try {
-    const found = await logs.read(machine, { unit: name, lines: Math.min(lines, logLinesMax), afterMs }, signal)
+    const query = { unit: name, lines: Math.min(lines, logLinesMax), afterMs }
+    const found = await (follow ? logs.follow(machine, query, user, signal) : logs.read(machine, query, signal))
     return { machineId: machine, lines: found }
   } catch (error) {
     if (!isClusterError(error, 'fleet/no-log')) throw error

@@ -9,7 +9,7 @@ import type { RouteHandler } from './context.ts'
 import { unitNotFoundReply } from './units.ts'
 
 /** Explains a unit's placement, with a verdict for every machine, computed from the current view. */
-export const explainPlacement: RouteHandler<'why'> = async (context, { name, signal }) => {
+export const explainPlacement: RouteHandler<'why'> = async (context, { name, input, signal }) => {
   const view = await context.readView(1, signal)
   const bad = view.unreadableUnits.get(name)
   if (bad !== undefined) {
@@ -18,7 +18,7 @@ export const explainPlacement: RouteHandler<'why'> = async (context, { name, sig
   }
   if (!view.units.has(name)) return unitNotFoundReply()
   const held = activeRescheduleBrake(view)?.lostMachines.filter((id) => !view.machines.has(id)) ?? []
-  const told = toApiUnitExplanation(explain(toSchedulerState(view, held), name, { policy: context.policy }))
+  const told = toApiUnitExplanation(explain(toSchedulerState(view, held), name, { policy: context.policy, ...input }))
   const remarks = [...brakeLines(view, name), ...atMostOneLines(view, name)]
   const summary = [...told.summary, ...remarks]
   const lines = [...told.lines, ...remarks, ...stateLines(view, name)]

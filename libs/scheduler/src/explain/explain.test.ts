@@ -186,3 +186,23 @@ it('says of a drained machine what the engine does: what fits elsewhere leaves i
   ])
   expect(told('all.service')).toEqual(['all.service: global, on 3 of 3 machines', 'm1: fits', 'm2: fits', 'm3: fits'])
 })
+
+it.each([
+  ['cordoned', { isCordoned: true }],
+  ['drained', { isCordoned: true, isDrained: true }],
+])('lists on request all rules that a %s machine fails', (_, flags) => {
+  const pinned = (name: string) => unit(name, 'MachineID=m3', { machine: 'm3' })
+  const asked = unit('a.service', 'MachineMetadata=disk=ssd\nConflicts=b*\nMachineOf=x.service\nMachineOf=y.service')
+  const state = {
+    machines: [{ id: 'm3', metadata: { disk: 'hdd' }, ...flags }],
+    units: [asked, pinned('b2.service'), pinned('b1.service')],
+  }
+  expect(explain(state, 'a.service').machines).toEqual([{ machine: 'm3', verdict: { kind: 'cordoned' } }])
+  expect(explain(state, 'a.service', { allRules: true }).machines[0]?.otherFailures).toMatchObject([
+    { kind: 'metadata' },
+    { kind: 'peer-missing', peer: 'x.service' },
+    { kind: 'peer-missing', peer: 'y.service' },
+    { kind: 'conflict', unit: 'b1.service' },
+    { kind: 'conflict', unit: 'b2.service' },
+  ])
+})

@@ -9,7 +9,13 @@ import { hasMetadata } from '../rules/metadata.ts'
 import type { MachineVerdict, PlacementVerdict } from '../rules/placement-rules.ts'
 import { shouldBeScheduled } from '../rules/target-state.ts'
 import { computeTargetUnits } from '../rules/target-units.ts'
-import type { ExplainOptions, Explanation, MachineOfPeerState, PlacementStatus } from './explanation.ts'
+import type {
+  ExplainOptions,
+  Explanation,
+  MachineExplanation,
+  MachineOfPeerState,
+  PlacementStatus,
+} from './explanation.ts'
 import { explanationLines } from './explanation-lines.ts'
 import { findMachineOfCycles } from './machine-of-cycles.ts'
 import { createDecidingLineFinder } from './rule-line.ts'
@@ -22,7 +28,7 @@ import { createDecidingLineFinder } from './rule-line.ts'
 export function explain(
   cluster: ClusterState | Planner,
   unitName: string,
-  { policy, textOf }: ExplainOptions = {},
+  { policy, textOf, allRules = false }: ExplainOptions = {},
 ): Explanation {
   const isHeld = 'apply' in cluster
   const before = isHeld ? cluster.unitByName(unitName) : cluster.units.find(({ name }) => name === unitName)
@@ -33,10 +39,11 @@ export function explain(
   const planner = isHeld ? cluster : createPlanner(isGlobal ? cluster : withoutDrainedMachines(cluster), policy)
   const { unitByName } = planner
   const unit = unitByName(unitName)
-  const verdicts =
+  const firstVerdicts =
     unit !== undefined && isGlobal
       ? globalVerdicts(planner, unit)
       : withDrained(planner.ableToRun(unitName), drained, unit?.machine)
+  const verdicts = allRules ? withOtherFailures(firstVerdicts, withMachines(planner, drained), unitName) : firstVerdicts
   const lineOf = textOf && createDecidingLineFinder(textOf)
   const facts = {
     unit: unitName,
@@ -60,6 +67,21 @@ function withDrained(verdicts: readonly MachineVerdict[], drained: readonly Mach
   )
   return [...verdicts, ...ofDrained].sort((one, other) => compareUtf8(one.machine, other.machine))
 }
+
+/** A planner that also knows the drained machines, as cordoned ones, so that their rules can be evaluated. */
+function withMachines(planner: Planner, drained: readonly Machine[]): Planner {
+  if (drained.length === 0) return planner
+  const state = planner.state()
+  const machines = [...state.machines, ...drained.map((machine) => ({ ...machine, isCordoned: true }))]
+  return createPlanner({ ...state, machines, unconfirmedMachines: [] }, planner.policy)
+}
+
+const withOtherFailures = (verdicts: readonly MachineVerdict[], planner: Planner, unit: string) =>
+  verdicts.map((each): MachineExplanation => {
+    const failures = each.verdict.kind === 'fits' ? [] : planner.failedRules(unit, each.machine)
+    const first = failures.findIndex(({ kind }) => kind === each.verdict.kind)
+    return first < 0 || failures.length === 1 ? each : { ...each, otherFailures: failures.toSpliced(first, 1) }
+  })
 
 /** Suggests existing names that differ only in suffix, instance or case. */
 function unknown(planner: Planner, name: string): PlacementStatus {

@@ -1,7 +1,7 @@
 /** The types that `explain` returns. */
 import type { TargetState, UnitConstraints } from '../model.ts'
 import type { Policy } from '../policy.ts'
-import type { MachineVerdict } from '../rules/placement-rules.ts'
+import type { MachineVerdict, PlacementVerdict } from '../rules/placement-rules.ts'
 import type { DecidingUnitFileLine, UnitTextLookup } from './rule-line.ts'
 
 /** Where a unit is placed, or why it is not. */
@@ -47,6 +47,8 @@ export type MachineOfPeerState =
 export type MachineExplanation = MachineVerdict & {
   /** Absent if no line causes the verdict (`fits`, `cordoned`, `machine-gone`), or if the text was not given. */
   readonly line?: DecidingUnitFileLine | undefined
+  /** With `allRules`: the other rules that keep the unit off this machine. Absent if there are none. */
+  readonly otherFailures?: readonly PlacementVerdict[] | undefined
 }
 
 /** Options of `explain`. */
@@ -55,6 +57,8 @@ export type ExplainOptions = {
   readonly policy?: Policy | undefined
   /** Returns the texts of unit files, so that verdicts in `machines` and `lines` can cite their line. */
   readonly textOf?: UnitTextLookup | undefined
+  /** Also evaluates the rules after the first one that fails, for `otherFailures`. Default false. */
+  readonly allRules?: boolean | undefined
 }
 
 /** The explanation of one unit's placement: as data in the fields, and as text in `summary` and `lines`. */

@@ -107,3 +107,13 @@ it('names the line of the unit file that decides', () => {
   expect(line({ kind: 'fits' })).toBeUndefined()
   expect(line({ kind: 'conflict', unit: 'z.service', declaredBy: 'other-unit' })).toBeUndefined()
 })
+
+it('finds the one machine among many on which a single change helps, with a few tries of each kind', () => {
+  const many = Array.from({ length: 200 }, (_, at) => ({ id: `m${100 + at}`, metadata: {}, isCordoned: true }))
+  const among = [...many, { id: 'z', metadata: { disk: 'ssd' }, isCordoned: true }]
+  const planner = createPlanner({ machines: among, units: [unit('a.service', 'MachineMetadata=disk=ssd')] })
+  expect(findRemedies(planner, 'a.service', { triesPerKind: 2 }).map(remedyText)).toEqual([
+    'uncordon z',
+    'one more machine with disk=ssd',
+  ])
+})

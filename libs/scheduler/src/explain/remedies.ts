@@ -1,5 +1,6 @@
 /** Suggests the smallest changes that would let an unplaced unit run. Each is checked with a dry run first. */
 
+import { groupBy } from '@cluster/prelude'
 import { matchGlob } from '@cluster/unit-file'
 import type { DryRun } from '../dry-run.ts'
 import type { ClusterChange, Machine, Unit } from '../model.ts'
@@ -43,6 +44,8 @@ export type RemedySearchLimits = {
   readonly most?: number | undefined
   /** Maximum number of dry runs; the smallest changes are tried first. Default 100. */
   readonly tries?: number | undefined
+  /** Maximum number of dry runs for one kind of remedy, so that a large cluster gets to every kind. Default `tries`. */
+  readonly triesPerKind?: number | undefined
 }
 
 /**
@@ -54,12 +57,13 @@ export type RemedySearchLimits = {
 export function findRemedies(
   planner: Planner,
   unitName: string,
-  { most = 5, tries = 100 }: RemedySearchLimits = {},
+  { most = 5, tries = 100, triesPerKind = tries }: RemedySearchLimits = {},
 ): readonly Remedy[] {
   const unit = planner.unitByName(unitName)
   if (unit === undefined || !planner.isUnplaced(unitName)) return []
   const found: Remedy[] = []
-  for (const idea of ideasFor(unit, planner).slice(0, tries)) {
+  const byKind = groupBy(ideasFor(unit, planner), ({ kind }) => kind)
+  for (const idea of [...byKind.values()].flatMap((ideas) => ideas.slice(0, triesPerKind)).slice(0, tries)) {
     const outcome = planner.attempt([idea.change])
     if (outcome.noLongerUnplaced.includes(unitName)) found.push({ ...idea, outcome })
   }
@@ -122,20 +126,24 @@ function bySize(one: Remedy, other: Remedy): number {
   return difference ?? compareUtf8(remedyText(one), remedyText(other))
 }
 
-/** The candidate changes without duplicates, the smallest first. */
+/** The candidate changes without duplicates: by kind, then for the machines that fail the fewest rules, then by size. */
 function ideasFor(unit: Unit, planner: Planner): readonly Idea[] {
   const machines = new Map(planner.machines().map((machine) => [machine.id, machine]))
-  const ideas = new Map<string, Idea>()
+  const ideas = new Map<string, { readonly idea: Idea; readonly failures: number }>()
   for (const { machine: id, verdict } of planner.ableToRun(unit.name)) {
     const machine = machines.get(id)
     const idea = machine && ideaFor(unit, verdict, machine, planner)
     if (idea === undefined) continue
-    const text = remedyText(idea)
-    if (!ideas.has(text)) ideas.set(text, idea)
+    const [text, failures] = [remedyText(idea), planner.failedRules(unit.name, id).length]
+    if (failures < (ideas.get(text)?.failures ?? Number.POSITIVE_INFINITY)) ideas.set(text, { idea, failures })
   }
-  return [...ideas.values(), oneMoreMachine(unit, machines)].sort(
-    (one, other) => order.indexOf(one.kind) - order.indexOf(other.kind) || one.size - other.size,
+  const sorted = [...ideas.values()].sort(
+    (one, other) =>
+      order.indexOf(one.idea.kind) - order.indexOf(other.idea.kind) ||
+      one.failures - other.failures ||
+      one.idea.size - other.idea.size,
   )
+  return [...sorted.map(({ idea }) => idea), oneMoreMachine(unit, machines)]
 }
 
 function ideaFor(unit: Unit, verdict: PlacementVerdict, machine: Machine, { unitByName }: Planner): Idea | undefined {

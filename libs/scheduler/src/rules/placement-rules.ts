@@ -48,7 +48,12 @@ export type MachineVerdict = { readonly machine: string; readonly verdict: Place
 type Rule<Result> = (model: ClusterModel, entry: UnitEntry, machine: MachineEntry) => Result
 
 /** A hard constraint. `passes` is on the hot path and must not allocate; `explain` runs only if `passes` is false. */
-type Filter = { readonly passes: Rule<boolean>; readonly explain: Rule<PlacementVerdict | undefined> }
+type Filter = {
+  readonly passes: Rule<boolean>
+  readonly explain: Rule<PlacementVerdict | undefined>
+  /** For a filter that can fail for several units at once. The first verdict is that of `explain`. */
+  readonly explainAll?: Rule<readonly PlacementVerdict[]>
+}
 
 /** A preference. The machine with the lowest sum of penalties wins, and among those the least loaded one. */
 type Score = { readonly penalty: Rule<number>; readonly explain: Rule<PlacementVerdict | undefined> }
@@ -99,6 +104,11 @@ const machineOfFilter: Filter = {
     kind: 'peer-missing',
     peer: findMissingMachineOfPeer(model, entry, machine) ?? '',
   }),
+  explainAll: (model, { shape }, { units }) =>
+    [...new Set(shape.machineOf)].flatMap((peer) => {
+      const found = model.units.byName(peer)
+      return found !== undefined && units.has(found) ? [] : { kind: 'peer-missing' as const, peer }
+    }),
 }
 
 const conflictsFilter: Filter = {
@@ -107,6 +117,11 @@ const conflictsFilter: Filter = {
     const other = units.firstConflict(entry)
     return other && conflictVerdict(entry, other)
   },
+  explainAll: (_, entry, { units }) =>
+    units.members
+      .filter((other) => conflictBetween(entry, other) !== undefined)
+      .sort(compareByName)
+      .map((other) => conflictVerdict(entry, other)),
 }
 
 /** Penalises a machine where `Replaces=` would evict another unit (1) or this one (2): docs/rules/fleet.md trap 9. */
@@ -179,6 +194,15 @@ export function verdictsPerMachine(model: ClusterModel, unitName: string): reado
     machine: machine.machine.id,
     verdict: firstFailure(filters, model, entry, machine) ?? scoreVerdict(model, entry, machine),
   }))
+}
+
+/** All rules that keep a unit off a machine, in the order of the filters. Empty if it fits, or either is unknown. */
+export function failedRules(model: ClusterModel, unitName: string, machineId: string): readonly PlacementVerdict[] {
+  const [entry, machine] = [model.units.byName(unitName), model.machines.byId(machineId)]
+  if (entry === undefined || machine === undefined) return []
+  return filters
+    .filter(({ passes }) => !passes(model, entry, machine))
+    .flatMap(({ explain, explainAll = explain }) => explainAll(model, entry, machine) ?? [])
 }
 
 /** The verdict on a unit for the machine that it is already on. */
