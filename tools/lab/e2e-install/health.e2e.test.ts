@@ -94,7 +94,7 @@ it("an exec check has the unit's dynamic user, environment and directories, and 
     'db',
     `[Service]
 ExecStart=/bin/sh -c 'touch %S/db/up /tmp/up %t/db/up; exec sleep infinity'
-DynamicUser=yes\nStateDirectory=db\nRuntimeDirectory=db\nEnvironment=WHO=%n
+DynamicUser=yes\nPrivateTmp=yes\nStateDirectory=db\nRuntimeDirectory=db\nEnvironment=WHO=%n
 [X-Fleet]\nPort=auto\nDrainSec=0\nSticky=yes\nHealthIntervalSec=1\nHealthCheck=exec ${check}`,
   )
   const companions = "systemctl list-units --all --plain --no-legend 'fleet-health-*' | wc -l"
