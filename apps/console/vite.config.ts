@@ -15,7 +15,7 @@ export default defineConfig(({ mode }) => ({
   base: './',
   plugins: [react(), mode === 'playground' && playgroundEntry, licences.page],
   // fleetd replaces the placeholder for each page.
-  html: mode === 'playground' ? {} : { cspNonce: 'NONCE' },
+  html: { cspNonce: 'NONCE' },
   resolve: { conditions: ['@cluster/source', ...defaultClientConditions] },
   worker: {
     format: 'es',

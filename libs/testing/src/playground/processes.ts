@@ -2,8 +2,7 @@
  * What the programs of the playground's units do, since the fake systemd starts none: they log, take a moment to
  * become ready, and fail if their unit file names a host below `.invalid`.
  */
-import type { Clock } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude'
+import { type Clock, getOrCreate } from '@cluster/prelude'
 import type { JournalEntry } from '@cluster/unit-manager'
 import type { FakeSystemd } from '../fakes/fake-systemd.ts'
 import type { HealthScript } from '../machine.ts'
@@ -14,10 +13,8 @@ export type Processes = {
   readonly tick: () => void
   readonly health: HealthScript
   readonly readLog: (query: { unit: string; lines: number; sinceMs?: number }) => AsyncIterable<JournalEntry>
-  /** Ends the unit's main process with SIGSEGV. */
-  readonly crash: (unit: string) => void
-  /** Writes a line to the unit's log. */
-  readonly say: (unit: string, message: string, priority?: number) => void
+  /** Ends the unit's main process with SIGSEGV, after it has logged `message`. */
+  readonly crash: (unit: string, message: string) => void
 }
 
 const warmUpMs = 3000
@@ -26,6 +23,7 @@ const [errorPriority, warningPriority, infoPriority] = [3, 4, 6]
 
 const unresolvedHost = (text: string): string | undefined => /[\w.-]{1,63}\.invalid\b/.exec(text)?.[0]
 
+/** The programs of the units that `systemd` runs. */
 export function createProcesses(systemd: FakeSystemd, clock: Clock): Processes {
   const journals = new Map<string, JournalEntry[]>()
   /** The invocation of each unit that ran at the last tick. */
@@ -66,7 +64,6 @@ export function createProcesses(systemd: FakeSystemd, clock: Clock): Processes {
   }
 
   return {
-    say,
     tick() {
       const up = systemd.upNames()
       for (const unit of running.keys()) {
@@ -83,8 +80,8 @@ export function createProcesses(systemd: FakeSystemd, clock: Clock): Processes {
     async *readLog({ unit, lines, sinceMs = 0 }) {
       yield* (journals.get(unit) ?? []).filter(({ timeMs }) => timeMs >= sinceMs).slice(-lines)
     },
-    crash(unit) {
-      say(unit, 'fatal error: segmentation violation', errorPriority)
+    crash(unit, message) {
+      say(unit, message, errorPriority)
       end(unit, { kind: 'killed', signal: 11 }, 'code=killed, status=11/SEGV')
     },
   }

@@ -72,7 +72,7 @@ const backup = service(
 const users = { ann: ['admin'], jonas: ['admin'], deploy: ['deployer'], mia: ['operator:web@*'], support: ['viewer'] }
 
 /** Starts the machines and units. `search@4` waits, `mailer` fails, and `fra-b3` is cordoned. */
-export async function buildShop(world: World): Promise<void> {
+export async function buildShop(world: World): Promise<undefined> {
   for (const host of hosts) await world.add(host)
   await world.pass(1000)
   const ann = world.clientOf('ann')

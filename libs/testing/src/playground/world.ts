@@ -1,7 +1,8 @@
 /** The machines of a playground, their store, and the clients of its users. */
 import type { FleetConfig, StoreMembers } from '@cluster/fleet'
-import type { FleetClient } from '@cluster/fleet-api/browser'
+import { FleetApiError, type FleetClient } from '@cluster/fleet-api/browser'
 import { createFleetClient, createInProcessTransport, type FleetTransport } from '@cluster/fleet-api/internal'
+import { getOrCreate } from '@cluster/prelude'
 import { sha256Hex } from '@cluster/rollout'
 import { createFakeSystemd } from '../fakes/fake-systemd.ts'
 import { createModelKv } from '../fakes/model-kv.ts'
@@ -17,12 +18,24 @@ export type HostSpec = {
   readonly isMember?: boolean | undefined
 }
 
+/** A machine, as the controls see it. */
 export type Host = HostSpec & {
+  isOff: boolean
+  isCut: boolean
+  /** Carries out a change of `isOff` or `isCut`. */
+  readonly update: () => Promise<void>
+  /** The names of the units that run on it. */
+  readonly running: () => readonly string[]
+  /** Kills a unit's main process, whose last log line is `message`. */
+  readonly crash: (unit: string, message: string) => void
+}
+
+/** A machine with a real fleetd. */
+type Daemon = Host & {
   readonly machine: TestMachine
   readonly processes: Processes
   readonly address: string
-  isCut: boolean
-  /** Aborts when the host is powered off or cut off, and so ends the requests that it serves. */
+  /** Aborts when the machine is powered off or cut off, and so ends the requests that it serves. */
   link: AbortController
 }
 
@@ -34,15 +47,18 @@ export const machineIdOf = (name: string): string => sha256Hex(new TextEncoder()
 const stepMs = 500
 const certificateLifeMs = 21.5 * 86_400_000
 
+/** A store without machines, at the virtual time `startMs`. */
 export function createWorld(startMs: number, config: FleetConfig) {
   const clock = createManualClock(startMs)
   const store = createModelKv({ clock })
   const hosts: Host[] = []
+  const daemons: Daemon[] = []
+  const machineIds = new Map<string, string>()
   const closing = new AbortController()
   let isStoreStopped = false
 
-  const isReachable = ({ machine, isCut }: Host): boolean => machine.isRunning() && !isCut
-  const members = (): readonly Host[] => hosts.filter(({ isMember }) => isMember)
+  const isReachable = ({ machine, isOff, isCut }: Daemon): boolean => machine.isRunning() && !isOff && !isCut
+  const members = (): readonly Daemon[] => daemons.filter(({ isMember }) => isMember)
   const isStoreAway = (): boolean =>
     isStoreStopped || (members().length > 0 && members().filter(isReachable).length * 2 <= members().length)
   const refuse = (): Promise<never> => Promise.reject(new Error('the members of the playground’s store are fixed'))
@@ -60,8 +76,8 @@ export function createWorld(startMs: number, config: FleetConfig) {
       })),
   }
   const certificates = async () =>
-    hosts.map(({ machine, name }) => ({
-      machineId: machine.id,
+    hosts.map(({ name }) => ({
+      machineId: getOrCreate(machineIds, name, () => machineIdOf(name)),
       hostName: name,
       notAfter: new Date(clock.nowMs() - (clock.nowMs() % 3_600_000) + certificateLifeMs).toISOString(),
       isOverdue: false,
@@ -71,8 +87,8 @@ export function createWorld(startMs: number, config: FleetConfig) {
   function rewire(): void {
     if (isStoreAway()) store.freeze()
     else store.thaw()
-    for (const host of hosts) {
-      host.machine.kv.setUnavailable(host.isCut)
+    for (const host of daemons) {
+      host.machine.kv.setUnavailable(host.isCut || host.isOff)
       if (!isReachable(host)) host.link.abort()
       else if (host.link.signal.aborted) host.link = new AbortController()
     }
@@ -81,8 +97,11 @@ export function createWorld(startMs: number, config: FleetConfig) {
   /** Requests of a user with a client certificate. They go to the first machine that can be reached. */
   const transportOf = (user: string): FleetTransport =>
     createInProcessTransport((request) => {
-      const host = hosts.find(isReachable)
-      if (host === undefined) throw new Error('no machine can be reached; power one on')
+      const host = daemons.find(isReachable)
+      if (host === undefined) {
+        const hint = 'power a machine on, or heal its network'
+        throw new FleetApiError('fleet-api/unreachable', 'no fleetd can be reached', { hint })
+      }
       const certificate = { commonName: user, fingerprint256: '' }
       const peer = { kind: 'tcp', address: '192.0.2.1', port: 50_000, isSecure: true, certificate } as const
       return host.machine.fleet().api({ ...request, peer, signal: AbortSignal.any([request.signal, host.link.signal]) })
@@ -90,7 +109,7 @@ export function createWorld(startMs: number, config: FleetConfig) {
 
   async function runProcesses(): Promise<void> {
     while (!closing.signal.aborted) {
-      for (const { processes, machine } of hosts) {
+      for (const { processes, machine } of daemons) {
         processes.tick()
         // Nobody reads fleetd's log here, and a playground may run for days.
         machine.log.length = 0
@@ -103,9 +122,10 @@ export function createWorld(startMs: number, config: FleetConfig) {
   return {
     clock,
     store,
-    hosts: hosts as readonly Host[],
+    /** A scene may add machines without a fleetd to this list. */
+    hosts,
     signal: closing.signal,
-    isStoreAway,
+    isStoreStopped: (): boolean => isStoreStopped,
     transportOf,
     clientOf: (user: string): FleetClient => createFleetClient('the playground', transportOf(user)),
     wait: <T>(work: Promise<T>): Promise<T> => advanceUntilSettled(clock, work),
@@ -117,29 +137,31 @@ export function createWorld(startMs: number, config: FleetConfig) {
       }
     },
     async add(spec: HostSpec): Promise<void> {
-      const [index, systemd] = [hosts.length, createFakeSystemd({ clock })]
+      const [index, systemd] = [daemons.length, createFakeSystemd({ clock })]
       const [processes, address] = [createProcesses(systemd, clock), `10.0.0.${index + 11}`]
       const machine = createTestMachine({
         ...{ clock, index, systemd, config, kv: store.connect(), health: processes.health },
         ...{ id: machineIdOf(spec.name), hostName: spec.name, publicIp: address, metadata: spec.metadata },
         ports: { readLog: processes.readLog, store: membership, certificates },
       })
-      hosts.push({ ...spec, machine, processes, address, isCut: false, link: new AbortController() })
+      const daemon: Daemon = {
+        ...{ ...spec, machine, processes, address, isOff: false, isCut: false, link: new AbortController() },
+        running: systemd.upNames,
+        crash: processes.crash,
+        async update() {
+          if (daemon.isOff === machine.isRunning()) await (daemon.isOff ? machine.powerOff() : machine.start())
+        },
+      }
+      hosts.push(daemon)
+      daemons.push(daemon)
       await machine.start()
       rewire()
     },
-    /** All lose their power in the same instant. */
-    async powerOff(chosen: readonly Host[]): Promise<void> {
-      for (const { machine } of chosen) machine.kv.setUnavailable(true)
-      for (const { machine } of chosen) await machine.powerOff()
+    /** Changes the power or the network of some machines. The store sees all of them go in the same instant. */
+    async change(chosen: readonly Host[], change: Partial<Pick<Host, 'isOff' | 'isCut'>>): Promise<void> {
+      for (const host of chosen) Object.assign(host, change)
       rewire()
-    },
-    async powerOn(chosen: readonly Host[]): Promise<void> {
-      for (const { machine } of chosen) if (!machine.isRunning()) await machine.start()
-      rewire()
-    },
-    setCut(chosen: readonly Host[], isCut: boolean): void {
-      for (const host of chosen) host.isCut = isCut
+      for (const host of chosen) await host.update()
       rewire()
     },
     setStoreStopped(isStopped: boolean): void {
@@ -148,7 +170,7 @@ export function createWorld(startMs: number, config: FleetConfig) {
     },
     async [Symbol.asyncDispose](): Promise<void> {
       closing.abort()
-      for (const { machine, link } of hosts) {
+      for (const { machine, link } of daemons) {
         link.abort()
         await machine.kill()
       }
