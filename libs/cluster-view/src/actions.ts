@@ -1,6 +1,6 @@
 /** The changes that a user interface can ask for. Each is also a `fleetctl` command. */
-import type { FleetClient } from '@cluster/fleet-api/browser'
-import type { Cluster } from './cluster.ts'
+import { type FleetAccess, fleetAccessRules } from '@cluster/auth'
+import { parseFleetName } from '@cluster/unit-file'
 
 /** `machines` and `machine` hold full IDs. */
 export type Action =
@@ -26,8 +26,64 @@ export type ActionResult =
   /** `conflict`: someone else has changed the unit since `baseHash`. `lines` has the reason and the remedy. */
   | { readonly kind: 'refused' | 'conflict'; readonly lines: readonly string[] }
 
-/** Sends an action to fleetd. @throws FleetApiError */
-export async function runAction(fleet: FleetClient, _cluster: Cluster, action: Action): Promise<ActionResult> {
-  if (action.kind === 'uncordon') for (const machine of action.machines) await fleet.uncordon(machine)
-  return { kind: 'accepted' }
+/** The user as whom fleetd sees the session. */
+export type Identity = {
+  readonly name: string
+  readonly roles: readonly string[]
+  /** The session runs through `fleetctl console --read-only`. */
+  readonly isReadOnly: boolean
+  /** The applications with the names of their units and templates, by which roles such as `operator:shop/` decide. */
+  readonly applications: readonly { readonly name: string; readonly groups: readonly string[] }[]
+}
+
+/** Why fleetd would deny an action, with the role that it takes; `undefined` if it would not. */
+export function findDenial({ name, roles, isReadOnly, applications }: Identity, action: Action): string | undefined {
+  if (isReadOnly) return 'This console was started with --read-only'
+  const denied = accessesOf(action, applications).find(
+    (access) => !roles.some((role) => fleetAccessRules.roleAllows(role, access) !== undefined),
+  )
+  if (denied === undefined) return undefined
+  const role =
+    ['operator', 'deployer'].find((each) => fleetAccessRules.roleAllows(each, denied) !== undefined) ?? 'admin'
+  const isScoped = roles.some((each) => each.includes(':'))
+  const scope = isScoped && 'unit' in denied && denied.unit !== undefined ? ` for ${denied.unit}` : ''
+  return `Takes the role ${role}${scope}; ${name} has ${roles.join(', ')}`
+}
+
+/** The rights that fleetd's handlers check. Where they depend on more than a name, the least one is returned. */
+function accessesOf(action: Action, applications: Identity['applications']): readonly FleetAccess[] {
+  const onUnit = (verb: 'run' | 'submit', unit: string): FleetAccess => {
+    const group = parseFleetName(unit)?.template || unit
+    return { action: verb, unit, application: applications.find(({ groups }) => groups.includes(group))?.name }
+  }
+  switch (action.kind) {
+    case 'start':
+    case 'stop':
+    case 'restart':
+      return action.units.map((unit) => onUnit('run', unit))
+    case 'destroy':
+      // An operator may destroy an instance that has the text of its template.
+      return action.units.map((unit) => onUnit(parseFleetName(unit)?.isInstance ? 'run' : 'submit', unit))
+    case 'submit':
+      return [onUnit('submit', action.unit)]
+    case 'cordon':
+    case 'uncordon':
+    case 'drain':
+      return action.machines.map((machine) => ({ action: 'manage', machine }))
+    case 'move':
+    case 'label':
+    case 'release-brake':
+      return [{ action: 'manage' }]
+    case 'promote':
+      return (applications.find(({ name }) => name === action.application)?.groups ?? []).map((unit) =>
+        onUnit('run', unit),
+      )
+    case 'scale':
+      return [onUnit('run', action.group)]
+    case 'rollback':
+      // Only the units that change count, and only fleetd knows those.
+      return [{ action: 'submit', unit: undefined }]
+    default:
+      return action satisfies never
+  }
 }

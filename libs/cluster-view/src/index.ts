@@ -3,16 +3,18 @@
  * from one event stream, computes the views that you subscribe to, and runs actions. It runs in Node and in a browser.
  * @packageDocumentation
  */
-export type { Action, ActionResult } from './actions.ts'
+export { type Action, type ActionResult, findDenial, type Identity } from './actions.ts'
+export type { ActionStatus } from './activity.ts'
 export type { Cluster } from './cluster.ts'
 export type { Connection } from './connection.ts'
 export { formatAge } from './format-age.ts'
 export { parseLabelAction } from './label-action.ts'
 export type { ListPage, ListWindow } from './list-view.ts'
+export type { Prediction } from './prediction.ts'
 export { createReplica, type Replica } from './replica.ts'
 export { openSession, type Session, type SessionOptions, type ViewUpdate } from './session.ts'
 export type { Status, Tone } from './status.ts'
-export { shortUnitName } from './text.ts'
+export { formatCount, shortUnitName } from './text.ts'
 export type { TextDiff } from './text-diff.ts'
 export type { AttentionRow, Destination } from './views/attention.ts'
 export type { EventRow } from './views/event-row.ts'

@@ -6,6 +6,11 @@ import type { Action } from './actions.ts'
 /** Parses `KEY=VALUE KEY-`. Double quotes keep spaces. The error is a one-line message. */
 export function parseLabelAction(machine: string, text: string): Result<Action, string> {
   const args = (text.match(/(?:[^\s"]|"[^"]*"?)+/g) ?? ['']).map((word) => word.replaceAll('"', ''))
+  return toLabelAction(machine, args)
+}
+
+/** The same from separate arguments. */
+export function toLabelAction(machine: string, args: readonly string[]): Result<Action, string> {
   const changes = parseLabelChanges(machine, args)
   if (!changes.ok) return changes
   return ok({

@@ -1,13 +1,7 @@
 /** What the loss of machines would do to the store, the brake and the engine's leader. */
 import { canAcknowledge, failureTolerance } from '@cluster/fleet-api/browser'
 import { findStoreMembers, pluralize } from '@cluster/fleet-ops'
-import {
-  applyRescheduleBrake,
-  createPlanner,
-  defaultBrakePolicy,
-  type EngineTask,
-  type Planner,
-} from '@cluster/scheduler'
+import { applyRescheduleBrake, createPlanner, type EngineTask, type Planner } from '@cluster/scheduler'
 import type { Cluster } from './cluster.ts'
 import type { Tone } from './status.ts'
 
@@ -42,8 +36,8 @@ export function brakeEffect(
   tasks: readonly EngineTask[],
 ): Effect | undefined {
   const { details, machines, units, nowMs } = cluster
-  const policy = defaultBrakePolicy
-  if (!lost.some((id) => cluster.unitsOn(id).length > 0)) return undefined
+  const policy = details.brakePolicy
+  if (policy === 'off' || !lost.some((id) => cluster.unitsOn(id).length > 0)) return undefined
   const until = 'until the machines return, or an admin releases it'
   if (details.brake?.kind === 'held')
     return {

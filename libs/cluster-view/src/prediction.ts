@@ -4,7 +4,6 @@ import {
   joinTruncated,
   type PlacementImpact,
   type PlacementReasonGroup,
-  pluralize,
   predictPlacementImpact,
   type QuestionScenario,
   type UnplacedUnit,
@@ -13,6 +12,7 @@ import { hasMetadata } from '@cluster/scheduler'
 import { type Cluster, compareNames } from './cluster.ts'
 import { brakeEffect, type Effect, leaderEffect, plannerWithBrake, storeEffect } from './loss-effects.ts'
 import type { Tone } from './status.ts'
+import { countOf, sentenceOf } from './text.ts'
 
 /** `from` and `to` are machine IDs. `from` is where the event stream has the unit; it is absent for a waiting one. */
 export type PredictedMove = {
@@ -53,7 +53,7 @@ export type Prediction = {
 
 const explainedMax = 6
 
-export const bounded = <Item>(all: readonly Item[], limit: number): Bounded<Item> => ({
+const bounded = <Item>(all: readonly Item[], limit: number): Bounded<Item> => ({
   count: all.length,
   items: all.slice(0, limit),
 })
@@ -88,7 +88,7 @@ export function predict(cluster: Cluster, scenario: QuestionScenario): Predictio
   return {
     verdict: first.text,
     tone: first.tone,
-    detail: others.map(({ text }) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`).join(' '),
+    detail: others.map(({ text }) => `${sentenceOf(text)}.`).join(' '),
     effects: [
       store,
       brake,
@@ -112,7 +112,7 @@ export const limitPrediction = (prediction: Prediction, limit: number): Predicti
 
 /** `1 unit moves`, `2 units move`. */
 const unitsThat = (count: number, one: string, many: string): string =>
-  `${pluralize(count, 'unit')} ${count === 1 ? one : many}`
+  `${countOf(count, 'unit')} ${count === 1 ? one : many}`
 
 /** One clause for each count that is not zero, the most important first. */
 function countClauses(moves: readonly PredictedMove[], unplaced: readonly PredictedWait[], stopped: number) {
@@ -121,7 +121,7 @@ function countClauses(moves: readonly PredictedMove[], unplaced: readonly Predic
   const staying = unplaced.filter(({ stays }) => stays).length
   const [waiting, moving] = [unplaced.length - staying, moves.length - held - placed]
   const clauses: readonly (readonly [count: number, tone: Tone, text: string])[] = [
-    [held, 'waiting', `the brake would hold ${pluralize(held, 'unit')}`],
+    [held, 'waiting', `the brake would hold ${countOf(held, 'unit')}`],
     [waiting, 'waiting', unitsThat(waiting, 'has no place', 'have no place')],
     [staying, 'waiting', unitsThat(staying, 'cannot leave, and stays', 'cannot leave, and stay')],
     [stopped, 'idle', unitsThat(stopped, 'stops', 'stop')],
@@ -183,7 +183,7 @@ function unitEffects(
     ...globals.flatMap(({ unit, machines }) =>
       scenario.stopped.includes(unit)
         ? []
-        : `${unit} is global, and would run on ${pluralize(machines.length, 'machine')}.`,
+        : `${unit} is global, and would run on ${countOf(machines.length, 'machine')}.`,
     ),
     ...byMetadata.flatMap(({ name, requirements, targetState }) => {
       if (!requirements.global || targetState !== 'launched') return []
@@ -201,5 +201,7 @@ function unitEffects(
       })
     }),
   ]
-  return texts.slice(0, 2 * namedMax).map((text) => ({ kind: 'units', tone: 'idle', text }))
+  return texts
+    .slice(0, 2 * namedMax)
+    .map((text) => ({ kind: 'units', tone: text.includes(' would stop on ') ? 'waiting' : 'idle', text }))
 }

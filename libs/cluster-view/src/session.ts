@@ -4,7 +4,8 @@ import { readClusterFacts } from '@cluster/fleet-ops'
 import { type Clock, createTrigger, describeError, escapeControlCharacters, type Trigger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { defaultBrakePolicy, defaultPolicy } from '@cluster/scheduler'
-import { type Action, type ActionResult, runAction } from './actions.ts'
+import type { Action, ActionResult } from './actions.ts'
+import { createActivity } from './activity.ts'
 import { type Cluster, createClusterReader, tickMs } from './cluster.ts'
 import type { Connection } from './connection.ts'
 import { createReplica } from './replica.ts'
@@ -47,6 +48,7 @@ export function openSession({ fleet, clock = systemClock }: SessionOptions): Ses
   const notify = (): void => {
     for (const trigger of triggers) trigger.notify()
   }
+  const activity = createActivity({ fleet, clock, signal: closing.signal }, notify)
   const setConnection = (next: Connection): void => {
     connection = next
     notify()
@@ -134,7 +136,8 @@ export function openSession({ fleet, clock = systemClock }: SessionOptions): Ses
     }
     while (!signal.aborted) {
       try {
-        for await (const value of view({ fleet, clock, signal, clusters, connections }, query)) emit({ value })
+        for await (const value of view({ fleet, clock, signal, clusters, connections, activity }, query))
+          emit({ value })
         return
       } catch (error) {
         emit({ error: describeError(error) })
@@ -156,14 +159,7 @@ export function openSession({ fleet, clock = systemClock }: SessionOptions): Ses
         subscription.abort()
       }
     },
-    async act(action) {
-      const live = connection.kind === 'live' ? cluster() : undefined
-      if (live === undefined) return { kind: 'refused', lines: ['nothing was changed, because the data is not live'] }
-      return await runAction(fleet, live, action).catch((error: unknown) => ({
-        kind: 'refused',
-        lines: describeError(error).map(escapeControlCharacters),
-      }))
-    },
+    act: (action) => activity.run(action, connection.kind === 'live' ? cluster() : undefined),
     async [Symbol.asyncDispose]() {
       for (const each of [closing, ...subscriptions]) each.abort()
       await following

@@ -1,6 +1,7 @@
 /** A view answers one question of a screen, again whenever its answer may have changed. */
 import type { FleetClient } from '@cluster/fleet-api/browser'
 import type { Clock } from '@cluster/prelude'
+import type { Activity } from './activity.ts'
 import type { Cluster } from './cluster.ts'
 import type { Connection } from './connection.ts'
 
@@ -13,6 +14,7 @@ export type ViewContext = {
   readonly clusters: () => AsyncIterable<Cluster>
   /** The state of the connection now and after each change. */
   readonly connections: () => AsyncIterable<Connection>
+  readonly activity: Pick<Activity, 'list'>
 }
 
 /**

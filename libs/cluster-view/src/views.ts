@@ -1,8 +1,7 @@
 /** All views by name. A subscriber gets the types of queries and values from this table. */
 import { lazyView, type View } from './view.ts'
-
+import { activityView, identityView } from './views/actions.ts'
 import { eventsView } from './views/events.ts'
-
 import { lossesView } from './views/losses.ts'
 import { machineMapView } from './views/machine-map.ts'
 import { connectionView, navigationView } from './views/navigation.ts'
@@ -23,6 +22,10 @@ export const views = {
   // What if, and actions
   whatIf: lazyView(async () => (await import('./views/what-if.ts')).whatIfView),
   losses: lossesView,
+  questionOptions: lazyView(async () => (await import('./views/question-options.ts')).questionOptionsView),
+  identity: identityView,
+  activity: activityView,
+  actionPreview: lazyView(async () => (await import('./views/action-preview.ts')).actionPreviewView),
 
   // Lists and search
 

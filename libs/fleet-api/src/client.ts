@@ -168,6 +168,7 @@ const lazyRouteNames: Readonly<Record<keyof typeof lazyRoutes, true>> = {
   replaceBackupKey: true,
   addStoreMember: true,
   removeStoreMember: true,
+  whoami: true,
   accessRules: true,
   switchAccess: true,
   putUser: true,

@@ -229,6 +229,15 @@ export const lazyRoutes = {
       isForced: withWireName('force', v.optional(forceParameter), 'Even if the others would be no majority'),
     }),
   }),
+  /** The caller, as fleetd has authenticated it. `fleetAccessRules` of `@cluster/auth` says what its roles allow. */
+  whoami: route('GET', '/fleet/v1/whoami', 'read', {
+    summary: 'The name and the roles of the caller',
+    reply: wireObject({
+      name: v.string(),
+      roles: withOpenApiDescription('The roles that apply; admin if roles are not enforced', schema.stringArray),
+      isReadOnly: withOpenApiDescription('Set by a proxy that passes on only GET requests', v.optional(v.boolean())),
+    }),
+  }),
   /** The users and their roles. */
   accessRules: route('GET', '/fleet/v1/access', 'read', {
     summary: 'The users and their roles',

@@ -4,7 +4,7 @@
  * yield the same work as typed events, for many units at once; fleetctl prints those. Nothing here prints.
  * @packageDocumentation
  */
-export { FleetOpsError, type FleetOpsErrorCode } from './errors.ts'
+export { FleetOpsError, type FleetOpsErrorCode, failureEventToError } from './errors.ts'
 export { type CallOptions, createFleetOps, type FleetOps, type FleetOpsEvent, type WaitCondition } from './fleet-ops.ts'
 
 // Operations on units, as events.
@@ -59,7 +59,8 @@ export { suggestArgumentFix } from './units/suggest-argument.ts'
 export { systemdStates } from './units/systemd-states.ts'
 export { runOperation } from './wait/poll.ts'
 export { type AwaitedUnit, pollUnits, type WaitGoal, type WaitProgressEvent } from './wait/poll-units.ts'
-export { hasRestartJobFailed, type StartOutcome } from './wait/start-outcome.ts'
+export { createStartOutcomeChecker, hasRestartJobFailed, type StartOutcome } from './wait/start-outcome.ts'
+export { checkStopOutcome } from './wait/stop-outcome.ts'
 export {
   deriveUnitFailureReason,
   isActiveOrChanging,

@@ -1,6 +1,8 @@
 import type { Action, ActionResult } from '@cluster/cluster-view'
 import type { ReactNode } from 'react'
-import { useClient, useIsLive } from '../data/hooks.ts'
+import { Focusable, Tooltip, TooltipTrigger } from 'react-aria-components'
+import { Icon } from '../ui/icon.tsx'
+import { useActions } from './actions.tsx'
 
 type ActionButtonProps = {
   readonly action: Action
@@ -10,17 +12,36 @@ type ActionButtonProps = {
   readonly children: ReactNode
 }
 
-/** Asks for a change. It is disabled without the right or without live data, and confirms by a preview where needed. */
+/**
+ * Asks for a change, and confirms it by a preview where needed. Without the right or without live data it is disabled,
+ * stays focusable, and says why.
+ */
 export function ActionButton({ action, variant, onResult, children }: ActionButtonProps) {
-  const client = useClient()
+  const { start, denialOf, isAsked } = useActions()
+  const [denial, isPending] = [denialOf(action), isAsked(action)]
   return (
-    <button
-      type="button"
-      className={`button ${variant ?? ''}`}
-      disabled={!useIsLive()}
-      onClick={() => client.act(action).then(onResult)}
-    >
-      {children}
-    </button>
+    <TooltipTrigger isDisabled={denial === undefined} delay={200}>
+      <Focusable>
+        <button
+          type="button"
+          className={`button ${variant ?? ''}`}
+          aria-disabled={denial !== undefined || isPending}
+          aria-description={denial}
+          onClick={() => isPending || start(action, onResult)}
+        >
+          {isPending ? (
+            <>
+              <Icon name="progress" />
+              Asked
+            </>
+          ) : (
+            children
+          )}
+        </button>
+      </Focusable>
+      <Tooltip className="denial" offset={6}>
+        {denial}
+      </Tooltip>
+    </TooltipTrigger>
   )
 }

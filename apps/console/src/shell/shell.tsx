@@ -3,6 +3,7 @@ import './shell.css'
 import { type Connection, formatAge } from '@cluster/cluster-view'
 import { Link, Outlet } from '@tanstack/react-router'
 import { createContext, type ReactNode, use, useEffect, useState } from 'react'
+import { ActionsProvider, SignedInUser } from '../actions/actions.tsx'
 import { LiveContext, useView } from '../data/hooks.ts'
 import { Icon } from '../ui/icon.tsx'
 
@@ -22,63 +23,66 @@ export function Shell() {
   const isLive = connection.kind === 'live'
   return (
     <LiveContext value={isLive}>
-      <div className="shell" data-connection={connection.kind}>
-        {use(ToolbarContext)}
-        <nav className="nav" aria-label="Screens">
-          <div className="nav-cluster">
-            <i>
-              <Icon name="logo" />
-            </i>
-            <span className="truncate">{cluster?.name}</span>
-          </div>
-          <div className="nav-links">
-            <Link to="/" activeOptions={{ exact: true, includeSearch: false }}>
-              <Icon name="overview" />
-              Overview
-            </Link>
-            <Link to="/applications">
-              <Icon name="application" />
-              Applications<span className="end">{cluster?.applications}</span>
-            </Link>
-            <Link to="/units">
-              <Icon name="unit" />
-              Units<span className="end">{cluster?.units.toLocaleString('en')}</span>
-            </Link>
-            <Link to="/machines">
-              <Icon name="machine" />
-              Machines<span className="end">{cluster?.machines.toLocaleString('en')}</span>
-            </Link>
-            <Link to="/what-if">
-              <Icon name="what-if" />
-              What if
-            </Link>
-            <Link to="/events">
-              <Icon name="events" />
-              Events
-            </Link>
-            <p>Cluster</p>
-            <Link to="/store">
-              <Icon name="store" />
-              Store
-            </Link>
-            <Link to="/access">
-              <Icon name="lock" />
-              Access
-            </Link>
-          </div>
-          <div className="nav-footer">
-            <div>
-              <span className="nav-live" />
-              {connectionWords[connection.kind]}
-              {isLive && cluster?.servedBy && <span className="end truncate">through {cluster.servedBy}</span>}
+      <ActionsProvider>
+        <div className="shell" data-connection={connection.kind}>
+          {use(ToolbarContext)}
+          <nav className="nav" aria-label="Screens">
+            <div className="nav-cluster">
+              <i>
+                <Icon name="logo" />
+              </i>
+              <span className="truncate">{cluster?.name}</span>
             </div>
-          </div>
-        </nav>
-        <main className="frame">
-          {'lines' in connection && <ConnectionBanner connection={connection} />}
-          <Outlet />
-        </main>
-      </div>
+            <div className="nav-links">
+              <Link to="/" activeOptions={{ exact: true, includeSearch: false }}>
+                <Icon name="overview" />
+                Overview
+              </Link>
+              <Link to="/applications">
+                <Icon name="application" />
+                Applications<span className="end">{cluster?.applications}</span>
+              </Link>
+              <Link to="/units">
+                <Icon name="unit" />
+                Units<span className="end">{cluster?.units.toLocaleString('en')}</span>
+              </Link>
+              <Link to="/machines">
+                <Icon name="machine" />
+                Machines<span className="end">{cluster?.machines.toLocaleString('en')}</span>
+              </Link>
+              <Link to="/what-if">
+                <Icon name="what-if" />
+                What if
+              </Link>
+              <Link to="/events">
+                <Icon name="events" />
+                Events
+              </Link>
+              <p>Cluster</p>
+              <Link to="/store">
+                <Icon name="store" />
+                Store
+              </Link>
+              <Link to="/access">
+                <Icon name="lock" />
+                Access
+              </Link>
+            </div>
+            <div className="nav-footer">
+              <div>
+                <span className="nav-live" />
+                {connectionWords[connection.kind]}
+                {isLive && cluster?.servedBy && <span className="end truncate">through {cluster.servedBy}</span>}
+              </div>
+              <SignedInUser />
+            </div>
+          </nav>
+          <main className="frame">
+            {'lines' in connection && <ConnectionBanner connection={connection} />}
+            <Outlet />
+          </main>
+        </div>
+      </ActionsProvider>
     </LiveContext>
   )
 }

@@ -1,7 +1,7 @@
 /** Parses the arguments and flags of `fleetctl what-if`. */
 
 import { type Invocation, integerFlag, listFlag, stringFlag } from '@cluster/cli'
-import type { WhatIfQuestion } from '@cluster/fleet-ops'
+import { parseQuestions, type WhatIfQuestion } from '@cluster/fleet-ops'
 import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import { metadataWarnings } from '@cluster/scheduler'
 
@@ -19,11 +19,11 @@ export const whatIfScenarioFlags = {
 type QuestionInvocation = Invocation<typeof whatIfScenarioFlags>
 
 /** The kinds of change that `fleetctl what-if` can simulate; its first argument names one. */
-const subjects = ['drain', 'lose', 'add-machine', 'add', 'remove', 'edit'] as const
+const subjects = ['drain', 'lose', 'add-machine', 'add', 'remove', 'edit', 'all'] as const
 
 /** The change that `fleetctl what-if` is to simulate, before its machine and unit arguments are looked up. */
 export type UnresolvedWhatIfArgs =
-  | Extract<WhatIfQuestion, { kind: 'drain' | 'lose' | 'lose-sets' | 'add-machine' }>
+  | Extract<WhatIfQuestion, { kind: 'drain' | 'lose' | 'lose-sets' | 'add-machine' | 'all' }>
   | { readonly kind: 'add' | 'remove' | 'edit'; readonly units: readonly string[] }
 
 /** A usage error, with an example of valid arguments. */
@@ -48,6 +48,12 @@ export function parseWhatIfArgs(invocation: QuestionInvocation): Parsed {
   const stray = subjectOfFlag.find(([flag, owner]) => given[flag] && owner !== subject)?.[0]
   if (stray !== undefined) return wrong(`--${stray} does not go with ${subject}`, exampleOf[subject])
   if (subject === 'add-machine') return parseAddMachine(names, invocation)
+  if (subject === 'all') {
+    const questions = parseQuestions(names.join(' '))
+    if (!questions.ok) return wrong(questions.error, exampleOf.all)
+    if (questions.value.length === 0) return wrong('Name the changes', exampleOf.all)
+    return ok({ kind: 'all', questions: questions.value })
+  }
   if (given.any || given.by) return parseSets(names, invocation)
   const takesMachines = subject === 'drain' || subject === 'lose'
   if (names.length === 0) return wrong(`Name ${takesMachines ? 'machines' : 'units'} to ${subject}`, exampleOf[subject])
@@ -61,6 +67,7 @@ const exampleOf: Readonly<Record<(typeof subjects)[number], string>> = {
   add: 'add units/web.service',
   remove: 'remove web.service',
   edit: 'edit units/web.service',
+  all: "all 'lose m1; relabel m2 disk=ssd'",
 }
 
 const wrong = (message: string, example: string): Result<never, QuestionUsageError> => err({ message, example })

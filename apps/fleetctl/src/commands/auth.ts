@@ -119,6 +119,7 @@ export const command: CommandGroup<CommandContext> = {
     subcommand('revoke', 'Take roles from a user; all of them if none is named', 'USER [ROLE...]', revoke),
     subcommand('token', 'Print a new token for a user', 'USER', createToken),
     subcommand('password', 'Ask for a new password for a user', 'USER', setPassword),
+    subcommand('whoami', 'Show as which user and with which roles you are connected', undefined, whoami),
     subcommand('can-i', 'Explain whether a user may do something', 'USER VERB [UNIT|MACHINE]', canI),
   ],
 }
@@ -167,6 +168,12 @@ async function canI(context: AuthContext, user: string, others: readonly string[
   if (context.isJson) printJson(context.io, { allowed: isAllowed, rule })
   else context.io.stdout.write(`${isAllowed ? 'yes' : 'no'}: ${rule}\n`)
   return isAllowed ? exitCodes.done : exitCodes.failed
+}
+
+async function whoami({ io, fleet, signal, isJson, confirm }: AuthContext): Promise<number> {
+  const { name, roles } = await requireSupportedRoute('show who you are', fleet.whoami(signal))
+  if (isJson) printJson(io, { name, roles })
+  return confirm(`${escapeInvisibleChars(name)}\t${escapeInvisibleChars(roles.join(', '))}`)
 }
 
 async function list({ io, rules: { isOn, users }, isJson }: AuthContext): Promise<number> {

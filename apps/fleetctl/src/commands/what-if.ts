@@ -74,19 +74,23 @@ const whatIfFlags = {
 }
 
 export const command = defineFleetCommand({
-  usage: 'drain|lose MACHINE... | lose --any N | lose --by KEY | add-machine | add|edit FILE... | remove UNIT...',
+  usage:
+    'drain|lose MACHINE... | lose --any N | lose --by KEY | add-machine | add|edit FILE... | remove UNIT... | all CHANGES',
   description:
     'Shows which units would move, which would find no machine and why, and the load of machines before and after.\n' +
     '"lose --any 2" tries every two machines, "lose --by zone" every zone, and shows the worst case.\n' +
+    '"all" takes several changes at once, separated by ";": lose, drain, cordon, uncordon, add, recover, relabel,\n' +
+    'start, stop, remove, edit, move. KEY=VALUE stands for all machines with that metadata.\n' +
     'With --fail-on-unplaced, exits with 1 if a unit would find no machine.',
   examples: [
     { line: 'fleetctl what-if drain m1', about: 'Before you switch the machine off' },
     { line: 'fleetctl what-if lose --any 2 --fail-on-unplaced', about: 'In CI: may any two machines fail?' },
     { line: 'fleetctl what-if add units/', about: 'Do these units fit?' },
     { line: 'fleetctl what-if add-machine --metadata disk=ssd', about: 'Would one more machine help?' },
+    { line: "fleetctl what-if all 'lose zone=b; relabel m2 disk=ssd'", about: 'Would this label make up for a zone?' },
   ],
   flags: whatIfFlags,
-  completions: ['add', 'add-machine', 'drain', 'edit', 'lose', 'remove'],
+  completions: ['add', 'add-machine', 'all', 'drain', 'edit', 'lose', 'remove'],
   completionsFrom: machineCompletionArgs,
   quadlet: 'start',
   errorPrefix: 'Error reading the cluster: ',

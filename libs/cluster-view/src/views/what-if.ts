@@ -10,51 +10,76 @@ import {
   shellQuoted,
 } from '@cluster/fleet-ops'
 import { createPlannerYielding, findRemedies, type Remedy, remedyText } from '@cluster/scheduler'
-import type { Cluster } from '../cluster.ts'
+import type { Action } from '../actions.ts'
+import { type Cluster, compareNames } from '../cluster.ts'
+import { describeAction } from '../describe-action.ts'
+import { toLabelAction } from '../label-action.ts'
 import { plannerWithBrake } from '../loss-effects.ts'
 import { limitPrediction, type Prediction, predict } from '../prediction.ts'
 import { slicedView } from '../view.ts'
 import { questionOfRemedy } from '../what-if-question.ts'
+import { drawMachineMap, groupingKeys, type MachineMap, type MapOverlay, metadataValue } from './machine-map.ts'
 
-/** `q` is the text of `renderQuestions`. `limit` bounds each list; default 50. */
-export type WhatIfQuery = { readonly q: string; readonly limit?: number | undefined }
+/** `q` is the text of `renderQuestions`. `limit` bounds each list; default 50. The map is grouped `by` a metadata key. */
+export type WhatIfQuery = { readonly q: string; readonly limit?: number | undefined; readonly by?: string | undefined }
 
-export type WhatIfAnswer = { readonly headline: string; readonly command: string } & (
-  | { readonly kind: 'empty' }
+export type WhatIfAnswer = {
+  readonly headline: string
+  readonly detail: string
+  readonly command: string
+  readonly map: MachineMap
+} & (
+  | { readonly kind: 'empty'; readonly examples: readonly Suggestion[] }
   /** A question does not apply to this cluster. */
-  | { readonly kind: 'invalid'; readonly problem: string }
+  | { readonly kind: 'invalid'; readonly problem: string; readonly examples: readonly Suggestion[] }
   | (Prediction & {
       readonly kind: 'answer'
       /** The IDs of the machines that are assumed lost. */
       readonly lost: readonly string[]
       /** Tested changes that would place a unit. Each `q` is the stack with that change. */
-      readonly remedies: readonly { readonly unit: string; readonly text: string; readonly q: string }[]
+      readonly remedies: readonly (Suggestion & { readonly unit: string })[]
+      /** The action that does what the stack assumes, if there is one. */
+      readonly action: { readonly title: string; readonly action: Action } | undefined
     })
 )
 
+type Suggestion = { readonly text: string; readonly q: string }
+
+/** The first value has no remedies yet, because finding them takes a copy of the planner. */
 export const whatIfView = slicedView(function* (
   cluster,
-  { q, limit = 50 }: WhatIfQuery,
+  { q, by, limit = 50 }: WhatIfQuery,
 ): Generator<WhatIfAnswer | undefined> {
-  const questions = parseQuestions(q)
-  const invalid = (problem: string): WhatIfAnswer => ({
-    kind: 'invalid',
-    headline: 'This question has no answer',
-    problem: `${problem.charAt(0).toUpperCase()}${problem.slice(1)}`,
-    command: anyLossCommand,
+  const unanswered = (headline: string, detail = '') => ({
+    headline,
+    detail,
+    map: drawMachineMap(cluster, { by, overlay: {} }),
+    examples: examplesOf(cluster),
+    command: 'fleetctl what-if lose --any 1',
   })
+  const invalid = (problem: string): WhatIfAnswer => ({
+    ...unanswered('This question has no answer'),
+    kind: 'invalid',
+    problem,
+  })
+  const questions = parseQuestions(q)
   if (!questions.ok) return yield invalid(questions.error)
-  if (questions.value.length === 0)
-    return yield { kind: 'empty', headline: 'What if a machine is lost, drained or changed?', command: anyLossCommand }
+  if (questions.value.length === 0) {
+    const detail = 'Name a machine or a label above, and see which units would move, and which would have no place.'
+    return yield { ...unanswered('What if a machine is lost, drained or changed?', detail), kind: 'empty' }
+  }
   const scenario = planQuestions(questions.value, plannerWithBrake(cluster), cluster.snapshot())
   if (!scenario.ok) return yield invalid(scenario.error)
   const prediction = predict(cluster, scenario.value)
+  const action = actionOf(questions.value, scenario.value)
   const answer = {
     ...limitPrediction(prediction, limit),
     kind: 'answer',
     headline: `${premiseOf(cluster, questions.value)}, ${prediction.verdict}`,
     command: commandOf(questions.value),
     lost: scenario.value.lost,
+    map: drawMachineMap(cluster, { by, overlay: overlayOf(scenario.value, prediction) }),
+    action: action && { action, title: describeAction(cluster, action).title },
     remedies: [],
   } as const
   yield answer
@@ -63,7 +88,46 @@ export const whatIfView = slicedView(function* (
     yield { ...answer, remedies: yield* remediesFor(cluster, explained, scenario.value, questions.value) }
 })
 
-const anyLossCommand = 'fleetctl what-if lose --any 1'
+function actionOf(questions: readonly Question[], { drained, machines }: QuestionScenario): Action | undefined {
+  const [first, ...others] = questions
+  if (first === undefined || others.some(({ kind }) => kind !== first.kind)) return undefined
+  const { kind, args } = first
+  const ids = machines.map(({ id }) => id)
+  if (kind === 'drain') return { kind, machines: drained }
+  if (kind === 'cordon' || kind === 'uncordon') return { kind, machines: ids }
+  if (kind !== 'relabel' || others.length > 0 || ids[0] === undefined || ids.length > 1) return undefined
+  const action = toLabelAction(ids[0], args.slice(1))
+  return action.ok ? action.value : undefined
+}
+
+function examplesOf(cluster: Cluster): readonly Suggestion[] {
+  const [machine] = [...cluster.upMachines().values()].sort((one, other) =>
+    compareNames(cluster.label(one.id), cluster.label(other.id)),
+  )
+  const example = (verb: string, kind: Question['kind'], ...args: readonly string[]): Suggestion => ({
+    text: [verb, ...args].join(' '),
+    q: renderQuestions([{ kind, args }]),
+  })
+  const added = example('Add a machine', 'add')
+  if (machine === undefined) return [added]
+  const name = machineArgument(machine.id, cluster.machines)
+  const [key] = groupingKeys(cluster)
+  const value = metadataValue(machine.metadata, key)
+  const ofGroup = value === undefined ? [] : [example('Lose all of', 'lose', `${key}=${value}`)]
+  return [example('Lose', 'lose', name), ...ofGroup, example('Drain', 'drain', name), added]
+}
+
+const overlayOf = (
+  { lost, drained, machines, stopped }: QuestionScenario,
+  { moves, unplaced }: Prediction,
+): MapOverlay => ({
+  lost,
+  drained,
+  machines,
+  moves: moves.items.filter(({ isHeld }) => !isHeld),
+  unplaced: [...unplaced.items, ...moves.items.filter(({ isHeld }) => isHeld)].map(({ unit }) => unit),
+  removed: stopped,
+})
 
 function* remediesFor(
   cluster: Cluster,

@@ -3,16 +3,16 @@ import type { FleetUnit } from '@cluster/fleet-api/browser'
 import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import { type ClusterChange, type Machine, machineLossChanges, type Planner, withConstraints } from '@cluster/scheduler'
 import { readRequirements, type UnitOption, withDefaultServiceSuffix } from '@cluster/unit-file'
-import { toPlacementFacts } from '../cluster/cluster-snapshot.ts'
+import { type ClusterSnapshot, toPlacementFacts } from '../cluster/cluster-snapshot.ts'
 import { drainChanges } from '../cluster/drain-progress.ts'
 import { findMachine, findUpMachine } from '../cluster/find-machine.ts'
 import { parseLabelChanges } from '../cluster/label-changes.ts'
-import type { FleetSnapshot } from '../cluster/read-snapshot.ts'
+import type { MachinesById } from '../cluster/machine-label.ts'
 import { isTemplate, templateNameOfInstance } from '../files/unit-argument.ts'
 import { storedUnitSource } from '../files/unit-source.ts'
 import type { WhatIfScenario } from './consequences.ts'
 import type { Question } from './questions.ts'
-import { newIds, unitChanges } from './what-if.ts'
+import { newIds, unitChanges } from './scenario-changes.ts'
 
 /** A scenario, with the machines and units that its questions name. */
 export type QuestionScenario = WhatIfScenario & {
@@ -25,7 +25,8 @@ export type QuestionScenario = WhatIfScenario & {
 }
 
 type Draft = {
-  readonly snapshot: FleetSnapshot
+  readonly snapshot: ClusterSnapshot
+  readonly known: MachinesById
   /** The machines that are up, with the changes so far. */
   readonly machines: Map<string, Machine>
   readonly lost: Set<string>
@@ -39,11 +40,12 @@ type Draft = {
 export function planQuestions(
   questions: readonly Question[],
   planner: Planner,
-  snapshot: FleetSnapshot,
+  snapshot: ClusterSnapshot & { readonly knownMachines?: MachinesById },
 ): Result<QuestionScenario, string> {
   const before = new Map(snapshot.state.machines.map((machine) => [machine.id, machine]))
   const draft: Draft = {
     snapshot,
+    known: snapshot.knownMachines ?? new Map(),
     machines: new Map(before),
     lost: new Set(),
     drained: new Set(),
@@ -80,7 +82,7 @@ export function planQuestions(
 
 /** Adds one question to the draft. Returns why it does not apply, if it does not. */
 function take(draft: Draft, { kind, args }: Question): string | undefined {
-  const { snapshot, machines, lost, drained, units } = draft
+  const { known, machines, lost, drained, units } = draft
   const [first = '', ...rest] = args
   switch (kind) {
     case 'lose':
@@ -96,7 +98,7 @@ function take(draft: Draft, { kind, args }: Question): string | undefined {
     case 'add':
       return label(draft, { id: newIds(1, new Set(machines.keys()))[0] ?? '', metadata: {} }, args)
     case 'recover': {
-      const found = findMachine(first, snapshot.knownMachines)
+      const found = findMachine(first, known)
       if (!found.ok && !/^[\da-f]{32}$/.test(first)) return found.error
       const { id, metadata } = found.ok ? found.value : { id: first, metadata: {} }
       lost.delete(id)
@@ -123,7 +125,7 @@ function take(draft: Draft, { kind, args }: Question): string | undefined {
       })
     case 'move':
       return eachUnit(draft, [first], false, ({ name: unit, machineId: from }) => {
-        const to = rest[0] === undefined ? undefined : findUpMachine(rest[0], snapshot.knownMachines)
+        const to = rest[0] === undefined ? undefined : findUpMachine(rest[0], known)
         if (to?.ok === false) return to.error
         draft.moves.push({ unit, from, to: to?.value.id })
         return undefined
@@ -134,13 +136,13 @@ function take(draft: Draft, { kind, args }: Question): string | undefined {
 }
 
 function eachMachine(
-  { snapshot, machines }: Draft,
+  { known, machines }: Draft,
   args: readonly string[],
   change: (machine: Machine) => string | undefined,
 ): string | undefined {
   for (const arg of args) {
     const at = arg.indexOf('=')
-    const found = at !== -1 || machines.has(arg) ? undefined : findMachine(arg, snapshot.knownMachines)
+    const found = at !== -1 || machines.has(arg) ? undefined : findMachine(arg, known)
     const id = found?.ok ? found.value.id : arg
     const selected = [...machines.values()].filter((machine) =>
       at === -1 ? machine.id === id : machine.metadata[arg.slice(0, at)] === arg.slice(at + 1),
@@ -218,7 +220,7 @@ function editOptions({ name, options }: FleetUnit, args: readonly string[]): Res
   return ok(edited)
 }
 
-function withUnitChanges(snapshot: FleetSnapshot, changes: readonly ClusterChange[]): FleetSnapshot {
+function withUnitChanges(snapshot: ClusterSnapshot, changes: readonly ClusterChange[]): ClusterSnapshot {
   const units = new Map(snapshot.state.units.map((unit) => [unit.name, unit]))
   for (const change of changes) {
     if (change.kind === 'put-unit') units.set(change.unit.name, change.unit)
@@ -227,9 +229,12 @@ function withUnitChanges(snapshot: FleetSnapshot, changes: readonly ClusterChang
   return { ...snapshot, state: { ...snapshot.state, units: [...units.values()] } }
 }
 
-const moveChanges = ({ state, homes }: FleetSnapshot, moves: Draft['moves']): readonly ClusterChange[] =>
+/** As with `fleetctl move --leave-data`, a unit's home does not keep it. */
+const moveChanges = ({ state, homes }: ClusterSnapshot, moves: Draft['moves']): readonly ClusterChange[] =>
   moves.length === 0
     ? []
     : withConstraints(state.units, { ...toPlacementFacts(homes), moves }).flatMap((unit) =>
-        unit.constraints?.move === undefined ? [] : { kind: 'put-unit' as const, unit },
+        unit.constraints?.move === undefined
+          ? []
+          : { kind: 'put-unit' as const, unit: { ...unit, constraints: { ...unit.constraints, home: undefined } } },
       )

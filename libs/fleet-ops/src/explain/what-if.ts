@@ -9,17 +9,20 @@ import {
   type Machine,
   machineLossChanges,
   type Planner,
-  type Unit,
 } from '@cluster/scheduler'
 import { match } from 'ts-pattern'
-import { type ClusterSnapshot, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
+import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
 import { drainChanges } from '../cluster/drain-progress.ts'
+import type { MachinesById } from '../cluster/machine-label.ts'
 import type { UnitArgument, UnitFiles } from '../files/unit-argument.ts'
 import { chooseUnitSource, type UnitSource } from '../files/unit-source.ts'
 import { pluralize } from '../text.ts'
 import { planSubmission, type SubmissionError, type SubmissionNotice } from '../units/submission.ts'
 import { submissionErrorLines } from '../units/submission-text.ts'
 import type { WhatIfScenario } from './consequences.ts'
+import { planQuestions } from './plan-questions.ts'
+import { type Question, renderQuestions } from './questions.ts'
+import { newIds, unitChanges } from './scenario-changes.ts'
 
 export type WhatIfQuestion =
   /** `machines` holds full IDs. */
@@ -28,6 +31,8 @@ export type WhatIfQuestion =
   | { readonly kind: 'lose-sets'; readonly which: LossScenarioSelector }
   | { readonly kind: 'add-machine'; readonly count: number; readonly metadata: Machine['metadata'] }
   | { readonly kind: 'remove'; readonly units: readonly string[] }
+  /** Several changes at once. */
+  | { readonly kind: 'all'; readonly questions: readonly Question[] }
   /** `files` holds the texts of the units. */
   | { readonly kind: 'add' | 'edit'; readonly units: readonly UnitArgument[]; readonly files: UnitFiles }
 
@@ -45,6 +50,7 @@ export type WhatIfError =
   | { readonly kind: 'too-many-sets'; readonly count: number; readonly up: number; readonly sets: number }
   /** `known` lists the metadata keys that machines have or, if a value was asked for, the values of that key. */
   | { readonly kind: 'no-such-metadata'; readonly wanted: string; readonly known: readonly string[] }
+  | { readonly kind: 'invalid-question'; readonly problem: string }
   | { readonly kind: 'refused'; readonly refusal: SubmissionError }
 
 /** Refuse more combinations than this: simulating them would take days. */
@@ -54,7 +60,7 @@ const setsMax = 10_000_000
 export function planWhatIf(
   question: WhatIfQuestion,
   planner: Planner,
-  snapshot: ClusterSnapshot,
+  snapshot: ClusterSnapshot & { readonly knownMachines?: MachinesById },
 ): Result<WhatIfPlan, WhatIfError> {
   switch (question.kind) {
     case 'drain':
@@ -72,6 +78,11 @@ export function planWhatIf(
       const missing = question.units.filter((name) => !snapshot.units.has(name))
       if (missing.length > 0) return err({ kind: 'no-such-units', units: missing, isToBeEdited: false })
       return ok(changesOf(unitChanges(planner, snapshot, [], question.units)))
+    }
+    case 'all': {
+      const scenario = planQuestions(question.questions, planner, snapshot)
+      if (!scenario.ok) return err({ kind: 'invalid-question', problem: scenario.error })
+      return ok({ ...scenario.value, kind: 'changes', notices: [] })
     }
     case 'add':
     case 'edit':
@@ -101,16 +112,6 @@ function planSets(which: LossScenarioSelector, machines: readonly Machine[]): Re
   return ok({ kind: 'sets', sets })
 }
 
-/** Placeholder IDs for added machines. */
-export function newIds(count: number, machines: ReadonlySet<string>): readonly string[] {
-  const ids: string[] = []
-  for (let number = 1; ids.length < count; number++) {
-    const id = `new-machine-${String(number).padStart(String(count).length, '0')}`
-    if (!machines.has(id)) ids.push(id)
-  }
-  return ids
-}
-
 function planUnits(
   { kind, units, files }: WhatIfQuestion & { readonly kind: 'add' | 'edit' },
   planner: Planner,
@@ -136,27 +137,6 @@ function planUnits(
     put.push({ name, options, targetState, machineId })
   }
   return ok({ kind: 'changes', changes: unitChanges(planner, snapshot, put), sources, notices })
-}
-
-/** The changes for new, edited and removed units, and for the others whose implicit `MachineOf=` or home they alter. */
-export function unitChanges(
-  planner: Planner,
-  snapshot: ClusterSnapshot,
-  put: readonly FleetUnit[],
-  removed: readonly string[] = [],
-): readonly ClusterChange[] {
-  const after = new Map([...snapshot.units, ...put.map((unit) => [unit.name, unit] as const)])
-  for (const name of removed) after.delete(name)
-  const tiesOf = ({ requirements, constraints }: Unit): string => JSON.stringify([requirements.machineOf, constraints])
-  const tiesBefore = new Map(snapshot.state.units.map((unit) => [unit.name, tiesOf(unit)]))
-  const isPut = new Set(put.map(({ name }) => name))
-  const changed = toSchedulerUnits([...after.values()], snapshot.homes).filter(
-    (unit) => isPut.has(unit.name) || tiesOf(unit) !== tiesBefore.get(unit.name),
-  )
-  return [
-    ...removed.map((unit) => ({ kind: 'remove-unit', unit }) as const),
-    ...changed.map((unit) => ({ kind: 'put-unit', unit: { ...unit, machine: planner.placeOf(unit.name) } }) as const),
-  ]
 }
 
 /** Marks all units inactive, so that `planSubmission` allows a hypothetical replacement of any of them. */
@@ -188,6 +168,7 @@ export const whatIfErrorLines = (why: WhatIfError, near: (unit: string) => reado
       `No machine has metadata ${wanted}.`,
       known.length === 0 ? 'No machine has any.' : `There is ${known.slice(0, 10).join(', ')}.`,
     ])
+    .with({ kind: 'invalid-question' }, ({ problem }) => [`No answer: ${problem}`])
     .with({ kind: 'refused' }, ({ refusal }) => submissionErrorLines(refusal))
     .exhaustive()
 
@@ -211,6 +192,7 @@ export function renderWhatIfQuestion(
       const words = Object.entries(metadata).map(([key, value]) => `${key}=${value}`)
       return `there were ${pluralize(count, 'more machine')}${words.length === 0 ? '' : ` with ${words.join(' ')}`}`
     })
+    .with({ kind: 'all' }, ({ questions }) => `all of this happens: ${renderQuestions(questions)}`)
     .with({ kind: 'remove' }, ({ units }) => `${are(units)} removed`)
     .with({ kind: 'add' }, ({ units }) => `${are(units.map(({ name }) => name))} added and started`)
     .with({ kind: 'edit' }, ({ units }) => `${are(units.map(({ name }) => name))} edited`)

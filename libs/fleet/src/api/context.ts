@@ -102,6 +102,7 @@ export type RouteRequest<Input = unknown> = {
   readonly signal: AbortSignal
   /** The caller's name, as the audit log has it. */
   readonly user: string
+  readonly roles: readonly string[]
   readonly guard: AccessCheck
   /** Adds the requested change to the audit entry, where method and path do not show it. Never pass a secret. */
   readonly noteChange: (change: string) => void

@@ -96,6 +96,7 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   store: getStoreStatus,
   addStoreMember,
   removeStoreMember,
+  whoami: (_context, { user, roles }) => ({ name: user, roles }),
   accessRules: getAccessRules,
   switchAccess: setAccessControlEnabled,
   putUser,

@@ -101,11 +101,11 @@ async function authorizeAndHandle(options: ApiContext, request: HttpRequest, ent
   const noteRequest: RouteRequest['noteRequest'] = (...noted) => void requested.push(noted)
   const call = { name, request, signal: request.signal, noteChange, noteRequest }
   const needed = accessOf[entry.route.right](name)
-  if (needed === undefined) return handle(options, entry, { ...call, user: 'guest', guard: () => undefined })
+  if (needed === undefined) return handle(options, entry, { ...call, user: 'guest', roles: [], guard: () => undefined })
   const caller = await authenticate(options, request)
+  const roles = caller.kind === 'user' ? caller.roles : []
   // Only a role such as `operator:shop/` needs the owner of the unit in the path, which costs a read.
-  const needsOwner =
-    entry.route.right === 'run' && caller.kind === 'user' && caller.roles.some((role) => role.endsWith('/'))
+  const needsOwner = entry.route.right === 'run' && roles.some((role) => role.endsWith('/'))
   const application =
     needsOwner && checkUnitName(name).ok
       ? await options.registry.applications.readOwner(name, request.signal)
@@ -128,7 +128,7 @@ async function authorizeAndHandle(options: ApiContext, request: HttpRequest, ent
   const denial = guard(needed)
   const response =
     denial === undefined
-      ? await handle(options, entry, { ...call, user: principalName(caller), guard })
+      ? await handle(options, entry, { ...call, user: principalName(caller), roles, guard })
       : errorResponse(denial)
   const { status } = response
   const user = principalName(caller)

@@ -1,0 +1,97 @@
+/** Predicts what an action would do to the placement of units. */
+import {
+  isTemplate,
+  machineArgument,
+  parseUnitArguments,
+  planQuestions,
+  planWhatIf,
+  type Question,
+  type QuestionScenario,
+  whatIfErrorLines,
+} from '@cluster/fleet-ops'
+import { err, ok, type Result } from '@cluster/prelude'
+import { machineLossChanges } from '@cluster/scheduler'
+import type { Action } from './actions.ts'
+import type { Cluster } from './cluster.ts'
+import { labelArguments } from './describe-action.ts'
+import { plannerWithBrake } from './loss-effects.ts'
+import { type Prediction, predict } from './prediction.ts'
+
+/** The what-if questions that assume an action; none if the action cannot be put as questions. */
+export function questionsOfAction(cluster: Cluster, action: Action): readonly Question[] {
+  const argument = (id: string): string => machineArgument(id, cluster.machines)
+  const unlessEmpty = (kind: Question['kind'], args: readonly string[]) => (args.length === 0 ? [] : [{ kind, args }])
+  // A machine that is down has no effect on placement.
+  const isUp = (id: string): boolean => cluster.upMachines().has(id)
+  switch (action.kind) {
+    case 'start':
+      return unlessEmpty('start', action.units)
+    case 'stop':
+      return unlessEmpty(
+        'stop',
+        action.units.filter((unit) => !isTemplate(unit)),
+      )
+    case 'destroy':
+      // A unit whose text is unreadable is not listed, and can be destroyed all the same.
+      return unlessEmpty(
+        'remove',
+        action.units.filter((unit) => cluster.units.has(unit)),
+      )
+    case 'cordon':
+    case 'uncordon':
+    case 'drain':
+      return unlessEmpty(action.kind, action.machines.filter((id) => action.kind === 'drain' || isUp(id)).map(argument))
+    case 'label':
+      return isUp(action.machine)
+        ? [{ kind: 'relabel', args: [argument(action.machine), ...labelArguments(action)] }]
+        : []
+    case 'move':
+      return [{ kind: 'move', args: [action.unit, ...(action.to === undefined ? [] : [argument(action.to)])] }]
+    case 'scale': {
+      const { group, count } = action
+      const size =
+        cluster.details.applications.flatMap(({ groups }) => groups).find(({ name }) => name === group)?.size ?? count
+      const names = Array.from({ length: Math.abs(count - size) }, (_, at) =>
+        group.replace('@', `@${Math.min(count, size) + at + 1}`),
+      )
+      if (count < size)
+        return unlessEmpty(
+          'remove',
+          names.filter((unit) => cluster.units.has(unit)),
+        )
+      return cluster.units.has(group) ? unlessEmpty('start', names) : []
+    }
+    default:
+      return []
+  }
+}
+
+/** `undefined` if the scheduler has nothing to say about the action. The error says why it does not apply. */
+export function predictAction(cluster: Cluster, action: Action): Result<Prediction, string> | undefined {
+  const scenario = scenarioOf(cluster, action)
+  return scenario?.ok ? ok(predict(cluster, scenario.value)) : scenario
+}
+
+function scenarioOf(cluster: Cluster, action: Action): Result<QuestionScenario, string> | undefined {
+  const rest = { lost: [], drained: [], machines: [], stopped: [] }
+  const { brake } = cluster.details
+  if (action.kind === 'release-brake')
+    return brake?.kind === 'held'
+      ? ok({ ...rest, changes: machineLossChanges(brake.lostMachines) })
+      : err('the brake does not hold')
+  if (action.kind === 'submit') {
+    const { unit, text } = action
+    if (isTemplate(unit)) return undefined
+    const files = { files: new Map([[unit, { kind: 'text', text } as const]]), dropIns: new Map() }
+    const question = {
+      kind: cluster.units.has(unit) ? 'edit' : 'add',
+      units: parseUnitArguments([unit]),
+      files,
+    } as const
+    const plan = planWhatIf(question, plannerWithBrake(cluster), cluster.snapshot())
+    if (!plan.ok) return err(whatIfErrorLines(plan.error, () => []).join(' '))
+    return plan.value.kind === 'changes' ? ok({ ...plan.value, ...rest }) : undefined
+  }
+  const questions = questionsOfAction(cluster, action)
+  return questions.length === 0 ? undefined : planQuestions(questions, plannerWithBrake(cluster), cluster.snapshot())
+}

@@ -1,0 +1,80 @@
+/** The actions of a session, from the request to its effect. Nothing counts as done before the cluster shows it. */
+import type { OpsContext } from '@cluster/fleet-ops'
+import { type Clock, describeError, escapeControlCharacters } from '@cluster/prelude'
+import type { Action, ActionResult } from './actions.ts'
+import type { Cluster } from './cluster.ts'
+import type { Status } from './status.ts'
+
+/** How far an action has come. The tone `progress` means that it is only asked for. */
+export type Progress = Status & { readonly lines: readonly string[] }
+
+/** Looks for the effect of an action in the cluster. `elapsedMs` is the time since the request. */
+export type EffectCheck = (cluster: Cluster, elapsedMs: number) => Progress
+
+export type ActionStatus = Progress & {
+  readonly id: number
+  readonly action: Action
+  readonly title: string
+  readonly command: string
+  /** The session sends further requests, so closing it would leave the action unfinished. */
+  readonly needsSession: boolean
+}
+
+export type Activity = {
+  /** Sends an action. `cluster` is absent while the data is not live. Never rejects. */
+  readonly run: (action: Action, cluster: Cluster | undefined) => Promise<ActionResult>
+  /** The latest actions, oldest first. One that has succeeded is listed for a few seconds. */
+  readonly list: (cluster: Cluster) => readonly ActionStatus[]
+}
+
+type Entry = { status: ActionStatus; readonly askedAtMs: number; check?: EffectCheck; endedAtMs?: number }
+
+const entriesMax = 20
+const doneShownMs = 6000
+
+/** @param onChange is called when `list` has changed although the cluster has not */
+export function createActivity(context: OpsContext & { readonly clock: Clock }, onChange: () => void): Activity {
+  const { clock } = context
+  let entries: Entry[] = []
+  let lastId = 0
+
+  async function send(action: Action, cluster: Cluster): Promise<ActionResult> {
+    const { describeAction, sendAction } = await import('./send-action.ts')
+    const asked = { tone: 'progress', word: 'Asked', lines: [], needsSession: true } as const
+    const status = { ...describeAction(cluster, action), ...asked, id: ++lastId, action }
+    const entry: Entry = { status, askedAtMs: clock.monotonicMs() }
+    entries = [...entries.slice(1 - entriesMax), entry]
+    onChange()
+    const sent = await sendAction(context, cluster, action)
+    onChange()
+    if (sent.kind === 'accepted') {
+      entry.check = sent.check
+      entry.status = { ...status, needsSession: action.kind === 'restart' }
+      return { kind: 'accepted' }
+    }
+    const lines = sent.lines.map((line) => escapeControlCharacters(cluster.withLabels(line)))
+    entry.status = { ...status, tone: 'failed', word: 'Refused', lines, needsSession: false }
+    return { kind: sent.kind, lines }
+  }
+
+  return {
+    run: async (action, cluster) =>
+      cluster === undefined
+        ? { kind: 'refused', lines: ['nothing was changed, because the data is not live'] }
+        : await send(action, cluster).catch((error: unknown) => ({ kind: 'refused', lines: describeError(error) })),
+    list(cluster) {
+      const nowMs = clock.monotonicMs()
+      for (const entry of entries) {
+        if (entry.check === undefined || entry.endedAtMs !== undefined) continue
+        const { lines, ...status } = entry.check(cluster, nowMs - entry.askedAtMs)
+        const needsSession = entry.status.needsSession && status.tone === 'progress'
+        entry.status = { ...entry.status, ...status, lines: lines.map(cluster.withLabels), needsSession }
+        if (status.tone !== 'progress') entry.endedAtMs = nowMs
+      }
+      entries = entries.filter(
+        ({ status, endedAtMs = nowMs }) => status.tone !== 'ok' || nowMs - endedAtMs < doneShownMs,
+      )
+      return entries.map(({ status }) => status)
+    },
+  }
+}

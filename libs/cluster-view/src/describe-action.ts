@@ -1,0 +1,71 @@
+/** An action in words, and as the `fleetctl` command that does the same. */
+import { machineArgument, shellQuoted } from '@cluster/fleet-ops'
+import type { Action } from './actions.ts'
+import type { Cluster } from './cluster.ts'
+import { countOf, shortUnitName } from './text.ts'
+
+/** `title` is an imperative whose first word is the verb: `Drain fra-b1`. */
+export function describeAction(cluster: Cluster, action: Action): { readonly title: string; readonly command: string } {
+  const argument = (id: string): string => machineArgument(id, cluster.machines)
+  const verb = `${action.kind.charAt(0).toUpperCase()}${action.kind.slice(1)}`
+  const named = (names: readonly string[], noun: string): string =>
+    `${verb} ${names.length > 2 ? countOf(names.length, noun) : names.join(' and ')}`
+  const described = (title: string, words: string, args: readonly string[] = []) => {
+    const endOfFlags = args.some((arg) => arg.startsWith('-')) ? ['--'] : []
+    return { title, command: ['fleetctl', words, ...endOfFlags, ...args.map(shellQuoted)].join(' ') }
+  }
+  switch (action.kind) {
+    case 'start':
+    case 'stop':
+    case 'restart':
+    case 'destroy':
+      return described(named(action.units.map(shortUnitName), 'unit'), action.kind, action.units)
+    case 'cordon':
+    case 'uncordon':
+    case 'drain':
+      return described(named(action.machines.map(cluster.label), 'machine'), action.kind, action.machines.map(argument))
+    case 'move': {
+      const { unit, to, leavesData } = action
+      const title = `Move ${shortUnitName(unit)}${to === undefined ? '' : ` to ${cluster.label(to)}`}`
+      return described(title, leavesData ? 'move --leave-data' : 'move', [unit, ...(to ? [argument(to)] : [])])
+    }
+    case 'label': {
+      const title = `Relabel ${cluster.label(action.machine)}`
+      return described(title, 'machine label', [argument(action.machine), ...labelArguments(action)])
+    }
+    case 'release-brake':
+      return described('Release the brake', 'brake release')
+    case 'promote':
+      return described(`Promote ${action.application}`, 'promote', [`${action.application}/`])
+    case 'rollback': {
+      const { application, to } = action
+      const title = `Roll back ${application}${to === undefined ? '' : ` to revision ${to}`}`
+      return described(title, to === undefined ? 'rollback' : `rollback --to ${to}`, [`${application}/`])
+    }
+    case 'scale':
+      return described(`Scale ${shortUnitName(action.group)} to ${action.count}`, 'scale', [
+        action.group,
+        `${action.count}`,
+      ])
+    case 'submit':
+      return action.baseHash === undefined
+        ? described(`Start ${shortUnitName(action.unit)}`, 'start', [action.unit])
+        : described(`Replace ${shortUnitName(action.unit)}`, `${replaceVerb(cluster, action.unit)} --replace`, [
+            action.unit,
+          ])
+    default:
+      return action satisfies never
+  }
+}
+
+/** The command that replaces a unit's text and keeps its target state. */
+export function replaceVerb({ units }: Cluster, unit: string): 'start' | 'load' | 'submit' {
+  const targetState = units.get(unit)?.targetState
+  return targetState === 'launched' ? 'start' : targetState === 'loaded' ? 'load' : 'submit'
+}
+
+/** `KEY=VALUE` and `KEY-`. */
+export const labelArguments = ({ set, remove }: Extract<Action, { kind: 'label' }>): readonly string[] => [
+  ...set.map(([key, value]) => `${key}=${value}`),
+  ...remove.map((key) => `${key}-`),
+]

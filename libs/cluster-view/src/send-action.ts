@@ -1,0 +1,309 @@
+/** Sends actions to fleetd, with the same operations of `@cluster/fleet-ops` and the same requests as `fleetctl`. */
+import { type FleetClient, type FleetUnit, isFleetApiError, isTransientError } from '@cluster/fleet-api/browser'
+import {
+  activateUnits,
+  createMemoryFileReader,
+  type FleetOpsEvent,
+  failureEventToError,
+  findUnitStates,
+  findUnits,
+  findUnitsWithData,
+  joinTruncated,
+  leaveDataCommand,
+  machineArgument,
+  type OpsContext,
+  parseLabelChanges,
+  restartUnits,
+  runOperation,
+  stopUnits,
+  submitUnits,
+} from '@cluster/fleet-ops'
+import { describeError } from '@cluster/prelude'
+import { hashOptions, readOptions } from '@cluster/unit-file'
+import {
+  allOf,
+  asked,
+  destroyed,
+  done,
+  failed,
+  moved,
+  started,
+  staying,
+  stopped,
+  until,
+  updated,
+} from './action-effects.ts'
+import { predictAction } from './action-prediction.ts'
+import type { Action, ActionResult } from './actions.ts'
+import type { EffectCheck, Progress } from './activity.ts'
+import type { Cluster } from './cluster.ts'
+import { labelArguments } from './describe-action.ts'
+import { submitUnit } from './submit-unit.ts'
+
+export { describeAction } from './describe-action.ts'
+
+type Sent = { readonly kind: 'accepted'; readonly check: EffectCheck } | Exclude<ActionResult, { kind: 'accepted' }>
+
+const accepted = (...checks: readonly EffectCheck[]): Sent => ({ kind: 'accepted', check: allOf(checks) })
+const refused = (...lines: readonly string[]): Sent => ({ kind: 'refused', lines })
+
+/** Resolves when fleetd has stored the request. Never rejects. */
+export const sendAction = (context: OpsContext, cluster: Cluster, action: Action): Promise<Sent> =>
+  send(context, cluster, action).catch((error: unknown) => refused(...errorLines(error)))
+
+/** fleetd's own message has the reason and the remedy. */
+function errorLines(error: unknown): readonly string[] {
+  const { status = 500, message = '' } = (isFleetApiError(error) && error.answer) || {}
+  const lines = (status < 500 && message !== '' ? [message] : describeError(error)).flatMap((line) => line.split('\n'))
+  return isTransientError(error) ? [...lines, 'The change may have been made; look before you repeat it'] : lines
+}
+
+async function send(context: OpsContext, cluster: Cluster, action: Action): Promise<Sent> {
+  const { fleet, signal } = context
+  switch (action.kind) {
+    case 'start':
+      return await start(context, action.units)
+    case 'stop':
+      return await stop(context, cluster, action.units)
+    case 'restart':
+      return await restart(context, action.units)
+    case 'destroy':
+      return (
+        (await inTurn(action.units, (name) => fleet.deleteUnit(name, signal))) ??
+        accepted(...action.units.map(destroyed))
+      )
+    case 'move':
+      return await move(context, cluster, action)
+    case 'cordon':
+    case 'uncordon':
+    case 'drain':
+      return await setCordons(context, cluster, action)
+    case 'label': {
+      const { machine, set, remove } = action
+      const changes = parseLabelChanges(machine, labelArguments(action))
+      if (!changes.ok) return refused(changes.error)
+      const effects = predictedEffects(cluster, action)
+      await fleet.changeMetadata(changes.value, signal)
+      const isLabelled = ({ machines }: Cluster): boolean => {
+        const metadata = new Map(Object.entries(machines.get(machine)?.metadata ?? {}))
+        return set.every(([key, value]) => metadata.get(key) === value) && !remove.some((key) => metadata.has(key))
+      }
+      return accepted(until(isLabelled), ...effects)
+    }
+    case 'release-brake':
+      if ((await fleet.releaseBrake(signal)) !== 'done')
+        return refused('The brake does not hold: there is nothing to release')
+      return accepted(until(({ details }) => details.brake?.kind !== 'held'))
+    case 'promote':
+    case 'rollback':
+    case 'scale':
+      return await changeApplication(context, action)
+    case 'submit': {
+      const result = await submitUnit(fleet, cluster, action)
+      if (result.kind !== 'accepted') return result
+      const options = readOptions(action.text)
+      const hash = hashOptions(options.ok ? options.value : [])
+      const isStored = ({ units }: Cluster): boolean => hashOptions(units.get(action.unit)?.options ?? []) === hash
+      const runs = (await fleet.getUnit(action.unit, signal))?.targetState === 'launched'
+      return accepted(runs ? started(action.unit, { hash }) : until(isStored))
+    }
+    default:
+      return action satisfies never
+  }
+}
+
+/** Sends one request for each name. After a failure, it says for which names nothing was done. */
+async function inTurn(
+  names: readonly string[],
+  request: (name: string) => Promise<unknown>,
+): Promise<Sent | undefined> {
+  for (const [at, name] of names.entries()) {
+    try {
+      await request(name)
+    } catch (error) {
+      const parts = [`Done: ${joinTruncated(names.slice(0, at), 5)}`, `Not done: ${joinTruncated(names.slice(at), 5)}`]
+      return refused(...errorLines(error), ...(at === 0 ? [] : parts))
+    }
+  }
+  return undefined
+}
+
+/** A context that notes the orders of an operation, and the errors among its events. */
+function observe({ fleet, ...context }: OpsContext, onWrite = (): void => undefined) {
+  const orders = new Map<string, string>()
+  const errors: unknown[] = []
+  const observed: FleetClient = {
+    ...fleet,
+    async order(name, ...rest) {
+      const id = await fleet.order(name, ...rest)
+      orders.set(name, id)
+      onWrite()
+      return id
+    },
+    async requestStep(...args) {
+      const reply = await fleet.requestStep(...args)
+      onWrite()
+      return reply
+    },
+    setTargetState: (...args) => fleet.setTargetState(...args).then(onWrite),
+  }
+  return {
+    context: { ...context, fleet: observed },
+    orders,
+    onEvent(event: FleetOpsEvent): void {
+      const error = failureEventToError(event)
+      if (error !== undefined) errors.push(error)
+    },
+    lines: () => errors.slice(0, 3).flatMap(errorLines),
+  }
+}
+
+/** The stored units, read anew as `fleetctl` does; or a refusal if one of them is gone. */
+async function readUnits(
+  { fleet, signal }: OpsContext,
+  names: readonly string[],
+): Promise<readonly FleetUnit[] | Sent> {
+  const known = await findUnits(fleet, names, signal)
+  const gone = names.filter((name) => !known.has(name))
+  if (gone.length > 0) return refused(`Nothing done: the cluster has no unit ${joinTruncated(gone, 5)}`)
+  return names.flatMap((name) => known.get(name) ?? [])
+}
+
+async function start(given: OpsContext, names: readonly string[]): Promise<Sent> {
+  const { context, orders, onEvent, lines } = observe(given)
+  const files = createMemoryFileReader(new Map())
+  const units = await runOperation(submitUnits(context, { verb: 'start', args: names, files }), onEvent)
+  if (
+    units === undefined ||
+    !(await runOperation(activateUnits(context, units, { verb: 'start', noBlock: true }), onEvent))
+  )
+    return refused(...lines())
+  return accepted(
+    ...units.map(({ name, options }) => started(name, { hash: hashOptions(options), order: orders.get(name) })),
+  )
+}
+
+async function stop(given: OpsContext, cluster: Cluster, names: readonly string[]): Promise<Sent> {
+  const { context, orders, onEvent, lines } = observe(given)
+  const [units, states] = await Promise.all([
+    readUnits(context, names),
+    findUnitStates(context.fleet, names, context.signal),
+  ])
+  if ('kind' in units) return units
+  // As with a pattern, the units of a selection that do not run are skipped.
+  const options = { verb: 'stop', states, onlyIfRunning: new Set(names), noBlock: true } as const
+  if (!(await runOperation(stopUnits(context, units, options), onEvent)))
+    return refused(...lines(), ...(names.length > 1 ? ['Units without an error are being stopped'] : []))
+  return accepted(...names.map((name) => stopped(cluster, name, orders.get(name))))
+}
+
+const restartTimeoutMs = 300_000
+
+/** A rolling restart is a series of requests. It is accepted with the first, and goes on while the session is open. */
+function restart(given: OpsContext, names: readonly string[]): Promise<Sent> {
+  return new Promise((resolve) => {
+    let progress: Progress = asked()
+    const { context, onEvent, lines } = observe(given, () => resolve(accepted(() => progress)))
+    let remaining: readonly string[] = []
+    const run = async (): Promise<readonly string[] | undefined> => {
+      const units = await readUnits(context, names)
+      if ('kind' in units) return 'lines' in units ? units.lines : []
+      const onlyIfRunning = new Set(names.length > 1 ? names : [])
+      const isDone = await runOperation(
+        restartUnits(context, units, { timeoutMs: restartTimeoutMs, onlyIfRunning }),
+        (event) => {
+          onEvent(event)
+          if (event.kind === 'step-waits') progress = asked(`${event.unit} waits: ${event.text}`)
+          if (event.kind !== 'restart-begun') return
+          remaining = event.remaining
+          if (names.length > 1) progress = asked(`${names.length - remaining.length} of ${names.length}: ${event.unit}`)
+        },
+      )
+      return isDone ? undefined : lines()
+    }
+    void run()
+      .catch(errorLines)
+      .then((problem) => {
+        const left = remaining.length === 0 ? [] : [`Not restarted: ${joinTruncated(remaining, 5)}`]
+        progress = problem === undefined ? done : failed(...problem, ...left)
+        resolve(problem === undefined ? accepted() : refused(...progress.lines))
+      })
+  })
+}
+
+async function move(
+  { fleet, signal }: OpsContext,
+  cluster: Cluster,
+  action: Extract<Action, { kind: 'move' }>,
+): Promise<Sent> {
+  const { unit, to, leavesData } = action
+  try {
+    const reply = await fleet.requestStep(unit, { kind: 'move', to, leavesData }, signal)
+    if (reply === 'no-such-unit') return refused(`Nothing done: the cluster has no unit ${unit}`)
+    return reply.to !== undefined && reply.to === reply.from ? accepted() : accepted(moved(unit, reply.from))
+  } catch (error) {
+    const isRefused = isFleetApiError(error) && error.answer?.status === 409
+    if (!isRefused || leavesData || findUnitsWithData(cluster.snapshot()).get(unit)?.kind !== 'sticky') throw error
+    const command = leaveDataCommand(unit, to && machineArgument(to, cluster.machines))
+    return refused(...errorLines(error), `When you have copied its data, or can do without it: ${command}`)
+  }
+}
+
+async function setCordons(
+  { fleet, signal }: OpsContext,
+  cluster: Cluster,
+  action: Extract<Action, { kind: 'cordon' | 'uncordon' | 'drain' }>,
+): Promise<Sent> {
+  const { kind, machines } = action
+  const down = kind === 'drain' ? machines.find((id) => !cluster.upMachines().has(id)) : undefined
+  if (down !== undefined) return refused(`Nothing done: ${down} is down`)
+  const effects = predictedEffects(cluster, action)
+  const refusal = await inTurn(machines, (machineId) =>
+    kind === 'uncordon'
+      ? fleet.uncordon(machineId, signal)
+      : fleet.cordon({ machineId, drain: kind === 'drain' }, signal),
+  )
+  const cordon = ({ cordon: 'cordoned', uncordon: undefined, drain: 'draining' } as const)[kind]
+  const isSet = (now: Cluster): boolean => machines.every((id) => now.machines.get(id)?.cordon === cordon)
+  return refusal ?? accepted(until(isSet), ...effects)
+}
+
+/** Checks for the moves that an action is predicted to cause. Call it before the request, which changes the planner. */
+function predictedEffects(cluster: Cluster, action: Action): readonly EffectCheck[] {
+  const prediction = predictAction(cluster, action)
+  if (!prediction?.ok) return []
+  const { moves, unplaced } = prediction.value
+  const stay = unplaced.items.flatMap(({ unit, stays }) => (stays ? unit : []))
+  const own = moves.items.filter(({ from }) => action.kind !== 'drain' || action.machines.includes(from ?? ''))
+  return [
+    ...(action.kind === 'cordon' ? [] : own).map(({ unit, from }) => moved(unit, from)),
+    ...(stay.length > 0 ? [staying(stay)] : []),
+  ]
+}
+
+async function changeApplication(
+  { fleet, signal }: OpsContext,
+  action: Extract<Action, { kind: 'promote' | 'rollback' | 'scale' }>,
+): Promise<Sent> {
+  const { application: name } = action
+  const reply = await (action.kind === 'promote'
+    ? fleet.promoteApplication(name, signal)
+    : action.kind === 'rollback'
+      ? fleet.rollBackApplication(name, { to: action.to }, signal)
+      : fleet.scaleApplication(name, { group: action.group, count: action.count }, signal))
+  if (reply === 'no-such-application') return refused(`There is no application ${name}`)
+  if (action.kind === 'scale') {
+    const isScaled = ({ details }: Cluster): boolean =>
+      details.applications.some(({ groups }) =>
+        groups.some(({ name, size, ready }) => name === action.group && size === action.count && ready >= size),
+      )
+    return accepted(until(isScaled))
+  }
+  const revision = typeof reply === 'number' ? reply : reply.revision
+  return accepted(
+    updated(
+      name,
+      ({ newest, state }) => newest.number >= revision && (action.kind !== 'promote' || state !== 'paused'),
+    ),
+  )
+}

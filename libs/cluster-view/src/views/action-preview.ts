@@ -1,0 +1,157 @@
+/** What an action would do. The preview is the confirmation of every change that moves or stops something. */
+import {
+  findTriggeringUnits,
+  findUnitsWithData,
+  isGlobalUnit,
+  joinTruncated,
+  renderQuestions,
+} from '@cluster/fleet-ops'
+import { predictAction, questionsOfAction } from '../action-prediction.ts'
+import type { Action } from '../actions.ts'
+import type { Cluster } from '../cluster.ts'
+import { describeAction } from '../describe-action.ts'
+import type { Effect } from '../loss-effects.ts'
+import { limitPrediction, type Prediction } from '../prediction.ts'
+import { countOf, sentenceOf, shortUnitName } from '../text.ts'
+import { computedView } from '../view.ts'
+
+export type ActionPreview = {
+  readonly cluster: string
+  readonly title: string
+  readonly command: string
+  /** The answer in one sentence. */
+  readonly headline: string
+  /** Why the action does not apply to the cluster as it is now. */
+  readonly problem: string | undefined
+  readonly prediction: Prediction | undefined
+  readonly effects: readonly Effect[]
+  /** False if the action moves and stops nothing, so that it can be sent at once. */
+  readonly needsConfirmation: boolean
+  /** The user must type this to confirm. */
+  readonly nameToType: string | undefined
+  /** The same as a stack of questions for the What if screen. */
+  readonly q: string | undefined
+  /** Changes when the answer does. */
+  readonly fingerprint: string
+}
+
+const listedMax = 8
+/** In a larger cluster, any change shifts the least loaded machine, so a new destination is not a new answer. */
+const exactUpToMachines = 60
+
+export const actionPreviewView = computedView((cluster, action: Action): ActionPreview => {
+  const predicted = predictAction(cluster, action)
+  const prediction = predicted?.ok ? predicted.value : undefined
+  const problem = predicted?.ok === false ? predicted.error : undefined
+  const { headline = prediction && sentenceOf(prediction.verdict), notes } = remarksOn(cluster, action)
+  const effects = [...notes, ...(prediction?.effects ?? [])]
+  const [moves, unplaced] = [prediction?.moves.items ?? [], prediction?.unplaced.items ?? []]
+  const isDisruptive =
+    moves.some(({ from }) => from !== undefined) ||
+    unplaced.length > 0 ||
+    effects.some(({ tone }) => tone === 'waiting')
+  const isExact = cluster.machines.size <= exactUpToMachines
+  const q = renderQuestions(questionsOfAction(cluster, action))
+  const [only, ...others] = action.kind === 'destroy' ? action.units : []
+  return {
+    ...describeAction(cluster, action),
+    cluster: cluster.details.name,
+    headline: headline ?? 'No unit moves',
+    problem,
+    prediction: prediction && limitPrediction(prediction, listedMax),
+    effects,
+    needsConfirmation: problem !== undefined || isDisruptive || !isHarmlessByItself(action),
+    nameToType: only && (others.length === 0 ? shortUnitName(only) : cluster.details.name),
+    q: q === '' || q.length > 2000 ? undefined : q,
+    fingerprint: JSON.stringify([
+      headline,
+      problem,
+      effects,
+      moves.map(({ unit, from, to }) => [unit, from, isExact && to]),
+      unplaced.map(({ unit }) => unit),
+    ]),
+  }
+})
+
+const isHarmlessByItself = (action: Action): boolean =>
+  ['start', 'cordon', 'uncordon', 'label'].includes(action.kind) ||
+  (action.kind === 'submit' && action.baseHash === undefined)
+
+const note = (text: string, tone: Effect['tone'] = 'idle'): Effect => ({ kind: 'units', tone, text })
+
+/** What the scheduler does not know about an action. `headline` replaces its verdict. */
+function remarksOn(
+  cluster: Cluster,
+  action: Action,
+): { readonly headline?: string; readonly notes: readonly Effect[] } {
+  const { units, label, details } = cluster
+  const placeOf = (name: string): string => {
+    const { options = [], machineId } = units.get(name) ?? {}
+    if (isGlobalUnit(name, options)) return ` on ${countOf(cluster.states.get(name)?.length ?? 0, 'machine')}`
+    return machineId === undefined ? '' : ` on ${label(machineId)}`
+  }
+  const subjectOf = (names: readonly string[], verb: string): string =>
+    names[0] !== undefined && names.length === 1
+      ? `${shortUnitName(names[0])} ${verb}s${placeOf(names[0])}`
+      : `${countOf(names.length, 'unit')} ${verb}`
+  switch (action.kind) {
+    case 'stop':
+    case 'restart':
+    case 'destroy': {
+      const running = action.units.filter((name) => units.get(name)?.targetState === 'launched')
+      const named = action.units.length > 1 ? [note(`${joinTruncated(action.units.map(shortUnitName), 12)}.`)] : []
+      if (action.kind === 'restart') {
+        const text = 'They restart one after another, and the first failure ends it. Keep this tab open until then.'
+        const isSeries = action.units.length > 1 || (cluster.states.get(action.units[0] ?? '')?.length ?? 0) > 1
+        return {
+          headline: subjectOf(action.units.length === 1 ? action.units : running, 'restart'),
+          notes: [...named, ...(isSeries ? [note(text)] : [])],
+        }
+      }
+      const headline = running.length === 0 ? 'No running unit stops' : subjectOf(running, 'stop')
+      if (action.kind === 'destroy')
+        return { headline, notes: [...named, note('The cluster forgets the text. Data on the machines stays.')] }
+      const all = running.length > listedMax ? [] : [...units.values()]
+      const triggered = running.flatMap((name) => {
+        const triggers = findTriggeringUnits(name, all).filter((each) => !action.units.includes(each))
+        return triggers.length === 0 ? [] : note(`${name} can be started again by ${triggers.join(', ')}.`)
+      })
+      return { headline, notes: [...named, ...triggered] }
+    }
+    case 'drain':
+      return {
+        notes: [note('Units leave within their budgets, and no new ones come until you uncordon. Global units stay.')],
+      }
+    case 'move': {
+      const data = findUnitsWithData(cluster.snapshot()).get(action.unit)
+      if (data?.kind !== 'sticky') return { notes: [] }
+      const text = action.leavesData
+        ? `No data is copied: that of ${data.owner} stays on ${label(data.home)}.`
+        : `${data.owner} has its data on ${label(data.home)}, so fleetd moves it only with --leave-data.`
+      return { notes: [note(text, 'waiting')] }
+    }
+    case 'release-brake':
+      return { notes: [note('If those machines are only cut off, their units then run twice.', 'waiting')] }
+    case 'promote':
+      return {
+        headline: 'The other members restart with the new revision',
+        notes: [note('They are updated within their budgets.')],
+      }
+    case 'rollback': {
+      const newest = details.applications.find(({ name }) => name === action.application)?.newest.number
+      const to = action.to === undefined ? 'the last good revision' : `revision ${action.to}`
+      const text = `This makes a new revision after ${newest}. Members whose text or files differ restart within their budgets. Data is not rolled back.`
+      return { headline: `Members restart with the texts of ${to}`, notes: [note(text)] }
+    }
+    case 'scale':
+      return { notes: [note('No other instance restarts. The count holds until a revision changes Replicas=.')] }
+    case 'submit': {
+      const runs = units.get(action.unit)?.targetState === 'launched'
+      return {
+        notes: runs ? [note(`${subjectOf([action.unit], 'restart')} with the new text, unless it has to move.`)] : [],
+      }
+    }
+    default:
+      return { notes: [] }
+  }
+}
