@@ -14,28 +14,34 @@ export type UnitChange = {
   readonly options?: readonly UnitOption[] | undefined
   /** Absent: a new or replaced unit is `inactive`. */
   readonly targetState?: TargetState | undefined
+  /**
+   * Write only if the unit still has this hash (`hashOptions` of `@cluster/unit-file`), or with `absent` only if it does
+   * not exist. Otherwise `fleet-api/refused` is thrown, with status 412. An original fleetd ignores the condition.
+   */
+  readonly onlyIf?: { readonly hash: string } | 'absent' | undefined
 }
 
 export async function putUnit(
   caller: RouteCaller,
   name: string,
-  { text, options, targetState, ...unknown }: UnitChange,
+  { text, options, targetState, onlyIf, ...unknown }: UnitChange,
   signal: AbortSignal | undefined,
 ): Promise<PutUnitResult> {
   const [field] = Object.keys(unknown)
   if (field !== undefined) throw invalidChange(name, `the unknown field "${field}"`)
   if (text !== undefined && options !== undefined) throw invalidChange(name, 'both "text" and "options"')
   if (text !== undefined) {
-    const reply = await caller.send(eagerRoutes.putUnitText, { name, input: { text, targetState }, signal })
+    const headers = conditionHeaders(onlyIf)
+    const reply = await caller.send(eagerRoutes.putUnitText, { name, input: { text, targetState }, headers, signal })
     return reply.decode(eagerRoutes.putUnitText.reply, reply.body)
   }
   try {
-    return await putOptions(caller, name, { options, targetState }, signal)
+    return await putOptions(caller, name, { options, targetState, onlyIf }, signal)
   } catch (error) {
     const isMissing = options === undefined && isFleetApiError(error) && error.answer?.message === noContent
     const inherited = isMissing ? await templateOptions(caller, name, signal) : undefined
     if (inherited === undefined) throw error
-    return putOptions(caller, name, { options: inherited, targetState }, signal)
+    return putOptions(caller, name, { options: inherited, targetState, onlyIf }, signal)
   }
 }
 
@@ -47,16 +53,19 @@ const noContent = 'unit does not exist and options field empty'
 async function putOptions(
   { send }: RouteCaller,
   name: string,
-  change: Omit<UnitChange, 'text'>,
+  { onlyIf, ...change }: Omit<UnitChange, 'text'>,
   signal: AbortSignal | undefined,
 ): Promise<PutUnitResult> {
   // RFC 7240. An original fleetd ignores the header and answers 201 or 204 without a body.
-  const headers = { Prefer: 'return=representation' }
+  const headers = { Prefer: 'return=representation', ...conditionHeaders(onlyIf) }
   const input = { ...change, name }
   const { status, body, warnings, decode } = await send(eagerRoutes.putUnit, { name, input, headers, signal })
   const outcome = status === 200 ? decode(eagerRoutes.putUnit.reply, body) : undefined
   return outcome ?? { kind: status === 201 ? 'created' : 'updated', warnings }
 }
+
+const conditionHeaders = (onlyIf: UnitChange['onlyIf']): Readonly<Record<string, string>> =>
+  onlyIf === undefined ? {} : onlyIf === 'absent' ? { 'If-None-Match': '*' } : { 'If-Match': `"${onlyIf.hash}"` }
 
 /** The content of `web@.service` for `web@1.service`; `undefined` if the name is no instance or has no template. */
 async function templateOptions(

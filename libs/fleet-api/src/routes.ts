@@ -63,7 +63,7 @@ const originalRoutes = {
   }),
   // Sending a new unit file also needs the `submit` permission; the handler checks that.
   putUnit: route('PUT', '/fleet/v1/units/{name}', 'run', {
-    summary: 'Create a unit, replace its content, or set its target state',
+    summary: 'Create a unit, replace its content, or set its target state; takes If-Match: "HASH" and If-None-Match: *',
     isIdempotent: true,
     body: wireObject({
       targetState: withWireName('desiredState', v.optional(schema.targetState)),
@@ -121,7 +121,7 @@ export const eagerRoutes = {
   }),
   /** `putUnit` with the text of a unit file, which the daemon parses. */
   putUnitText: route('PUT', '/fleet/v1/units/{name}/text', 'run', {
-    summary: 'Create a unit or replace its content, from the text of a unit file',
+    summary: 'Create a unit or replace its content, from the text of a unit file; takes the same conditions',
     isIdempotent: true,
     body: wireObject({ targetState: withWireName('desiredState', v.optional(schema.targetState)), text: v.string() }),
     bodyBytesMax: unitBodyBytesMax,

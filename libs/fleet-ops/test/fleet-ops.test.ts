@@ -33,6 +33,18 @@ describe('start', () => {
     })
   })
 
+  it('does not overwrite a text that another client has stored since the unit was read', async () => {
+    const { cluster, fleet, wait } = await setUp()
+    await wait(fleet.start('web', service('/bin/v1')))
+    const putUnit: typeof cluster.client.putUnit = async (name, change) => {
+      await cluster.client.putUnit(name, { options: optionsOf('/bin/theirs'), targetState: 'launched' })
+      return await cluster.client.putUnit(name, change)
+    }
+    const overtaken = createFleetOps({ ...cluster.client, putUnit }, { clock: cluster.clock })
+    await expect(wait(overtaken.start('web', service('/bin/v2')))).rejects.toThrow('changed by someone else')
+    expect((await cluster.client.getUnit('web.service'))?.options).toEqual(optionsOf('/bin/theirs'))
+  })
+
   it('does not take the old run for a text that another client has just stored', async () => {
     const { cluster, fleet, wait } = await setUp()
     await wait(fleet.start('web', service('/bin/web')))

@@ -45,3 +45,43 @@ it.each([
   await expect(client.putUnit('bad.service', change)).rejects.toMatchObject({ code })
   expect(await client.getUnit('bad.service')).toBeUndefined()
 })
+
+const preconditionFailed = { code: 'fleet-api/refused', answer: { status: 412 } }
+
+it.each([
+  ['text', (seconds: number) => ({ text: sleeping(seconds) })],
+  ['options', (seconds: number) => ({ options: parseUnitOptions(sleeping(seconds)) })],
+])('putUnit with %s and a stale hash changes neither content nor target state', async (form, contentOf) => {
+  const name = `stale-${form}.service`
+  const { hash = '' } = await client.putUnit(name, { ...contentOf(1), onlyIf: 'absent' })
+  const change = { ...contentOf(2), targetState: 'launched', onlyIf: { hash } } as const
+  expect((await client.putUnit(name, change)).kind).toBe('replaced')
+  // A client sends it again if the reply is lost.
+  expect((await client.putUnit(name, change)).kind).toBe('updated')
+  for (const stale of [
+    { ...contentOf(3), onlyIf: { hash } },
+    { onlyIf: { hash } },
+    { ...contentOf(3), onlyIf: 'absent' },
+  ] as const)
+    await expect(client.putUnit(name, { ...stale, targetState: 'inactive' })).rejects.toMatchObject(preconditionFailed)
+  expect(await client.getUnit(name)).toMatchObject({ targetState: 'launched', options: parseUnitOptions(sleeping(2)) })
+  await client.deleteUnit(name)
+  await expect(client.putUnit(name, change)).rejects.toMatchObject(preconditionFailed)
+  expect(await client.getUnit(name)).toBeUndefined()
+})
+
+it.each(['create', 'replace'])('of conditional writers that %s a unit at once, exactly one wins', async (kind) => {
+  const name = `race-${kind}.service`
+  const { hash = '' } = kind === 'replace' ? await client.putUnit(name, { text: sleeping(9) }) : {}
+  const onlyIf = kind === 'replace' ? { hash } : 'absent'
+  const states = ['launched', 'loaded', 'inactive'] as const
+  const results = await Promise.allSettled(
+    states.map((targetState, at) => client.putUnit(name, { text: sleeping(at), targetState, onlyIf })),
+  )
+  const winner = results.findIndex(({ status }) => status === 'fulfilled')
+  expect(results.toSpliced(winner, 1)).toMatchObject([{ reason: preconditionFailed }, { reason: preconditionFailed }])
+  expect(await client.getUnit(name)).toMatchObject({
+    targetState: states[winner],
+    options: parseUnitOptions(sleeping(winner)),
+  })
+})

@@ -79,8 +79,13 @@ function inSafeOrder<Member>(
   return serving.length === 0 ? broken : [...broken, ...suspect, ...serving]
 }
 
-async function* sendText({ fleet, signal }: OpsContext, { name, options }: StartingUnit): AsyncGenerator<ReplaceEvent> {
-  await fleet.putUnit(name, { options, targetState: 'launched' }, signal)
+/** Minutes may have passed since the unit was read, so the write is conditional. */
+async function* sendText(
+  { fleet, signal }: OpsContext,
+  { name, options, replaces }: ReplacingUnit,
+): AsyncGenerator<ReplaceEvent> {
+  const onlyIf = replaces && { hash: hashOptions(replaces.options) }
+  await fleet.putUnit(name, { options, targetState: 'launched', onlyIf }, signal)
   yield { kind: 'replaced', unit: name }
 }
 

@@ -164,8 +164,10 @@ async function* send(
         continue
       }
       const { options } = step
+      const before = remote.get(unit)
+      const onlyIf = before && { hash: hashOptions(before.options) }
       // `submit` sends no target state. Only then does fleetd reject a replacement whose text is unchanged.
-      const outcome = await fleet.putUnit(unit, verb === 'submit' ? { options } : { options, targetState }, signal)
+      const outcome = await fleet.putUnit(unit, { options, onlyIf, ...(verb !== 'submit' && { targetState }) }, signal)
       for (const text of newWarnings(unit, options, outcome)) yield { kind: 'daemon-warning', unit, text }
       const expectedHash = hashOptions(options)
       submitted.push({

@@ -14,6 +14,7 @@ import {
 } from '@cluster/unit-file'
 import { toSchedulerState } from '../registry/cluster-view.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
+import { changedReply, checkPrecondition, isConditional } from './precondition.ts'
 import { customReply, type ErrorReply, errorReply } from './reply.ts'
 import {
   checkContentType,
@@ -81,7 +82,7 @@ async function writeUnit(
   { options, targetState: stateText }: UnitRequest,
 ): Promise<Result<PutUnitResult, ErrorReply>> {
   const { registry } = context
-  const { name, signal, guard, noteChange, noteRequest } = call
+  const { name, request, signal, guard, noteChange, noteRequest } = call
   const stored = await registry.readUnit(name, signal)
   const storedHash = stored?.units.get(name)?.hash
   const state = `state ${stateText.slice(0, 20) || 'not given'}`
@@ -97,12 +98,16 @@ async function writeUnit(
     await registry.api.setTargetState(name, targetState.value, stored?.units.get(name), signal)
     return ok({ kind: 'updated', hash: storedHash, warnings: [] })
   }
-  if (options.length === 0) {
+  const checked = options.length === 0 ? undefined : validateUnitContent(name, options)
+  if (checked?.ok === false) return checked
+  const hasState = stored?.units.get(name)?.targetState === (stateText || 'inactive')
+  const isApplied = checked !== undefined && checked.value.hash === storedHash && hasState
+  const unmet = checkPrecondition(request.headers, name, stored, isApplied)
+  if (unmet !== undefined) return err(unmet)
+  if (checked === undefined) {
     if (stored === undefined) return err(errorReply(409, 'unit does not exist and options field empty'))
     return retarget()
   }
-  const checked = validateUnitContent(name, options)
-  if (!checked.ok) return checked
   const { warnings, ...content } = checked.value
   // The texts of single machines are the leader's if an application owns the unit.
   const ownTexts = stored === undefined || stored.records.owner.has(name) ? [] : [...stored.records.machineText.keys()]
@@ -116,7 +121,9 @@ async function writeUnit(
   if (!targetState.ok) return targetState
   noteRequest('unit', name, `${verbs[targetState.value]}${stored === undefined ? '' : ' --replace'}`)
   // No abort signal is passed: these writes belong together, so they must finish even if the client hangs up.
-  if (stored === undefined) await registry.api.createUnit(content, targetState.value)
+  if (isConditional(request.headers) && (stored === undefined || storedHash !== undefined)) {
+    if (!(await registry.api.swapUnit(content, targetState.value, storedHash))) return err(changedReply(name))
+  } else if (stored === undefined) await registry.api.createUnit(content, targetState.value)
   else await registry.api.replaceUnit(content, targetState.value)
   await registry.api.removeMachineTexts(
     name,

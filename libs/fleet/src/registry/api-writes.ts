@@ -12,6 +12,7 @@ import {
   type AccessRules,
   type Cordon,
   decodeAccessRules,
+  decodeJobObject,
   encodeAccessRules,
   type JobObject,
   type StoredUnitCommand,
@@ -78,6 +79,21 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace) {
       await keys.jobObject(content.name).put(content, { signal })
       if (targetState === 'launched') await setTargetState(content.name, targetState, undefined, signal)
       if (!written.ok) await keepText(content, signal)
+    },
+    /**
+     * Writes a unit only if it has the hash `before`, or does not exist for `undefined`. Returns whether it did. The
+     * compare-and-set of `object` comes first, unlike above, because the loser of a race must not set the target state.
+     */
+    async swapUnit(content: UnitContent, targetState: TargetState, before: string | undefined): Promise<boolean> {
+      const [written, entry] = await Promise.all([writeText(content), kv.get(keyspace.jobObject(content.name))])
+      const found = entry && decodeJobObject(entry.value)
+      if (found === undefined ? before !== undefined : !found.ok || found.value.hash !== before) return false
+      const onlyIf =
+        entry === undefined ? ({ kind: 'absent' } as const) : ({ kind: 'value', value: entry.value } as const)
+      if (!(await keys.jobObject(content.name).put(content, { onlyIf })).ok) return false
+      await setTargetState(content.name, targetState)
+      if (!written.ok) await keepText(content)
+      return true
     },
     /** Gives a global unit another text on one machine. */
     async setMachineText(content: UnitContent, machine: string): Promise<void> {
