@@ -12,6 +12,7 @@ import { storeRoute } from './screens/store/route.ts'
 import { unitRoute } from './screens/unit/route.ts'
 import { unitsRoute } from './screens/units/route.ts'
 import { whatIfRoute } from './screens/what-if/route.ts'
+import { ScreenError } from './shell/reload-offer.tsx'
 import { rootRoute } from './shell/root-route.ts'
 
 const routeTree = rootRoute.addChildren([
@@ -35,6 +36,7 @@ export const createAppRouter = () =>
     history: createHashHistory(),
     pathParamsAllowedCharacters: ['@', ':'],
     defaultPreload: 'intent',
+    defaultErrorComponent: ScreenError,
   })
 
 declare module '@tanstack/react-router' {

@@ -1,18 +1,27 @@
 /** Saves the text of a unit. */
-import type { FleetClient } from '@cluster/fleet-api/browser'
-import { hashOptions } from '@cluster/unit-file'
+import { type FleetClient, isFleetApiError } from '@cluster/fleet-api/browser'
+import { isTemplate } from '@cluster/fleet-ops'
+import { isTargetState } from '@cluster/scheduler'
 import type { Action, ActionResult } from './actions.ts'
 import type { Cluster } from './cluster.ts'
 
-/** Creates and starts a unit, or replaces its text if it still has `baseHash`. @throws FleetApiError */
+/**
+ * Creates and starts a unit, or replaces its text if it still has `baseHash`. A replaced unit keeps its target state.
+ *
+ * @throws FleetApiError
+ */
 export async function submitUnit(
   fleet: FleetClient,
-  _cluster: Cluster,
+  { units }: Cluster,
   { unit, text, baseHash }: Extract<Action, { kind: 'submit' }>,
 ): Promise<ActionResult> {
-  const stored = await fleet.getUnit(unit)
-  if ((stored && hashOptions(stored.options)) !== baseHash)
-    return { kind: 'conflict', lines: [`someone else has changed ${unit}`] }
-  await fleet.putUnit(unit, stored === undefined ? { text, targetState: 'launched' } : { text })
-  return { kind: 'accepted' }
+  const wanted = baseHash === undefined && !isTemplate(unit) ? 'launched' : (units.get(unit)?.targetState ?? '')
+  const targetState = isTargetState(wanted) ? wanted : undefined
+  try {
+    await fleet.putUnit(unit, { text, targetState, onlyIf: baseHash === undefined ? 'absent' : { hash: baseHash } })
+    return { kind: 'accepted' }
+  } catch (error) {
+    if (!isFleetApiError(error) || error.answer?.status !== 412) throw error
+    return { kind: 'conflict', lines: [error.answer.message] }
+  }
 }

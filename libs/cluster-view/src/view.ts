@@ -71,5 +71,10 @@ export const polledView = <Query, Value>(
 /** A view whose code is loaded at its first use, so that the first screen does not wait for it. */
 export const lazyView = <Query, Value>(load: () => Promise<View<Query, Value>>): View<Query, Value> =>
   async function* (context, query) {
-    yield* (await load())(context, query)
+    const view = await load().catch((cause: unknown) => {
+      throw new Error('a part of the console could not be loaded; fleetd may have been upgraded, so reload the page', {
+        cause,
+      })
+    })
+    yield* view(context, query)
   }

@@ -30,7 +30,11 @@ export const views = {
   // Lists and search
 
   // Applications, events and the editor
+  applications: lazyView(async () => (await import('./views/applications.ts')).applicationsView),
+  application: lazyView(async () => (await import('./views/applications.ts')).applicationView),
   events: eventsView,
+  editor: lazyView(async () => (await import('./views/editor.ts')).editorView),
+  draftEffects: lazyView(async () => (await import('./views/draft-effects.ts')).draftEffectsView),
   history: lazyView(async () => (await import('./views/history.ts')).historyView),
 
   // Store and access

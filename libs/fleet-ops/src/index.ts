@@ -74,7 +74,7 @@ export { type RemovalWaitOptions, waitForRemoval } from './wait/wait-for-removal
 // Applications.
 
 export { type CommitOptions, commitRevision, type RevisionContent } from './applications/commit-revision.ts'
-export { countReady, renderApplicationOutcome, renderUpdateFailure } from './applications/outcome-text.ts'
+export { countReady, haltedRemedy, renderApplicationOutcome, renderUpdateFailure } from './applications/outcome-text.ts'
 export { readSourceChange, type SourceChangeContent } from './applications/source-change.ts'
 export {
   type ApplicationEvent,

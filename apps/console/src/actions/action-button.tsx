@@ -7,6 +7,8 @@ import { useActions } from './actions.tsx'
 type ActionButtonProps = {
   readonly action: Action
   readonly variant?: 'primary' | undefined
+  /** For input that is not valid yet. */
+  readonly isDisabled?: boolean | undefined
   /** Called when fleetd has answered. */
   readonly onResult?: ((result: ActionResult) => void) | undefined
   readonly children: ReactNode
@@ -16,7 +18,7 @@ type ActionButtonProps = {
  * Asks for a change, and confirms it by a preview where needed. Without the right or without live data it is disabled,
  * stays focusable, and says why.
  */
-export function ActionButton({ action, variant, onResult, children }: ActionButtonProps) {
+export function ActionButton({ action, variant, isDisabled = false, onResult, children }: ActionButtonProps) {
   const { start, denialOf, isAsked } = useActions()
   const [denial, isPending] = [denialOf(action), isAsked(action)]
   return (
@@ -25,9 +27,9 @@ export function ActionButton({ action, variant, onResult, children }: ActionButt
         <button
           type="button"
           className={`button ${variant ?? ''}`}
-          aria-disabled={denial !== undefined || isPending}
+          aria-disabled={denial !== undefined || isPending || isDisabled}
           aria-description={denial}
-          onClick={() => isPending || start(action, onResult)}
+          onClick={() => isPending || isDisabled || start(action, onResult)}
         >
           {isPending ? (
             <>

@@ -6,6 +6,7 @@ import { createContext, type ReactNode, use, useEffect, useState } from 'react'
 import { ActionsProvider, SignedInUser } from '../actions/actions.tsx'
 import { LiveContext, useView } from '../data/hooks.ts'
 import { Icon } from '../ui/icon.tsx'
+import { ReloadOffer } from './reload-offer.tsx'
 
 export const ToolbarContext = createContext<ReactNode>(undefined)
 
@@ -78,6 +79,7 @@ export function Shell() {
             </div>
           </nav>
           <main className="frame">
+            <ReloadOffer version={cluster?.version} />
             {'lines' in connection && <ConnectionBanner connection={connection} />}
             <Outlet />
           </main>

@@ -13,23 +13,29 @@ export const EventList = ({ rows }: { readonly rows: readonly EventRow[] }) =>
     <p className="faint">No events yet.</p>
   ) : (
     <ol className="events">
-      {rows.map(({ key, tone, subject, text, detail, lastLine, user, atMs, isRecent, repeats }) => (
-        <li key={key}>
-          {user === undefined ? <ToneIcon tone={tone} /> : <Icon name="user" tone="idle" />}
+      {rows.map((row) => (
+        <li key={row.key}>
+          <EventIcon row={row} />
           <span>
-            <EventSubject subject={subject} />
-            {text}
-            {detail && <small>{detail}</small>}
-            {lastLine && <code>{lastLine}</code>}
-            {repeats && <small>{`${repeats.count} times, until ${timeOfDay.format(repeats.lastAtMs)}`}</small>}
+            <EventSubject subject={row.subject} />
+            {row.text}
+            {row.detail && <small>{row.detail}</small>}
+            {row.lastLine && <code>{row.lastLine}</code>}
+            {row.repeats && (
+              <small>{`${row.repeats.count} times, until ${timeOfDay.format(row.repeats.lastAtMs)}`}</small>
+            )}
           </span>
-          <time dateTime={new Date(atMs).toISOString()} title={new Date(atMs).toLocaleString()}>
-            {(isRecent ? timeOfDay : day).format(atMs)}
+          <time dateTime={new Date(row.atMs).toISOString()} title={new Date(row.atMs).toLocaleString()}>
+            {(row.isRecent ? timeOfDay : day).format(row.atMs)}
           </time>
         </li>
       ))}
     </ol>
   )
+
+/** A person for a request, and otherwise the shape of the tone. */
+export const EventIcon = ({ row }: { readonly row: EventRow }) =>
+  row.user === undefined ? <ToneIcon tone={row.tone} /> : <Icon name="user" tone="idle" />
 
 /** The subject of an event, as a link while it exists. */
 export function EventSubject({ subject: { kind, name, label, exists } }: Pick<EventRow, 'subject'>) {

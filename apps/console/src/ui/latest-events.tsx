@@ -11,7 +11,7 @@ export function LatestEvents({ machine }: LatestEventsProps) {
   return (
     <>
       <SectionHead title="Events">
-        <Link to="/events" search={{ q: machine?.label }} className="link" aria-label="All events">
+        <Link to="/events" search={{ machine: machine?.id }} className="link" aria-label="All events">
           All
         </Link>
       </SectionHead>

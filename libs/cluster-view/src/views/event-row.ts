@@ -2,6 +2,7 @@
 import type { RecordedEvent } from '@cluster/fleet-api/browser'
 import type { Cluster } from '../cluster.ts'
 import type { Tone } from '../status.ts'
+import { shortUnitName } from '../text.ts'
 
 /** The sentence is `subject.label` followed by `text`. */
 export type EventRow = {
@@ -88,7 +89,7 @@ function subjectOf({ subjectKind: kind, subject: name, machineId }: RecordedEven
     ({ kind: 'machine', name: id, label: cluster.label(id), exists: cluster.machines.has(id) }) as const
   switch (kind) {
     case 'unit':
-      return { kind, name, label: name.replace(/\.service$/, ''), exists: cluster.units.has(name) }
+      return { kind, name, label: shortUnitName(name), exists: cluster.units.has(name) }
     case 'application':
       return { kind, name, label: name, exists: cluster.details.applications.some((each) => each.name === name) }
     case 'machine':

@@ -2,6 +2,7 @@
 import type { RecordedEvent } from '@cluster/fleet-api/browser'
 import { followEvents, machineArgument, shellQuoted } from '@cluster/fleet-ops'
 import type { Cluster } from '../cluster.ts'
+import { shortUnitName } from '../text.ts'
 import type { View } from '../view.ts'
 import { type EventRow, eventKey, toEventRow } from './event-row.ts'
 
@@ -26,6 +27,9 @@ type EventsQuery = {
 }
 
 type EventsValue = {
+  readonly headline: string
+  /** The label of the query's machine. */
+  readonly machine: string | undefined
   readonly rows: readonly EventRow[]
   /** The next page, if there is one. */
   readonly older: EventCursor | undefined
@@ -68,8 +72,11 @@ export const eventsView: View<EventsQuery, EventsValue> = async function* ({ fle
     arrived = []
     if (added.length > 0) kept = mergeEvents(kept, added).slice(0, keptMax)
     const next = kept[skip + limit]
+    const rows = kept.slice(skip, skip + limit).map((event) => toEventRow(event, cluster))
     yield {
-      rows: kept.slice(skip, skip + limit).map((event) => toEventRow(event, cluster)),
+      headline: headlineOf(query, rows, cluster),
+      machine: machine && cluster.label(machine),
+      rows,
       older:
         next === undefined
           ? unsearched && { untilMs: unsearched.atMs - 1, skip: 0 }
@@ -94,6 +101,15 @@ function mergeEvents(known: readonly RecordedEvent[], added: readonly RecordedEv
   return [...byKey.values()]
     .reverse()
     .sort((one, other) => other.atMs - one.atMs || subjectOf(one).localeCompare(subjectOf(other), 'en'))
+}
+
+/** It does not quote the newest event, because a screen reader announces each change of it. */
+function headlineOf(query: EventsQuery, rows: readonly EventRow[], { label }: Cluster): string {
+  const { unit, application, machine, text, isProblem, from } = query
+  const subject = unit ? shortUnitName(unit) : application
+  const scope = `${subject ? ` to ${subject}` : ''}${machine ? ` on ${label(machine)}` : ''}`
+  if (rows.length === 0) return text || isProblem || from ? 'No event matches' : `Nothing has happened${scope} yet`
+  return `What ${isProblem ? 'went wrong' : 'happened'}${isProblem ? scope.replace(/^ to/, ' with') : scope || ' in the cluster'}${from ? ' earlier' : ''}`
 }
 
 const commandOf = ({ unit, application, machine }: EventsQuery, { machines }: Cluster): string =>

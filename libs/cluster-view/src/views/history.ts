@@ -18,6 +18,8 @@ type FileChange = { readonly heading: string; readonly diff: TextDiff }
 type HistoryValue = {
   /** Empty if the application does not exist. */
   readonly revisions: readonly ReturnType<typeof toRevisionRow>[]
+  /** The last revision before the newest that was done: where `fleetctl rollback` goes. */
+  readonly previous: number | undefined
   /** The files in which `revision` differs from the one before. */
   readonly changes:
     | { readonly revision: number; readonly files: readonly FileChange[]; readonly omitted: number }
@@ -53,6 +55,7 @@ export const historyView: View<HistoryQuery, HistoryValue> = async function* (co
     }
     yield {
       revisions: history.map((entry) => toRevisionRow(entry, status?.wanted, cluster)).reverse(),
+      previous: history.slice(0, -1).findLast(({ outcome }) => outcome === 'done')?.number,
       changes,
       command: `fleetctl history ${application}/${changes === undefined ? '' : ` ${revision}`}`,
     }

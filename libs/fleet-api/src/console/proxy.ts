@@ -31,7 +31,15 @@ export type ConsoleProxyOptions = {
 
 const apiPath = '/fleet/v1/'
 const methods = ['GET', 'PUT', 'POST', 'DELETE', 'PATCH'] as const
-const requestHeaders = ['Accept', 'Accept-Encoding', 'Content-Type', 'If-Match', 'Last-Event-ID', 'Prefer']
+const requestHeaders = [
+  'Accept',
+  'Accept-Encoding',
+  'Content-Type',
+  'If-Match',
+  'If-None-Match',
+  'Last-Event-ID',
+  'Prefer',
+]
 const responseHeaders = /^(content-encoding|content-type|etag|retry-after|server|vary|warning)$/i
 
 /** No segment begins with a dot or has an escape, so no server can read the path as one of the API. */

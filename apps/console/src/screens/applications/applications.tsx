@@ -1,9 +1,83 @@
-import { Headline, Page } from '../../ui/page.tsx'
+import type { ValueOf } from '@cluster/cluster-view'
+import { Link, useNavigate } from '@tanstack/react-router'
+import { useState } from 'react'
+import { useView } from '../../data/hooks.ts'
+import { Empty, Headline, Page } from '../../ui/page.tsx'
+import { ToneIcon } from '../../ui/status.tsx'
+import { type Column, firstWindow, VirtualTable } from '../../ui/virtual-table.tsx'
+import { RolloutBar } from './rollout-bar.tsx'
+
+type Row = NonNullable<ValueOf<'applications'>['list']['rows'][number]['row']>
+
+const columns: readonly Column<Row>[] = [
+  {
+    title: 'Application',
+    width: 'minmax(120px, 1fr)',
+    narrowWidth: 'minmax(0, 1fr)',
+    cell: ({ name }) => (
+      <Link to="/applications/$name" params={{ name }} className="truncate" tabIndex={-1}>
+        <b>{name}</b>
+      </Link>
+    ),
+  },
+  {
+    title: 'State',
+    width: '130px',
+    narrowWidth: '116px',
+    cell: ({ status }) => (
+      <>
+        <ToneIcon tone={status.tone} />
+        <span data-tone={status.tone}>{status.word}</span>
+      </>
+    ),
+  },
+  {
+    title: 'Members',
+    width: 'minmax(0, 4fr)',
+    cell: ({ progress, text, reason }) => (
+      <>
+        <RolloutBar progress={progress} />
+        <span className="truncate soft" title={reason}>
+          {text}
+          {reason && <span className="faint"> · {reason}</span>}
+        </span>
+      </>
+    ),
+  },
+  { title: 'Revision', width: '80px', narrowWidth: '68px', isNumeric: true, cell: ({ revision }) => revision },
+  {
+    title: 'Applied',
+    width: '170px',
+    isNumeric: true,
+    cell: ({ age, user }) => <span className="truncate faint">{`${age} ago by ${user}`}</span>,
+  },
+]
 
 export function ApplicationsScreen() {
+  const [window, setWindow] = useState(firstWindow)
+  const { value, error } = useView('applications', { window })
+  const navigate = useNavigate()
   return (
-    <Page title="Applications" command="fleetctl status">
-      <Headline>Applications</Headline>
+    <Page title="Applications" command={value?.command} error={error}>
+      {value && (
+        <>
+          <Headline detail={value.detail}>{value.headline}</Headline>
+          {value.list.total === 0 ? (
+            <Empty title="Deploy a folder" command="fleetctl apply shop/">
+              An application is a folder of unit files. The cluster updates it one member at a time, and rolls a bad
+              version back.
+            </Empty>
+          ) : (
+            <VirtualTable
+              label="Applications"
+              columns={columns}
+              list={value.list}
+              onWindow={setWindow}
+              onOpen={({ name }) => navigate({ to: '/applications/$name', params: { name } })}
+            />
+          )}
+        </>
+      )}
     </Page>
   )
 }

@@ -1,0 +1,102 @@
+import type { ValueOf } from '@cluster/cluster-view'
+import { Link } from '@tanstack/react-router'
+import { useState } from 'react'
+import { ActionButton } from '../../actions/action-button.tsx'
+import { SectionHead } from '../../ui/page.tsx'
+import { ToneIcon } from '../../ui/status.tsx'
+import { RolloutBar } from '../applications/rollout-bar.tsx'
+
+type GroupProps = {
+  readonly application: string
+  readonly group: NonNullable<ValueOf<'application'>['application']>['groups'][number]
+}
+
+/** A template with its instances, or one unit. */
+export const Group = ({ application, group }: GroupProps) => (
+  <section>
+    <SectionHead
+      title={group.label}
+      detail={
+        <span className="row">
+          <RolloutBar progress={group.progress} />
+          {group.summary}
+        </span>
+      }
+    >
+      {group.replicas !== undefined && <Scale key={group.replicas} application={application} group={group} />}
+    </SectionHead>
+    <ul className="list members">
+      {group.waitsFor && (
+        <li className="members-note">
+          <ToneIcon tone="waiting" />
+          {group.waitsFor}
+        </li>
+      )}
+      {group.members.map(({ key, unit, label, role, machine, revision, isCurrent, status, detail }) => (
+        <li key={key}>
+          <span className="row">
+            <ToneIcon tone={status.tone} />
+            <Link className="truncate" to="/units/$name" params={{ name: unit }}>
+              <b>{label}</b>
+            </Link>
+            {role && <span className="chip">{role}</span>}
+          </span>
+          <span className="member-state">
+            <span data-tone={status.tone}>{status.word}</span>
+            {detail && <span className="faint"> · {detail}</span>}
+          </span>
+          <span className="truncate soft">
+            {machine && (
+              <Link to="/machines/$id" params={{ id: machine.id }}>
+                {machine.label}
+              </Link>
+            )}
+          </span>
+          <span className="member-revision" data-tone={isCurrent && group.progress.isUnderWay ? 'progress' : 'idle'}>
+            {revision !== undefined && `revision ${revision}`}
+          </span>
+        </li>
+      ))}
+      {group.members.length === 0 && <li className="members-note">It has no instances.</li>}
+      {group.omitted > 0 && (
+        <li className="members-note">
+          <Link
+            className="link"
+            to={group.isGlobal ? '/units/$name' : '/units'}
+            params={{ name: group.name }}
+            search={group.isGlobal ? {} : { q: group.label }}
+          >
+            And {group.omitted.toLocaleString('en')} more
+          </Link>
+        </li>
+      )}
+    </ul>
+  </section>
+)
+
+function Scale({ application, group }: GroupProps) {
+  const [typed, setTyped] = useState(String(group.replicas))
+  const count = Number(typed)
+  return (
+    <>
+      <label className="row faint">
+        Instances
+        <input
+          className="input scale-input"
+          type="number"
+          min={0}
+          max={9999}
+          aria-label={`Instances of ${group.label}`}
+          value={typed}
+          onChange={({ target }) => setTyped(target.value)}
+        />
+      </label>
+      <ActionButton
+        action={{ kind: 'scale', application, group: group.name, count }}
+        isDisabled={!/^\d{1,4}$/.test(typed) || count === group.replicas}
+      >
+        Scale
+      </ActionButton>
+    </>
+  )
+}

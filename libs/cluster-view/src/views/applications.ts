@@ -1,0 +1,229 @@
+/** The applications, and how far the update of each has come. */
+import type { ApplicationMember, ApplicationStatus } from '@cluster/fleet-api/browser'
+import { countReady, haltedRemedy, membersOf, pluralize } from '@cluster/fleet-ops'
+import { parseFleetName } from '@cluster/unit-file'
+import { type Cluster, compareNames } from '../cluster.ts'
+import { formatAge } from '../format-age.ts'
+import { listView } from '../list-view.ts'
+import type { Status, Tone } from '../status.ts'
+import { formatCount, shortUnitName } from '../text.ts'
+import { computedView } from '../view.ts'
+
+export const applicationsView = listView((cluster, _query: object) => {
+  const all = new Map(cluster.details.applications.map((each) => [each.name, each]))
+  const statuses = [...all.values()].map((each) => ({ name: each.name, ...statusOf(each) }))
+  const troubled = statuses.filter(({ tone }) => tone === 'failed' || tone === 'waiting')
+  const busy = statuses.filter(({ tone }) => tone === 'progress')
+  const subject = (some: typeof statuses, one: string, many: string): string =>
+    some.length === 1 ? `${some[0]?.name} ${one}` : `${some.length} applications ${many}`
+  const members = [...all.values()].map(countReady)
+  const sum = (key: 'ready' | 'size'): string => formatCount(members.reduce((total, each) => total + each[key], 0))
+  const headline = (): string => {
+    if (all.size === 0) return 'There are no applications'
+    if (troubled.length > 0) return subject(troubled, 'needs you', 'need you')
+    if (busy.length > 0) return subject(busy, 'is being updated', 'are being updated')
+    return `${all.size > 1 ? 'All ' : ''}${subject(statuses, 'is up to date', 'are up to date')}`
+  }
+  return {
+    keys: [...all.keys()].sort(compareNames),
+    row(name) {
+      const application = all.get(name)
+      return application && summarize(application, cluster)
+    },
+    summary: {
+      headline: headline(),
+      detail: all.size === 0 ? undefined : `${sum('ready')} of ${sum('size')} members are ready.`,
+      command: 'fleetctl list-apps',
+    },
+  }
+})
+
+/** The screen stays small with thousands of members. Those that need attention come first. */
+const [groupsMax, membersMax, membersPerGroupMin] = [30, 60, 3]
+
+/** `application` is absent if there is none of that name. */
+export const applicationView = computedView((cluster, { name }: { readonly name: string }) => {
+  const application = cluster.details.applications.find((each) => each.name === name)
+  return { application: application && describe(application, cluster), command: `fleetctl status ${name}/` }
+})
+
+function describe(application: ApplicationStatus, cluster: Cluster) {
+  const { name, state, newest, good, rollbackFailure, groups } = application
+  const summary = summarize(application, cluster)
+  const isQuiet = ({ size, ready, steps, waitsFor }: Group): boolean => ready === size && steps === 0 && !waitsFor
+  const shown = takeFirst(groups, groupsMax, (group) => Number(isQuiet(group)))
+  const perGroup = Math.max(membersPerGroupMin, Math.floor(membersMax / shown.length))
+  const failures = [
+    [`Revision ${newest.number} failed`, state === 'done' ? undefined : newest.failure],
+    ['The rollback failed too', rollbackFailure],
+  ] as const
+  return {
+    ...summary,
+    headline: `${name} ${predicateOf(application)}`,
+    detail: `${summary.text}. Revision ${newest.number}: ${newest.cause} by ${newest.user}, ${summary.age} ago.`,
+    failures: failures.flatMap(([title, failure]) =>
+      failure === undefined
+        ? []
+        : {
+            title: `${title}: ${failure.unit}${failure.machine === undefined ? '' : ` on ${cluster.label(failure.machine)}`}`,
+            text: cluster.withLabels(failure.text),
+            log: failure.log ?? [],
+          },
+    ),
+    advice: adviceOf(application),
+    mayPromote: state === 'paused',
+    /** The revision to return to while the newest one is not done. */
+    fallback: state === 'done' || state === 'destroying' || state === 'rolling-back' ? undefined : good,
+    isSettled: state === 'done',
+    isRolledBack: state === 'rolled-back',
+    groups: shown.map((group) => describeGroup(group, application, perGroup, cluster)),
+    omittedGroups: groups.length - shown.length,
+  }
+}
+
+type Group = ApplicationStatus['groups'][number]
+
+function describeGroup(group: Group, application: ApplicationStatus, rowsMax: number, cluster: Cluster) {
+  const { name, source, isGlobal, size, ready, waitsFor, members } = group
+  const ordered = members
+    .map((member) => ({ member, machine: member.machine && cluster.label(member.machine) }))
+    .sort(
+      (one, other) =>
+        compareNames(one.member.unit, other.member.unit) || compareNames(one.machine ?? '', other.machine ?? ''),
+    )
+  const shown = takeFirst(ordered, rowsMax, ({ member }) => stages.indexOf(stageOf(member, application)))
+  const replicas = members.filter(({ role, unit }) => role === 'member' && /@\d+\.\w+$/.test(unit)).length
+  const isScalable = parseFleetName(name)?.isTemplate === true && !isGlobal && source !== undefined
+  return {
+    name,
+    label: shortUnitName(name),
+    isGlobal,
+    summary:
+      source === undefined ? 'is being removed' : `${ready} of ${size} ready${isGlobal ? ', one on each machine' : ''}`,
+    progress: progressOf(members, application),
+    waitsFor: waitsFor && `The next step waits: ${cluster.withLabels(waitsFor)}`,
+    /** Present if `scale` can change it. */
+    replicas: isScalable && (replicas > 0 || size === 0) ? replicas : undefined,
+    members: shown.map(({ member, machine }) => ({
+      key: isGlobal ? `${member.unit} ${member.machine}` : member.unit,
+      unit: member.unit,
+      label: shortUnitName(member.unit),
+      role: member.role === 'member' ? undefined : member.role,
+      machine: member.machine && { id: member.machine, label: machine },
+      revision: member.revision,
+      isCurrent: member.revision === application.wanted,
+      status: phases.get(member.phase) ?? ({ tone: 'waiting', word: member.phase } satisfies Status),
+      detail: cluster.withLabels(member.detail ?? (member.step === undefined ? '' : `${member.step} under way`)),
+    })),
+    omitted: members.length - shown.length,
+  }
+}
+
+/** At most `max` items, those of the lowest rank, in their given order. */
+function takeFirst<Item>(items: readonly Item[], max: number, rankOf: (item: Item) => number): readonly Item[] {
+  if (items.length <= max) return items
+  const taken = new Set(items.toSorted((one, other) => rankOf(one) - rankOf(other)).slice(0, max))
+  return items.filter((item) => taken.has(item))
+}
+
+function summarize(application: ApplicationStatus, cluster: Cluster) {
+  const { name, state, wanted, newest, groups } = application
+  const { ready, size } = countReady(application)
+  const progress = progressOf(membersOf(application), application)
+  const texts: Readonly<Record<ApplicationStatus['state'], string>> = {
+    rolling: `${progress.done} of ${pluralize(size, 'member')} done`,
+    paused: `${progress.done} of ${pluralize(size, 'member')} done`,
+    'rolling-back': `${progress.done} of ${pluralize(size, 'member')} back at revision ${wanted}`,
+    done: `${ready} of ${pluralize(size, 'member')} ready`,
+    'rolled-back': `${ready} of ${pluralize(size, 'member')} ready`,
+    halted: `${ready} of ${pluralize(size, 'member')} ready`,
+    destroying: `${pluralize(membersOf(application).length, 'unit')} left`,
+  }
+  const failure = state === 'done' ? undefined : newest.failure
+  const reason = failure ? `${failure.unit}: ${failure.text}` : groups.find(({ waitsFor }) => waitsFor)?.waitsFor
+  return {
+    name,
+    status: statusOf(application),
+    revision: wanted,
+    progress,
+    text: texts[state],
+    /** Why it has failed, or what it waits for. */
+    reason: reason && cluster.withLabels(reason),
+    age: formatAge(cluster.nowMs - newest.atMs),
+    user: newest.user,
+  }
+}
+
+function statusOf(application: ApplicationStatus): Status {
+  const { state, isStuck } = application
+  const { ready, size } = countReady(application)
+  if (isStuck) return { tone: 'waiting', word: 'Stuck' }
+  return state === 'done' && ready < size ? { tone: 'waiting', word: 'Degraded' } : states[state]
+}
+
+const states: Readonly<Record<ApplicationStatus['state'], Status>> = {
+  rolling: { tone: 'progress', word: 'Updating' },
+  paused: { tone: 'waiting', word: 'Paused' },
+  'rolling-back': { tone: 'failed', word: 'Rolling back' },
+  done: { tone: 'ok', word: 'Ready' },
+  'rolled-back': { tone: 'waiting', word: 'Rolled back' },
+  halted: { tone: 'failed', word: 'Halted' },
+  destroying: { tone: 'progress', word: 'Removing' },
+}
+
+const predicateOf = ({ state, wanted, newest, isStuck }: ApplicationStatus): string =>
+  ({
+    rolling: isStuck ? `cannot go on to revision ${wanted}` : `is rolling out revision ${wanted}`,
+    paused: `has a canary of revision ${wanted}`,
+    'rolling-back': `is rolling back to revision ${wanted}`,
+    done: `runs revision ${wanted}`,
+    'rolled-back': `is back at revision ${wanted}`,
+    halted: `has stopped the update to revision ${newest.number}`,
+    destroying: 'is being destroyed',
+  })[state]
+
+function adviceOf(application: ApplicationStatus): string | undefined {
+  const { state, good, wanted } = application
+  if (state === 'paused') return `The update is paused. Promote it to give revision ${wanted} to the other members.`
+  if (state === 'rolled-back') return `Apply a corrected version, or stay with revision ${good}.`
+  return state === 'halted' ? `To go on, ${haltedRemedy(application)}` : undefined
+}
+
+const phases: ReadonlyMap<string, Status> = new Map(
+  (
+    [
+      ['missing', 'progress', 'Not created'],
+      ['unplaced', 'waiting', 'No machine'],
+      ['lost', 'failed', 'Machine lost'],
+      ['stopped', 'waiting', 'Stopped'],
+      ['fetching', 'progress', 'Fetching'],
+      ['stopping', 'progress', 'Stopping'],
+      ['starting', 'progress', 'Starting'],
+      ['not-ready', 'waiting', 'Not ready'],
+      ['failed', 'failed', 'Failed'],
+      ['loaded', 'idle', 'Loaded'],
+      ['skipped', 'idle', 'Skipped'],
+      ['finished', 'ok', 'Finished'],
+      ['ready', 'ok', 'Ready'],
+    ] as const
+  ).map(([phase, tone, word]): [string, Status] => [phase, { tone, word }]),
+)
+
+/** By the attention that they need. `pending`: ready, with another revision than the wanted one. */
+const stages = ['failed', 'waiting', 'progress', 'pending', 'done'] as const
+
+/** The number of members in each stage, without spares. */
+export type RolloutProgress = Readonly<Record<(typeof stages)[number], number>> & { readonly isUnderWay: boolean }
+
+function stageOf({ isReady, step, revision, phase, role }: ApplicationMember, { wanted }: ApplicationStatus) {
+  const tone: Tone = phases.get(phase)?.tone ?? 'waiting'
+  if (!isReady && (tone === 'failed' || (tone === 'waiting' && step === undefined))) return tone
+  if (!isReady || step !== undefined || role !== 'member') return 'progress'
+  return revision === wanted ? 'done' : 'pending'
+}
+
+function progressOf(members: readonly ApplicationMember[], application: ApplicationStatus): RolloutProgress {
+  const counts = { failed: 0, waiting: 0, progress: 0, pending: 0, done: 0 }
+  for (const member of members) if (member.role === 'member') counts[stageOf(member, application)]++
+  return { ...counts, isUnderWay: ['rolling', 'paused', 'rolling-back'].includes(application.state) }
+}

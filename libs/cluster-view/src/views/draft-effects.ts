@@ -1,0 +1,117 @@
+/** What saving a draft would do: where its unit would run, and what would restart or move. */
+import {
+  joinTruncated,
+  type PlacementImpact,
+  parseUnitArguments,
+  planWhatIf,
+  pluralize,
+  predictPlacementImpact,
+  unprotectedText,
+} from '@cluster/fleet-ops'
+import { groupOf } from '@cluster/rollout'
+import {
+  checkStandaloneUnit,
+  classifyUnitChange,
+  parseFleetName,
+  type UnitOption,
+  withDefaultServiceSuffix,
+} from '@cluster/unit-file'
+import type { Cluster } from '../cluster.ts'
+import type { Tone } from '../status.ts'
+import { computedView } from '../view.ts'
+import { findOwner } from './editor.ts'
+
+type Effect = { readonly tone: Tone; readonly text: string; readonly details?: readonly string[] }
+
+type DraftQuery = { readonly name: string; readonly text: string }
+
+const listedMax = 8
+
+/** Empty if the cluster would refuse the text. */
+export const draftEffectsView = computedView((cluster, { name, text }: DraftQuery): readonly Effect[] => {
+  const unit = withDefaultServiceSuffix(name.trim())
+  const owner = findOwner(cluster, unit)
+  if (owner !== undefined) {
+    const { application, group } = owner
+    const details = [`"fleetctl diff ${application.name}/" shows what would restart or move.`]
+    return [
+      { tone: 'idle', text: `This file makes ${pluralize(group.size, 'member')} of ${application.name}`, details },
+    ]
+  }
+  const checked = checkStandaloneUnit(unit, [{ path: unit, text }])
+  if (!checked.ok) return []
+  const stored = cluster.units.get(unit)
+  if (parseFleetName(unit)?.isTemplate === true) {
+    const instances = [...cluster.units.keys()].filter((each) => each !== unit && groupOf(each) === unit)
+    const details =
+      instances.length === 0 ? [] : [`These keep their text until each is replaced: ${joinTruncated(instances, 5)}`]
+    return [{ tone: 'idle', text: 'A template does not run. New instances get this text', details }]
+  }
+  if (stored?.targetState === 'inactive')
+    return [{ tone: 'idle', text: 'It is inactive, and stays so until it is started' }]
+
+  const [planner, snapshot] = [cluster.planner(), cluster.snapshot()]
+  const files = { files: new Map([[unit, { kind: 'text', text } as const]]), dropIns: new Map() }
+  const plan = planWhatIf(
+    { kind: stored ? 'edit' : 'add', units: parseUnitArguments([unit]), files },
+    planner,
+    snapshot,
+  )
+  if (!plan.ok || plan.value.kind !== 'changes') return []
+  const impact = predictPlacementImpact(planner, plan.value, snapshot)
+  const others = effectsOnOthers(cluster, unit, impact)
+  return [
+    ownEffect(cluster, unit, checked.value.options, impact),
+    ...impact.leftBehind.map((each): Effect => ({ tone: 'failed', text: cluster.withLabels(unprotectedText(each)) })),
+    ...others.slice(0, listedMax),
+    ...(others.length > listedMax
+      ? [{ tone: 'idle', text: `And ${others.length - listedMax} more units` } as const]
+      : []),
+    ...(others.length === 0 ? [{ tone: 'ok', text: 'Nothing else moves' } as const] : []),
+  ]
+})
+
+function ownEffect(cluster: Cluster, unit: string, options: readonly UnitOption[], impact: PlacementImpact): Effect {
+  const stored = cluster.units.get(unit)
+  const restarts = stored?.targetState === 'launched' && classifyUnitChange(stored.options, options) === 'restart'
+  const machines = impact.globals.find((each) => each.unit === unit)?.machines
+  if (machines !== undefined) {
+    const where = pluralize(machines.length, 'machine')
+    const details = [joinTruncated(machines.map(cluster.label), 6)]
+    if (!restarts) return { tone: machines.length === 0 ? 'waiting' : 'ok', text: `It would run on ${where}`, details }
+    const rolling = '"fleetctl start --replace" restarts it on one machine at a time.'
+    return { tone: 'waiting', text: `It would restart on ${where} at once`, details: [...details, rolling] }
+  }
+  const unplaced = impact.unplaced.find((each) => each.unit === unit)
+  if (unplaced !== undefined || impact.stillUnplaced.includes(unit)) {
+    const reasons = (unplaced?.reasons ?? []).slice(0, listedMax).map(({ reasons }) => {
+      const [{ text, line }] = reasons
+      const where =
+        reasons.length > 2 ? pluralize(reasons.length, 'machine') : reasons.map(({ machineId }) => machineId).join(', ')
+      return `${where}: ${text}${line?.file === unit ? ` (line ${line.line})` : ''}`
+    })
+    const text = `It would ${stored?.machineId ? 'stop and ' : stored ? 'still ' : ''}wait: no machine can run it`
+    return { tone: 'waiting', text, details: [...(unplaced?.lines ?? []), ...reasons].map(cluster.withLabels) }
+  }
+  const [from, to] = [stored?.machineId, impact.moves.find((move) => move.unit === unit)?.to]
+  if (to !== undefined && to !== from) {
+    return from === undefined
+      ? { tone: 'ok', text: `It would start on ${cluster.label(to)}` }
+      : { tone: 'progress', text: `It would move from ${cluster.label(from)} to ${cluster.label(to)}` }
+  }
+  const where = from === undefined ? 'where it is' : `on ${cluster.label(from)}`
+  return restarts
+    ? { tone: 'progress', text: `It would restart ${where}` }
+    : { tone: 'ok', text: `It stays ${where}, without a restart` }
+}
+
+const effectsOnOthers = ({ label }: Cluster, own: string, { unplaced, moves }: PlacementImpact): readonly Effect[] => [
+  ...unplaced
+    .filter(({ unit }) => unit !== own)
+    .map(({ unit }): Effect => ({ tone: 'failed', text: `${unit} would have no machine` })),
+  ...moves.flatMap(({ unit, from, to }): Effect[] =>
+    unit === own || to === undefined
+      ? []
+      : [{ tone: 'progress', text: `${unit} would ${from ? `move from ${label(from)} to` : 'start on'} ${label(to)}` }],
+  ),
+]
