@@ -18,6 +18,12 @@ export const views = {
   machine: lazyView(async () => (await import('./views/machine.ts')).machineView),
 
   // One unit
+  unit: lazyView(async () => (await import('./views/unit.ts')).unitView),
+  unitWhy: lazyView(async () => (await import('./views/unit-why.ts')).unitWhyView),
+  unitDaemonWhy: lazyView(async () => (await import('./views/unit-daemon-why.ts')).unitDaemonWhyView),
+  unitRemedies: lazyView(async () => (await import('./views/unit-remedies.ts')).unitRemediesView),
+  unitLint: lazyView(async () => (await import('./views/unit-lint.ts')).unitLintView),
+  unitLog: lazyView(async () => (await import('./views/unit-log.ts')).unitLogView),
 
   // What if, and actions
   whatIf: lazyView(async () => (await import('./views/what-if.ts')).whatIfView),

@@ -1,9 +1,16 @@
 import { createRoute, lazyRouteComponent } from '@tanstack/react-router'
 import { rootRoute, textParam } from '../../shell/root-route.ts'
 
+/** `machine` filters the machines of Why, and is the ID of the log's machine in Log. */
+type UnitSearch = { tab?: string | undefined; machine?: string | undefined; revision?: number | undefined }
+
 export const unitRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: '/units/$name',
-  validateSearch: (search): { tab?: string | undefined } => ({ tab: textParam(search['tab']) }),
+  validateSearch: (search): UnitSearch => ({
+    tab: textParam(search['tab']),
+    machine: textParam(search['machine']),
+    revision: Number(search['revision']) || undefined,
+  }),
   component: lazyRouteComponent(() => import('./unit.tsx'), 'UnitScreen'),
 })

@@ -1,0 +1,127 @@
+/** The dry runs for one unit: what would give it a machine, or where it would go. They follow the quicker `unitWhy`. */
+import { joinTruncated, leaveDataFix, machineArgument, type Question, renderQuestions } from '@cluster/fleet-ops'
+import { findRemedies, machineLossChanges, type Remedy } from '@cluster/scheduler'
+import type { Action } from '../actions.ts'
+import type { Cluster } from '../cluster.ts'
+import type { Tone } from '../status.ts'
+import { countOf, shortUnitName } from '../text.ts'
+import { polledView } from '../view.ts'
+import { questionOfRemedy } from '../what-if-question.ts'
+
+/** A change that was tried on the planner, and its result. */
+type Trial = {
+  readonly title: string
+  readonly outcome: string
+  /** `ok` if nothing is lost by it. */
+  readonly tone: Tone
+  readonly action?: { readonly label: string; readonly action: Action } | undefined
+  /** The unit whose text must change. */
+  readonly edit?: string | undefined
+  /** The `q` of the What if screen. */
+  readonly preview: string
+}
+
+const triesPerKind = 6
+
+/** `remedies` is absent unless the unit should run and no machine fits; `forecast` then is. */
+export const unitRemediesView = polledView(1000, async ({ cluster }, { name }: { readonly name: string }) => {
+  const planner = cluster.planner()
+  if (!planner.isUnplaced(name)) return { remedies: undefined, forecast: forecastOf(cluster, name) }
+  const found = findRemedies(planner, name, { most: Number.POSITIVE_INFINITY, triesPerKind })
+  // The best of each kind comes first, because a large cluster offers the same change for many machines.
+  const best = found.filter((remedy) => found.find(({ kind }) => kind === remedy.kind) === remedy)
+  const remedies = [...new Set([...best, ...found])].map((remedy) => toTrial(cluster, name, remedy))
+  const distinct = [...new Map(remedies.map((remedy) => [remedy.title, remedy])).values()]
+  return { remedies: [...distinct, ...leaveDataTrial(cluster, name)], forecast: undefined }
+})
+
+function toTrial(cluster: Cluster, name: string, remedy: Remedy): Trial {
+  const { moves, newlyUnplaced } = remedy.outcome
+  const to = moves.find(({ unit }) => unit === name)?.to ?? cluster.planner().placeOf(name) ?? ''
+  const place = cluster.machines.has(to) ? cluster.label(to) : 'the new machine'
+  const moved = moves.filter(({ unit, from }) => unit !== name && from !== undefined).length
+  return {
+    ...describe(cluster, remedy),
+    outcome: `${shortUnitName(name)} starts on ${place}. ${costOf(moved, newlyUnplaced)}`,
+    tone: newlyUnplaced.length === 0 ? 'ok' : 'waiting',
+    preview: renderQuestions([questionOfRemedy(remedy, (id) => machineArgument(id, cluster.machines))]),
+  }
+}
+
+function costOf(moved: number, unplaced: readonly string[]): string {
+  const costs = [
+    moved > 0 && `${countOf(moved, 'other unit')} would move.`,
+    unplaced.length > 0 && `${joinTruncated(unplaced.map(shortUnitName), 3)} would have no machine.`,
+  ]
+  return costs.filter(Boolean).join(' ') || 'Nothing else moves.'
+}
+
+function describe({ label, withLabels }: Cluster, remedy: Remedy): Pick<Trial, 'title' | 'action' | 'edit'> {
+  const set = 'metadata' in remedy ? Object.entries(remedy.metadata) : []
+  const labels = set.map(([key, value]) => `${key}=${value}`).join(' ')
+  const drop = (line: string, edit: string) => ({ title: `Remove ${line} from ${shortUnitName(edit)}`, edit })
+  switch (remedy.kind) {
+    case 'uncordon':
+      return {
+        title: `Uncordon ${label(remedy.machine)}`,
+        action: { label: 'Uncordon', action: { kind: 'uncordon', machines: [remedy.machine] } },
+      }
+    case 'relabel':
+      return {
+        title: `Give ${label(remedy.machine)} the label${set.length === 1 ? '' : 's'} ${labels}`,
+        action: { label: 'Label', action: { kind: 'label', machine: remedy.machine, set, remove: [] } },
+      }
+    case 'start-peer':
+      return {
+        title: `Start ${shortUnitName(remedy.peer)}`,
+        action: { label: 'Start', action: { kind: 'start', units: [remedy.peer] } },
+      }
+    case 'drop-conflict':
+      return drop(`Conflicts=${remedy.globs.join(' ')}`, remedy.unit)
+    case 'drop-peer':
+      return drop(`MachineOf=${remedy.peer}`, remedy.unit)
+    case 'drop-machine-id':
+      return drop('MachineID=', remedy.unit)
+    case 'add-machine': {
+      const machine = remedy.machine === undefined ? 'Add a machine' : `Bring back ${withLabels(remedy.machine)}`
+      return { title: labels === '' ? machine : `${machine} with ${labels}` }
+    }
+    default:
+      return remedy satisfies never
+  }
+}
+
+function leaveDataTrial({ planner }: Cluster, name: string): readonly Trial[] {
+  const owner = planner().unitByName(name)?.constraints?.home?.unit ?? name
+  return leaveDataFix(planner(), name).map(({ moves, unplaced }) => ({
+    title: `Move ${shortUnitName(owner)} without its data`,
+    outcome: `${shortUnitName(name)} starts on another machine, and the data stays behind. ${costOf(moves, unplaced)}`,
+    tone: 'waiting',
+    action: { label: 'Move', action: { kind: 'move', unit: owner, leavesData: true } },
+    preview: renderQuestions([{ kind: 'move', args: [owner] }]),
+  }))
+}
+
+/** Where a placed unit would go if its machine were lost, or an inactive one if it were started. */
+function forecastOf(cluster: Cluster, name: string): Trial | undefined {
+  const planner = cluster.planner()
+  const [unit, from] = [planner.unitByName(name), cluster.units.get(name)?.machineId]
+  if (unit === undefined || unit.requirements.global) return undefined
+  const trial = (title: string, question: Question, changes: Parameters<typeof planner.attempt>[0]): Trial => {
+    const to = planner.attempt(changes).moves.find((move) => move.unit === name)?.to
+    const why = unit.constraints?.home === undefined ? 'no machine fits' : 'it stays with its data'
+    return {
+      title: `${title}, it ${to === undefined ? 'waits' : `goes to ${cluster.label(to)}`}`,
+      outcome: to === undefined ? `It would not run, because ${why}.` : 'Tried on the cluster as it is now.',
+      tone: to === undefined ? 'waiting' : 'ok',
+      preview: renderQuestions([question]),
+    }
+  }
+  if (unit.targetState === 'inactive') {
+    const started = { ...unit, targetState: 'launched' } as const
+    return trial('If it is started', { kind: 'start', args: [name] }, [{ kind: 'put-unit', unit: started }])
+  }
+  if (from === undefined || from !== unit.machine || !cluster.upMachines().has(from)) return undefined
+  const question = { kind: 'lose', args: [machineArgument(from, cluster.machines)] } as const
+  return trial(`If ${cluster.label(from)} is lost`, question, machineLossChanges([from]))
+}

@@ -1,0 +1,283 @@
+/** One unit as the stream has it: its state, its text and its relatives. Nothing here asks the planner. */
+import type { FleetUnit } from '@cluster/fleet-api/browser'
+import {
+  deriveUnitFailureReason,
+  findSimilarUnitNames,
+  groupBy,
+  isActiveOrChanging,
+  isGlobalUnit,
+  listTimers,
+  shellQuoted,
+  storedUnitSource,
+  type UnitHealthState,
+  unitHealthStates,
+} from '@cluster/fleet-ops'
+import { expandFleetSpecifiers, hashOptions, parseFleetName, shortHash, triggeredUnitName } from '@cluster/unit-file'
+import { type Cluster, compareNames } from '../cluster.ts'
+import { formatAge } from '../format-age.ts'
+import type { Status, UnitStatus } from '../status.ts'
+import { countOf, formatCount, shortUnitName } from '../text.ts'
+import { computedView } from '../view.ts'
+import type { Fact } from './overview.ts'
+
+/** A unit's text is cut after this many lines, and lists after this many entries. The worst entries come first. */
+const [linesMax, rowsMax, failuresMax] = [400, 12, 4]
+
+export const unitView = computedView((cluster, { name }: { readonly name: string }) => {
+  const unit = cluster.units.get(name)
+  const { template = '', isTemplate = false } = parseFleetName(name) ?? {}
+  const instances = template === '' ? undefined : instancesOf(cluster, template, name)
+  const status = cluster.unitStatus(name)
+  const argument = shellQuoted(shortUnitName(name))
+  const common = {
+    name,
+    title: shortUnitName(name),
+    command: `fleetctl why ${argument}`,
+    startCommand: `fleetctl start ${isTemplate ? shellQuoted(name.replace('@', '@1')) : argument}`,
+  }
+  if (status === undefined && !(isTemplate && instances !== undefined)) {
+    const similar = findSimilarUnitNames({ name, typed: name }, [...cluster.units.keys()]).slice(0, rowsMax)
+    return { ...common, kind: 'unknown' as const, similar }
+  }
+  const statuses = cluster.unitStatuses(name).toSorted((one, other) => rankOf(one) - rankOf(other))
+  const isGlobal = unit !== undefined && isGlobalUnit(name, unit.options)
+  const lines = unit === undefined ? [] : storedUnitSource(unit).text.trimEnd().split('\n')
+  const application = cluster.details.applications.find(({ groups }) =>
+    groups.some((group) => group.name === name || group.name === template),
+  )
+  const shown = isTemplate ? instances?.status : status
+  const damage = cluster.details.anomalies?.unreadableUnits.find((each) => each.name === name)?.problem
+  return {
+    ...common,
+    /** For each tab, the command that shows the same. */
+    commands: {
+      why: isTemplate ? `fleetctl list-units ${shellQuoted(name.replace('@', '@*'))}` : common.command,
+      log: `fleetctl journal -f ${argument}`,
+      events: `fleetctl events --follow ${argument}`,
+      revisions: application === undefined ? `fleetctl cat ${argument}` : `fleetctl history ${application.name}/`,
+    },
+    kind: isTemplate ? ('template' as const) : isGlobal ? ('global' as const) : ('scheduled' as const),
+    /** Completes `title` to a sentence. */
+    predicate:
+      isTemplate || status === undefined
+        ? `is a template with ${countOf(instances?.total ?? 0, 'instance')}`
+        : isGlobal && status.health !== 'inactive'
+          ? `runs on ${formatCount(statuses.filter(isHealthy).length)} of ${countOf(cluster.upMachines().size, 'machine')}`
+          : predicateOf(cluster, status),
+    status: shown && ({ tone: shown.tone, word: shown.word } satisfies Status),
+    age: isTemplate ? undefined : status && ageOf(cluster, status),
+    description: unit && settingsOf(unit, 'Description').at(-1),
+    documentation: unit === undefined ? [] : documentationOf(unit),
+    damage,
+    /** The stored text, which has no comments. Every line number on the screen counts in it. */
+    text: unit && {
+      hash: shortHash(hashOptions(unit.options)),
+      lines: lines.slice(0, linesMax),
+      omitted: Math.max(0, lines.length - linesMax),
+    },
+    failures: failuresOf(cluster, statuses, lines),
+    machine: isGlobal || status?.machineId === undefined ? undefined : machineRef(cluster, status.machineId),
+    /** Of a global unit, and of one that is on more machines than it should be. */
+    states: (isGlobal || statuses.length > 1) && !isTemplate ? statesOf(cluster, statuses) : undefined,
+    template: isTemplate || template === '' ? undefined : { name: template, title: shortUnitName(template) },
+    instances,
+    application: application?.name,
+    facts: unit && factsOf(cluster, unit, isGlobal ? undefined : status),
+    logMachines: unit === undefined ? [] : logMachinesOf(cluster, unit),
+    actions: actionsOf(cluster, unit, isTemplate ? undefined : status),
+  }
+})
+
+const rankOf = ({ health }: UnitStatus): number => unitHealthStates.indexOf(health)
+const isHealthy = ({ tone }: Status): boolean => tone === 'ok'
+const machineRef = ({ label }: Cluster, id: string) => ({ id, label: label(id) })
+
+const predicates: Readonly<Record<UnitHealthState, string>> = {
+  unreadable: 'cannot be read from the store',
+  failed: 'has failed',
+  restarting: 'keeps restarting',
+  'not-ready': 'is not ready',
+  stopped: 'does not run',
+  stray: 'should not run, and still does',
+  outdated: 'has an old text',
+  'not-loaded': 'is not loaded yet',
+  unknown: 'has no current report',
+  starting: 'is starting',
+  pulling: 'fetches its image or files',
+  waiting: 'waits',
+  running: 'runs',
+  finished: 'has finished',
+  skipped: 'was skipped',
+  loaded: 'is loaded and not started',
+  inactive: 'is not started',
+}
+
+function predicateOf({ label }: Cluster, { name, health, machineId }: UnitStatus): string {
+  if (machineId === undefined) return health === 'waiting' ? 'waits for a machine' : predicates[health]
+  return `${health === 'running' && name.endsWith('.timer') ? 'is scheduled' : predicates[health]} on ${label(machineId)}`
+}
+
+function ageOf({ units, nowMs }: Cluster, { name, state }: UnitStatus): string | undefined {
+  const sinceMs = state === undefined ? units.get(name)?.waitingSinceMs : state.sinceMs
+  return sinceMs === undefined ? undefined : formatAge(nowMs - sinceMs)
+}
+
+const settingsOf = ({ name, options }: FleetUnit, key: string): readonly string[] =>
+  options.flatMap((each) =>
+    each.section === 'Unit' && each.name === key ? expandFleetSpecifiers(name, each.value) : [],
+  )
+
+/** A deployer writes these, so only `https:` becomes a link. An empty assignment resets the list, as in systemd. */
+function documentationOf(unit: FleetUnit) {
+  const values = settingsOf(unit, 'Documentation')
+  const words = new Set(values.slice(values.lastIndexOf('') + 1).flatMap((value) => value.match(/\S+/g) ?? []))
+  return [...words].slice(0, rowsMax).map((text) => ({
+    text,
+    href: /^https:\/\//.test(text) && URL.canParse(text) ? new URL(text).href : undefined,
+  }))
+}
+
+function instancesOf(cluster: Cluster, template: string, current: string) {
+  const prefix = template.slice(0, template.indexOf('@') + 1)
+  const all = [...cluster.units.keys()]
+    .filter((name) => name.startsWith(prefix) && name !== template && parseFleetName(name)?.template === template)
+    .flatMap((name) => cluster.unitStatus(name) ?? [])
+  if (all.length === 0) return undefined
+  const byName = (one: UnitStatus, other: UnitStatus): number => compareNames(one.name, other.name)
+  const worstFirst = all.sort((one, other) => rankOf(one) - rankOf(other) || byName(one, other))
+  const kept = new Set([...all.filter(({ name }) => name === current), ...worstFirst.slice(0, rowsMax)])
+  return {
+    total: all.length,
+    summary: `${formatCount(all.filter(isHealthy).length)} of ${formatCount(all.length)} run`,
+    status: worstFirst.map(({ tone, word }): Status => ({ tone, word }))[0],
+    /** The filter of the Units list that shows all of them. */
+    filter: `${prefix}*`,
+    rows: [...kept]
+      .slice(0, rowsMax)
+      .sort(byName)
+      .map((each) => ({ ...rowOf(cluster, each), name: each.name, title: shortUnitName(each.name) })),
+  }
+}
+
+const rowOf = (cluster: Cluster, status: UnitStatus) => ({
+  tone: status.tone,
+  word: status.word,
+  machine: status.machineId === undefined ? undefined : machineRef(cluster, status.machineId),
+  age: ageOf(cluster, status),
+})
+
+function statesOf(cluster: Cluster, statuses: readonly UnitStatus[]) {
+  const placed = statuses.filter(({ machineId }) => machineId !== undefined)
+  const labelOf = ({ machineId = '' }: UnitStatus): string => cluster.label(machineId)
+  return {
+    summary: groupBy(placed, ({ word }) => word)
+      .map((group) => `${formatCount(group.length)} ${group[0].word.toLowerCase()}`)
+      .join(', '),
+    rows: placed
+      .sort((one, other) => rankOf(one) - rankOf(other) || compareNames(labelOf(one), labelOf(other)))
+      .slice(0, rowsMax)
+      .map((each) => rowOf(cluster, each)),
+    omitted: Math.max(0, placed.length - rowsMax),
+  }
+}
+
+const explainedStates: readonly UnitHealthState[] = [
+  'failed',
+  'restarting',
+  'not-ready',
+  'stopped',
+  'waiting',
+  'skipped',
+]
+
+/** What the agents report as wrong. Machines with the same reason share an entry. */
+function failuresOf(cluster: Cluster, statuses: readonly UnitStatus[], lines: readonly string[]) {
+  const reported = statuses.flatMap(({ health, tone, state }) =>
+    state !== undefined && (explainedStates.includes(health) || state.report?.fetch?.reason !== undefined)
+      ? { tone, machineId: state.machineId, reason: deriveUnitFailureReason(state) }
+      : [],
+  )
+  return groupBy(reported, ({ reason }) => JSON.stringify([reason.text, reason.line]))
+    .slice(0, failuresMax)
+    .map((group) => {
+      const { tone, reason } = group[0]
+      return {
+        tone,
+        text: cluster.withLabels(reason.text),
+        line: reason.line === undefined ? undefined : locateLine(reason.line, lines),
+        hint: reason.hint && !reason.text.includes(reason.hint) ? cluster.withLabels(reason.hint) : undefined,
+        logTail: reason.log ?? [],
+        machines: group.slice(0, rowsMax).map(({ machineId }) => machineRef(cluster, machineId)),
+        omitted: Math.max(0, group.length - rowsMax),
+      }
+    })
+}
+
+/** An agent numbers the text that it has, which may be an older one. `number` is absent if the line is not shown. */
+function locateLine(reported: string, lines: readonly string[]) {
+  const [, number, text = reported] = /^line (\d+): (.*)$/s.exec(reported) ?? []
+  const at = lines[Number(number) - 1] === text ? Number(number) - 1 : lines.indexOf(text)
+  return { number: at < 0 ? undefined : at + 1, text }
+}
+
+/** `partner` is the unit that a timer starts, or the timer that starts this unit. */
+function factsOf(cluster: Cluster, unit: FleetUnit, status: UnitStatus | undefined) {
+  const { units, states, nowMs } = cluster
+  const { ports = {}, restarts, health } = status?.state?.report ?? {}
+  const isTimer = unit.name.endsWith('.timer')
+  const timerUnit = isTimer
+    ? unit
+    : [...units.values()].find(
+        ({ name, options }) => name.endsWith('.timer') && triggeredUnitName(name, options) === unit.name,
+      )
+  const names =
+    timerUnit === undefined ? [] : [timerUnit.name, triggeredUnitName(timerUnit.name, timerUnit.options) ?? '']
+  const [timer] = listTimers(
+    timerUnit === undefined ? [] : [timerUnit],
+    names.flatMap((name) => states.get(name) ?? []),
+  )
+  const partner = names[isTimer ? 1 : 0]
+  const facts: readonly (Fact | false)[] = [
+    timer?.nextMs !== undefined && { term: 'Next run', text: `in ${formatAge(timer.nextMs - nowMs)}` },
+    timer?.lastMs !== undefined && {
+      term: 'Last run',
+      text: `${formatAge(nowMs - timer.lastMs)} ago${timer.result === undefined ? '' : `, ${timer.result}`}`,
+    },
+    health !== undefined && { term: 'Health check', text: health.status },
+    restarts !== undefined && { term: 'Restarts', text: formatCount(restarts) },
+    ...Object.entries(ports)
+      .slice(0, rowsMax)
+      .map(([name, port]) => ({ term: `Port ${name}`, text: String(port) })),
+  ]
+  return {
+    partner: partner === undefined ? undefined : { term: isTimer ? 'Starts' : 'Started by', name: partner },
+    rows: facts.filter((fact) => fact !== false),
+  }
+}
+
+/** The machines that are up and have a log of the unit. The first is the one to follow: the unit's own, once it is there. */
+function logMachinesOf(cluster: Cluster, { name, machineId, cameFrom }: FleetUnit) {
+  const states = (cluster.states.get(name) ?? []).toSorted((one, other) =>
+    compareNames(cluster.label(one.machineId), cluster.label(other.machineId)),
+  )
+  const own = states.filter((state) => state.machineId === machineId)
+  const ordered = [...own, ...states.filter((state) => machineId !== undefined && isActiveOrChanging(state)), ...states]
+  return [...new Set([...ordered.map((state) => state.machineId), machineId ?? '', cameFrom ?? ''])]
+    .filter((id) => cluster.upMachines().has(id))
+    .map((id) => machineRef(cluster, id))
+}
+
+/** The commands that make sense in this state. Whether the user may give them is not decided here. */
+function actionsOf({ details }: Cluster, unit: FleetUnit | undefined, status: UnitStatus | undefined) {
+  const isLaunched = unit?.targetState === 'launched'
+  const hasEnded = status?.health === 'stopped' || status?.health === 'finished' || status?.health === 'skipped'
+  const isSticky = details.homes?.homes.some((home) => home.unit === unit?.name) === true
+  return {
+    start: unit !== undefined && status !== undefined && (!isLaunched || hasEnded),
+    restart: isLaunched && status?.state !== undefined && !hasEnded,
+    move: status?.machineId !== undefined && status.isGlobal === false && !isSticky,
+    stop: isLaunched && status !== undefined,
+    edit: unit !== undefined,
+    destroy: unit !== undefined || status?.health === 'unreadable',
+  }
+}
