@@ -11,6 +11,15 @@ it('one machine: install, start a unit, remove, purge', async () => {
   expect(await lab.run('m1', ['systemctl', 'is-system-running'])).toBe('running\n')
   expect(await lab.run('m1', ['dpkg', '--status', 'cluster'])).toContain('dbus-system-bus')
 
+  const page = await guideLab.sh(
+    'm1',
+    `coproc { exec fleetctl console; }; read -r link <&"\${COPROC[0]}"
+    /usr/lib/cluster/node/bin/node -e 'fetch(process.argv[1]).then((page) => page.text()).then(console.log)' "$link"
+    kill "$COPROC_PID"`,
+  )
+  expect(page).toContain('csp-nonce')
+  expect(await lab.run('m1', ['grep', '^@fontsource', '/usr/share/doc/cluster/copyright'])).toContain('OFL-1.1')
+
   const setup = await lab.run('m1', ['cat', '/usr/lib/cluster/setup'])
   await lab.run('m1', ['apt-get', 'remove', '-y', 'cluster'])
   expect(await lab.run('m1', ['find', '/run/systemd/system', '-name', 'hello.service'])).toBe('')
