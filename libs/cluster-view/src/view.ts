@@ -56,6 +56,22 @@ export const slicedView = <Query, Value>(
 /** A sliced view lets other views and events have their turn this often. */
 const sliceMs = 20
 
+/** Lets a costly view rest after each round, for nine times as long as the round took, up to 10 s. */
+export const backgroundView = <Query, Value>(view: View<Query, Value>): View<Query, Value> =>
+  function (context, query) {
+    const { clock, signal } = context
+    async function* clusters(): AsyncGenerator<Cluster> {
+      for await (const cluster of context.clusters()) {
+        const startMs = clock.monotonicMs()
+        yield cluster
+        await clock.sleep(Math.min(restMsMax, 9 * (clock.monotonicMs() - startMs)), signal)
+      }
+    }
+    return view({ ...context, clusters }, query)
+  }
+
+const restMsMax = 10_000
+
 /** A view of something that the event stream does not carry. It asks fleetd every `intervalMs`. */
 export const polledView = <Query, Value>(
   intervalMs: number,

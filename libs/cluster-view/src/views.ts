@@ -1,5 +1,5 @@
 /** All views by name. A subscriber gets the types of queries and values from this table. */
-import { lazyView, type View } from './view.ts'
+import { backgroundView, lazyView, type View } from './view.ts'
 import { activityView, identityView } from './views/actions.ts'
 import { eventsView } from './views/events.ts'
 import { lossesView } from './views/losses.ts'
@@ -27,7 +27,7 @@ export const views = {
 
   // What if, and actions
   whatIf: lazyView(async () => (await import('./views/what-if.ts')).whatIfView),
-  losses: lossesView,
+  losses: backgroundView(lossesView),
   questionOptions: lazyView(async () => (await import('./views/question-options.ts')).questionOptionsView),
   identity: identityView,
   activity: activityView,

@@ -13,6 +13,7 @@ import {
 } from '@cluster/fleet-ops'
 import { type Cluster, compareNames } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
+import { storeEffect } from '../loss-effects.ts'
 import { machineStatus, type Status, type Tone, type UnitStatus } from '../status.ts'
 import { capitalize, countOf, shortUnitName } from '../text.ts'
 import type { View } from '../view.ts'
@@ -44,7 +45,7 @@ export type MachineValue =
       /** Its problems in `fleetctl status`, each with the remedy. */
       readonly notices: readonly Notice[]
       /** Present while it is draining or drained. `moved` has the units that left while this view was open. */
-      readonly drain: (Notice & { readonly moved: readonly MachineUnit[]; readonly left: number }) | undefined
+      readonly drain: (Notice & { readonly moved: readonly MachineUnit[] }) | undefined
       readonly units: readonly MachineUnit[]
       readonly globals: readonly MachineUnit[]
       /** How many units are not listed. Healthy ones are left out first. */
@@ -89,10 +90,11 @@ function describeMachine(cluster: Cluster, machine: FleetKnownMachine, drain: Dr
   const { id } = machine
   const [label, argument] = [cluster.label(id), machineArgument(id, cluster.machines)]
   const placed = cluster.unitsOn(id).flatMap(({ name }) => cluster.unitStatus(name) ?? [])
+  const isHere = ({ machineId }: { readonly machineId?: string }): boolean => machineId === id
   // Global units, and units that have yet to stop here, are not placed on the machine.
   const others = [...cluster.units.values()]
-    .filter(({ name, machineId }) => !machineId || (machineId !== id && (cluster.states.get(name)?.length ?? 0) > 0))
-    .flatMap(({ name }) => cluster.unitStatuses(name).filter(({ machineId }) => machineId === id))
+    .filter(({ name, machineId }) => !machineId || (machineId !== id && cluster.states.get(name)?.some(isHere)))
+    .flatMap(({ name }) => cluster.unitStatuses(name).filter(isHere))
     .sort((one, other) => compareNames(one.name, other.name))
   const all = [...placed, ...others]
   const isHealthy = ({ tone }: Status): boolean => tone === 'ok' || tone === 'idle'
@@ -190,11 +192,13 @@ function describeDrain(cluster: Cluster, { id }: FleetKnownMachine, { before, le
   const left = new Set([...leaving, ...stopping]).size
   const stay = `${countOf(staying.length, 'unit')} cannot move, and would stop with this machine.`
   const unwell = moved.filter(({ tone }) => tone !== 'ok' && tone !== 'idle').length
-  const notice = (tone: Tone, ...lines: string[]) => ({ tone, lines, moved, left })
+  const notice = (tone: Tone, ...lines: string[]) => ({ tone, lines, moved })
   if (left > 0)
     return notice('progress', `${countOf(left, 'unit')} still to move`, ...(staying.length > 0 ? [stay] : []))
   if (staying.length > 0) return notice('waiting', 'The drain cannot finish', stay)
-  if (unwell > 0) return notice('progress', 'All scheduled units have left', `${unwell} of them not running yet.`)
+  if (unwell > 0) return notice('progress', 'All scheduled units have left', `Not running yet: ${unwell} of them.`)
+  const store = storeEffect(cluster, [id])
+  if (store?.tone === 'failed') return notice('waiting', 'Its units have left, but the store needs it', store.text)
   return notice('ok', 'All scheduled units have left', 'The machine is ready for maintenance. Uncordon it afterwards.')
 }
 
@@ -216,7 +220,6 @@ function factsOf(cluster: Cluster, machine: FleetKnownMachine): readonly Fact[] 
     { term: 'Too old for', text: unsupportedKeys.join(', '), tone: 'waiting' },
     { term: 'Certificate', text: 'none', ...validity },
     { term: 'Joined', text: certificate?.joinedAt?.slice(0, 10) ?? '' },
-    { term: 'ID', text: id },
   ]
   return facts.filter(({ text }) => text !== '')
 }

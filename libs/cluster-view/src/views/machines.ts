@@ -50,12 +50,15 @@ const stateOrder: readonly FleetKnownMachine['state'][] = [
 export const machinesView = listView((cluster, { filter = '', sort = 'name', selected = [] }: MachinesQuery) => {
   const { machines, label } = cluster
   const all = [...machines.values()]
+  const certified = new Map(cluster.details.certificates.map(({ machineId, role }) => [machineId, role]))
+  // A machine reports its own role. Its certificate proves it.
+  const roleOf = ({ id, role }: FleetKnownMachine): string => certified.get(id) ?? role ?? ''
   const matches = compileFilter<FleetKnownMachine>(filter, {
     names: ({ id, hostName = '', primaryIp }) => [label(id), hostName, primaryIp],
     fields: {
       state: ({ state }) => [state],
       id: ({ id }) => [id, id.slice(0, 8)],
-      role: ({ role = '' }) => [role],
+      role: (machine) => [roleOf(machine)],
       version: ({ version = '' }) => [version],
       unit: ({ id }) => cluster.unitsOn(id).flatMap(({ name }) => [name, shortUnitName(name)]),
     },
@@ -77,14 +80,14 @@ export const machinesView = listView((cluster, { filter = '', sort = 'name', sel
     keys,
     row(id) {
       const machine = machines.get(id)
-      return machine && toRow(cluster, machine)
+      return machine && toRow(cluster, machine, roleOf(machine))
     },
     summary: {
       headline: headlineOf(all, filter.trim() === '' ? undefined : keys.length),
-      /** The states that occur, each with the filter that shows it. */
+      /** The states other than "up" that occur, each with the filter that shows it. */
       states: stateOrder.flatMap((state) => {
         const [first, ...others] = states.get(state) ?? []
-        if (first === undefined) return []
+        if (first === undefined || state === 'up') return []
         const { tone, word } = machineStatus(first)
         return { tone, word: `${formatCount(others.length + 1)} ${word.toLowerCase()}`, filter: `state:${state}` }
       }),
@@ -127,8 +130,8 @@ export function stateAge({ nowMs }: Cluster, { downSinceMs, cordonedAtMs }: Flee
   return sinceMs === undefined ? undefined : formatAge(nowMs - sinceMs)
 }
 
-function toRow(cluster: Cluster, machine: FleetKnownMachine): MachineRow {
-  const { id, metadata, primaryIp, role = '', version = '' } = machine
+function toRow(cluster: Cluster, machine: FleetKnownMachine, role: string): MachineRow {
+  const { id, metadata, primaryIp, version = '' } = machine
   const units = cluster.unitsOn(id)
   const statuses = units.flatMap(({ name }) => cluster.unitStatus(name) ?? [])
   const [worst] = (['failed', 'waiting', 'progress'] as const).flatMap(

@@ -3,6 +3,7 @@ import { type ClusterProblem, joinTruncated } from '@cluster/fleet-ops'
 import { explain, findRemedies, remedyText } from '@cluster/scheduler'
 import { type Cluster, compareNames } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
+import { plannerWithBrake } from '../loss-effects.ts'
 import type { Tone } from '../status.ts'
 import { capitalize, countOf, formatCount } from '../text.ts'
 import { slicedView } from '../view.ts'
@@ -25,15 +26,14 @@ export type Overview = {
   readonly facts: readonly Fact[]
 }
 
-const rowsMax = 50
 /** An explanation checks every machine, so a larger cluster gets fewer, and no remedies. */
 const smallClusterMax = 60
 
 /** `limit` bounds the rows. The reasons of waiting units come last, because the first one has to wait for the planner. */
-export const overviewView = slicedView(function* (cluster, { limit }: { readonly limit: number }) {
+export function* computeOverview(cluster: Cluster, { limit }: { readonly limit: number }): Generator<Overview> {
   const all = listAttention(cluster)
   // A button that reveals one row would take as much room as that row.
-  const rows = all.slice(0, Math.min(all.length === limit + 1 ? all.length : limit, rowsMax)).map((row) => row())
+  const rows = all.slice(0, all.length === limit + 1 ? all.length : limit).map((row) => row())
   const headline = headlineOf(cluster)
   const overview = (): Overview => ({
     headline: capitalize(headline),
@@ -48,7 +48,7 @@ export const overviewView = slicedView(function* (cluster, { limit }: { readonly
   yield overview()
   const isSmall = cluster.machines.size <= smallClusterMax
   const unplaced = rows.filter((row) => row.unplaced !== undefined).slice(0, isSmall ? 8 : 2)
-  const planner = unplaced.length > 0 ? cluster.planner() : undefined
+  const planner = unplaced.length > 0 ? plannerWithBrake(cluster) : undefined
   for (const row of unplaced) {
     const unit = row.unplaced ?? ''
     if (planner?.isUnplaced(unit) !== true) continue
@@ -61,7 +61,9 @@ export const overviewView = slicedView(function* (cluster, { limit }: { readonly
     rows[rows.indexOf(row)] = { ...row, text: cluster.withLabels(text) }
     yield overview()
   }
-})
+}
+
+export const overviewView = slicedView(computeOverview)
 
 const numberWords = ['no', 'one', 'two', 'three', 'four', 'five', 'six', 'seven', 'eight', 'nine']
 

@@ -27,7 +27,7 @@ function Machine({ machine }: { readonly machine: string }) {
         {value && <Headline detail={value.message}>This machine is not in the cluster</Headline>}
       </Page>
     )
-  const { id, label, status, notices, drain, units, globals, omitted } = value
+  const { label, status, notices, drain, units, globals, omitted } = value
   return (
     <Page
       title={label}
@@ -36,6 +36,7 @@ function Machine({ machine }: { readonly machine: string }) {
       error={error}
       actions={<MachineActionButtons actions={value.actions} />}
       aside={<Aside value={value} />}
+      asideWidth={330}
     >
       <Headline tag={<StatusTag {...status} />} detail={value.detail}>
         {value.headline}
@@ -62,7 +63,7 @@ function Machine({ machine }: { readonly machine: string }) {
           Show all, with {omitted.toLocaleString('en')} more
         </Link>
       )}
-      {value.isUp && <Loss key={id} question={value.lossQuestion} />}
+      {value.isUp && <Loss question={value.lossQuestion} />}
     </Page>
   )
 }
@@ -128,9 +129,10 @@ function Loss({ question }: { readonly question: string }) {
 const Aside = ({ value: { id, label, facts, metadata } }: { readonly value: Found }) => (
   <>
     <SectionHead title="Details" />
-    <div className="machine-facts">
-      <Facts facts={facts} />
-    </div>
+    <Facts facts={facts} />
+    <p className="machine-id faint">
+      ID<code>{id}</code>
+    </p>
     <hr className="rule" />
     <SectionHead title="Metadata" />
     <MetadataEditor machine={id} metadata={metadata} />
