@@ -57,8 +57,9 @@ export const slicedView = <Query, Value>(
 const sliceMs = 20
 
 /** Lets a costly view rest after each round, for nine times as long as the round took, up to 10 s. */
-export const backgroundView = <Query, Value>(view: View<Query, Value>): View<Query, Value> =>
-  function (context, query) {
+export const backgroundView =
+  <Query, Value>(view: View<Query, Value>): View<Query, Value> =>
+  (context, query) => {
     const { clock, signal } = context
     async function* clusters(): AsyncGenerator<Cluster> {
       for await (const cluster of context.clusters()) {

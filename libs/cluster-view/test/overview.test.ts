@@ -118,7 +118,15 @@ function syntheticCluster(count: number, unitsEach: number, lost: readonly numbe
       units: new Map(units.map((unit) => [unit.name, unit])),
       states: new Map(),
       machines: new Map(all.map((machine) => [machine.id, machine])),
-      details: { ...details, policy: defaultPolicy, brakePolicy: 'off', unconfirmedMachines: [], unanswered: [], certificates: [], applications: [] },
+      details: {
+        ...details,
+        policy: defaultPolicy,
+        brakePolicy: 'off',
+        unconfirmedMachines: [],
+        unanswered: [],
+        certificates: [],
+        applications: [],
+      },
     },
     300_000,
   )

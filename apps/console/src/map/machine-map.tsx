@@ -2,12 +2,13 @@
 import './map.css'
 import type { MachineMap as MachineMapValue, MapCard, MapGroup, MapUnit } from '@cluster/cluster-view'
 import { Link } from '@tanstack/react-router'
-import type { CSSProperties } from 'react'
+import { type CSSProperties, memo } from 'react'
 import { Icon } from '../ui/icon.tsx'
 import { Segmented } from '../ui/segmented.tsx'
 import { MarkIcon, Squares } from './squares.tsx'
 
 export function MachineMap({ map }: { readonly map: MachineMapValue }) {
+  const count = map.groups.reduce((sum, { machines }) => sum + machines.length, 0)
   return (
     <div className="map" data-prediction={map.isPrediction || undefined}>
       {map.kind === 'cards' ? (
@@ -23,7 +24,7 @@ export function MachineMap({ map }: { readonly map: MachineMapValue }) {
                   </Link>
                   <span className="map-badge end">{group.detail}</span>
                 </div>
-                <Squares group={group} />
+                <Squares group={group} pitchMin={count > 300 ? 15 : 24} />
               </div>
             ))}
           </div>
@@ -102,7 +103,7 @@ function Card({ card: { id, label, mark, isNew, badge, metadata, units, omitted 
       <p className="truncate">{metadata}</p>
       <div className="chips">
         {units.map((unit) => (
-          <UnitChip key={unit.name} unit={unit} />
+          <UnitChip key={unit.name} {...unit} />
         ))}
         {omitted > 0 && <span className="map-more">and {omitted} more</span>}
         {units.length === 0 && <span className="map-more">No units</span>}
@@ -111,7 +112,8 @@ function Card({ card: { id, label, mark, isNew, badge, metadata, units, omitted 
   )
 }
 
-function UnitChip({ unit: { name, text, tone, word, change, to } }: { readonly unit: MapUnit }) {
+/** Memoized, because a map has hundreds of these links and a change concerns few of them. */
+const UnitChip = memo(({ name, text, tone, word, change, to }: MapUnit) => {
   const description = `${text}${to === undefined ? '' : ` → ${to}`}: ${word}`
   return (
     <Link
@@ -128,4 +130,4 @@ function UnitChip({ unit: { name, text, tone, word, change, to } }: { readonly u
       {to !== undefined && <span> → {to}</span>}
     </Link>
   )
-}
+})

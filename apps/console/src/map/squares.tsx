@@ -18,7 +18,6 @@ const marks: Readonly<Record<MapMark, readonly [path: string, colour: string]>> 
   gains: [`${square}M5.2 2.5h1.6v2.7h2.7v1.6H6.8v2.7H5.2V6.8H2.5V5.2h2.7z`, '--solid'],
 }
 
-const pitchMin = 15
 const gap = 3
 
 export const MarkIcon = ({ mark }: { readonly mark: MapMark }) => (
@@ -27,7 +26,10 @@ export const MarkIcon = ({ mark }: { readonly mark: MapMark }) => (
   </svg>
 )
 
-export function Squares({ group: { title, detail, machines } }: { readonly group: MapGroup<MapSquare> }) {
+/** `pitchMin` is the least distance in pixels from one square to the next. */
+type SquaresProps = { readonly group: MapGroup<MapSquare>; readonly pitchMin: number }
+
+export function Squares({ group: { title, detail, machines }, pitchMin }: SquaresProps) {
   const canvas = useRef<HTMLCanvasElement>(null)
   const navigate = useNavigate()
   const [width, setWidth] = useState(0)

@@ -24,7 +24,7 @@ export type AttentionRow = {
   readonly key: string
   readonly tone: Tone
   readonly subject: string
-  /** A list of the row's units, if it has several. */
+  /** The list of the row's units, if it has several. */
   readonly subjectLink?: Destination | undefined
   readonly text: string
   /** Reasons, and a remedy that no screen offers. */
@@ -98,16 +98,25 @@ export function listAttention(cluster: Cluster): readonly (() => AttentionRow)[]
 export const updatesOf = ({ details }: Cluster): readonly ApplicationStatus[] =>
   details.applications.filter(({ state, isStuck }) => !isStuck && ['rolling', 'paused', 'rolling-back'].includes(state))
 
-/** The state of the machine, if the problem says no more than that it is lost, shut down, cordoned or draining. */
+const plainMessages = [
+  ['lost', 'machine ID is away'],
+  ['shut-down', 'machine ID is shut down'],
+  ['shutting-down', 'ID is shutting down'],
+  ['cordoned', 'ID is cordoned'],
+  ['draining', 'ID is draining'],
+] as const
+
+/** The state of the machine, if the problem says no more than that. */
 export function plainMachineState({ machines }: Cluster, { about = '', message }: ClusterProblem) {
   const machine = machines.get(about)
-  return / is (away|shut down|cordoned|draining)$/.test(message) ? machine?.state : undefined
+  const state = machine && plainMessages.find(([, text]) => text.replace('ID', about) === message)?.[0]
+  return state === 'draining' && machine?.state === 'drained' ? machine.state : state
 }
 
 function toneOf(cluster: Cluster, problem: ClusterProblem): Tone {
   const state = plainMachineState(cluster, problem)
   if (state === undefined || state === 'lost') return problemTraits[problem.kind][1]
-  return state === 'draining' ? 'progress' : 'idle'
+  return state === 'draining' || state === 'shutting-down' ? 'progress' : 'idle'
 }
 
 /** A problem's message without what differs between equal causes: the names of its unit and of its machine. */
@@ -183,16 +192,19 @@ function unitParts(cluster: Cluster, problems: Problems): Partial<AttentionRow> 
       .flatMap(({ tone, state }) => (tone === 'ok' ? [] : (state?.sinceMs ?? cluster.units.get(unit)?.waitingSinceMs))),
   )
   const hasLog = ['failed', 'restarting', 'not-ready'].includes(first.kind)
+  // Problems with data and with damaged units need commands that no screen offers.
+  const hasOwnRemedy = first.kind === 'unreadable' || first.kind === 'data' || (first.reasons ?? []).length > 0
   const isBraked = isUnplaced(first) && isHeld(cluster, name)
   const common = {
     subject: names.length === 1 ? shortUnitName(name) : family ? shortUnitName(family) : countOf(names.length, 'unit'),
-    details: [],
+    ...(hasOwnRemedy ? {} : { details: [] }),
     age: ageOf(cluster, times),
     next: { text: hasLog ? 'Show log' : 'Why?', to: { screen: 'unit', name, tab: hasLog ? 'log' : undefined } },
     unplaced: isUnplaced(first) && !isBraked ? name : undefined,
   } as const
   if (isBraked && names.length === 1) return { ...common, text: 'The brake keeps it on its lost machine' }
-  if (problems.length === 1) return { ...common, text: sentence(cluster, first.message.replace(`${name} `, '')) }
+  const predicate = first.message.startsWith(`${name} `) ? first.message.slice(name.length + 1) : first.message
+  if (problems.length === 1) return { ...common, text: sentence(cluster, predicate) }
 
   const total =
     names.length === 1
@@ -213,12 +225,12 @@ function unitParts(cluster: Cluster, problems: Problems): Partial<AttentionRow> 
 }
 
 const machineStateTexts = {
-  lost: ['Lost', 'It has stopped reporting to the cluster'],
-  'shut-down': ['Shut down', 'It left the cluster in an orderly way'],
-  cordoned: ['Cordoned', 'It gets no new units'],
-  draining: ['Draining', 'Its units move to other machines'],
-  drained: ['Drained', 'It gets no units until it is uncordoned'],
-  'shutting-down': ['Shutting down', 'It gets no new units'],
+  lost: ['Lost', 'it has stopped reporting to the cluster'],
+  'shut-down': ['Shut down', 'it left the cluster in an orderly way'],
+  cordoned: ['Cordoned', 'it gets no new units'],
+  draining: ['Draining', 'its units move to other machines'],
+  drained: ['Drained', 'it gets no units until it is uncordoned'],
+  'shutting-down': ['Shutting down', 'it gets no new units'],
 } as const
 
 function machineParts(cluster: Cluster, problems: Problems): Partial<AttentionRow> {
@@ -227,15 +239,15 @@ function machineParts(cluster: Cluster, problems: Problems): Partial<AttentionRo
   const machines = problems.flatMap(({ about = '' }) => cluster.machines.get(about) ?? [])
   const labels = problems.map(({ about = '' }) => cluster.label(about)).sort(compareNames)
   const state = plainMachineState(cluster, first)
-  const [word, meaning] = state === undefined || state === 'up' ? [] : machineStateTexts[state]
+  const [word, meaning] = state === undefined ? [] : machineStateTexts[state]
   const times = machines.map(({ downSinceMs, cordonedAtMs }) => downSinceMs ?? cordonedAtMs)
   const common = word === undefined ? {} : { details: [], age: ageOf(cluster, times) }
   const isKnown = cluster.machines.has(id)
   if (problems.length === 1) {
-    const by = first.kind === 'machine' && machines[0]?.cordonedBy ? ` by ${machines[0].cordonedBy}` : ''
+    const by = first.next.includes('uncordon') && machines[0]?.cordonedBy ? ` by ${machines[0].cordonedBy}` : ''
     return {
       ...common,
-      ...(word && { text: `${word}${by}. ${meaning}` }),
+      ...(word && { text: `${word}${by}: ${meaning}` }),
       subject: cluster.label(id),
       next: isKnown ? { text: 'Show', to: { screen: 'machine', id } } : undefined,
     }

@@ -17,7 +17,7 @@ import { storeEffect } from '../loss-effects.ts'
 import { machineStatus, type Status, type Tone, type UnitStatus } from '../status.ts'
 import { capitalize, countOf, shortUnitName } from '../text.ts'
 import type { View } from '../view.ts'
-import { plainMachineState, problemTraits, sentence } from './attention.ts'
+import { problemTraits, sentence } from './attention.ts'
 import { isStoreMember } from './machine-map.ts'
 import { actionsFor, type MachineActions, stateAge } from './machines.ts'
 import { describeValidity, type Fact } from './overview.ts'
@@ -153,7 +153,7 @@ const noticesOf = (cluster: Cluster, id: string): readonly Notice[] =>
   cluster
     .status()
     // The headline tells of a cordon, and the button that ends it is beside it.
-    .problems.filter((each) => each.about === id && (each.kind === 'away' || !plainMachineState(cluster, each)))
+    .problems.filter(({ about, next }) => about === id && !next.startsWith('fleetctl uncordon'))
     .map(({ kind, message, reasons = [], next }) => ({
       tone: problemTraits[kind][1],
       lines: [message, ...reasons, next.startsWith('fleetctl') ? `next: ${next}` : next].map((line) =>

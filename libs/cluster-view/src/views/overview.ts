@@ -106,7 +106,7 @@ function headlineOf(cluster: Cluster): string {
     ...clause(count('shut-down'), 'machine', 'is shut down', 'are shut down'),
     ...clause(count('drained'), 'machine', 'is drained', 'are drained'),
     ...clause(count('cordoned'), 'machine', 'is cordoned', 'are cordoned'),
-    ...clause(count('starting'), 'unit', 'is not up to date', 'are not up to date'),
+    ...clause(count('starting'), 'unit', 'is not ready yet', 'are not ready yet'),
   ]
   const clauses = (urgent.length > 0 ? urgent : planned).slice(0, 2)
   if (clauses.length > 0) return clauses.join(', and ')
