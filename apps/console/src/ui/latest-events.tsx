@@ -3,15 +3,15 @@ import { useView } from '../data/hooks.ts'
 import { EventList } from './event-list.tsx'
 import { SectionHead } from './page.tsx'
 
-type LatestEventsProps = { readonly machine?: { readonly id: string; readonly label: string } }
+type LatestEventsProps = { readonly machine?: string }
 
-/** The newest events of the cluster or of one machine, for a side panel. */
+/** The newest events of the cluster or of the machine with this ID, for a side panel. */
 export function LatestEvents({ machine }: LatestEventsProps) {
-  const { value, error } = useView('events', { machine: machine?.id, limit: machine ? 5 : 8 })
+  const { value, error } = useView('events', { machine, limit: machine ? 5 : 8 })
   return (
     <>
       <SectionHead title="Events">
-        <Link to="/events" search={{ machine: machine?.id }} className="link" aria-label="All events">
+        <Link to="/events" search={{ machine }} className="link" aria-label="All events">
           All
         </Link>
       </SectionHead>

@@ -126,7 +126,7 @@ function Loss({ question }: { readonly question: string }) {
   )
 }
 
-const Aside = ({ value: { id, label, facts, metadata } }: { readonly value: Found }) => (
+const Aside = ({ value: { id, facts, metadata } }: { readonly value: Found }) => (
   <>
     <SectionHead title="Details" />
     <Facts facts={facts} />
@@ -137,6 +137,6 @@ const Aside = ({ value: { id, label, facts, metadata } }: { readonly value: Foun
     <SectionHead title="Metadata" />
     <MetadataEditor machine={id} metadata={metadata} />
     <hr className="rule" />
-    <LatestEvents machine={{ id, label }} />
+    <LatestEvents machine={id} />
   </>
 )
