@@ -32,7 +32,7 @@ export default defineConfig(
   commandFiles({ fleetctl: 'src/main.ts' }, [
     ...commands,
     ...rarelyNeeded,
-    lazyFiles.eventParser,
+    lazyFiles.watch,
     lazyFiles.lazyRoutes,
     lazyFiles.tls,
     lazyFiles.age,

@@ -50,8 +50,8 @@ type Entries = Readonly<Record<string, string>>
 export const lazyFiles = {
   /** `@peculiar/x509` and all of node-forge: they issue certificates and decrypt keys. */
   pki: ['../../libs/pki/src/x509-generators.ts', '../../libs/pki/src/password-encryption.ts'],
-  /** The parser of server-sent events, which only a watch of fleet's API needs. */
-  eventParser: '../../libs/fleet-api/src/event-parser.ts',
+  /** The watch of fleet's API, with the parser of server-sent events. */
+  watch: '../../libs/fleet-api/src/watch.ts',
   /** The routes of applications, events and administration. */
   lazyRoutes: '../../libs/fleet-api/src/lazy-routes.ts',
   /** The age library, which encrypts backups. */

@@ -7,7 +7,7 @@ import { findPublicIp, isSystemdRestartingService, isSystemdShuttingDown } from 
 import { createFleet, type Fleet, type StoreMembers } from '@cluster/fleet'
 import { withConsole } from '@cluster/fleet-api/console'
 import { createFileSetDirectory } from '@cluster/fs'
-import { defaultCrlFileForCa, readReloadableTlsFiles } from '@cluster/http'
+import { defaultCrlFileForCa, readReloadableTlsFiles, withGzip } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'
 import type { StoreDump, StoreMembersApi } from '@cluster/kv-server'
@@ -88,6 +88,7 @@ export async function composeFleetd(
     machine: { id, bootId, hostId, ...(await readMachineDetails(config)) },
     version,
     config: {
+      clusterName: config.clusterName,
       prefix: config.etcdKeyPrefix,
       agentTtlSeconds: config.agentTtl / 1000,
       engineIntervalMs: config.engineReconcileInterval * 1000,
@@ -128,7 +129,7 @@ export async function composeFleetd(
   })
   // Require client certificates only with an explicit `api_cafile`: users without one send a token or a password.
   const clientAuth = given.apiCafile === '' ? 'optional' : 'required'
-  const api = withConsole(fleet.api, chooseConsoleSite(config, { isAgent, programFolder }))
+  const api = withConsole(withGzip(fleet.api), chooseConsoleSite(config, { isAgent, programFolder }))
   await serveApi(api, listeners, { ...config, clientAuth }, wiring)
   trust?.serveApi(api)
   const overlayOptions = { kv, isAgent, storeAddresses: store.addresses, programFolder, log, meter: metrics.meter }

@@ -93,6 +93,11 @@ const options = {
     help: 'name of this machine; default: its host name',
     validate: (name) => (/^[\w.-]*$/.test(name) ? undefined : 'expected letters, digits, dots and dashes'),
   }),
+  clusterName: stringFlag({
+    help: 'name of the cluster in the console, the same on each member; default: the domain of the host name, else fleet',
+    validate: (name) =>
+      /^[\w.-]{0,63}$/.test(name) ? undefined : 'expected up to 63 letters, digits, dots and dashes',
+  }),
   stateDir: pathFlag({
     help: 'directory with an ID of this machine, used instead of /etc/machine-id; default: none, or /var/lib/fleet if there is no /etc/machine-id',
   }),

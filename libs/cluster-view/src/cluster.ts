@@ -26,7 +26,7 @@ export type ClusterDetails = Omit<ClusterFacts, 'nowMs' | 'machines' | 'knownMac
   /** The version of that fleetd. */
   readonly version: string | undefined
   /** The version of the leader's fleetd. If it differs from `version`, the engine may decide differently. */
-  readonly leaderVersion: string | undefined
+  readonly leaderVersion?: string | undefined
   readonly policy: Policy
   readonly brakePolicy: RescheduleBrakePolicy | 'off'
   /** The IDs of machines that are missing and whose loss is not confirmed yet. The engine leaves their units alone. */

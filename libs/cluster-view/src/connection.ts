@@ -4,9 +4,14 @@ export type Connection =
   /** No complete snapshot has arrived yet. */
   | { readonly kind: 'loading' }
   | { readonly kind: 'live' }
+  /** The session is paused, or has resumed and has not caught up yet. */
+  | { readonly kind: 'paused' }
   | {
-      /** `store-away`: fleetd answers and cannot read its store. `refused`: fleetd or the proxy rejects the caller. */
-      readonly kind: 'store-away' | 'disconnected' | 'refused'
+      /**
+       * `store-away`: fleetd answers and cannot read its store. `refused`: fleetd or the proxy rejects the caller.
+       * `unsupported`: this fleetd cannot feed a replica.
+       */
+      readonly kind: 'store-away' | 'disconnected' | 'refused' | 'unsupported'
       /** What is wrong, and the remedy, one line each. */
       readonly lines: readonly string[]
       /** When the replica was last known to be current, by the session's clock. Absent if it never was. */

@@ -1,54 +1,156 @@
-/** Turns the events of `GET watch` into read models. A batch counts only when it is complete, at its `synced`. */
-import type { FleetEvent, FleetKnownMachine, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
-import type { ClusterData, ClusterDetails } from './cluster.ts'
+/** Turns the events of a watch with details into read models. A batch counts only when it is complete, at its `synced`. */
+import type {
+  ApplicationMember,
+  ApplicationStatus,
+  FleetEvent,
+  FleetKnownMachine,
+  FleetUnit,
+  FleetUnitState,
+} from '@cluster/fleet-api/browser'
+import { getOrCreate } from '@cluster/prelude'
+import { type ClusterData, type ClusterDetails, compareNames } from './cluster.ts'
 
 export type Replica = {
   /** Takes one event. Events about unknown names are no error. */
   readonly take: (event: FleetEvent) => void
-  readonly setDetails: (details: ClusterDetails, machines: readonly FleetKnownMachine[]) => void
-  /** The data as of the last `synced`; `undefined` before the first. The same object until something changes. */
+  /** Drops the events since the last `synced`. Call it before a new watch, which sends them again. */
+  readonly dropBatch: () => void
+  /**
+   * The data as of the last `synced`; `undefined` before the first, and if the watch has no details. The same object
+   * until something changes, and then its unchanged parts are still the same objects.
+   */
   readonly data: () => ClusterData | undefined
 }
 
 export function createReplica(): Replica {
-  let units = new Map<string, FleetUnit>()
-  let states = new Map<string, readonly FleetUnitState[]>()
-  let rest: Pick<ClusterData, 'details' | 'machines'> | undefined
+  let store = createStore()
   let batch: FleetEvent[] = []
-  let hasSynced = false
+  const dropBatch = (): void => {
+    batch = []
+  }
+  return {
+    take(event) {
+      if (event.kind === 'disconnected' || event.kind === 'store-away') dropBatch()
+      else if (event.kind !== 'synced') batch.push(event)
+      else {
+        for (const each of batch.splice(0)) {
+          if (each.kind === 'reset') store = createStore()
+          else store.apply(each)
+        }
+      }
+    },
+    dropBatch,
+    data: () => store.data(),
+  }
+}
+
+/** The data since a `reset`. */
+function createStore() {
+  const units = createCopiedMap<FleetUnit>()
+  const states = createCopiedMap<readonly FleetUnitState[]>()
+  const machines = createCopiedMap<FleetKnownMachine>()
+  const applications = createApplications()
+  let summary: Extract<FleetEvent, { readonly kind: 'cluster' }>['cluster'] | undefined
+  let parts: Pick<ClusterDetails, 'homes' | 'steps' | 'store' | 'certificates'> = { store: undefined, certificates: [] }
+  let details: ClusterDetails | undefined
   let data: ClusterData | undefined
 
   const setState = (name: string, machineId: string, state?: FleetUnitState): void => {
     const others = (states.get(name) ?? []).filter((each) => each.machineId !== machineId)
-    if (state === undefined && others.length === 0) states.delete(name)
-    else states.set(name, state === undefined ? others : [...others, state])
+    states.set(name, state !== undefined ? [...others, state] : others.length > 0 ? others : undefined)
   }
-  const apply = (event: FleetEvent): void => {
-    if (event.kind === 'reset') [units, states] = [new Map(), new Map()]
-    else if (event.kind === 'unit') units.set(event.unit.name, event.unit)
-    else if (event.kind === 'unit-gone') units.delete(event.name)
-    else if (event.kind === 'state') setState(event.state.name, event.state.machineId, event.state)
-    else if (event.kind === 'state-gone') setState(event.name, event.machineId)
+  const applyDetail = (event: FleetEvent): void => {
+    details = undefined
+    if (event.kind === 'cluster') summary = event.cluster
+    else if (event.kind === 'homes') parts = { ...parts, homes: event.homes }
+    else if (event.kind === 'steps') parts = { ...parts, steps: event.steps }
+    else if (event.kind === 'store') parts = { ...parts, store: event.store }
+    else if (event.kind === 'certificates') parts = { ...parts, certificates: event.certificates }
+    else applications.apply(event)
   }
 
   return {
-    take(event) {
-      // The server sends an interrupted batch again.
-      if (event.kind === 'disconnected') batch = []
-      else if (event.kind !== 'synced') batch.push(event)
-      else {
-        for (const each of batch.splice(0)) apply(each)
-        hasSynced = true
-        data = undefined
-      }
-    },
-    setDetails(details, machines) {
-      rest = { details, machines: new Map(machines.map((machine) => [machine.id, machine])) }
+    apply(event: FleetEvent): void {
       data = undefined
+      if (event.kind === 'unit') units.set(event.unit.name, event.unit)
+      else if (event.kind === 'unit-gone') units.set(event.name, undefined)
+      else if (event.kind === 'state') setState(event.state.name, event.state.machineId, event.state)
+      else if (event.kind === 'state-gone') setState(event.name, event.machineId)
+      else if (event.kind === 'known-machine') machines.set(event.machine.id, event.machine)
+      else if (event.kind === 'machine-gone') machines.set(event.machineId, undefined)
+      else applyDetail(event)
     },
-    data() {
-      if (hasSynced && rest !== undefined) data ??= { ...rest, units: new Map(units), states: new Map(states) }
+    data(): ClusterData | undefined {
+      if (summary === undefined) return undefined
+      details ??= { ...summary, ...parts, applications: applications.list() }
+      data ??= { units: units.copy(), states: states.copy(), machines: machines.copy(), details }
       return data
     },
   }
 }
+
+/** A map that is copied only when it has changed since the last copy. Setting `undefined` deletes a key. */
+function createCopiedMap<Value>() {
+  const map = new Map<string, Value>()
+  let copy: ReadonlyMap<string, Value> | undefined
+  return {
+    get: (key: string): Value | undefined => map.get(key),
+    set(key: string, value: Value | undefined): void {
+      if (value === undefined) map.delete(key)
+      else map.set(key, value)
+      copy = undefined
+    },
+    copy(): ReadonlyMap<string, Value> {
+      copy ??= new Map(map)
+      return copy
+    },
+  }
+}
+
+/** Joins applications with their members, which arrive separately. Only a group that has changed is sorted again. */
+function createApplications() {
+  const statuses = new Map<string, { readonly status: ApplicationStatus; joined?: ApplicationStatus | undefined }>()
+  /** By application and group, and then by unit and machine. */
+  const groups = new Map<string, { readonly members: Map<string, ApplicationMember>; sorted?: Members | undefined }>()
+
+  const setMember = (application: string, name: string, key: string, member?: ApplicationMember): void => {
+    const group = getOrCreate(groups, `${application}/${name}`, () => ({ members: new Map() }))
+    if (member === undefined) group.members.delete(key)
+    else group.members.set(key, member)
+    group.sorted = undefined
+    if (group.members.size === 0) groups.delete(`${application}/${name}`)
+    const entry = statuses.get(application)
+    if (entry !== undefined) entry.joined = undefined
+  }
+  const membersOf = (application: string, name: string): Members => {
+    const group = groups.get(`${application}/${name}`)
+    if (group === undefined) return []
+    group.sorted ??= [...group.members.values()].sort(
+      (one, other) => compareNames(one.unit, other.unit) || compareNames(one.machine ?? '', other.machine ?? ''),
+    )
+    return group.sorted
+  }
+
+  return {
+    apply(event: FleetEvent): void {
+      if (event.kind === 'application') statuses.set(event.application.name, { status: event.application })
+      else if (event.kind === 'application-gone') statuses.delete(event.name)
+      else if (event.kind === 'member') setMember(event.application, event.group, keyOf(event.member), event.member)
+      else if (event.kind === 'member-gone') setMember(event.application, event.group, keyOf(event))
+    },
+    /** By name. */
+    list: (): readonly ApplicationStatus[] =>
+      Array.from(statuses.values(), (entry) => {
+        const { status } = entry
+        entry.joined ??= {
+          ...status,
+          groups: status.groups.map((group) => ({ ...group, members: membersOf(status.name, group.name) })),
+        }
+        return entry.joined
+      }).sort((one, other) => compareNames(one.name, other.name)),
+  }
+}
+
+type Members = readonly ApplicationMember[]
+
+const keyOf = ({ unit, machine }: Pick<ApplicationMember, 'unit' | 'machine'>): string => `${unit}/${machine}`

@@ -1,14 +1,11 @@
 /** One connection to fleetd, with a replica of the cluster and any number of subscriptions to views. */
-import { type FleetClient, isTransientError } from '@cluster/fleet-api/browser'
-import { readClusterFacts } from '@cluster/fleet-ops'
+import type { FleetClient } from '@cluster/fleet-api/browser'
 import { type Clock, createTrigger, describeError, escapeControlCharacters, type Trigger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
-import { defaultBrakePolicy, defaultPolicy } from '@cluster/scheduler'
 import type { Action, ActionResult } from './actions.ts'
 import { createActivity } from './activity.ts'
 import { type Cluster, createClusterReader, tickMs } from './cluster.ts'
-import type { Connection } from './connection.ts'
-import { createReplica } from './replica.ts'
+import { createFollower } from './follow.ts'
 import type { View } from './view.ts'
 import { type QueryOf, type ValueOf, type ViewName, views } from './views.ts'
 
@@ -30,6 +27,11 @@ export type Session = AsyncDisposable & {
   ) => () => void
   /** Asks fleetd for a change. Refused while the data is not live. Never rejects. */
   readonly act: (action: Action) => Promise<ActionResult>
+  /**
+   * Closes the connection and holds the views, or resumes where it has left off. A hidden tab pauses, because a browser
+   * has only six connections to a host for all its tabs.
+   */
+  readonly setPaused: (isPaused: boolean) => void
 }
 
 const updateIntervalMs = 100
@@ -38,68 +40,18 @@ const retryMs = 2000
 /** Starts to follow the cluster. Failures do not throw: the view `connection` reports them. */
 export function openSession({ fleet, clock = systemClock }: SessionOptions): Session {
   const closing = new AbortController()
-  const replica = createReplica()
   const triggers = new Set<Trigger>()
   const subscriptions = new Set<AbortController>()
-  let connection: Connection = { kind: 'loading' }
-  let serverOffsetMs = 0
   const readCluster = createClusterReader()
 
   const notify = (): void => {
     for (const trigger of triggers) trigger.notify()
   }
   const activity = createActivity({ fleet, clock, signal: closing.signal }, notify)
-  const setConnection = (next: Connection): void => {
-    connection = next
-    notify()
-  }
-  const fail = (kind: 'store-away' | 'disconnected' | 'refused', error: unknown): void => {
-    const lastLiveAtMs =
-      connection.kind === 'live' ? clock.nowMs() : connection.kind === 'loading' ? undefined : connection.lastLiveAtMs
-    setConnection({ kind, lines: describeError(error), lastLiveAtMs })
-  }
+  const follower = createFollower({ fleet, clock, onChange: notify })
   const cluster = (): Cluster | undefined => {
-    const data = replica.data()
-    return data && readCluster(data, clock.nowMs() + serverOffsetMs)
-  }
-
-  async function follow({ signal }: AbortController): Promise<void> {
-    while (!signal.aborted) {
-      try {
-        for await (const event of fleet.watch({ signal })) {
-          replica.take(event)
-          if (event.kind === 'synced') setConnection({ kind: 'live' })
-          else if (event.kind === 'disconnected') fail('disconnected', event.error)
-        }
-      } catch (error) {
-        fail(isTransientError(error) ? 'disconnected' : 'refused', error)
-        await clock.sleep(retryMs, signal)
-      }
-    }
-  }
-
-  async function pollDetails({ signal }: AbortController): Promise<void> {
-    while (!signal.aborted) {
-      const facts = await readClusterFacts({ fleet, signal, clock }).catch(() => undefined)
-      if (facts !== undefined && 'units' in facts) {
-        serverOffsetMs = 0
-        replica.setDetails(
-          {
-            ...facts,
-            name: 'cluster',
-            servedBy: undefined,
-            version: undefined,
-            leaderVersion: undefined,
-            policy: defaultPolicy,
-            brakePolicy: defaultBrakePolicy,
-            unconfirmedMachines: [],
-          },
-          facts.knownMachines,
-        )
-        notify()
-      }
-      await clock.sleep(tickMs, signal)
-    }
+    const data = follower.data()
+    return data && readCluster(data, follower.serverNowMs())
   }
 
   /** Yields `read()` now and after each change. A consumer that is slow gets a pause of twice its time. */
@@ -126,8 +78,8 @@ export function openSession({ fleet, clock = systemClock }: SessionOptions): Ses
     listener: (update: ViewUpdate<Value>) => void,
     signal: AbortSignal,
   ): Promise<void> {
-    const clusters = () => changesOf(cluster, signal)
-    const connections = () => changesOf(() => connection, signal)
+    const clusters = () => changesOf(() => (follower.isPaused() ? undefined : cluster()), signal)
+    const connections = () => changesOf(follower.connection, signal)
     let last: string | undefined
     const emit = (update: ViewUpdate<Value>): void => {
       const json = JSON.stringify(update, escapeStrings)
@@ -146,7 +98,7 @@ export function openSession({ fleet, clock = systemClock }: SessionOptions): Ses
     }
   }
 
-  const following = Promise.all([follow(closing), pollDetails(closing)])
+  const following = follower.run(closing.signal)
   return {
     subscribe(name, query, listener) {
       const subscription = new AbortController()
@@ -159,7 +111,8 @@ export function openSession({ fleet, clock = systemClock }: SessionOptions): Ses
         subscription.abort()
       }
     },
-    act: (action) => activity.run(action, connection.kind === 'live' ? cluster() : undefined),
+    act: (action) => activity.run(action, follower.connection().kind === 'live' ? cluster() : undefined),
+    setPaused: follower.setPaused,
     async [Symbol.asyncDispose]() {
       for (const each of [closing, ...subscriptions]) each.abort()
       await following

@@ -112,7 +112,7 @@ export const historyEntry = wireObject({ ...recordFields, isGood: flag, sources:
 /** Extension: one revision of an application, with the source files in which it differs from the one before. */
 export type ApplicationHistoryEntry = DecodedValue<typeof historyEntry>
 
-const member = wireObject({
+export const member = wireObject({
   unit: text,
   machine: optionalText,
   role: v.picklist(['member', 'spare', 'leaving']),

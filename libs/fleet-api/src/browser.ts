@@ -61,7 +61,7 @@ export type {
   WhatIfQuestion,
   WhatIfResult,
 } from './schema.ts'
-export type { FleetEvent, WatchOptions } from './watch.ts'
+export type { FleetEvent, WatchCursor, WatchOptions } from './watch.ts'
 
 export type FetchFleetClientOptions = FleetClientOptions & {
   /** The URL of fleetd: `http://10.0.0.1:49153`. Default: the page's origin. */

@@ -14,7 +14,7 @@ import { createRouteCaller, type RouteCaller } from './route-caller.ts'
 import { eagerRoutes } from './routes.ts'
 import type { FleetCordon, FleetUnit, FleetUnitState, PutUnitResult } from './schema.ts'
 import type { FleetTransport } from './transport.ts'
-import { type FleetEvent, type WatchOptions, watchEvents } from './watch.ts'
+import type { FleetEvent, WatchOptions } from './watch.ts'
 
 /** The last `lines` lines, later than `afterMs` (milliseconds since 1970), from the machine `machineId`. With `follow`, the reply waits for a line. */
 export type FleetLogQuery = RouteInput<Routes['readLog']>
@@ -68,8 +68,8 @@ type CustomMethods = {
   readonly newToken: (user: string, signal?: AbortSignal) => Promise<{ readonly token: string }>
   /**
    * Streams events: `reset`, every machine, unit and state, `synced`, and then each change. It reconnects after a lost
-   * connection, and ends when the signal fires. It throws if the first connection fails (`fleet-api/unsupported` on an
-   * original fleetd), or if a later one is refused.
+   * connection or 35 s of silence, and ends when the signal fires. It throws if the first connection fails
+   * (`fleet-api/unsupported` on an original fleetd), or if a later one is refused.
    */
   readonly watch: (options?: WatchOptions) => AsyncIterable<FleetEvent>
 }
@@ -88,8 +88,8 @@ export type FleetClientOptions = {
    * Called with the text of each `Warning` header of every list response, for example while rescheduling is paused.
    */
   readonly onWarning?: ((text: string) => void) | undefined
-  /** The clock for the pause before `watch` reconnects. Default: real time. */
-  readonly clock?: Pick<Clock, 'sleep'> | undefined
+  /** The clock by which `watch` reconnects, and notices a silent connection. Default: real time. */
+  readonly clock?: Clock | undefined
 }
 
 /** The client over any transport. `connectFleet` and `createFetchFleetClient` supply one over HTTP. */
@@ -130,13 +130,12 @@ export function createFleetClient(
       const hint = wrongServerHint(endpoint)
       throw new FleetApiError('fleet-api/invalid-answer', `${endpoint} sent no token for ${user}`, { hint })
     },
-    watch: ({ signal } = {}) =>
-      watchEvents({
-        endpoint,
-        clock,
-        signal,
-        open: (after, signal) => caller.send(eagerRoutes.watch, { input: { after }, signal }),
-      }),
+    async *watch(options = {}) {
+      const details = options.withDetails === true ? 'true' : undefined
+      const open = (after: string, signal: AbortSignal) =>
+        caller.send(eagerRoutes.watch, { input: { after, details }, signal })
+      yield* (await import('./watch.ts')).watchEvents({ ...options, endpoint, clock, open })
+    },
   }
 }
 

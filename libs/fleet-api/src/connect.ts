@@ -1,6 +1,14 @@
 /** The client for Node: HTTP over unix sockets and TCP, with a timeout on every wait. */
 
-import { type ClientTls, createHttpClient, type HttpClient, HttpError, readText, systemErrorCode } from '@cluster/http'
+import {
+  type ClientTls,
+  createHttpClient,
+  decodedBody,
+  type HttpClient,
+  HttpError,
+  readText,
+  systemErrorCode,
+} from '@cluster/http'
 import { createFleetClient, type FleetClient, type FleetClientOptions } from './client.ts'
 import { defaultEndpoint } from './defaults.ts'
 import { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
@@ -51,18 +59,21 @@ type Limits = {
   readonly timeoutMs: number
   readonly answerBytesMax: number
   readonly authorization: string | undefined
+  readonly acceptsGzip: boolean
 }
 
 /** The transport to one daemon. */
 export function createHttpTransport(
   http: HttpClient,
   endpoint: FleetEndpoint,
-  options: ConnectionOptions & Pick<ConnectFleetOptions, 'token' | 'login'>,
+  options: ConnectionOptions & Pick<ConnectFleetOptions, 'token' | 'login' | 'shownAs'>,
 ): FleetTransport {
   const { timeoutMs = 10_000, answerBytesMax = 256 * 1024 * 1024, token, login, onRequestLog } = options
   const basic = login && `Basic ${Buffer.from(`${login.user}:${login.password}`).toString('base64')}`
   const authorization = basic ?? (token === undefined ? undefined : `Bearer ${token}`)
-  const transport = httpTransport(http, endpoint, { timeoutMs, answerBytesMax, authorization })
+  // Compression only costs time on a unix socket, unless that is the end of a tunnel.
+  const acceptsGzip = endpoint.kind !== 'unix' || options.shownAs !== undefined
+  const transport = httpTransport(http, endpoint, { timeoutMs, answerBytesMax, authorization, acceptsGzip })
   return withRequestLog(transport, endpoint.kind === 'unix' ? `${endpoint.text} ` : endpoint.baseUrl, onRequestLog)
 }
 
@@ -83,6 +94,7 @@ const httpTransport =
     const base = endpoint.kind === 'unix' ? 'http://domain-sock' : endpoint.baseUrl
     const headers = Object.entries(given)
     if (authorization !== undefined && base.startsWith('https:')) headers.push(['Authorization', authorization])
+    if (limits.acceptsGzip && method === 'GET') headers.push(['Accept-Encoding', 'gzip'])
     try {
       const answer = await http.fetch({
         url: `${base}${path}`,
@@ -97,7 +109,7 @@ const httpTransport =
       if (isRaw || (isStream && answer.status === 200)) {
         const stream = (async function* () {
           try {
-            yield* answer.body
+            yield* decodedBody(answer)
           } catch (error) {
             throw asApiError(error, endpoint, streamIdleTimeoutMs)
           }
@@ -107,7 +119,7 @@ const httpTransport =
       }
       return {
         status: answer.status,
-        body: await readText(answer.body, { sizeBytesMax: answerBytesMax }),
+        body: await readText(decodedBody(answer), { sizeBytesMax: answerBytesMax }),
         warnings: answer.headers.flatMap(([name, value]) =>
           name.toLowerCase() === 'warning' ? decodeWarningHeader(value) : [],
         ),

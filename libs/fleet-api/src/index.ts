@@ -69,4 +69,4 @@ export type {
   WhatIfQuestion,
   WhatIfResult,
 } from './schema.ts'
-export type { FleetEvent, WatchOptions } from './watch.ts'
+export type { FleetEvent, WatchCursor, WatchOptions } from './watch.ts'

@@ -193,7 +193,13 @@ export const eagerRoutes = {
   }),
   watch: route('GET', '/fleet/v1/watch', 'read', {
     summary: 'Changes of units, states and machines as server-sent events; resume with Last-Event-ID',
-    query: wireObject({ after: withOpenApiDescription('The same as Last-Event-ID', schema.optionalString) }),
+    query: wireObject({
+      after: withOpenApiDescription('The same as Last-Event-ID', schema.optionalString),
+      details: withOpenApiDescription(
+        'true: also applications, the store and all else that describes the cluster; each unit text only once',
+        v.optional(v.picklist(['true', 'false'], '"details" is true or false')),
+      ),
+    }),
     reply: 'text/event-stream',
   }),
   whatIf: route('POST', '/fleet/v1/what-if', 'read', {

@@ -679,29 +679,3 @@ export const whatIfResult = wireObject({
 
 /** Extension: the units that the engine would move, place or leave unplaced after a change. */
 export type WhatIfResult = DecodedValue<typeof whatIfResult>
-
-const wrapped = <const Key extends string, Value>(key: Key, schema: Schema<Value>) =>
-  withWireConversion(
-    schema,
-    (value) => ({ [key]: value }) as Record<Key, DecodedValue<Schema<Value>>>,
-    (event) => event[key],
-  )
-
-/** The events of `GET watch`, by name. An event carries the current value; quick changes may arrive as one event. */
-export const watchEventSchemas = {
-  /** Discard all earlier events: a full snapshot follows. */
-  reset: wireObject({}),
-  unit: wrapped('unit', unit),
-  'unit-gone': wireObject({ name: v.string() }),
-  state: wrapped('state', unitState),
-  'state-gone': wireObject({ machineId: withWireName('machineID', v.string()), name: v.string() }),
-  machine: wrapped('machine', machine),
-  'machine-gone': wireObject({ machineId: withWireName('id', v.string()) }),
-  /** The client now has the complete state of the cluster as of one revision of the store. */
-  synced: wireObject({}),
-}
-
-/** An event that the daemon sends. */
-export type ServerEvent = {
-  [Kind in keyof typeof watchEventSchemas]: { readonly kind: Kind } & DecodedValue<(typeof watchEventSchemas)[Kind]>
-}[keyof typeof watchEventSchemas]

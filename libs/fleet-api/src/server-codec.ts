@@ -1,21 +1,21 @@
 /** The encoders that the daemon needs outside of a route's reply. */
 import { type JsonValue, renderGoJson } from '@cluster/go-text'
-import {
-  type AgentUnitReport,
-  agentUnitReportSchema,
-  errorBody,
-  type ServerEvent,
-  watchEventSchemas,
-} from './schema.ts'
+import { type AgentUnitReport, agentUnitReportSchema, errorBody } from './schema.ts'
+import { type ServerEvent, watchEventSchemas } from './watch-schema.ts'
 import { decode, encode, type Schema } from './wire.ts'
 
 /** The body of an error reply. */
 export const renderError = (code: number, message: string): string =>
   renderGoJson(encode(errorBody, { error: { code, message } }))
 
-/** One server-sent event of `GET watch`. */
-export const renderServerSentEvent = (event: ServerEvent, id: string): string =>
-  `event: ${event.kind}\nid: ${id}\ndata: ${renderGoJson(encode<Schema>(watchEventSchemas[event.kind], event))}\n\n`
+/** One server-sent event of `GET watch`. Without an ID, the client keeps that of the event before. */
+export function renderServerSentEvent(event: ServerEvent, id?: string): string {
+  const json = encode<Schema>(watchEventSchemas[event.kind], event)
+  // Only a watch with details omits IDs. Its JSON need not be that of the lists, and the native encoder is faster.
+  return id === undefined
+    ? `event: ${event.kind}\ndata: ${JSON.stringify(json)}\n\n`
+    : `event: ${event.kind}\nid: ${id}\ndata: ${renderGoJson(json)}\n\n`
+}
 
 /** Encodes an agent's report on a unit as JSON. The registry stores it in the same form as the API sends it. */
 export const encodeAgentUnitReport = (report: AgentUnitReport): JsonValue => encode(agentUnitReportSchema, report)

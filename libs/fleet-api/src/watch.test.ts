@@ -1,10 +1,11 @@
 import { serve } from '@cluster/http'
+import { systemClock } from '@cluster/prelude/system'
 import { describe, expect, it } from 'vitest'
 import { createFetchFleetClient } from './browser.ts'
 import type { FleetClient, FleetClientOptions } from './client.ts'
 import { connectFleet } from './connect.ts'
 
-const options: FleetClientOptions = { clock: { sleep: async () => undefined } }
+const options: FleetClientOptions = { clock: { ...systemClock, sleep: (_, signal) => systemClock.sleep(1, signal) } }
 const message = (event: string, id: string, data = '{}'): string => `event: ${event}\nid: ${id}\ndata: ${data}\n\n`
 
 describe.each<[string, (url: string) => FleetClient]>([

@@ -33,6 +33,8 @@ export type Controller = {
 }
 
 export type FleetConfig = {
+  /** What a console calls the cluster. Default: the domain of this machine's host name, or else `fleet`. */
+  readonly clusterName?: string | undefined
   readonly prefix?: string | undefined
   /** TTL of the machine key: how long the machine counts as alive without a heartbeat. Whole seconds, default 5. */
   readonly agentTtlSeconds?: number | undefined
@@ -57,7 +59,7 @@ export type FleetConfig = {
 
 /** `FleetConfig` with the defaults applied. */
 export type ControllerConfig = {
-  readonly [Name in Exclude<keyof FleetConfig, 'agentView'>]-?: NonNullable<FleetConfig[Name]>
+  readonly [Name in Exclude<keyof FleetConfig, 'agentView' | 'clusterName'>]-?: NonNullable<FleetConfig[Name]>
 } & { readonly seesSlice: boolean }
 
 export type LocalMachineIdentity = {

@@ -18,6 +18,7 @@ import { createAccessReader, createRegistryLoginLimiter } from './api/access.ts'
 import { createCachedClient } from './api/cached-client.ts'
 import { createChangeFeed } from './api/change-feed.ts'
 import type { ApiContext } from './api/context.ts'
+import { createDetailFeed } from './api/detail-feed.ts'
 import { createApi, pathsServedWithoutStore } from './api/router.ts'
 import {
   type Controller,
@@ -239,6 +240,19 @@ function createApis(
     pageView = { view, readMs: clock.monotonicMs() }
     return view
   }
+  const role = { agent: config.isAgent ? here.machine : undefined, isServing: registration.isCurrent }
+  const createDetails = () =>
+    createDetailFeed({
+      ...options,
+      ...context,
+      ...role,
+      machine: here.machine,
+      clusterName: () =>
+        options.config?.clusterName || /\.(.+)$/.exec(context.machine().hostName ?? '')?.[1] || 'fleet',
+      brakePolicy: config.brake,
+      isLost: (id) =>
+        (observed.losses.confirmedAtMs(id, context.health.healthySinceMs()) ?? Infinity) <= clock.monotonicMs(),
+    })
   const apiOptions: ApiContext = {
     ...options,
     ...context,
@@ -246,13 +260,12 @@ function createApis(
     tokenLimit: config.tokenLimit,
     nowMs: clock.nowMs,
     recordEvent: config.isAgent ? undefined : context.eventWriter.record,
-    feed: config.seesSlice ? undefined : createChangeFeed(observed, clock),
+    feeds: config.seesSlice ? undefined : { changes: createChangeFeed(observed, clock), details: createDetails() },
     logs: context.logs,
     logins: createRegistryLoginLimiter(registry, clock),
     readAccess: createAccessReader(registry),
     lastSeenAccess: () => lastSeenAccess,
-    agent: config.isAgent ? here.machine : undefined,
-    isServing: registration.isCurrent,
+    ...role,
     trouble: registration.lastError,
   }
   const answer = createApi(apiOptions)

@@ -28,6 +28,7 @@ export {
   type HttpClient,
   type HttpClientOptions,
 } from './fetch.ts'
+export { decodedBody, withGzip } from './gzip.ts'
 export {
   bodyTooLarge,
   emptyResponse,

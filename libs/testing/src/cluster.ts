@@ -88,7 +88,7 @@ export async function createTestCluster({
     store,
     machines,
     machine,
-    client: createFleetClient('the test cluster', transport),
+    client: createFleetClient('the test cluster', transport, { clock }),
     runsOn: (unit) => machines.flatMap(({ systemd }, index) => (systemd.upNames().includes(unit) ? [index] : [])),
     async powerOff(ref) {
       await machine(ref).powerOff()

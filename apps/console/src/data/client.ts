@@ -20,7 +20,13 @@ export function connectWorker(url: string): WorkerClient {
   const worker = new Worker(policy.createScriptURL(url), { type: 'module' })
   const listeners = new Map<number, (reply: never) => void>()
   let lastId = 0
-  const post = (message: PageMessage): void => worker.postMessage(message)
+  const postVisibility = (): void => post({ kind: 'visibility', isHidden: document.hidden })
+  const post = (message: PageMessage): void => {
+    worker.postMessage(message)
+    // The tab may have been opened in the background.
+    if (message.kind === 'open') postVisibility()
+  }
+  document.addEventListener('visibilitychange', postVisibility)
   // Each ID has one kind of reply, which its listener expects.
   worker.addEventListener('message', ({ data }: MessageEvent<WorkerMessage>) =>
     listeners.get(data.id)?.(data.reply as never),

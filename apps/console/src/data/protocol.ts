@@ -5,6 +5,7 @@ export type PageMessage =
   /** `key` is that of the session with `fleetctl console`. */
   | { readonly kind: 'open'; readonly key: string | undefined }
   | { readonly kind: 'subscribe'; readonly id: number; readonly name: ViewName; readonly query: QueryOf<ViewName> }
+  | { readonly kind: 'visibility'; readonly isHidden: boolean }
   | { readonly kind: 'unsubscribe'; readonly id: number }
   | { readonly kind: 'act'; readonly id: number; readonly action: Action }
 
@@ -28,6 +29,7 @@ export function serveSession(open: (key: string | undefined) => Session | Promis
     } else if (message.kind === 'unsubscribe') {
       subscriptions.get(message.id)?.()
       subscriptions.delete(message.id)
-    } else if (message.kind === 'act') post({ id: message.id, reply: await session.act(message.action) })
+    } else if (message.kind === 'visibility') session.setPaused(message.isHidden)
+    else if (message.kind === 'act') post({ id: message.id, reply: await session.act(message.action) })
   })
 }

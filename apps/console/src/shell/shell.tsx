@@ -13,6 +13,8 @@ export const ToolbarContext = createContext<ReactNode>(undefined)
 const connectionWords: Readonly<Record<Connection['kind'], string>> = {
   loading: 'Connecting',
   live: 'Live',
+  paused: 'Catching up',
+  unsupported: 'Unsupported fleetd',
   'store-away': 'The store is away',
   disconnected: 'No connection',
   refused: 'Not signed in',

@@ -24,7 +24,7 @@ export async function* watchClusterChanges(context: OpsContext): AsyncGenerator<
     stream = 'connecting'
     try {
       for await (const { kind } of fleet.watch({ signal: closing.signal })) {
-        if (kind !== 'synced' && kind !== 'disconnected') continue
+        if (kind !== 'synced' && kind !== 'disconnected' && kind !== 'store-away') continue
         stream = kind === 'synced' ? 'synced' : 'connecting'
         trigger.notify()
       }

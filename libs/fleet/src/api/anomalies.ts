@@ -1,9 +1,13 @@
 /** `anomalies`, an extension of fleet's API: the faults that the lists of machines, units and states do not show. */
+import type { FleetAnomalies } from '@cluster/fleet-api'
+import type { ClusterView } from '../registry/cluster-view.ts'
 import type { RouteHandler } from './context.ts'
 import { valuesByKeyOrder } from './pages.ts'
 
-export const getAnomalies: RouteHandler<'anomalies'> = async ({ readView }, { signal }) => {
-  const { machines, records, unreadableUnits } = await readView(1, signal)
+export const getAnomalies: RouteHandler<'anomalies'> = async ({ readView }, { signal }) =>
+  toAnomalies(await readView(1, signal))
+
+export function toAnomalies({ machines, records, unreadableUnits }: ClusterView): FleetAnomalies {
   return {
     duplicateMachines: [...records.duplicateMachine]
       .filter(([machineId]) => machines.has(machineId))

@@ -28,11 +28,15 @@ export const listApplications: RouteHandler<'listApplications'> = async ({ readV
   for (const [name, application] of [...view.records.application].sort(([one], [other]) => (one < other ? -1 : 1))) {
     const numbers = [wantedRecord(application)?.number]
     const stored = await registry.applications.withRevisions(name, application, { numbers, signal })
-    const status = describeApplication(stored, application, view, nowMs())
-    listed.push({ ...status, groups: status.groups.map((group) => ({ ...group, members: [] })) })
+    listed.push(withoutMembers(describeApplication(stored, application, view, nowMs())))
   }
   return listed
 }
+
+export const withoutMembers = (status: ApplicationStatus): ApplicationStatus => ({
+  ...status,
+  groups: status.groups.map((group) => ({ ...group, members: [] })),
+})
 
 export const getApplication: RouteHandler<'getApplication'> = async (
   { readView, registry, nowMs },
@@ -70,7 +74,10 @@ const toHistoryFields = ({ number, atMs, user, cause, outcome, failure }: Omit<R
   failure,
 })
 
-function describeApplication(
+/** The entries of `records.owner` by application, so that many applications need only one pass over all units. */
+const ownedByOwners = new WeakMap<object, ReadonlyMap<string, readonly (readonly [string, string])[]>>()
+
+export function describeApplication(
   stored: StoredApplication,
   application: Application,
   view: ClusterView,
@@ -81,8 +88,9 @@ function describeApplication(
   const wanted = wantedRecord(application)?.number ?? newest.number
   const revision = state === 'destroying' ? undefined : wantedRevision(stored)
   const members = revisionMembers(revision, scale)
-  const owned = [...view.records.owner]
-    .filter(([unit, owner]) => owner === stored.name && view.units.has(unit) && !parseFleetName(unit)?.isTemplate)
+  const { owner: owners } = view.records
+  const owned = (getOrCreate(ownedByOwners, owners, () => groupBy(owners, ([, owner]) => owner)).get(stored.name) ?? [])
+    .filter(([unit]) => view.units.has(unit) && !parseFleetName(unit)?.isTemplate)
     .map(([unit]) => unit)
   const unitsByGroup = groupBy(new Set([...members.keys(), ...owned]), groupOf)
   const wantedGroups = new Map(revision?.groups.map((group) => [group.name, group]))

@@ -2,6 +2,7 @@
  * The `brake` routes, an extension of fleet's API. The brake stops the engine from moving units after several machines
  * were lost at once.
  */
+import type { RescheduleBrakeStatus } from '@cluster/fleet-api'
 import { encodeWarningHeader } from '@cluster/fleet-api/internal'
 import type { HttpHeaders } from '@cluster/http/portable'
 import { renderBrakeReason } from '@cluster/scheduler'
@@ -11,8 +12,10 @@ import { clusterSubject } from '../registry/event-codec.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
 
-export const getRescheduleBrake: RouteHandler<'brake'> = async ({ readView }, { signal }) => {
-  const view = await readView(1, signal)
+export const getRescheduleBrake: RouteHandler<'brake'> = async ({ readView }, { signal }) =>
+  toBrakeStatus(await readView(1, signal))
+
+export function toBrakeStatus(view: ClusterView): RescheduleBrakeStatus {
   const brake = activeRescheduleBrake(view)
   const released = view.brakeRelease?.machines ?? []
   return brake === undefined

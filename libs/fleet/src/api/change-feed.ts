@@ -3,11 +3,11 @@
  * a client gets the current value, not each intermediate one.
  */
 
-import type { Revision } from '@cluster/kv'
 import { type Clock, createTrigger, type Trigger } from '@cluster/prelude'
 import type { ObservedCluster } from '../observed-cluster.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { ParsedKey } from '../registry/keyspace.ts'
+import { createChangeLog } from './change-log.ts'
 
 /** Identifies a unit, state or machine that has changed. */
 export type ChangedEntity =
@@ -21,11 +21,8 @@ export type ChangeFeed = ReturnType<typeof createChangeFeed>
 const changesMax = 10_000
 
 export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onChange'>, clock: Clock) {
-  /** Ordered by the revision of each entry's last change. */
-  const changes = new Map<string, { readonly changed: ChangedEntity; readonly revision: Revision }>()
+  let changes = createChangeLog<ChangedEntity>(changesMax, Number.POSITIVE_INFINITY)
   const triggers = new Set<Trigger>()
-  /** The history is complete for all revisions after this one. */
-  let knownAfter = Number.POSITIVE_INFINITY
   /** Units that clients know. Only these get `unit-gone`; a unit that is still being created is absent too. */
   let listedUnits = new Set<string>()
   const isVisible = (changed: ChangedEntity, { units }: ClusterView): boolean => {
@@ -40,20 +37,11 @@ export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onCha
     if (view === undefined) return
     const { revision } = view
     if (resync) {
-      changes.clear()
+      changes = createChangeLog(changesMax, revision)
       listedUnits = new Set(view.units.keys())
-      knownAfter = revision
     } else {
       for (const changed of [...keys.flatMap(changedBy), ...changedWithMachines(view, keys)]) {
-        if (!isVisible(changed, view)) continue
-        const name = Object.values(changed).join(' ')
-        changes.delete(name)
-        changes.set(name, { changed, revision })
-      }
-      for (const [name, { revision: at }] of changes) {
-        if (changes.size <= changesMax) break
-        changes.delete(name)
-        knownAfter = at
+        if (isVisible(changed, view)) changes.add(Object.values(changed).join(' '), changed, revision)
       }
     }
     for (const trigger of triggers) trigger.notify()
@@ -63,10 +51,7 @@ export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onCha
     /** The current view of the cluster; `undefined` while the store is unreachable. */
     view: observed.view,
     /** The changes after a revision, oldest first; `undefined` if the history does not reach back that far. */
-    since: (revision: number): readonly ChangedEntity[] | undefined =>
-      revision < knownAfter
-        ? undefined
-        : [...changes.values()].flatMap((change) => (change.revision > revision ? [change.changed] : [])),
+    since: (revision: number): readonly ChangedEntity[] | undefined => changes.since(revision),
     /** Returns a trigger that is notified after each change, until the signal fires. */
     follow(signal: AbortSignal): Trigger {
       const trigger = createTrigger(clock)

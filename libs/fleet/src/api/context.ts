@@ -13,6 +13,7 @@ import type { Registry } from '../registry/registry.ts'
 import type { RemoteLogs } from '../remote-logs.ts'
 import type { AuthorityPort } from './authority-port.ts'
 import type { ChangeFeed } from './change-feed.ts'
+import type { DetailFeed } from './detail-feed.ts'
 import type { LoginLimiter } from './logins.ts'
 import type { CustomReply, ErrorReply } from './reply.ts'
 
@@ -74,8 +75,8 @@ export type ApiContext = {
   readonly trouble: () => unknown
   /** Renders the metrics for `/metrics` in Prometheus' text format. Absent if metrics are off. */
   readonly metricsText?: (() => Promise<string>) | undefined
-  /** The source of `GET watch`; absent when the API runs without a daemon (`createStoreApi`). */
-  readonly feed?: ChangeFeed | undefined
+  /** The sources of `GET watch`; absent when the API runs without a daemon (`createStoreApi`). */
+  readonly feeds?: { readonly changes: ChangeFeed; readonly details: DetailFeed } | undefined
   readonly logs?: RemoteLogs | undefined
   /** Lists the machines' certificates. Absent if they have none. */
   readonly certificates?: ListCertificates | undefined

@@ -79,9 +79,9 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
     const byId = [...cordons].sort(([one], [other]) => (one < other ? -1 : 1))
     return byId.map(([machineId, { drain }]) => ({ machineId, drain }))
   },
-  async cordon({ registry }, { name, input: { drain = false, isForced }, noteRequest }) {
+  async cordon({ registry, nowMs }, { name, input: { drain = false, isForced }, user, noteRequest }) {
     noteRequest('machine', name, drain ? 'drain' : 'cordon')
-    await registry.api.setCordon(name, { drain, isForced: isForced || undefined })
+    await registry.api.setCordon(name, { drain, isForced: isForced || undefined, by: user, atMs: Math.floor(nowMs()) })
   },
   async uncordon({ registry }, { name, noteRequest }) {
     noteRequest('machine', name, 'uncordon')

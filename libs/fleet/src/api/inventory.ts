@@ -45,6 +45,8 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
       hostName,
       metadata: mergeMetadata(metadata, dynamicMetadata.get(id)),
       cordon,
+      cordonedAtMs: cordons.get(id)?.atMs,
+      cordonedBy: cordons.get(id)?.by,
       role: (live ?? record) && (isAgent ? 'agent' : 'member'),
       state: stateOf(),
       version,

@@ -1,4 +1,5 @@
 /** `steps` and `units/N/step-request`, extensions of fleet's API: the leader's steps, and an operator's requests for one. */
+import type { FleetSteps } from '@cluster/fleet-api'
 import { instanceName, type StepRequest } from '@cluster/rollout'
 import { readFleetSettings } from '@cluster/unit-file'
 import type { ClusterView } from '../registry/cluster-view.ts'
@@ -11,10 +12,12 @@ import { requireReadableUnit, unitNotFoundReply } from './units.ts'
 
 const byKey = <Value>(map: ReadonlyMap<string, Value>) => [...map].sort(([one], [other]) => (one < other ? -1 : 1))
 
-export const listSteps: RouteHandler<'listSteps'> = async ({ readView, nowMs }, { signal }) => {
-  const view = await readView(1, signal)
+export const listSteps: RouteHandler<'listSteps'> = async ({ readView, nowMs }, { signal }) =>
+  toSteps(await readView(1, signal), nowMs())
+
+export function toSteps(view: ClusterView, nowMs: number): FleetSteps {
   const { records } = view
-  const transitions = listTransitions(view, nowMs())
+  const transitions = listTransitions(view, nowMs)
   return {
     transitions: transitions.length === 0 ? undefined : transitions,
     groups: byKey(records.steps).map(([group, { steps, waitsFor }]) => ({

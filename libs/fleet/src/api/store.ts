@@ -2,15 +2,23 @@
 import { canAcknowledge, type FleetStoreMember, failureTolerance } from '@cluster/fleet-api/browser'
 import { urlHostname } from '@cluster/http/portable'
 import { describeError, isClusterError } from '@cluster/prelude'
-import type { RouteHandler, StoreMembers } from './context.ts'
+import type { ApiContext, RouteHandler, StoreMembers } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
 const noMembers = (): ErrorReply =>
   errorReply(404, 'this store has no members to show: fleetd has to keep it, with "peers" in its fleet.conf')
 
-export const getStoreStatus: RouteHandler<'store'> = async ({ store, remoteStore, agent }) => {
+export const getStoreStatus: RouteHandler<'store'> = async (context) =>
+  (await readStoreMembership(context)) ?? noMembers()
+
+/** `undefined` if the store is embedded without peers. */
+export async function readStoreMembership({
+  store,
+  remoteStore,
+  agent,
+}: Pick<ApiContext, 'store' | 'remoteStore' | 'agent'>) {
   const members = await (store ?? remoteStore)?.list()
-  if (members === undefined) return noMembers()
+  if (members === undefined) return undefined
   // Only a store inside fleetd has agents.
   const isExternal = (store === undefined && agent === undefined) || undefined
   return { isExternal, mayFail: failureTolerance(members), members, localProblem: store?.localProblem?.() }

@@ -1,16 +1,19 @@
 /**
  * `watch`, an extension of fleet's API: changes of units, states and machines as server-sent events. A client that
  * resumes with `Last-Event-ID` gets the changes since then, or `reset` and a full snapshot if the ID is too old.
+ * With `details=true`, the events come from `detail-feed.ts`.
  */
 
 import { decideAccess, fleetAccessRules } from '@cluster/auth'
 import { renderServerSentEvent, type ServerEvent } from '@cluster/fleet-api/internal'
 import { getHeader } from '@cluster/http/portable'
+import { describeError } from '@cluster/prelude'
 import { yieldToEventLoop } from '@cluster/prelude/system'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { authenticate } from './access.ts'
 import type { ChangedEntity, ChangeFeed } from './change-feed.ts'
-import type { RouteHandler } from './context.ts'
+import type { ApiContext, RouteHandler } from './context.ts'
+import { batchIntervalMs, type DetailFeed } from './detail-feed.ts'
 import { toFleetMachine } from './machines.ts'
 import { customReply, errorReply } from './reply.ts'
 import { toFleetUnitState } from './states.ts'
@@ -18,15 +21,18 @@ import { toFleetUnit } from './units.ts'
 
 /** Interval of keep-alive comments. Proxies close a connection that is idle for a minute. */
 const keepAliveMs = 15_000
+/** With details, `synced` takes their place. It is more frequent, because it tells a client how old its data is. */
+const syncedEveryMs = 5000
 
 /** How often the caller's right is checked again. The stream ends when the right is revoked. */
 const reauthorizeEveryMs = 5000
 
 export const watchCluster: RouteHandler<'watch'> = (context, { input, request, signal }) => {
-  const { feed, nowMs } = context
-  if (feed === undefined) return errorReply(404, '')
+  const { feeds, nowMs } = context
+  if (feeds === undefined) return errorReply(404, '')
   const after = getHeader(request.headers, 'Last-Event-ID') ?? input.after ?? ''
-  if (!/^\d{0,15}$/.test(after)) return errorReply(400, 'Last-Event-ID is the ID of an event')
+  const withDetails = input.details === 'true'
+  if (!withDetails && !/^\d{0,15}$/.test(after)) return errorReply(400, 'Last-Event-ID is the ID of an event')
   let authorizedAtMs = nowMs()
   const mayRead = async (): Promise<boolean> => {
     // The clock may have been set back.
@@ -36,30 +42,67 @@ export const watchCluster: RouteHandler<'watch'> = (context, { input, request, s
     const caller = await authenticate(context, request).catch(() => undefined)
     return caller === undefined || decideAccess(caller, { action: 'read' }, fleetAccessRules).kind === 'allow'
   }
-  const stream = events(feed, after === '' ? undefined : Number(after), mayRead, signal)
+  const storeAway = (): string | undefined => {
+    if (context.isServing() && feeds.changes.view() !== undefined) return undefined
+    const trouble = context.trouble()
+    return renderServerSentEvent({ kind: 'store-away', reasons: trouble === undefined ? [] : describeError(trouble) })
+  }
+  const client = { ...context, after, mayRead, storeAway, signal }
+  const stream = withDetails ? detailedEvents(feeds.details, client) : events(feeds.changes, client)
   return customReply(stream, { headers: [['Cache-Control', 'no-store']] })
 }
 
-async function* events(
-  feed: ChangeFeed,
-  after: number | undefined,
-  mayRead: () => Promise<boolean>,
-  signal: AbortSignal,
-): AsyncGenerator<string> {
+type WatchClient = Pick<ApiContext, 'nowMs' | 'clock'> & {
+  /** The ID of the last event that the client has; `''` if it has none. */
+  readonly after: string
+  readonly mayRead: () => Promise<boolean>
+  /** The event `store-away`, if that is so. */
+  readonly storeAway: () => string | undefined
+  readonly signal: AbortSignal
+}
+
+async function* detailedEvents(feed: DetailFeed, client: WatchClient): AsyncGenerator<string> {
+  const { nowMs, mayRead, storeAway, signal } = client
+  // The feed must also stop when this stream ends by itself.
+  const ended = new AbortController()
+  signal.addEventListener('abort', () => ended.abort(), { signal: ended.signal })
+  try {
+    const trigger = feed.follow(ended.signal)
+    let seen = client.after
+    while (!signal.aborted && (await mayRead())) {
+      const away = storeAway()
+      const batch = away === undefined ? feed.since(seen) : undefined
+      if (away !== undefined) yield away
+      if (batch !== undefined) {
+        const all = [...batch.events, renderServerSentEvent({ kind: 'synced', nowMs: Math.floor(nowMs()) }, batch.id)]
+        for (let at = 0; at < all.length; at += batchSize) yield all.slice(at, at + batchSize).join('')
+        seen = batch.id
+      }
+      await trigger.wait(syncedEveryMs, signal)
+    }
+  } finally {
+    ended.abort()
+  }
+}
+
+async function* events(feed: ChangeFeed, client: WatchClient): AsyncGenerator<string> {
+  const { after, clock, mayRead, storeAway, signal } = client
   const trigger = feed.follow(signal)
-  let seen = after
+  let seen = after === '' ? undefined : Number(after)
   let hasSynced = false
   while (!signal.aborted && (await mayRead())) {
-    const view = feed.view()
+    const away = storeAway()
+    const view = away === undefined ? feed.view() : undefined
     // If the client's last revision is ahead of ours, it came from another store, so the client needs a snapshot.
     const isKnown = view !== undefined && seen !== undefined && seen <= view.revision
     const changes = isKnown ? feed.since(seen ?? 0) : undefined
-    if (view === undefined) yield ': the store is away\n\n'
+    if (view === undefined) yield away ?? ''
     else if (changes?.length === 0 && hasSynced) yield ': nothing new\n\n'
     else if (changes !== undefined) yield* renderBatch(view, changes, String(seen))
     else yield* renderBatch(view, [{ kind: 'reset' }, ...snapshot(view)], '')
     seen = view?.revision ?? seen
-    hasSynced ||= view !== undefined
+    hasSynced = view !== undefined
+    await clock.sleep(batchIntervalMs, signal)
     await trigger.wait(keepAliveMs, signal)
   }
 }

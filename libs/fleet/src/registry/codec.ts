@@ -28,6 +28,7 @@ import {
   sanitizedLinesSchema,
   sanitizeLine,
   unitReportSchema,
+  utf8Length,
 } from './stored-value.ts'
 
 type Decoded<Value> = Result<Value, DecodeError>
@@ -351,14 +352,20 @@ export type Cordon = {
   readonly drain: boolean
   /** `drain --force`: members that are unavailable already do not count against a budget. */
   readonly isForced?: true | undefined
+  /** The user who asked for it, and when. An agent can write its own cordon, so neither is evidence. */
+  readonly by?: string | undefined
+  readonly atMs?: number | undefined
 }
 
-/** Encodes the value of `cordon/ID`. */
-export const encodeCordon = ({ drain, isForced }: Cordon): string => renderGoJson({ drain, isForced })
+/** Encodes the value of `cordon/ID`. An agent may write at most 256 bytes there, so a long name is left out. */
+export const encodeCordon = ({ drain, isForced, by, atMs }: Cordon): string =>
+  renderGoJson({ drain, isForced, by: utf8Length(renderGoJson(by ?? '')) > 160 ? undefined : by, atMs })
 
 const cordonSchema = caseInsensitiveObjectSchema({
   drain: booleanOrFalseSchema,
   isForced: absentIfInvalid(v.literal(true)),
+  by: absentIfInvalid(v.pipe(v.string(), v.transform(sanitizeLine))),
+  atMs: v.optional(epochMsSchema),
 })
 
 export const decodeCordon = (value: string): Decoded<Cordon> => parseStoredJson(cordonSchema, value)

@@ -1,0 +1,116 @@
+/** Keeps a replica current from one watch, and knows whether it is. */
+import {
+  type FleetClient,
+  type FleetEvent,
+  isFleetApiError,
+  isTransientError,
+  type WatchCursor,
+} from '@cluster/fleet-api/browser'
+import { type Clock, createTrigger, describeError } from '@cluster/prelude'
+import type { Connection } from './connection.ts'
+import { createReplica } from './replica.ts'
+
+type FollowOptions = {
+  readonly fleet: FleetClient
+  readonly clock: Clock
+  /** Called after each batch, and when the connection changes. */
+  readonly onChange: () => void
+}
+
+type Failure = Omit<Extract<Connection, { readonly lines: unknown }>, 'lastLiveAtMs'>
+
+const retryMs = 2000
+
+/** Nothing is sent before `run` is called. */
+export function createFollower({ fleet, clock, onChange }: FollowOptions) {
+  const replica = createReplica()
+  const resumed = createTrigger(clock)
+  let connection: Connection = { kind: 'loading' }
+  let lastLiveAtMs: number | undefined
+  let serverOffsetMs = 0
+  let cursor: WatchCursor | undefined
+  let isPaused = false
+  let watching: AbortController | undefined
+
+  const setConnection = (next: Connection): void => {
+    connection = next
+    onChange()
+  }
+  const fail = (failure: Failure): void => setConnection({ ...failure, lastLiveAtMs })
+
+  const take = (event: FleetEvent): void => {
+    replica.take(event)
+    if (event.kind === 'disconnected') fail(failureOf(event.error))
+    else if (event.kind === 'store-away') fail(storeAway(event.reasons))
+    // An earlier release ignores the request for details.
+    else if (event.kind === 'synced' && event.nowMs === undefined) fail(tooOld)
+    else if (event.kind === 'synced') {
+      cursor = event.cursor
+      lastLiveAtMs = clock.nowMs()
+      serverOffsetMs = (event.nowMs ?? lastLiveAtMs) - lastLiveAtMs
+      setConnection({ kind: 'live' })
+    }
+  }
+
+  async function watch(signal: AbortSignal): Promise<void> {
+    replica.dropBatch()
+    try {
+      for await (const event of fleet.watch({ signal, withDetails: true, after: cursor }))
+        if (!signal.aborted) take(event)
+    } catch (error) {
+      if (signal.aborted) return
+      // The error may be about the cursor, if fleetd was replaced by an earlier release.
+      if (!isTransientError(error)) cursor = undefined
+      fail(failureOf(error))
+      await clock.sleep(retryMs, signal)
+    }
+  }
+
+  return {
+    data: replica.data,
+    connection: (): Connection => connection,
+    /** fleetd's time, in milliseconds since 1970. */
+    serverNowMs: (): number => clock.nowMs() + serverOffsetMs,
+    isPaused: (): boolean => isPaused,
+    setPaused(next: boolean): void {
+      isPaused = next
+      if (isPaused) watching?.abort()
+      else resumed.notify()
+      setConnection(isPaused && connection.kind === 'live' ? { kind: 'paused' } : connection)
+    },
+    /** Follows the cluster until the signal fires. Never rejects. */
+    async run(signal: AbortSignal): Promise<void> {
+      signal.addEventListener('abort', () => watching?.abort(), { once: true })
+      while (!signal.aborted) {
+        watching = new AbortController()
+        await (isPaused ? resumed.wait(3_600_000, signal) : watch(watching.signal))
+      }
+    },
+  }
+}
+
+const storeAway = (reasons: readonly string[] = []): Failure => ({
+  kind: 'store-away',
+  lines: ['fleetd answers, but cannot reach its store', ...reasons, 'see what is wrong with: fleetctl status'],
+})
+
+const tooOld: Failure = {
+  kind: 'unsupported',
+  lines: ['this fleetd is of an earlier release, and does not send all that the console needs', 'upgrade it'],
+}
+
+const withoutWatch: Failure = {
+  kind: 'unsupported',
+  lines: [
+    'this fleetd has no watch: it is an original fleetd, or it has agent_view = slice',
+    'open the console on a member of the cluster',
+  ],
+}
+
+function failureOf(error: unknown): Failure {
+  const { code, answer } = isFleetApiError(error) ? error : { code: undefined, answer: undefined }
+  if (code === 'fleet-api/unsupported') return withoutWatch
+  if (code === 'fleet-api/unavailable') return storeAway(answer?.reasons)
+  const isRefused = code === 'fleet-api/session-ended' || answer?.status === 401 || answer?.status === 403
+  return { kind: isRefused ? 'refused' : 'disconnected', lines: describeError(error) }
+}

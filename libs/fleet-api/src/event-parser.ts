@@ -1,2 +1,0 @@
-/** A separate module that is imported lazily, so that programs can bundle the parser apart from the client. */
-export { createParser } from 'eventsource-parser'
