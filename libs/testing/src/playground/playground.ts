@@ -55,7 +55,7 @@ const ownApplication = 'my-units'
 /** Builds the script's scene, and plays its controls. `nowMs` is about where the clock then stands. */
 export async function createPlayground(script: Script, nowMs = 1_577_836_800_000): Promise<Playground> {
   const scene = scenes[script.scene]
-  const world = createWorld(nowMs - historyMs, scene.config ?? {})
+  const world = createWorld(nowMs - historyMs, { clusterName: script.scene, ...scene.config })
   const { clock, hosts } = world
   const setChurn = await scene.build(world)
   const transport = world.transportOf(script.user ?? 'ann')
