@@ -7,6 +7,7 @@ import type { WorkerClient } from './data/client.ts'
 import { ClientContext } from './data/hooks.ts'
 import { createAppRouter } from './router.ts'
 import { ToolbarContext } from './shell/shell.tsx'
+import { restoreTheme } from './shell/theme.ts'
 
 type AppOptions = {
   readonly client: WorkerClient
@@ -15,6 +16,7 @@ type AppOptions = {
 }
 
 export function renderApp({ client, toolbar }: AppOptions): void {
+  restoreTheme()
   createRoot(document.getElementById('root') ?? document.body).render(
     <ClientContext value={client}>
       <ToolbarContext value={toolbar}>

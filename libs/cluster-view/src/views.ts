@@ -34,6 +34,10 @@ export const views = {
   actionPreview: lazyView(async () => (await import('./views/action-preview.ts')).actionPreviewView),
 
   // Lists and search
+  units: lazyView(async () => (await import('./views/units.ts')).unitsView),
+  unitSelection: lazyView(async () => (await import('./views/units.ts')).unitSelectionView),
+  unitNames: lazyView(async () => (await import('./views/units.ts')).unitNamesView),
+  search: lazyView(async () => (await import('./views/search.ts')).searchView),
 
   // Applications, events and the editor
   applications: lazyView(async () => (await import('./views/applications.ts')).applicationsView),
@@ -44,6 +48,8 @@ export const views = {
   history: lazyView(async () => (await import('./views/history.ts')).historyView),
 
   // Store and access
+  store: lazyView(async () => (await import('./views/store.ts')).storeView),
+  access: lazyView(async () => (await import('./views/access.ts')).accessView),
 } satisfies Record<string, View<never, unknown>>
 
 export type ViewName = keyof typeof views

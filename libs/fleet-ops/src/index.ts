@@ -87,7 +87,13 @@ export {
 // The cluster and its machines.
 
 export { watchClusterChanges } from './cluster/changes.ts'
-export { type AccessCheckRequest, accessVerbs, checkAccess } from './cluster/check-access.ts'
+export {
+  type AccessCheckRequest,
+  accessVerbs,
+  areRolesEnforced,
+  checkAccess,
+  rolesOffText,
+} from './cluster/check-access.ts'
 export {
   type ClusterSnapshot,
   isGlobalUnit,
@@ -123,6 +129,7 @@ export {
   statesForUnit,
 } from './cluster/read-snapshot.ts'
 export { derivePeerUrl, findStoreMembers, pollStoreMembership } from './cluster/store-members.ts'
+export { describeFaultTolerance, describeStoreMember, storeMemberAddress } from './cluster/store-text.ts'
 export { listTimers, type TimerStatus } from './cluster/timers.ts'
 
 // The health of a cluster.

@@ -2,6 +2,7 @@
 import type { MapGroup, MapMark, MapSquare } from '@cluster/cluster-view'
 import { useNavigate } from '@tanstack/react-router'
 import { type MouseEvent, useEffect, useLayoutEffect, useRef, useState } from 'react'
+import { useTheme } from '../shell/theme.ts'
 
 const square = 'M2.5 0h7Q12 0 12 2.5v7Q12 12 9.5 12h-7Q0 12 0 9.5v-7Q0 0 2.5 0z'
 const disc = 'M0 6a6 6 0 1 0 12 0A6 6 0 1 0 0 6z'
@@ -37,6 +38,7 @@ export function Squares({ group: { title, detail, machines }, pitchMin }: Square
   const columns = Math.max(1, Math.floor((width + gap) / pitchMin))
   const pitch = (width + gap) / columns
   const height = Math.max(0, Math.ceil(machines.length / columns) * pitch - gap)
+  const chosenTheme = useTheme()
   const drawn = machines.map(({ mark }) => mark).join()
 
   useLayoutEffect(() => {
@@ -51,7 +53,7 @@ export function Squares({ group: { title, detail, machines }, pitchMin }: Square
     redraw()
     theme.addEventListener('change', redraw)
     return () => theme.removeEventListener('change', redraw)
-  }, [drawn, width, height, columns, pitch])
+  }, [drawn, width, height, columns, pitch, chosenTheme])
 
   const indexAt = ({ nativeEvent: { offsetX, offsetY } }: MouseEvent): number =>
     Math.floor(offsetY / pitch) * columns + Math.min(columns - 1, Math.floor(offsetX / pitch))

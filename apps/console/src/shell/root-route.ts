@@ -1,7 +1,8 @@
 import { createRootRoute } from '@tanstack/react-router'
+import { NotFoundScreen } from './not-found.tsx'
 import { Shell } from './shell.tsx'
 
-export const rootRoute = createRootRoute({ component: Shell })
+export const rootRoute = createRootRoute({ component: Shell, notFoundComponent: NotFoundScreen })
 
 /** A search parameter as a text. The router parses `?q=5` as a number. */
 export const textParam = (value: unknown): string | undefined =>

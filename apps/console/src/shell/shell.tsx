@@ -6,6 +6,7 @@ import { createContext, type ReactNode, use, useEffect, useState } from 'react'
 import { ActionsProvider, SignedInUser } from '../actions/actions.tsx'
 import { LiveContext, useView } from '../data/hooks.ts'
 import { Icon } from '../ui/icon.tsx'
+import { FindButton, SkipLink, ThemeChoice } from './controls.tsx'
 import { ReloadOffer } from './reload-offer.tsx'
 
 export const ToolbarContext = createContext<ReactNode>(undefined)
@@ -28,6 +29,7 @@ export function Shell() {
     <LiveContext value={isLive}>
       <ActionsProvider>
         <div className="shell" data-connection={connection.kind}>
+          <SkipLink />
           {use(ToolbarContext)}
           <nav className="nav" aria-label="Screens">
             <div className="nav-cluster">
@@ -36,6 +38,7 @@ export function Shell() {
               </i>
               <span className="truncate">{cluster?.name}</span>
             </div>
+            <FindButton />
             <div className="nav-links">
               <Link to="/" activeOptions={{ exact: true, includeSearch: false }}>
                 <Icon name="overview" />
@@ -78,6 +81,7 @@ export function Shell() {
                 {isLive && cluster?.servedBy && <span className="end truncate">through {cluster.servedBy}</span>}
               </div>
               <SignedInUser />
+              <ThemeChoice />
             </div>
           </nav>
           <main className="frame">

@@ -174,10 +174,11 @@ export function VirtualTable<Row>(props: VirtualTableProps<Row>) {
             const { title, sortKey } = column
             const order =
               sort?.by === `${sortKey}` ? 'ascending' : sort?.by === `-${sortKey}` ? 'descending' : undefined
+            const isNextReversed = order === undefined ? column.isNumeric : order === 'ascending'
             return (
               <div key={title} className={cellClass(column)} role="columnheader" aria-sort={order}>
                 {sort && sortKey !== undefined ? (
-                  <button type="button" onClick={() => sort.onChange(order === 'ascending' ? `-${sortKey}` : sortKey)}>
+                  <button type="button" onClick={() => sort.onChange(isNextReversed ? `-${sortKey}` : sortKey)}>
                     {title}
                     {order && <Icon name="down" />}
                   </button>

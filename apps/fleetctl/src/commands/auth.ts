@@ -3,7 +3,7 @@
 import { type CommandGroup, exitCodes, integerFlag, printJson, repeatedFlag } from '@cluster/cli'
 import type { FleetAccessRules } from '@cluster/fleet-api'
 import { renderLoginToken } from '@cluster/fleet-api/remote'
-import { accessVerbs, checkAccess, pluralize, shellQuoted } from '@cluster/fleet-ops'
+import { accessVerbs, checkAccess, pluralize, rolesOffText, shellQuoted } from '@cluster/fleet-ops'
 import { escapeInvisibleChars } from '@cluster/prelude'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { outputFlags } from '../flags.ts'
@@ -44,9 +44,6 @@ const subcommand = (
     },
   }),
 })
-
-const rolesOff =
-  'Roles hold for logins, tokens and passwords. Other clients of the API may do everything until "fleetctl auth on".'
 
 const loginLine = defineFleetCommand({
   usage: 'USER [--role ROLE]... [--minutes N]',
@@ -112,7 +109,7 @@ export const command: CommandGroup<CommandContext> = {
       undefined,
       async ({ fleet, signal, confirm }) => {
         await fleet.switchAccess(false, signal)
-        return confirm(rolesOff)
+        return confirm(rolesOffText)
       },
     ),
     subcommand('grant', 'Give roles to a user', 'USER ROLE...', grant),
@@ -186,7 +183,7 @@ async function list({ io, rules: { isOn, users }, isJson }: AuthContext): Promis
       const logins = sessionCount === 0 ? '' : `\thas ${pluralize(sessionCount, 'login')}`
       io.stdout.write(`${escapeInvisibleChars(name)}\t${rights}${has}${logins}\n`)
     }
-    printStderr({ io }, isOn ? 'Roles hold.' : rolesOff)
+    printStderr({ io }, isOn ? 'Roles hold.' : rolesOffText)
   }
   return exitCodes.done
 }

@@ -19,11 +19,13 @@ import {
 } from '@cluster/fleet-api'
 import {
   derivePeerUrl,
+  describeFaultTolerance,
+  describeStoreMember,
   findStoreMembers,
   type MachinesById,
-  pluralize,
   pollStoreMembership,
   readKnownMachinesOrNone,
+  storeMemberAddress,
   withMachineLabels,
 } from '@cluster/fleet-ops'
 import { isClusterError } from '@cluster/prelude'
@@ -126,44 +128,17 @@ async function printStore(context: FleetContext, store: FleetStoreMembership, fo
   const columns: ListColumns<FleetStoreMember> = {
     member: ({ name }) => withMachineLabels(name, machines) || '-',
     address: ({ peerUrls }) => peerUrls[0] ?? '-',
-    state: stateOf,
+    state: describeStoreMember,
   }
   printTable(io, form, { ...buildListTable(columns, Object.keys(columns), store.members), json: store })
   if (form === 'table') io.stdout.write(`\n${store.members.flatMap(problemLines).join('')}${faultToleranceText(store)}`)
   return store.members.every(canAcknowledge) ? exitCodes.done : exitCodes.failed
 }
 
-const placeOf = ({ id, peerUrls }: FleetStoreMember): string => peerUrls[0] ?? id
-
 const problemLines = (member: FleetStoreMember): readonly string[] =>
-  (member.problems ?? []).map((problem) => `${placeOf(member)} says: ${problem}\n`)
+  (member.problems ?? []).map((problem) => `${storeMemberAddress(member)} says: ${problem}\n`)
 
-function stateOf({ name, votes, leads, behind, stall }: FleetStoreMember): string {
-  if (behind === undefined) return name === '' ? 'has not started' : 'does not answer'
-  if (stall !== undefined) return stall === 'log' ? 'cannot write its log' : 'reaches no leader'
-  if (leads) return 'leads'
-  const distance = behind > 0 ? `, ${pluralize(behind, 'change')} behind` : ''
-  return `${votes ? 'follows' : 'gets the data'}${distance}`
-}
-
-/** Describes how many failures the store tolerates, and how to improve that. */
-function faultToleranceText({ isExternal, mayFail, members }: FleetStoreMembership): string {
-  const voters = members.filter(({ votes }) => votes).length
-  const lines = members.flatMap((member) => {
-    if (member.behind !== undefined) return []
-    const place = placeOf(member)
-    if (isExternal) return [`Start the member at ${place}, or remove it with etcdctl or kvctl.`]
-    if (member.name === '') return [`${place} joins as soon as its fleetd runs.`]
-    return [`If ${place} does not come back: fleetctl store remove ${place}`]
-  })
-  if (mayFail < 0)
-    return `The store takes no changes until ${pluralize(-mayFail, 'more member')} can be reached.\nIf they are lost for good, on a member that is left: fleetctl cluster recover\n`
-  const may = mayFail === 0 ? 'No machine' : mayFail === 1 ? 'Any one machine' : `Any ${mayFail} machines`
-  if (mayFail === 0 && voters < 3 && lines.length === 0) {
-    lines.push(`With ${3 - voters} more, any one may${isExternal ? '.' : ': fleetctl store add MACHINE'}`)
-  }
-  return renderLines([`${may} may fail without harm to the store.`, ...lines])
-}
+const faultToleranceText = (store: FleetStoreMembership): string => renderLines(describeFaultTolerance(store))
 
 /** If the new member has not started after this time, print the settings that it needs. */
 const startMs = 5000
@@ -215,12 +190,12 @@ async function remove(
   const { io, fleet, signal } = context
   const [member, ...more] = findStoreMembers(wanted, store, machines)
   if (member === undefined || more.length > 0) {
-    const places = (more.length > 0 && member ? [member, ...more] : store.members).map(placeOf).join(', ')
+    const places = (more.length > 0 && member ? [member, ...more] : store.members).map(storeMemberAddress).join(', ')
     const why = more.length > 0 ? `${wanted} may be any of ${places}` : `${wanted} keeps no store; these do: ${places}`
     return printErrorLines(context, `Nothing done: ${why}`)
   }
   await fleet.removeStoreMember(member.id, isForced ? { isForced } : {}, signal)
-  io.stdout.write(`${placeOf(member)} keeps the store no longer.\n`)
+  io.stdout.write(`${storeMemberAddress(member)} keeps the store no longer.\n`)
   // After a forced removal there may be no majority, and so no leader to wait for.
   const remaining = store.members.filter((other) => other !== member && other.votes)
   const mayFail = failureTolerance(remaining)

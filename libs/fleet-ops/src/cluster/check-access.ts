@@ -15,6 +15,14 @@ const verbs: Readonly<Record<FleetAccess['action'], readonly string[]>> = {
 /** The verbs that {@link checkAccess} knows. */
 export const accessVerbs: readonly string[] = /* @__PURE__ */ (() => Object.values(verbs).flat())()
 
+/** While enforcement is off, only users with a client certificate may do everything. */
+export const areRolesEnforced = (isOn: boolean, user: FleetAccessRules['users'][number] | undefined): boolean =>
+  isOn || (user !== undefined && (user.hasToken || user.hasPassword || (user.sessionCount ?? 0) > 0))
+
+/** What it means that enforcement is off. */
+export const rolesOffText =
+  'Roles hold for logins, tokens and passwords. Other clients of the API may do everything until "fleetctl auth on".'
+
 /** `subject` is the unit or machine that the verb applies to. */
 export type AccessCheckRequest = { readonly user: string; readonly verb: string; readonly subject?: string | undefined }
 
@@ -29,14 +37,9 @@ export async function checkAccess(
 ): Promise<{ readonly isAllowed: boolean; readonly rule?: string } | undefined> {
   const access = accessOf(verb, subject)
   if (access === undefined) return undefined
-  const {
-    roles = [],
-    hasToken = false,
-    hasPassword = false,
-    sessionCount = 0,
-  } = users.find(({ name }) => name === user) ?? {}
-  // While enforcement is off, only users with a client certificate may do everything.
-  if (!isOn && !hasToken && !hasPassword && sessionCount === 0) return { isAllowed: true }
+  const known = users.find(({ name }) => name === user)
+  if (!areRolesEnforced(isOn, known)) return { isAllowed: true }
+  const roles = known?.roles ?? []
   const unit = withDefaultServiceSuffix(subject ?? '')
   const isRun = access.action === 'submit' && verb !== 'replace' && (await followsTemplate(context, unit))
   const application = roles.some((role) => role.endsWith('/')) ? await ownerOf(context, unit) : undefined

@@ -1,9 +1,71 @@
-import { Headline, Page } from '../../ui/page.tsx'
+import { useView } from '../../data/hooks.ts'
+import { FilterField } from '../../ui/filter-field.tsx'
+import { Icon } from '../../ui/icon.tsx'
+import { Empty, Headline, Page } from '../../ui/page.tsx'
+import { ChangeCommands, PlainTable } from '../../ui/plain-table.tsx'
+import { accessRoute } from './route.ts'
 
 export function AccessScreen() {
+  const { q } = accessRoute.useSearch()
+  const navigate = accessRoute.useNavigate()
+  const { value, error } = useView('access', { q })
+  const aside = value && <ChangeCommands changes={value.changes} />
   return (
-    <Page title="Access" command="fleetctl status">
-      <Headline>Access</Headline>
+    <Page title="Access" command={value?.command} error={error} aside={aside} asideWidth={340}>
+      {value && (
+        <>
+          <Headline detail={value.detail}>{value.headline}</Headline>
+          {value.total === 0 ? (
+            <Empty title="There are no users yet" command="fleetctl auth login-line ann --role operator">
+              A viewer sees everything. An operator also starts and stops units, a deployer also submits them, and an
+              admin may do everything. This command prints a line to paste on a laptop.
+            </Empty>
+          ) : (
+            <div className="list-tools">
+              <FilterField
+                label="Filter the users"
+                placeholder="ann role:admin"
+                value={q}
+                onChange={(next) => navigate({ search: { q: next }, replace: true })}
+              />
+            </div>
+          )}
+          {value.total > 0 && value.users.length === 0 && <Empty title="No user matches the filter" />}
+          {value.users.length > 0 && (
+            <PlainTable
+              label="Users"
+              columns={['User', 'Roles', ...value.actions]}
+              rows={value.users.map(({ name, credentials, roles, isEnforced, rights }) => ({
+                key: name,
+                cells: [
+                  <div key="user">
+                    <b>{name}</b>
+                    <p className="faint">{credentials}</p>
+                  </div>,
+                  <div key="roles" className="soft">
+                    {roles.join(', ') || 'none'}
+                    {!isEnforced && <p data-tone="waiting">not enforced</p>}
+                  </div>,
+                  ...value.actions.map((action, index) => <Right key={action} right={rights[index] ?? false} />),
+                ],
+              }))}
+            />
+          )}
+          {value.moreUsers > 0 && (
+            <p className="note">{value.moreUsers.toLocaleString('en')} more users are not shown. Narrow the filter.</p>
+          )}
+        </>
+      )}
     </Page>
   )
 }
+
+const Right = ({ right }: { readonly right: boolean | readonly string[] }) =>
+  right === false ? (
+    <span className="faint">No</span>
+  ) : (
+    <span className="row">
+      <Icon name="check" />
+      {right === true ? 'Yes' : <code>{right.join(', ')}</code>}
+    </span>
+  )

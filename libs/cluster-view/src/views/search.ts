@@ -1,0 +1,172 @@
+/** What the palette finds for a text: `web`, `why search`, `drain fra-b1`. */
+import { isMachineUp } from '@cluster/fleet-ops'
+import { parseFleetName } from '@cluster/unit-file'
+import type { Action } from '../actions.ts'
+import { type Cluster, compareNames } from '../cluster.ts'
+import { machineStatus, type Status } from '../status.ts'
+import { shortUnitName } from '../text.ts'
+import { computedView } from '../view.ts'
+
+type Subject = {
+  readonly kind: 'unit' | 'machine' | 'application'
+  /** A unit's or application's name, or a machine's ID. */
+  readonly name: string
+  readonly title: string
+}
+
+export type SearchResult = {
+  readonly key: string
+  readonly title: string
+  readonly status?: Status | undefined
+  readonly target:
+    | (Omit<Subject, 'title'> & { readonly tab?: 'log' })
+    | { readonly kind: 'action'; readonly action: Action }
+}
+
+const resultsMax = { unit: 6, machine: 4, application: 3, action: 6 }
+
+/** Subjects whose names contain every word, best first. A word that begins a verb may stand for that verb instead. */
+export const searchView = computedView((cluster, text: string): readonly SearchResult[] => {
+  const words = text.toLowerCase().match(/\S+/g) ?? []
+  if (words.length === 0) return []
+  const subjects = listSubjects(cluster)
+  const named = findSubjects(subjects, words)
+  const found = (['application', 'unit', 'machine'] as const).flatMap((kind) =>
+    named.filter(({ subject }) => subject.kind === kind).slice(0, resultsMax[kind]),
+  )
+  const results = found
+    .sort((one, other) => one.rank - other.rank)
+    .map(({ subject: { title, ...target } }): SearchResult => {
+      const { tone, word } = statusOf(cluster, target) ?? {}
+      return { key: `${target.kind} ${target.name}`, title, status: tone && word ? { tone, word } : undefined, target }
+    })
+  const asked = words.flatMap((word, index) =>
+    verbs
+      .filter((verb) => word.length > 1 && verb.word.startsWith(word))
+      .flatMap((verb) => offer(cluster, [verb], findSubjects(subjects, words.toSpliced(index, 1)))),
+  )
+  const release: readonly SearchResult[] =
+    cluster.details.brake?.kind === 'held' && words.every((word) => 'release the brake'.includes(word))
+      ? [{ key: 'release', title: 'Release the brake', target: { kind: 'action', action: { kind: 'release-brake' } } }]
+      : []
+  const offered = [...release, ...(asked.length > 0 ? asked : offer(cluster, suggested, found.slice(0, 1)))]
+  return [...results, ...new Map(offered.slice(0, resultsMax.action).map((each) => [each.key, each])).values()]
+})
+
+function listSubjects({ units, machines, details, label }: Cluster): readonly Subject[] {
+  return [
+    ...details.applications.map(({ name }): Subject => ({ kind: 'application', name, title: name })),
+    ...Array.from(units.keys(), (name): Subject => ({ kind: 'unit', name, title: shortUnitName(name) })),
+    ...Array.from(machines.keys(), (name): Subject => ({ kind: 'machine', name, title: label(name) })),
+  ]
+}
+
+type Match = { readonly subject: Subject; readonly rank: number }
+
+/** The whole name comes before its beginning, that before any part, and a short name before a long one. */
+function findSubjects(subjects: readonly Subject[], words: readonly string[]): readonly Match[] {
+  const [first = ''] = words
+  return subjects
+    .flatMap((subject) => {
+      const [title, name] = [subject.title.toLowerCase(), subject.name.toLowerCase()]
+      // Almost every short word occurs in some ID, and in the suffix of every service.
+      const matches = (word: string) => title.includes(word) || (word.length >= 6 && name.startsWith(word))
+      if (!words.every(matches)) return []
+      return { subject, rank: title === first || name === first ? 0 : title.startsWith(first) ? 1 : 2 }
+    })
+    .sort(
+      ({ rank, subject: { title } }, other) =>
+        rank - other.rank || title.length - other.subject.title.length || compareNames(title, other.subject.title),
+    )
+}
+
+function statusOf(cluster: Cluster, { kind, name }: Omit<Subject, 'title'>): Status | undefined {
+  const machine = kind === 'machine' ? cluster.machines.get(name) : undefined
+  return kind === 'unit' && isRunnable(name) ? cluster.unitStatus(name) : machine && machineStatus(machine)
+}
+
+type Verb = {
+  readonly word: string
+  readonly kind: Subject['kind']
+  readonly title: string
+  /** `undefined` if the verb makes no sense for the subject now. */
+  readonly target: (cluster: Cluster, name: string) => SearchResult['target'] | undefined
+}
+
+const isRunnable = (name: string): boolean => parseFleetName(name)?.isTemplate !== true
+const isLaunched = ({ units }: Cluster, name: string): boolean => units.get(name)?.targetState === 'launched'
+
+const actionVerb = (
+  kind: Subject['kind'],
+  title: string,
+  applies: (cluster: Cluster, name: string) => boolean,
+  toAction: (name: string) => Action,
+): Verb => ({
+  word: title.toLowerCase().replace(' ', ''),
+  kind,
+  title,
+  target: (cluster, name) => (applies(cluster, name) ? { kind: 'action', action: toAction(name) } : undefined),
+})
+
+const canStart = (cluster: Cluster, name: string): boolean =>
+  isRunnable(name) && cluster.unitStatus(name)?.health !== 'running'
+const isCordoned = ({ machines }: Cluster, id: string): boolean => machines.get(id)?.cordon !== undefined
+function canDrain({ machines }: Cluster, id: string): boolean {
+  const machine = machines.get(id)
+  return machine !== undefined && isMachineUp(machine) && machine.cordon !== 'draining'
+}
+const applicationOf = ({ details }: Cluster, name: string) => details.applications.find((each) => each.name === name)
+
+const verbs: readonly Verb[] = [
+  { word: 'why', kind: 'unit', title: 'Explain', target: (_, name) => ({ kind: 'unit', name }) },
+  {
+    word: 'logs',
+    kind: 'unit',
+    title: 'Log of',
+    target: (_, name) => (isRunnable(name) ? { kind: 'unit', name, tab: 'log' } : undefined),
+  },
+  actionVerb('unit', 'Start', canStart, (name) => ({ kind: 'start', units: [name] })),
+  actionVerb('unit', 'Restart', isLaunched, (name) => ({ kind: 'restart', units: [name] })),
+  actionVerb('unit', 'Stop', isLaunched, (name) => ({ kind: 'stop', units: [name] })),
+  actionVerb(
+    'unit',
+    'Destroy',
+    () => true,
+    (name) => ({ kind: 'destroy', units: [name] }),
+  ),
+  actionVerb('machine', 'Drain', canDrain, (id) => ({ kind: 'drain', machines: [id] })),
+  actionVerb(
+    'machine',
+    'Cordon',
+    (cluster, id) => !isCordoned(cluster, id),
+    (id) => ({ kind: 'cordon', machines: [id] }),
+  ),
+  actionVerb('machine', 'Uncordon', isCordoned, (id) => ({ kind: 'uncordon', machines: [id] })),
+  actionVerb(
+    'application',
+    'Promote',
+    (cluster, name) => applicationOf(cluster, name)?.state === 'paused',
+    (application) => ({ kind: 'promote', application }),
+  ),
+  actionVerb(
+    'application',
+    'Roll back',
+    (cluster, name) => (applicationOf(cluster, name)?.newest.number ?? 0) > 1,
+    (application) => ({ kind: 'rollback', application }),
+  ),
+]
+
+/** Offered for the best match without being asked for. */
+const suggested = verbs.filter(({ word }) => word !== 'why' && word !== 'destroy')
+
+function offer(cluster: Cluster, among: readonly Verb[], matches: readonly Match[]): readonly SearchResult[] {
+  const results: SearchResult[] = []
+  for (const { subject } of matches) {
+    for (const { word, kind, title, target: targetOf } of among) {
+      const target = kind === subject.kind ? targetOf(cluster, subject.name) : undefined
+      if (target) results.push({ key: `${word} ${subject.name}`, title: `${title} ${subject.title}`, target })
+    }
+    if (results.length >= resultsMax.action) break
+  }
+  return results
+}

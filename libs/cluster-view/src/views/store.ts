@@ -1,0 +1,143 @@
+/** The store: how many members may fail, and the certificates and backups that go with it. */
+import {
+  canAcknowledge,
+  catchUnsupportedRoute,
+  type FleetStoreMember,
+  type FleetStoreMembership,
+  isFleetApiError,
+} from '@cluster/fleet-api/browser'
+import {
+  assessCluster,
+  describeFaultTolerance,
+  describeStoreMember,
+  formatUtcMinute,
+  type ProblemKind,
+  storeMemberAddress,
+} from '@cluster/fleet-ops'
+import type { Cluster } from '../cluster.ts'
+import { formatAge } from '../format-age.ts'
+import type { Status } from '../status.ts'
+import { capitalize, countOf, formatCount } from '../text.ts'
+import type { View } from '../view.ts'
+
+const pollMs = 2000
+const certificatesMax = 5
+const problemsMax = 10
+const authorityKinds: readonly ProblemKind[] = ['certificate', 'authority', 'backup']
+
+/** Asks fleetd itself, and does not wait for the replica: the members are known even while the store has no quorum. */
+export const storeView: View<undefined, ReturnType<typeof describeStore>> = async function* (context) {
+  const { fleet, clock, signal, clusters, connections } = context
+  let cluster: Cluster | undefined
+  for await (const { kind } of connections()) {
+    if (kind === 'loading' || kind === 'disconnected' || kind === 'refused') continue
+    if (kind === 'live') for await (cluster of clusters()) break
+    const store = await catchUnsupportedRoute(fleet.store(signal)).catch((error: unknown) => {
+      // fleetd answers 404 for a store that has no members.
+      if (!isFleetApiError(error) || error.answer?.status !== 404) throw error
+    })
+    yield describeStore(typeof store === 'object' ? store : undefined, cluster)
+    await clock.sleep(pollMs, signal)
+  }
+}
+
+export function describeStore(store: FleetStoreMembership | undefined, cluster: Cluster | undefined) {
+  const withLabels = cluster?.withLabels ?? ((text: string) => text)
+  const [headline, ...advice] = store === undefined ? aloneLines : describeFaultTolerance(store)
+  const problems = [
+    ...assessCluster({ store, unanswered: [] }).problems,
+    ...(cluster?.status().problems.filter(({ kind }) => authorityKinds.includes(kind)) ?? []),
+  ]
+  const voters = store?.members.filter(({ votes }) => votes) ?? []
+  const working = `${voters.filter(canAcknowledge).length} of ${countOf(voters.length, 'voting member')}`
+  return {
+    headline: headline.replace(/\.$/, ''),
+    detail:
+      store === undefined
+        ? 'One fleetd keeps the store by itself. Running units do not depend on it.'
+        : `${working} can commit, and a change needs ${Math.floor(voters.length / 2) + 1}.${store.isExternal ? ' The store runs outside fleetd.' : ''}`,
+    advice: advice.map(splitRemedy),
+    problems: problems.slice(0, problemsMax).map(({ kind, message, reasons = [], next }) => ({
+      tone: kind === 'store-quorum' || kind === 'store' ? ('failed' as const) : ('waiting' as const),
+      message: capitalize(withLabels(message)),
+      reasons: reasons.map(withLabels),
+      remedy: next === command ? undefined : splitRemedy(withLabels(next)),
+    })),
+    moreProblems: Math.max(0, problems.length - problemsMax),
+    members: (store?.members ?? []).map((member) => ({
+      id: member.id,
+      name: withLabels(member.name) || member.id,
+      machineId: cluster?.machines.has(member.name) ? member.name : undefined,
+      address: storeMemberAddress(member),
+      status: memberStatus(member),
+    })),
+    authority: cluster && describeAuthority(cluster),
+    command,
+    changes: [
+      ...(store === undefined || store.isExternal
+        ? []
+        : [
+            { text: 'Let one more machine keep the store', command: 'fleetctl store add MACHINE' },
+            { text: 'Take a machine out for good', command: 'fleetctl store remove MACHINE' },
+          ]),
+      { text: 'Make a backup now', command: 'fleetctl backup cluster.backup' },
+      { text: 'Save the key that opens backups', command: 'fleetctl backup key > backup.key' },
+      { text: 'List all certificates', command: 'fleetctl machine certificates' },
+      { text: 'Replace the CA', command: 'fleetctl cluster rotate-ca' },
+    ],
+  }
+}
+
+const command = 'fleetctl store'
+const aloneLines = ['The store has no other members'] as const
+
+/** Separates the command from a remedy such as `on m1: fleetctl backup --nightly`. */
+function splitRemedy(line: string): { readonly text: string; readonly command: string | undefined } {
+  const [, text = '', command] = /^(?:(.*): )?((?:fleetctl|journalctl) .*)$/.exec(line) ?? [line, line]
+  return { text: /^http/.test(text) ? text : capitalize(text), command }
+}
+
+function memberStatus(member: FleetStoreMember): Status {
+  const tone = !canAcknowledge(member) ? (member.name === '' ? 'waiting' : 'failed') : member.votes ? 'ok' : 'progress'
+  return { tone, word: capitalize(describeStoreMember(member)) }
+}
+
+function describeAuthority({ details: { certificates }, label, nowMs }: Cluster) {
+  if (certificates.length === 0) return 'none' as const
+  const left = (time: string, isOverdue: boolean): Status => {
+    const ms = Date.parse(time) - nowMs
+    if (ms < 0) return { tone: 'failed', word: `Expired ${formatAge(-ms)} ago` }
+    return isOverdue
+      ? { tone: 'waiting', word: `Not renewed, ${formatAge(ms)} left` }
+      : { tone: 'ok', word: `Valid for ${formatAge(ms)}` }
+  }
+  const caNotAfter = certificates[0]?.caNotAfter
+  const shown =
+    certificates.length > certificatesMax
+      ? `The ${certificatesMax} of ${formatCount(certificates.length)} that expire first. `
+      : ''
+  return {
+    note: `${shown}${caNotAfter === undefined ? '' : `The CA is valid until ${caNotAfter.slice(0, 10)}.`}`,
+    certificates: certificates
+      .toSorted((one, other) => Date.parse(one.notAfter) - Date.parse(other.notAfter))
+      .slice(0, certificatesMax)
+      .map(({ machineId, notAfter, isOverdue }) => ({
+        machineId,
+        name: label(machineId),
+        time: formatUtcMinute(notAfter),
+        status: left(notAfter, isOverdue),
+      })),
+    backups: certificates.flatMap(({ machineId, backup }) => {
+      if (backup === undefined) return []
+      const { at, isOverdue, error } = backup
+      const age = at === undefined ? 'None yet' : `Made ${formatAge(nowMs - Date.parse(at))} ago`
+      const status: Status =
+        error !== undefined
+          ? { tone: 'failed', word: 'The last one failed' }
+          : isOverdue
+            ? { tone: 'waiting', word: 'Overdue' }
+            : { tone: at === undefined ? 'idle' : 'ok', word: age }
+      return { machineId, name: label(machineId), time: at === undefined ? '' : formatUtcMinute(at), status }
+    }),
+  }
+}

@@ -1,0 +1,37 @@
+/** The sentences about the store and its members. */
+import type { FleetStoreMember, FleetStoreMembership } from '@cluster/fleet-api/browser'
+import { pluralize } from '../text.ts'
+
+/** How messages and commands name a member: by its peer URL. */
+export const storeMemberAddress = ({ id, peerUrls }: FleetStoreMember): string => peerUrls[0] ?? id
+
+/** A member's state: `leads`, `follows, 3 changes behind`, `does not answer`. */
+export function describeStoreMember({ name, votes, leads, behind, stall }: FleetStoreMember): string {
+  if (behind === undefined) return name === '' ? 'has not started' : 'does not answer'
+  if (stall !== undefined) return stall === 'log' ? 'cannot write its log' : 'reaches no leader'
+  if (leads) return 'leads'
+  const distance = behind > 0 ? `, ${pluralize(behind, 'change')} behind` : ''
+  return `${votes ? 'follows' : 'gets the data'}${distance}`
+}
+
+/** How many failures the store tolerates, and then how to improve that, one line each. */
+export function describeFaultTolerance({ isExternal, mayFail, members }: FleetStoreMembership): [string, ...string[]] {
+  if (mayFail < 0)
+    return [
+      `The store takes no changes until ${pluralize(-mayFail, 'more member')} can be reached.`,
+      'If they are lost for good, on a member that is left: fleetctl cluster recover',
+    ]
+  const voters = members.filter(({ votes }) => votes).length
+  const lines = members.flatMap((member) => {
+    if (member.behind !== undefined) return []
+    const place = storeMemberAddress(member)
+    if (isExternal) return [`Start the member at ${place}, or remove it with etcdctl or kvctl.`]
+    if (member.name === '') return [`${place} joins as soon as its fleetd runs.`]
+    return [`If ${place} does not come back: fleetctl store remove ${place}`]
+  })
+  const may = mayFail === 0 ? 'No machine' : mayFail === 1 ? 'Any one machine' : `Any ${mayFail} machines`
+  if (mayFail === 0 && voters < 3 && lines.length === 0) {
+    lines.push(`With ${3 - voters} more, any one may${isExternal ? '.' : ': fleetctl store add MACHINE'}`)
+  }
+  return [`${may} may fail without harm to the store.`, ...lines]
+}
