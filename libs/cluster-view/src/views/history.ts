@@ -11,6 +11,8 @@ type HistoryQuery = {
   readonly application: string
   /** The revision whose changes are wanted. Default: none. */
   readonly revision?: number | undefined
+  /** The path of a file whose changes come first. */
+  readonly source?: string | undefined
 }
 
 type FileChange = { readonly heading: string; readonly diff: TextDiff }
@@ -38,7 +40,8 @@ const outcomes: ReadonlyMap<string | undefined, Status> = new Map([
   ['superseded', { tone: 'idle', word: 'Superseded' }],
 ])
 
-export const historyView: View<HistoryQuery, HistoryValue> = async function* (context, { application, revision }) {
+export const historyView: View<HistoryQuery, HistoryValue> = async function* (context, query) {
+  const { application, revision, source } = query
   const { fleet, signal, clusters } = context
   let readAt: string | undefined
   let history: readonly ApplicationHistoryEntry[] = []
@@ -50,7 +53,7 @@ export const historyView: View<HistoryQuery, HistoryValue> = async function* (co
       const answer = await fleet.applicationHistory(application, signal)
       history = answer === 'no-such-application' ? [] : answer
       const entry = history.find(({ number }) => number === revision)
-      changes = entry && (await readChanges(context, entry))
+      changes = entry && (await readChanges(context, entry, source))
       readAt = version
     }
     yield {
@@ -79,10 +82,11 @@ function toRevisionRow(entry: ApplicationHistoryEntry, wanted: number | undefine
   }
 }
 
-async function readChanges(context: OpsContext, { number, sources }: ApplicationHistoryEntry) {
+async function readChanges(context: OpsContext, { number, sources }: ApplicationHistoryEntry, first?: string) {
   const files: FileChange[] = []
   let linesLeft = linesMax
-  for (const source of sources.slice(0, filesMax)) {
+  const ordered = sources.toSorted((one, other) => Number(other.path === first) - Number(one.path === first))
+  for (const source of ordered.slice(0, filesMax)) {
     const { heading, texts, binary } = await readSourceChange(context, source)
     const diff = texts ? diffTexts(...texts, linesLeft) : { lines: [], added: 0, removed: 0, note: binary }
     linesLeft -= diff.lines.length

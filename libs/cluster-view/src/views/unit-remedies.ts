@@ -1,8 +1,9 @@
 /** The dry runs for one unit: what would give it a machine, or where it would go. They follow the quicker `unitWhy`. */
 import { joinTruncated, leaveDataFix, machineArgument, type Question, renderQuestions } from '@cluster/fleet-ops'
-import { findRemedies, machineLossChanges, type Remedy } from '@cluster/scheduler'
+import { type ClusterChange, findRemedies, machineLossChanges, type Planner, type Remedy } from '@cluster/scheduler'
 import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
+import { brakeEffect, plannerWithBrake, storeEffect } from '../loss-effects.ts'
 import type { Tone } from '../status.ts'
 import { countOf, shortUnitName } from '../text.ts'
 import { polledView } from '../view.ts'
@@ -23,21 +24,21 @@ type Trial = {
 
 const triesPerKind = 6
 
-/** `remedies` is absent unless the unit should run and no machine fits; `forecast` then is. */
+/** A unit that should run and has no machine gets `remedies`; any other may get a `forecast`. */
 export const unitRemediesView = polledView(1000, async ({ cluster }, { name }: { readonly name: string }) => {
-  const planner = cluster.planner()
+  const planner = plannerWithBrake(cluster)
   if (!planner.isUnplaced(name)) return { remedies: undefined, forecast: forecastOf(cluster, name) }
   const found = findRemedies(planner, name, { most: Number.POSITIVE_INFINITY, triesPerKind })
   // The best of each kind comes first, because a large cluster offers the same change for many machines.
   const best = found.filter((remedy) => found.find(({ kind }) => kind === remedy.kind) === remedy)
   const remedies = [...new Set([...best, ...found])].map((remedy) => toTrial(cluster, name, remedy))
   const distinct = [...new Map(remedies.map((remedy) => [remedy.title, remedy])).values()]
-  return { remedies: [...distinct, ...leaveDataTrial(cluster, name)], forecast: undefined }
+  return { remedies: [...distinct, ...leaveDataTrial(planner, name)], forecast: undefined }
 })
 
 function toTrial(cluster: Cluster, name: string, remedy: Remedy): Trial {
   const { moves, newlyUnplaced } = remedy.outcome
-  const to = moves.find(({ unit }) => unit === name)?.to ?? cluster.planner().placeOf(name) ?? ''
+  const to = moves.find(({ unit }) => unit === name)?.to ?? plannerWithBrake(cluster).placeOf(name) ?? ''
   const place = cluster.machines.has(to) ? cluster.label(to) : 'the new machine'
   const moved = moves.filter(({ unit, from }) => unit !== name && from !== undefined).length
   return {
@@ -91,9 +92,9 @@ function describe({ label, withLabels }: Cluster, remedy: Remedy): Pick<Trial, '
   }
 }
 
-function leaveDataTrial({ planner }: Cluster, name: string): readonly Trial[] {
-  const owner = planner().unitByName(name)?.constraints?.home?.unit ?? name
-  return leaveDataFix(planner(), name).map(({ moves, unplaced }) => ({
+function leaveDataTrial(planner: Planner, name: string): readonly Trial[] {
+  const owner = planner.unitByName(name)?.constraints?.home?.unit ?? name
+  return leaveDataFix(planner, name).map(({ moves, unplaced }) => ({
     title: `Move ${shortUnitName(owner)} without its data`,
     outcome: `${shortUnitName(name)} starts on another machine, and the data stays behind. ${costOf(moves, unplaced)}`,
     tone: 'waiting',
@@ -104,15 +105,18 @@ function leaveDataTrial({ planner }: Cluster, name: string): readonly Trial[] {
 
 /** Where a placed unit would go if its machine were lost, or an inactive one if it were started. */
 function forecastOf(cluster: Cluster, name: string): Trial | undefined {
-  const planner = cluster.planner()
+  const planner = plannerWithBrake(cluster)
   const [unit, from] = [planner.unitByName(name), cluster.units.get(name)?.machineId]
   if (unit === undefined || unit.requirements.global) return undefined
-  const trial = (title: string, question: Question, changes: Parameters<typeof planner.attempt>[0]): Trial => {
-    const to = planner.attempt(changes).moves.find((move) => move.unit === name)?.to
-    const why = unit.constraints?.home === undefined ? 'no machine fits' : 'it stays with its data'
+  const trial = (title: string, question: Question, changes: readonly ClusterChange[], lost: string[] = []): Trial => {
+    const { moves, tasks } = planner.attempt(changes)
+    const store = storeEffect(cluster, lost)
+    const hold = store?.tone === 'failed' ? store : brakeEffect(cluster, lost, tasks)
+    const to = hold === undefined ? moves.find((move) => move.unit === name)?.to : undefined
+    const why = unit.constraints?.home === undefined ? 'No machine would fit.' : 'It stays with its data.'
     return {
       title: `${title}, it ${to === undefined ? 'waits' : `goes to ${cluster.label(to)}`}`,
-      outcome: to === undefined ? `It would not run, because ${why}.` : 'Tried on the cluster as it is now.',
+      outcome: to === undefined ? (hold?.text ?? why) : 'Tried on the cluster as it is now.',
       tone: to === undefined ? 'waiting' : 'ok',
       preview: renderQuestions([question]),
     }
@@ -123,5 +127,5 @@ function forecastOf(cluster: Cluster, name: string): Trial | undefined {
   }
   if (from === undefined || from !== unit.machine || !cluster.upMachines().has(from)) return undefined
   const question = { kind: 'lose', args: [machineArgument(from, cluster.machines)] } as const
-  return trial(`If ${cluster.label(from)} is lost`, question, machineLossChanges([from]))
+  return trial(`If ${cluster.label(from)} is lost`, question, machineLossChanges([from]), [from])
 }

@@ -20,6 +20,7 @@ import {
 import { parseFleetName } from '@cluster/unit-file'
 import { type Cluster, compareNames } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
+import { plannerWithBrake } from '../loss-effects.ts'
 import { machineStatus, type Tone } from '../status.ts'
 import { countOf, formatCount, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'
@@ -50,7 +51,7 @@ type Member = { readonly id: string; readonly label: string; readonly objections
 type LineFinder = (verdict: PlacementVerdict) => ReturnType<ReturnType<typeof createDecidingLineFinder>>
 
 export const unitWhyView = computedView((cluster, { name, machine = '', page }: WhyQuery) => {
-  const explanation = explain(cluster.planner(), name, { allRules: true })
+  const explanation = explain(plannerWithBrake(cluster), name, { allRules: true })
   const findLine = createDecidingLineFinder((each) => {
     const unit = cluster.units.get(each)
     return unit && storedUnitSource(unit).text
@@ -117,8 +118,9 @@ export const unitWhyView = computedView((cluster, { name, machine = '', page }: 
 const groupNameOf = (unit: string): string => shortUnitName(parseFleetName(unit)?.template || unit)
 
 function rivalTitle(key: string, name: string, rival: string): string {
-  if (key === 'excluded') return `${rival} is there and conflicts with it`
-  return rival === groupNameOf(name) ? `Another ${rival} is there` : `${rival} is there`
+  const subject = rival.includes('@') ? `An instance of ${rival}` : rival
+  if (key === 'excluded') return `${subject} is there and conflicts with it`
+  return rival === groupNameOf(name) ? `Another ${rival} is there` : `${subject} is there`
 }
 
 function groupMachines(cluster: Cluster, { unit, machines }: Explanation, lineOf: LineFinder) {
@@ -211,7 +213,7 @@ type Note = { readonly tone: Tone; readonly lines: readonly string[] }
 /** What concerns no single machine: the brake, a step that waits, peers, and the unit's data. */
 function notesOf(cluster: Cluster, { unit: name, situation, summary }: Explanation): readonly Note[] {
   const { brake, steps, unconfirmedMachines } = cluster.details
-  const [snapshot, planner] = [cluster.snapshot(), cluster.planner()]
+  const [snapshot, planner] = [cluster.snapshot(), plannerWithBrake(cluster)]
   const { machineId = '' } = cluster.units.get(name) ?? {}
   const [planned, unit] = [planner.placeOf(name), planner.unitByName(name)]
   const notes: Note[] = []

@@ -42,9 +42,8 @@ export const unitView = computedView((cluster, { name }: { readonly name: string
   const statuses = cluster.unitStatuses(name).toSorted((one, other) => rankOf(one) - rankOf(other))
   const isGlobal = unit !== undefined && isGlobalUnit(name, unit.options)
   const lines = unit === undefined ? [] : storedUnitSource(unit).text.trimEnd().split('\n')
-  const application = cluster.details.applications.find(({ groups }) =>
-    groups.some((group) => group.name === name || group.name === template),
-  )
+  const isOwnGroup = (group: { readonly name: string }): boolean => group.name === name || group.name === template
+  const application = cluster.details.applications.find(({ groups }) => groups.some(isOwnGroup))
   const shown = isTemplate ? instances?.status : status
   const damage = cluster.details.anomalies?.unreadableUnits.find((each) => each.name === name)?.problem
   return {
@@ -82,6 +81,8 @@ export const unitView = computedView((cluster, { name }: { readonly name: string
     template: isTemplate || template === '' ? undefined : { name: template, title: shortUnitName(template) },
     instances,
     application: application?.name,
+    /** The file of the application that the unit was built from. */
+    source: application?.groups.find(isOwnGroup)?.source,
     facts: unit && factsOf(cluster, unit, isGlobal ? undefined : status),
     logMachines: unit === undefined ? [] : logMachinesOf(cluster, unit),
     actions: actionsOf(cluster, unit, isTemplate ? undefined : status),

@@ -1,3 +1,4 @@
+import './application.css'
 import type { ValueOf } from '@cluster/cluster-view'
 import { Link } from '@tanstack/react-router'
 import { ActionButton } from '../../actions/action-button.tsx'
@@ -19,9 +20,8 @@ export const History = ({ application, history: { revisions, changes, command },
       <li key={number}>
         <Link
           className="history-row"
-          to="/applications/$name"
-          params={{ name: application }}
-          search={{ revision: number === open ? undefined : number }}
+          to="."
+          search={(search) => ({ ...search, revision: number === open ? undefined : number })}
           replace
           resetScroll={false}
           aria-expanded={number === open}

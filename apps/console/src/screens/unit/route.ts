@@ -1,5 +1,5 @@
 import { createRoute, lazyRouteComponent } from '@tanstack/react-router'
-import { rootRoute, textParam } from '../../shell/root-route.ts'
+import { numberParam, rootRoute, textParam } from '../../shell/root-route.ts'
 
 /** `machine` filters the machines of Why, and is the ID of the log's machine in Log. */
 type UnitSearch = { tab?: string | undefined; machine?: string | undefined; revision?: number | undefined }
@@ -10,7 +10,7 @@ export const unitRoute = createRoute({
   validateSearch: (search): UnitSearch => ({
     tab: textParam(search['tab']),
     machine: textParam(search['machine']),
-    revision: Number(search['revision']) || undefined,
+    revision: numberParam(search['revision']),
   }),
   component: lazyRouteComponent(() => import('./unit.tsx'), 'UnitScreen'),
 })

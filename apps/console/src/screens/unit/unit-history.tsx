@@ -3,8 +3,8 @@ import { Link } from '@tanstack/react-router'
 import { useView } from '../../data/hooks.ts'
 import { EventList } from '../../ui/event-list.tsx'
 import { Empty, SectionHead, Skeleton } from '../../ui/page.tsx'
-import { ErrorLines, StatusTag } from '../../ui/status.tsx'
-import { TextDiff } from '../../ui/text-diff.tsx'
+import { ErrorLines } from '../../ui/status.tsx'
+import { History } from '../application/history.tsx'
 import { unitRoute } from './route.ts'
 import type { Unit } from './unit-links.tsx'
 
@@ -15,7 +15,7 @@ export function EventsTab({ name }: { readonly name: string }) {
       {error && <ErrorLines lines={error} />}
       {value ? <EventList rows={value.rows} /> : !error && <Skeleton />}
       {value?.older && (
-        <Link className="link" to="/events" search={{ q: name }}>
+        <Link className="link" to="/events" search={{ unit: name }}>
           Older events
         </Link>
       )}
@@ -23,59 +23,29 @@ export function EventsTab({ name }: { readonly name: string }) {
   )
 }
 
-export const RevisionsTab = ({ unit: { application, title } }: { readonly unit: Unit }) =>
+export const RevisionsTab = ({ unit: { application, source, title } }: { readonly unit: Unit }) =>
   application === undefined ? (
     <Empty title={`${title} is not part of an application`} command="fleetctl apply DIRECTORY">
       The cluster keeps only its current text. Units that are applied from a directory have revisions, and can be rolled
       back.
     </Empty>
   ) : (
-    <Revisions application={application} />
+    <Revisions application={application} source={source} />
   )
 
-function Revisions({ application }: { readonly application: string }) {
-  const newest = useView('history', { application }).value?.revisions[0]?.number
-  const revision = unitRoute.useSearch().revision ?? newest
-  const { value, error } = useView('history', { application, revision })
+function Revisions({ application, source }: { readonly application: string; readonly source: string | undefined }) {
+  const { revision } = unitRoute.useSearch()
+  const { value, error } = useView('history', { application, revision, source })
   if (value === undefined) return error ? <ErrorLines lines={error} /> : <Skeleton />
-  const { revisions, changes } = value
   return (
     <>
-      <SectionHead title={`Revisions of ${application}`}>
+      <SectionHead title={`Revisions of ${application}`} detail={source && `The unit is built from ${source}`}>
         <Link className="link" to="/applications/$name" params={{ name: application }}>
           Open the application
         </Link>
       </SectionHead>
-      <ul className="list unit-revisions">
-        {revisions.map(({ number, status, summary, files, failure, age }) => (
-          <li key={number}>
-            <Link
-              className="row"
-              from={unitRoute.fullPath}
-              search={{ tab: 'revisions', revision: number }}
-              aria-expanded={number === revision}
-              replace
-            >
-              <b>{number}</b>
-              <span className="truncate">
-                {summary} <span className="faint">{files}</span>
-              </span>
-              <span className="faint end">{age}</span>
-              <StatusTag {...status} />
-            </Link>
-            {number === changes?.revision && (
-              <>
-                {failure && <ErrorLines lines={[failure]} />}
-                {changes.files.map(({ heading, diff }) => (
-                  <TextDiff key={heading} title={heading} diff={diff} />
-                ))}
-                {changes.files.length === 0 && <p className="faint">No file has changed.</p>}
-                {changes.omitted > 0 && <p className="faint">{changes.omitted} more files have changed.</p>}
-              </>
-            )}
-          </li>
-        ))}
-      </ul>
+      {error && <ErrorLines lines={error} />}
+      <History application={application} history={value} open={revision} />
     </>
   )
 }

@@ -211,7 +211,9 @@ function Trials({ name, isBlocked }: { readonly name: string; readonly isBlocked
           </Link>
         </Empty>
       ) : (
-        <TrialList trials={showsAll ? remedies : remedies.slice(0, firstRemedies)} />
+        <div className="unit-remedies">
+          <TrialList trials={showsAll ? remedies : remedies.slice(0, firstRemedies)} />
+        </div>
       )}
     </>
   )

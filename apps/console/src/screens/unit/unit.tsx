@@ -7,6 +7,7 @@ import { useView } from '../../data/hooks.ts'
 import { Icon } from '../../ui/icon.tsx'
 import { Empty, Headline, Page, SectionHead } from '../../ui/page.tsx'
 import { StatusTag } from '../../ui/status.tsx'
+import { useKey } from '../../ui/use-key.ts'
 import { unitRoute } from './route.ts'
 import { UnitAside } from './unit-aside.tsx'
 import { EventsTab, RevisionsTab } from './unit-history.tsx'
@@ -31,6 +32,9 @@ function UnitPage({ name }: { readonly name: string }) {
   )
   const tab = tabs.find((each) => each === search.tab) ?? 'why'
   const why = useWhy(name, tab === 'why' ? search.machine : undefined)
+  const show = (next: string) => next !== tab && navigate({ search: { tab: next === 'why' ? undefined : next } })
+  useKey('w', () => show('why'))
+  useKey('l', () => show('log'))
   if (unit === undefined || unit.kind === 'unknown') {
     return (
       <Page title={unit?.title ?? name} parent={unitsLink} command={unit?.command} error={error}>
@@ -55,7 +59,7 @@ function UnitPage({ name }: { readonly name: string }) {
       }
       actions={<UnitActions unit={unit} />}
       command={unit.commands[tab]}
-      aside={<UnitAside unit={unit} why={unit.kind === 'template' ? undefined : why.value} />}
+      aside={tab !== 'log' && <UnitAside unit={unit} why={unit.kind === 'template' ? undefined : why.value} />}
       asideWidth={410}
       error={error}
     >
@@ -65,13 +69,7 @@ function UnitPage({ name }: { readonly name: string }) {
       >
         {title} <span className="unit-predicate">{unit.predicate}</span>
       </Headline>
-      <Tabs
-        className="unit-tabs"
-        selectedKey={tab}
-        onSelectionChange={(key) =>
-          key !== tab && navigate({ search: { tab: key === 'why' ? undefined : String(key) } })
-        }
-      >
+      <Tabs className="unit-tabs" selectedKey={tab} onSelectionChange={(key) => show(String(key))}>
         <TabList aria-label="About this unit">
           <Tab id="why">{unit.kind === 'template' ? 'Instances' : 'Why'}</Tab>
           {tabs.includes('log') && <Tab id="log">Log</Tab>}

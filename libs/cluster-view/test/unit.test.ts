@@ -1,0 +1,185 @@
+import type { FleetClient, FleetLogLine } from '@cluster/fleet-api/browser'
+import { parseQuestions } from '@cluster/fleet-ops'
+import { afterAll, assert, beforeAll, describe, expect, it } from 'vitest'
+import { appendToLog, type LogBuffer } from '../src/log-buffer.ts'
+import { openSession } from '../src/session.ts'
+import { openTestSession } from './support.ts'
+
+const service = (...xFleet: string[]): string =>
+  `# A comment\n# and another\n[Service]\nExecStart=/bin/true\n\n[X-Fleet]\n${xFleet.join('\n')}\n`
+const search = service('MachineMetadata=disk=ssd', 'Conflicts=search@*.service')
+
+describe('a unit', () => {
+  let test: Awaited<ReturnType<typeof openTestSession>>
+  const idOf = (index: number): string => test.cluster.machine(index).id
+  const readUnit = async (name: string) => {
+    const unit = await test.read('unit', { name }, 0)
+    assert(unit.kind !== 'unknown')
+    return unit
+  }
+
+  beforeAll(async () => {
+    const disks = ['ssd', 'ssd', 'hdd', 'hdd']
+    test = await openTestSession({ machines: disks.map((disk, at) => ({ hostName: `m${at}`, metadata: { disk } })) })
+    const { client, clock, machines, wait } = test.cluster
+    for (const index of [1, 3]) await wait(client.cordon({ machineId: idOf(index), drain: false }))
+    await test.start('search@1.service', search)
+    await clock.advance(1000)
+    await test.start('search@2.service', search)
+    await test.start(
+      'agent.service',
+      '[Unit]\nDocumentation=https://example.org/%p javascript:alert(1) http://example.org man:x(1)\n' +
+        service('Global=true'),
+    )
+    await test.start('web.service', service())
+    await clock.advance(3000)
+    for (const { systemd } of machines.slice(2)) systemd.crash('agent.service')
+    await clock.advance(3000)
+  })
+  afterAll(() => test[Symbol.asyncDispose]())
+
+  it('that waits names every machine under each rule that it fails', async () => {
+    const why = await test.read('unitWhy', { name: 'search@2.service' }, 0)
+    expect(why).toMatchObject({ heading: '0 of 4 machines can run it', isBlocked: true })
+    expect(why.groups.map(({ title, machines }) => [title, machines.map((it) => `${it.label}+${it.others}`)])).toEqual([
+      ['It needs disk=ssd', ['m2+0', 'm3+1']],
+      ['The machine is cordoned', ['m1+0', 'm3+1']],
+      ['Another search@ is there', ['m0+0']],
+    ])
+    const one = await test.read('unitWhy', { name: 'search@2.service', machine: 'M3' }, 0)
+    expect(one.groups.map(({ title }) => title)).toEqual(['It needs disk=ssd', 'The machine is cordoned'])
+  })
+
+  it('cites lines by their number in the text that is shown, which has no comments', async () => {
+    const { text } = await readUnit('search@2.service')
+    const { marks, groups } = await test.read('unitWhy', { name: 'search@2.service' }, 0)
+    expect(marks.map(({ line, text: mark }) => [line, text?.lines[line - 1], mark]).sort()).toEqual([
+      [5, 'MachineMetadata=disk=ssd', 'rules out 2'],
+      [6, 'Conflicts=search@*.service', 'rules out 1'],
+    ])
+    expect(groups.at(-1)?.line).toMatchObject({ unit: 'search@2.service', number: 6 })
+  })
+
+  it('that waits has remedies whose previews give it a machine', async () => {
+    const { remedies = [] } = await test.read('unitRemedies', { name: 'search@2.service' }, 0)
+    expect(remedies.map(({ title, action }) => [title, action?.action.kind])).toEqual([
+      ['Uncordon m1', 'uncordon'],
+      ['Give m2 the label disk=ssd', 'label'],
+      ['Add a machine with disk=ssd', undefined],
+    ])
+    expect(remedies[0]?.outcome).toBe('search@2 starts on m1. Nothing else moves.')
+    expect(remedies.map(({ preview }) => parseQuestions(preview).ok && preview)).toEqual([
+      'uncordon m1',
+      'relabel m2 disk=ssd',
+      'add disk=ssd',
+    ])
+  })
+
+  it('that is placed says where it would go', async () => {
+    const forecastOf = async (name: string) => (await test.read('unitRemedies', { name }, 0)).forecast?.title
+    expect(await forecastOf('web.service')).toBe('If m2 is lost, it goes to m0')
+    expect(await forecastOf('search@1.service')).toBe('If m0 is lost, it waits')
+  })
+
+  it('that is global has its worst states first, and one entry for each reason', async () => {
+    const { predicate, states, failures, actions } = await readUnit('agent.service')
+    expect([predicate, states?.summary, actions.move]).toEqual([
+      'runs on 2 of 4 machines',
+      '2 failed, 2 running',
+      false,
+    ])
+    expect(failures.map(({ machines }) => machines.map(({ label }) => label))).toEqual([['m2', 'm3']])
+  })
+
+  it('links only to documentation under https:', async () => {
+    const { documentation } = await readUnit('agent.service')
+    expect(documentation.map(({ href }) => href)).toEqual([
+      'https://example.org/agent',
+      undefined,
+      undefined,
+      undefined,
+    ])
+  })
+
+  it('that is a template lists its instances, also if it is not stored itself', async () => {
+    expect(await readUnit('search@.service')).toMatchObject({ kind: 'template', instances: { summary: '1 of 2 run' } })
+  })
+
+  it.each([
+    ['wep.service', ['web.service']],
+    ['__proto__', []],
+  ])('named %s is unknown', async (name, similar) => {
+    expect(await test.read('unit', { name }, 0)).toMatchObject({ kind: 'unknown', similar })
+  })
+
+  it("shows fleetd's answer only if that differs", async () => {
+    const { client, clock, wait } = test.cluster
+    const query = { name: 'search@2.service' }
+    expect(await test.read('unitDaemonWhy', query, 6000)).toEqual({})
+    const why: FleetClient['why'] = async (...args) => {
+      const told = await client.why(...args)
+      return told === 'no-such-unit' ? told : { ...told, machineId: idOf(1), summary: [`it is on ${idOf(1)}`] }
+    }
+    const session = openSession({ fleet: { ...client, why }, clock })
+    await wait(new Promise((resolve) => session.subscribe('unitDaemonWhy', query, resolve)))
+    let latest: unknown
+    session.subscribe('unitDaemonWhy', query, (update) => {
+      latest = update
+    })
+    await wait(clock.sleep(6000))
+    await wait(Promise.resolve(session[Symbol.asyncDispose]()))
+    expect(latest).toEqual({ value: { lines: ['it is on m1'] } })
+  })
+})
+
+describe('a log', () => {
+  it('goes on after a pause and after a move, without losing or repeating a line', async () => {
+    const journals: FleetLogLine[][] = [[], []]
+    const machines = journals.map((journal, at) => ({
+      hostName: `m${at}`,
+      ports: {
+        readLog: async function* ({ unit }: { readonly unit: string }) {
+          yield* journal.map((line) => ({ ...line, unit }))
+        },
+      },
+    }))
+    await using test = await openTestSession({ machines })
+    const { clock, machine, wait } = test.cluster
+    await test.start('web.service')
+    const say = (at: number, message: string) => journals[at]?.push({ timeMs: clock.nowMs(), message })
+    let log: LogBuffer | undefined
+    const follow = async (at: number, meanwhile: string): Promise<void> => {
+      let unsubscribe = (): void => undefined
+      const query = { name: 'web.service', machineId: machine(at).id, after: log?.position }
+      await wait(
+        new Promise<void>((resolve) => {
+          unsubscribe = test.session.subscribe('unitLog', query, (update) => {
+            if ('value' in update) log = appendToLog(log, update.value)
+            resolve()
+          })
+        }),
+      )
+      await clock.advance(3000)
+      say(at, meanwhile)
+      await clock.advance(3000)
+      unsubscribe()
+    }
+    say(0, 'one')
+    await follow(0, 'two')
+    say(0, 'three')
+    await follow(0, 'four')
+    say(0, 'stopping')
+    say(1, 'starting')
+    await follow(1, 'five\nand a half')
+    expect(log?.rows.map(({ text }) => text).join(', ')).toBe(
+      'one, two, three, four, stopping, On m1 from here on, starting, five, and a half',
+    )
+  })
+
+  it('keeps the last 10,000 rows, and counts the dropped ones', () => {
+    const lines = Array.from({ length: 6000 }, (_, timeMs) => ({ timeMs, message: String(timeMs) }))
+    const batch = { machineId: 'a', label: 'a', lines, hasGap: false }
+    const { rows, dropped } = appendToLog(appendToLog(undefined, batch), batch)
+    expect([rows.length, dropped, rows[0]?.text]).toEqual([10_000, 2000, '2000'])
+  })
+})
