@@ -94,7 +94,7 @@ const httpTransport =
     const base = endpoint.kind === 'unix' ? 'http://domain-sock' : endpoint.baseUrl
     const headers = Object.entries(given)
     if (authorization !== undefined && base.startsWith('https:')) headers.push(['Authorization', authorization])
-    if (limits.acceptsGzip && method === 'GET') headers.push(['Accept-Encoding', 'gzip'])
+    if (limits.acceptsGzip && !isRaw && method === 'GET') headers.push(['Accept-Encoding', 'gzip'])
     try {
       const answer = await http.fetch({
         url: `${base}${path}`,
@@ -109,7 +109,7 @@ const httpTransport =
       if (isRaw || (isStream && answer.status === 200)) {
         const stream = (async function* () {
           try {
-            yield* decodedBody(answer)
+            yield* isRaw ? answer.body : decodedBody(answer)
           } catch (error) {
             throw asApiError(error, endpoint, streamIdleTimeoutMs)
           }
