@@ -235,6 +235,8 @@ export const lazyRoutes = {
     reply: wireObject({
       name: v.string(),
       roles: withOpenApiDescription('The roles that apply; admin if roles are not enforced', schema.stringArray),
+      cluster: withOpenApiDescription('The name of the cluster', v.optional(v.string())),
+      hostName: withOpenApiDescription('Of the machine that answers', v.optional(v.string())),
       isReadOnly: withOpenApiDescription('Set by a proxy that passes on only GET requests', v.optional(v.boolean())),
     }),
   }),

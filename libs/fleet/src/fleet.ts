@@ -241,14 +241,15 @@ function createApis(
     return view
   }
   const role = { agent: config.isAgent ? here.machine : undefined, isServing: registration.isCurrent }
+  const clusterName = (): string =>
+    options.config?.clusterName || /\.(.+)$/.exec(context.machine().hostName ?? '')?.[1] || 'fleet'
   const createDetails = () =>
     createDetailFeed({
       ...options,
       ...context,
       ...role,
       machine: here.machine,
-      clusterName: () =>
-        options.config?.clusterName || /\.(.+)$/.exec(context.machine().hostName ?? '')?.[1] || 'fleet',
+      clusterName,
       brakePolicy: config.brake,
       isLost: (id) =>
         (observed.losses.confirmedAtMs(id, context.health.healthySinceMs()) ?? Infinity) <= clock.monotonicMs(),
@@ -262,6 +263,7 @@ function createApis(
     recordEvent: config.isAgent ? undefined : context.eventWriter.record,
     feeds: config.seesSlice ? undefined : { changes: createChangeFeed(observed, clock), details: createDetails() },
     logs: context.logs,
+    describeServer: () => ({ cluster: clusterName(), hostName: context.machine().hostName }),
     logins: createRegistryLoginLimiter(registry, clock),
     readAccess: createAccessReader(registry),
     lastSeenAccess: () => lastSeenAccess,

@@ -311,6 +311,7 @@ function renderConfiguration(
     ...store,
     `public_ip = "${address}"`,
     `metadata = "${metadata}"`,
+    'cluster_name = "demo"',
     `host_name = "${name}"`,
     `state_dir = "${folder}/state"`,
     `listen = "unix://${socket}"`,

@@ -3,6 +3,7 @@ import { booleanFlag, defineCommand, exitCodes, type Invocation, integerFlag } f
 import { isTransientError } from '@cluster/fleet-api'
 import { type ConsoleServer, openConsoleServer } from '@cluster/fleet-api/console'
 import { findUnitOrMachine } from '@cluster/fleet-ops'
+import { escapeControlCharacters } from '@cluster/prelude'
 import type { CommandContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'
 import { openInBrowser, waitForEnter } from '../machines/desktop.ts'
@@ -69,6 +70,11 @@ async function findScreen(server: ConsoleServer, text: string, signal: AbortSign
 /** Throws if fleetd refuses the user's credentials. A store that is down is something that the console shows. */
 async function describeUpstream(server: ConsoleServer, isReadOnly: boolean, signal: AbortSignal): Promise<string> {
   const { fleet, endpoint } = server.upstream()
-  await fleet.engine(signal).catch((error: unknown) => (isTransientError(error) ? undefined : Promise.reject(error)))
-  return `The console of ${endpoint}${isReadOnly ? ', read-only' : ''}`
+  const caller = await fleet.whoami(signal).catch((error: unknown) => {
+    if (!isTransientError(error)) throw error
+  })
+  if (caller === undefined) return `fleetd at ${endpoint} cannot reach its store`
+  const { name, roles, cluster = 'The cluster', hostName = endpoint } = caller
+  const rights = roles.includes('admin') ? 'with all rights' : `as ${name} (${roles.join(', ')})`
+  return escapeControlCharacters(`${cluster} through ${hostName}, ${isReadOnly ? 'read-only' : rights}`)
 }

@@ -67,6 +67,8 @@ export type ApiContext = {
   readonly audit?: ((entry: AuditEntry) => void) | undefined
   /** Reads the members' addresses, the CAs and the CRLs. Absent unless this is a member of a cluster with its own CA. */
   readonly clusterInfo?: (() => Promise<FleetClusterInfo>) | undefined
+  /** The names of the cluster and of this machine. Absent when the API runs without a daemon. */
+  readonly describeServer?: (() => { readonly cluster: string; readonly hostName: string | undefined }) | undefined
   /** For the `Server` header: `fleetd/VERSION`. */
   readonly version: string
   /** Whether the machine is registered and the store answers. If not, all routes but `pathsServedWithoutStore` give 503. */

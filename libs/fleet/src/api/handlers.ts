@@ -96,7 +96,7 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   store: getStoreStatus,
   addStoreMember,
   removeStoreMember,
-  whoami: (_context, { user, roles }) => ({ name: user, roles }),
+  whoami: ({ describeServer }, { user, roles }) => ({ name: user, roles, ...describeServer?.() }),
   accessRules: getAccessRules,
   switchAccess: setAccessControlEnabled,
   putUser,
