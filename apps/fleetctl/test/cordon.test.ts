@@ -54,6 +54,22 @@ describe('cordon and uncordon', () => {
     expect(await world.cluster.client.listCordons()).toEqual([])
   })
 
+  it('list-machines and why say who cordoned a machine, and when', async () => {
+    const world = await runningWorld()
+    const places = await placesIn(world)
+    const [unit = ''] = Object.entries(places).find(([, id]) => id !== undefined && id !== first) ?? []
+    await fleetctlIn(world, ['cordon', 'm1'])
+    const { name: user } = await world.cluster.client.whoami()
+    const time = '\\d{4}-\\S+Z'
+    const note = new RegExp(`^m1 was cordoned by ${user} at ${time}$`, 'm')
+    expect((await fleetctlIn(world, ['list-machines'], { isTerminal: true })).stderr).toMatch(note)
+    expect((await fleetctlIn(world, ['list-machines'])).stderr).toBe('')
+    expect((await fleetctlIn(world, ['why', unit])).stdout).toMatch(note)
+    expect((await fleetctlIn(world, ['list-machines', '--fields', 'name,state,since,by'])).stdout).toMatch(
+      new RegExp(`cordoned\\s+${time}\\s+${user}\\n`),
+    )
+  })
+
   it('change nothing if one machine is unknown, and uncordon a machine that is down', async () => {
     const world = await runningWorld()
     const wrong = await fleetctlIn(world, ['cordon', '1a', 'nobody'])

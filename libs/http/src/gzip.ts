@@ -1,7 +1,7 @@
 /** gzip as a content coding (RFC 9110 §8.4.1.3). zlib works in Node's thread pool, and is loaded at its first use. */
 import { pipeline, Readable } from 'node:stream'
 import { HttpError } from './errors.ts'
-import { getHeader, type Handler, type HttpHeaders } from './handler.ts'
+import { acceptsGzip, getHeader, type Handler, type HttpHeaders } from './handler.ts'
 
 /** A smaller body fits in a few packets anyway. */
 const sizeMin = 4096
@@ -28,11 +28,6 @@ export const withGzip =
       body: isWhole ? await compressWhole(body) : compressStream(body),
     }
   }
-
-const acceptsGzip = (headers: HttpHeaders): boolean =>
-  (getHeader(headers, 'Accept-Encoding') ?? '')
-    .split(',')
-    .some((coding) => /^\s*gzip\s*(;|$)/i.test(coding) && !/;\s*q=0(\.0*)?\s*$/i.test(coding))
 
 async function compressWhole(body: string | Uint8Array): Promise<Uint8Array> {
   const { gzip } = await import('node:zlib')

@@ -63,6 +63,12 @@ export function getHeader(headers: HttpHeaders, name: string): string | undefine
   return headers.find(([candidate]) => candidate.toLowerCase() === wanted)?.[1]
 }
 
+/** Whether the headers of a request allow an answer in gzip. */
+export const acceptsGzip = (headers: HttpHeaders): boolean =>
+  (getHeader(headers, 'Accept-Encoding') ?? '')
+    .split(',')
+    .some((coding) => /^\s*gzip\s*(;|$)/i.test(coding) && !/;\s*q=0(\.0*)?\s*$/i.test(coding))
+
 /** Converts Node's `rawHeaders`, a flat list of names and values. */
 export const rawHeadersToPairs = (raw: readonly string[]): HttpHeaders =>
   Array.from({ length: raw.length / 2 }, (_, at) => [raw[at * 2] ?? '', raw[at * 2 + 1] ?? ''] as const)

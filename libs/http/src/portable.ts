@@ -5,6 +5,7 @@
 export { isLocalOnly, type ListenAddress, renderListenAddress, urlHostname } from './address.ts'
 export { HttpError } from './errors.ts'
 export {
+  acceptsGzip,
   getHeader,
   type Handler,
   type HttpBody,

@@ -1,8 +1,16 @@
 /** `fleetctl list-machines`: lists the machines, also those that are down. */
 
 import { booleanFlag, exitCodes, listFlag, outputFlag, printTable, renderLines, stringFlag } from '@cluster/cli'
-import { filterMachines, type InventoryMachine, isMachineUp, readInventory, shortMachineId } from '@cluster/fleet-ops'
+import {
+  filterMachines,
+  type InventoryMachine,
+  isMachineUp,
+  machinesById,
+  readInventory,
+  shortMachineId,
+} from '@cluster/fleet-ops'
 import { fullIdsFlag, machineCompletionArgs, noLegendFlag, watchFlag } from '../flags.ts'
+import { cordonNotes, utcSeconds } from '../print/cordon-notes.ts'
 import { describeFailure, printErrorLines } from '../print/messages.ts'
 import { buildListTable, defineListCommand, type ListColumns } from '../shared/lists.ts'
 
@@ -16,7 +24,8 @@ const columnsFor = (full: boolean): ListColumns<InventoryMachine> => ({
   state: ({ state = 'up', mismatches }) => (mismatches.length === 0 ? state : `${state},mismatch`),
   version: ({ version }) => word(version),
   units: ({ units }) => String(units ?? '-'),
-  since: (machine) => downSince(machine) ?? '-',
+  since: ({ downSinceMs, cordonedAtMs }) => utcSeconds(downSinceMs ?? cordonedAtMs) ?? '-',
+  by: ({ cordonedBy }) => word(cordonedBy),
   machine: ({ id }) => shortMachineId(id, { full }),
   ip: ({ primaryIp }) => word(primaryIp),
   host: ({ hostName }) => word(hostName),
@@ -28,9 +37,6 @@ const columnsFor = (full: boolean): ListColumns<InventoryMachine> => ({
   cordon: ({ cordon }) => cordon ?? '-',
 })
 
-const downSince = ({ downSinceMs }: InventoryMachine): string | undefined =>
-  downSinceMs === undefined ? undefined : `${new Date(downSinceMs).toISOString().slice(0, 19)}Z`
-
 const originalFields = ['machine', 'ip', 'metadata']
 const terminalFields = ['name', 'address', 'role', 'state', 'version', 'units', 'machine', 'metadata']
 
@@ -38,6 +44,7 @@ export const command = defineListCommand({
   usage: '[--metadata KEY[=VALUE]] [MACHINE|PATTERN]...',
   description:
     'STATE is up, cordoned, draining, drained, shutting-down, shut-down or lost.\n' +
+    'SINCE is when a machine went down or was cordoned, and BY is who cordoned it.\n' +
     'Machines that are down are listed if STATE is shown, in JSON, and with --all.\n' +
     'In a pipe, the first columns are MACHINE, IP and METADATA, and --no-legend or --full shows only these.',
   examples: [
@@ -80,7 +87,9 @@ export const command = defineListCommand({
       json: machines.map(jsonOf),
     })
     const warnings = machines.flatMap(({ id, mismatches }) => mismatches.map((text) => `Warning: ${id} ${text}`))
-    if (warnings.length > 0) io.stderr.write(renderLines(warnings))
+    const isDefaultTable = reader === 'terminal' && flags.output !== 'json' && !given.fields && !isScript
+    const notes = cordonNotes(isDefaultTable ? machines.map(({ id }) => id) : [], machinesById(all), flags.full)
+    if (notes.length + warnings.length > 0) io.stderr.write(renderLines([...notes, ...warnings]))
     return complaints.length > 0 ? printErrorLines({ io }, ...complaints) : exitCodes.done
   },
 })
@@ -98,6 +107,14 @@ function defaultFields(machines: readonly InventoryMachine[], reader: 'terminal'
 function jsonOf(machine: InventoryMachine): unknown {
   const { id, primaryIp, hostName = null, metadata, cordon = null, address, mismatches } = machine
   const { role = null, state = 'up', version = null, units = null } = machine
-  const details = { address: address || null, role, state, version, units, since: downSince(machine) ?? null }
-  return { machine: id, ip: primaryIp || null, host: hostName, metadata, cordon, ...details, mismatches }
+  const details = {
+    address: address || null,
+    role,
+    state,
+    version,
+    units,
+    since: utcSeconds(machine.downSinceMs) ?? null,
+  }
+  const cordoned = { cordonedAt: utcSeconds(machine.cordonedAtMs) ?? null, cordonedBy: machine.cordonedBy ?? null }
+  return { machine: id, ip: primaryIp || null, host: hostName, metadata, cordon, ...details, ...cordoned, mismatches }
 }

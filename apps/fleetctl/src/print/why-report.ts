@@ -14,6 +14,7 @@ import {
   type VerifiedPlacementFix,
   withMachineLabels,
 } from '@cluster/fleet-ops'
+import { cordonNotes } from './cordon-notes.ts'
 import { renderPlacementReasons } from './machine-reasons.ts'
 import type { TextStyle } from './text-style.ts'
 
@@ -46,6 +47,7 @@ export function renderUnitExplanation(
   const isHere = ({ machineId: id, fits }: MachinePlacementReason): boolean => fits && id === machineId
   const elsewhere = reasons.filter((reason) => !isHere(reason))
   const hidden = elsewhere.filter(({ otherFailures }) => otherFailures !== undefined).length
+  const cordoned = reasons.filter(({ rule }) => rule === 'cordoned').map((reason) => reason.machineId)
   return [
     `${paint.bold(wrapText(head, { width, hanging: '  ' }).trimEnd())}\n`,
     ...more.map((line) => wrapText(line, { width, hanging: '  ' })),
@@ -60,6 +62,7 @@ export function renderUnitExplanation(
     ...(elsewhere.length > 0 ? ['\n'] : []),
     renderPlacementReasons(groupPlacementReasons(elsewhere), { cell, all, width }),
     ...(hidden === 0 ? [] : [`Other rules fail too on ${pluralize(hidden, 'machine')} (--all shows them)\n`]),
+    ...cordonNotes(cordoned, machines, full).map((line) => wrapText(line, { width, hanging: '  ' })),
     ...(remedies === undefined ? [] : renderRemedies(remedies, style)),
   ].join('')
 }

@@ -1,6 +1,13 @@
 /** fleetd's side of the console: its files, served from memory, and the headers that a browser gets from the API. */
 import { randomBytes } from 'node:crypto'
-import { getHeader, type Handler, type HttpHeaders, type HttpRequest, type HttpResponse } from '@cluster/http/portable'
+import {
+  acceptsGzip,
+  getHeader,
+  type Handler,
+  type HttpHeaders,
+  type HttpRequest,
+  type HttpResponse,
+} from '@cluster/http/portable'
 import { renderError } from '../server-codec.ts'
 import { browserHeaders, consolePath, isHashedPath } from './headers.ts'
 
@@ -61,7 +68,7 @@ async function fileResponse({ path, headers }: HttpRequest, name: string, file: 
     return { status: 200, headers: [type, ...browserHeaders({ nonce })], body }
   }
   const head: HttpHeaders = [type, ...browserHeaders({ isImmutable: isHashedPath(path) }), ['Vary', 'Accept-Encoding']]
-  return file.isGzipped && /\bgzip\b(?! *; *q=0(\.0*)? *(,|$))/i.test(getHeader(headers, 'Accept-Encoding') ?? '')
+  return file.isGzipped && acceptsGzip(headers)
     ? { status: 200, headers: [...head, ['Content-Encoding', 'gzip']], body: file.bytes }
     : { status: 200, headers: head, body: await plain() }
 }

@@ -1,0 +1,21 @@
+/** Says who cordoned machines, and when. */
+import { type MachinesById, machineLabel, pluralize } from '@cluster/fleet-ops'
+
+const notesMax = 5
+
+/** A time in milliseconds since 1970, in RFC 3339 without fractions. */
+export const utcSeconds = (timeMs: number | undefined): string | undefined =>
+  timeMs === undefined ? undefined : `${new Date(timeMs).toISOString().slice(0, 19)}Z`
+
+/** One line for each of the first few machines that has a cordon with a time. An earlier release stored none. */
+export function cordonNotes(ids: readonly string[], machines: MachinesById, full: boolean): readonly string[] {
+  const notes = ids.flatMap((id) => {
+    const { cordonedAtMs, cordonedBy } = machines.get(id) ?? {}
+    if (cordonedAtMs === undefined) return []
+    const by = cordonedBy === undefined ? '' : ` by ${cordonedBy}`
+    return [`${machineLabel(id, machines, { full })} was cordoned${by} at ${utcSeconds(cordonedAtMs)}`]
+  })
+  if (notes.length <= notesMax) return notes
+  const more = pluralize(notes.length - notesMax, 'more machine')
+  return [...notes.slice(0, notesMax), `for ${more}, see "fleetctl list-machines --fields name,state,since,by"`]
+}
