@@ -4,8 +4,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Browser } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { killMachine, type LocalMachine, listedMachines, machineIdOf, restartMachine } from '../src/local-cluster.ts'
-import { programs } from '../src/repository.ts'
+import { killMachine, type LocalMachine, machineIdOf } from '../src/local-cluster.ts'
 import {
   connectionIs,
   failedRequest,
@@ -40,12 +39,6 @@ describe.skipIf(!hasChromium)('fleetctl console (Debian package chromium)', () =
     const script = `exec '${process.execPath}' '${import.meta.dirname}/fake-ssh.mjs' "$@"`
     const { XDG_CONFIG_HOME: _, ...withoutLogin } = live.laptop
     return withProgram('ssh', script, { ...withoutLogin, SOCKETS_BY_HOST: JSON.stringify(sockets) })
-  }
-
-  async function reboot(machine: LocalMachine, variables?: Readonly<Record<string, string>>): Promise<void> {
-    await killMachine(machine).catch(() => undefined)
-    restartMachine(live.cluster, machine, programs, variables)
-    await expect.poll(() => listedMachines(machine).catch(() => [])).toHaveLength(3)
   }
 
   const apiUrlOf = ({ storeUrl }: LocalMachine): string => storeUrl.replace(/\d+$/, (port) => String(Number(port) + 2))
@@ -87,7 +80,7 @@ describe.skipIf(!hasChromium)('fleetctl console (Debian package chromium)', () =
     expect(output.stderr).toContain('A link was used twice')
     await page.goto(await pressEnter())
     await connectionIs(page, 'Live')
-    await headline(page, /hello\.service/)
+    await headline(page, /^hello runs/)
     expect(page.url()).not.toContain('code=')
   })
 
@@ -128,20 +121,22 @@ describe.skipIf(!hasChromium)('fleetctl console (Debian package chromium)', () =
     const { link, pressEnter, output } = await live.startConsole('console', live.laptop)
     const page = await openTab(browser, link, failedRequest)
     await connectionIs(page, 'Live')
-    const member = live.cluster.machines.find((one) => output.stderr.includes(apiUrlOf(one))) ?? expect.unreachable()
+    const member =
+      live.cluster.machines.find((one) => output.stderr.includes(`demo through ${one.name}, with all rights`)) ??
+      expect.unreachable()
     await killMachine(member)
     await page.getByText(`fleetd cannot be reached at ${apiUrlOf(member)}`).waitFor()
     const next = await pressEnter()
     await connectionIs(await openTab(browser, next, failedRequest), 'Live')
     await connectionIs(page, 'No connection')
-    await reboot(member)
+    await live.reboot(member)
   })
 
   it.each([
     [{ FLEET_AGENT_VIEW: 'slice' }, 'agent_view = slice'],
     [{ FLEET_CONSOLE: 'false', FLEET_DISABLE_ENGINE: 'true' }, 'console = false'],
   ])('on a fleetd with %j says why there is none, and names a member that has one', async (variables, reason) => {
-    await reboot(live.node3, variables)
+    await live.reboot(live.node3, variables)
     const others = [live.node1, live.node2].map(machineIdOf)
     await expect.poll(async () => (await live.fleetctl('engine --full').catch(() => '')).slice(0, 32)).toBeOneOf(others)
     const said = await live.startConsole(`--endpoint unix://${live.node3.socket} console`).then(String, String)

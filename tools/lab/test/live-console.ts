@@ -4,13 +4,18 @@ import { once } from 'node:events'
 import { cpSync, existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { type Browser, chromium, type Locator, type Page } from 'playwright-core'
-import { expect, onTestFinished } from 'vitest'
+import { expect, onTestFinished, vi } from 'vitest'
 import { runOrThrow } from '../src/command.ts'
 import {
   bringUpLocal,
   fleetctlEnvironment,
+  killMachine,
   type LocalMachine,
+  listedMachines,
+  machineIdOf,
+  machinesRunning,
   makeLocalFolder,
+  restartMachine,
   takeDownLocal,
 } from '../src/local-cluster.ts'
 import { programs } from '../src/repository.ts'
@@ -41,7 +46,35 @@ export async function openLiveCluster() {
   /** Logs the laptop in. */
   const logIn = async (user: string, role: string) =>
     await fleetctl('login', laptop, (await fleetctl(`auth login-line ${user} --role ${role}`)).split("'")[1])
-  return { cluster, cwd, node1, node2, node3, onNode1, laptop, fleetctl, startConsole: start, logIn, close }
+  /** Waits until the unit is active on a machine other than `except`, and returns that. */
+  async function machineOf(unit: string, except?: LocalMachine): Promise<LocalMachine> {
+    const look = async () => {
+      const ids = await machinesRunning(node1, unit)
+      return cluster.machines.find((one) => one !== except && ids.includes(machineIdOf(one))) ?? expect.unreachable()
+    }
+    return await vi.waitFor(look, { timeout: 120_000 })
+  }
+  /** Kills a machine if it is up, starts it with these settings of fleetd, and waits until it lists all machines. */
+  async function reboot(machine: LocalMachine, variables?: Environment): Promise<void> {
+    await killMachine(machine).catch(() => undefined)
+    restartMachine(cluster, machine, programs, variables)
+    await expect.poll(() => listedMachines(machine).catch(() => [])).toHaveLength(3)
+  }
+  return {
+    machineOf,
+    reboot,
+    cluster,
+    cwd,
+    node1,
+    node2,
+    node3,
+    onNode1,
+    laptop,
+    fleetctl,
+    startConsole: start,
+    logIn,
+    close,
+  }
 }
 
 /** Starts `fleetctl console`, which ends with the test, and waits for its first link. */
@@ -128,4 +161,4 @@ export const headline = (page: Page, name: RegExp): Promise<void> =>
 
 /** Waits until the navigation says this about the connection. */
 export const connectionIs = (page: Page, word: string): Promise<void> =>
-  page.getByRole('navigation').getByText(word).waitFor()
+  page.getByRole('navigation', { name: 'Screens' }).getByText(word).waitFor()
