@@ -11,7 +11,7 @@ export const renderError = (code: number, message: string): string =>
 /** One server-sent event of `GET watch`. Without an ID, the client keeps that of the event before. */
 export function renderServerSentEvent(event: ServerEvent, id?: string): string {
   const json = encode<Schema>(watchEventSchemas[event.kind], event)
-  // Only a watch with details omits IDs. Its JSON need not be that of the lists, and the native encoder is faster.
+  // The events that must have the JSON of the lists all have an ID. For the others, the native encoder is faster.
   return id === undefined
     ? `event: ${event.kind}\ndata: ${JSON.stringify(json)}\n\n`
     : `event: ${event.kind}\nid: ${id}\ndata: ${renderGoJson(json)}\n\n`

@@ -155,6 +155,7 @@ const requests: readonly Ask[] = [
   ['PUT', '/fleet/v1/access', undefined, { on: true }],
   ['GET', '/fleet/v1/access'],
   ['GET', '/fleet/v1/cluster-info'],
+  ['GET', '/fleet/v1/whoami'],
   ['POST', '/fleet/v1/access/{name}/login-code', 'ann', { minutes: 5 }],
   ['PUT', '/fleet/v1/sessions', undefined, { code: 'unknown', token: '0'.repeat(43) }],
   ['DELETE', '/fleet/v1/sessions/{name}', '0'.repeat(64)],

@@ -36,7 +36,7 @@ async function watch(after?: string, machine = 0) {
       while (part === undefined) await cluster.clock.advance(100)
       const events = String(part.value)
         .split('\n\n')
-        .flatMap((text) => /^event: (.*)\nid: (.*)\ndata: (.*)$/.exec(text) ?? [])
+        .flatMap((text) => /^event: (.*)\n(?:id: (.*)\n)?data: (.*)$/.exec(text) ?? [])
       if (events.length === 0) continue
       return Array.from({ length: events.length / 4 }, (_, index) => {
         const [, event = '', id = '', data = ''] = events.slice(index * 4, index * 4 + 4)
@@ -97,6 +97,20 @@ describe('the watch', () => {
   it('gives everything to a client from another store', async () => {
     const stream = await watch('999999')
     expect(namesOf(await stream.next())[0]).toBe('reset')
+    stream.stop()
+  })
+
+  it('says when the store is away, and closes with synced when it is back', async () => {
+    const stream = await watch()
+    await stream.next()
+    const kindsUntil = async (kind: string): Promise<readonly string[]> => {
+      const kinds = (await stream.next()).map(({ event }) => event)
+      return kinds.includes(kind) ? kinds : [...kinds, ...(await kindsUntil(kind))]
+    }
+    cluster.machine(0).kv.setUnavailable(true)
+    expect(await kindsUntil('store-away')).not.toContain('machine-gone')
+    cluster.machine(0).kv.setUnavailable(false)
+    expect((await kindsUntil('synced')).at(-1)).toBe('synced')
     stream.stop()
   })
 

@@ -58,16 +58,22 @@ export const eventsView: View<EventsQuery, EventsValue> = async function* ({ fle
   const unsearched = first.length >= listedMax ? first[0] : undefined
   let arrived = [first]
   let failure: { readonly error: unknown } | undefined
+  // Only the loop below asks for the next batch, so a paused session holds no request open.
+  let receiving: Promise<void> | undefined
   const receive = async (): Promise<void> => {
-    for await (const batch of batches) arrived.push(batch)
+    try {
+      const { value = [] } = await batches.next()
+      arrived.push(value)
+      receiving = undefined
+    } catch (error) {
+      failure = { error }
+    }
   }
-  receive().catch((error: unknown) => {
-    failure = { error }
-  })
 
   let kept: readonly RecordedEvent[] = []
   for await (const cluster of clusters()) {
     if (failure !== undefined) throw failure.error
+    receiving ??= receive()
     const added = arrived.flat().filter((event) => !isSearch || matches(toEventRow(event, cluster)))
     arrived = []
     if (added.length > 0) kept = mergeEvents(kept, added).slice(0, keptMax)

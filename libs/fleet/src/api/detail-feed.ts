@@ -13,12 +13,12 @@ import { runYielding } from '../yielding.ts'
 import { toAnomalies } from './anomalies.ts'
 import { toBrakeStatus } from './brake.ts'
 import type { ApiContext } from './context.ts'
-import { createEventTable, type EventTable } from './event-table.ts'
+import { createEventTable } from './event-table.ts'
 import { readStoreMembership } from './store.ts'
 import { createUnitTimes } from './unit-times.ts'
 import { createViewEvents } from './view-events.ts'
 
-export type DetailFeedOptions = Pick<
+type DetailFeedOptions = Pick<
   ApiContext,
   'registry' | 'policy' | 'version' | 'events' | 'isServing' | 'agent' | 'certificates' | 'store' | 'remoteStore'
 > & {
@@ -75,7 +75,7 @@ export function createDetailFeed(options: DetailFeedOptions) {
   let loops = Promise.resolve()
 
   return {
-    /** Like {@link EventTable.since}; `undefined` while the table is not up to date. */
+    /** The events after an ID, as the table gives them; `undefined` while the table is not up to date. */
     since: (after: string) => (isCurrent ? updater?.table.since(after) : undefined),
     /** Keeps the table up to date until the signal fires. Returns a trigger that is notified after each change. */
     follow(signal: AbortSignal): Trigger {
@@ -103,7 +103,7 @@ export function createDetailFeed(options: DetailFeedOptions) {
 /** @param onRead called when a read beside the registry has ended, so that the next round has something to do */
 function createTableUpdater(options: DetailFeedOptions, onRead: () => void) {
   const { registry, clock, machine, version, policy, brakePolicy } = options
-  const table: EventTable = createEventTable(`${machine}.${Math.floor(clock.nowMs())}`)
+  const table = createEventTable(`${machine}.${Math.floor(clock.nowMs())}`)
   const times = createUnitTimes()
   const emitViewEvents = createViewEvents(times, table.stage)
   const failures = new Map<string, string>()

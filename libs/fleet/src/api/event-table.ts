@@ -2,8 +2,6 @@
 import { renderServerSentEvent, type ServerEvent } from '@cluster/fleet-api/internal'
 import { createChangeLog } from './change-log.ts'
 
-export type EventTable = ReturnType<typeof createEventTable>
-
 /** Size of the history. A client that is further behind gets a full snapshot. */
 const changesMax = 20_000
 

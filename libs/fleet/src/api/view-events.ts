@@ -15,7 +15,7 @@ import { toHomes, toSteps } from './steps.ts'
 import type { UnitTimes } from './unit-times.ts'
 import { toFleetUnit } from './units.ts'
 
-export type ViewEventsInput = {
+type ViewEventsInput = {
   readonly view: ClusterView
   readonly nowMs: number
   /** Whether the previous view was current a moment ago, so that a change can be dated now. */
@@ -170,7 +170,16 @@ export function createViewEvents(times: UnitTimes, onEvent: (event: ServerEvent)
     emitted = 0
     const units = yield* emitUnits(input)
     const machineParts = ['machines', 'cordons', 'dynamicMetadata'] as const
-    if (units.size > 0 || hasChanged('machineRecord') || machineParts.some((part) => view[part] !== before?.[part]))
+    // A machine has the number of its units. Most changes of a state do not affect that.
+    const mayCount = (name: string): boolean => {
+      const [unit, old] = [view.units.get(name), before?.units.get(name)]
+      return unit?.machine !== old?.machine || [unit, old].some((each) => each?.requirements.global)
+    }
+    if (
+      [...units].some(mayCount) ||
+      hasChanged('machineRecord') ||
+      machineParts.some((part) => view[part] !== before?.[part])
+    )
       emitMachines(view)
     yield* pause()
     yield* emitApplications(input, units, isAging)
