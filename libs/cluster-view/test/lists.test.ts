@@ -8,8 +8,10 @@ type Test = Awaited<ReturnType<typeof openTestSession>>
 
 const readUnits = (test: Test, query: UnitsQuery, window = {}) =>
   test.read('units', { ...query, window: { start: 0, end: 50, isHeld: false, ...window } })
-const keysOf = ({ list }: Awaited<ReturnType<typeof readUnits>>) => list.rows.map(({ key }) => key.replace('.service', ''))
-const crash = ({ cluster }: Test, unit: string): void => cluster.machine(cluster.runsOn(unit)[0] ?? -1).systemd.crash(unit)
+const keysOf = ({ list }: Awaited<ReturnType<typeof readUnits>>) =>
+  list.rows.map(({ key }) => key.replace('.service', ''))
+const crash = ({ cluster }: Test, unit: string): void =>
+  cluster.machine(cluster.runsOn(unit)[0] ?? -1).systemd.crash(unit)
 
 describe('on a cluster with templates, a global unit and a failure', () => {
   let test: Test
@@ -58,7 +60,10 @@ describe('on a cluster with templates, a global unit and a failure', () => {
   })
 
   it('selects by name, and says how many of the selected units the filter hides', async () => {
-    expect(await test.read('unitNames', { q: 'zone=b', group: 'web@.service' })).toEqual(['web@2.service', 'web@10.service'])
+    expect(await test.read('unitNames', { q: 'zone=b', group: 'web@.service' })).toEqual([
+      'web@2.service',
+      'web@10.service',
+    ])
     const names = ['web@2.service', 'gpu.service', 'gone.service']
     expect(await test.read('unitSelection', { q: 'web', names })).toEqual({
       units: ['web@2.service', 'gpu.service'],

@@ -6,10 +6,19 @@ const user = (name: string, roles: string[], hasToken = true) => ({ name, roles,
 it.each([
   [['viewer'], [true, false, false, false]],
   [['admin'], [true, true, true, true]],
-  [['operator:web@*', 'deployer:shop/'], [true, ['web@*', 'shop/'], ['shop/'], false]],
-  [['operator', 'deployer:shop/'], [true, true, ['shop/'], false]],
+  [
+    ['operator:web@*', 'deployer:shop/'],
+    [true, ['web@*', 'shop/'], ['shop/'], false],
+  ],
+  [
+    ['operator', 'deployer:shop/'],
+    [true, true, ['shop/'], false],
+  ],
   [['agent:m1'], [true, false, false, ['m1']]],
-  [['admin:web', 'king'], [false, false, false, false]],
+  [
+    ['admin:web', 'king'],
+    [false, false, false, false],
+  ],
 ])('gives the roles %j the rights %j', (roles, rights) =>
   expect(describeAccess({ isOn: true, users: [user('ann', roles)] }, '').users[0]?.rights).toEqual(rights),
 )

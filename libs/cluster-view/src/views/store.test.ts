@@ -1,7 +1,14 @@
 import { expect, it } from 'vitest'
 import { describeStore } from './store.ts'
 
-const member = (name: string, behind?: number) => ({ id: name, name, peerUrls: [`https://${name}:2380`], votes: true, leads: false, behind })
+const member = (name: string, behind?: number) => ({
+  id: name,
+  name,
+  peerUrls: [`https://${name}:2380`],
+  votes: true,
+  leads: false,
+  behind,
+})
 
 it('names the member that does not answer, and the command that removes it', () => {
   const members = [{ ...member('a', 0), leads: true }, member('b', 3), member('c')]
@@ -18,7 +25,10 @@ it('names the member that does not answer, and the command that removes it', () 
 })
 
 it('describes a store without a quorum, although nothing else can be read', () => {
-  const { headline, advice } = describeStore({ mayFail: -1, members: [member('a', 0), member('b'), member('c')] }, undefined)
+  const { headline, advice } = describeStore(
+    { mayFail: -1, members: [member('a', 0), member('b'), member('c')] },
+    undefined,
+  )
   expect(headline).toBe('The store takes no changes until 1 more member can be reached')
   expect(advice[0]?.command).toBe('fleetctl cluster recover')
 })

@@ -32,7 +32,9 @@ export function UnitsScreen() {
   const { value, error } = useView('units', { q, sort, toggled: splitNames(search.toggled), window })
   const { value: selection } = useView('unitSelection', { q, names: [...selected] })
   const { value: activity = [] } = useView('activity', undefined)
-  const asked = new Set(activity.flatMap(({ tone, action }) => (tone === 'progress' && 'units' in action ? action.units : [])))
+  const asked = new Set(
+    activity.flatMap(({ tone, action }) => (tone === 'progress' && 'units' in action ? action.units : [])),
+  )
 
   const change = (update: (before: typeof search) => typeof search): void =>
     void navigate({ search: (before) => ({ ...before, ...update(before) }), replace: true, resetScroll: false })
