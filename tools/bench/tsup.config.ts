@@ -1,11 +1,14 @@
 import { defineConfig } from 'tsup'
 import { toolFiles } from '../../tools/config/tsup.program.config.ts'
 
-export default defineConfig(
-  toolFiles({
+export default defineConfig({
+  ...toolFiles({
     bench: 'src/main.ts',
     'hostile-clients': 'src/hostile/clients.ts',
     'scale-group': 'src/scale/group-process.ts',
     'overlay-machine': 'src/overlay/machine.ts',
   }),
-)
+  // playwright-core reads its own files at run time.
+  noExternal: [/^(?!(x11|usocket|playwright-core)$)/],
+  external: ['x11', 'usocket', 'playwright-core'],
+})

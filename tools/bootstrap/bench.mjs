@@ -1,11 +1,26 @@
 /** `npm run bench -- NAME`: measures a claim beside the real program, in the same run. */
-import { asksForEtcd, build, ensurePackages, handOver, hasProgram, prepareLab, Refusal, runMain } from './prepare.mjs'
+import {
+  asksForEtcd,
+  build,
+  ensureBrowser,
+  ensurePackages,
+  handOver,
+  hasProgram,
+  prepareLab,
+  Refusal,
+  runMain,
+} from './prepare.mjs'
 
 await runMain(async () => {
   const args = process.argv.slice(2)
   await ensurePackages()
   if (['kv', 'agents'].some((name) => args.includes(name)) && !hasProgram('etcd')) {
     throw new Refusal('etcd is missing: apt-get install -y --no-install-recommends etcd-server')
+  }
+  if (args.includes('console')) {
+    await ensureBrowser()
+    if (!hasProgram('chromium'))
+      throw new Refusal('Chromium is missing: apt-get install -y --no-install-recommends chromium')
   }
   if (args.includes('reaction')) await prepareLab({ withEtcd: asksForEtcd(args) })
   await build([

@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { agentBenchCases, benchAgents } from './agents/agents.ts'
 import { type BenchContext, reportHeading } from './bench.ts'
+import { benchConsole, consoleBenchCases } from './console/console.ts'
 import { attackNames } from './hostile/attacks.ts'
 import { benchHostile } from './hostile/hostile.ts'
 import { benchKv, kvBenchCases, kvBenchCasesFor } from './kv/kv.ts'
@@ -56,6 +57,10 @@ rollout    the time that a step of an update adds, the writes for a global unit,
 scheduler  placing units, reacting to changes, explaining and predicting
   --only PART     ${schedulerBenchCases.join(', ')}
   --rounds N      as above
+console    the console in headless Chromium, through fleetctl console, on a large cluster
+  --only PART     ${consoleBenchCases.join(', ')}
+  --rounds N, --machines N, --units N, --seconds N   as above
+  --changes N     changes in the part "memory" (1800000: an hour at 500 a second)
 overlay    flanneld in network namespaces: throughput, start, routes to new machines; needs root
   --only PART     ${overlayBenchCases.join(', ')}
   --rounds N, --seconds N   as above
@@ -79,7 +84,8 @@ type Numbers = Readonly<
     | 'units'
     | 'members'
     | 'ttl'
-    | 'minutes',
+    | 'minutes'
+    | 'changes',
     number
   >
 >
@@ -145,6 +151,11 @@ const benches: Readonly<Record<string, Bench>> = {
     run: (only, { rounds }, context) =>
       benchScheduler({ parts: chosen(schedulerBenchCases, only), rounds, shrink: 1 }, context),
   },
+  console: {
+    title: 'console: a large cluster in a browser',
+    parts: consoleBenchCases,
+    run: (only, numbers, context) => benchConsole({ ...numbers, parts: chosen(consoleBenchCases, only) }, context),
+  },
   overlay: {
     title: 'overlay: flanneld in network namespaces',
     parts: overlayBenchCases,
@@ -179,6 +190,7 @@ async function main(): Promise<number> {
       ttl: { type: 'string', default: '5' },
       members: { type: 'string', default: '1' },
       minutes: { type: 'string', default: '10' },
+      changes: { type: 'string', default: '1800000' },
       baseline: { type: 'string' },
       folder: { type: 'string' },
       tls: { type: 'boolean', default: false },
@@ -203,6 +215,7 @@ async function main(): Promise<number> {
     ttl: Number(values.ttl),
     members: Number(values.members),
     minutes: Number(values.minutes),
+    changes: Number(values.changes),
   }
   const unknown = values.only.find((part) => !bench?.parts.includes(part))
   if (
@@ -210,6 +223,7 @@ async function main(): Promise<number> {
     more.length > 0 ||
     unknown !== undefined ||
     (name === 'kv' && chosen(kvBenchCasesFor(numbers.members), values.only).length < new Set(values.only).size) ||
+    (name === 'console' && numbers.machines < 3) ||
     (values.tls && numbers.members > 1) ||
     Object.values(numbers).some((one) => !(one >= 1))
   ) {

@@ -16,6 +16,7 @@ import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { createFakeSystemd, type FakeSystemd, startTestDaemon } from '@cluster/testing'
 import { loadableUnit, type UnitManager } from '@cluster/unit-manager'
 import type { BenchContext } from '../bench.ts'
+import { forEachConcurrently } from '../for-each-concurrently.ts'
 import { readProcessUsage } from '../process-usage.ts'
 import { table } from '../table.ts'
 
@@ -30,7 +31,6 @@ export type AgentsOptions = {
 }
 
 const wholeDaemons = 5
-const writesAtOnce = 64
 /** The intervals are fleetd's. The TTLs are longer, because registering all machines takes minutes. */
 const [ttlSeconds, beatMs] = [1200, 5000 / 3]
 const [stateTtlSeconds, stateRefreshMs] = [1201, 96_000]
@@ -73,7 +73,7 @@ async function measure(
       const own = unitNames(units).filter((_, unit) => unit % machines === index + wholeDaemons)
       return playMachine(connect(), id, own, part)
     })
-    await each(played, ({ arrive }) => arrive())
+    await forEachConcurrently(played, ({ arrive }) => arrive())
     for (const { run } of played) running.push(run(stop.signal))
     const counts: Counts = { reads: 0, heard: 0, lists: 0 }
     const daemons = await Promise.all(
@@ -118,18 +118,10 @@ const unitNames = (units: number): readonly string[] => Array.from({ length: uni
 /** Creates all units with the target state `launched`, and schedules each on a machine. */
 async function fill({ api, engine }: Registry, ids: readonly string[], units: number): Promise<void> {
   const content = loadableUnit('[Service]\nExecStart=/bin/sleep infinity\n')
-  await each([...unitNames(units).entries()], async ([index, name]) => {
+  await forEachConcurrently([...unitNames(units).entries()], async ([index, name]) => {
     await api.createUnit({ name, ...content }, 'launched')
     await engine.schedule(name, ids[index % ids.length] ?? '')
   })
-}
-
-async function each<Item>(items: readonly Item[], act: (item: Item) => Promise<void>): Promise<void> {
-  const rest = items.values()
-  const worker = async (): Promise<void> => {
-    for (const item of rest) await act(item)
-  }
-  await Promise.all(Array.from({ length: writesAtOnce }, worker))
 }
 
 type PlayedMachine = {

@@ -2,9 +2,8 @@
  * Claim: 50 HTTP checks cost an agent under 3 % of a core, and an idle cluster writes no more because of them. One real
  * fleetd runs 50 units as plain processes, first without checks and then with them. This process answers the checks.
  */
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer, type Server } from 'node:http'
 import { join } from 'node:path'
 import { kvdCommand, soloTimeoutFlags, startServer } from '@cluster/conformance/server-process'
@@ -14,6 +13,7 @@ import { systemClock } from '@cluster/prelude/system'
 import { endProcessSupervisor } from '@cluster/supervisor'
 import { loadableUnit } from '@cluster/unit-manager'
 import type { BenchContext } from '../bench.ts'
+import { spawnFleetd } from '../fleetd-process.ts'
 import { readProcessUsage } from '../process-usage.ts'
 import { table } from '../table.ts'
 
@@ -88,19 +88,4 @@ async function measure(check: string, seconds: number, { root, folder: parent, s
     await store.stop('SIGKILL')
     rmSync(folder, { recursive: true, force: true })
   }
-}
-
-function spawnFleetd(root: string, folder: string, storeUrl: string) {
-  const settings = {
-    etcd_servers: storeUrl,
-    public_ip: '127.0.0.1',
-    state_dir: join(folder, 'state'),
-    listen: `unix://${join(folder, 'fleet.sock')}`,
-    unit_manager: 'process',
-    process_dir: join(folder, 'units'),
-  }
-  const config = join(folder, 'fleet.conf')
-  const lines = Object.entries(settings).map(([key, value]) => `${key} = "${value}"\n`)
-  writeFileSync(config, lines.join(''))
-  return spawn(process.execPath, [join(root, 'apps/fleetd/dist/fleetd.cjs'), '--config', config], { stdio: 'ignore' })
 }
