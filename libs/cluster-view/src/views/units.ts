@@ -203,12 +203,13 @@ function toCells(cluster: Cluster, entries: readonly [Entry, ...Entry[]]) {
   const alike = parts.filter(({ word }) => word === status.word).length
   const [id, ...otherIds] = new Set(statuses.flatMap(({ machineId }) => machineId ?? []))
   const uptimeMs = uptimeMsOf(cluster, statuses)
+  const isUnplaced = status.health === 'waiting' && status.machineId === undefined
   const { reason = status.state?.report?.restartLoop } = status.state?.report ?? {}
   return {
     status: { tone: status.tone, word: status.word },
     share: alike === parts.length ? undefined : `${formatCount(alike)} of ${formatCount(parts.length)}`,
     worst: status.name,
-    reason: reason && cluster.withLabels(reason.text),
+    reason: isUnplaced ? 'has no machine' : reason && cluster.withLabels(reason.text),
     machine:
       id === undefined
         ? undefined
