@@ -579,6 +579,13 @@ it.each([
   expect(await readProblems(faulty)).toEqual([])
 })
 
+it('why says that a unit keeps restarting, also while it is active', async () => {
+  await using faulty = await openFaultyCluster()
+  await scenarios.restarting.at(-1)?.cause(faulty)
+  const { stdout } = await faulty.fleetctlOn(0, ['why', 'web.service'])
+  expect(stdout).toContain('systemd says active (running): systemd has restarted it 3 times')
+})
+
 it('docs/operating.md explains every kind of problem', () => {
   const guide = readFileSync(new URL('../../../docs/operating.md', import.meta.url), 'utf8')
   expect(problemKinds.filter((kind) => !guide.includes(`\`${kind}\``))).toEqual([])

@@ -53,7 +53,8 @@ export function renderUnitExplanation(
     ...more.map((line) => wrapText(line, { width, hanging: '  ' })),
     ...states.flatMap((state) => {
       const line = wrapText(`${cell(state.machineId)}: ${stateText(state)}`, { width, hanging: '  ' })
-      const details = state.report?.reason === undefined ? [] : renderFailureDetails(state.report.reason, source)
+      const reason = state.report?.reason ?? state.report?.restartLoop
+      const details = reason === undefined ? [] : renderFailureDetails(reason, source)
       return [
         isTrouble(state) ? `${paint.bad(line.trimEnd())}\n` : line,
         ...details.map((detail) => wrapText(detail, { width, indent: '  ', hanging: '    ' })),
@@ -101,7 +102,7 @@ function remedyText({ text, moves, unplaced }: VerifiedPlacementFix): string {
 
 function stateText({ loadState, activeState, subState, report }: FleetUnitState): string {
   const state = `systemd says ${activeState} (${subState})`
-  const reason = report?.reason?.text
+  const reason = (report?.reason ?? report?.restartLoop)?.text
   if (reason !== undefined) return `${state}: ${reason}`
   return loadState === 'loaded' ? state : `${state}; it could not load the unit: ${loadState}`
 }
