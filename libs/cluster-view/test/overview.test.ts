@@ -157,7 +157,7 @@ describe('the overview', () => {
     })
     expect(overview?.rows.slice(0, 2)).toMatchObject([
       { subject: '2 machines', text: 'Lost: m1, m3. All have zone=b', age: '4 min' },
-      { text: expect.stringContaining('the brake keeps them') },
+      { text: expect.stringContaining('the brake holds') },
     ])
   })
 })

@@ -1,11 +1,12 @@
 /** The applications, and how far the update of each has come. */
-import type { ApplicationMember, ApplicationStatus } from '@cluster/fleet-api/browser'
+import type { ApplicationStatus } from '@cluster/fleet-api/browser'
 import { countReady, haltedRemedy, membersOf, pluralize } from '@cluster/fleet-ops'
 import { parseFleetName } from '@cluster/unit-file'
 import { type Cluster, compareNames } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import { listView } from '../list-view.ts'
-import type { Status, Tone } from '../status.ts'
+import { phases, progressOf, stageOf, stages } from '../rollout-progress.ts'
+import type { Status } from '../status.ts'
 import { formatCount, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'
 
@@ -187,43 +188,4 @@ function adviceOf(application: ApplicationStatus): string | undefined {
   if (state === 'paused') return `The update is paused. Promote it to give revision ${wanted} to the other members.`
   if (state === 'rolled-back') return `Apply a corrected version, or stay with revision ${good}.`
   return state === 'halted' ? `To go on, ${haltedRemedy(application)}` : undefined
-}
-
-const phases: ReadonlyMap<string, Status> = new Map(
-  (
-    [
-      ['missing', 'progress', 'Not created'],
-      ['unplaced', 'waiting', 'No machine'],
-      ['lost', 'failed', 'Machine lost'],
-      ['stopped', 'waiting', 'Stopped'],
-      ['fetching', 'progress', 'Fetching'],
-      ['stopping', 'progress', 'Stopping'],
-      ['starting', 'progress', 'Starting'],
-      ['not-ready', 'waiting', 'Not ready'],
-      ['failed', 'failed', 'Failed'],
-      ['loaded', 'idle', 'Loaded'],
-      ['skipped', 'idle', 'Skipped'],
-      ['finished', 'ok', 'Finished'],
-      ['ready', 'ok', 'Ready'],
-    ] as const
-  ).map(([phase, tone, word]): [string, Status] => [phase, { tone, word }]),
-)
-
-/** By the attention that they need. `pending`: ready, with another revision than the wanted one. */
-const stages = ['failed', 'waiting', 'progress', 'pending', 'done'] as const
-
-/** The number of members in each stage, without spares. */
-export type RolloutProgress = Readonly<Record<(typeof stages)[number], number>> & { readonly isUnderWay: boolean }
-
-function stageOf({ isReady, step, revision, phase, role }: ApplicationMember, { wanted }: ApplicationStatus) {
-  const tone: Tone = phases.get(phase)?.tone ?? 'waiting'
-  if (!isReady && (tone === 'failed' || (tone === 'waiting' && step === undefined))) return tone
-  if (!isReady || step !== undefined || role !== 'member') return 'progress'
-  return revision === wanted ? 'done' : 'pending'
-}
-
-function progressOf(members: readonly ApplicationMember[], application: ApplicationStatus): RolloutProgress {
-  const counts = { failed: 0, waiting: 0, progress: 0, pending: 0, done: 0 }
-  for (const member of members) if (member.role === 'member') counts[stageOf(member, application)]++
-  return { ...counts, isUnderWay: ['rolling', 'paused', 'rolling-back'].includes(application.state) }
 }

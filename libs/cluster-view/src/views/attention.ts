@@ -8,6 +8,7 @@ import { groupBy } from '@cluster/prelude'
 import { parseFleetName } from '@cluster/unit-file'
 import { type Cluster, compareNames } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
+import { progressOf, type RolloutProgress } from '../rollout-progress.ts'
 import type { Tone } from '../status.ts'
 import { capitalize, countOf, formatCount, shortUnitName } from '../text.ts'
 import { groupingKeys, metadataValue } from './machine-map.ts'
@@ -31,8 +32,7 @@ export type AttentionRow = {
   readonly details: readonly string[]
   /** Of the oldest problem in the row. */
   readonly age: string | undefined
-  /** Of an update: how many members have the new revision and are ready, and how many are in a step. */
-  readonly progress?: { readonly done: number; readonly active: number; readonly total: number } | undefined
+  readonly progress?: RolloutProgress | undefined
   readonly next: { readonly text: string; readonly to: Destination } | undefined
   /** A unit of the row that has no machine. The scheduler can tell why. */
   readonly unplaced?: string | undefined
@@ -202,7 +202,7 @@ function unitParts(cluster: Cluster, problems: Problems): Partial<AttentionRow> 
     next: { text: hasLog ? 'Show log' : 'Why?', to: { screen: 'unit', name, tab: hasLog ? 'log' : undefined } },
     unplaced: isUnplaced(first) && !isBraked ? name : undefined,
   } as const
-  if (isBraked && names.length === 1) return { ...common, text: 'The brake keeps it on its lost machine' }
+  if (isBraked && names.length === 1) return { ...common, text: 'Waits: its machine is lost, and the brake holds' }
   const predicate = first.message.startsWith(`${name} `) ? first.message.slice(name.length + 1) : first.message
   if (problems.length === 1) return { ...common, text: sentence(cluster, predicate) }
 
@@ -213,7 +213,7 @@ function unitParts(cluster: Cluster, problems: Problems): Partial<AttentionRow> 
   const who = total
     ? `${formatCount(names.length === 1 ? problems.length : names.length)} of ${formatCount(total)}`
     : joinTruncated(names.map(shortUnitName), namedMax)
-  const reason = isBraked ? 'the brake keeps them on lost machines' : reasonOf(first)
+  const reason = isBraked ? 'their machines are lost, and the brake holds' : reasonOf(first)
   const cause = isUnplaced(first) && !isBraked ? ' for a machine' : reason ? ` for one reason: ${reason}` : ''
   const word = cluster.unitStatus(name)?.word.toLowerCase().replace(' ', '-')
   const filter = `${family === undefined ? '' : `${family.replace('@.', '@*.')} `}state:${word}`
@@ -272,11 +272,8 @@ function machineParts(cluster: Cluster, problems: Problems): Partial<AttentionRo
 
 function updateRow(cluster: Cluster, application: ApplicationStatus): AttentionRow {
   const { name, state, wanted, newest, groups } = application
-  const { ready, size } = countReady(application)
-  const members = membersOf(application).filter(({ role }) => role === 'member')
-  const done = members.filter(({ revision, isReady, step }) => revision === wanted && isReady && !step).length
-  const active = groups.reduce((sum, { steps }) => sum + steps, 0)
-  const counts = `${formatCount(members.length > 0 ? done : ready)} of ${formatCount(size)}`
+  const progress = progressOf(membersOf(application), application)
+  const counts = `${formatCount(progress.done)} of ${formatCount(countReady(application).size)}`
   const waitsFor = groups.find((group) => group.waitsFor !== undefined)?.waitsFor
   const verb = state === 'rolling-back' ? 'Rolling back' : 'Updating'
   return {
@@ -286,10 +283,11 @@ function updateRow(cluster: Cluster, application: ApplicationStatus): AttentionR
     text:
       state === 'paused'
         ? `The canary of revision ${wanted} runs. Promote it, or roll back`
-        : `${verb} to revision ${wanted}: ${counts} ${members.length > 0 ? 'done' : 'ready'}`,
-    details: state === 'paused' || waitsFor === undefined || active > 0 ? [] : [cluster.withLabels(waitsFor)],
+        : `${verb} to revision ${wanted}: ${counts} done`,
+    details:
+      state === 'paused' || waitsFor === undefined || progress.progress > 0 ? [] : [cluster.withLabels(waitsFor)],
     age: ageOf(cluster, [newest.atMs]),
-    progress: members.length > 0 ? { done, active, total: size } : undefined,
+    progress,
     next: { text: state === 'paused' ? 'Review' : 'Follow', to: { screen: 'application', name } },
   }
 }

@@ -146,13 +146,16 @@ export function drawMachineMap(
   return { ...common, kind: 'squares', groups: groups(toSquare), legend }
 }
 
-/** The metadata keys that divide the machines into a few groups, failure domains first. */
+/** The metadata keys that divide the machines into a few groups, failure domains that most machines have first. */
 export function groupingKeys({ machines }: Cluster): readonly string[] {
   const pairs = groupBy(
     [...machines.values()].flatMap(({ metadata }) => Object.entries(metadata)),
     ([key]) => key,
   )
-  const rank = (key: string): number => (failureDomainKeys.includes(key) ? failureDomainKeys.indexOf(key) : 99)
+  const rank = (key: string): number =>
+    failureDomainKeys.includes(key) && (pairs.get(key)?.length ?? 0) > machines.size / 2
+      ? failureDomainKeys.indexOf(key)
+      : failureDomainKeys.length
   return [...pairs]
     .filter(([, found]) => {
       const count = new Set(found.map(([, value]) => value)).size + (found.length < machines.size ? 1 : 0)

@@ -30,7 +30,7 @@ export type MachineUnit = Status & {
   readonly age: string | undefined
 }
 
-type Notice = { readonly tone: Tone; readonly lines: readonly string[] }
+type Notice = { readonly tone: Tone; readonly lines: readonly string[]; readonly command?: string | undefined }
 
 export type MachineValue =
   | { readonly kind: 'missing'; readonly message: string }
@@ -154,12 +154,14 @@ const noticesOf = (cluster: Cluster, id: string): readonly Notice[] =>
     .status()
     // The headline tells of a cordon, and the button that ends it is beside it.
     .problems.filter(({ about, next }) => about === id && !next.startsWith('fleetctl uncordon'))
-    .map(({ kind, message, reasons = [], next }) => ({
-      tone: problemTraits[kind][1],
-      lines: [message, ...reasons, next.startsWith('fleetctl') ? `next: ${next}` : next].map((line) =>
-        sentence(cluster, line),
-      ),
-    }))
+    .map(({ kind, message, reasons = [], next }) => {
+      const [, advice, command] = /^(?:(.*?:) )?((?:fleetctl|journalctl) .*)$/s.exec(next) ?? [next, next]
+      return {
+        tone: cluster.machines.get(id)?.state === 'shut-down' && kind === 'away' ? 'idle' : problemTraits[kind][1],
+        lines: [message, ...reasons, ...(advice === undefined ? [] : [advice])].map((line) => sentence(cluster, line)),
+        command: command && cluster.withLabels(command),
+      }
+    })
 
 function toUnit(cluster: Cluster, { name, tone, word, state }: UnitStatus, note: string | undefined): MachineUnit {
   const reason = tone === 'ok' || tone === 'idle' || state === undefined ? undefined : deriveUnitFailureReason(state)

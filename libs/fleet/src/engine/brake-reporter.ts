@@ -37,7 +37,7 @@ export function createRescheduleBrakeReporter(context: ControllerContext, onWrit
       signal: AbortSignal,
     ) {
       if (state.kind !== 'as-before') {
-        const sinceMs = view.brake?.sinceMs ?? clock.nowMs()
+        const sinceMs = view.brake?.sinceMs ?? Math.floor(clock.nowMs())
         const record = state.kind === 'held' ? { ...state.reason, sinceMs } : undefined
         if (!isSameRecord(record, view.brake)) {
           const written = await registry.engine.keys.brake().set(record, { signal })

@@ -3,8 +3,8 @@ import { Link } from '@tanstack/react-router'
 import { useState } from 'react'
 import { ActionButton } from '../../actions/action-button.tsx'
 import { SectionHead } from '../../ui/page.tsx'
+import { RolloutBar } from '../../ui/rollout-bar.tsx'
 import { ToneIcon } from '../../ui/status.tsx'
-import { RolloutBar } from '../applications/rollout-bar.tsx'
 
 type GroupProps = {
   readonly application: string

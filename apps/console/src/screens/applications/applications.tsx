@@ -3,9 +3,9 @@ import { Link, useNavigate } from '@tanstack/react-router'
 import { useState } from 'react'
 import { useView } from '../../data/hooks.ts'
 import { Empty, Headline, Page } from '../../ui/page.tsx'
+import { RolloutBar } from '../../ui/rollout-bar.tsx'
 import { ToneIcon } from '../../ui/status.tsx'
 import { type Column, firstWindow, VirtualTable } from '../../ui/virtual-table.tsx'
-import { RolloutBar } from './rollout-bar.tsx'
 
 type Row = NonNullable<ValueOf<'applications'>['list']['rows'][number]['row']>
 

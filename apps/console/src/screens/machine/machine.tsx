@@ -2,6 +2,7 @@ import './machine.css'
 import { type MachineUnit, type MachineValue, shortUnitName } from '@cluster/cluster-view'
 import { Link, useParams } from '@tanstack/react-router'
 import { useView } from '../../data/hooks.ts'
+import { Command } from '../../ui/command.tsx'
 import { Facts } from '../../ui/facts.tsx'
 import { LatestEvents } from '../../ui/latest-events.tsx'
 import { Empty, Headline, Page, SectionHead } from '../../ui/page.tsx'
@@ -42,11 +43,12 @@ function Machine({ machine }: { readonly machine: string }) {
         {value.headline}
       </Headline>
       <div className="machine-notices">
-        {[...notices, ...(drain ? [drain] : [])].map(({ tone, lines }) => (
+        {[...notices, ...(drain ? [drain] : [])].map(({ tone, lines, command }) => (
           <Callout key={lines[0]} tone={tone}>
             {lines.map((line) => (
               <p key={line}>{line}</p>
             ))}
+            {command && <Command text={command} />}
           </Callout>
         ))}
       </div>

@@ -1,5 +1,6 @@
 import type { AttentionRow, Destination } from '@cluster/cluster-view'
 import { Link, linkOptions } from '@tanstack/react-router'
+import { RolloutBar } from '../../ui/rollout-bar.tsx'
 import { ToneIcon } from '../../ui/status.tsx'
 
 type AttentionListProps = {
@@ -39,7 +40,7 @@ function Row({ row }: { readonly row: AttentionRow }) {
       <b className="attention-subject">{subjectLink ? <Link {...linkTo(subjectLink)}>{subject}</Link> : subject}</b>
       <div className="attention-text">
         <p title={text}>
-          {progress && <Steps {...progress} />}
+          {progress && <RolloutBar progress={progress} />}
           {text}
         </p>
         {details.length > 0 && <small>{details.join('\n')}</small>}
@@ -51,20 +52,6 @@ function Row({ row }: { readonly row: AttentionRow }) {
         </Link>
       )}
     </li>
-  )
-}
-
-/** One segment for each member, or five for a large application. The text beside it has the numbers. */
-function Steps({ done, active, total }: NonNullable<AttentionRow['progress']>) {
-  const count = total <= 8 ? total : 5
-  const full = Math.floor((done * count) / total)
-  const begun = Math.ceil(((done + active) * count) / total)
-  return (
-    <span className="attention-steps">
-      {[...Array(count).keys()].map((step) => (
-        <i key={step} data-step={step < full ? 'done' : step < begun ? 'active' : undefined} />
-      ))}
-    </span>
   )
 }
 

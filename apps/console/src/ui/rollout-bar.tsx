@@ -1,4 +1,4 @@
-import './applications.css'
+import './rollout-bar.css'
 import type { RolloutProgress } from '@cluster/cluster-view'
 
 const stages = ['done', 'progress', 'waiting', 'failed', 'pending'] as const
