@@ -201,9 +201,12 @@ function missingLabPackages(withEtcd) {
   return [...new Set(programs.flatMap(([program, name]) => (hasProgram(program) ? [] : [name])))]
 }
 
-export function hasProgram(name) {
+export const hasProgram = (name) => findProgram(name) !== undefined
+
+/** The path of a program, or `undefined`. */
+export function findProgram(name) {
   const folders = [...(process.env.PATH ?? '').split(delimiter), '/usr/local/sbin', '/usr/sbin', '/sbin']
-  return folders.some((folder) => {
+  const found = folders.find((folder) => {
     try {
       accessSync(`${folder}/${name}`, constants.X_OK)
       return folder !== ''
@@ -211,6 +214,7 @@ export function hasProgram(name) {
       return false
     }
   })
+  return found && `${found}/${name}`
 }
 
 /** The projects that the lab boots machines with. */

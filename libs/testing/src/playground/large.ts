@@ -54,7 +54,7 @@ export async function buildLarge(world: World): Promise<SetChurn> {
     }
   }
   for (const instance of [3, 11, 18, 26, 39, 44])
-    await stubs.fail(`acme-transcode@${instance}.service`, 'oom', 'killed, out of memory')
+    await stubs.fail(`acme-transcode@${instance}.service`, 'out-of-memory', 'it used more memory than it may')
   void stubs.follow()
   await world.add(specOf(0))
   const fleet = world.clientOf('ann')

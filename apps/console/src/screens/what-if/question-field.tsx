@@ -86,8 +86,7 @@ export function QuestionField({ questions, onChange }: QuestionFieldProps) {
               input.current?.focus()
             }}
           >
-            {question.kind}
-            <b className="truncate">{question.args.join(' ')}</b>
+            {question.kind} <b className="truncate">{question.args.join(' ')}</b>
             <Icon name="close" />
           </button>
         ))}

@@ -1,0 +1,49 @@
+import { expect, it } from 'vitest'
+import { type Control, createPlayground, type Playground } from '../src/playground.ts'
+
+const wait = (seconds: number): Control => ({ kind: 'wait', ms: seconds * 1000 })
+
+async function play(playground: Playground, ...controls: readonly Control[]): Promise<void> {
+  for (const control of controls) expect(await playground.control(control)).toMatchObject({ isDone: true })
+}
+
+it('a good version of the shop rolls out, and a bad one is rolled back', async () => {
+  await using playground = await createPlayground({ scene: 'update' })
+  const shop = () => playground.fleet.getApplication('shop')
+  expect(await shop()).toMatchObject({ state: 'rolling' })
+  await play(playground, wait(60))
+  expect(await shop()).toMatchObject({ state: 'done', good: 2 })
+  await play(playground, { kind: 'roll-out', isBad: true }, wait(60))
+  expect(await shop()).toMatchObject({ state: 'rolled-back', good: 2 })
+})
+
+it('a unit on a machine that is cut off runs twice until the network heals', async () => {
+  await using playground = await createPlayground({ scene: 'shop' })
+  const places = () => [...(playground.running().get('redis.service') ?? [])]
+  const machines = places()
+  await play(playground, { kind: 'cut', machines }, wait(20))
+  expect(places()).toHaveLength(2)
+  await play(playground, { kind: 'heal', machines }, wait(20))
+  expect(places()).toHaveLength(1)
+})
+
+it('the shop comes through an outage of the store without a move', async () => {
+  await using playground = await createPlayground({ scene: 'shop' })
+  const before = playground.running()
+  await play(playground, { kind: 'stop-store' }, wait(30))
+  await expect(playground.fleet.listUnits()).rejects.toThrow('503')
+  await play(playground, { kind: 'start-store' }, wait(30))
+  expect([playground.running(), (await playground.fleet.listMachines()).length]).toEqual([before, 9])
+})
+
+it('the large scene moves the units of a lost machine, and changes states at the given rate', async () => {
+  await using playground = await createPlayground({ scene: 'large' })
+  const { fleet } = playground
+  expect([(await fleet.listMachines()).length, playground.running().size]).toEqual([1000, 10_000 - 6])
+  await play(playground, { kind: 'power-off', machines: ['lon-100'] })
+  expect(playground.running().size).toBe(10_000 - 16)
+  await play(playground, wait(20))
+  expect(playground.running().size).toBe(10_000 - 6)
+  await play(playground, { kind: 'churn', perSecond: 500 }, wait(1))
+  expect(playground.running().size).toBeCloseTo(10_000 - 6 - 25, -1)
+})

@@ -1,0 +1,51 @@
+/** Takes the pictures of the README from the playground: `node tools/bootstrap/screenshots.mjs [FOLDER]`. */
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { servePlayground } from './playground.mjs'
+import { ensureBrowser, findProgram, Refusal, repository, runMain } from './prepare.mjs'
+
+/** Each is taken in both themes, when its screen shows `text`. */
+const pictures = [
+  { name: 'overview', scene: 'update', to: '/', text: 'Worst loss' },
+  { name: 'why', scene: 'shop', to: '/units/search@4.service', text: 'Uncordon' },
+  { name: 'what-if', scene: 'shop', to: '/what-if?q=lose fra-b1', text: 'Try ' },
+]
+const [width, height] = [1440, 860]
+
+await runMain(async () => {
+  const folder = process.argv[2] ?? `${repository}/docs/console`
+  await ensureBrowser()
+  const executablePath = findProgram('chromium')
+  if (executablePath === undefined) throw new Refusal('Chromium is missing: apt-get install -y chromium')
+  const { server, url } = await servePlayground()
+  const { chromium } = await import('playwright-core')
+  // Root may not use the sandbox; the page holds our own code and reaches no network.
+  const browser = await chromium.launch({ executablePath, args: ['--no-sandbox'] })
+  try {
+    mkdirSync(folder, { recursive: true })
+    for (const picture of pictures) await take(browser, url, folder, picture)
+  } finally {
+    await browser.close()
+    await server.close()
+  }
+})
+
+async function take(browser, url, folder, { name, scene, to, text }) {
+  const page = await browser.newPage({ viewport: { width, height }, deviceScaleFactor: 1.5, reducedMotion: 'reduce' })
+  await page.goto(`${url}#${new URLSearchParams({ scene, to })}`)
+  await page.evaluate("playground.control({ kind: 'speed', speed: 0 })")
+  // The pictures show the console, which has no toolbar.
+  await page.addStyleTag({ content: '.toolbar { display: none }' })
+  await page.getByRole('main').getByText(text).first().waitFor()
+  await page.waitForFunction("!document.querySelector('.skeleton') && document.fonts.status === 'loaded'")
+  // Playwright has no WebP, which is a third of the size of PNG.
+  const devTools = await page.context().newCDPSession(page)
+  for (const colorScheme of ['light', 'dark']) {
+    await page.emulateMedia({ colorScheme })
+    const clip = { x: 0, y: 0, width, height, scale: 1.5 }
+    const { data } = await devTools.send('Page.captureScreenshot', { format: 'webp', quality: 80, clip })
+    const file = `${folder}/${name}-${colorScheme}.webp`
+    writeFileSync(file, Buffer.from(data, 'base64'))
+    process.stdout.write(`${file}\n`)
+  }
+  await page.close()
+}
