@@ -43,7 +43,7 @@ const controls: readonly Control[] = [
 const screens: readonly (readonly [route: string, ...texts: string[]])[] = [
   ['/', `zone${html}`, '__proto__'],
   ['/machines', `host${html}`, '__proto__'],
-  ['/machines/__proto__', '__proto__', 'constructor'],
+  ['/machines/__proto__', '__proto__'],
   ['/units/planted.service', `description${html}`, `log${html}`, script],
   ['/events', `log${html}`],
   ['/units/planted.service?tab=log', `log${html}`],

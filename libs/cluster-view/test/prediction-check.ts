@@ -42,10 +42,13 @@ export async function checkPrediction({
   const move = (held: boolean): void => {
     // The prediction cannot know the ID of a new machine.
     for (const { unit, to, isHeld } of moves.items) if (isHeld === held) expected.set(unit, isKnown(to) ? to : 'new')
-    for (const { unit, machine = '', stays } of unplaced.items)
-      if (!stays && (isHeld && lost.includes(machine)) === held) expected.set(unit, undefined)
   }
   const isKnown = (id: string): boolean => /^[0-9a-f]{32}$/.test(id)
+  for (const { unit, machine = '', stays } of unplaced.items) {
+    if (!stays) expect(playground.running().get(unit), unit).toBeUndefined()
+    // A unit without another place stays assigned to its lost machine.
+    if (!stays && !lost.includes(machine)) expected.set(unit, undefined)
+  }
   move(false)
   expect(await placesOf(playground)).toEqual(expected)
   if (!isHeld) return 'nothing'

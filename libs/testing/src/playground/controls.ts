@@ -10,7 +10,11 @@ export type SceneName = (typeof sceneNames)[number]
 export const waitMsMax = 60_000
 
 const upTo = (max: number) => v.pipe(v.number(), v.minValue(0), v.maxValue(max))
-const texts = v.record(v.string(), v.string())
+/** `v.record` would drop the key `__proto__`, which is a valid name. */
+const texts = v.custom<Readonly<Record<string, string>>>(
+  (value) =>
+    typeof value === 'object' && value !== null && Object.values(value).every((text) => typeof text === 'string'),
+)
 
 const controlSchema = v.variant('kind', [
   /** Virtual seconds for each real one; 0 pauses. */
