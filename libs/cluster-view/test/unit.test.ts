@@ -132,6 +132,41 @@ describe('a unit', () => {
   })
 })
 
+it('tells of a timer, and of units whose machine is lost', async () => {
+  await using test = await openTestSession({
+    machines: [{ hostName: 'm0' }, { hostName: 'm1', metadata: { disk: 'ssd' } }],
+  })
+  const { client, clock, machine, powerOff, settle, wait } = test.cluster
+  await wait(client.cordon({ machineId: machine(0).id, drain: false }))
+  await test.start('db.service', service('Sticky=yes'))
+  await test.start('fast.service', service('MachineMetadata=disk=ssd'))
+  await wait(client.putUnit('job.service', { text: service(), targetState: 'loaded' }))
+  await test.start('job.timer', '[Timer]\nOnCalendar=daily\n')
+  await clock.advance(3000)
+  machine(1).systemd.elapse('job.timer')
+  expect(await test.read('unit', { name: 'job.timer' })).toMatchObject({
+    predicate: 'is scheduled on m1',
+    facts: { partner: { term: 'Starts', name: 'job.service' }, rows: [{ term: 'Last run' }] },
+  })
+  expect(await test.read('unit', { name: 'db.service' }, 0)).toMatchObject({ actions: { move: false } })
+
+  await wait(client.uncordon(machine(0).id))
+  await powerOff(1)
+  await settle()
+  const tell = async (name: string) => [
+    (await test.read('unitWhy', { name }, 0)).notes.map(({ lines }) => lines[0]),
+    (await test.read('unitRemedies', { name }, 0)).remedies?.map(({ title }) => title),
+  ]
+  expect(await tell('db.service')).toEqual([
+    ['db.service waits: its data is on m1, which is down'],
+    ['Bring back m1', 'Move db without its data'],
+  ])
+  expect(await tell('fast.service')).toEqual([
+    ['Its machine m1 is lost, and no other one can run it'],
+    ['Bring back m1', 'Give m0 the label disk=ssd', 'Add a machine with disk=ssd'],
+  ])
+})
+
 describe('a log', () => {
   it('goes on after a pause and after a move, without losing or repeating a line', async () => {
     const journals: FleetLogLine[][] = [[], []]

@@ -36,13 +36,11 @@ export type LogQuery = {
 /** A query whose reply is held for up to `waitMs` while there is no line. */
 type HeldLogQuery = LogQuery & { readonly waitMs?: number | undefined }
 
-/** Reads the log of a unit of this machine, oldest first. With `follow`, it may go on until the signal fires. */
+/** Reads the log of a unit of this machine, oldest first. */
 export type ReadLog = (query: {
   readonly unit: string
   readonly lines: number
   readonly sinceMs?: number
-  readonly follow?: boolean
-  readonly signal?: AbortSignal
 }) => AsyncIterable<JournalEntry>
 
 export type RemoteLogs = ReturnType<typeof createRemoteLogs>
@@ -55,7 +53,7 @@ const linesBytesMax = agentValueLimits.logAnswerBytesMax - '{"lines":[]}'.length
 /** Limit of open requests to one machine. Each is a key in the registry, and an agent may ask for its own log. */
 const questionsAtOnceMax = 64
 /** Limit of concurrent journal reads. Further requests queue, and beyond `questionsAtOnceMax` get no reply. */
-const answersAtOnceMax = 8
+const readsAtOnceMax = 8
 /** Shorter than the timeout of API clients, so that they get an error with the reason. */
 const answerTimeoutMs = 8000
 const pollIntervalMs = 50
@@ -63,9 +61,9 @@ const pollIntervalMs = 50
 const followWaitMs = 20_000
 /** While a reply is held, the store is read for it this often. */
 const heldPollIntervalMs = 500
-/** Limits of held requests; further ones are answered at once. Each takes a journalctl process on its machine. */
+/** Limits of held requests; further ones are answered at once. */
 const [heldPerCallerMax, heldPerMachineMax] = [16, 32]
-/** The pause before the next attempt, if a reader ends although it was asked to follow. */
+/** For a held request, the machine reads its own log this often. That does not touch the store. */
 const rereadMs = 1000
 
 const querySchema = caseInsensitiveObjectSchema({
@@ -119,33 +117,42 @@ export function createRemoteLogs(context: RemoteLogsOptions, readLog: ReadLog) {
 
   const waits = new Set<AbortController>()
   let hasStopped = false
+  let reading = 0
 
-  /** Whether the log may have a line for the query. It waits for one, unless too many requests wait already. */
-  const waitForLine = async ({ unit, afterMs, waitMs = 0 }: HeldLogQuery, cancel: AbortSignal): Promise<boolean> => {
-    if (waitMs <= 0 || waits.size >= heldPerMachineMax || hasStopped || cancel.aborted) return true
+  const readInTurn = async (query: LogQuery): Promise<readonly FleetLogLine[]> => {
+    while (reading >= readsAtOnceMax) await clock.sleep(pollIntervalMs)
+    reading += 1
+    try {
+      return await readHere(query)
+    } finally {
+      reading -= 1
+    }
+  }
+
+  /** Reads the log again until it has a line or `waitMs` has passed, unless too many requests wait already. */
+  const readHeld = async (query: HeldLogQuery, cancel: AbortSignal): Promise<readonly FleetLogLine[]> => {
+    const { waitMs = 0 } = query
+    if (waitMs <= 0 || waits.size >= heldPerMachineMax || hasStopped || cancel.aborted) return await readInTurn(query)
+    const untilMs = clock.monotonicMs() + Math.min(waitMs, followWaitMs)
     const wait = new AbortController()
-    const { signal } = wait
     const end = (): void => wait.abort()
     waits.add(wait)
-    cancel.addEventListener('abort', end, { signal })
-    void clock.sleep(Math.min(waitMs, followWaitMs), signal).then(end)
+    cancel.addEventListener('abort', end)
     try {
-      const since = afterMs === undefined ? {} : { sinceMs: afterMs }
-      for (; !signal.aborted; await clock.sleep(rereadMs, signal)) {
-        // Two lines, because the one at `afterMs` is included.
-        for await (const { timeMs } of readLog({ unit, lines: 2, ...since, follow: true, signal }))
-          if (afterMs === undefined || timeMs > afterMs) return true
+      // Not `journalctl --follow`: as a child of the packaged fleetd it printed nothing (systemd 252).
+      for (; !wait.signal.aborted; await clock.sleep(rereadMs, wait.signal)) {
+        const found = await readInTurn(query)
+        if (found.length > 0 || clock.monotonicMs() >= untilMs) return found
       }
-      return false
+      return []
     } finally {
-      end()
+      cancel.removeEventListener('abort', end)
       waits.delete(wait)
     }
   }
 
   /** The requests that this machine works on, by ID. A held one is cancelled when its key is deleted. */
   const answering = new Map<string, AbortController>()
-  let reading = 0
 
   /** Replies to another machine's request. */
   const answer = async (id: string): Promise<void> => {
@@ -156,15 +163,10 @@ export function createRemoteLogs(context: RemoteLogsOptions, readLog: ReadLog) {
     const cancel = new AbortController()
     answering.set(id, cancel)
     try {
-      // The read reports why the log cannot be followed.
-      const hasLine = await waitForLine(query.value, cancel.signal).catch(() => true)
-      while (reading >= answersAtOnceMax && !cancel.signal.aborted) await clock.sleep(pollIntervalMs, cancel.signal)
-      if (cancel.signal.aborted) return
-      reading += 1
-      const lines = hasLine ? readHere({ ...query.value, lines: Math.min(query.value.lines, logLinesMax) }) : []
-      const value = await Promise.resolve(lines).then((found) => JSON.stringify({ lines: found }), encodeProblem)
-      reading -= 1
-      await putAnswer(id, value)
+      const value = await readHeld({ ...query.value, lines: Math.min(query.value.lines, logLinesMax) }, cancel.signal)
+        .then((found) => JSON.stringify({ lines: found }))
+        .catch(encodeProblem)
+      if (!cancel.signal.aborted) await putAnswer(id, value)
     } finally {
       answering.delete(id)
     }
@@ -223,7 +225,7 @@ export function createRemoteLogs(context: RemoteLogsOptions, readLog: ReadLog) {
   const read = async (from: string, query: HeldLogQuery, signal: AbortSignal): Promise<readonly FleetLogLine[]> => {
     if (from === machine) {
       try {
-        return (await waitForLine(query, signal).catch(() => true)) ? await readHere(query) : []
+        return await readHeld(query, signal)
       } catch (error) {
         throw cannotRead(query.unit, machine, describeError(error).join(': '))
       }

@@ -3,32 +3,30 @@ import type { JournalEntry } from '@cluster/unit-manager'
 import { expect, it } from 'vitest'
 import type { ReadLog } from '../src/remote-logs.ts'
 
-/** Two machines with the same journal. The API is that of the first; `followers` counts the open readers. */
+/** Two machines with the same journal. The API is that of the first. */
 async function createWorld() {
   const entries: JournalEntry[] = []
-  const followers = new Set<() => void>()
-  const readLog: ReadLog = async function* ({ lines, follow, signal }) {
+  let reads = 0
+  const readLog: ReadLog = async function* ({ lines }) {
+    reads += 1
     yield* entries.slice(-lines)
-    while (follow && !signal?.aborted) {
-      const seen = entries.length
-      await new Promise<void>((resolve) => {
-        followers.add(resolve)
-        signal?.addEventListener('abort', () => followers.delete(resolve) && resolve())
-      })
-      yield* entries.slice(seen)
-    }
   }
   const cluster = await createTestCluster({ machines: [{ ports: { readLog } }, { ports: { readLog } }] })
   await cluster.wait(cluster.client.putUnit('web.service', { text: '[Service]\nExecStart=/bin/true\n' }))
   const say = (timeMs: number): void => {
     entries.push({ timeMs, message: `at ${timeMs}`, unit: 'web.service' })
-    for (const wake of followers) wake()
   }
   say(1)
   const follow = (index: number, signal?: AbortSignal) =>
     cluster.client.readLog('web.service', { machineId: cluster.machine(index).id, afterMs: 1, follow: true }, signal)
   const logKeys = async () => (await cluster.store.range('/')).entries.filter(({ key }) => /\/log\/|answers/.test(key))
-  return { ...cluster, say, follow, followers, logKeys }
+  /** A held request reads the journal once a second. */
+  const countHeld = async (): Promise<number> => {
+    const before = reads
+    await cluster.clock.advance(1000)
+    return reads - before
+  }
+  return { ...cluster, say, follow, countHeld, logKeys }
 }
 
 it.each([0, 1])('holds a request for the log of machine %i without writes, until a line comes', async (index) => {
@@ -41,30 +39,30 @@ it.each([0, 1])('holds a request for the log of machine %i without writes, until
   world.say(2)
   const startMs = world.clock.monotonicMs()
   expect((await world.wait(reply)).lines).toEqual([{ timeMs: 2, message: 'at 2' }])
-  expect(world.clock.monotonicMs() - startMs).toBeLessThan(2000)
+  expect(world.clock.monotonicMs() - startMs).toBeLessThan(3000)
 
   const idle = world.client.readLog('web.service', { machineId: world.machine(index).id, afterMs: 2, follow: true })
   expect((await world.wait(idle)).lines).toEqual([])
-  expect([world.followers.size, await world.logKeys()]).toEqual([0, []])
+  expect([await world.countHeld(), await world.logKeys()]).toEqual([0, []])
 })
 
-it('holds 16 requests of one caller, answers the others at once, and frees the readers of those that end', async () => {
+it('holds 16 requests of one caller, answers the others at once, and stops reading for those that end', async () => {
   await using world = await createWorld()
   const calls = Array.from({ length: 20 }, () => new AbortController())
   let answered = 0
   const replies = calls.map(({ signal }) => world.follow(1, signal).then(() => answered++))
   await world.clock.advance(2000)
-  expect([answered, world.followers.size]).toEqual([4, 16])
+  expect([answered, await world.countHeld()]).toEqual([4, 16])
   for (const call of calls) call.abort()
   await world.wait(Promise.allSettled(replies))
   await world.clock.advance(1000)
-  expect([world.followers.size, await world.logKeys()]).toEqual([0, []])
+  expect([await world.countHeld(), await world.logKeys()]).toEqual([0, []])
 })
 
-it('ends its readers when fleetd stops', async () => {
+it('answers held requests when fleetd stops', async () => {
   await using world = await createWorld()
   const reply = world.follow(0)
   await world.clock.advance(1000)
   await world.wait(world.machine(0).stop())
-  expect([world.followers.size, (await reply).lines]).toEqual([0, []])
+  expect([await world.countHeld(), (await reply).lines]).toEqual([0, []])
 })

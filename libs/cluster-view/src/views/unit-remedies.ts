@@ -31,14 +31,26 @@ export const unitRemediesView = polledView(1000, async ({ cluster }, { name }: {
   const found = findRemedies(planner, name, { most: Number.POSITIVE_INFINITY, triesPerKind })
   // The best of each kind comes first, because a large cluster offers the same change for many machines.
   const best = found.filter((remedy) => found.find(({ kind }) => kind === remedy.kind) === remedy)
-  const remedies = [...new Set([...best, ...found])].map((remedy) => toTrial(cluster, name, remedy))
+  const remedies = [...new Set([...recovery(cluster, planner, name), ...best, ...found])].map((remedy) =>
+    toTrial(cluster, name, remedy),
+  )
   const distinct = [...new Map(remedies.map((remedy) => [remedy.title, remedy])).values()]
   return { remedies: [...distinct, ...leaveDataTrial(planner, name)], forecast: undefined }
 })
 
+/** The return of the machine that the unit was on. The scheduler knows no lost machine, except a sticky unit's home. */
+function recovery({ units, machines, upMachines }: Cluster, planner: Planner, name: string): readonly Remedy[] {
+  const lost = machines.get(units.get(name)?.machineId ?? '')
+  if (lost === undefined || upMachines().has(lost.id) || planner.unitByName(name)?.constraints?.home) return []
+  const change = { kind: 'put-machine', machine: { id: lost.id, metadata: lost.metadata } } as const
+  const outcome = planner.attempt([change])
+  if (!outcome.noLongerUnplaced.includes(name)) return []
+  return [{ kind: 'add-machine', machine: lost.id, metadata: {}, size: 1, change, outcome }]
+}
+
 function toTrial(cluster: Cluster, name: string, remedy: Remedy): Trial {
   const { moves, newlyUnplaced } = remedy.outcome
-  const to = moves.find(({ unit }) => unit === name)?.to ?? plannerWithBrake(cluster).placeOf(name) ?? ''
+  const to = moves.find(({ unit }) => unit === name)?.to ?? cluster.units.get(name)?.machineId ?? ''
   const place = cluster.machines.has(to) ? cluster.label(to) : 'the new machine'
   const moved = moves.filter(({ unit, from }) => unit !== name && from !== undefined).length
   return {

@@ -64,8 +64,9 @@ export const unitWhyView = computedView((cluster, { name, machine = '', page }: 
   const groups = [...members].map(([key, all]) => {
     const objections = all.flatMap((member) => member.objections)
     const [first] = objections
-    const rivals = new Set(objections.flatMap(({ rival }) => (rival === undefined ? [] : groupNameOf(rival))))
-    const line = first?.verdict && (key !== 'excluded' || rivals.size === 1) ? lineOf(first.verdict) : undefined
+    const rival = first?.rival && groupNameOf(first.rival)
+    const hasOneRival = objections.every((each) => each.rival !== undefined && groupNameOf(each.rival) === rival)
+    const line = first?.verdict && (key !== 'excluded' || hasOneRival) ? lineOf(first.verdict) : undefined
     if (line?.unit === name) for (const { id } of all) getOrCreate(ruledOut, line.line, () => new Set()).add(id)
     const matching = all
       .filter(({ label }) => label.toLowerCase().includes(wanted))
@@ -75,7 +76,7 @@ export const unitWhyView = computedView((cluster, { name, machine = '', page }: 
     const end = (from ?? 0) + shown.length
     return {
       key,
-      title: (rivals.size === 1 && rivalTitle(key, name, [...rivals].join())) || (first?.title ?? ''),
+      title: hasOneRival && rival ? rivalTitle(key, name, rival) : (first?.title ?? ''),
       count: matching.length,
       /** In the stored text of `line.unit`. */
       line: line && { unit: line.unit, number: line.line, text: line.text },
@@ -84,7 +85,14 @@ export const unitWhyView = computedView((cluster, { name, machine = '', page }: 
       machines: shown.map(({ id, label, objections, others }) => ({
         id,
         label,
-        note: joinTruncated([...new Set(objections.flatMap(({ note }) => note ?? []))], 2),
+        note: joinTruncated(
+          [
+            ...new Set(
+              objections.flatMap(({ note, rival }) => (rival === undefined ? (note ?? []) : shortUnitName(rival))),
+            ),
+          ],
+          2,
+        ),
         /** The number of other groups that the machine is in. */
         others,
       })),
@@ -177,10 +185,9 @@ function objectionsOf(
       // Instances of a template declare the conflict both ways. The line of this unit is the one on the screen.
       const own = { ...verdict, declaredBy: 'this-unit' } as const
       const line = lineOf(own)
-      const rival = { rival: verdict.unit, note: shortUnitName(verdict.unit) }
       return line === undefined
-        ? [{ key: 'excluded', title: 'A unit there conflicts with it', verdict, ...rival }]
-        : [{ key: `conflict ${line.line}`, title: 'A conflicting unit is there', verdict: own, ...rival }]
+        ? [{ key: 'excluded', title: 'A unit there conflicts with it', verdict, rival: verdict.unit }]
+        : [{ key: `conflict ${line.line}`, title: 'A conflicting unit is there', verdict: own, rival: verdict.unit }]
     }
     case 'port':
       return one(`Port ${verdict.port} is taken`, shortUnitName(verdict.unit))
@@ -216,6 +223,7 @@ function notesOf(cluster: Cluster, { unit: name, situation, summary }: Explanati
   const [snapshot, planner] = [cluster.snapshot(), plannerWithBrake(cluster)]
   const { machineId = '' } = cluster.units.get(name) ?? {}
   const [planned, unit] = [planner.placeOf(name), planner.unitByName(name)]
+  const down = cluster.upMachines().has(machineId) ? undefined : cluster.machines.get(machineId)
   const notes: Note[] = []
   const note = (tone: Tone, ...lines: string[]): void => void notes.push({ tone, lines: lines.map(cluster.withLabels) })
   // The planner takes its own plan as done, so its place is only ever told as a forecast.
@@ -225,6 +233,8 @@ function notesOf(cluster: Cluster, { unit: name, situation, summary }: Explanati
     note('waiting', `${machineId} is missing`, 'The unit stays there until the loss is certain.')
   else if (planned !== undefined && planned !== machineId && !planner.isUnplaced(name))
     note('progress', `The next plan places it on ${planned}`)
+  else if (down !== undefined && unit?.constraints?.home === undefined && planner.isUnplaced(name))
+    note('waiting', `Its machine ${down.id} is ${machineStatus(down).word.toLowerCase()}, and no other one can run it`)
   const waitsFor = steps?.groups.find(({ group }) => group === (parseFleetName(name)?.template || name))?.waitsFor
   if (waitsFor !== undefined) note('progress', 'The next step of its group waits', waitsFor)
   const found = unit && findUnitsWithData({ ...snapshot, state: { machines: [], units: [unit] } }).get(name)

@@ -143,7 +143,7 @@ export const InstanceRows = ({ instances: { summary, rows, total, filter }, curr
           <span className="end" data-tone={tone}>
             {word}
           </span>
-          <span className="soft truncate">{machine?.label}</span>
+          <span className="soft truncate">{machine?.label ?? '–'}</span>
           <span className="faint">{age}</span>
         </li>
       ))}
