@@ -102,23 +102,31 @@ export async function traceTasks(browser: Browser, page: Page, act: () => Promis
 export async function readMemory(browser: Browser): Promise<Record<'page' | 'worker' | 'process', number>> {
   const session = await browser.newBrowserCDPSession()
   const { targetInfos } = await session.send('Target.getTargets')
+  let lastId = 0
   // Playwright has no session for a worker, so the commands are tunnelled.
   const heapOf = async (type: string): Promise<number> => {
     const targetId = targetInfos.find((each) => each.type === type && each.url.includes('/console/'))?.targetId ?? ''
     const { sessionId } = await session.send('Target.attachToTarget', { targetId, flatten: false })
-    const call = async (method: string): Promise<{ usedSize: number }> => {
-      const reply = new Promise<{ message: string }>((resolve) =>
-        session.once('Target.receivedMessageFromTarget', resolve),
-      )
-      await session.send('Target.sendMessageToTarget', { sessionId, message: JSON.stringify({ id: 1, method }) })
-      return JSON.parse((await reply).message).result
-    }
+    const call = (method: string) =>
+      new Promise<{ usedSize: number }>((resolve, reject) => {
+        const id = ++lastId
+        // The target's events come the same way as its replies.
+        session.on('Target.receivedMessageFromTarget', ({ message }) => {
+          const reply = JSON.parse(message)
+          if (reply.id === id && reply.error === undefined) resolve(reply.result)
+          else if (reply.id === id) reject(new Error(`${method} in the ${type}: ${reply.error.message}`))
+        })
+        session.send('Target.sendMessageToTarget', { sessionId, message: JSON.stringify({ id, method }) }).catch(reject)
+      })
     await call('HeapProfiler.collectGarbage')
     return (await call('Runtime.getHeapUsage')).usedSize
   }
   const heaps = { page: await heapOf('page'), worker: await heapOf('worker') }
   const { processInfo } = await session.send('SystemInfo.getProcessInfo')
   await session.detach()
-  const renderers = processInfo.filter(({ type }) => type === 'renderer')
-  return { ...heaps, process: Math.max(...renderers.map(({ id }) => readProcessUsage(id).rssBytes)) }
+  // Chromium has further renderers, which are idle.
+  const [busiest] = processInfo
+    .filter(({ type }) => type === 'renderer')
+    .sort((one, other) => other.cpuTime - one.cpuTime)
+  return { ...heaps, process: readProcessUsage(busiest?.id ?? 0).rssBytes }
 }
