@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { freePort } from '@cluster/testing/support/free-port'
 import type { Browser } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { killMachine, type LocalMachine, machineIdOf } from '../src/local-cluster.ts'
@@ -89,7 +90,10 @@ describe.skipIf(!hasChromium)('fleetctl console (Debian package chromium)', () =
 
   it('works with a token and with a certificate, and refuses a wrong token before it prints a link', async () => {
     const trust = live.node2.trustFolder
-    const tls = `--endpoint ${apiUrlOf(live.node2)} --ca-file ${trust}/ca.crt`
+    // The join port asks for no client certificate.
+    const endpoint = `https://${live.node2.address}:${await freePort(live.node2.address)}`
+    await live.reboot(live.node2, { FLEET_LISTEN: `unix://${live.node2.socket},${endpoint}` })
+    const tls = `--endpoint ${endpoint} --ca-file ${trust}/ca.crt`
     const tokenFile = join(live.cluster.folder, 'token')
     await live.fleetctl('auth grant tom viewer')
     writeFileSync(tokenFile, await live.fleetctl('auth token tom'))
