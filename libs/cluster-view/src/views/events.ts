@@ -1,7 +1,7 @@
 /** The event log, newest first: one page of it, which follows new events. */
 import type { RecordedEvent } from '@cluster/fleet-api/browser'
 import { followEvents, machineArgument, shellQuoted } from '@cluster/fleet-ops'
-import type { Cluster } from '../cluster.ts'
+import { type Cluster, compareNames } from '../cluster.ts'
 import { shortUnitName } from '../text.ts'
 import type { View } from '../view.ts'
 import { type EventRow, eventKey, toEventRow } from './event-row.ts'
@@ -98,15 +98,14 @@ function mergeEvents(known: readonly RecordedEvent[], added: readonly RecordedEv
   for (const event of added) {
     const key = eventKey(event)
     // fleetd has turned the last entry of one machine into the count for several.
-    const replaced = event.isOnManyMachines && !byKey.has(key) && [...byKey.keys()].findLast((it) => it.startsWith(key))
-    if (replaced) byKey.delete(replaced)
+    const replaced = event.isOnManyMachines && !byKey.has(key) && known.find((each) => eventKey(each).startsWith(key))
+    if (replaced) byKey.delete(eventKey(replaced))
     byKey.set(key, event)
   }
   // The order within one millisecond must not depend on the arrival, because a cursor counts in it.
-  const subjectOf = ({ subjectKind, subject }: RecordedEvent): string => `${subjectKind} ${subject}`
   return [...byKey.values()]
     .reverse()
-    .sort((one, other) => other.atMs - one.atMs || subjectOf(one).localeCompare(subjectOf(other), 'en'))
+    .sort((one, other) => other.atMs - one.atMs || compareNames(one.subject, other.subject))
 }
 
 /** It does not quote the newest event, because a screen reader announces each change of it. */
