@@ -89,7 +89,7 @@ describe('the editor', () => {
   it('numbers findings by the draft, with its comments, and its fix removes the finding', async () => {
     await using test = await openTestSession()
     const review = (text: string) => test.read('editor', { name: 'new', isNew: true, draft: { text } }, 0)
-    const text = `# One\n# Two\n${service('/bin/true', 'Restrat=always')}`
+    const text = `# One\n# Two\n${service('/bin/true', 'Restrat=always', 'DynamicUser=yes')}`
     const [finding] = (await review(text)).findings
     const { from = 0, to = 0, insert = { json: '""' } } = finding?.fix?.edits[0] ?? {}
     expect(finding?.line).toBe(5)
@@ -148,6 +148,10 @@ describe('the editor', () => {
     expect(base.text).toBe(web('v1'))
     const value = await test.read('editor', { ...query, draft: { text: web('v2'), base } }, 0)
     expect([value.verb, value.maySave, value.path]).toEqual([undefined, false, 'web@.service'])
+    const effectOf = async (text: string) =>
+      (await test.read('draftEffects', { name: query.name, text, before: base.text }, 0))[0]?.text
+    expect(await effectOf(web('v2'))).toContain('would restart 2 members')
+    expect(await effectOf(web('v1').replace('Replicas=2', 'Replicas=3'))).toContain('no member')
     expect(applyPatch(web('v1'), decodeExactText(value.patch?.text ?? { json: '""' }))).toBe(web('v2'))
   })
 })

@@ -18,7 +18,9 @@ export const EventList = ({ rows }: { readonly rows: readonly EventRow[] }) =>
           <EventIcon row={row} />
           <span>
             <EventSubject subject={row.subject} />
-            {row.text}
+            {/* The last word is often a host name, which must not break at its hyphen. */}
+            {row.text.slice(0, row.text.lastIndexOf(' ') + 1)}
+            <span>{row.text.slice(row.text.lastIndexOf(' ') + 1)}</span>
             {row.detail && <small>{row.detail}</small>}
             {row.lastLine && <code>{row.lastLine}</code>}
             {row.repeats && (

@@ -1,5 +1,6 @@
 /** What saving a draft would do: where its unit would run, and what would restart or move. */
 import {
+  isQuadletArgument,
   joinTruncated,
   type PlacementImpact,
   parseUnitArguments,
@@ -13,6 +14,7 @@ import {
   checkStandaloneUnit,
   classifyUnitChange,
   parseFleetName,
+  readOptionsOrEmpty,
   type UnitOption,
   withDefaultServiceSuffix,
 } from '@cluster/unit-file'
@@ -23,20 +25,25 @@ import { findOwner } from './editor.ts'
 
 type Effect = { readonly tone: Tone; readonly text: string; readonly details?: readonly string[] }
 
-type DraftQuery = { readonly name: string; readonly text: string }
+/** `before` is the text that the draft replaces. It counts for a file of an application, which the replica lacks. */
+type DraftQuery = { readonly name: string; readonly text: string; readonly before?: string | undefined }
 
 const listedMax = 8
 
 /** Empty if the cluster would refuse the text. */
-export const draftEffectsView = computedView((cluster, { name, text }: DraftQuery): readonly Effect[] => {
+export const draftEffectsView = computedView((cluster, { name, text, before = '' }: DraftQuery): readonly Effect[] => {
   const unit = withDefaultServiceSuffix(name.trim())
   const owner = findOwner(cluster, unit)
   if (owner !== undefined) {
     const { application, group } = owner
-    const details = [`"fleetctl diff ${application.name}/" shows what would restart or move.`]
-    return [
-      { tone: 'idle', text: `This file makes ${pluralize(group.size, 'member')} of ${application.name}`, details },
-    ]
+    const details = [`"fleetctl diff ${application.name}/" shows the whole plan, with placement.`]
+    const members = `${pluralize(group.size, 'member')} of ${application.name}`
+    // The count is no part of a member's text.
+    const optionsOf = (source: string) => readOptionsOrEmpty(source).filter((option) => option.name !== 'Replicas')
+    if (isQuadletArgument(group.source ?? '')) return [{ tone: 'idle', text: `The file makes ${members}`, details }]
+    return classifyUnitChange(optionsOf(before), optionsOf(text)) === 'restart'
+      ? [{ tone: 'progress', text: `Applying it would restart ${members}, as a rolling update`, details }]
+      : [{ tone: 'ok', text: 'Applying it would restart no member', details }]
   }
   const checked = checkStandaloneUnit(unit, [{ path: unit, text }])
   if (!checked.ok) return []

@@ -50,6 +50,7 @@ Description=Says hello
 
 [Service]
 ExecStart=/bin/sh -c 'while echo hello; do sleep 5; done'
+DynamicUser=yes
 Restart=always
 `
 
@@ -142,18 +143,20 @@ function review(subject: Subject, draft: Draft | undefined) {
     if (refusal !== undefined) return `The cluster would refuse ${path}`
     if (application !== undefined) return `${path} belongs to the application ${application}`
     if (isUnchanged) return `${path} has no changes`
-    return `${path} is ready to ${stored === undefined && !isTemplate ? 'start' : 'save'}`
+    const warnings = findings.filter(({ severity }) => severity === 'warning').length
+    return warnings > 0 ? `${path} has ${pluralize(warnings, 'warning')}` : `${path} is valid`
   }
   const hasComments = parseUnitFile(text).blocks.some(({ kind }) => kind === 'comment')
   const detail = (): string => {
     if (application !== undefined)
-      return 'Its folder is the source of truth, so the console does not save it. Download your change as a patch, and apply the folder.'
+      return 'The next apply would undo a change made here. Download it as a patch for the folder instead.'
     if (refusal !== undefined)
       return `${refusal.place ? `Line ${refusal.place.line}: ` : ''}${refusal.message}; ${refusal.remedy}`
     return hasComments
       ? 'The cluster keeps no comments: they are dropped when you save.'
-      : 'Nothing changes in the cluster until you confirm it.'
+      : 'Your draft stays in this tab until you save or discard it.'
   }
+  const before = (conflict === undefined ? stored : draft?.base)?.text
   const patchName = `${application}-${path.replaceAll('/', '-')}.patch`
   const verb = `${isTemplate ? 'submit' : 'start'}${stored === undefined ? '' : ' --replace'}`
   return {
@@ -170,7 +173,7 @@ function review(subject: Subject, draft: Draft | undefined) {
         ? 'No findings'
         : pluralize(findings.length, 'finding')
       : 'Quadlet files are checked by fleetctl lint',
-    diff: stored && text !== stored.text ? diffTexts(stored.text, text) : undefined,
+    diff: before === undefined || text === before ? undefined : diffTexts(before, text),
     conflict,
     /** The label of the button that saves; absent for a unit of an application. */
     verb: application === undefined ? (stored === undefined && !isTemplate ? 'Start' : 'Save') : undefined,
@@ -178,7 +181,7 @@ function review(subject: Subject, draft: Draft | undefined) {
     obstacle:
       nameProblem !== undefined || refusal !== undefined
         ? 'Once the name and the text are valid, this shows where the unit would run.'
-        : isUnchanged && application === undefined
+        : isUnchanged
           ? 'Change the text to see what would restart or move.'
           : undefined,
     maySave: checked?.ok === true && nameProblem === undefined && conflict === undefined && !isUnchanged,

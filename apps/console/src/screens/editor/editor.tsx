@@ -1,5 +1,5 @@
 import './editor.css'
-import { type Draft, decodeExactText, type ValueOf } from '@cluster/cluster-view'
+import { type Draft, decodeExactText, type QueryOf, type ValueOf } from '@cluster/cluster-view'
 import type { EditorView } from '@codemirror/view'
 import { getRouteApi, Link } from '@tanstack/react-router'
 import { useRef } from 'react'
@@ -79,7 +79,11 @@ function Editor({ unit }: { readonly unit: string | undefined }) {
       aside={
         <>
           <SectionHead title="What would happen" />
-          <Effects name={value.unit} text={settled.draft?.text ?? initial} problem={value.obstacle} />
+          {value.obstacle === undefined ? (
+            <Effects name={value.unit} text={settled.draft?.text ?? initial} before={stored?.text} />
+          ) : (
+            <p className="faint">{value.obstacle}</p>
+          )}
           {value.diff && (
             <>
               <SectionHead title="Your changes" />
@@ -168,12 +172,7 @@ function Editor({ unit }: { readonly unit: string | undefined }) {
   )
 }
 
-type EffectsProps = { readonly name: string; readonly text: string; readonly problem: string | undefined }
-
-const Effects = ({ problem, ...query }: EffectsProps) =>
-  problem === undefined ? <Prediction {...query} /> : <p className="faint">{problem}</p>
-
-function Prediction(query: Omit<EffectsProps, 'problem'>) {
+function Effects(query: QueryOf<'draftEffects'>) {
   const { value = [], error } = useView('draftEffects', query)
   if (error) return <ErrorLines lines={error} />
   return (
