@@ -18,7 +18,7 @@ export const Group = ({ application, group }: GroupProps) => (
       title={group.label}
       detail={
         <span className="row">
-          <RolloutBar progress={group.progress} />
+          {group.members.length > 1 && <RolloutBar progress={group.progress} />}
           {group.summary}
         </span>
       }

@@ -14,7 +14,7 @@ import {
   MatchDecorator,
   ViewPlugin,
 } from '@codemirror/view'
-import { type RefObject, useEffect, useEffectEvent, useRef } from 'react'
+import { type RefObject, useEffect, useEffectEvent, useLayoutEffect, useRef } from 'react'
 
 export type Finding = ValueOf<'editor'>['findings'][number]
 
@@ -51,7 +51,8 @@ export function CodeEditor({ label, text, onChange, findings, editor }: CodeEdit
     editor.current = view
     return () => view.destroy()
   }, [editor])
-  useEffect(() => {
+  // A passive effect could run after the next key press, and would take that back.
+  useLayoutEffect(() => {
     const view = editor.current
     if (view === null || view.state.sliceDoc() === text) return
     // Undoing it would silently take back the change of another person.
