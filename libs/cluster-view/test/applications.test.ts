@@ -30,7 +30,9 @@ const baseOf = ({ initial }: ValueOf<'editor'>) => ({ hash: initial.hash ?? '', 
 
 describe('applications', () => {
   it('shows a spare, the failure and the rollback of a bad version, and the pause of a canary', async () => {
-    await using test = await openTestSession({ health: ({ text }) => (text.includes('bad') ? 'status 500' : undefined) })
+    await using test = await openTestSession({
+      health: ({ text }) => (text.includes('bad') ? 'status 500' : undefined),
+    })
     const read = async (afterMs: number) => (await test.read('application', { name: 'shop' }, afterMs)).application
     await apply(test, web('v1'))
     expect(await read(10_000)).toMatchObject({ headline: 'shop runs revision 1', groups: [{ replicas: 2 }] })
@@ -39,7 +41,9 @@ describe('applications', () => {
     expect(await read(5000)).toMatchObject({
       status: { word: 'Updating' },
       fallback: 1,
-      groups: [{ progress: { pending: 2 }, members: [{ revision: 1 }, { revision: 1 }, { role: 'spare', revision: 2 }] }],
+      groups: [
+        { progress: { pending: 2 }, members: [{ revision: 1 }, { revision: 1 }, { role: 'spare', revision: 2 }] },
+      ],
     })
     expect(await read(50_000)).toMatchObject({
       headline: 'shop is back at revision 1',
@@ -81,7 +85,9 @@ describe('events', () => {
     } while (from !== undefined)
     expect(paged).toEqual(all.rows.map(({ key }) => key))
     expect(new Set(all.rows.map(({ atMs }) => atMs)).size).toBeLessThan(paged.length)
-    expect((await test.read('events', { text: 'U3 ready', limit: 10 }, 0)).rows).toMatchObject([{ subject: { name: 'u3.service' } }])
+    expect((await test.read('events', { text: 'U3 ready', limit: 10 }, 0)).rows).toMatchObject([
+      { subject: { name: 'u3.service' } },
+    ])
   })
 })
 
