@@ -41,5 +41,6 @@ export function stageOf({ isReady, step, revision, phase, role }: ApplicationMem
 export function progressOf(members: readonly ApplicationMember[], application: ApplicationStatus): RolloutProgress {
   const counts = { failed: 0, waiting: 0, progress: 0, pending: 0, done: 0 }
   for (const member of members) if (member.role === 'member') counts[stageOf(member, application)]++
-  return { ...counts, isUnderWay: ['rolling', 'paused', 'rolling-back'].includes(application.state) }
+  const isComplete = counts.done === members.length
+  return { ...counts, isUnderWay: !isComplete && ['rolling', 'paused', 'rolling-back'].includes(application.state) }
 }

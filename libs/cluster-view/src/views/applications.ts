@@ -113,7 +113,7 @@ function describeGroup(group: Group, application: ApplicationStatus, rowsMax: nu
       machine: member.machine && { id: member.machine, label: machine },
       revision: member.revision,
       isCurrent: member.revision === application.wanted,
-      status: memberStatus(member),
+      status: phases.get(member.phase) ?? ({ tone: 'waiting', word: member.phase } satisfies Status),
       detail: cluster.withLabels(member.detail ?? (member.step === undefined ? '' : `${member.step} under way`)),
     })),
     omitted: members.length - shown.length,
@@ -188,50 +188,4 @@ function adviceOf(application: ApplicationStatus): string | undefined {
   if (state === 'paused') return `The update is paused. Promote it to give revision ${wanted} to the other members.`
   if (state === 'rolled-back') return `Apply a corrected version, or stay with revision ${good}.`
   return state === 'halted' ? `To go on, ${haltedRemedy(application)}` : undefined
-}
-
-const phases: ReadonlyMap<string, Status> = new Map(
-  (
-    [
-      ['missing', 'progress', 'Not created'],
-      ['unplaced', 'waiting', 'No machine'],
-      ['lost', 'failed', 'Machine lost'],
-      ['stopped', 'waiting', 'Stopped'],
-      ['fetching', 'progress', 'Fetching'],
-      ['stopping', 'progress', 'Stopping'],
-      ['starting', 'progress', 'Starting'],
-      ['not-ready', 'waiting', 'Not ready'],
-      ['failed', 'failed', 'Failed'],
-      ['loaded', 'idle', 'Loaded'],
-      ['skipped', 'idle', 'Skipped'],
-      ['finished', 'ok', 'Finished'],
-      ['ready', 'ok', 'Ready'],
-    ] as const
-  ).map(([phase, tone, word]): [string, Status] => [phase, { tone, word }]),
-)
-
-/** A member that is ready has not passed while its step lasts. */
-function memberStatus({ phase, step }: ApplicationMember): Status {
-  const { tone = 'waiting', word = phase } = phases.get(phase) ?? {}
-  return { tone: tone === 'ok' && step !== undefined ? 'progress' : tone, word }
-}
-
-/** By the attention that they need. `pending`: ready, with another revision than the wanted one. */
-const stages = ['failed', 'waiting', 'progress', 'pending', 'done'] as const
-
-/** The number of members in each stage, without spares. */
-export type RolloutProgress = Readonly<Record<(typeof stages)[number], number>> & { readonly isUnderWay: boolean }
-
-function stageOf({ isReady, step, revision, phase, role }: ApplicationMember, { wanted }: ApplicationStatus) {
-  const tone: Tone = phases.get(phase)?.tone ?? 'waiting'
-  if (!isReady && (tone === 'failed' || (tone === 'waiting' && step === undefined))) return tone
-  if (!isReady || step !== undefined || role !== 'member') return 'progress'
-  return revision === wanted ? 'done' : 'pending'
-}
-
-function progressOf(members: readonly ApplicationMember[], application: ApplicationStatus): RolloutProgress {
-  const counts = { failed: 0, waiting: 0, progress: 0, pending: 0, done: 0 }
-  for (const member of members) if (member.role === 'member') counts[stageOf(member, application)]++
-  const isComplete = counts.done === members.length
-  return { ...counts, isUnderWay: !isComplete && ['rolling', 'paused', 'rolling-back'].includes(application.state) }
 }
