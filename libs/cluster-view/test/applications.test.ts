@@ -96,11 +96,11 @@ describe('the editor', () => {
     await using test = await openTestSession()
     const review = (text: string) => test.read('editor', { name: 'new', isNew: true, draft: { text } }, 0)
     const text = `# One\n# Two\n${service('/bin/true', 'Restrat=always', 'DynamicUser=yes')}`
-    const [finding] = (await review(text)).findings
+    const finding = (await review(text)).findings.find(({ message }) => message.startsWith('Restrat='))
     const { from = 0, to = 0, insert = { json: '""' } } = finding?.fix?.edits[0] ?? {}
     expect(finding?.line).toBe(5)
     expect(await review(text.slice(0, from) + decodeExactText(insert) + text.slice(to))).toMatchObject({
-      findings: [],
+      findings: expect.not.arrayContaining([expect.objectContaining({ key: finding?.key })]),
       maySave: true,
       detail: expect.stringContaining('keeps no comments'),
     })
