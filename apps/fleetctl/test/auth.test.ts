@@ -18,6 +18,7 @@ it('auth gives roles, takes them, and explains what they allow', async () => {
     said: 'no: no role of user deploy allows it\n',
   })
   expect(await run('can-i', 'deploy', 'stop', 'web@1')).toEqual({ exit: 0, said: 'yes: role operator:web@* may run\n' })
+  expect((await run('whoami')).said).toBe('local\tadmin\n')
   expect((await run('can-i', 'deploy', 'fly')).exit).toBe(2)
   expect((await run('list')).said).toBe('deploy\toperator:web@*, viewer\nRoles hold.\n')
   expect((await run('can-i', 'deploy', 'destroy', 'web@1')).exit).toBe(1)

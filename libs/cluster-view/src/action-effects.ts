@@ -9,15 +9,17 @@ import {
   isGlobalUnit,
   joinTruncated,
   renderUpdateFailure,
+  shellQuoted,
 } from '@cluster/fleet-ops'
 import { getOrCreate } from '@cluster/prelude'
 import { hashOptions } from '@cluster/unit-file'
 import type { EffectCheck, Progress } from './activity.ts'
 import type { Cluster } from './cluster.ts'
+import { shortUnitName } from './text.ts'
 
 export const asked = (...lines: readonly string[]): Progress => ({ tone: 'progress', word: 'Asked', lines })
 export const failed = (...lines: readonly string[]): Progress => ({ tone: 'failed', word: 'Failed', lines })
-export const waiting = (...lines: readonly string[]): Progress => ({ tone: 'waiting', word: 'Waiting', lines })
+const waiting = (...lines: readonly string[]): Progress => ({ tone: 'waiting', word: 'Waiting', lines })
 export const done: Progress = { tone: 'ok', word: 'Done', lines: [] }
 
 /** The effect has come when a condition holds. */
@@ -55,7 +57,8 @@ const failureOf = (what: string, state: FleetUnitState, reason = deriveUnitFailu
     ...(reason.hint === undefined ? [] : [reason.hint]),
   )
 
-const noPlace = (unit: string): Progress => waiting(`No machine can run ${unit}; see: fleetctl why ${unit}`)
+const noPlace = (unit: string): Progress =>
+  waiting(`No machine can run ${unit}; see: fleetctl why ${shellQuoted(unit)}`)
 
 /** A machine with the original fleetd reports no result of a start, and gets this long. */
 const originalTimeoutMs = 60_000
@@ -123,7 +126,10 @@ export const moved =
 export const staying =
   (units: readonly string[]): EffectCheck =>
   () =>
-    waiting(`Cannot leave: ${joinTruncated(units, linesMax)}; see: fleetctl why ${units[0]}`)
+    waiting(
+      `Cannot leave: ${joinTruncated(units.map(shortUnitName), linesMax)}`,
+      `See: fleetctl why ${shellQuoted(units[0] ?? '')}`,
+    )
 
 /** The application's update has ended. Its state counts only once `hasBegun` holds. */
 export const updated =

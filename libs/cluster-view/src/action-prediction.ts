@@ -1,7 +1,6 @@
 /** Predicts what an action would do to the placement of units. */
 import {
   isTemplate,
-  machineArgument,
   parseUnitArguments,
   planQuestions,
   planWhatIf,
@@ -15,11 +14,12 @@ import type { Action } from './actions.ts'
 import type { Cluster } from './cluster.ts'
 import { labelArguments } from './describe-action.ts'
 import { plannerWithBrake } from './loss-effects.ts'
+import { machineName } from './machine-name.ts'
 import { type Prediction, predict } from './prediction.ts'
 
 /** The what-if questions that assume an action; none if the action cannot be put as questions. */
 export function questionsOfAction(cluster: Cluster, action: Action): readonly Question[] {
-  const argument = (id: string): string => machineArgument(id, cluster.machines)
+  const argument = (id: string): string => machineName(cluster, id)
   const unlessEmpty = (kind: Question['kind'], args: readonly string[]) => (args.length === 0 ? [] : [{ kind, args }])
   // A machine that is down has no effect on placement.
   const isUp = (id: string): boolean => cluster.upMachines().has(id)

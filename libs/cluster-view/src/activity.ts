@@ -3,6 +3,7 @@ import type { OpsContext } from '@cluster/fleet-ops'
 import { type Clock, describeError, escapeControlCharacters } from '@cluster/prelude'
 import type { Action, ActionResult } from './actions.ts'
 import type { Cluster } from './cluster.ts'
+import { describeAction } from './describe-action.ts'
 import type { Status } from './status.ts'
 
 /** How far an action has come. The tone `progress` means that it is only asked for. */
@@ -21,13 +22,15 @@ export type ActionStatus = Progress & {
 }
 
 export type Activity = {
-  /** Sends an action. `cluster` is absent while the data is not live. Never rejects. */
-  readonly run: (action: Action, cluster: Cluster | undefined) => Promise<ActionResult>
+  /** Sends an action, unless the data is not live. Never rejects. */
+  readonly run: (action: Action, cluster: Cluster | undefined, isLive: boolean) => Promise<ActionResult>
   /** The latest actions, oldest first. One that has succeeded is listed for a few seconds. */
   readonly list: (cluster: Cluster) => readonly ActionStatus[]
 }
 
 type Entry = { status: ActionStatus; readonly askedAtMs: number; check?: EffectCheck; endedAtMs?: number }
+
+const notLive = { kind: 'refused', lines: ['nothing was changed, because the data is not live'] } as const
 
 const entriesMax = 20
 const doneShownMs = 6000
@@ -38,30 +41,33 @@ export function createActivity(context: OpsContext & { readonly clock: Clock }, 
   let entries: Entry[] = []
   let lastId = 0
 
-  async function send(action: Action, cluster: Cluster): Promise<ActionResult> {
-    const { describeAction, sendAction } = await import('./send-action.ts')
-    const asked = { tone: 'progress', word: 'Asked', lines: [], needsSession: true } as const
-    const status = { ...describeAction(cluster, action), ...asked, id: ++lastId, action }
-    const entry: Entry = { status, askedAtMs: clock.monotonicMs() }
-    entries = [...entries.slice(1 - entriesMax), entry]
-    onChange()
-    const sent = await sendAction(context, cluster, action)
-    onChange()
-    if (sent.kind === 'accepted') {
-      entry.check = sent.check
-      entry.status = { ...status, needsSession: action.kind === 'restart' }
-      return { kind: 'accepted' }
-    }
-    const lines = sent.lines.map((line) => escapeControlCharacters(cluster.withLabels(line)))
-    entry.status = { ...status, tone: 'failed', word: 'Refused', lines, needsSession: false }
-    return { kind: sent.kind, lines }
-  }
+  /** Loading the code can fail too, as when fleetd was upgraded under the tab. */
+  const send = (action: Action, cluster: Cluster) =>
+    import('./send-action.ts').then(
+      ({ sendAction }) => sendAction(context, cluster, action),
+      (error: unknown) =>
+        ({ kind: 'refused', lines: [...describeError(error), 'Nothing was changed; reload the page'] }) as const,
+    )
 
   return {
-    run: async (action, cluster) =>
-      cluster === undefined
-        ? { kind: 'refused', lines: ['nothing was changed, because the data is not live'] }
-        : await send(action, cluster).catch((error: unknown) => ({ kind: 'refused', lines: describeError(error) })),
+    async run(action, cluster, isLive) {
+      if (cluster === undefined) return notLive
+      const asked = { tone: 'progress', word: 'Asked', lines: [], needsSession: true } as const
+      const status = { ...describeAction(cluster, action), ...asked, id: ++lastId, action }
+      const entry: Entry = { status, askedAtMs: clock.monotonicMs() }
+      entries = [...entries.slice(1 - entriesMax), entry]
+      onChange()
+      const sent = isLive ? await send(action, cluster) : notLive
+      onChange()
+      if (sent.kind === 'accepted') {
+        entry.check = sent.check
+        entry.status = { ...status, needsSession: action.kind === 'restart' }
+        return { kind: 'accepted' }
+      }
+      const lines = sent.lines.map((line) => escapeControlCharacters(cluster.withLabels(line)))
+      entry.status = { ...status, tone: 'failed', word: 'Refused', lines, needsSession: false }
+      return { kind: sent.kind, lines }
+    },
     list(cluster) {
       const nowMs = clock.monotonicMs()
       for (const entry of entries) {

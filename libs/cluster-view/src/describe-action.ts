@@ -1,12 +1,13 @@
 /** An action in words, and as the `fleetctl` command that does the same. */
-import { machineArgument, shellQuoted } from '@cluster/fleet-ops'
+import { isTemplate, shellQuoted } from '@cluster/fleet-ops'
 import type { Action } from './actions.ts'
 import type { Cluster } from './cluster.ts'
+import { machineName } from './machine-name.ts'
 import { countOf, shortUnitName } from './text.ts'
 
 /** `title` is an imperative whose first word is the verb: `Drain fra-b1`. */
 export function describeAction(cluster: Cluster, action: Action): { readonly title: string; readonly command: string } {
-  const argument = (id: string): string => machineArgument(id, cluster.machines)
+  const argument = (id: string): string => machineName(cluster, id)
   const verb = `${action.kind.charAt(0).toUpperCase()}${action.kind.slice(1)}`
   const named = (names: readonly string[], noun: string): string =>
     `${verb} ${names.length > 2 ? countOf(names.length, noun) : names.join(' and ')}`
@@ -49,7 +50,7 @@ export function describeAction(cluster: Cluster, action: Action): { readonly tit
       ])
     case 'submit':
       return action.baseHash === undefined
-        ? described(`Start ${shortUnitName(action.unit)}`, 'start', [action.unit])
+        ? described(`Create ${shortUnitName(action.unit)}`, isTemplate(action.unit) ? 'submit' : 'start', [action.unit])
         : described(`Replace ${shortUnitName(action.unit)}`, `${replaceVerb(cluster, action.unit)} --replace`, [
             action.unit,
           ])
@@ -59,7 +60,7 @@ export function describeAction(cluster: Cluster, action: Action): { readonly tit
 }
 
 /** The command that replaces a unit's text and keeps its target state. */
-export function replaceVerb({ units }: Cluster, unit: string): 'start' | 'load' | 'submit' {
+function replaceVerb({ units }: Cluster, unit: string): 'start' | 'load' | 'submit' {
   const targetState = units.get(unit)?.targetState
   return targetState === 'launched' ? 'start' : targetState === 'loaded' ? 'load' : 'submit'
 }

@@ -71,6 +71,13 @@ export function leaderEffect({ details, label }: Cluster, lost: readonly string[
   return { kind: 'leader', tone: 'idle', text: `${label(leader)} leads the engine; another member takes over first.` }
 }
 
+/** The scheduler of this page is that of the fleetd that answers, which need not be the one that decides. */
+export function versionEffect({ details: { version, leaderVersion } }: Cluster): Effect | undefined {
+  if (version === undefined || leaderVersion === undefined || version === leaderVersion) return undefined
+  const text = `This is the answer of fleetd ${version}. The leader runs ${leaderVersion}, and may decide differently.`
+  return { kind: 'leader', tone: 'waiting', text }
+}
+
 const heldPlanners = new WeakMap<object, Planner>()
 
 /** A planner that, like the engine, leaves units on the lost machines for which the brake holds. */

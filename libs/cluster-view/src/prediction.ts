@@ -8,14 +8,14 @@ import {
   type QuestionScenario,
   type UnplacedUnit,
 } from '@cluster/fleet-ops'
-import { hasMetadata } from '@cluster/scheduler'
+import { hasMetadata, type Planner } from '@cluster/scheduler'
 import { type Cluster, compareNames } from './cluster.ts'
-import { brakeEffect, type Effect, leaderEffect, plannerWithBrake, storeEffect } from './loss-effects.ts'
+import { brakeEffect, type Effect, leaderEffect, plannerWithBrake, storeEffect, versionEffect } from './loss-effects.ts'
 import type { Tone } from './status.ts'
-import { countOf, sentenceOf } from './text.ts'
+import { countOf, sentenceOf, shortUnitName } from './text.ts'
 
 /** `from` and `to` are machine IDs. `from` is where the event stream has the unit; it is absent for a waiting one. */
-export type PredictedMove = {
+type PredictedMove = {
   readonly unit: string
   readonly from: string | undefined
   readonly to: string
@@ -25,7 +25,7 @@ export type PredictedMove = {
   readonly isHeld: boolean
 }
 
-export type PredictedWait = {
+type PredictedWait = {
   readonly unit: string
   /** The ID of the machine that has the unit now. */
   readonly machine: string | undefined
@@ -36,7 +36,7 @@ export type PredictedWait = {
 }
 
 /** The first entries of a list, and its length. */
-export type Bounded<Item> = { readonly count: number; readonly items: readonly Item[] }
+type Bounded<Item> = { readonly count: number; readonly items: readonly Item[] }
 
 export type Prediction = {
   /** The most important consequence, as a clause: `2 units have no place`. */
@@ -62,7 +62,8 @@ const bounded = <Item>(all: readonly Item[], limit: number): Bounded<Item> => ({
 export function predict(cluster: Cluster, scenario: QuestionScenario): Prediction {
   const { units, label } = cluster
   const { lost, drained } = scenario
-  const impact = predictPlacementImpact(plannerWithBrake(cluster), { ...scenario, explainedMax }, cluster.snapshot())
+  const planner = plannerWithBrake(cluster)
+  const impact = predictPlacementImpact(planner, { ...scenario, explainedMax }, cluster.snapshot())
   const store = storeEffect(cluster, lost)
   const hasQuorum = store?.tone !== 'failed'
   const brake = hasQuorum ? brakeEffect(cluster, lost, impact.tasks) : undefined
@@ -77,10 +78,7 @@ export function predict(cluster: Cluster, scenario: QuestionScenario): Predictio
       return { unit, from, to, fromLabel: from && label(from), toLabel, isHeld }
     })
     .sort((one, other) => compareNames(one.unit, other.unit))
-  const unplaced = impact.unplaced.map((each): PredictedWait => {
-    const machine = units.get(each.unit)?.machineId
-    return { unit: each.unit, machine, stays: drained.includes(machine ?? ''), reasons: reasonsOf(cluster, each) }
-  })
+  const unplaced = listUnplaced(cluster, planner, impact.unplaced, drained)
   const counts = countClauses(moves, unplaced, scenario.stopped.length)
   const [first = { tone: 'ok', text: 'no unit moves' }, ...others] = hasQuorum
     ? counts
@@ -95,6 +93,7 @@ export function predict(cluster: Cluster, scenario: QuestionScenario): Predictio
       ...dataEffects(cluster, impact),
       ...unitEffects(cluster, scenario, impact),
       hasQuorum ? leaderEffect(cluster, lost) : undefined,
+      versionEffect(cluster),
     ].filter((effect) => effect !== undefined),
     moves: bounded(moves, Infinity),
     unplaced: bounded(unplaced, Infinity),
@@ -131,6 +130,25 @@ function countClauses(moves: readonly PredictedMove[], unplaced: readonly Predic
   return clauses.flatMap(([count, tone, text]) => (count > 0 ? { tone, text } : []))
 }
 
+/** Explained units come first, and of those the followers last, because their peers have the cause. */
+function listUnplaced(cluster: Cluster, planner: Planner, all: readonly UnplacedUnit[], drained: readonly string[]) {
+  const names = new Set(all.map(({ unit }) => unit))
+  const waits = all.map((each) => {
+    const { unit } = each
+    const machine = cluster.units.get(unit)?.machineId
+    const peer = planner.unitByName(unit)?.requirements.machineOf.find((name) => names.has(name))
+    const own = reasonsOf(cluster, each)
+    const line = own[0]?.line
+    const follows = peer !== undefined && each.home === undefined
+    const reasons = follows ? [{ text: `Follows ${shortUnitName(peer)}, which has no place`, line }] : own
+    const wait: PredictedWait = { unit, machine, stays: drained.includes(machine ?? ''), reasons }
+    return { wait, rank: own.length === 0 ? 2 : Number(follows) }
+  })
+  return waits
+    .sort((one, other) => one.rank - other.rank || compareNames(one.wait.unit, other.wait.unit))
+    .map(({ wait }) => wait)
+}
+
 function reasonsOf({ withLabels, label }: Cluster, { lines, reasons }: UnplacedUnit): PredictedWait['reasons'] {
   const isAboutPeer = ({ rule }: PlacementReasonGroup): boolean => rule === 'home' || rule === 'peer-missing'
   // These rules exclude every machine for one cause, which `lines` names.
@@ -143,7 +161,7 @@ function reasonsOf({ withLabels, label }: Cluster, { lines, reasons }: UnplacedU
     ...lines.map((text, at) => ({ text: withLabels(text), line: at === 0 ? told?.reasons[0].line?.text : undefined })),
     ...byLine.map((group) => {
       const [{ rule, text, line, machineId }] = group
-      const subject = group.length === 1 ? label(machineId) : `${group.length} machines`
+      const subject = group.length === 1 ? label(machineId) : countOf(group.length, 'machine')
       const verb = ruleVerbs.get(rule)?.[group.length === 1 ? 0 : 1]
       return { text: verb === undefined ? `${subject}: ${withLabels(text)}` : `${subject} ${verb}`, line: line?.text }
     }),
@@ -176,32 +194,31 @@ function unitEffects(
   scenario: QuestionScenario,
   { ended, globals }: PlacementImpact,
 ): readonly Effect[] {
-  const before = cluster.upMachines()
-  const byMetadata = scenario.machines.length === 0 ? [] : cluster.snapshot().state.units
-  const texts = [
-    ...(ended.length === 0 ? [] : [`Ended, and not run again: ${joinTruncated(ended, namedMax)}.`]),
-    ...globals.flatMap(({ unit, machines }) =>
-      scenario.stopped.includes(unit)
-        ? []
-        : `${unit} is global, and would run on ${countOf(machines.length, 'machine')}.`,
-    ),
-    ...byMetadata.flatMap(({ name, requirements, targetState }) => {
-      if (!requirements.global || targetState !== 'launched') return []
-      const fits = (metadata?: Readonly<Record<string, string>>): boolean =>
-        metadata !== undefined && hasMetadata(requirements.metadata, metadata)
-      return [true, false].flatMap((isStart) => {
-        const labels = scenario.machines
-          .filter(
-            ({ id, metadata }) =>
-              before.has(id) && fits(metadata) === isStart && fits(before.get(id)?.metadata) !== isStart,
-          )
-          .map(({ id }) => cluster.label(id))
-        if (labels.length === 0) return []
-        return `The global unit ${name} would ${isStart ? 'start' : 'stop'} on ${joinTruncated(labels, namedMax)}.`
-      })
-    }),
-  ]
-  return texts
-    .slice(0, 2 * namedMax)
-    .map((text) => ({ kind: 'units', tone: text.includes(' would stop on ') ? 'waiting' : 'idle', text }))
+  const effect = (text: string, tone: Tone = 'idle'): Effect => ({ kind: 'units', tone, text })
+  const changed = scenario.machines.filter(({ id }) => cluster.upMachines().has(id))
+  const ofLabels = (changed.length === 0 ? [] : cluster.snapshot().state.units).flatMap((unit) => {
+    if (!unit.requirements.global || unit.targetState !== 'launched') return []
+    const fits = (metadata = {}): boolean => hasMetadata(unit.requirements.metadata, metadata)
+    const flipped = changed.filter(({ id, metadata }) => fits(metadata) !== fits(cluster.machines.get(id)?.metadata))
+    return groupBy(flipped, ({ metadata }) => `${fits(metadata)}`).map((group) => {
+      const starts = fits(group[0].metadata)
+      const labels = joinTruncated(
+        group.map(({ id }) => cluster.label(id)),
+        namedMax,
+      )
+      return effect(
+        `The global unit ${unit.name} would ${starts ? 'start' : 'stop'} on ${labels}.`,
+        starts ? 'idle' : 'waiting',
+      )
+    })
+  })
+  return [
+    ...ofLabels.sort((one, other) => Number(one.tone === 'idle') - Number(other.tone === 'idle')),
+    ...(ended.length === 0 ? [] : [effect(`Ended, and not run again: ${joinTruncated(ended, namedMax)}.`)]),
+    ...globals
+      .filter(({ unit }) => !scenario.stopped.includes(unit))
+      .map(({ unit, machines }) =>
+        effect(`${unit} is global, and would run on ${countOf(machines.length, 'machine')}.`),
+      ),
+  ].slice(0, 2 * namedMax)
 }

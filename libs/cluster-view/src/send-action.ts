@@ -8,9 +8,9 @@ import {
   findUnitStates,
   findUnits,
   findUnitsWithData,
+  isTemplate,
   joinTruncated,
   leaveDataCommand,
-  machineArgument,
   type OpsContext,
   parseLabelChanges,
   restartUnits,
@@ -38,9 +38,8 @@ import type { Action, ActionResult } from './actions.ts'
 import type { EffectCheck, Progress } from './activity.ts'
 import type { Cluster } from './cluster.ts'
 import { labelArguments } from './describe-action.ts'
+import { machineName } from './machine-name.ts'
 import { submitUnit } from './submit-unit.ts'
-
-export { describeAction } from './describe-action.ts'
 
 type Sent = { readonly kind: 'accepted'; readonly check: EffectCheck } | Exclude<ActionResult, { kind: 'accepted' }>
 
@@ -104,7 +103,10 @@ async function send(context: OpsContext, cluster: Cluster, action: Action): Prom
       const options = readOptions(action.text)
       const hash = hashOptions(options.ok ? options.value : [])
       const isStored = ({ units }: Cluster): boolean => hashOptions(units.get(action.unit)?.options ?? []) === hash
-      const runs = (await fleet.getUnit(action.unit, signal))?.targetState === 'launched'
+      const runs =
+        action.baseHash === undefined
+          ? !isTemplate(action.unit)
+          : cluster.units.get(action.unit)?.targetState === 'launched'
       return accepted(runs ? started(action.unit, { hash }) : until(isStored))
     }
     default:
@@ -244,7 +246,7 @@ async function move(
   } catch (error) {
     const isRefused = isFleetApiError(error) && error.answer?.status === 409
     if (!isRefused || leavesData || findUnitsWithData(cluster.snapshot()).get(unit)?.kind !== 'sticky') throw error
-    const command = leaveDataCommand(unit, to && machineArgument(to, cluster.machines))
+    const command = leaveDataCommand(unit, to && machineName(cluster, to))
     return refused(...errorLines(error), `When you have copied its data, or can do without it: ${command}`)
   }
 }

@@ -111,7 +111,7 @@ export function openSession({ fleet, clock = systemClock }: SessionOptions): Ses
         subscription.abort()
       }
     },
-    act: (action) => activity.run(action, follower.connection().kind === 'live' ? cluster() : undefined),
+    act: (action) => activity.run(action, cluster(), follower.connection().kind === 'live'),
     setPaused: follower.setPaused,
     async [Symbol.asyncDispose]() {
       for (const each of [closing, ...subscriptions]) each.abort()

@@ -161,7 +161,7 @@ export {
   type PlacementReasonGroup,
 } from './explain/machine-reasons.ts'
 export { planQuestions, type QuestionScenario } from './explain/plan-questions.ts'
-export { parseQuestions, type Question, type QuestionKind, renderQuestions } from './explain/questions.ts'
+export { parseQuestions, type Question, renderQuestions } from './explain/questions.ts'
 export { renderFailureDetails, renderFailureReasons } from './explain/reason-text.ts'
 export { runCooperatively } from './explain/run-cooperatively.ts'
 export {

@@ -10,12 +10,9 @@ import { ToneIcon } from '../ui/status.tsx'
 export const Effects = ({ effects }: Pick<Prediction, 'effects'>) =>
   effects.length > 0 && (
     <ul className="effects">
-      {effects.map(({ kind, tone, text }) => (
+      {effects.map(({ tone, text }) => (
         <li key={text} data-tone={tone}>
-          <Icon
-            name={tone === 'failed' || tone === 'waiting' ? tone : kind === 'store' ? 'store' : 'right'}
-            tone={tone}
-          />
+          {tone !== 'idle' && <ToneIcon tone={tone} />}
           {text}
         </li>
       ))}

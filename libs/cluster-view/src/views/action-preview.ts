@@ -15,7 +15,7 @@ import { limitPrediction, type Prediction } from '../prediction.ts'
 import { countOf, sentenceOf, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'
 
-export type ActionPreview = {
+type ActionPreview = {
   readonly cluster: string
   readonly title: string
   readonly command: string
@@ -49,7 +49,7 @@ export const actionPreviewView = computedView((cluster, action: Action): ActionP
   const isDisruptive =
     moves.some(({ from }) => from !== undefined) ||
     unplaced.length > 0 ||
-    effects.some(({ tone }) => tone === 'waiting')
+    effects.some(({ kind, tone }) => tone === 'waiting' && kind !== 'leader')
   const isExact = cluster.machines.size <= exactUpToMachines
   const q = renderQuestions(questionsOfAction(cluster, action))
   const [only, ...others] = action.kind === 'destroy' ? action.units : []

@@ -1,8 +1,9 @@
 /** Whether any one machine may be lost: each machine that is up, lost alone. */
-import { machineArgument, pluralize, renderQuestions } from '@cluster/fleet-ops'
+import { pluralize, renderQuestions } from '@cluster/fleet-ops'
 import { machineLossChanges } from '@cluster/scheduler'
 import { type Cluster, compareNames } from '../cluster.ts'
 import { plannerWithBrake, storeEffect } from '../loss-effects.ts'
+import { machineName } from '../machine-name.ts'
 import type { Status } from '../status.ts'
 import { slicedView } from '../view.ts'
 
@@ -49,7 +50,7 @@ function lossOf(cluster: Cluster, id: string, unplaced: number): MachineLoss {
       : unplaced > 0
         ? { tone: 'waiting', word: `${unplaced} ${unplaced === 1 ? 'waits' : 'wait'}` }
         : { tone: 'ok', word: 'safe' }
-  const q = renderQuestions([{ kind: 'lose', args: [machineArgument(id, cluster.machines)] }])
+  const q = renderQuestions([{ kind: 'lose', args: [machineName(cluster, id)] }])
   return { ...status, id, label: cluster.label(id), unplaced, q }
 }
 

@@ -1,19 +1,20 @@
 /** Completes what a person types into a what-if question. */
-import { isMachineUp, isTemplate, machineArgument, parseQuestions, type Question } from '@cluster/fleet-ops'
+import { isMachineUp, isTemplate, parseQuestions, type Question } from '@cluster/fleet-ops'
 import { groupBy } from '@cluster/prelude'
 import { type Cluster, compareNames } from '../cluster.ts'
+import { machineName } from '../machine-name.ts'
 import { countOf, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'
 
 /** `text` is the new content of the input. With `question`, choosing the option completes a question instead. */
-export type QuestionOption = {
+type QuestionOption = {
   readonly text: string
   readonly detail: string
   readonly question?: Question | undefined
 }
 
 /** `edit` also offers to start, stop and remove the unit. */
-export type QuestionOptionsQuery = {
+type QuestionOptionsQuery = {
   readonly kind: 'lose' | 'drain' | 'add' | 'relabel' | 'edit'
   readonly text: string
 }
@@ -56,9 +57,7 @@ export const questionOptionsView = computedView(
         ]
       case 'relabel': {
         if (words.length === 1) return begin([...machinesOf(cluster), ...labelsOf(cluster)])
-        const machine = [...cluster.upMachines().values()].find(
-          ({ id }) => machineArgument(id, cluster.machines) === first,
-        )
+        const machine = [...cluster.upMachines().values()].find(({ id }) => machineName(cluster, id) === first)
         const own = Object.entries(machine?.metadata ?? {})
         const others = labelsOf(cluster).filter(({ text }) => !own.some(([key, value]) => text === `${key}=${value}`))
         const removals = own.map(([key, value]) => ({ text: `${key}-`, detail: `remove ${key}=${value}` }))
@@ -103,11 +102,11 @@ function matching(candidates: readonly Candidate[], typed: string): readonly Can
 
 const byText = (one: Candidate, other: Candidate): number => compareNames(one.text, other.text)
 
-const machinesOf = ({ machines }: Cluster): readonly Candidate[] =>
-  [...machines.values()]
+const machinesOf = (cluster: Cluster): readonly Candidate[] =>
+  [...cluster.machines.values()]
     .filter(isMachineUp)
     .map(({ id, metadata }) => ({
-      text: machineArgument(id, machines),
+      text: machineName(cluster, id),
       detail: Object.entries(metadata)
         .map(([key, value]) => `${key}=${value}`)
         .join(' · '),

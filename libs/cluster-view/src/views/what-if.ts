@@ -1,7 +1,6 @@
 /** The answer to a stack of what-if questions, with remedies for the units that would have no place. */
 import {
   joinTruncated,
-  machineArgument,
   parseQuestions,
   planQuestions,
   type Question,
@@ -9,21 +8,23 @@ import {
   renderQuestions,
   shellQuoted,
 } from '@cluster/fleet-ops'
-import { createPlannerYielding, findRemedies, type Remedy, remedyText } from '@cluster/scheduler'
+import { createPlannerYielding, findRemedies } from '@cluster/scheduler'
 import type { Action } from '../actions.ts'
 import { type Cluster, compareNames } from '../cluster.ts'
 import { describeAction } from '../describe-action.ts'
 import { toLabelAction } from '../label-action.ts'
 import { plannerWithBrake } from '../loss-effects.ts'
+import { machineName } from '../machine-name.ts'
 import { limitPrediction, type Prediction, predict } from '../prediction.ts'
+import { shortUnitName } from '../text.ts'
 import { slicedView } from '../view.ts'
 import { questionOfRemedy } from '../what-if-question.ts'
 import { drawMachineMap, groupingKeys, type MachineMap, type MapOverlay, metadataValue } from './machine-map.ts'
 
 /** `q` is the text of `renderQuestions`. `limit` bounds each list; default 50. The map is grouped `by` a metadata key. */
-export type WhatIfQuery = { readonly q: string; readonly limit?: number | undefined; readonly by?: string | undefined }
+type WhatIfQuery = { readonly q: string; readonly limit?: number | undefined; readonly by?: string | undefined }
 
-export type WhatIfAnswer = {
+type WhatIfAnswer = {
   readonly headline: string
   readonly detail: string
   readonly command: string
@@ -71,7 +72,7 @@ export const whatIfView = slicedView(function* (
   const scenario = planQuestions(questions.value, plannerWithBrake(cluster), cluster.snapshot())
   if (!scenario.ok) return yield invalid(scenario.error)
   const prediction = predict(cluster, scenario.value)
-  const action = actionOf(questions.value, scenario.value)
+  const action = actionOf(cluster, questions.value, scenario.value)
   const answer = {
     ...limitPrediction(prediction, limit),
     kind: 'answer',
@@ -88,12 +89,17 @@ export const whatIfView = slicedView(function* (
     yield { ...answer, remedies: yield* remediesFor(cluster, explained, scenario.value, questions.value) }
 })
 
-function actionOf(questions: readonly Question[], { drained, machines }: QuestionScenario): Action | undefined {
+function actionOf(
+  cluster: Cluster,
+  questions: readonly Question[],
+  { drained, machines }: QuestionScenario,
+): Action | undefined {
   const [first, ...others] = questions
   if (first === undefined || others.some(({ kind }) => kind !== first.kind)) return undefined
   const { kind, args } = first
   const ids = machines.map(({ id }) => id)
-  if (kind === 'drain') return { kind, machines: drained }
+  const isNew = drained.some((id) => cluster.machines.get(id)?.cordon !== 'draining')
+  if (kind === 'drain') return isNew ? { kind, machines: drained } : undefined
   if (kind === 'cordon' || kind === 'uncordon') return { kind, machines: ids }
   if (kind !== 'relabel' || others.length > 0 || ids[0] === undefined || ids.length > 1) return undefined
   const action = toLabelAction(ids[0], args.slice(1))
@@ -110,7 +116,7 @@ function examplesOf(cluster: Cluster): readonly Suggestion[] {
   })
   const added = example('Add a machine', 'add')
   if (machine === undefined) return [added]
-  const name = machineArgument(machine.id, cluster.machines)
+  const name = machineName(cluster, machine.id)
   const [key] = groupingKeys(cluster)
   const value = metadataValue(machine.metadata, key)
   const ofGroup = value === undefined ? [] : [example('Lose all of', 'lose', `${key}=${value}`)]
@@ -138,7 +144,7 @@ function* remediesFor(
   const shared = plannerWithBrake(cluster)
   const after = yield* createPlannerYielding(shared.state(), shared.policy)
   after.applyAll(changes)
-  const nameOf = (id: string): string => (cluster.machines.has(id) ? machineArgument(id, cluster.machines) : id)
+  const nameOf = (id: string): string => machineName(cluster, id)
   const found = []
   for (const unit of units) {
     yield undefined
@@ -151,16 +157,20 @@ function* remediesFor(
       .filter((each) => each.kind !== 'add-machine' || each.machine === undefined)
       .slice(0, 2)) {
       const question = questionOfRemedy(remedy, nameOf)
-      found.push({ unit, text: tryText(cluster, remedy, question), q: renderQuestions([...stack, question]) })
+      found.push({ unit, text: tryText(cluster, unit, question), q: renderQuestions([...stack, question]) })
     }
   }
   return found
 }
 
-function tryText({ withLabels }: Cluster, remedy: Remedy, { kind, args: [first, ...rest] }: Question): string {
+/** @param unit the unit that the remedy helps */
+function tryText({ withLabels }: Cluster, unit: string, { kind, args }: Question): string {
+  const [first = '', ...rest] = args
   if (kind === 'relabel') return `Try with ${rest.join(' ')} on ${first}`
-  if (kind === 'edit') return `Try without ${rest.map((line) => withLabels(line.slice(1))).join(' ')}`
-  return `Try ${kind === 'add' ? '' : 'to '}${withLabels(remedyText(remedy))}`
+  if (kind === 'add') return `Try a new machine${args.length === 0 ? '' : ` with ${args.join(' ')}`}`
+  if (kind !== 'edit') return `Try with ${shortUnitName(first)} ${participles[kind]}`
+  const lines = rest.map((line) => withLabels(line.slice(1))).join(' ')
+  return `Try ${first === unit ? '' : `${shortUnitName(first)} `}without ${lines}`
 }
 
 const participles: Readonly<Record<Question['kind'], string>> = {

@@ -20,7 +20,7 @@ const usages = {
   move: 'UNIT [MACHINE]',
 } as const
 
-export type QuestionKind = keyof typeof usages
+type QuestionKind = keyof typeof usages
 
 /** One hypothetical change. `planQuestions` looks its arguments up. */
 export type Question = { readonly kind: QuestionKind; readonly args: readonly string[] }

@@ -37,3 +37,9 @@ it('answers for a cluster without machines', () => {
   const { total, worst } = findWorstMachineLoss(createPlanner({ machines: [], units: [] }), { kind: 'any', count: 1 })
   expect([total, worst]).toEqual([0, undefined])
 })
+
+it('answers as after the changes during an inspection, and as before afterwards', () => {
+  const read = () => [planner.isUnplaced('web.service'), planner.ableToRun('web.service').length]
+  expect(planner.inspect(machineLossChanges(['m-a']), read)).toEqual([true, 1])
+  expect(read()).toEqual([false, 2])
+})

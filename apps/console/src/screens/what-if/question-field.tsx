@@ -80,7 +80,7 @@ export function QuestionField({ questions, onChange }: QuestionFieldProps) {
             key={at}
             type="button"
             className="chip"
-            aria-label={`Remove: ${renderQuestions([question])}`}
+            aria-label={`Remove: ${question.kind} ${question.args.join(' ')}`}
             onClick={() => {
               onChange(questions.toSpliced(at, 1))
               input.current?.focus()

@@ -1,0 +1,99 @@
+/** The console can do nothing that fleetctl cannot: the command that it prints makes the same requests as its action. */
+import { type Action, openSession, type QueryOf, type ValueOf, type ViewName } from '@cluster/cluster-view'
+import { valueOr } from '@cluster/prelude'
+import { hashOptions, readOptions } from '@cluster/unit-file'
+import { expect, it, onTestFinished } from 'vitest'
+import { service } from './running-world.ts'
+import { advance, createWorld, first, fleetctlIn, second, type World } from './world.ts'
+
+/** Splits a command as a shell does, without the program's name. */
+const argvOf = (command: string): readonly string[] =>
+  (command.match(/(?:'[^']*'|[^\s'])+/g) ?? []).slice(1).map((word) => word.replaceAll("'", ''))
+
+async function openConsole() {
+  const world = await createWorld()
+  world.files.set('db.service', service())
+  world.files.set('shop/web@.service', service('[X-Fleet]', 'Replicas=2'))
+  for (const command of ['start db', 'apply --yes shop/'])
+    expect(await fleetctlIn(world, command.split(' '))).toMatchObject({ exit: 0 })
+  const session = openSession({ fleet: world.api.client, clock: world.cluster.clock })
+  onTestFinished(() => world.cluster.wait(Promise.resolve(session[Symbol.asyncDispose]())))
+  const read = <Name extends ViewName>(name: Name, query: QueryOf<Name>) =>
+    world.cluster.wait(
+      new Promise<ValueOf<Name>>((resolve, reject) => {
+        const stop = session.subscribe(name, query, (update) => {
+          stop()
+          if ('value' in update) resolve(update.value)
+          else reject(new Error(update.error.join('\n')))
+        })
+      }),
+    )
+  return { world, session, read }
+}
+
+const takeWrites = ({ api }: World): readonly string[] =>
+  api.requests
+    .splice(0)
+    .filter((request) => /^(PUT|DELETE|ORDER|(UN)?CORDON|changeMeta|requestStep|promote|rollBack|scale)/.test(request))
+    // The editor sends a text, and fleetctl its options.
+    .map((request) => request.replace(/^(PUT \S+) \S+/, '$1'))
+
+const edited = service('Nice=1')
+
+/** In this order, each action has an effect. The compiler asks for every kind. */
+const actions: { readonly [Kind in Action['kind']]: Action & { readonly kind: Kind } } = {
+  stop: { kind: 'stop', units: ['db.service'] },
+  start: { kind: 'start', units: ['db.service'] },
+  restart: { kind: 'restart', units: ['db.service'] },
+  submit: {
+    kind: 'submit',
+    unit: 'db.service',
+    text: edited,
+    baseHash: hashOptions(valueOr(readOptions(service()), [])),
+  },
+  move: { kind: 'move', unit: 'db.service', leavesData: true },
+  label: { kind: 'label', machine: first, set: [['rack', 'a 1']], remove: ['az'] },
+  cordon: { kind: 'cordon', machines: [first, second] },
+  uncordon: { kind: 'uncordon', machines: [first, second] },
+  drain: { kind: 'drain', machines: [second] },
+  scale: { kind: 'scale', application: 'shop', group: 'web@.service', count: 3 },
+  promote: { kind: 'promote', application: 'shop' },
+  rollback: { kind: 'rollback', application: 'shop', to: 1 },
+  'release-brake': { kind: 'release-brake' },
+  destroy: { kind: 'destroy', units: ['db.service'] },
+}
+
+it('prints for every action a command that makes the same requests', async () => {
+  const [{ world, session, read }, twin] = [await openConsole(), (await openConsole()).world]
+  twin.files.set('db.service', edited)
+  for (const action of Object.values(actions)) {
+    const { command } = await read('actionPreview', action)
+    for (const each of [world, twin]) takeWrites(each)
+    await world.cluster.wait(session.act(action))
+    for (let second = 0; second < 4; second++) await advance(world)
+    const { exit, stderr } = await fleetctlIn(twin, [...argvOf(command), ...(action.kind === 'drain' ? ['--yes'] : [])])
+    expect(exit, `${command}: ${stderr}`).not.toBe(2)
+    const writes = takeWrites(world)
+    expect(writes, command).not.toEqual([])
+    expect(writes, command).toEqual(takeWrites(twin))
+  }
+})
+
+it('prints for every stack of questions a command that predicts the same moves', async () => {
+  const { world, read } = await openConsole()
+  for (const q of [
+    `lose ${first}; lose ${second}`,
+    `drain ${second}`,
+    'lose az=us-west-1a; add az=a',
+    `cordon ${first}; uncordon ${first}; relabel ${first} rack=a\\x201 az-; edit db MachineMetadata=az=us-west-1b; stop web@1`,
+    `lose ${first}; recover ${first}; move db; start web@7; remove web@2`,
+  ]) {
+    const answer = await read('whatIf', { q })
+    const { stdout, stderr } = await fleetctlIn(world, [...argvOf(answer.command), '--output', 'json'])
+    expect(stderr).toBe('')
+    const moves = (list: readonly { unit: string; to: string }[]) => list.map(({ unit, to }) => `${unit} ${to}`).sort()
+    expect(answer.kind === 'answer' && moves(answer.moves.items), q).toEqual(
+      moves(JSON.parse(stdout).consequences.moves),
+    )
+  }
+})

@@ -1,0 +1,113 @@
+import type { FleetStoreMembership } from '@cluster/fleet-api/browser'
+import { assert } from '@cluster/prelude'
+import { expect, it } from 'vitest'
+import type { Cluster } from '../src/cluster.ts'
+import { storeEffect, versionEffect } from '../src/loss-effects.ts'
+import { openTestSession } from './support.ts'
+
+const unit = (...rules: string[]): string => `[Service]\nExecStart=/bin/true\n[X-Fleet]\n${rules.join('\n')}\n`
+
+async function openZones() {
+  const machines = ['a', 'a', 'b', 'b'].map((zone, at) => ({
+    hostName: `m${at}`,
+    metadata: { zone, ...(at === 3 && { role: 'db' }) },
+  }))
+  const test = await openTestSession({ machines })
+  const ask = async (q: string) => {
+    const answer = await test.read('whatIf', { q }, 300)
+    assert(answer.kind === 'answer', `${q} has an answer: ${JSON.stringify(answer)}`)
+    return answer
+  }
+  const placeOf = async (name: string) => (await test.cluster.client.getUnit(name))?.machineId
+  return { ...test, ask, placeOf }
+}
+
+it('explains a unit that would have no place, offers remedies that work, and predicts what then happens', async () => {
+  await using test = await openZones()
+  await test.start('db@1.service', unit('MachineMetadata=role=db', 'Conflicts=other@*.service db@*.service'))
+  await test.start('agent@1.service', unit('MachineOf=db@%i.service'))
+  for (const at of [1, 2, 3, 4, 5, 6, 7, 8]) await test.start(`web@${at}.service`)
+  await test.cluster.settle(3000)
+
+  const answer = await test.ask('lose m3')
+  expect(answer).toMatchObject({ headline: 'Without m3, 2 units have no place', command: 'fleetctl what-if lose m3' })
+  expect(answer.unplaced.items).toMatchObject([
+    { unit: 'db@1.service', reasons: [{ text: '3 machines lack the metadata', line: 'MachineMetadata=role=db' }] },
+    { unit: 'agent@1.service', reasons: [{ text: 'Follows db@1, which has no place' }] },
+  ])
+  expect(answer.remedies.map(({ q }) => q)).toEqual([
+    expect.stringMatching(/^lose m3; relabel m\d role=db$/),
+    'lose m3; add role=db',
+  ])
+  for (const { q } of answer.remedies) expect((await test.ask(q)).unplaced.count).toBe(0)
+  expect((await test.ask('lose m3; edit db@1 -MachineMetadata')).unplaced.count).toBe(0)
+  expect((await test.ask('lose m3; edit agent@1 -MachineOf=db@1.service')).unplaced.count).toBe(1)
+  expect((await test.ask('start db@1; edit db@1 -Conflicts=db@*.service; stop web@1')).verdict).toBe('1 unit stops')
+
+  const losses = await test.read('losses', undefined, 300)
+  expect(losses.machines.map(({ word }) => word)).toEqual(['safe', 'safe', 'safe', '2 wait'])
+  expect(await test.read('losses', { limit: 2 }, 300)).toMatchObject({ failing: 1, machines: [{ q: 'lose m3' }] })
+  for (const [q, problem] of [
+    ['lose m9', 'there is no machine m9'],
+    ['lose zone=c', 'no machine that is up has zone=c'],
+    ['edit db@1 -Global', 'db@1.service has no Global in [X-Fleet]'],
+  ] as const)
+    expect(await test.read('whatIf', { q }, 0)).toMatchObject({ problem: expect.stringContaining(problem) })
+
+  const { moves } = await test.ask('lose m2')
+  expect(moves.count).toBeGreaterThan(0)
+  await test.cluster.powerOff(2)
+  await test.cluster.settle(20_000)
+  for (const { unit, to } of moves.items) expect(await test.placeOf(unit)).toBe(to)
+})
+
+it('says that the brake would hold, and while it holds takes places from the stream and not from its plan', async () => {
+  await using test = await openZones()
+  for (const at of [1, 2, 3, 4, 5, 6, 7, 8]) await test.start(`web@${at}.service`)
+  await test.cluster.settle(3000)
+  const { headline, moves, effects } = await test.ask('lose zone=b')
+  expect(headline).toBe('Without zone=b, the brake would hold 4 units')
+  expect(effects).toContainEqual(expect.objectContaining({ text: expect.stringContaining('4 of 8 units would move') }))
+
+  for (const machine of [2, 3]) await test.cluster.powerOff(machine)
+  await test.cluster.settle(20_000)
+  for (const { unit, from } of moves.items) expect(await test.placeOf(unit)).toBe(from)
+  // A planner has moved two of the held units to m1 already.
+  expect((await test.ask('drain m1')).moves.items.map(({ fromLabel }) => fromLabel)).toEqual(['m1', 'm1'])
+  expect((await test.ask('lose m1')).headline).toBe('Without m1, the brake would hold 2 units')
+
+  const { prediction } = await test.read('actionPreview', { kind: 'release-brake' }, 0)
+  expect(prediction?.moves.items.map(({ unit }) => unit)).toEqual(moves.items.map(({ unit }) => unit))
+  expect(await test.cluster.wait(test.session.act({ kind: 'release-brake' }))).toEqual({ kind: 'accepted' })
+  await test.cluster.settle(5000)
+  for (const { unit, to } of prediction?.moves.items ?? []) expect(await test.placeOf(unit)).toBe(to)
+})
+
+/** A read model with only the fields that the effects of a loss read. */
+const clusterWith = (details: object): Cluster =>
+  ({ details, machines: new Map(['a', 'b', 'c', 'd'].map((id) => [id, { id, primaryIp: '' }])) }) as unknown as Cluster
+
+const store: FleetStoreMembership = {
+  mayFail: 1,
+  members: ['a', 'b', 'c'].map((name) => ({
+    id: `1${name}`,
+    name,
+    behind: 0,
+    leads: false,
+    votes: true,
+    peerUrls: [],
+  })),
+}
+
+it.each([
+  [['d'], undefined],
+  [['a', 'd'], 'The store goes on with 2 of 3 members, and may lose no more.'],
+  [['a', 'b'], expect.stringContaining('1 of 3 members, and no quorum')],
+])('says what the loss of %j does to the store', (lost, text) =>
+  expect(storeEffect(clusterWith({ store }), lost)?.text).toEqual(text),
+)
+
+it('warns that a leader of another version may decide differently', () => {
+  expect(versionEffect(clusterWith({ version: '0.2.0', leaderVersion: '0.1.0' }))?.text).toContain('runs 0.1.0')
+  expect(versionEffect(clusterWith({ version: '0.2.0', leaderVersion: '0.2.0' }))).toBeUndefined()
+})
