@@ -110,6 +110,7 @@ function deriveCluster(
       knownMachines: machines,
     }),
   )
+  const engineState = once(() => ({ ...snapshot().state, unconfirmedMachines: details.unconfirmedMachines }))
   return (nowMs) => ({
     ...data,
     nowMs,
@@ -123,7 +124,7 @@ function deriveCluster(
     unitStatuses: (unit) => (healthsByUnit().get(unit) ?? []).map(toUnitStatus),
     status: once(() => assessCluster({ ...facts(), nowMs }, { healths, snapshot })),
     snapshot,
-    planner: () => plannerFor(snapshot().state),
+    planner: () => plannerFor(engineState(), details.policy),
     label: (machineId) => machineLabel(machineId, machines),
     withLabels: (text) => withMachineLabels(text, machines),
   })

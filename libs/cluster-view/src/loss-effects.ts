@@ -85,7 +85,7 @@ export function plannerWithBrake(cluster: Cluster): Planner {
   const [planner, { brake }] = [cluster.planner(), cluster.details]
   if (brake?.kind !== 'held') return planner
   const { state } = cluster.snapshot()
-  const unconfirmedMachines = [...(state.unconfirmedMachines ?? []), ...brake.lostMachines]
+  const unconfirmedMachines = [...cluster.details.unconfirmedMachines, ...brake.lostMachines]
   const held = heldPlanners.get(state) ?? createPlanner({ ...state, unconfirmedMachines }, planner.policy)
   heldPlanners.set(state, held)
   return held

@@ -115,7 +115,7 @@ it('denies exactly what fleetd denies, and names the role that it takes', async 
     address: '10.0.0.9',
     port: 1,
     isSecure: true,
-    certificate: { commonName: 'ann' },
+    certificate: { commonName: 'ann', fingerprint256: '' },
   } as const
   const transport = createInProcessTransport((request) =>
     cluster
