@@ -1,4 +1,6 @@
 /** fleetd's side of the console, and the proxy of `fleetctl console`, over real sockets. */
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import {
   createHttpClient,
@@ -14,6 +16,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { createFetchFleetClient } from '../src/browser.ts'
 import { type ConsoleServerOptions, type ConsoleSite, openConsoleServer, withConsole } from '../src/console.ts'
 import { connectFleet } from '../src/index.ts'
+import { type Route, routes } from '../src/internal.ts'
 import { connectWithFailover } from '../src/remote.ts'
 
 const files = new Map([
@@ -114,6 +117,14 @@ describe('fleetd', () => {
     )
     const missing = await ask(url, '/console/assets/app-0.js')
     expect([missing.status, missing.header('Cache-Control')]).toEqual([404, 'no-store'])
+  })
+
+  it('decompresses a file only once, however many clients refuse gzip', async () => {
+    const handler = withConsole(() => ({ status: 404 }), site)
+    const request = { method: 'GET', path: '/console/assets/app-1.js', headers: [] } as unknown as HttpRequest
+    const [one, other] = await Promise.all([handler(request), handler(request)])
+    expect(String(one.body)).toBe('app()')
+    expect(other.body).toBe(one.body)
   })
 
   it('loads the files at first use, once, and again after a failure', async () => {
@@ -266,6 +277,28 @@ describe('the proxy', () => {
     expect(fleetd.requests).toEqual([])
     const { text } = await api('whoami', { headers: { 'Accept-Encoding': 'gzip' } })
     expect(JSON.parse(text)).toEqual({ name: 'ann', isReadOnly: true })
+  })
+
+  it('with read-only refuses each GET that a viewer may not send, such as that of the key of backups', async () => {
+    const fleetd = await openFleetd()
+    const { api } = await (await openProxy(fleetd.url, { isReadOnly: true })).signIn()
+    const paths = Object.values<Route>(routes)
+      .filter(({ method, right }) => ['GET', 'ANY'].includes(method) && !['none', 'read'].includes(right))
+      .map(({ path }) => path.replace('/fleet/v1/', ''))
+    for (const path of [...paths, '%62ackup', 'backup%2Fkey'])
+      expect([path, (await api(path)).status]).toEqual([path, 403])
+    expect(fleetd.requests).toEqual([])
+  })
+
+  it('reuses its connection to fleetd after a reply without a body', async () => {
+    let connections = 0
+    const fleetd = createServer(({ method }, reply) => reply.writeHead(method === 'GET' ? 200 : 204).end())
+    fleetd.on('connection', () => connections++)
+    await new Promise<void>((resolve) => fleetd.listen(0, '127.0.0.1', resolve))
+    onTestFinished(() => fleetd.close().closeAllConnections())
+    const { api } = await (await openProxy(`http://127.0.0.1:${(fleetd.address() as AddressInfo).port}`)).signIn()
+    for (const unit of ['a', 'b', 'c']) expect((await api(`units/${unit}`, { method: 'DELETE' })).status).toBe(204)
+    expect(connections).toBe(1)
   })
 
   it('names the remedy for a port that is in use', async () => {

@@ -45,6 +45,9 @@ const responseHeaders = /^(content-encoding|content-type|etag|retry-after|server
 /** No segment begins with a dot or has an escape, so no server can read the path as one of the API. */
 const filePath = new RegExp(`^${consolePath}([\\w-][\\w.-]*(/|$))*$`)
 
+/** A backup and its key contain the key of the CA, with which a reader could obtain all rights. */
+const backupPath = new RegExp(`^${apiPath}backup(/|$)`)
+
 /** Longer than the timeout of any route that the console uses. */
 const timeoutMs = 120_000
 
@@ -95,7 +98,7 @@ async function callApi(
     return errorResponse(401, `a link works once, and its session ends after 12 hours: ${newLinkHint}`)
   const method = methods.find((one) => one === request.method)
   if (method === undefined) return errorResponse(405, `the API has no method ${request.method}`)
-  if (isReadOnly && method !== 'GET')
+  if (isReadOnly && (method !== 'GET' || backupPath.test(decodeURIComponent(request.path))))
     return errorResponse(403, 'this console is read-only: start "fleetctl console" without --read-only')
   const body = method === 'GET' ? '' : await readText(request.body)
   if (body !== '' && !hasJsonType(request)) return notJson()
@@ -125,7 +128,9 @@ async function forward(send: FleetTransport, request: FleetRequest): Promise<For
     const headers = raw?.headers ?? []
     const policy = { nonce: readNonce(headers), isImmutable: status === 200 && isHashedPath(request.path) }
     const kept = headers.filter(([name]) => responseHeaders.test(name))
-    return { status, headers: [...kept, ...browserHeaders(policy)], body: stream }
+    // The listener does not read the body of these, and a connection is reused only after its body has been read.
+    const body = typeof stream !== 'string' && [204, 304].includes(status) ? await readText(stream) : stream
+    return { status, headers: [...kept, ...browserHeaders(policy)], body }
   } catch (error) {
     if (!isFleetApiError(error)) throw error
     if (error.code === 'fleet-api/session-ended') return errorResponse(401, describeError(error).join(': '))

@@ -59,18 +59,28 @@ export const errorResponse = (status: number, message: string, headers: HttpHead
   body: renderError(status, message),
 })
 
+const decompressed = new WeakMap<ConsoleFile, Uint8Array>()
+
+/** Decompresses a file only once: anybody may ask for it, and each time would block the event loop for milliseconds. */
+async function plainBytes(file: ConsoleFile): Promise<Uint8Array> {
+  if (!file.isGzipped) return file.bytes
+  const { gunzipSync } = await import('node:zlib')
+  const bytes = decompressed.get(file) ?? gunzipSync(file.bytes)
+  decompressed.set(file, bytes)
+  return bytes
+}
+
 async function fileResponse({ path, headers }: HttpRequest, name: string, file: ConsoleFile): Promise<HttpResponse> {
   const type = ['Content-Type', mediaTypes.get(name.replace(/.*\./, '')) ?? 'application/octet-stream'] as const
-  const plain = async () => (file.isGzipped ? (await import('node:zlib')).gunzipSync(file.bytes) : file.bytes)
   if (name === 'index.html') {
     const nonce = randomBytes(18).toString('base64url')
-    const body = new TextDecoder().decode(await plain()).replaceAll(/ nonce="[^"]*"/g, ` nonce="${nonce}"`)
+    const body = new TextDecoder().decode(await plainBytes(file)).replaceAll(/ nonce="[^"]*"/g, ` nonce="${nonce}"`)
     return { status: 200, headers: [type, ...browserHeaders({ nonce })], body }
   }
   const head: HttpHeaders = [type, ...browserHeaders({ isImmutable: isHashedPath(path) }), ['Vary', 'Accept-Encoding']]
   return file.isGzipped && acceptsGzip(headers)
     ? { status: 200, headers: [...head, ['Content-Encoding', 'gzip']], body: file.bytes }
-    : { status: 200, headers: head, body: await plain() }
+    : { status: 200, headers: head, body: await plainBytes(file) }
 }
 
 /** Other clients send neither header, and get the headers of the original fleetd. */
