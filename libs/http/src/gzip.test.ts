@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { createHttpClient } from './fetch.ts'
 import { decodedBody, withGzip } from './gzip.ts'
-import { getHeader, type HttpBody, readText } from './handler.ts'
+import { getHeader, type HttpBody, type HttpRequest, readText } from './handler.ts'
 import { serve } from './serve-node.ts'
 
 async function get(type: string, body: HttpBody, accepted: string) {
@@ -30,6 +30,14 @@ it.each([
 ])('%s arrives unchanged, in the right coding', async (_, type, body, accepted, encoding) => {
   await using response = await get(type, body, accepted)
   expect([response.encoding, await readText(response.body)]).toEqual([encoding, body])
+})
+
+it('compresses only a few bodies at once, and sends the others as they are', async () => {
+  const handler = withGzip(() => ({ status: 200, headers: [['Content-Type', 'application/json']], body: large }))
+  const request = { method: 'GET', headers: [['Accept-Encoding', 'gzip']] } as unknown as HttpRequest
+  const responses = await Promise.all(Array.from({ length: 100 }, () => handler(request)))
+  expect(responses.filter(({ body }) => body !== large)).toHaveLength(8)
+  expect((await handler(request)).body).not.toBe(large)
 })
 
 it('delivers each chunk of a stream completely before the next one exists', async () => {

@@ -5,6 +5,9 @@ import { acceptsGzip, getHeader, type Handler, type HttpHeaders } from './handle
 
 /** A smaller body fits in a few packets anyway. */
 const sizeMin = 4096
+/** Each compression holds 256 KiB of state and a place in the thread pool. Further bodies are sent as they are. */
+const wholeBodiesAtOnceMax = 8
+let compressing = 0
 
 /**
  * Compresses the answers to GET for clients that accept gzip: event streams, and JSON of some size. A stream is flushed
@@ -22,6 +25,7 @@ export const withGzip =
       ['Content-Encoding', 'Content-Length'].every((name) => getHeader(headers, name) === undefined) &&
       (!isWhole || body.length >= sizeMin)
     if (!isWorthwhile || !acceptsGzip(request.headers)) return response
+    if (isWhole && compressing >= wholeBodiesAtOnceMax) return response
     return {
       status,
       headers: [...headers, ['Content-Encoding', 'gzip'], ['Vary', 'Accept-Encoding']],
@@ -30,8 +34,15 @@ export const withGzip =
   }
 
 async function compressWhole(body: string | Uint8Array): Promise<Uint8Array> {
-  const { gzip } = await import('node:zlib')
-  return await new Promise((resolve, reject) => gzip(body, (error, bytes) => (error ? reject(error) : resolve(bytes))))
+  compressing++
+  try {
+    const { gzip } = await import('node:zlib')
+    return await new Promise((resolve, reject) =>
+      gzip(body, (error, bytes) => (error ? reject(error) : resolve(bytes))),
+    )
+  } finally {
+    compressing--
+  }
 }
 
 /** Takes a chunk only when the one before is consumed, so that the source notices a slow client. */
