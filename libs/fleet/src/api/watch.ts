@@ -75,7 +75,7 @@ async function* detailedEvents(feed: DetailFeed, client: WatchClient): AsyncGene
       if (away !== undefined) yield away
       if (batch !== undefined) {
         const all = [...batch.events, renderServerSentEvent({ kind: 'synced', nowMs: Math.floor(nowMs()) }, batch.id)]
-        for (let at = 0; at < all.length; at += batchSize) yield all.slice(at, at + batchSize).join('')
+        yield* joinIntoChunks(all)
         seen = batch.id
       }
       await trigger.wait(syncedEveryMs, signal)
@@ -83,6 +83,21 @@ async function* detailedEvents(feed: DetailFeed, client: WatchClient): AsyncGene
   } finally {
     ended.abort()
   }
+}
+
+/** A chunk is a copy that stays in memory until its client has read it, and one event can have a whole unit file. */
+const chunkLengthMax = 64 * 1024
+
+/** Joins events into chunks. A chunk ends with the event that makes it reach the limit. */
+export function* joinIntoChunks(rendered: readonly string[]): Generator<string> {
+  let chunk = ''
+  for (const event of rendered) {
+    chunk += event
+    if (chunk.length < chunkLengthMax) continue
+    yield chunk
+    chunk = ''
+  }
+  if (chunk !== '') yield chunk
 }
 
 async function* events(feed: ChangeFeed, client: WatchClient): AsyncGenerator<string> {
