@@ -12,6 +12,7 @@ import {
   shellQuoted,
 } from '@cluster/fleet-ops'
 import { getOrCreate } from '@cluster/prelude'
+import { groupOf } from '@cluster/rollout'
 import { hashOptions } from '@cluster/unit-file'
 import type { EffectCheck, Progress } from './activity.ts'
 import type { Cluster } from './cluster.ts'
@@ -115,7 +116,7 @@ export const moved =
     if (unit === undefined || unit.targetState === 'inactive') return done
     const status = unitStatuses(name).find(({ state }) => state !== undefined && state.machineId === unit.machineId)
     if (unit.machineId === from || status?.state === undefined) {
-      const group = details.steps?.groups.find(({ group }) => group === name.replace(/@.*(?=\.)/, '@'))
+      const group = details.steps?.groups.find(({ group }) => group === groupOf(name))
       return group?.waitsFor === undefined ? asked() : asked(`${name} waits: ${group.waitsFor}`)
     }
     if (status.tone === 'failed') return failureOf('has moved, but does not run', status.state)

@@ -3,12 +3,12 @@ import { isTemplate, shellQuoted } from '@cluster/fleet-ops'
 import type { Action } from './actions.ts'
 import type { Cluster } from './cluster.ts'
 import { machineName } from './machine-name.ts'
-import { countOf, shortUnitName } from './text.ts'
+import { capitalize, countOf, shortUnitName } from './text.ts'
 
 /** `title` is an imperative whose first word is the verb: `Drain fra-b1`. */
 export function describeAction(cluster: Cluster, action: Action): { readonly title: string; readonly command: string } {
   const argument = (id: string): string => machineName(cluster, id)
-  const verb = `${action.kind.charAt(0).toUpperCase()}${action.kind.slice(1)}`
+  const verb = capitalize(action.kind)
   const named = (names: readonly string[], noun: string): string =>
     `${verb} ${names.length > 2 ? countOf(names.length, noun) : names.join(' and ')}`
   const described = (title: string, words: string, args: readonly string[] = []) => {
@@ -60,7 +60,7 @@ export function describeAction(cluster: Cluster, action: Action): { readonly tit
 }
 
 /** The command that replaces a unit's text and keeps its target state. */
-function replaceVerb({ units }: Cluster, unit: string): 'start' | 'load' | 'submit' {
+export function replaceVerb({ units }: Cluster, unit: string): 'start' | 'load' | 'submit' {
   const targetState = units.get(unit)?.targetState
   return targetState === 'launched' ? 'start' : targetState === 'loaded' ? 'load' : 'submit'
 }

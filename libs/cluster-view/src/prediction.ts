@@ -12,7 +12,7 @@ import { hasMetadata, type Planner } from '@cluster/scheduler'
 import { type Cluster, compareNames } from './cluster.ts'
 import { brakeEffect, type Effect, leaderEffect, plannerWithBrake, storeEffect, versionEffect } from './loss-effects.ts'
 import type { Tone } from './status.ts'
-import { countOf, sentenceOf, shortUnitName } from './text.ts'
+import { capitalize, countOf, shortUnitName } from './text.ts'
 
 /** `from` and `to` are machine IDs. `from` is where the event stream has the unit; it is absent for a waiting one. */
 type PredictedMove = {
@@ -86,7 +86,7 @@ export function predict(cluster: Cluster, scenario: QuestionScenario): Predictio
   return {
     verdict: first.text,
     tone: first.tone,
-    detail: others.map(({ text }) => `${sentenceOf(text)}.`).join(' '),
+    detail: others.map(({ text }) => `${capitalize(text)}.`).join(' '),
     effects: [
       store,
       brake,

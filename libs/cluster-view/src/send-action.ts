@@ -81,6 +81,10 @@ async function send(context: OpsContext, cluster: Cluster, action: Action): Prom
       const { machine, set, remove } = action
       const changes = parseLabelChanges(machine, labelArguments(action))
       if (!changes.ok) return refused(changes.error)
+      // A remedy takes its value from a view, in which such characters are escaped.
+      const escaped = set.find(([, value]) => /<U\+[\dA-F]{4}>/.test(value))
+      if (escaped !== undefined)
+        return refused(`Nothing done: ${escaped.join('=')} has an invisible character; remove it from the unit file`)
       const effects = predictedEffects(cluster, action)
       await fleet.changeMetadata(changes.value, signal)
       const isLabelled = ({ machines }: Cluster): boolean => {

@@ -11,6 +11,3 @@ export const countOf = (count: number, noun: string): string => `${formatCount(c
 
 /** The text with a capital first letter. */
 export const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)
-
-/** A clause as the beginning of a sentence. Do not pass one that begins with a name. */
-export const sentenceOf = (clause: string): string => `${clause.charAt(0).toUpperCase()}${clause.slice(1)}`

@@ -104,3 +104,41 @@ it('keeps every row in its place while the order is held, with current data', as
   expect(keysOf(await readUnits(test, query, { isHeld: true, start: 2 }))).toEqual(['d', 'a'])
   expect(keysOf(await readUnits(test, query))).toEqual(['d', 'a', 'c'])
 })
+
+it('has one word for each unit that systemd calls inactive, and only a service that has ended needs attention', async () => {
+  await using test = await openTestSession({ machines: 1 })
+  const { client, machine, settle, wait } = test.cluster
+  await test.start('once.service', '[Service]\nType=oneshot\nExecStart=/bin/true\n')
+  await wait(client.putUnit('job.service', { text: service(), targetState: 'loaded' }))
+  for (const name of ['poll', 'web']) await test.start(`${name}.service`)
+  for (const name of ['job', 'poll']) await test.start(`${name}.timer`, '[Timer]\nOnCalendar=daily\n')
+  await settle(3000)
+  const services = ['job', 'once', 'poll', 'web'].map((name) => `${name}.service`)
+  for (const name of services.slice(1)) machine(0).systemd.finish(name)
+  await settle(3000)
+  for (const name of services) expect(await wait(client.getState(name))).toMatchObject({ activeState: 'inactive' })
+
+  const { list, headline } = await readUnits(test, {})
+  const words = new Map(list.rows.map(({ key, row }) => [key, row?.status.word]))
+  expect(services.map((name) => words.get(name))).toEqual(['Loaded', 'Finished', 'Finished', 'Stopped'])
+  expect(headline).toBe('1 of 6 units needs attention')
+  for (const name of services)
+    expect(await test.read('unit', { name }, 0)).toMatchObject({ status: { word: words.get(name) } })
+  expect((await test.read('overview', { limit: 5 }, 0)).rows.map(({ subject }) => subject)).toEqual(['web'])
+})
+
+it('shows commands that are quoted, name the right unit and do not start it, and stores no escaped label', async () => {
+  await using test = await openTestSession({ machines: 1 })
+  const { client, machine, wait } = test.cluster
+  await wait(client.putUnit('web.service', { text: service(), targetState: 'loaded' }))
+  const name = 'x; reboot #'
+  expect((await test.read('application', { name })).command).toBe("fleetctl status 'x; reboot #/'")
+  expect((await test.read('editor', { name: 'web', isNew: false }, 0)).command).toBe(
+    'fleetctl load --replace ./web.service',
+  )
+  expect((await test.read('unit', { name: 'a.timer.service' }, 0)).command).toBe('fleetctl why a.timer.service')
+  const set = [['zone', 'a<U+202E>']] as const
+  expect(await wait(test.session.act({ kind: 'label', machine: machine(0).id, set, remove: [] }))).toMatchObject({
+    kind: 'refused',
+  })
+})

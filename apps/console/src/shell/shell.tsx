@@ -1,6 +1,6 @@
 /** The frame around every screen: navigation, and whether the data is live. */
 import './shell.css'
-import { type Connection, formatAge } from '@cluster/cluster-view'
+import { type Connection, formatAge, formatCount } from '@cluster/cluster-view'
 import { Link, Outlet } from '@tanstack/react-router'
 import { createContext, type ReactNode, use, useEffect, useState } from 'react'
 import { ActionsProvider, SignedInUser } from '../actions/actions.tsx'
@@ -50,11 +50,11 @@ export function Shell() {
               </Link>
               <Link to="/units">
                 <Icon name="unit" />
-                Units<span className="end">{cluster?.units.toLocaleString('en')}</span>
+                Units<span className="end">{cluster && formatCount(cluster.units)}</span>
               </Link>
               <Link to="/machines">
                 <Icon name="machine" />
-                Machines<span className="end">{cluster?.machines.toLocaleString('en')}</span>
+                Machines<span className="end">{cluster && formatCount(cluster.machines)}</span>
               </Link>
               <Link to="/what-if">
                 <Icon name="what-if" />

@@ -12,7 +12,7 @@ import type { Cluster } from '../cluster.ts'
 import { describeAction } from '../describe-action.ts'
 import type { Effect } from '../loss-effects.ts'
 import { limitPrediction, type Prediction } from '../prediction.ts'
-import { countOf, sentenceOf, shortUnitName } from '../text.ts'
+import { capitalize, countOf, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'
 
 type ActionPreview = {
@@ -43,7 +43,7 @@ export const actionPreviewView = computedView((cluster, action: Action): ActionP
   const predicted = predictAction(cluster, action)
   const prediction = predicted?.ok ? predicted.value : undefined
   const problem = predicted?.ok === false ? predicted.error : undefined
-  const { headline = prediction && sentenceOf(prediction.verdict), notes } = remarksOn(cluster, action)
+  const { headline = prediction && capitalize(prediction.verdict), notes } = remarksOn(cluster, action)
   const effects = [...notes, ...(prediction?.effects ?? [])]
   const [moves, unplaced] = [prediction?.moves.items ?? [], prediction?.unplaced.items ?? []]
   const isDisruptive =
@@ -132,11 +132,14 @@ function remarksOn(
     }
     case 'release-brake':
       return { notes: [note('If those machines are only cut off, their units then run twice.', 'waiting')] }
-    case 'promote':
+    case 'promote': {
+      // With the number, a revision that is applied while the preview is open changes its answer.
+      const wanted = details.applications.find(({ name }) => name === action.application)?.wanted
       return {
-        headline: 'The other members restart with the new revision',
+        headline: `The other members restart with ${wanted === undefined ? 'the new revision' : `revision ${wanted}`}`,
         notes: [note('They are updated within their budgets.')],
       }
+    }
     case 'rollback': {
       const newest = details.applications.find(({ name }) => name === action.application)?.newest.number
       const to = action.to === undefined ? 'the last good revision' : `revision ${action.to}`

@@ -1,6 +1,6 @@
 /** The applications, and how far the update of each has come. */
 import type { ApplicationStatus } from '@cluster/fleet-api/browser'
-import { countReady, haltedRemedy, membersOf, pluralize } from '@cluster/fleet-ops'
+import { countReady, haltedRemedy, membersOf, pluralize, shellQuoted } from '@cluster/fleet-ops'
 import { parseFleetName } from '@cluster/unit-file'
 import { type Cluster, compareNames } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
@@ -45,7 +45,10 @@ const [groupsMax, membersMax, membersPerGroupMin] = [30, 60, 3]
 /** `application` is absent if there is none of that name. */
 export const applicationView = computedView((cluster, { name }: { readonly name: string }) => {
   const application = cluster.details.applications.find((each) => each.name === name)
-  return { application: application && describe(application, cluster), command: `fleetctl status ${name}/` }
+  return {
+    application: application && describe(application, cluster),
+    command: `fleetctl status ${shellQuoted(`${name}/`)}`,
+  }
 })
 
 function describe(application: ApplicationStatus, cluster: Cluster) {

@@ -19,6 +19,7 @@ import {
   withDefaultServiceSuffix,
 } from '@cluster/unit-file'
 import type { Cluster } from '../cluster.ts'
+import { plannerWithBrake } from '../loss-effects.ts'
 import type { Tone } from '../status.ts'
 import { computedView } from '../view.ts'
 import { findOwner } from './editor.ts'
@@ -57,7 +58,7 @@ export const draftEffectsView = computedView((cluster, { name, text, before = ''
   if (stored?.targetState === 'inactive')
     return [{ tone: 'idle', text: 'It is inactive, and stays so until it is started' }]
 
-  const [planner, snapshot] = [cluster.planner(), cluster.snapshot()]
+  const [planner, snapshot] = [plannerWithBrake(cluster), cluster.snapshot()]
   const files = { files: new Map([[unit, { kind: 'text', text } as const]]), dropIns: new Map() }
   const plan = planWhatIf(
     { kind: stored ? 'edit' : 'add', units: parseUnitArguments([unit]), files },

@@ -16,6 +16,7 @@ import {
 } from '@cluster/unit-file'
 import { applyPatch, createTwoFilesPatch, structuredPatch } from 'diff'
 import type { Cluster } from '../cluster.ts'
+import { replaceVerb } from '../describe-action.ts'
 import { type ExactText, encodeExactText } from '../exact-text.ts'
 import type { Tone } from '../status.ts'
 import { diffTexts } from '../text-diff.ts'
@@ -65,8 +66,9 @@ export const editorView: View<EditorQuery, ReturnType<typeof review>> = async fu
       owner === undefined || query.isNew
         ? unitSubject(cluster, unit, query, owner?.application.name)
         : await sourceSubject(context, unit, owner)
-    const version = JSON.stringify(subject)
-    if (version !== last) yield review(subject, query.draft)
+    const verb = replaceVerb(cluster, unit)
+    const version = JSON.stringify([subject, verb])
+    if (version !== last) yield review(subject, query, verb)
     last = version
   }
 }
@@ -122,7 +124,7 @@ async function sourceSubject(context: ViewContext, unit: string, { application, 
   return { unit, path, application: name, stored: sources.get(fleet)?.stored, nameProblem: undefined }
 }
 
-function review(subject: Subject, draft: Draft | undefined) {
+function review(subject: Subject, { name, draft }: EditorQuery, storedVerb: ReturnType<typeof replaceVerb>) {
   const { unit, path, application, stored, nameProblem } = subject
   const initial = stored?.text ?? (application === undefined ? exampleText : '')
   const text = draft?.text ?? initial
@@ -158,8 +160,10 @@ function review(subject: Subject, draft: Draft | undefined) {
   }
   const before = (conflict === undefined ? stored : draft?.base)?.text
   const patchName = `${application}-${path.replaceAll('/', '-')}.patch`
-  const verb = `${isTemplate ? 'submit' : 'start'}${stored === undefined ? '' : ' --replace'}`
+  const verb = stored === undefined ? (isTemplate ? 'submit' : 'start') : `${storedVerb} --replace`
   return {
+    /** The name as typed, from which `unit` is derived. */
+    name,
     unit,
     path,
     application,

@@ -1,6 +1,6 @@
 /** The revisions of an application, newest first, and the changed lines of one of them. */
 import type { ApplicationHistoryEntry } from '@cluster/fleet-api/browser'
-import { joinTruncated, type OpsContext, readSourceChange } from '@cluster/fleet-ops'
+import { joinTruncated, type OpsContext, readSourceChange, shellQuoted } from '@cluster/fleet-ops'
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import type { Status } from '../status.ts'
@@ -60,7 +60,7 @@ export const historyView: View<HistoryQuery, HistoryValue> = async function* (co
       revisions: history.map((entry) => toRevisionRow(entry, status?.wanted, cluster)).reverse(),
       previous: history.slice(0, -1).findLast(({ outcome }) => outcome === 'done')?.number,
       changes,
-      command: `fleetctl history ${application}/${changes === undefined ? '' : ` ${revision}`}`,
+      command: `fleetctl history ${shellQuoted(`${application}/`)}${changes === undefined ? '' : ` ${revision}`}`,
     }
   }
 }

@@ -14,6 +14,7 @@ import {
 import { type Cluster, compareNames } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import { storeEffect } from '../loss-effects.ts'
+import { splitRemedy } from '../remedy.ts'
 import { machineStatus, type Status, type Tone, type UnitStatus } from '../status.ts'
 import { capitalize, countOf, shortUnitName } from '../text.ts'
 import type { View } from '../view.ts'
@@ -155,11 +156,12 @@ const noticesOf = (cluster: Cluster, id: string): readonly Notice[] =>
     // The headline tells of a cordon, and the button that ends it is beside it.
     .problems.filter(({ about, next }) => about === id && !next.startsWith('fleetctl uncordon'))
     .map(({ kind, message, reasons = [], next }) => {
-      const [, advice, command] = /^(?:(.*?:) )?((?:fleetctl|journalctl) .*)$/s.exec(next) ?? [next, next]
+      const { text, command } = splitRemedy(next, cluster)
+      const advice = text === '' ? [] : [command === undefined ? text : `${text}:`]
       return {
         tone: cluster.machines.get(id)?.state === 'shut-down' && kind === 'away' ? 'idle' : problemTraits[kind][1],
-        lines: [message, ...reasons, ...(advice === undefined ? [] : [advice])].map((line) => sentence(cluster, line)),
-        command: command && cluster.withLabels(command),
+        lines: [message, ...reasons, ...advice].map((line) => sentence(cluster, line)),
+        command,
       }
     })
 

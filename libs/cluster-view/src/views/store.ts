@@ -16,6 +16,7 @@ import {
 } from '@cluster/fleet-ops'
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
+import { splitRemedy } from '../remedy.ts'
 import type { Status } from '../status.ts'
 import { capitalize, countOf, formatCount } from '../text.ts'
 import type { View } from '../view.ts'
@@ -30,7 +31,7 @@ export const storeView: View<undefined, ReturnType<typeof describeStore>> = asyn
   const { fleet, clock, signal, clusters, connections } = context
   let cluster: Cluster | undefined
   for await (const { kind } of connections()) {
-    if (kind === 'loading' || kind === 'disconnected' || kind === 'refused') continue
+    if (kind === 'loading' || kind === 'paused' || kind === 'disconnected' || kind === 'refused') continue
     if (kind === 'live') for await (cluster of clusters()) break
     const store = await catchUnsupportedRoute(fleet.store(signal)).catch((error: unknown) => {
       // fleetd answers 404 for a store that has no members.
@@ -43,6 +44,10 @@ export const storeView: View<undefined, ReturnType<typeof describeStore>> = asyn
 
 export function describeStore(store: FleetStoreMembership | undefined, cluster: Cluster | undefined) {
   const withLabels = cluster?.withLabels ?? ((text: string) => text)
+  const toRemedy = (line: string) => {
+    const { text, command } = splitRemedy(line, cluster)
+    return { text: withLabels(/^http/.test(text) ? text : capitalize(text)), command }
+  }
   const [headline, ...advice] = store === undefined ? aloneLines : describeFaultTolerance(store)
   const problems = [
     ...assessCluster({ store, unanswered: [] }).problems,
@@ -56,12 +61,12 @@ export function describeStore(store: FleetStoreMembership | undefined, cluster: 
       store === undefined
         ? 'One fleetd keeps the store by itself. Running units do not depend on it.'
         : `${working} can commit, and a change needs ${Math.floor(voters.length / 2) + 1}.${store.isExternal ? ' The store runs outside fleetd.' : ''}`,
-    advice: advice.map(splitRemedy),
+    advice: advice.map(toRemedy),
     problems: problems.slice(0, problemsMax).map(({ kind, message, reasons = [], next }) => ({
       tone: kind === 'store-quorum' || kind === 'store' ? ('failed' as const) : ('waiting' as const),
       message: capitalize(withLabels(message)),
       reasons: reasons.map(withLabels),
-      remedy: next === command ? undefined : splitRemedy(withLabels(next)),
+      remedy: next === command ? undefined : toRemedy(next),
     })),
     moreProblems: Math.max(0, problems.length - problemsMax),
     members: (store?.members ?? []).map((member) => ({
@@ -90,12 +95,6 @@ export function describeStore(store: FleetStoreMembership | undefined, cluster: 
 
 const command = 'fleetctl store'
 const aloneLines = ['The store has no other members'] as const
-
-/** Separates the command from a remedy such as `on m1: fleetctl backup --nightly`. */
-function splitRemedy(line: string): { readonly text: string; readonly command: string | undefined } {
-  const [, text = '', command] = /^(?:(.*): )?((?:fleetctl|journalctl) .*)$/.exec(line) ?? [line, line]
-  return { text: /^http/.test(text) ? text : capitalize(text), command }
-}
 
 function memberStatus(member: FleetStoreMember): Status {
   const tone = !canAcknowledge(member) ? (member.name === '' ? 'waiting' : 'failed') : member.votes ? 'ok' : 'progress'

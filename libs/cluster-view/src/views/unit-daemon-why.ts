@@ -21,7 +21,8 @@ export const unitDaemonWhyView: View<{ readonly name: string }, DaemonWhy> = asy
     const digest = JSON.stringify([own.machineId, [...own.fitting]])
     if (digest !== seen) [seen, askAtMs, difference] = [digest, clock.monotonicMs() + settleMs, {}]
     yield difference
-    if (clock.monotonicMs() >= askAtMs) {
+    // fleetd's answer takes a missing machine for lost, while the engine and this tab wait for the confirmation.
+    if (clock.monotonicMs() >= askAtMs && cluster.details.unconfirmedMachines.length === 0) {
       const told = await fleet.why(name, {}, signal)
       askAtMs = clock.monotonicMs() + askEveryMs
       difference = {}

@@ -10,6 +10,7 @@ import {
   unprotectedText,
 } from '@cluster/fleet-ops'
 import { getOrCreate } from '@cluster/prelude'
+import { groupOf } from '@cluster/rollout'
 import {
   createDecidingLineFinder,
   type Explanation,
@@ -17,7 +18,6 @@ import {
   type PlacementVerdict,
   verdictText,
 } from '@cluster/scheduler'
-import { parseFleetName } from '@cluster/unit-file'
 import { type Cluster, compareNames } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import { plannerWithBrake } from '../loss-effects.ts'
@@ -123,7 +123,7 @@ export const unitWhyView = computedView((cluster, { name, machine = '', page }: 
 })
 
 /** A template stands for its instances. */
-const groupNameOf = (unit: string): string => shortUnitName(parseFleetName(unit)?.template || unit)
+const groupNameOf = (unit: string): string => shortUnitName(groupOf(unit))
 
 function rivalTitle(key: string, name: string, rival: string): string {
   const subject = rival.includes('@') ? `An instance of ${rival}` : rival
@@ -235,7 +235,7 @@ function notesOf(cluster: Cluster, { unit: name, situation, summary }: Explanati
     note('progress', `The next plan places it on ${planned}`)
   else if (down !== undefined && unit?.constraints?.home === undefined && planner.isUnplaced(name))
     note('waiting', `Its machine ${down.id} is ${machineStatus(down).word.toLowerCase()}, and no other one can run it`)
-  const waitsFor = steps?.groups.find(({ group }) => group === (parseFleetName(name)?.template || name))?.waitsFor
+  const waitsFor = steps?.groups.find(({ group }) => group === groupOf(name))?.waitsFor
   if (waitsFor !== undefined) note('progress', 'The next step of its group waits', waitsFor)
   const found = unit && findUnitsWithData({ ...snapshot, state: { machines: [], units: [unit] } }).get(name)
   const advice = found && adviseOnData(found, cluster.machines)

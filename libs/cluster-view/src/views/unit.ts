@@ -12,7 +12,14 @@ import {
   type UnitHealthState,
   unitHealthStates,
 } from '@cluster/fleet-ops'
-import { expandFleetSpecifiers, hashOptions, parseFleetName, shortHash, triggeredUnitName } from '@cluster/unit-file'
+import {
+  expandFleetSpecifiers,
+  hashOptions,
+  parseFleetName,
+  shortHash,
+  triggeredUnitName,
+  withDefaultServiceSuffix,
+} from '@cluster/unit-file'
 import { type Cluster, compareNames } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import type { Status, UnitStatus } from '../status.ts'
@@ -28,7 +35,8 @@ export const unitView = computedView((cluster, { name }: { readonly name: string
   const { template = '', isTemplate = false } = parseFleetName(name) ?? {}
   const instances = template === '' ? undefined : instancesOf(cluster, template, name)
   const status = cluster.unitStatus(name)
-  const argument = shellQuoted(shortUnitName(name))
+  // Without its suffix, `a.timer.service` would name another unit.
+  const argument = shellQuoted(withDefaultServiceSuffix(shortUnitName(name)) === name ? shortUnitName(name) : name)
   const common = {
     name,
     title: shortUnitName(name),

@@ -1,6 +1,7 @@
 /** The list of units: instances under their template, and a global unit as one row. */
 import { unitHealthStates } from '@cluster/fleet-ops'
 import { groupBy } from '@cluster/prelude'
+import { groupOf } from '@cluster/rollout'
 import { parseFleetName } from '@cluster/unit-file'
 import { type Cluster, compareNames } from '../cluster.ts'
 import { compileFilter } from '../filter.ts'
@@ -112,7 +113,6 @@ export const unitSelectionView = computedView(
   },
 )
 
-const groupOf = (name: string): string => parseFleetName(name)?.template || name
 const isNamed = (name: string) => (entry: Entry) => entry.name === name
 const withoutTemplates = (entries: readonly Entry[]): readonly Entry[] => entries.filter((each) => !each.isTemplate)
 const stateKey = ({ word }: Status): string => word.toLowerCase().replaceAll(' ', '-')

@@ -1,3 +1,4 @@
+import { formatCount } from '@cluster/cluster-view'
 import { useView } from '../../data/hooks.ts'
 import { FilterField } from '../../ui/filter-field.tsx'
 import { Icon } from '../../ui/icon.tsx'
@@ -52,7 +53,7 @@ export function AccessScreen() {
             />
           )}
           {value.moreUsers > 0 && (
-            <p className="note">{value.moreUsers.toLocaleString('en')} more users are not shown. Narrow the filter.</p>
+            <p className="note">{formatCount(value.moreUsers)} more users are not shown. Narrow the filter.</p>
           )}
         </>
       )}

@@ -1,4 +1,4 @@
-import type { ValueOf } from '@cluster/cluster-view'
+import { formatCount, type ValueOf } from '@cluster/cluster-view'
 import { Link } from '@tanstack/react-router'
 import { useState } from 'react'
 import { ActionButton } from '../../actions/action-button.tsx'
@@ -66,7 +66,7 @@ export const Group = ({ application, group }: GroupProps) => (
             params={{ name: group.name }}
             search={group.isGlobal ? {} : { q: group.label }}
           >
-            And {group.omitted.toLocaleString('en')} more
+            And {formatCount(group.omitted)} more
           </Link>
         </li>
       )}

@@ -64,7 +64,7 @@ function Editor({ unit }: { readonly unit: string | undefined }) {
             <ActionButton
               variant="primary"
               action={{ kind: 'submit', unit: value.unit, text: draft.text, baseHash: draft.base?.hash }}
-              isDisabled={!value.maySave || nameOf(settled) !== nameOf(work)}
+              isDisabled={!value.maySave || value.name !== nameOf(work)}
               onResult={({ kind }) => {
                 if (kind !== 'accepted') return
                 setWork({})

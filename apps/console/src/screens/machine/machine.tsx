@@ -1,5 +1,5 @@
 import './machine.css'
-import { type MachineUnit, type MachineValue, shortUnitName } from '@cluster/cluster-view'
+import { formatCount, type MachineUnit, type MachineValue, shortUnitName } from '@cluster/cluster-view'
 import { Link, useParams } from '@tanstack/react-router'
 import { useView } from '../../data/hooks.ts'
 import { Command } from '../../ui/command.tsx'
@@ -62,7 +62,7 @@ function Machine({ machine }: { readonly machine: string }) {
       {globals.length > 0 && <Units title="Global units" units={globals} />}
       {omitted > 0 && (
         <Link to="/units" search={{ q: `machine:${label}` }} className="note link">
-          Show all, with {omitted.toLocaleString('en')} more
+          Show all, with {formatCount(omitted)} more
         </Link>
       )}
       {value.isUp && <Loss question={value.lossQuestion} />}

@@ -1,4 +1,4 @@
-import type { AttentionRow, Destination } from '@cluster/cluster-view'
+import { type AttentionRow, type Destination, formatCount } from '@cluster/cluster-view'
 import { Link, linkOptions } from '@tanstack/react-router'
 import { RolloutBar } from '../../ui/rollout-bar.tsx'
 import { ToneIcon } from '../../ui/status.tsx'
@@ -20,11 +20,11 @@ export const AttentionList = ({ rows, omitted, isExpanded, onExpandedChange }: A
       {(omitted > 0 || isExpanded) && (
         <li className="attention-more">
           <button type="button" className="button quiet" onClick={() => onExpandedChange(!isExpanded)}>
-            {isExpanded ? 'Show fewer' : `Show ${omitted.toLocaleString('en')} more`}
+            {isExpanded ? 'Show fewer' : `Show ${formatCount(omitted)} more`}
           </button>
           {isExpanded && omitted > 0 && (
             <Link to="/units" className="link end">
-              The other {omitted.toLocaleString('en')} are in the lists
+              The other {formatCount(omitted)} are in the lists
             </Link>
           )}
         </li>

@@ -1,5 +1,5 @@
 import './store.css'
-import type { Status } from '@cluster/cluster-view'
+import { formatCount, type Status } from '@cluster/cluster-view'
 import { Link } from '@tanstack/react-router'
 import { useView } from '../../data/hooks.ts'
 import { Command } from '../../ui/command.tsx'
@@ -28,7 +28,7 @@ export function StoreScreen() {
             ))}
             {value.moreProblems > 0 && (
               <p className="faint">
-                <code>fleetctl status</code> lists {value.moreProblems.toLocaleString('en')} more.
+                <code>fleetctl status</code> lists {formatCount(value.moreProblems)} more.
               </p>
             )}
             {value.advice.map((remedy) => (

@@ -1,5 +1,5 @@
 import './units.css'
-import type { UnitRow } from '@cluster/cluster-view'
+import { formatCount, type UnitRow } from '@cluster/cluster-view'
 import { Link } from '@tanstack/react-router'
 import { useMemo, useState } from 'react'
 import { ActionButton } from '../../actions/action-button.tsx'
@@ -22,6 +22,13 @@ function toggleNames(text: string | undefined, names: readonly string[]): string
   return [...all].join(',') || undefined
 }
 
+const selectionActions = [
+  ['start', 'Start'],
+  ['restart', 'Restart'],
+  ['stop', 'Stop'],
+  ['destroy', 'Destroy'],
+] as const
+
 export function UnitsScreen() {
   const search = unitsRoute.useSearch()
   const { q, sort = 'name' } = search
@@ -30,7 +37,7 @@ export function UnitsScreen() {
   const [window, setWindow] = useState(firstWindow)
   const selected = useMemo(() => new Set(splitNames(search.selected)), [search.selected])
   const { value, error } = useView('units', { q, sort, toggled: splitNames(search.toggled), window })
-  const { value: selection } = useView('unitSelection', { q, names: [...selected] })
+  const { value: selection, isPending: isSelectionStale } = useView('unitSelection', { q, names: [...selected] })
   const { value: activity = [] } = useView('activity', undefined)
   const asked = new Set(
     activity.flatMap(({ tone, action }) => (tone === 'progress' && 'units' in action ? action.units : [])),
@@ -85,7 +92,7 @@ export function UnitsScreen() {
                     onClick={() => setFilter(q === term ? undefined : term)}
                   >
                     <Icon name={tone} />
-                    {word} <b>{count.toLocaleString('en')}</b>
+                    {word} <b>{formatCount(count)}</b>
                   </button>
                 ))}
               </div>
@@ -127,10 +134,12 @@ export function UnitsScreen() {
             <section className="units-selection" aria-label="Selection">
               <b>{selection.text}</b>
               <div className="row end">
-                <ActionButton action={{ kind: 'start', units: selection.units }}>Start</ActionButton>
-                <ActionButton action={{ kind: 'restart', units: selection.units }}>Restart</ActionButton>
-                <ActionButton action={{ kind: 'stop', units: selection.units }}>Stop</ActionButton>
-                <ActionButton action={{ kind: 'destroy', units: selection.units }}>Destroy</ActionButton>
+                {selectionActions.map(([kind, title]) => (
+                  // Until the worker has answered, these are the units of an earlier selection.
+                  <ActionButton key={kind} action={{ kind, units: selection.units }} isDisabled={isSelectionStale}>
+                    {title}
+                  </ActionButton>
+                ))}
                 <button
                   type="button"
                   className="button quiet"
@@ -226,8 +235,7 @@ const columnsFor = (asked: ReadonlySet<string>): readonly Column<UnitRow>[] => [
     sortKey: 'restarts',
     width: 'minmax(0, 84px)',
     isNumeric: true,
-    cell: ({ restarts }) =>
-      restarts === 0 ? <span className="faint">0</span> : <b>{restarts.toLocaleString('en')}</b>,
+    cell: ({ restarts }) => (restarts === 0 ? <span className="faint">0</span> : <b>{formatCount(restarts)}</b>),
   },
 ]
 

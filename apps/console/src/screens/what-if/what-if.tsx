@@ -33,7 +33,9 @@ export function WhatIfScreen() {
         {isCopied ? 'Copied' : 'Copy link'}
       </button>
       {answer?.kind === 'answer' && answer.action && (
-        <ActionButton action={answer.action.action}>{answer.action.title}</ActionButton>
+        <ActionButton action={answer.action.action} isDisabled={isPending}>
+          {answer.action.title}
+        </ActionButton>
       )}
     </>
   )
