@@ -42,7 +42,8 @@ const controls: readonly Control[] = [
 /** Each route, with the planted texts that it must show, so that the test cannot pass on a screen without them. */
 const screens: readonly (readonly [route: string, ...texts: string[]])[] = [
   ['/', `zone${html}`, '__proto__'],
-  ['/machines', `host${html}`, '__proto__'],
+  // A host name that is not valid is replaced by the machine's ID and address.
+  ['/machines', `zone${html}`, '__proto__'],
   ['/machines/__proto__', '__proto__'],
   ['/units/planted.service', `description${html}`, `log${html}`, script],
   ['/events', `log${html}`],

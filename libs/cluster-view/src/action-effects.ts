@@ -14,9 +14,15 @@ import {
 import { getOrCreate } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
 import { hashOptions } from '@cluster/unit-file'
-import type { EffectCheck, Progress } from './activity.ts'
 import type { Cluster } from './cluster.ts'
+import type { Status } from './status.ts'
 import { shortUnitName } from './text.ts'
+
+/** How far an action has come. The tone `progress` means that it is only asked for. */
+export type Progress = Status & { readonly lines: readonly string[] }
+
+/** Looks for the effect of an action in the cluster. `elapsedMs` is the time since the request. */
+export type EffectCheck = (cluster: Cluster, elapsedMs: number) => Progress
 
 export const asked = (...lines: readonly string[]): Progress => ({ tone: 'progress', word: 'Asked', lines })
 export const failed = (...lines: readonly string[]): Progress => ({ tone: 'failed', word: 'Failed', lines })

@@ -1,16 +1,10 @@
 /** The actions of a session, from the request to its effect. Nothing counts as done before the cluster shows it. */
 import type { OpsContext } from '@cluster/fleet-ops'
 import { type Clock, describeError, escapeControlCharacters } from '@cluster/prelude'
+import type { EffectCheck, Progress } from './action-effects.ts'
 import type { Action, ActionResult } from './actions.ts'
 import type { Cluster } from './cluster.ts'
 import { describeAction } from './describe-action.ts'
-import type { Status } from './status.ts'
-
-/** How far an action has come. The tone `progress` means that it is only asked for. */
-export type Progress = Status & { readonly lines: readonly string[] }
-
-/** Looks for the effect of an action in the cluster. `elapsedMs` is the time since the request. */
-export type EffectCheck = (cluster: Cluster, elapsedMs: number) => Progress
 
 export type ActionStatus = Progress & {
   readonly id: number

@@ -25,8 +25,10 @@ import {
   asked,
   destroyed,
   done,
+  type EffectCheck,
   failed,
   moved,
+  type Progress,
   started,
   staying,
   stopped,
@@ -35,7 +37,6 @@ import {
 } from './action-effects.ts'
 import { predictAction } from './action-prediction.ts'
 import type { Action, ActionResult } from './actions.ts'
-import type { EffectCheck, Progress } from './activity.ts'
 import type { Cluster } from './cluster.ts'
 import { labelArguments } from './describe-action.ts'
 import { machineName } from './machine-name.ts'

@@ -59,12 +59,13 @@ export const eventsView: View<EventsQuery, EventsValue> = async function* ({ fle
   let arrived = [first]
   let failure: { readonly error: unknown } | undefined
   // Only the loop below asks for the next batch, so a paused session holds no request open.
-  let receiving: Promise<void> | undefined
+  let isReceiving = false
   const receive = async (): Promise<void> => {
+    isReceiving = true
     try {
       const { value = [] } = await batches.next()
       arrived.push(value)
-      receiving = undefined
+      isReceiving = false
     } catch (error) {
       failure = { error }
     }
@@ -73,7 +74,7 @@ export const eventsView: View<EventsQuery, EventsValue> = async function* ({ fle
   let kept: readonly RecordedEvent[] = []
   for await (const cluster of clusters()) {
     if (failure !== undefined) throw failure.error
-    receiving ??= receive()
+    if (!isReceiving) void receive()
     const added = arrived.flat().filter((event) => !isSearch || matches(toEventRow(event, cluster)))
     arrived = []
     if (added.length > 0) kept = mergeEvents(kept, added).slice(0, keptMax)

@@ -2,7 +2,7 @@ import type { FleetAccess } from '@cluster/auth'
 import type { FleetCertificate, FleetClusterInfo, FleetStoreMember } from '@cluster/fleet-api'
 import type { RouteInput, RouteName, RouteResponseBody, Routes } from '@cluster/fleet-api/internal'
 import type { HttpBody, HttpRequest } from '@cluster/http/portable'
-import type { Clock } from '@cluster/prelude'
+import type { Clock, Trigger } from '@cluster/prelude'
 import type { Policy } from '@cluster/scheduler'
 import type { EventWriter } from '../event-log/event-writer.ts'
 import type { FleetEvents } from '../events.ts'
@@ -13,9 +13,17 @@ import type { Registry } from '../registry/registry.ts'
 import type { RemoteLogs } from '../remote-logs.ts'
 import type { AuthorityPort } from './authority-port.ts'
 import type { ChangeFeed } from './change-feed.ts'
-import type { DetailFeed } from './detail-feed.ts'
+import type { createEventTable } from './event-table.ts'
 import type { LoginLimiter } from './logins.ts'
 import type { CustomReply, ErrorReply } from './reply.ts'
+
+/** The source of watches with details; see `detail-feed.ts`. */
+export type DetailFeed = {
+  /** The events after an ID, as the table gives them; `undefined` while the table is not up to date. */
+  readonly since: (after: string) => ReturnType<ReturnType<typeof createEventTable>['since']> | undefined
+  /** Keeps the table up to date until the signal fires. Returns a trigger that is notified after each change. */
+  readonly follow: (signal: AbortSignal) => Trigger
+}
 
 /** Lists the certificates of machines that joined with a token. */
 export type ListCertificates = (signal: AbortSignal) => Promise<readonly FleetCertificate[]>

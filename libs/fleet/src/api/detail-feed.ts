@@ -12,7 +12,7 @@ import type { StoredEvent } from '../registry/event-codec.ts'
 import { runYielding } from '../yielding.ts'
 import { toAnomalies } from './anomalies.ts'
 import { toBrakeStatus } from './brake.ts'
-import type { ApiContext } from './context.ts'
+import type { ApiContext, DetailFeed } from './context.ts'
 import { createEventTable } from './event-table.ts'
 import { readStoreMembership } from './store.ts'
 import { createUnitTimes } from './unit-times.ts'
@@ -32,8 +32,6 @@ type DetailFeedOptions = Pick<
   readonly isLost: (machine: string) => boolean
 }
 
-export type DetailFeed = ReturnType<typeof createDetailFeed>
-
 /** The shortest time between two batches of a watch. The changes meanwhile are coalesced. */
 export const batchIntervalMs = 100
 /** The longest time between two rounds of the loop. */
@@ -43,7 +41,7 @@ const firstReadsMs = 250
 /** For more units than this, one read of the whole event log is cheaper than a read for each. */
 const singleLogReadsMax = 100
 
-export function createDetailFeed(options: DetailFeedOptions) {
+export function createDetailFeed(options: DetailFeedOptions): DetailFeed {
   const { observed, clock, isServing, events } = options
   const clients = new Set<Trigger>()
   const wake = createTrigger(clock)
@@ -75,9 +73,7 @@ export function createDetailFeed(options: DetailFeedOptions) {
   let loops = Promise.resolve()
 
   return {
-    /** The events after an ID, as the table gives them; `undefined` while the table is not up to date. */
     since: (after: string) => (isCurrent ? updater?.table.since(after) : undefined),
-    /** Keeps the table up to date until the signal fires. Returns a trigger that is notified after each change. */
     follow(signal: AbortSignal): Trigger {
       const client = createTrigger(clock)
       if (signal.aborted) return client

@@ -1,14 +1,14 @@
 import { formatCount } from '@cluster/cluster-view'
+import { useNavigate, useSearch } from '@tanstack/react-router'
 import { useView } from '../../data/hooks.ts'
 import { FilterField } from '../../ui/filter-field.tsx'
 import { Icon } from '../../ui/icon.tsx'
 import { Empty, Headline, Page } from '../../ui/page.tsx'
 import { ChangeCommands, PlainTable } from '../../ui/plain-table.tsx'
-import { accessRoute } from './route.ts'
 
 export function AccessScreen() {
-  const { q } = accessRoute.useSearch()
-  const navigate = accessRoute.useNavigate()
+  const { q } = useSearch({ from: '/access' })
+  const navigate = useNavigate({ from: '/access' })
   const { value, error } = useView('access', { q })
   const aside = value && <ChangeCommands changes={value.changes} />
   return (

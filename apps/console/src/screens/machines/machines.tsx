@@ -9,7 +9,6 @@ import { Empty, Headline, Page } from '../../ui/page.tsx'
 import { ToneIcon } from '../../ui/status.tsx'
 import { type Column, firstWindow, VirtualTable } from '../../ui/virtual-table.tsx'
 import { MachineActionButtons } from './machine-actions.tsx'
-import type { MachinesSearch } from './route.ts'
 
 const faint = (text: string) => <span className="truncate faint">{text}</span>
 
@@ -71,7 +70,8 @@ export function MachinesScreen() {
   const [window, setWindow] = useState(firstWindow)
   const selected = new Set(selectedParam.split(',').filter(Boolean))
   const { value, error, isPending } = useView('machines', { filter: q, sort, selected: [...selected], window })
-  const update = (change: MachinesSearch) => navigate({ search: (search) => ({ ...search, ...change }), replace: true })
+  const update = (change: Partial<Record<'q' | 'sort' | 'selected', string | undefined>>) =>
+    navigate({ search: (search) => ({ ...search, ...change }), replace: true })
   const select = (ids: readonly string[]) => update({ selected: ids.map((id) => `${id},`).join('') || undefined })
   const chosen = value?.matching.filter((id) => selected.has(id)).length ?? 0
   // Until the worker has answered, the actions may be those of an earlier selection.

@@ -2,7 +2,7 @@ import { createRoute, lazyRouteComponent } from '@tanstack/react-router'
 import { rootRoute, textParam } from '../../shell/root-route.ts'
 
 /** `selected` holds IDs, each followed by a comma, so that the router never reads one as a number. */
-export type MachinesSearch = Partial<Record<'q' | 'sort' | 'selected', string | undefined>>
+type MachinesSearch = Partial<Record<'q' | 'sort' | 'selected', string | undefined>>
 
 export const machinesRoute = createRoute({
   getParentRoute: () => rootRoute,

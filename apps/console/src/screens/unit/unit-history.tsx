@@ -1,11 +1,10 @@
 /** The Events and Revisions tabs. */
-import { Link } from '@tanstack/react-router'
+import { Link, useSearch } from '@tanstack/react-router'
 import { useView } from '../../data/hooks.ts'
 import { EventList } from '../../ui/event-list.tsx'
 import { Empty, SectionHead, Skeleton } from '../../ui/page.tsx'
 import { ErrorLines } from '../../ui/status.tsx'
 import { History } from '../application/history.tsx'
-import { unitRoute } from './route.ts'
 import type { Unit } from './unit-links.tsx'
 
 export function EventsTab({ name }: { readonly name: string }) {
@@ -34,7 +33,7 @@ export const RevisionsTab = ({ unit: { application, source, title } }: { readonl
   )
 
 function Revisions({ application, source }: { readonly application: string; readonly source: string | undefined }) {
-  const { revision } = unitRoute.useSearch()
+  const { revision } = useSearch({ from: '/units/$name' })
   const { value, error } = useView('history', { application, revision, source })
   if (value === undefined) return error ? <ErrorLines lines={error} /> : <Skeleton />
   return (

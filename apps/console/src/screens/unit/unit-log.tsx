@@ -1,18 +1,19 @@
 /** The Log tab. It follows the log only while the reader is at its end, and the unit to its next machine. */
+
 import { appendToLog, formatCount, type LogBuffer } from '@cluster/cluster-view'
+import { useNavigate, useSearch } from '@tanstack/react-router'
 import { useVirtualizer } from '@tanstack/react-virtual'
 import { useEffect, useLayoutEffect, useRef, useState } from 'react'
 import { useClient, useIsLive } from '../../data/hooks.ts'
 import { Icon } from '../../ui/icon.tsx'
 import { Empty, SectionHead, Skeleton } from '../../ui/page.tsx'
 import { ErrorLines } from '../../ui/status.tsx'
-import { unitRoute } from './route.ts'
 import type { Unit } from './unit-links.tsx'
 import { useIsVisible } from './use-is-visible.ts'
 
 export function LogTab({ unit }: { readonly unit: Unit }) {
-  const { machine: chosen } = unitRoute.useSearch()
-  const navigate = unitRoute.useNavigate()
+  const { machine: chosen } = useSearch({ from: '/units/$name' })
+  const navigate = useNavigate({ from: '/units/$name' })
   const { name, logMachines } = unit
   const machine = chosen === undefined ? logMachines[0] : logMachines.find(({ id }) => id === chosen)
   const log = useLog(name, machine?.id, chosen)

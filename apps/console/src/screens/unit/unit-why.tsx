@@ -1,12 +1,11 @@
 /** The Why tab: what the agents report, the verdict of each machine, and the changes that would help. */
 import { formatCount, type QueryOf, type ValueOf } from '@cluster/cluster-view'
-import { Link } from '@tanstack/react-router'
+import { Link, useNavigate, useSearch } from '@tanstack/react-router'
 import { useState } from 'react'
 import { ActionButton } from '../../actions/action-button.tsx'
 import { useIsLive, useView } from '../../data/hooks.ts'
 import { Empty, SectionHead, Skeleton } from '../../ui/page.tsx'
 import { Callout, ErrorLines, ToneIcon } from '../../ui/status.tsx'
-import { unitRoute } from './route.ts'
 import { InstanceRows, StateRows } from './unit-aside.tsx'
 import { CitedLine, MachineChip, type Unit } from './unit-links.tsx'
 import { useIsVisible } from './use-is-visible.ts'
@@ -74,7 +73,7 @@ function Failure({ failure }: { readonly failure: Unit['failures'][number] }) {
           <MachineChip key={machine.id} {...machine} />
         ))}
         {omitted > 0 && <span className="chip">and {formatCount(omitted)} more</span>}
-        <Link className="link end" from={unitRoute.fullPath} search={search}>
+        <Link className="link end" from="/units/$name" search={search}>
           Open the log
         </Link>
       </div>
@@ -103,8 +102,8 @@ type ReasonsProps = {
 }
 
 function Reasons({ name, why: { heading, groups, isBlocked, machineCount }, onPage }: ReasonsProps) {
-  const { machine = '' } = unitRoute.useSearch()
-  const navigate = unitRoute.useNavigate()
+  const { machine = '' } = useSearch({ from: '/units/$name' })
+  const navigate = useNavigate({ from: '/units/$name' })
   return (
     <>
       <SectionHead title={heading}>

@@ -1,6 +1,6 @@
 import './unit.css'
 import type { ValueOf } from '@cluster/cluster-view'
-import { Link } from '@tanstack/react-router'
+import { Link, useNavigate, useParams, useSearch } from '@tanstack/react-router'
 import { Tab, TabList, TabPanel, Tabs } from 'react-aria-components'
 import { ActionButton } from '../../actions/action-button.tsx'
 import { useView } from '../../data/hooks.ts'
@@ -8,7 +8,6 @@ import { Icon } from '../../ui/icon.tsx'
 import { Empty, Headline, Page, SectionHead } from '../../ui/page.tsx'
 import { StatusTag } from '../../ui/status.tsx'
 import { useKey } from '../../ui/use-key.ts'
-import { unitRoute } from './route.ts'
 import { UnitAside } from './unit-aside.tsx'
 import { EventsTab, RevisionsTab } from './unit-history.tsx'
 import type { Unit } from './unit-links.tsx'
@@ -16,7 +15,7 @@ import { LogTab } from './unit-log.tsx'
 import { useWhy, WhyTab } from './unit-why.tsx'
 
 export function UnitScreen() {
-  const { name } = unitRoute.useParams()
+  const { name } = useParams({ from: '/units/$name' })
   // The key drops the previous unit's values, so that its actions are never shown under the new name.
   return <UnitPage key={name} name={name} />
 }
@@ -25,8 +24,8 @@ const unitsLink = <Link to="/units">Units</Link>
 
 function UnitPage({ name }: { readonly name: string }) {
   const { value: unit, error } = useView('unit', { name })
-  const search = unitRoute.useSearch()
-  const navigate = unitRoute.useNavigate()
+  const search = useSearch({ from: '/units/$name' })
+  const navigate = useNavigate({ from: '/units/$name' })
   const tabs = (['why', 'log', 'events', 'revisions'] as const).filter(
     (tab) => tab !== 'log' || unit?.kind !== 'template',
   )

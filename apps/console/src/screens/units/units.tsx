@@ -1,6 +1,6 @@
 import './units.css'
 import { formatCount, type UnitRow } from '@cluster/cluster-view'
-import { Link } from '@tanstack/react-router'
+import { Link, useNavigate, useSearch } from '@tanstack/react-router'
 import { useMemo, useState } from 'react'
 import { ActionButton } from '../../actions/action-button.tsx'
 import { useClient, useView } from '../../data/hooks.ts'
@@ -10,7 +10,6 @@ import { Empty, Headline, Page } from '../../ui/page.tsx'
 import { StatusTag, ToneIcon } from '../../ui/status.tsx'
 import { useKey } from '../../ui/use-key.ts'
 import { type Column, firstWindow, VirtualTable } from '../../ui/virtual-table.tsx'
-import { unitsRoute } from './route.ts'
 
 const splitNames = (text: string | undefined): readonly string[] => text?.split(',') ?? []
 
@@ -30,9 +29,9 @@ const selectionActions = [
 ] as const
 
 export function UnitsScreen() {
-  const search = unitsRoute.useSearch()
+  const search = useSearch({ from: '/units' })
   const { q, sort = 'name' } = search
-  const navigate = unitsRoute.useNavigate()
+  const navigate = useNavigate({ from: '/units' })
   const client = useClient()
   const [window, setWindow] = useState(firstWindow)
   const selected = useMemo(() => new Set(splitNames(search.selected)), [search.selected])

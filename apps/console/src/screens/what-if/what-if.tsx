@@ -1,7 +1,7 @@
 /** What would happen after a stack of changes, by the cluster's own scheduler. */
 import './what-if.css'
 import { formatCount, parseQuestions, renderQuestions, shortUnitName, type ValueOf } from '@cluster/cluster-view'
-import { Link } from '@tanstack/react-router'
+import { Link, useNavigate, useSearch } from '@tanstack/react-router'
 import { ActionButton } from '../../actions/action-button.tsx'
 import { Effects, More, Moves, Unplaced } from '../../actions/prediction.tsx'
 import { useView } from '../../data/hooks.ts'
@@ -11,13 +11,12 @@ import { Icon } from '../../ui/icon.tsx'
 import { Headline, Page, SectionHead } from '../../ui/page.tsx'
 import { Callout } from '../../ui/status.tsx'
 import { QuestionField } from './question-field.tsx'
-import { whatIfRoute } from './route.ts'
 
 type Answer = ValueOf<'whatIf'>
 
 export function WhatIfScreen() {
-  const { q = '', by } = whatIfRoute.useSearch()
-  const navigate = whatIfRoute.useNavigate()
+  const { q = '', by } = useSearch({ from: '/what-if' })
+  const navigate = useNavigate({ from: '/what-if' })
   const { value: answer, error, isPending } = useView('whatIf', { q, by, limit: 20 })
   const { isCopied, copy } = useCopy()
   const questions = parseQuestions(q)
