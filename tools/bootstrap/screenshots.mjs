@@ -1,13 +1,13 @@
-/** Takes the pictures of the README from the playground: `node tools/bootstrap/screenshots.mjs [FOLDER]`. */
+/** Takes the pictures of the README and of docs/console.md from the playground: `node tools/bootstrap/screenshots.mjs [FOLDER]`. */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { servePlayground } from './playground.mjs'
 import { ensureBrowser, findProgram, Refusal, repository, runMain } from './prepare.mjs'
 
-/** Each is taken in both themes, when its screen shows `text`. */
+/** Each is taken when its screen shows `text`. */
 const pictures = [
-  { name: 'overview', scene: 'update', to: '/', text: 'Worst loss' },
-  { name: 'why', scene: 'shop', to: '/units/search@4.service', text: 'Uncordon' },
-  { name: 'what-if', scene: 'shop', to: '/what-if?q=lose fra-b1', text: 'Try ' },
+  { name: 'overview', theme: 'light', scene: 'update', to: '/', text: 'Worst loss' },
+  { name: 'why', theme: 'dark', scene: 'shop', to: '/units/search@4.service', text: 'Uncordon' },
+  { name: 'what-if', theme: 'light', scene: 'shop', to: '/what-if?q=lose fra-b1', text: 'Try ' },
 ]
 const [width, height] = [1440, 860]
 
@@ -29,8 +29,9 @@ await runMain(async () => {
   }
 })
 
-async function take(browser, url, folder, { name, scene, to, text }) {
+async function take(browser, url, folder, { name, theme, scene, to, text }) {
   const page = await browser.newPage({ viewport: { width, height }, deviceScaleFactor: 1.5, reducedMotion: 'reduce' })
+  await page.emulateMedia({ colorScheme: theme })
   await page.goto(`${url}#${new URLSearchParams({ scene, to })}`)
   await page.evaluate("playground.control({ kind: 'speed', speed: 0 })")
   // The pictures show the console, which has no toolbar.
@@ -39,13 +40,10 @@ async function take(browser, url, folder, { name, scene, to, text }) {
   await page.waitForFunction("!document.querySelector('.skeleton') && document.fonts.status === 'loaded'")
   // Playwright has no WebP, which is a third of the size of PNG.
   const devTools = await page.context().newCDPSession(page)
-  for (const colorScheme of ['light', 'dark']) {
-    await page.emulateMedia({ colorScheme })
-    const clip = { x: 0, y: 0, width, height, scale: 1.5 }
-    const { data } = await devTools.send('Page.captureScreenshot', { format: 'webp', quality: 80, clip })
-    const file = `${folder}/${name}-${colorScheme}.webp`
-    writeFileSync(file, Buffer.from(data, 'base64'))
-    process.stdout.write(`${file}\n`)
-  }
+  const clip = { x: 0, y: 0, width, height, scale: 1.5 }
+  const { data } = await devTools.send('Page.captureScreenshot', { format: 'webp', quality: 80, clip })
+  const file = `${folder}/${name}.webp`
+  writeFileSync(file, Buffer.from(data, 'base64'))
+  process.stdout.write(`${file}\n`)
   await page.close()
 }

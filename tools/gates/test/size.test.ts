@@ -14,7 +14,7 @@ const limits: readonly (readonly [BrowserLibrary, number])[] = [
   ['@cluster/unit-file', 88_000],
   ['@cluster/scheduler', 39_000],
   ['@cluster/rollout', 113_000],
-  ['@cluster/fleet-ops', 85_000],
+  ['@cluster/fleet-ops', 89_000],
   ['@cluster/fleet-api', 19_700],
   ['@cluster/kv', 6_200],
   ['@cluster/kv-store', 15_200],

@@ -25,7 +25,7 @@ describe('the repository', () => {
     const generated = /(^|\/)(node_modules|dist|\.nx|coverage)\/|\.tgz$|\.tsbuildinfo$/
     expect(tracked.filter((path) => generated.test(path))).toEqual([])
     const binary = tracked.filter((path) => !recorded(path) && readFileSync(join(projectRoot, path)).includes(0))
-    expect(binary.filter((path) => !/\.(png|svg)$/.test(path))).toEqual([])
+    expect(binary.filter((path) => !/\.(png|svg|webp)$/.test(path))).toEqual([])
   })
 
   it('names no path of one machine', () => {
