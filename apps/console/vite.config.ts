@@ -29,5 +29,7 @@ export default defineConfig(({ mode }) => ({
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },
     reportCompressedSize: false,
+    // The playground's worker holds a whole fleetd. A test limits the size of the console.
+    chunkSizeWarningLimit: 1000,
   },
 }))

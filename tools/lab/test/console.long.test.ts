@@ -55,7 +55,9 @@ describe.skipIf(!hasChromium)('the console (Debian package chromium)', () => {
   it('shows a rollout that fails and is rolled back', async () => {
     const page = await openTab(browser, (await live.startConsole()).link)
     await goTo(page, 'Applications')
-    await activate(page.getByRole('main').getByRole('link', { name: /shop/ }).first())
+    await page.getByRole('row', { name: /shop/ }).waitFor()
+    // The list is one tab stop, and Enter opens its current row.
+    await activate(page.getByRole('grid'))
     await headline(page, /^shop runs revision 1/)
     const server = join(live.cwd, 'shop/server.mjs')
     writeFileSync(server, readFileSync(server, 'utf8').replace('page.txt', 'paeg.txt'))
