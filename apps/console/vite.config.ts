@@ -28,6 +28,8 @@ export default defineConfig(({ mode }) => ({
     target: 'es2023',
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },
+    // One file for the first screen. By default it is split into 25, and a browser makes six requests at a time.
+    rolldownOptions: { output: { codeSplitting: { groups: [{ name: 'app', tags: ['$initial'] }] } } },
     reportCompressedSize: false,
     // The playground's worker holds a whole fleetd. A test limits the size of the console.
     chunkSizeWarningLimit: 1000,

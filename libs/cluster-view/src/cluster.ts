@@ -13,7 +13,7 @@ import {
   toClusterSnapshot,
   withMachineLabels,
 } from '@cluster/fleet-ops'
-import { groupBy } from '@cluster/prelude'
+import { getOrCreate, groupBy } from '@cluster/prelude'
 import type { Planner, Policy, RescheduleBrakePolicy } from '@cluster/scheduler'
 import { createSharedPlanner } from './shared-planner.ts'
 import { toUnitStatus, type UnitStatus, worstHealth } from './status.ts'
@@ -63,6 +63,8 @@ export type Cluster = ClusterData & {
    * models share it, so never `apply` a change to it, and expect a newer state in it after a pause.
    */
   readonly planner: () => Planner
+  /** Calls `compute` once for this data, and remembers its result. It must not depend on `nowMs`. */
+  readonly memoize: <Value>(compute: (cluster: Cluster) => Value) => Value
   /** The name by which `fleetctl` shows a machine. */
   readonly label: (machineId: string) => string
   /** Replaces the machine IDs in a sentence by their labels. */
@@ -111,7 +113,8 @@ function deriveCluster(
     }),
   )
   const engineState = once(() => ({ ...snapshot().state, unconfirmedMachines: details.unconfirmedMachines }))
-  return (nowMs) => ({
+  const memoized = new Map<unknown, unknown>()
+  const at = (nowMs: number): Cluster => ({
     ...data,
     nowMs,
     upMachines,
@@ -125,9 +128,12 @@ function deriveCluster(
     status: once(() => assessCluster({ ...facts(), nowMs }, { healths, snapshot })),
     snapshot,
     planner: () => plannerFor(engineState(), details.policy),
+    // The value under a function is that function's result.
+    memoize: (compute) => getOrCreate(memoized, compute, () => compute(at(nowMs))) as ReturnType<typeof compute>,
     label: (machineId) => machineLabel(machineId, machines),
     withLabels: (text) => withMachineLabels(text, machines),
   })
+  return at
 }
 
 /** Orders names as people expect: `web@2` before `web@10`. */

@@ -31,13 +31,21 @@ export function connectWorker(url: string): WorkerClient {
   worker.addEventListener('message', ({ data }: MessageEvent<WorkerMessage>) =>
     listeners.get(data.id)?.(data.reply as never),
   )
+  // An exception in a running worker is an ErrorEvent, and the worker goes on.
+  let loadFailure: { readonly error: readonly string[] } | undefined
+  worker.addEventListener('error', (event) => {
+    if (event instanceof ErrorEvent) return
+    loadFailure = { error: ['a part of the console could not be loaded', 'reload the page'] }
+    for (const listener of listeners.values()) listener(loadFailure as never)
+  })
   return {
     worker,
     post,
     subscribe(name, query, listener) {
       const id = ++lastId
       listeners.set(id, listener)
-      post({ kind: 'subscribe', id, name, query })
+      if (loadFailure === undefined) post({ kind: 'subscribe', id, name, query })
+      else listener(loadFailure)
       return () => {
         listeners.delete(id)
         post({ kind: 'unsubscribe', id })

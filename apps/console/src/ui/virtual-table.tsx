@@ -16,6 +16,7 @@ import {
   type ReactNode,
   useEffect,
   useId,
+  useMemo,
   useRef,
   useState,
 } from 'react'
@@ -141,8 +142,6 @@ export function VirtualTable<Row>(props: VirtualTableProps<Row>) {
     '--row-height': `${rowHeight}px`,
     '--header-height': `${headerHeight}px`,
   } as CSSProperties
-  const cellClass = ({ narrowWidth, isNumeric }: Column<Row>) =>
-    `table-cell${narrowWidth === undefined ? ' wide' : ''}${isNumeric ? ' numeric' : ''}`
   const gridRole = {
     role: nesting ? 'treegrid' : 'grid',
     tabIndex: 0,
@@ -219,11 +218,7 @@ export function VirtualTable<Row>(props: VirtualTableProps<Row>) {
                         <Check label={`Select ${key}`} state={state ?? false} toggle={() => selection.toggle(row)} />
                       </div>
                     )}
-                    {columns.map((column) => (
-                      <div key={column.title} className={cellClass(column)} role="gridcell">
-                        {column.cell(row)}
-                      </div>
-                    ))}
+                    <Cells columns={columns} row={row} />
                   </>
                 )}
               </div>
@@ -233,6 +228,23 @@ export function VirtualTable<Row>(props: VirtualTableProps<Row>) {
       </div>
       {list.isOutdated && <p className="table-held">The rows keep their order until you leave the list</p>}
     </div>
+  )
+}
+
+const cellClass = ({ narrowWidth, isNumeric }: Column<never>): string =>
+  `table-cell${narrowWidth === undefined ? ' wide' : ''}${isNumeric ? ' numeric' : ''}`
+
+/** Scrolling and each update from the worker render the table again. Most rows are the same then, and links are costly. */
+function Cells<Row>({ columns, row }: { readonly columns: readonly Column<Row>[]; readonly row: Row }) {
+  const json = JSON.stringify(row)
+  return useMemo(
+    () =>
+      columns.map((column) => (
+        <div key={column.title} className={cellClass(column)} role="gridcell">
+          {column.cell(JSON.parse(json))}
+        </div>
+      )),
+    [columns, json],
   )
 }
 // biome-ignore-end lint/a11y/useSemanticElements: see above

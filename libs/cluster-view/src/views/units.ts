@@ -53,12 +53,12 @@ type Entry = {
 }
 
 export const unitsView = listView((cluster, { q = '', sort = 'name', toggled = [] }: UnitsQuery) => {
-  const all = listEntries(cluster)
+  const all = cluster.memoize(listEntries)
   const matching = filterEntries(cluster, all, q)
   const groups = groupBy(sortEntries(cluster, matching, sort), ({ group }) => group)
   const isFiltered = q.trim() !== ''
   const isExpanded = (group: string): boolean => toggled.includes(group) !== isFiltered
-  const everyGroup = groupBy(all, ({ group }) => group)
+  const everyGroup = cluster.memoize(groupEntries)
   const row = (key: string): UnitRow | undefined => {
     const entries = groups.get(key) ?? everyGroup.get(key) ?? everyGroup.get(groupOf(key))?.filter(isNamed(key))
     const [first, ...others] = entries ?? []
@@ -85,7 +85,7 @@ export const unitsView = listView((cluster, { q = '', sort = 'name', toggled = [
 /** The units that pass a filter, or only the instances of one template among them. Templates are left out. */
 export const unitNamesView = computedView(
   (cluster, { q = '', group }: Pick<UnitsQuery, 'q'> & { readonly group?: string | undefined }) =>
-    withoutTemplates(filterEntries(cluster, listEntries(cluster), q)).flatMap((entry) =>
+    withoutTemplates(filterEntries(cluster, cluster.memoize(listEntries), q)).flatMap((entry) =>
       group === undefined || entry.group === group ? entry.name : [],
     ),
 )
@@ -95,7 +95,7 @@ export const unitSelectionView = computedView(
   (cluster, { q = '', names }: Pick<UnitsQuery, 'q'> & { readonly names: readonly string[] }) => {
     const units = [...new Set(names)].filter((name) => cluster.unitStatus(name) !== undefined)
     const selected = new Set(units)
-    const matching = units.length === 0 ? [] : filterEntries(cluster, listEntries(cluster), q)
+    const matching = units.length === 0 ? [] : filterEntries(cluster, cluster.memoize(listEntries), q)
     const stateOf = (entries: readonly Entry[]): boolean | 'mixed' =>
       entries.some(({ name }) => selected.has(name)) && (entries.every(({ name }) => selected.has(name)) || 'mixed')
     const hidden = units.length - matching.filter(({ name }) => selected.has(name)).length
@@ -128,12 +128,8 @@ function sortedNames({ units, details }: Cluster): readonly string[] {
   return lastSorted
 }
 
-const entriesByCluster = new WeakMap<Cluster, readonly Entry[]>()
-
 /** All units by name. A template has an entry only while it has no instance. */
 function listEntries(cluster: Cluster): readonly Entry[] {
-  const known = entriesByCluster.get(cluster)
-  if (known !== undefined) return known
   const owners = new Map(
     cluster.details.applications.flatMap(({ name, groups }) => groups.map((group) => [group.name, name] as const)),
   )
@@ -143,10 +139,10 @@ function listEntries(cluster: Cluster): readonly Entry[] {
     return status ? { name, group, isTemplate: parts?.isTemplate === true, application: owners.get(group), status } : []
   })
   const used = new Set(withoutTemplates(all).map(({ group }) => group))
-  const entries = all.filter(({ name, isTemplate }) => !(isTemplate && used.has(name)))
-  entriesByCluster.set(cluster, entries)
-  return entries
+  return all.filter(({ name, isTemplate }) => !(isTemplate && used.has(name)))
 }
+
+const groupEntries = (cluster: Cluster) => groupBy(cluster.memoize(listEntries), ({ group }) => group)
 
 function filterEntries(cluster: Cluster, entries: readonly Entry[], q: string): readonly Entry[] {
   const machineIds = ({ name }: Entry) => cluster.unitStatuses(name).flatMap(({ machineId }) => machineId ?? [])

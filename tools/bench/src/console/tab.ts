@@ -1,4 +1,5 @@
 /** A tab of the console in Chromium, and the instruments that read it. */
+import { systemClock } from '@cluster/prelude/system'
 import type { Browser, Page } from 'playwright-core'
 import { readProcessUsage } from '../process-usage.ts'
 
@@ -41,6 +42,7 @@ const probe = `
 `
 
 const timeoutMs = 60_000
+const windowStartMs = 2500
 
 export type Tab = Awaited<ReturnType<typeof openTab>>
 
@@ -59,6 +61,8 @@ export async function openTab(browser: Browser, link: string) {
     return value
   }
   await page.addInitScript(probe)
+  // A new window loads Chromium's own interface, which takes a second of CPU. A user's browser is open already.
+  await systemClock.sleep(windowStartMs)
   await page.goto(link, { waitUntil: 'commit' })
   return {
     page,

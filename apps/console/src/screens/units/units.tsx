@@ -37,10 +37,13 @@ export function UnitsScreen() {
   const selected = useMemo(() => new Set(splitNames(search.selected)), [search.selected])
   const { value, error } = useView('units', { q, sort, toggled: splitNames(search.toggled), window })
   const { value: selection, isPending: isSelectionStale } = useView('unitSelection', { q, names: [...selected] })
-  const { value: activity = [] } = useView('activity', undefined)
-  const asked = new Set(
-    activity.flatMap(({ tone, action }) => (tone === 'progress' && 'units' in action ? action.units : [])),
-  )
+  const { value: activity } = useView('activity', undefined)
+  const columns = useMemo(() => {
+    const asked = activity?.flatMap(({ tone, action }) =>
+      tone === 'progress' && 'units' in action ? action.units : [],
+    )
+    return columnsFor(new Set(asked))
+  }, [activity])
 
   const change = (update: (before: typeof search) => typeof search): void =>
     void navigate({ search: (before) => ({ ...before, ...update(before) }), replace: true, resetScroll: false })
@@ -107,7 +110,7 @@ export function UnitsScreen() {
           {!isEmpty && (
             <VirtualTable
               label="Units"
-              columns={columnsFor(asked)}
+              columns={columns}
               list={value.list}
               onWindow={setWindow}
               onOpen={(row) => (row.kind === 'group' ? fold(row) : show(row.name))}
