@@ -40,6 +40,17 @@ async function findingsOn(page: Page, routes: readonly string[]): Promise<readon
 }
 
 describe.skipIf(chromiumPath === undefined)('in Chromium (Debian package chromium)', () => {
+  it('axe finds nothing on any screen in either theme, and each is marked as the playground', async () => {
+    const page = await openPlayground({ scene: 'update' })
+    const findings: string[] = []
+    for (const route of shopRoutes) {
+      await visit(page, route)
+      expect(await page.locator('.toolbar-mark').innerText()).toBe('Playground')
+      findings.push(...(await axeFindings(page)))
+    }
+    expect(findings).toEqual([])
+  })
+
   it.each(scenes)('axe finds nothing in %s', async (_title, script, routes) => {
     expect(await findingsOn(await openPlayground(script), routes)).toEqual([])
   })

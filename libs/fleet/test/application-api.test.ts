@@ -425,6 +425,6 @@ describe('a blob', () => {
     await apply(cluster, 'shop', content(web(1, `FileSet=${fileSet}`)))
     await copyStoreKeys({ from: cluster.store, to, keyspace, prefixes: [], clock: cluster.clock })
     const blobs = createBlobStore(to, keyspace)
-    expect([(await blobs.readIndex()).size, await blobs.read(file)]).toEqual([3, Buffer.from('a file')])
+    expect([(await blobs.readIndex()).size, await blobs.read(file)]).toEqual([3, new TextEncoder().encode('a file')])
   })
 })

@@ -13,7 +13,7 @@ describe('files', () => {
     await using cluster = await start()
     const [one, two] = [await putFileSet(cluster, 'one'), await putFileSet(cluster, 'two')]
     await put(cluster, 'a.service', serviceWithFiles(one))
-    expect(cluster.machine(0).files.sets.get(one)).toEqual([{ path: 'conf', content: Buffer.from('one') }])
+    expect(cluster.machine(0).files.sets.get(one)).toEqual([{ path: 'conf', content: new TextEncoder().encode('one') }])
     await put(cluster, 'a.service', serviceWithFiles(two))
     await cluster.store.deletePrefix(keyspace.blobs)
     await put(cluster, 'a.service', serviceWithFiles(one))

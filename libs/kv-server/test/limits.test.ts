@@ -58,10 +58,8 @@ const rows: readonly (readonly [table: string, limits: Readonly<Record<string, s
 ]
 
 describe('the limits of the operating guide', () => {
-  // What is read of the store is held to its readers by fleetd's tests.
-  const tables = section
-    .split('\n\n')
-    .filter((part) => part.startsWith('|') && !part.startsWith('| What fleetd and flanneld read'))
+  // What fleetd reads from the store, and accepts for applications, is not limited by this library.
+  const tables = section.split('\n\n').filter((part) => part.startsWith('|') && !part.startsWith('| What fleetd '))
 
   it('are in as many tables as here', () => expect(tables.length).toBe(rows.length))
 

@@ -1,17 +1,9 @@
 import { gzipSync } from 'node:zlib'
 import { createTestCluster } from '@cluster/testing'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import {
-  axeFindings,
-  buildApp,
-  chromiumPath,
-  serveFiles,
-  setUpChromium,
-  shopRoutes,
-  visit,
-} from './playground-harness.ts'
+import { buildApp, chromiumPath, serveFiles, setUpChromium, visit } from './playground-harness.ts'
 
-const { openPage, openPlayground } = setUpChromium()
+const { openPage } = setUpChromium()
 
 beforeAll(async () => void (await Promise.all([buildApp('production'), buildApp('playground')])))
 
@@ -25,17 +17,6 @@ it('the console that fleetd serves holds nothing of the playground', async () =>
 })
 
 describe.skipIf(chromiumPath === undefined)('in Chromium (Debian package chromium)', () => {
-  it('axe finds nothing on any screen in either theme, and each is marked as the playground', async () => {
-    const page = await openPlayground({ scene: 'update' })
-    const findings: string[] = []
-    for (const route of shopRoutes) {
-      await visit(page, route)
-      expect(await page.locator('.toolbar-mark').innerText()).toBe('Playground')
-      findings.push(...(await axeFindings(page)))
-    }
-    expect(findings).toEqual([])
-  })
-
   it('the first screen and the editor load no more than their budgets', async () => {
     const [files, cluster] = await Promise.all([buildApp('production'), createTestCluster({ machines: 1 })])
     onTestFinished(async () => void (await cluster[Symbol.asyncDispose]()))
