@@ -124,7 +124,8 @@ export function createWorld(startMs: number, config: FleetConfig) {
     store,
     /** A scene may add machines without a fleetd to this list. */
     hosts,
-    signal: closing.signal,
+    // The declaration file cannot name the inferred type.
+    signal: closing.signal as AbortSignal,
     isStoreStopped: (): boolean => isStoreStopped,
     transportOf,
     clientOf: (user: string): FleetClient => createFleetClient('the playground', transportOf(user)),
