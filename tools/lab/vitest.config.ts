@@ -15,7 +15,7 @@ const inapplicable = [
 ]
 const failover = ['machine-loss', 'at-most-one', 'own-store', 'drain-and-brake', 'store-on-machines']
 /** These are left to `npm test -- all`. */
-const long = ['ssh', 'moving-store']
+const long = ['ssh', 'moving-store', 'bad-input', 'unit-types', 'lint']
 
 /** Scenarios that run one after the other in one cluster. Most of their time is waiting, so there are several clusters. */
 function scenarios(names: readonly string[], except: readonly string[] = []): TestUserConfig {

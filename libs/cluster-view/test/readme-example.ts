@@ -1,15 +1,16 @@
 import { openSession } from '@cluster/cluster-view'
 import { createTestCluster } from '@cluster/testing'
 
-await using cluster = await createTestCluster({ machines: 3 })
+const cluster = await createTestCluster({ machines: 3 })
 await cluster.client.putUnit('web.service', { text: '[Service]\nExecStart=/usr/bin/web\n', targetState: 'launched' })
 await cluster.settle()
 
-await using session = openSession({ fleet: cluster.client })
-await new Promise<void>((resolve) => {
-  const unsubscribe = session.subscribe('navigation', undefined, (update) => {
+const session = openSession({ fleet: cluster.client })
+await new Promise((resolve) => {
+  session.subscribe('navigation', undefined, (update) => {
     console.log('value' in update ? `machines: ${update.value.machines}, units: ${update.value.units}` : update.error)
-    unsubscribe()
-    resolve()
+    resolve(update)
   })
 })
+await session[Symbol.asyncDispose]()
+await cluster[Symbol.asyncDispose]()
