@@ -18,7 +18,7 @@ import type { Planner, Policy, RescheduleBrakePolicy } from '@cluster/scheduler'
 import { createSharedPlanner } from './shared-planner.ts'
 import { toUnitStatus, type UnitStatus, worstHealth } from './status.ts'
 
-/** What is known of a cluster besides its units, their states and its machines. Applications have their members. */
+/** The facts about a cluster besides its units, their states and its machines. Applications have their members. */
 export type ClusterDetails = Omit<ClusterFacts, 'nowMs' | 'machines' | 'knownMachines' | 'units' | 'states'> & {
   readonly name: string
   /** The ID of the machine whose fleetd answers. */

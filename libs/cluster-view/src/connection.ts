@@ -12,7 +12,7 @@ export type Connection =
        * `unsupported`: this fleetd cannot feed a replica.
        */
       readonly kind: 'store-away' | 'disconnected' | 'refused' | 'unsupported'
-      /** What is wrong, and the remedy, one line each. */
+      /** The problem and its remedy, one line each. */
       readonly lines: readonly string[]
       /** When the replica was last known to be current, by the session's clock. Absent if it never was. */
       readonly lastLiveAtMs: number | undefined

@@ -1,4 +1,4 @@
-/** Who may do what, by the rules with which fleetd decides. */
+/** The users and their permissions, by the rules with which fleetd decides. */
 import { type FleetAccess, fleetAccessRules } from '@cluster/auth'
 import type { FleetAccessRules } from '@cluster/fleet-api/browser'
 import { areRolesEnforced, rolesOffText } from '@cluster/fleet-ops'

@@ -1,4 +1,4 @@
-/** Who the user is, and how far the actions of this session have come. */
+/** The user's identity, and the progress of this session's actions. */
 import type { Identity } from '../actions.ts'
 import type { ActionStatus } from '../activity.ts'
 import { polledView, type View } from '../view.ts'

@@ -37,7 +37,7 @@ type EditorQuery = {
   readonly draft?: Draft | undefined
 }
 
-/** What is edited: a unit, or the file from which an application makes it. */
+/** The editor's subject: a unit, or the file from which an application makes it. */
 type Subject = {
   readonly unit: string
   readonly path: string

@@ -22,7 +22,7 @@ export type EventRow = {
   readonly lastLine: string | undefined
   /** The application of the unit; empty if there is none. */
   readonly application: string
-  /** Who asked for it. */
+  /** The user who made the request. */
   readonly user: string | undefined
   readonly atMs: number
   /** Whether the time of day is enough to date it, by the server's clock. */

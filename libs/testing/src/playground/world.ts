@@ -111,7 +111,7 @@ export function createWorld(startMs: number, config: FleetConfig) {
     while (!closing.signal.aborted) {
       for (const { processes, machine } of daemons) {
         processes.tick()
-        // Nobody reads fleetd's log here, and a playground may run for days.
+        // The playground does not show fleetd's log, and may run for days.
         machine.log.length = 0
       }
       await clock.sleep(1000, closing.signal)
