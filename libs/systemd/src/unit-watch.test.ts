@@ -130,3 +130,22 @@ it('JobRemoved may arrive before the reply that names the job', async () => {
   await watch.settled()
   expect(watch.runtimeOf(name)?.job).toEqual({ kind: 'stop', result: 'running' })
 })
+
+it('a failed run is reported with the automatic restart that follows it, also if it was never published', async () => {
+  const bus = createBus()
+  const { watch, tell } = watchOn(bus)
+  await watch.add([name])
+  const failAndStart = async (run: number, restarts: number) => {
+    tell(serviceInterface, { Result: 'exit-code', ExecMainCode: 1, ExecMainStatus: 125 })
+    tell(unitInterface, { ActiveState: 'activating', SubState: 'auto-restart' })
+    tell(serviceInterface, { Result: 'success', ExecMainCode: 0, ExecMainStatus: 0, NRestarts: restarts })
+    tell(unitInterface, { ...running, InvocationID: Buffer.alloc(16, run) })
+    await watch.settled()
+    return watch.runtimeOf(name)?.previousRun
+  }
+  tell(unitInterface, running)
+  const exit = { kind: 'exited', status: 125 }
+  expect(await failAndStart(2, 1)).toEqual({ invocationId: '01'.repeat(16), result: 'exit-code', exit })
+  // A start job resets the count of restarts.
+  expect(await failAndStart(3, 0)).toBeUndefined()
+})

@@ -5,6 +5,7 @@ import { unitInterface, variantValue } from './systemd-bus.ts'
 import {
   normalizeProperty,
   type Properties,
+  propertyAsNumber,
   propertyAsString,
   servicePropertyNames,
   timerFromProperties,
@@ -39,6 +40,8 @@ export type WatchedUnit = {
     /** The host unit file that this invocation was started from, if it was not started from ours. */
     readonly from?: string | undefined
     failedCommand?: UnitExit | undefined
+    /** The invocation before this one, if it failed. */
+    readonly previous?: UnitRuntimeState['previousRun']
   }
   unmet: { condition?: string | undefined; asOf: string }
   job?: Job | undefined
@@ -89,10 +92,16 @@ export function applyPropertiesChanged(unit: WatchedUnit, [about, changes]: read
 }
 
 export function applyProperties(unit: WatchedUnit, changed: Properties): void {
+  const invocationId = propertyAsString(changed['InvocationID'])
+  if (invocationId !== undefined && invocationId !== unit.run.invocationId) {
+    unit.run = { invocationId, from: unit.takenBy, previous: failedRunOf(unit) }
+  }
   Object.assign(unit.properties, changed)
-  const invocationId = propertyAsString(unit.properties['InvocationID'])
-  if (invocationId === undefined || invocationId === unit.run.invocationId) return
-  unit.run = { invocationId, from: unit.takenBy }
+}
+
+function failedRunOf({ name, properties, run }: WatchedUnit): UnitRuntimeState['previousRun'] {
+  const { result = 'success', exit } = unitRuntimeFromProperties(name, properties, run.failedCommand)
+  return result === 'success' ? undefined : { invocationId: run.invocationId, result, exit }
 }
 
 /** If systemd runs, or has loaded, a host unit of the same name instead of ours: the path of that unit's file. */
@@ -104,6 +113,7 @@ export function watchedUnitState(unit: WatchedUnit): WatchedUnitState {
   const owner = takenBy ?? run.from
   const isHostUnit = conflictingHostUnitFile(unit) !== undefined
   const problem = owner !== undefined ? unitNameTakenError(name, owner).message : (loadError ?? job?.why)
+  const wasRestarted = propertyAsNumber(unit.properties['NRestarts']) > 0 && !isHostUnit
   return {
     ...(isHostUnit ? inactiveUnitState : unitRuntimeFromProperties(name, unit.properties, run.failedCommand)),
     ...(name.endsWith('.timer') && !isHostUnit && { timer: timerFromProperties(unit.properties) }),
@@ -112,6 +122,7 @@ export function watchedUnitState(unit: WatchedUnit): WatchedUnitState {
     ...(problem !== undefined && { problem }),
     ...(owner !== undefined && { takenBy: owner }),
     ...(run.invocationId !== undefined && !isHostUnit && { invocationId: run.invocationId }),
+    ...(run.previous !== undefined && wasRestarted && { previousRun: run.previous }),
     ...(job !== undefined && { job: { kind: job.kind, result: job.result } }),
     ...(unmet.condition !== undefined && { unmetCondition: unmet.condition }),
   }

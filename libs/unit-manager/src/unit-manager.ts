@@ -64,6 +64,11 @@ export type UnitRuntimeState = {
   readonly healthCheck?: (HealthCheck & { readonly readyTimeoutMs: number }) | undefined
   /** systemd's NRestarts: how often `Restart=` has started a service since its last start job. Absent for 0. */
   readonly restarts?: number | undefined
+  /**
+   * The failed run after which `Restart=` began the current one. systemd forgets it at that moment, by default 100 ms
+   * after the failure, so a caller that samples the state may never have seen it.
+   */
+  readonly previousRun?: Pick<UnitRuntimeState, 'invocationId' | 'result' | 'exit'> | undefined
   /** Absent if no job was requested through this manager and none was pending when it was opened. */
   readonly job?: UnitJob | undefined
   /**

@@ -22,3 +22,9 @@ it('it is forgotten when the unit has stayed up, or is started by a new job', ()
   expect(lastFailedRuns(active, seen({ result: 'success' }), 60_000).size).toBe(0)
   expect(lastFailedRuns(failed, seen({ job: { kind: 'restart', result: 'running' } }), 100).size).toBe(0)
 })
+
+it('a failed run that the agent never saw is taken from the run that follows it', () => {
+  const previousRun = { invocationId: 'first', result: 'exit-code' }
+  const runs = lastFailedRuns(new Map(), seen({ result: 'success', invocationId: 'second', previousRun }), 0)
+  expect(runs.get('web')?.runtime).toMatchObject({ ...previousRun, subState: 'auto-restart' })
+})

@@ -10,6 +10,10 @@ export type FailedRun = { readonly runtime: UnitRuntimeState; readonly activeSin
 /** A `Type=simple` service is active in each failing run, and the agent may miss the 100 ms between two runs. */
 const stableMs = 10_000
 
+const awaitingRestart = (runtime: UnitRuntimeState): FailedRun => ({
+  runtime: { ...runtime, activeState: 'activating', subState: 'auto-restart' },
+})
+
 /** The last failed run of each restarting unit, after one more observation. Pure. */
 export function lastFailedRuns(
   before: ReadonlyMap<string, FailedRun>,
@@ -18,14 +22,15 @@ export function lastFailedRuns(
 ): ReadonlyMap<string, FailedRun> {
   const runs = new Map<string, FailedRun>()
   for (const [unit, runtime] of runtimes) {
-    const { activeState, result = 'success', job, hash } = runtime
+    const { activeState, result = 'success', job, hash, previousRun } = runtime
     const isActive = activeState === 'active'
     if (!isActive && !activeState.endsWith('activating')) continue
     if (!isActive && result !== 'success') {
-      runs.set(unit, { runtime: { ...runtime, activeState: 'activating', subState: 'auto-restart' } })
+      runs.set(unit, awaitingRestart(runtime))
       continue
     }
-    const earlier = before.get(unit)
+    const missed = isActive || previousRun === undefined ? undefined : awaitingRestart({ ...runtime, ...previousRun })
+    const earlier = before.get(unit) ?? missed
     // A new systemd job or a changed unit file is a new attempt, so the earlier failure is dropped.
     if (earlier === undefined || earlier.runtime.hash !== hash || job?.result === 'running') continue
     const { activeSinceMs = nowMs } = earlier
