@@ -13,9 +13,9 @@ const inapplicable = [
   ...(store.startsWith('etcd') ? ['own-store'] : []),
   ...(store === 'machines' ? ['own-store', 'control-plane', 'moving-store'] : ['store-on-machines']),
 ]
-const failover = ['machine-loss', 'at-most-one', 'own-store', 'drain-and-brake', 'store-on-machines']
+const failover = ['machine-loss', 'at-most-one', 'drain-and-brake', 'store-on-machines']
 /** These are left to `npm test -- all`. */
-const long = ['ssh', 'moving-store', 'bad-input', 'unit-types', 'lint']
+const long = ['ssh', 'moving-store', 'bad-input', 'unit-types', 'lint', 'unit-lifecycle', 'own-store']
 
 /** Scenarios that run one after the other in one cluster. Most of their time is waiting, so there are several clusters. */
 function scenarios(names: readonly string[], except: readonly string[] = []): TestUserConfig {
