@@ -118,7 +118,7 @@ it('suggests machines and units on a terminal', async () => {
   const world = await readOnlyRunningWorld()
   const told = async (name: string) => (await fleetctlIn(world, ['ssh', name, 'x'], { isTerminal: true })).stderr
   expect(await told('m2.exmaple.org')).toContain('did you mean m2.example.org')
-  expect(await told('db2')).toContain('up are m1, m2')
+  expect(await told('db2')).toContain('these are up: m1, m2')
 })
 
 it.each(["x'$(reboot)'", 'root@10.77.0.11'])('does not give ssh the published address %s', async (ip) => {

@@ -66,7 +66,10 @@ describe('store status', () => {
   it('says how to get from one machine to three', async () => {
     world.api.overrides.store = async () => ({ mayFail: 0, members: [member(1)] })
     const { exit, stdout } = await store()
-    expect([exit, stdout]).toEqual([0, expect.stringContaining('With 2 more, any one may: fleetctl store add MACHINE')])
+    expect([exit, stdout]).toEqual([
+      0,
+      expect.stringContaining('With 2 more, any one machine may fail: fleetctl store add MACHINE'),
+    ])
   })
 })
 
@@ -137,7 +140,7 @@ describe('store remove', () => {
         'https://10.77.0.13:2380 keeps the store no longer.\n' +
           'Its fleetd ends now. To run units there, replace store_dir, store_listen and peers by etcd_servers.\n' +
           'No machine may fail without harm to the store.\n' +
-          'With 1 more, any one may: fleetctl store add MACHINE\n',
+          'With 1 more, any one machine may fail: fleetctl store add MACHINE\n',
       ])
       expect(changes()).toEqual(['REMOVE 33'])
     },

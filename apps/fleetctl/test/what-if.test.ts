@@ -154,7 +154,7 @@ describe('what-if', () => {
   })
 
   it.each([
-    [['lose', 'nosuch'], 'there is no machine nosuch; up are m1'],
+    [['lose', 'nosuch'], 'there is no machine nosuch; these are up: m1'],
     [['lose', '--by', 'az=us-west-1c'], 'There is us-west-1a, us-west-1b.'],
     [['los', '1a'], 'Example: fleetctl what-if lose --any 2'],
     [['remove', 'd'], 'Unit d.service is not in the cluster. Did you mean'],

@@ -92,7 +92,7 @@ describe('why of a unit that is placed', () => {
   it('refuses an unknown machine, and lists the known ones', async () => {
     const world = await worldWith({ 'a.service': service() }, 'a.service')
     const { exit, stderr } = await fleetctlIn(world, ['why', 'a', '--machine', '4d'])
-    expect([exit, stderr]).toEqual([1, 'Nothing shown: there is no machine 4d; up are m1, m2, m3\n'])
+    expect([exit, stderr]).toEqual([1, 'Nothing shown: there is no machine 4d; these are up: m1, m2, m3\n'])
   })
 })
 

@@ -44,7 +44,7 @@ export function findMachine(text: string, machines: MachinesById): Result<Machin
   if (words.length > 0) return err(`there is no machine ${text}; did you mean ${words.join(', ')}?`)
   const up = all.filter(isMachineUp).map(({ id }) => machineLabel(id, machines))
   if (up.length === 0) return err(`there is no machine ${text}, and no other is up`)
-  return err(`there is no machine ${text}; up are ${joinTruncated(up, namedMax)}`)
+  return err(`there is no machine ${text}; these are up: ${joinTruncated(up.sort(), namedMax)}`)
 }
 
 /** Like {@link findMachine}, but a machine that is down is an error that says so. */

@@ -31,7 +31,7 @@ export function describeFaultTolerance({ isExternal, mayFail, members }: FleetSt
   })
   const may = mayFail === 0 ? 'No machine' : mayFail === 1 ? 'Any one machine' : `Any ${mayFail} machines`
   if (mayFail === 0 && voters < 3 && lines.length === 0) {
-    lines.push(`With ${3 - voters} more, any one may${isExternal ? '.' : ': fleetctl store add MACHINE'}`)
+    lines.push(`With ${3 - voters} more, any one machine may fail${isExternal ? '.' : ': fleetctl store add MACHINE'}`)
   }
   return [`${may} may fail without harm to the store.`, ...lines]
 }
