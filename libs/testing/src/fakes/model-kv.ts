@@ -29,6 +29,8 @@ export type ModelKvOptions = {
   readonly historyMax?: number
   /** How long a request on a slow or frozen store waits before it ends with `kv/timeout`. Default 1000. */
   readonly requestTimeoutMs?: number
+  /** The hint of that error. Default: one for the author of a test. */
+  readonly timeoutHint?: string
 }
 
 /** One connection to a model store. Faults of a connection are its own; the store's are shared by all connections. */
@@ -73,6 +75,7 @@ type WithoutRevision<T> = T extends KvEvent ? Omit<T, 'revision'> : never
 class Store {
   readonly clock: Clock
   readonly requestTimeoutMs: number
+  readonly timeoutHint: string
   readonly watchers = new Set<Watcher>()
   frozen = false
   revision = toRevision(0)
@@ -88,10 +91,16 @@ class Store {
   #nextExpiryMs = Number.POSITIVE_INFINITY
   #alarm: { readonly deadlineMs: number; readonly abort: AbortController } | undefined
 
-  constructor({ clock = systemClock, historyMax = 1000, requestTimeoutMs = 1000 }: ModelKvOptions) {
+  constructor({
+    clock = systemClock,
+    historyMax = 1000,
+    requestTimeoutMs = 1000,
+    timeoutHint = 'a test asked for this: setSlow(0) or thaw()',
+  }: ModelKvOptions) {
     this.clock = clock
     this.#historyMax = historyMax
     this.requestTimeoutMs = requestTimeoutMs
+    this.timeoutHint = timeoutHint
   }
 
   range(prefix: Key): KvSnapshot {
@@ -358,7 +367,7 @@ class Connection implements ModelKv {
       throwIfAborted(signal)
       if (isTooSlow) {
         if (effect === 'write') act()
-        throw timedOut(timeoutMs)
+        throw timedOut(this.#store)
       }
     }
     return act()
@@ -368,7 +377,7 @@ class Connection implements ModelKv {
   async #waitFrozen(signal: AbortSignal | undefined): Promise<never> {
     await this.#store.clock.sleep(this.#store.requestTimeoutMs, signal)
     throwIfAborted(signal)
-    throw timedOut(this.#store.requestTimeoutMs)
+    throw timedOut(this.#store)
   }
 }
 
@@ -392,10 +401,8 @@ function tell(watcher: Watcher, event: KvEvent): void {
 const unavailable = (): KvError =>
   new KvError('kv/unavailable', 'the model store is cut off', { hint: 'a test asked for this: setUnavailable(false)' })
 
-const timedOut = (timeoutMs: number): KvError =>
-  new KvError('kv/timeout', `the model store did not answer within ${timeoutMs} ms`, {
-    hint: 'a test asked for this: setSlow(0) or thaw()',
-  })
+const timedOut = ({ requestTimeoutMs, timeoutHint: hint }: Store): KvError =>
+  new KvError('kv/timeout', `the model store did not answer within ${requestTimeoutMs} ms`, { hint })
 
 function throwIfAborted(signal: AbortSignal | undefined): void {
   if (signal?.aborted === true) throw new KvError('kv/aborted', 'the caller gave up the request')

@@ -19,6 +19,7 @@ export const scenes: Readonly<Record<SceneName, Scene>> = {
   update: {
     title: 'Rolling update',
     description: 'The shop, while its storefront gets a new version',
+    config: { clusterName: 'shop' },
     build: buildShop,
     controls: [
       { kind: 'roll-out', isBad: false },
@@ -29,7 +30,7 @@ export const scenes: Readonly<Record<SceneName, Scene>> = {
     title: 'Lost zone',
     description: 'Three machines lose power, and the brake holds',
     // By default a third of the units may move, which is just what one of three zones has.
-    config: { brake: { movedShareMax: 0.1, windowMs: 60_000, freeLosses: 1 } },
+    config: { clusterName: 'shop', brake: { movedShareMax: 0.1, windowMs: 60_000, freeLosses: 1 } },
     build: buildShop,
     controls: [
       { kind: 'power-off', machines: ['fra-c1', 'fra-c2', 'fra-c3'] },

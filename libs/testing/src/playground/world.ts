@@ -50,7 +50,7 @@ const certificateLifeMs = 21.5 * 86_400_000
 /** A store without machines, at the virtual time `startMs`. */
 export function createWorld(startMs: number, config: FleetConfig) {
   const clock = createManualClock(startMs)
-  const store = createModelKv({ clock })
+  const store = createModelKv({ clock, timeoutHint: 'start the store, or bring its members back' })
   const hosts: Host[] = []
   const daemons: Daemon[] = []
   const machineIds = new Map<string, string>()
