@@ -44,3 +44,7 @@ export function progressOf(members: readonly ApplicationMember[], application: A
   const isComplete = counts.done === members.length
   return { ...counts, isUnderWay: !isComplete && ['rolling', 'paused', 'rolling-back'].includes(application.state) }
 }
+
+/** How a revision came about: `applied by ann`, `rollback to 7 by ann`. */
+export const describeCause = ({ cause, user }: { readonly cause: string; readonly user: string }): string =>
+  `${cause === 'apply' ? 'applied' : cause} by ${user}`

@@ -1,11 +1,12 @@
 /** One connection to fleetd, with a replica of the cluster and any number of subscriptions to views. */
 import type { FleetClient } from '@cluster/fleet-api/browser'
-import { type Clock, createTrigger, describeError, escapeControlCharacters, type Trigger } from '@cluster/prelude'
+import { type Clock, createTrigger, escapeControlCharacters, type Trigger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import type { Action, ActionResult } from './actions.ts'
 import { createActivity } from './activity.ts'
 import { type Cluster, createClusterReader, tickMs } from './cluster.ts'
 import { createFollower } from './follow.ts'
+import { describeReadError } from './read-error.ts'
 import type { View } from './view.ts'
 import { type QueryOf, type ValueOf, type ViewName, views } from './views.ts'
 
@@ -92,7 +93,7 @@ export function openSession({ fleet, clock = systemClock }: SessionOptions): Ses
           emit({ value })
         return
       } catch (error) {
-        emit({ error: describeError(error) })
+        emit({ error: describeReadError(error, cluster()) })
         await clock.sleep(retryMs, signal)
       }
     }

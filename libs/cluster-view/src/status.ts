@@ -7,6 +7,9 @@ export type Tone = 'failed' | 'waiting' | 'progress' | 'ok' | 'idle'
 /** A state as a user interface shows it. */
 export type Status = { readonly tone: Tone; readonly word: string }
 
+/** How many rows of a list are in a state, and the term of the list's filter that shows them. */
+export type StateCount = Status & { readonly count: number; readonly term: string }
+
 /** The state of a unit on the machine where it is worst. */
 export type UnitStatus = Status & UnitHealth
 

@@ -11,3 +11,9 @@ export const countOf = (count: number, noun: string): string => `${formatCount(c
 
 /** The text with a capital first letter. */
 export const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)
+
+/** A line of an error message as a sentence. The name of a program keeps its case, and a command gets no full stop. */
+export function toSentence(line: string): string {
+  const text = /^(?!(?:fleetd|fleetctl|kvd|etcd|systemd)\b)[a-z]+ /.test(line) ? capitalize(line) : line
+  return /[.?!]$|(?:^|: )(?:fleetctl|journalctl) /.test(text) ? text : `${text}.`
+}

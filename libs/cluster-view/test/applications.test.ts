@@ -40,7 +40,6 @@ describe('applications', () => {
     await apply(test, web('bad'))
     expect(await read(5000)).toMatchObject({
       status: { word: 'Updating' },
-      fallback: 1,
       groups: [
         { progress: { pending: 2 }, members: [{ revision: 1 }, { revision: 1 }, { role: 'spare', revision: 2 }] },
       ],
@@ -49,13 +48,15 @@ describe('applications', () => {
       headline: 'shop is back at revision 1',
       failures: [{ title: expect.stringContaining('Revision 2 failed: web@3'), text: expect.stringContaining('500') }],
     })
+    expect((await test.read('history', { application: 'shop' })).rollback?.title).toBe('Stay with revision 1')
     const window = { start: 0, end: 10, isHeld: false }
     expect(await test.read('applications', { window })).toMatchObject({ headline: 'shop needs you' })
 
     await apply(test, web('v3', 'Canary=1'))
     expect(await read(20_000)).toMatchObject({ status: { word: 'Paused' }, mayPromote: true, failures: [] })
-    const { revisions, previous, changes } = await test.read('history', { application: 'shop', revision: 2 })
-    expect([revisions.map(({ status }) => status.word), previous]).toEqual([['Under way', 'Rolled back', 'Done'], 1])
+    const { revisions, rollback, changes } = await test.read('history', { application: 'shop', revision: 2 })
+    expect(revisions.map(({ status }) => status.word)).toEqual(['Under way', 'Rolled back', 'Done'])
+    expect(rollback).toMatchObject({ title: 'Roll back to revision 1', action: { to: 1 } })
     expect(changes?.files[0]?.diff.lines.filter(({ kind }) => kind !== 'same')).toEqual([
       { kind: 'removed', text: 'ExecStart=/bin/web v1', before: 3 },
       { kind: 'added', text: 'ExecStart=/bin/web bad', after: 3 },

@@ -62,7 +62,7 @@ export type ApplyOptions = {
 }
 
 /** The history keeps this many revisions, and the good one. */
-const historyLength = 20
+export const historyLength = 20
 
 /** The number of the newest revision; 0 if there is none. */
 export const newestNumber = (application: Application | undefined): number => application?.revisions.at(-1)?.number ?? 0

@@ -35,6 +35,7 @@ export { isResolvedByApply } from './build/lint-units.ts'
 export {
   type ApplyOptions,
   commitProposal,
+  historyLength,
   newestNumber,
   type Proposal,
   promoteApplication,

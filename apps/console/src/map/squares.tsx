@@ -16,7 +16,7 @@ const marks: Readonly<Record<MapMark, readonly [path: string, colour: string]>> 
   progress: [disc, '--solid'],
   lost: [`${disc}${hole}`, '--map-failed'],
   cordoned: [`${square}M1.5 1.5v9h9v-9z`, '--faint'],
-  gains: [`${square}M5.2 2.5h1.6v2.7h2.7v1.6H6.8v2.7H5.2V6.8H2.5V5.2h2.7z`, '--solid'],
+  gains: [`${square}M5.2 2.5h1.6v2.7h2.7v1.6H6.8v2.7H5.2V6.8H2.5V5.2h2.7z`, '--map-gains'],
 }
 
 const gap = 3

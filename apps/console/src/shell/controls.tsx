@@ -68,6 +68,7 @@ export const ThemeChoice = () => (
         </option>
       ))}
     </select>
+    <Icon name="down" />
   </div>
 )
 

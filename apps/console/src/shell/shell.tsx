@@ -1,6 +1,6 @@
 /** The frame around every screen: navigation, and whether the data is live. */
 import './shell.css'
-import { type Connection, formatAge, formatCount } from '@cluster/cluster-view'
+import { type Connection, connectionWords, describeConnectionProblem, formatCount } from '@cluster/cluster-view'
 import { Link, Outlet } from '@tanstack/react-router'
 import { createContext, type ReactNode, use, useEffect, useState } from 'react'
 import { ActionsProvider, SignedInUser } from '../actions/actions.tsx'
@@ -10,16 +10,6 @@ import { FindButton, SkipLink, ThemeChoice } from './controls.tsx'
 import { ReloadOffer } from './reload-offer.tsx'
 
 export const ToolbarContext = createContext<ReactNode>(undefined)
-
-const connectionWords: Readonly<Record<Connection['kind'], string>> = {
-  loading: 'Connecting',
-  live: 'Live',
-  paused: 'Catching up',
-  unsupported: 'Unsupported fleetd',
-  'store-away': 'The store is away',
-  disconnected: 'No connection',
-  refused: 'Not signed in',
-}
 
 export function Shell() {
   const { value: connection = { kind: 'loading' } } = useView('connection', undefined)
@@ -96,21 +86,18 @@ export function Shell() {
 }
 
 function ConnectionBanner({ connection }: { readonly connection: Extract<Connection, { lines: unknown }> }) {
-  const { kind, lines, lastLiveAtMs } = connection
   const [nowMs, setNowMs] = useState(Date.now)
   useEffect(() => {
     const timer = setInterval(() => setNowMs(Date.now()), 1000)
     return () => clearInterval(timer)
   }, [])
+  const { title, staleness, detail } = describeConnectionProblem(connection, nowMs)
   return (
     <div className="banner">
       <Icon name="waiting" />
       <div>
-        <b role="alert">{connectionWords[kind]}.</b>{' '}
-        {lastLiveAtMs !== undefined && `This picture is ${formatAge(nowMs - lastLiveAtMs)} old, and actions are off.`}
-        {lines.map((line) => (
-          <p key={line}>{line}</p>
-        ))}
+        <b role="alert">{title}</b> {staleness}
+        {detail && <p>{detail}</p>}
       </div>
     </div>
   )

@@ -21,15 +21,19 @@ export const EventList = ({ rows }: { readonly rows: readonly EventRow[] }) =>
             {/* The last word is often a host name, which must not break at its hyphen. */}
             {row.text.slice(0, row.text.lastIndexOf(' ') + 1)}
             <span>{row.text.slice(row.text.lastIndexOf(' ') + 1)}</span>
-            {row.detail && <small>{row.detail}</small>}
-            {row.lastLine && <code>{row.lastLine}</code>}
-            {row.repeats && (
-              <small>{`${row.repeats.count} times, until ${timeOfDay.format(row.repeats.lastAtMs)}`}</small>
-            )}
           </span>
           <time dateTime={new Date(row.atMs).toISOString()} title={new Date(row.atMs).toLocaleString()}>
             {(row.isRecent ? timeOfDay : day).format(row.atMs)}
           </time>
+          {row.brief && <small title={row.detail}>{row.brief}</small>}
+          {row.lastLine && (
+            <code className="truncate" title={row.lastLine}>
+              {row.lastLine}
+            </code>
+          )}
+          {row.repeats && (
+            <small>{`${row.repeats.count} times, until ${timeOfDay.format(row.repeats.lastAtMs)}`}</small>
+          )}
         </li>
       ))}
     </ol>

@@ -1,4 +1,5 @@
 import './filter-field.css'
+import { formatCount, type StateCount } from '@cluster/cluster-view'
 import { useEffect, useRef, useState } from 'react'
 import { Icon } from './icon.tsx'
 import { useKey } from './use-key.ts'
@@ -59,3 +60,24 @@ export function FilterField({ label, placeholder, value = '', onChange }: Filter
     </label>
   )
 }
+
+type StateFiltersProps = Pick<FilterFieldProps, 'value' | 'onChange'> & { readonly states: readonly StateCount[] }
+
+/** How many rows are in each state. A click sets the filter to that state, and a second one clears it. */
+export const StateFilters = ({ states, value, onChange }: StateFiltersProps) => (
+  <div className="chips end">
+    {states.map(({ tone, word, count, term }) => (
+      <button
+        key={term}
+        type="button"
+        className="chip list-state"
+        data-tone={tone}
+        aria-pressed={value === term}
+        onClick={() => onChange(value === term ? undefined : term)}
+      >
+        <Icon name={tone} />
+        {word} <b>{formatCount(count)}</b>
+      </button>
+    ))}
+  </div>
+)

@@ -1,5 +1,6 @@
 /** The layout that all screens share. */
 import { type CSSProperties, type ReactNode, useEffect } from 'react'
+import { useView } from '../data/hooks.ts'
 import { Command } from './command.tsx'
 import { Icon } from './icon.tsx'
 import { ErrorLines } from './status.tsx'
@@ -13,25 +14,26 @@ type PageProps = {
   /** The `fleetctl` command that shows the same. */
   readonly command: string | undefined
   readonly aside?: ReactNode
-  /** In pixels; default 300. */
-  readonly asideWidth?: number
+  /** In pixels. A screen that gives it keeps this room free while it loads. */
+  readonly asideWidth?: number | undefined
   /** The error of the screen's main view. */
   readonly error?: readonly string[] | undefined
   /** While there are no children and no error, the page shows that it is loading. */
   readonly children?: ReactNode
 }
 
-export function Page({ title, parent, actions, command, aside, asideWidth = 300, error, children }: PageProps) {
+export function Page({ title, parent, actions, command, aside, asideWidth, error, children }: PageProps) {
   useEffect(() => {
     document.title = `${title} · Console`
   }, [title])
+  const hasAside = Boolean(aside) || (!children && asideWidth !== undefined)
   const commandLine = command !== undefined && (
     <div className="page-command">
       <Command text={command} />
     </div>
   )
   return (
-    <div className="page" style={{ '--aside': `${asideWidth}px` } as CSSProperties}>
+    <div className="page" style={{ '--aside': asideWidth && `${asideWidth}px` } as CSSProperties}>
       <div className="page-bar">
         {parent}
         {parent && <Icon name="right" />}
@@ -39,15 +41,16 @@ export function Page({ title, parent, actions, command, aside, asideWidth = 300,
         <div className="row end">{actions}</div>
       </div>
       <div className="page-main">
+        {error && !children && <Headline>This screen cannot be shown</Headline>}
         {error && (
           <div className="headline">
             <ErrorLines lines={error} />
           </div>
         )}
         {children || error ? children : <Skeleton />}
-        {!aside && commandLine}
+        {!hasAside && commandLine}
       </div>
-      {aside && (
+      {hasAside && (
         <section className="page-aside" aria-label="Details">
           {aside}
           {commandLine}
@@ -62,8 +65,8 @@ type HeadlineProps = { readonly children: ReactNode; readonly tag?: ReactNode; r
 /** The sentence that answers a screen's question. It is the only live region, so that a screen reader is not flooded. */
 export const Headline = ({ children, tag, detail }: HeadlineProps) => (
   <div className="headline">
-    <div className="row" aria-live="polite">
-      <h1>{children}</h1>
+    <div>
+      <h1 aria-live="polite">{children}</h1>
       {tag}
     </div>
     {detail && <p>{detail}</p>}
@@ -81,22 +84,29 @@ export const SectionHead = ({ title, detail, children }: SectionHeadProps) => (
   </div>
 )
 
-type EmptyProps = { readonly title: string; readonly command?: string | undefined; readonly children?: ReactNode }
+type EmptyProps = { readonly title: string; readonly text?: ReactNode; readonly command?: string | undefined }
 
 /** What a list shows when it has nothing: the reason, and the command that adds the first entry. */
-export const Empty = ({ title, command, children }: EmptyProps) => (
+export const Empty = ({ title, text, command }: EmptyProps) => (
   <div className="empty">
     <b>{title}</b>
-    {children && <p>{children}</p>}
+    {text && <p>{text}</p>}
     {command !== undefined && <Command text={command} />}
   </div>
 )
 
-export const Skeleton = () => (
-  <div className="skeleton" role="progressbar" aria-label="Loading">
-    <i />
-    <i />
-    <i />
-    <i />
-  </div>
-)
+/** Stands in for data that has not arrived. While the connection has a problem, it does not pretend to be loading. */
+export function Skeleton() {
+  const { value: connection } = useView('connection', undefined)
+  if (connection !== undefined && 'lines' in connection)
+    return <Empty title="Nothing to show yet" text="It appears here as soon as fleetd answers." />
+  return (
+    <div className="skeleton" role="progressbar" aria-label="Loading">
+      <i />
+      <i />
+      <i />
+      <i />
+      <i />
+    </div>
+  )
+}

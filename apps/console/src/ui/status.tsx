@@ -5,10 +5,10 @@ import { Icon } from './icon.tsx'
 
 export const ToneIcon = ({ tone }: { readonly tone: Tone }) => <Icon name={tone} tone={tone} />
 
-export const StatusTag = ({ tone, word }: Status) => (
+export const StatusTag = ({ tone, word, age }: Status & { readonly age?: string | undefined }) => (
   <span className="tag" data-tone={tone}>
     <Icon name={tone} />
-    {word}
+    {age ? `${word}, ${age}` : word}
   </span>
 )
 

@@ -5,9 +5,9 @@ import { parseFleetName } from '@cluster/unit-file'
 import { type Cluster, compareNames } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import { listView } from '../list-view.ts'
-import { phases, progressOf, stageOf, stages } from '../rollout-progress.ts'
+import { describeCause, phases, progressOf, stageOf, stages } from '../rollout-progress.ts'
 import type { Status } from '../status.ts'
-import { formatCount, shortUnitName } from '../text.ts'
+import { capitalize, formatCount, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'
 
 export const applicationsView = listView((cluster, _query: object) => {
@@ -52,7 +52,7 @@ export const applicationView = computedView((cluster, { name }: { readonly name:
 })
 
 function describe(application: ApplicationStatus, cluster: Cluster) {
-  const { name, state, newest, good, rollbackFailure, groups } = application
+  const { name, state, newest, rollbackFailure, groups } = application
   const summary = summarize(application, cluster)
   const isQuiet = ({ size, ready, steps, waitsFor }: Group): boolean => ready === size && steps === 0 && !waitsFor
   const shown = takeFirst(groups, groupsMax, (group) => Number(isQuiet(group)))
@@ -64,22 +64,18 @@ function describe(application: ApplicationStatus, cluster: Cluster) {
   return {
     ...summary,
     headline: `${name} ${predicateOf(application)}`,
-    detail: `${summary.text}. Revision ${newest.number}: ${newest.cause} by ${newest.user}, ${summary.age} ago.`,
+    detail: `${summary.text}. Revision ${newest.number}: ${describeCause(newest)}, ${summary.age} ago.`,
     failures: failures.flatMap(([title, failure]) =>
       failure === undefined
         ? []
         : {
-            title: `${title}: ${failure.unit}${failure.machine === undefined ? '' : ` on ${cluster.label(failure.machine)}`}`,
-            text: cluster.withLabels(failure.text),
+            title: `${title}: ${shortUnitName(failure.unit)}${failure.machine === undefined ? '' : ` on ${cluster.label(failure.machine)}`}`,
+            text: cluster.withLabels(failure.text.replace(/^not /, capitalize)),
             log: failure.log ?? [],
           },
     ),
     advice: adviceOf(application),
     mayPromote: state === 'paused',
-    /** The revision to return to while the newest one is not done. */
-    fallback: state === 'done' || state === 'destroying' || state === 'rolling-back' ? undefined : good,
-    isSettled: state === 'done',
-    isRolledBack: state === 'rolled-back',
     groups: shown.map((group) => describeGroup(group, application, perGroup, cluster)),
     omittedGroups: groups.length - shown.length,
   }
@@ -98,13 +94,15 @@ function describeGroup(group: Group, application: ApplicationStatus, rowsMax: nu
   const shown = takeFirst(ordered, rowsMax, ({ member }) => stages.indexOf(stageOf(member, application)))
   const replicas = members.filter(({ role, unit }) => role === 'member' && /@\d+\.\w+$/.test(unit)).length
   const isScalable = parseFleetName(name)?.isTemplate === true && !isGlobal && source !== undefined
+  const progress = progressOf(members, application)
+  const readiness = `${formatCount(ready)} of ${formatCount(size)} ready${isGlobal ? ', one on each machine' : ''}`
+  const done = progress.isUnderWay ? `${formatCount(progress.done)} done, ` : ''
   return {
     name,
     label: shortUnitName(name),
     isGlobal,
-    summary:
-      source === undefined ? 'is being removed' : `${ready} of ${size} ready${isGlobal ? ', one on each machine' : ''}`,
-    progress: progressOf(members, application),
+    summary: source === undefined ? 'is being removed' : done + readiness,
+    progress,
     waitsFor: waitsFor && `The next step waits: ${cluster.withLabels(waitsFor)}`,
     /** Present if `scale` can change it. */
     replicas: isScalable && (replicas > 0 || size === 0) ? replicas : undefined,
@@ -116,11 +114,17 @@ function describeGroup(group: Group, application: ApplicationStatus, rowsMax: nu
       machine: member.machine && { id: member.machine, label: machine },
       revision: member.revision,
       isCurrent: member.revision === application.wanted,
-      status: phases.get(member.phase) ?? ({ tone: 'waiting', word: member.phase } satisfies Status),
+      status: memberStatus(member),
       detail: cluster.withLabels(member.detail ?? (member.step === undefined ? '' : `${member.step} under way`)),
     })),
     omitted: members.length - shown.length,
   }
+}
+
+/** A member that is ready in the middle of its step is not done yet. */
+function memberStatus({ phase, step }: Group['members'][number]): Status {
+  const status = phases.get(phase) ?? { tone: 'waiting', word: phase }
+  return status.tone === 'ok' && step !== undefined ? { ...status, tone: 'progress' } : status
 }
 
 /** At most `max` items, those of the lowest rank, in their given order. */
@@ -144,7 +148,9 @@ function summarize(application: ApplicationStatus, cluster: Cluster) {
     destroying: `${pluralize(membersOf(application).length, 'unit')} left`,
   }
   const failure = state === 'done' ? undefined : newest.failure
-  const reason = failure ? `${failure.unit}: ${failure.text}` : groups.find(({ waitsFor }) => waitsFor)?.waitsFor
+  const reason = failure
+    ? `${shortUnitName(failure.unit)}: ${failure.text}`
+    : groups.find(({ waitsFor }) => waitsFor)?.waitsFor
   return {
     name,
     status: statusOf(application),

@@ -244,7 +244,7 @@ function machineParts(cluster: Cluster, problems: Problems): Partial<AttentionRo
   const common = word === undefined ? {} : { details: [], age: ageOf(cluster, times) }
   const isKnown = cluster.machines.has(id)
   if (problems.length === 1) {
-    const by = first.next.includes('uncordon') && machines[0]?.cordonedBy ? ` (${machines[0].cordonedBy})` : ''
+    const by = first.next.includes('uncordon') && machines[0]?.cordonedBy ? ` by ${machines[0].cordonedBy}` : ''
     return {
       ...common,
       ...(word && { text: `${word}${by}: ${meaning}` }),

@@ -18,6 +18,8 @@ export type EventRow = {
   readonly text: string
   /** The reason; empty if there is none. */
   readonly detail: string
+  /** The reason without the verdicts of the single machines, for a narrow list. */
+  readonly brief: string
   /** The last line of the unit's log. */
   readonly lastLine: string | undefined
   /** The application of the unit; empty if there is none. */
@@ -50,13 +52,20 @@ const verbs: ReadonlyMap<string, string> = new Map([
   ...['placed', 'unloaded', 'destroyed', 'restarted', 'cordoned', 'uncordoned'].map((kind) => [kind, 'was '] as const),
 ])
 
+/** Gives the long texts of the log the form `WHAT: DETAIL`, so that a row's first line stays short. */
+const reword = (text: string): string =>
+  text
+    .replace(/^ended with success$/, 'finished')
+    .replace(/^has a new text, /, 'has a new unit file: hash ')
+    .replace(/^became the leader; /, 'became the leader: ')
+
 /** Identifies an entry across its repeats. The key of an entry for several machines is a prefix of those for one. */
 export const eventKey = ({ subjectKind, subject, atMs, text, machineId = '' }: RecordedEvent): string =>
   `${subjectKind} ${subject} ${atMs} ${text} @${machineId}`
 
 export function toEventRow(event: RecordedEvent, cluster: Cluster): EventRow {
   const { kind, subjectKind, machineId, atMs, count, lastAtMs = atMs } = event
-  const [head = '', ...reasons] = event.text.split(': ')
+  const [head = '', ...reasons] = reword(event.text).split(': ')
   const machine = event.isOnManyMachines ? 'several machines' : machineId && cluster.label(machineId)
   const hasPlace = machine && subjectKind === 'unit' && !(machineId && head.includes(machineId))
   const isClause = subjectKind === 'application' ? !kind.startsWith('destroy') : subjectKind === 'cluster'
@@ -68,13 +77,15 @@ export function toEventRow(event: RecordedEvent, cluster: Cluster): EventRow {
         : isClause || ['requested', 'restored'].includes(kind) || head.startsWith('its ')
           ? `: ${head}`
           : ` ${verbs.get(kind) ?? ''}${head}`
-  const isHarmless = head === 'ended with success' || head === 'the brake holds no longer'
+  const isHarmless = event.text === 'ended with success' || head === 'the brake holds no longer'
+  const detail = cluster.withLabels(reasons.join(': '))
   return {
     key: eventKey(event),
     tone: isHarmless ? 'ok' : (tones.get(kind) ?? 'idle'),
     subject: subjectOf(event, cluster),
     text: cluster.withLabels(predicate) + (hasPlace ? ` on ${machine}` : ''),
-    detail: cluster.withLabels(reasons.join(': ')),
+    detail,
+    brief: detail.replace(/(?<=no machine can run it) \(.*/s, ''),
     lastLine: event.lastLine,
     application: subjectKind === 'application' ? event.subject : (event.application ?? ''),
     user: event.user,

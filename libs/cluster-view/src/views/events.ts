@@ -28,6 +28,7 @@ type EventsQuery = {
 
 type EventsValue = {
   readonly headline: string
+  readonly detail: string
   /** The label of the query's machine. */
   readonly machine: string | undefined
   readonly rows: readonly EventRow[]
@@ -82,6 +83,7 @@ export const eventsView: View<EventsQuery, EventsValue> = async function* ({ fle
     const rows = kept.slice(skip, skip + limit).map((event) => toEventRow(event, cluster))
     yield {
       headline: headlineOf(query, rows, cluster),
+      detail: 'The cluster keeps the latest events of each unit, application and machine, and counts repeats.',
       machine: machine && cluster.label(machine),
       rows,
       older:

@@ -1,9 +1,13 @@
 /** The revisions of an application, newest first, and the changed lines of one of them. */
-import type { ApplicationHistoryEntry } from '@cluster/fleet-api/browser'
+import type { ApplicationHistoryEntry, ApplicationStatus } from '@cluster/fleet-api/browser'
 import { joinTruncated, type OpsContext, readSourceChange, shellQuoted } from '@cluster/fleet-ops'
+import { historyLength } from '@cluster/rollout'
+import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
+import { describeCause } from '../rollout-progress.ts'
 import type { Status } from '../status.ts'
+import { capitalize } from '../text.ts'
 import { diffTexts, type TextDiff } from '../text-diff.ts'
 import type { View } from '../view.ts'
 
@@ -20,8 +24,10 @@ type FileChange = { readonly heading: string; readonly diff: TextDiff }
 type HistoryValue = {
   /** Empty if the application does not exist. */
   readonly revisions: readonly ReturnType<typeof toRevisionRow>[]
-  /** The last revision before the newest that was done: where `fleetctl rollback` goes. */
-  readonly previous: number | undefined
+  /** How many revisions the cluster keeps. */
+  readonly retention: string
+  /** The way back from the newest revision, if there is one now. */
+  readonly rollback: { readonly title: string; readonly action: Action } | undefined
   /** The files in which `revision` differs from the one before. */
   readonly changes:
     | { readonly revision: number; readonly files: readonly FileChange[]; readonly omitted: number }
@@ -58,15 +64,29 @@ export const historyView: View<HistoryQuery, HistoryValue> = async function* (co
     }
     yield {
       revisions: history.map((entry) => toRevisionRow(entry, status?.wanted, cluster)).reverse(),
-      previous: history.slice(0, -1).findLast(({ outcome }) => outcome === 'done')?.number,
+      retention: `The cluster keeps the last ${historyLength} revisions`,
+      rollback: status && rollbackOf(status, history),
       changes,
       command: `fleetctl history ${shellQuoted(`${application}/`)}${changes === undefined ? '' : ` ${revision}`}`,
     }
   }
 }
 
+/** An unfinished update goes back to the last good revision, and a finished one to the one that was done before it. */
+function rollbackOf(
+  { name, state, good }: ApplicationStatus,
+  history: readonly ApplicationHistoryEntry[],
+): HistoryValue['rollback'] {
+  const to = state === 'done' ? history.slice(0, -1).findLast(({ outcome }) => outcome === 'done')?.number : good
+  if (to === undefined || state === 'destroying' || state === 'rolling-back') return undefined
+  return {
+    title: `${state === 'rolled-back' ? 'Stay with' : 'Roll back to'} revision ${to}`,
+    action: { kind: 'rollback', application: name, to },
+  }
+}
+
 function toRevisionRow(entry: ApplicationHistoryEntry, wanted: number | undefined, cluster: Cluster) {
-  const { number, atMs, user, cause, outcome, failure, sources } = entry
+  const { number, atMs, outcome, failure, sources } = entry
   const paths = sources.map(({ path }) => path)
   const status: Status = outcomes.get(outcome) ?? { tone: 'progress', word: 'Under way' }
   return {
@@ -74,7 +94,7 @@ function toRevisionRow(entry: ApplicationHistoryEntry, wanted: number | undefine
     status,
     atMs,
     age: formatAge(cluster.nowMs - atMs),
-    summary: `${cause} by ${user}`,
+    summary: capitalize(describeCause(entry)),
     files: joinTruncated(paths, 3),
     failure: failure && cluster.withLabels(`${failure.unit}: ${failure.text}`),
     /** The members have it, or are to get it. */

@@ -7,7 +7,7 @@ import { type Cluster, compareNames } from '../cluster.ts'
 import { compileFilter } from '../filter.ts'
 import { formatAge } from '../format-age.ts'
 import { listView } from '../list-view.ts'
-import { machineStatus, type Status } from '../status.ts'
+import { machineStatus, type StateCount, type Status } from '../status.ts'
 import { capitalize, countOf, formatCount, shortUnitName } from '../text.ts'
 
 export type MachineRow = {
@@ -84,18 +84,16 @@ export const machinesView = listView((cluster, { filter = '', sort = 'name', sel
     },
     summary: {
       headline: headlineOf(all, filter.trim() === '' ? undefined : keys.length),
-      /** The states other than "up" that occur, each with the filter that shows it. */
-      states: stateOrder.flatMap((state) => {
+      /** The states that occur, worst first. */
+      states: stateOrder.flatMap((state): StateCount | [] => {
         const [first, ...others] = states.get(state) ?? []
-        if (first === undefined || state === 'up') return []
-        const { tone, word } = machineStatus(first)
-        return { tone, word: `${formatCount(others.length + 1)} ${word.toLowerCase()}`, filter: `state:${state}` }
+        return first === undefined ? [] : { ...machineStatus(first), count: others.length + 1, term: `state:${state}` }
       }),
       isAlone: all.length === 1,
       /** The IDs of all rows, for "select all". */
       matching: keys,
       selection: {
-        text: `${countOf(chosen.length, 'machine')} selected${hidden > 0 ? `, ${hidden} hidden by the filter` : ''}`,
+        text: `${countOf(chosen.length, 'machine')} selected${hidden > 0 ? `, ${formatCount(hidden)} hidden by the filter` : ''}`,
         ids: selected,
         actions: actionsFor(chosen),
       },

@@ -3,6 +3,7 @@ import { type ClusterProblem, joinTruncated } from '@cluster/fleet-ops'
 import { explain, findRemedies, remedyText } from '@cluster/scheduler'
 import { type Cluster, compareNames } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
+import { type Guide, guides } from '../guides.ts'
 import { plannerWithBrake } from '../loss-effects.ts'
 import type { Tone } from '../status.ts'
 import { capitalize, countOf, formatCount } from '../text.ts'
@@ -22,7 +23,7 @@ export type Overview = {
   /** How many more rows there are. */
   readonly omitted: number
   /** The first steps that the cluster has yet to take. */
-  readonly firstSteps: readonly { readonly title: string; readonly text: string; readonly command: string }[]
+  readonly firstSteps: readonly Guide[]
   readonly facts: readonly Fact[]
 }
 
@@ -109,7 +110,7 @@ function headlineOf(cluster: Cluster): string {
     ...clause(count('starting'), 'unit', 'is not ready yet', 'are not ready yet'),
   ]
   const clauses = (urgent.length > 0 ? urgent : planned).slice(0, 2)
-  if (clauses.length > 0) return clauses.join(', and ')
+  if (clauses.length > 0) return clauses.join(', and ').replace(/ needs? you, and (.*) needs? you$/, ' and $1 need you')
   if (subjects.size > 0) return 'the cluster has a problem'
   return cluster.units.size === 0 ? 'the cluster is ready for its first unit' : 'all is well'
 }
@@ -144,24 +145,8 @@ function brakeOf({ details: { brake }, nowMs, label, withLabels }: Cluster): Ove
 }
 
 const firstStepsOf = ({ units, machines }: Cluster): Overview['firstSteps'] => [
-  ...(units.size > 0
-    ? []
-    : [
-        {
-          title: 'Start your first unit',
-          text: 'A unit is an ordinary systemd unit file. The cluster chooses a machine for it, and moves it if that machine is lost.',
-          command: 'fleetctl start hello.service',
-        },
-      ]),
-  ...(machines.size > 1
-    ? []
-    : [
-        {
-          title: 'Add a second machine',
-          text: 'With one machine, units have nowhere to move. This command prints a line to paste on the new machine.',
-          command: 'fleetctl token create',
-        },
-      ]),
+  ...(units.size > 0 ? [] : [guides.firstUnit]),
+  ...(machines.size > 1 ? [] : [guides.secondMachine]),
 ]
 
 function storeFact({ details: { store, unanswered } }: Cluster): Fact {

@@ -20,6 +20,7 @@ import { splitRemedy } from '../remedy.ts'
 import type { Status } from '../status.ts'
 import { capitalize, countOf, formatCount } from '../text.ts'
 import type { View } from '../view.ts'
+import { describeValidity } from './overview.ts'
 
 const pollMs = 2000
 const certificatesMax = 5
@@ -55,12 +56,16 @@ export function describeStore(store: FleetStoreMembership | undefined, cluster: 
   ]
   const voters = store?.members.filter(({ votes }) => votes) ?? []
   const working = `${voters.filter(canAcknowledge).length} of ${countOf(voters.length, 'voting member')}`
+  const quorum =
+    voters.length === 1
+      ? 'It has a single voting member.'
+      : `${working} can commit, and a change needs ${Math.floor(voters.length / 2) + 1}.`
   return {
     headline: headline.replace(/\.$/, ''),
     detail:
       store === undefined
         ? 'One fleetd keeps the store by itself. Running units do not depend on it.'
-        : `${working} can commit, and a change needs ${Math.floor(voters.length / 2) + 1}.${store.isExternal ? ' The store runs outside fleetd.' : ''}`,
+        : `${quorum}${store.isExternal ? ' The store runs outside fleetd.' : ''}`,
     advice: advice.map(toRemedy),
     problems: problems.slice(0, problemsMax).map(({ kind, message, reasons = [], next }) => ({
       tone: kind === 'store-quorum' || kind === 'store' ? ('failed' as const) : ('waiting' as const),
@@ -82,8 +87,8 @@ export function describeStore(store: FleetStoreMembership | undefined, cluster: 
       ...(store === undefined || store.isExternal
         ? []
         : [
-            { text: 'Let one more machine keep the store', command: 'fleetctl store add MACHINE' },
-            { text: 'Take a machine out for good', command: 'fleetctl store remove MACHINE' },
+            { text: 'Add a member to the store', command: 'fleetctl store add MACHINE' },
+            { text: 'Remove a member for good', command: 'fleetctl store remove MACHINE' },
           ]),
       { text: 'Make a backup now', command: 'fleetctl backup cluster.backup' },
       { text: 'Save the key that opens backups', command: 'fleetctl backup key > backup.key' },
@@ -108,7 +113,7 @@ function describeAuthority({ details: { certificates }, label, nowMs }: Cluster)
     if (ms < 0) return { tone: 'failed', word: `Expired ${formatAge(-ms)} ago` }
     return isOverdue
       ? { tone: 'waiting', word: `Not renewed, ${formatAge(ms)} left` }
-      : { tone: 'ok', word: `Valid for ${formatAge(ms)}` }
+      : { tone: 'ok', word: capitalize(describeValidity(ms, false).text) }
   }
   const caNotAfter = certificates[0]?.caNotAfter
   const shown =

@@ -1,6 +1,6 @@
 /** Follows the log of a unit on one machine. Each value holds only the new lines; `appendToLog` collects them. */
-import { describeError } from '@cluster/prelude'
 import type { LogBatch, LogPosition } from '../log-buffer.ts'
+import { describeReadError } from '../read-error.ts'
 import type { View } from '../view.ts'
 
 type LogQuery = {
@@ -25,7 +25,7 @@ export const unitLogView: View<LogQuery, LogBatch> = async function* (context, {
   const hasMoved = after !== undefined && after.machineId !== machineId
   let afterMs = after && after.timeMs - (hasMoved ? clockSkewMs : 0)
   let [isFirst, isCurrent] = [true, false]
-  for await (const { label, upMachines } of clusters()) {
+  for await (const { label, upMachines, withLabels } of clusters()) {
     if (isFirst && hasMoved && upMachines().has(after.machineId)) {
       // The new machine's log matters more than an old machine that does not answer.
       const rest = await read(after.machineId, after.timeMs, false).catch(() => undefined)
@@ -41,7 +41,7 @@ export const unitLogView: View<LogQuery, LogBatch> = async function* (context, {
       yield { ...source, ...batch }
     } catch (error) {
       isCurrent = false
-      yield { ...source, lines: [], hasGap: false, problem: describeError(error) }
+      yield { ...source, lines: [], hasGap: false, problem: describeReadError(error, { withLabels }) }
     }
     await clock.sleep(isCurrent ? pauseMs : retryMs, signal)
   }

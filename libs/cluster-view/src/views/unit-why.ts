@@ -143,7 +143,7 @@ function groupMachines(cluster: Cluster, { unit, machines }: Explanation, lineOf
   const here = cluster.units.get(unit)?.machineId
   for (const { machine: id, verdict, otherFailures = [] } of machines) {
     const objections = [verdict, ...otherFailures].flatMap((each) => objectionsOf(cluster, id, each, lineOf))
-    add(id, id === here && verdict.kind === 'fits' ? [{ ...fits, note: 'is its machine' }] : objections)
+    add(id, id === here && verdict.kind === 'fits' ? [{ ...fits, note: 'current machine' }] : objections)
   }
   for (const machine of cluster.machines.values()) {
     if (isMachineUp(machine)) continue

@@ -23,7 +23,7 @@ import {
 import { type Cluster, compareNames } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import type { Status, UnitStatus } from '../status.ts'
-import { countOf, formatCount, shortUnitName } from '../text.ts'
+import { capitalize, countOf, formatCount, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'
 import type { Fact } from './overview.ts'
 
@@ -75,7 +75,7 @@ export const unitView = computedView((cluster, { name }: { readonly name: string
     age: isTemplate ? undefined : status && ageOf(cluster, status),
     description: unit && settingsOf(unit, 'Description').at(-1),
     documentation: unit === undefined ? [] : documentationOf(unit),
-    damage,
+    damage: damage === undefined ? undefined : [damage, 'Destroy it, and start it again from its file.'],
     /** The stored text, which has no comments. Every line number on the screen counts in it. */
     text: unit && {
       hash: shortHash(hashOptions(unit.options)),
@@ -157,7 +157,7 @@ function instancesOf(cluster: Cluster, template: string, current: string) {
   const kept = new Set([...all.filter(({ name }) => name === current), ...worstFirst.slice(0, rowsMax)])
   return {
     total: all.length,
-    summary: `${formatCount(all.filter(isHealthy).length)} of ${formatCount(all.length)} run`,
+    summary: `${formatCount(all.filter(isHealthy).length)} of ${formatCount(all.length)} running`,
     status: worstFirst.map(({ tone, word }): Status => ({ tone, word }))[0],
     /** The filter of the Units list that shows all of them. */
     filter: `${prefix}*`,
@@ -212,7 +212,8 @@ function failuresOf(cluster: Cluster, statuses: readonly UnitStatus[], lines: re
       const { tone, reason } = group[0]
       return {
         tone,
-        text: cluster.withLabels(reason.text),
+        // A reason may also begin with the name of a program, which keeps its case.
+        text: cluster.withLabels(reason.text.replace(/^(?:its?|the) /, capitalize)),
         line: reason.line === undefined ? undefined : locateLine(reason.line, lines),
         hint: reason.hint && !reason.text.includes(reason.hint) ? cluster.withLabels(reason.hint) : undefined,
         logTail: reason.log ?? [],

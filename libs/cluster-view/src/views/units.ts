@@ -102,7 +102,7 @@ export const unitSelectionView = computedView(
     return {
       /** The selected units that still exist. */
       units,
-      text: `${countOf(units.length, 'unit')} selected${hidden === 0 ? '' : `, ${hidden} hidden by the filter`}`,
+      text: `${countOf(units.length, 'unit')} selected${hidden === 0 ? '' : `, ${formatCount(hidden)} hidden by the filter`}`,
       all: stateOf(withoutTemplates(matching)),
       /** The templates that have a selected instance. */
       groups: [...groupBy(matching, ({ group }) => group)].flatMap(([name, entries]) => {
@@ -205,7 +205,7 @@ function toCells(cluster: Cluster, entries: readonly [Entry, ...Entry[]]) {
     status: { tone: status.tone, word: status.word },
     share: alike === parts.length ? undefined : `${formatCount(alike)} of ${formatCount(parts.length)}`,
     worst: status.name,
-    reason: isUnplaced ? 'has no machine' : reason && cluster.withLabels(reason.text),
+    reason: isUnplaced ? 'no machine' : reason && cluster.withLabels(reason.text),
     machine:
       id === undefined
         ? undefined

@@ -1,4 +1,4 @@
-import { formatCount } from '@cluster/cluster-view'
+import { formatCount, guides } from '@cluster/cluster-view'
 import { useNavigate, useSearch } from '@tanstack/react-router'
 import { useView } from '../../data/hooks.ts'
 import { FilterField } from '../../ui/filter-field.tsx'
@@ -12,20 +12,17 @@ export function AccessScreen() {
   const { value, error } = useView('access', { q })
   const aside = value && <ChangeCommands changes={value.changes} />
   return (
-    <Page title="Access" command={value?.command} error={error} aside={aside} asideWidth={340}>
+    <Page title="Access" command={value?.command} error={error} aside={aside} asideWidth={400}>
       {value && (
         <>
           <Headline detail={value.detail}>{value.headline}</Headline>
           {value.total === 0 ? (
-            <Empty title="There are no users yet" command="fleetctl auth login-line ann --role operator">
-              A viewer sees everything. An operator also starts and stops units, a deployer also submits them, and an
-              admin may do everything. This command prints a line to paste on a laptop.
-            </Empty>
+            <Empty {...guides.firstUser} />
           ) : (
             <div className="list-tools">
               <FilterField
                 label="Filter the users"
-                placeholder="ann role:admin"
+                placeholder="Filter: ann role:admin"
                 value={q}
                 onChange={(next) => navigate({ search: { q: next }, replace: true })}
               />
@@ -63,7 +60,10 @@ export function AccessScreen() {
 
 const Right = ({ right }: { readonly right: boolean | readonly string[] }) =>
   right === false ? (
-    <span className="faint">No</span>
+    <span className="row faint">
+      <Icon name="close" />
+      No
+    </span>
   ) : (
     <span className="row">
       <Icon name="check" />

@@ -1,4 +1,4 @@
-import type { ValueOf } from '@cluster/cluster-view'
+import { guides, type ValueOf } from '@cluster/cluster-view'
 import { Link, useNavigate } from '@tanstack/react-router'
 import { useState } from 'react'
 import { useView } from '../../data/hooks.ts'
@@ -63,10 +63,7 @@ export function ApplicationsScreen() {
         <>
           <Headline detail={value.detail}>{value.headline}</Headline>
           {value.list.total === 0 ? (
-            <Empty title="Deploy a folder" command="fleetctl apply shop/">
-              An application is a folder of unit files. The cluster updates it one member at a time, and rolls a bad
-              version back.
-            </Empty>
+            <Empty {...guides.firstApplication} />
           ) : (
             <VirtualTable
               label="Applications"

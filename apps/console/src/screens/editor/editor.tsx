@@ -13,6 +13,7 @@ import { applyFix, CodeEditor, revealFinding } from './code-editor.tsx'
 import { useDraft } from './use-draft.ts'
 
 const route = getRouteApi('/editor')
+const asideWidth = 400
 
 export function EditorScreen() {
   const { unit } = route.useSearch()
@@ -28,7 +29,8 @@ function Editor({ unit }: { readonly unit: string | undefined }) {
   const { value, error, isPending } = useView('editor', { name: nameOf(settled), isNew: !unit, draft: settled.draft })
   const title = unit === undefined ? 'New unit' : `Edit ${unit}`
   const parent = <Link to="/units">Units</Link>
-  if (value === undefined) return <Page title={title} parent={parent} command={undefined} error={error} />
+  if (value === undefined)
+    return <Page title={title} parent={parent} command={undefined} error={error} asideWidth={asideWidth} />
 
   const { findings, conflict, patch } = value
   const isCurrent = settled === work && !isPending
@@ -43,7 +45,7 @@ function Editor({ unit }: { readonly unit: string | undefined }) {
       parent={parent}
       command={value.command}
       error={error}
-      asideWidth={400}
+      asideWidth={asideWidth}
       actions={
         <>
           {work.draft && (

@@ -9,6 +9,7 @@ import { FilterField } from '../../ui/filter-field.tsx'
 import { Icon } from '../../ui/icon.tsx'
 import { Empty, Headline, Page, SectionHead } from '../../ui/page.tsx'
 import { Segmented } from '../../ui/segmented.tsx'
+import { ErrorLines } from '../../ui/status.tsx'
 
 const route = getRouteApi('/events')
 const time = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' })
@@ -37,16 +38,14 @@ export function EventsScreen() {
     ['machine', machine && (value?.machine ?? machine)],
   ] as const
   return (
-    <Page title="Events" command={value?.command} error={error}>
+    <Page title="Events" command={value?.command}>
       {(value || error) && (
         <>
-          <Headline detail="The cluster keeps the last 40 events of each unit, application and machine, and counts repeats.">
-            {value?.headline ?? 'The events cannot be read'}
-          </Headline>
+          <Headline detail={value?.detail}>{value?.headline ?? 'The events cannot be read'}</Headline>
           <div className="list-tools">
             <FilterField
               label="Filter events"
-              placeholder="web@ failed, shop/, a machine or a user"
+              placeholder="Filter: web@ failed, shop/, a machine, a user"
               value={q}
               onChange={(q) => filter({ q })}
             />
@@ -75,12 +74,16 @@ export function EventsScreen() {
                 ),
             )}
           </div>
+          {error && <ErrorLines lines={error} />}
           {value?.rows.length === 0 && (
-            <Empty title="Nothing to show">
-              {Object.values(search).some(Boolean)
-                ? 'Use fewer words, or remove a filter.'
-                : 'Starts, moves, failures and who asked for them appear here as they happen.'}
-            </Empty>
+            <Empty
+              title="Nothing to show"
+              text={
+                Object.values(search).some(Boolean)
+                  ? 'Use fewer words, or remove a filter.'
+                  : 'Starts, moves, failures and who asked for them appear here as they happen.'
+              }
+            />
           )}
           {[...groupBy(value?.rows ?? [], ({ atMs }) => day.format(atMs))].map(([date, rows]) => (
             <section key={date}>
@@ -125,10 +128,10 @@ const Row = ({ row }: { readonly row: EventRow }) => (
     <span>
       <EventSubject subject={row.subject} />
       {row.text}
-      {row.detail && <span className="faint"> · {row.detail}</span>}
       {row.repeats && (
         <span className="chip">{`${row.repeats.count} times, until ${time.format(row.repeats.lastAtMs)}`}</span>
       )}
+      {row.detail && <span className="event-detail">{row.detail}</span>}
       {row.lastLine && <code>{row.lastLine}</code>}
     </span>
     <span className="faint truncate">{row.application && `${row.application}/`}</span>

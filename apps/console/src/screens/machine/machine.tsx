@@ -1,5 +1,5 @@
 import './machine.css'
-import { formatCount, type MachineUnit, type MachineValue, shortUnitName } from '@cluster/cluster-view'
+import { formatCount, guides, type MachineUnit, type MachineValue, shortUnitName } from '@cluster/cluster-view'
 import { Link, useParams } from '@tanstack/react-router'
 import { useView } from '../../data/hooks.ts'
 import { Command } from '../../ui/command.tsx'
@@ -12,6 +12,7 @@ import { MetadataEditor } from './metadata-editor.tsx'
 
 type Found = Extract<MachineValue, { kind: 'found' }>
 
+const asideWidth = 330
 const parent = <Link to="/machines">Machines</Link>
 
 export function MachineScreen() {
@@ -24,8 +25,21 @@ function Machine({ machine }: { readonly machine: string }) {
   const { value, error } = useView('machine', { machine })
   if (value?.kind !== 'found')
     return (
-      <Page title="Machine" parent={parent} command="fleetctl list-machines" error={error}>
-        {value && <Headline detail={value.message}>This machine is not in the cluster</Headline>}
+      <Page
+        title="Machine"
+        parent={parent}
+        command={value && 'fleetctl list-machines'}
+        error={error}
+        asideWidth={value ? undefined : asideWidth}
+      >
+        {value && (
+          <>
+            <Headline>
+              {machine} <span className="predicate">is not in this cluster</span>
+            </Headline>
+            <Empty title="It was removed, or never joined" text={value.message} />
+          </>
+        )}
       </Page>
     )
   const { label, status, notices, drain, units, globals, omitted } = value
@@ -37,7 +51,7 @@ function Machine({ machine }: { readonly machine: string }) {
       error={error}
       actions={<MachineActionButtons actions={value.actions} />}
       aside={<Aside value={value} />}
-      asideWidth={330}
+      asideWidth={asideWidth}
     >
       <Headline tag={<StatusTag {...status} />} detail={value.detail}>
         {value.headline}
@@ -53,11 +67,7 @@ function Machine({ machine }: { readonly machine: string }) {
         ))}
       </div>
       {units.length > 0 && <Units title="Units" units={units} />}
-      {units.length === 0 && status.tone === 'ok' && (
-        <Empty title="No scheduled units">
-          The engine places each new unit on the least loaded machine that can run it.
-        </Empty>
-      )}
+      {units.length === 0 && status.tone === 'ok' && <Empty {...guides.idleMachine} />}
       {drain && drain.moved.length > 0 && <Units title="Moved away" units={drain.moved} />}
       {globals.length > 0 && <Units title="Global units" units={globals} />}
       {omitted > 0 && (
@@ -139,6 +149,6 @@ const Aside = ({ value: { id, facts, metadata } }: { readonly value: Found }) =>
     <SectionHead title="Metadata" />
     <MetadataEditor machine={id} metadata={metadata} />
     <hr className="rule" />
-    <LatestEvents machine={id} />
+    <LatestEvents machine={id} limit={5} />
   </>
 )

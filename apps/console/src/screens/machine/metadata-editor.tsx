@@ -61,7 +61,7 @@ export function MetadataEditor({ machine, metadata }: MetadataEditorProps) {
         )}
       </div>
       <p id={hintId} className="note" data-tone={problem && 'failed'}>
-        {problem ?? 'Units choose machines by these, with MachineMetadata=.'}
+        {problem ?? 'MachineMetadata= in a unit selects by these.'}
       </p>
     </>
   )

@@ -1,11 +1,12 @@
 import './machines.css'
-import type { MachineRow } from '@cluster/cluster-view'
+import { guides, type MachineRow } from '@cluster/cluster-view'
 import { Link, useNavigate, useSearch } from '@tanstack/react-router'
 import { useState } from 'react'
 import { useView } from '../../data/hooks.ts'
-import { FilterField } from '../../ui/filter-field.tsx'
+import { FilterField, StateFilters } from '../../ui/filter-field.tsx'
 import { Icon } from '../../ui/icon.tsx'
 import { Empty, Headline, Page } from '../../ui/page.tsx'
+import { SelectionBar, useSelection } from '../../ui/selection.tsx'
 import { ToneIcon } from '../../ui/status.tsx'
 import { type Column, firstWindow, VirtualTable } from '../../ui/virtual-table.tsx'
 import { MachineActionButtons } from './machine-actions.tsx'
@@ -65,14 +66,14 @@ const columns: readonly Column<MachineRow>[] = [
 ]
 
 export function MachinesScreen() {
-  const { q, sort = 'name', selected: selectedParam = '' } = useSearch({ from: '/machines' })
+  const { q, sort = 'name' } = useSearch({ from: '/machines' })
   const navigate = useNavigate({ from: '/machines' })
   const [window, setWindow] = useState(firstWindow)
-  const selected = new Set(selectedParam.split(',').filter(Boolean))
+  const { selected, clear, toggle } = useSelection()
   const { value, error, isPending } = useView('machines', { filter: q, sort, selected: [...selected], window })
-  const update = (change: Partial<Record<'q' | 'sort' | 'selected', string | undefined>>) =>
-    navigate({ search: (search) => ({ ...search, ...change }), replace: true })
-  const select = (ids: readonly string[]) => update({ selected: ids.map((id) => `${id},`).join('') || undefined })
+  const update = (change: Partial<Record<'q' | 'sort', string | undefined>>) =>
+    navigate({ search: (search) => ({ ...search, ...change }), state: true, replace: true })
+  const setFilter = (text: string | undefined) => update({ q: text })
   const chosen = value?.matching.filter((id) => selected.has(id)).length ?? 0
   // Until the worker has answered, the actions may be those of an earlier selection.
   const isSelectionStale = isPending && value?.selection.ids.join() !== [...selected].join()
@@ -83,37 +84,17 @@ export function MachinesScreen() {
           <Headline detail="Open a machine to see what runs on it, or select machines to cordon or drain them.">
             {value.headline}
           </Headline>
-          <div className="machines-bar">
+          <div className="list-tools">
             <FilterField
               label="Filter the machines"
               placeholder="Filter: fra-* zone=b state:lost unit:web@*"
               value={q}
-              onChange={(text) => update({ q: text })}
+              onChange={setFilter}
             />
-            {selected.size > 0 ? (
-              <div className="row end" inert={isSelectionStale}>
-                <span className="soft">{value.selection.text}</span>
-                <button type="button" className="button quiet" onClick={() => select([])}>
-                  Clear
-                </button>
-                <MachineActionButtons actions={value.selection.actions} />
-              </div>
-            ) : (
-              <div className="chips end">
-                {value.states.map(({ tone, word, filter }) => (
-                  <Link key={filter} to="/machines" search={{ q: filter }} className="chip" data-tone={tone}>
-                    <Icon name={tone} />
-                    {word}
-                  </Link>
-                ))}
-              </div>
-            )}
+            <StateFilters states={value.states} value={q} onChange={setFilter} />
           </div>
           {value.list.total === 0 ? (
-            <Empty title="No machine matches">
-              A filter takes parts of names, metadata such as zone=b, and the fields state:, role:, version:, unit: and
-              id:.
-            </Empty>
+            <Empty {...guides.machineFilter} />
           ) : (
             <VirtualTable
               label="Machines"
@@ -124,19 +105,24 @@ export function MachinesScreen() {
               sort={{ by: sort, onChange: (by) => update({ sort: by === 'name' ? undefined : by }) }}
               selection={{
                 stateOf: ({ id }) => selected.has(id),
-                toggle: ({ id }) => select(selected.delete(id) ? [...selected] : [...selected.add(id)]),
+                toggle: ({ id }) => toggle([id]),
                 all: {
                   state: chosen > 0 && (chosen === value.matching.length || 'mixed'),
-                  toggle: () => select(chosen === value.matching.length ? [] : value.matching),
+                  toggle: () => toggle(value.matching),
                 },
               }}
             />
           )}
+          {selected.size > 0 && (
+            <SelectionBar text={value.selection.text} onClear={clear}>
+              <div className="row" inert={isSelectionStale}>
+                <MachineActionButtons actions={value.selection.actions} />
+              </div>
+            </SelectionBar>
+          )}
           {value.isAlone && (
             <div className="machines-hint">
-              <Empty title="Add a second machine" command="fleetctl token create">
-                This command prints a line to paste on the new machine.
-              </Empty>
+              <Empty {...guides.secondMachine} />
             </div>
           )}
         </>

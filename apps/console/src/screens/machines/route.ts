@@ -1,7 +1,7 @@
 import { createRoute, lazyRouteComponent } from '@tanstack/react-router'
 import { rootRoute, textParam } from '../../shell/root-route.ts'
 
-/** `selected` holds IDs, each followed by a comma, so that the router never reads one as a number. */
+/** `selected` holds IDs, as `useSelection` writes them. */
 type MachinesSearch = Partial<Record<'q' | 'sort' | 'selected', string | undefined>>
 
 export const machinesRoute = createRoute({

@@ -31,6 +31,7 @@ export function OverviewScreen() {
         </Link>
       }
       aside={value && <Aside facts={value.facts} />}
+      asideWidth={300}
     >
       {value && (
         <>
@@ -44,10 +45,8 @@ export function OverviewScreen() {
           />
           {value.firstSteps.length > 0 && (
             <div className="first-steps">
-              {value.firstSteps.map(({ title, text, command }) => (
-                <Empty key={title} title={title} command={command}>
-                  {text}
-                </Empty>
+              {value.firstSteps.map((step) => (
+                <Empty key={step.title} {...step} />
               ))}
             </div>
           )}
@@ -66,10 +65,11 @@ const Brake = ({ brake: { title, text, age } }: { readonly brake: NonNullable<Ov
     <Icon name="failed" />
     <div>
       <p>
-        <b>{title}</b>, for {age}
+        <b>{title}</b>
       </p>
       <p>{text}</p>
     </div>
+    <time>{age}</time>
     <ActionButton action={{ kind: 'release-brake' }}>Release the brake</ActionButton>
   </div>
 )
@@ -102,7 +102,7 @@ function Aside({ facts }: Pick<Overview, 'facts'>) {
         )}
       </Facts>
       <hr className="rule" />
-      <LatestEvents />
+      <LatestEvents limit={8} />
     </>
   )
 }

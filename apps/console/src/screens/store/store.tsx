@@ -1,5 +1,5 @@
 import './store.css'
-import { formatCount, type Status } from '@cluster/cluster-view'
+import { formatCount, guides, type Status } from '@cluster/cluster-view'
 import { Link } from '@tanstack/react-router'
 import { useView } from '../../data/hooks.ts'
 import { Command } from '../../ui/command.tsx'
@@ -12,7 +12,7 @@ export function StoreScreen() {
   const aside = value && <ChangeCommands changes={value.changes} />
   const authority = value?.authority
   return (
-    <Page title="Store" command={value?.command} error={error} aside={aside} asideWidth={340}>
+    <Page title="Store" command={value?.command} error={error} aside={aside} asideWidth={400}>
       {value && (
         <>
           <Headline detail={value.detail}>{value.headline}</Headline>
@@ -50,10 +50,7 @@ export function StoreScreen() {
           {authority === 'none' && (
             <>
               <SectionHead title="Certificates and backups" />
-              <Empty title="This cluster has no CA of its own" command="fleetctl cluster init">
-                A cluster that is set up with this command renews the certificates of its machines, and each member
-                makes a backup every night.
-              </Empty>
+              <Empty {...guides.noAuthority} />
             </>
           )}
           {typeof authority === 'object' && (

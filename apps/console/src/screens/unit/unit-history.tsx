@@ -1,4 +1,5 @@
 /** The Events and Revisions tabs. */
+import { guides } from '@cluster/cluster-view'
 import { Link, useSearch } from '@tanstack/react-router'
 import { useView } from '../../data/hooks.ts'
 import { EventList } from '../../ui/event-list.tsx'
@@ -22,12 +23,9 @@ export function EventsTab({ name }: { readonly name: string }) {
   )
 }
 
-export const RevisionsTab = ({ unit: { application, source, title } }: { readonly unit: Unit }) =>
+export const RevisionsTab = ({ unit: { application, source } }: { readonly unit: Unit }) =>
   application === undefined ? (
-    <Empty title={`${title} is not part of an application`} command="fleetctl apply DIRECTORY">
-      The cluster keeps only its current text. Units that are applied from a directory have revisions, and can be rolled
-      back.
-    </Empty>
+    <Empty {...guides.noRevisions} />
   ) : (
     <Revisions application={application} source={source} />
   )

@@ -18,9 +18,14 @@ export function LogTab({ unit }: { readonly unit: Unit }) {
   const machine = chosen === undefined ? logMachines[0] : logMachines.find(({ id }) => id === chosen)
   const log = useLog(name, machine?.id, chosen)
   const isLive = useIsLive() && machine !== undefined && log?.problem === undefined
+  const noLog = <Empty title="No machine has a log of this unit" text="Its lines appear here as soon as it runs." />
+  if (machine === undefined && chosen === undefined && log === undefined) return noLog
   return (
     <>
-      <SectionHead title={machine ? `On ${machine.label}` : 'On no machine'} detail={isLive ? 'live' : 'not live'}>
+      <SectionHead
+        title={machine ? `On ${machine.label}` : 'Earlier lines'}
+        detail={log && (isLive ? 'live' : 'not live')}
+      >
         {(logMachines.length > 1 || chosen !== undefined) && (
           <select
             className="input"
@@ -41,11 +46,13 @@ export function LogTab({ unit }: { readonly unit: Unit }) {
       {log !== undefined && log.rows.length > 0 ? (
         <LogRows key={chosen} log={log} />
       ) : machine === undefined ? (
-        <Empty title="No machine has a log of this unit">Its lines appear here as soon as it runs.</Empty>
+        noLog
       ) : log === undefined ? (
         <Skeleton />
       ) : (
-        !log.problem && <Empty title="The unit has written nothing yet">New lines appear here as it writes them.</Empty>
+        !log.problem && (
+          <Empty title="The unit has written nothing yet" text="New lines appear here as it writes them." />
+        )
       )}
     </>
   )

@@ -1,5 +1,5 @@
 /** The Why tab: what the agents report, the verdict of each machine, and the changes that would help. */
-import { formatCount, type QueryOf, type ValueOf } from '@cluster/cluster-view'
+import { formatCount, guides, type QueryOf, type ValueOf } from '@cluster/cluster-view'
 import { Link, useNavigate, useSearch } from '@tanstack/react-router'
 import { useState } from 'react'
 import { ActionButton } from '../../actions/action-button.tsx'
@@ -26,16 +26,14 @@ export function WhyTab({ unit, why }: { readonly unit: Unit; readonly why: Retur
   const { name, instances, states, failures, damage } = unit
   if (unit.kind === 'template') {
     return instances === undefined ? (
-      <Empty title="No instances yet" command={unit.startCommand}>
-        A template does not run. Each instance gets its text, with its own name for %i.
-      </Empty>
+      <Empty {...guides.noInstances} command={unit.startCommand} />
     ) : (
       <InstanceRows instances={instances} current={name} />
     )
   }
   return (
     <>
-      {damage && <ErrorLines lines={[damage, 'Destroy it, and start it again from its file.']} />}
+      {damage && <ErrorLines lines={damage} />}
       {failures.map((failure) => (
         <Failure key={`${failure.text} ${failure.line?.text}`} failure={failure} />
       ))}
@@ -203,12 +201,17 @@ function Trials({ name, isBlocked }: { readonly name: string; readonly isBlocked
       {remedies === undefined ? (
         <p className="faint">Trying changes…</p>
       ) : remedies.length === 0 ? (
-        <Empty title="No single change would help">
-          Several things are in the way on every machine.{' '}
-          <Link className="link" to="/what-if">
-            Try changes together in What if.
-          </Link>
-        </Empty>
+        <Empty
+          title="No single change would help"
+          text={
+            <>
+              Several things are in the way on every machine.{' '}
+              <Link className="link" to="/what-if">
+                Try changes together in What if.
+              </Link>
+            </>
+          }
+        />
       ) : (
         <div className="unit-remedies">
           <TrialList trials={showsAll ? remedies : remedies.slice(0, firstRemedies)} />

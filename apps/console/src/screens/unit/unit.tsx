@@ -1,5 +1,5 @@
 import './unit.css'
-import type { ValueOf } from '@cluster/cluster-view'
+import { guides, shortUnitName, type ValueOf } from '@cluster/cluster-view'
 import { Link, useNavigate, useParams, useSearch } from '@tanstack/react-router'
 import { Tab, TabList, TabPanel, Tabs } from 'react-aria-components'
 import { ActionButton } from '../../actions/action-button.tsx'
@@ -20,6 +20,7 @@ export function UnitScreen() {
   return <UnitPage key={name} name={name} />
 }
 
+const asideWidth = 410
 const unitsLink = <Link to="/units">Units</Link>
 
 function UnitPage({ name }: { readonly name: string }) {
@@ -36,7 +37,13 @@ function UnitPage({ name }: { readonly name: string }) {
   useKey('l', () => show('log'))
   if (unit === undefined || unit.kind === 'unknown') {
     return (
-      <Page title={unit?.title ?? name} parent={unitsLink} command={unit?.command} error={error}>
+      <Page
+        title={shortUnitName(name)}
+        parent={unitsLink}
+        command={unit?.command}
+        error={error}
+        asideWidth={unit || tab === 'log' ? undefined : asideWidth}
+      >
         {unit && <UnknownUnit unit={unit} />}
       </Page>
     )
@@ -59,14 +66,11 @@ function UnitPage({ name }: { readonly name: string }) {
       actions={<UnitActions unit={unit} />}
       command={unit.commands[tab]}
       aside={tab !== 'log' && <UnitAside unit={unit} why={unit.kind === 'template' ? undefined : why.value} />}
-      asideWidth={410}
+      asideWidth={asideWidth}
       error={error}
     >
-      <Headline
-        tag={status && <StatusTag {...status} />}
-        detail={[description, age && `${status?.word} for ${age}`].filter(Boolean).join(' · ')}
-      >
-        {title} <span className="unit-predicate">{unit.predicate}</span>
+      <Headline tag={status && <StatusTag {...status} age={age} />} detail={description}>
+        {title} <span className="predicate">{unit.predicate}</span>
       </Headline>
       <Tabs className="unit-tabs" selectedKey={tab} onSelectionChange={(key) => show(String(key))}>
         <TabList aria-label="About this unit">
@@ -113,16 +117,14 @@ function UnitActions({ unit: { name, actions } }: { readonly unit: Unit }) {
 const UnknownUnit = ({ unit }: { readonly unit: Extract<ValueOf<'unit'>, { kind: 'unknown' }> }) => (
   <>
     <Headline>
-      {unit.title} <span className="unit-predicate">is not in this cluster</span>
+      {unit.title} <span className="predicate">is not in this cluster</span>
     </Headline>
-    <Empty title="It was destroyed, or never submitted" command={unit.startCommand}>
-      If you have its file, this command submits and starts it.
-    </Empty>
+    <Empty {...guides.unknownUnit} command={unit.startCommand} />
     {unit.similar.length > 0 && <SectionHead title="Units with similar names" />}
     <div className="chips">
       {unit.similar.map((name) => (
         <Link key={name} className="chip" to="/units/$name" params={{ name }}>
-          {name}
+          {shortUnitName(name)}
         </Link>
       ))}
     </div>

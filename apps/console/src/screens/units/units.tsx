@@ -1,25 +1,17 @@
 import './units.css'
-import { formatCount, type UnitRow } from '@cluster/cluster-view'
+import { formatCount, guides, type UnitRow, unitFilterExamples } from '@cluster/cluster-view'
 import { Link, useNavigate, useSearch } from '@tanstack/react-router'
 import { useMemo, useState } from 'react'
 import { ActionButton } from '../../actions/action-button.tsx'
 import { useClient, useView } from '../../data/hooks.ts'
-import { FilterField } from '../../ui/filter-field.tsx'
+import { FilterField, StateFilters } from '../../ui/filter-field.tsx'
 import { Icon } from '../../ui/icon.tsx'
 import { Empty, Headline, Page } from '../../ui/page.tsx'
+import { SelectionBar, useSelection } from '../../ui/selection.tsx'
 import { StatusTag, ToneIcon } from '../../ui/status.tsx'
-import { useKey } from '../../ui/use-key.ts'
 import { type Column, firstWindow, VirtualTable } from '../../ui/virtual-table.tsx'
 
 const splitNames = (text: string | undefined): readonly string[] => text?.split(',') ?? []
-
-/** Removes the names from a list in the address if it has them all, and adds them otherwise. */
-function toggleNames(text: string | undefined, names: readonly string[]): string | undefined {
-  const all = new Set(splitNames(text))
-  if (names.every((name) => all.has(name))) for (const name of names) all.delete(name)
-  else for (const name of names) all.add(name)
-  return [...all].join(',') || undefined
-}
 
 const selectionActions = [
   ['start', 'Start'],
@@ -34,7 +26,7 @@ export function UnitsScreen() {
   const navigate = useNavigate({ from: '/units' })
   const client = useClient()
   const [window, setWindow] = useState(firstWindow)
-  const selected = useMemo(() => new Set(splitNames(search.selected)), [search.selected])
+  const { selected, clear: clearSelection, toggle: toggleSelection } = useSelection()
   const { value, error } = useView('units', { q, sort, toggled: splitNames(search.toggled), window })
   const { value: selection, isPending: isSelectionStale } = useView('unitSelection', { q, names: [...selected] })
   const { value: activity } = useView('activity', undefined)
@@ -46,22 +38,28 @@ export function UnitsScreen() {
   }, [activity])
 
   const change = (update: (before: typeof search) => typeof search): void =>
-    void navigate({ search: (before) => ({ ...before, ...update(before) }), replace: true, resetScroll: false })
+    void navigate({
+      search: (before) => ({ ...before, ...update(before) }),
+      state: true,
+      replace: true,
+      resetScroll: false,
+    })
   const setFilter = (next: string | undefined): void => change(() => ({ q: next, toggled: undefined }))
-  const clearSelection = (): void => change(() => ({ selected: undefined }))
-  const toggleSelection = (names: readonly string[]): void =>
-    change((before) => ({ selected: toggleNames(before.selected, names) }))
-  // The address gets the names that match now, so that a unit that matches later is not selected unseen.
+  // The selection gets the names that match now, so that a unit that matches later is not selected unseen.
   const toggleMatching = (group?: string): void => {
     const unsubscribe = client.subscribe('unitNames', { q, group }, (update) => {
       unsubscribe()
       if ('value' in update) toggleSelection(update.value)
     })
   }
-  const fold = ({ name }: UnitRow): void => change((before) => ({ toggled: toggleNames(before.toggled, [name]) }))
+  const fold = ({ name }: UnitRow): void =>
+    change(({ toggled }) => {
+      const names = new Set(splitNames(toggled))
+      if (!names.delete(name)) names.add(name)
+      return { toggled: [...names].join(',') || undefined }
+    })
   const show = (name: string, tab?: string): void =>
     void navigate({ to: '/units/$name', params: { name }, search: { tab } })
-  useKey('Escape', clearSelection)
 
   const startLink = (
     <Link to="/editor" className="button">
@@ -74,38 +72,26 @@ export function UnitsScreen() {
     <Page title="Units" command={value?.command} error={error} actions={startLink}>
       {value && (
         <>
-          <Headline>{value.headline}</Headline>
+          <Headline
+            detail={
+              (!isEmpty || q !== undefined) &&
+              'Open a unit to see why it is where it is, or select units to start or stop them.'
+            }
+          >
+            {value.headline}
+          </Headline>
           {(!isEmpty || q !== undefined) && (
             <div className="list-tools">
               <FilterField
                 label="Filter the units"
-                placeholder="web@* state:failed zone=b"
+                placeholder="Filter: web@* state:failed zone=b"
                 value={q}
                 onChange={setFilter}
               />
-              <div className="chips end">
-                {value.states.map(({ tone, word, count, term }) => (
-                  <button
-                    key={term}
-                    type="button"
-                    className="chip units-state"
-                    data-tone={tone}
-                    aria-pressed={q === term}
-                    onClick={() => setFilter(q === term ? undefined : term)}
-                  >
-                    <Icon name={tone} />
-                    {word} <b>{formatCount(count)}</b>
-                  </button>
-                ))}
-              </div>
+              <StateFilters states={value.states} value={q} onChange={setFilter} />
             </div>
           )}
-          {isEmpty && q === undefined && (
-            <Empty title="Start the first unit" command="fleetctl start hello.service">
-              A unit is a systemd unit file that the cluster keeps running on one of its machines. Write one with “Start
-              a unit”, or start a file from your computer.
-            </Empty>
-          )}
+          {isEmpty && q === undefined && <Empty {...guides.firstUnit} />}
           {isEmpty && q !== undefined && <FilterHelp />}
           {!isEmpty && (
             <VirtualTable
@@ -133,25 +119,14 @@ export function UnitsScreen() {
             />
           )}
           {selection && selection.units.length > 0 && (
-            <section className="units-selection" aria-label="Selection">
-              <b>{selection.text}</b>
-              <div className="row end">
-                {selectionActions.map(([kind, title]) => (
-                  // Until the worker has answered, these are the units of an earlier selection.
-                  <ActionButton key={kind} action={{ kind, units: selection.units }} isDisabled={isSelectionStale}>
-                    {title}
-                  </ActionButton>
-                ))}
-                <button
-                  type="button"
-                  className="button quiet"
-                  aria-label="Clear the selection"
-                  onClick={clearSelection}
-                >
-                  <Icon name="close" />
-                </button>
-              </div>
-            </section>
+            <SelectionBar text={selection.text} onClear={clearSelection}>
+              {selectionActions.map(([kind, title]) => (
+                // Until the worker has answered, these are the units of an earlier selection.
+                <ActionButton key={kind} action={{ kind, units: selection.units }} isDisabled={isSelectionStale}>
+                  {title}
+                </ActionButton>
+              ))}
+            </SelectionBar>
           )}
         </>
       )}
@@ -241,21 +216,11 @@ const columnsFor = (asked: ReadonlySet<string>): readonly Column<UnitRow>[] => [
   },
 ]
 
-const filterExamples = [
-  ['web', 'has this in its name'],
-  ['web@*', 'has a name like this'],
-  ['state:failed,waiting', 'is in one of these states'],
-  ['app:shop', 'belongs to this application'],
-  ['machine:fra-a1', 'is on this machine'],
-  ['zone=b', 'is on a machine with this metadata'],
-  ['-state:running', 'is not in this state'],
-] as const
-
 const FilterHelp = () => (
   <div className="empty">
-    <b>A unit is shown if every term holds</b>
+    <b>A unit is shown if it matches every term</b>
     <dl className="units-help">
-      {filterExamples.map(([term, meaning]) => (
+      {unitFilterExamples.map(([term, meaning]) => (
         <div key={term}>
           <dt>
             <code>{term}</code>

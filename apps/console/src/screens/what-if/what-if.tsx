@@ -86,7 +86,7 @@ export function WhatIfScreen() {
 function Details({ answer, ask }: { readonly answer: Answer; readonly ask: (q: string) => void }) {
   const note = (
     <p className="note what-if-note">
-      Computed in this tab by the cluster’s own scheduler, and again whenever the cluster changes.
+      Computed in this tab by the cluster’s scheduler, and again whenever the cluster changes.
     </p>
   )
   if (answer.kind !== 'answer') {
@@ -128,7 +128,7 @@ function Details({ answer, ask }: { readonly answer: Answer; readonly ask: (q: s
       )}
       {stillWaiting.count > 0 && (
         <>
-          <SectionHead title="Waits already" detail={formatCount(stillWaiting.count)} />
+          <SectionHead title="Already waiting" detail={formatCount(stillWaiting.count)} />
           <ul className="moves">
             {stillWaiting.items.map((name) => (
               <li key={name} className="row">
@@ -159,7 +159,9 @@ function Losses({ by }: { readonly by: string | undefined }) {
       <div className="what-if-losses">
         {machines.map(({ id, label, tone, word, q }) => (
           <Link key={id} to="/what-if" search={{ q, by }}>
-            <span className="truncate">{label}</span>
+            <span className="truncate" title={label}>
+              {label}
+            </span>
             <small data-tone={tone}>
               <Icon name={tone === 'ok' ? 'check' : tone} />
               {word}

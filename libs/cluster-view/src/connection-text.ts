@@ -1,0 +1,28 @@
+/** The state of the connection in words. */
+import type { Connection } from './connection.ts'
+import { formatAge } from './format-age.ts'
+import { toSentence } from './text.ts'
+
+/** For a status line. */
+export const connectionWords: Readonly<Record<Connection['kind'], string>> = {
+  loading: 'Connecting',
+  live: 'Live',
+  paused: 'Catching up',
+  unsupported: 'Unsupported fleetd',
+  'store-away': 'The store is away',
+  disconnected: 'No connection',
+  refused: 'Not signed in',
+}
+
+/** The warning above data that is not live. `staleness` is absent if there never was any data. */
+export function describeConnectionProblem(connection: Extract<Connection, { lines: unknown }>, nowMs: number) {
+  const { kind, lines, lastLiveAtMs } = connection
+  return {
+    title: `${connectionWords[kind]}.`,
+    staleness:
+      lastLiveAtMs === undefined
+        ? undefined
+        : `This picture is ${formatAge(nowMs - lastLiveAtMs)} old, and actions are off.`,
+    detail: lines.map(toSentence).join(' '),
+  }
+}

@@ -1,0 +1,65 @@
+/** What a screen explains when it has nothing to list. */
+
+/** A short explanation, with the command that takes the first step. */
+export type Guide = { readonly title: string; readonly text: string; readonly command?: string }
+
+/** By the situation that they explain. */
+export const guides = {
+  firstUnit: {
+    title: 'Start your first unit',
+    text: 'A unit is an ordinary systemd unit file. The cluster chooses a machine for it, and moves it if that machine is lost.',
+    command: 'fleetctl start hello.service',
+  },
+  secondMachine: {
+    title: 'Add a second machine',
+    text: 'With one machine, units have nowhere to move. This command prints a line to paste on the new machine.',
+    command: 'fleetctl token create',
+  },
+  firstApplication: {
+    title: 'Deploy your first application',
+    text: 'An application is a directory of unit files. The cluster updates it step by step, and rolls a bad version back.',
+    command: 'fleetctl apply shop/',
+  },
+  firstUser: {
+    title: 'There are no users yet',
+    text: 'A viewer sees everything. An operator also starts and stops units, a deployer also submits them, and an admin may do everything. This command prints a line to paste on a laptop.',
+    command: 'fleetctl auth login-line ann --role operator',
+  },
+  noAuthority: {
+    title: 'This cluster has no CA of its own',
+    text: 'A cluster that is set up with this command renews the certificates of its machines, and each member makes a backup every night.',
+    command: 'fleetctl cluster init',
+  },
+  noRevisions: {
+    title: 'This unit is not part of an application',
+    text: 'The cluster keeps only its current text. Units that are applied from a directory have revisions, and can be rolled back.',
+    command: 'fleetctl apply DIRECTORY',
+  },
+  noInstances: {
+    title: 'No instances yet',
+    text: 'A template does not run. Each instance gets its text, with its own name for %i.',
+  },
+  unknownUnit: {
+    title: 'It was destroyed, or never submitted',
+    text: 'If you have its file, this command submits and starts it.',
+  },
+  idleMachine: {
+    title: 'No scheduled units',
+    text: 'The engine places each new unit on the least loaded machine that can run it.',
+  },
+  machineFilter: {
+    title: 'A machine is shown if it matches every term',
+    text: 'A term is part of a name, metadata such as zone=b, or one of the fields state, role, version, unit and id, such as state:lost.',
+  },
+} as const satisfies Readonly<Record<string, Guide>>
+
+/** The terms that the filter of the view `units` takes, each with what a matching unit is like. */
+export const unitFilterExamples = [
+  ['web', 'has this in its name'],
+  ['web@*', 'has a name like this'],
+  ['state:failed,waiting', 'is in one of these states'],
+  ['app:shop', 'belongs to this application'],
+  ['machine:fra-a1', 'is on this machine'],
+  ['zone=b', 'is on a machine with this metadata'],
+  ['-state:running', 'is not in this state'],
+] as const
