@@ -6,4 +6,4 @@
 export { systemClock, timerMsMax } from './system-clock.ts'
 export { allowManyListeners } from './system-listeners.ts'
 export { systemRandom } from './system-random.ts'
-export { yieldToEventLoop } from './system-yield.ts'
+export { waitForPendingYields, yieldToEventLoop } from './system-yield.ts'

@@ -13,10 +13,15 @@ export type ManualClock = Clock & {
 
 type Sleeper = { readonly untilMs: number; readonly wake: () => void }
 
-/** A clock that stands at `startMs` (default: 2020-01-01) until it is advanced. Wall and monotonic time are equal. */
-export function createManualClock(startMs = 1_577_836_800_000): ManualClock {
+/**
+ * A clock that stands at `startMs` (default: 2020-01-01) until it is advanced. Wall and monotonic time are equal.
+ *
+ * @param waitUntilIdle awaited each time before the clock moves, for work that takes more than microtasks
+ */
+export function createManualClock(startMs = 1_577_836_800_000, waitUntilIdle?: () => Promise<void>): ManualClock {
   let nowMs = startMs
   const sleepers = new Set<Sleeper>()
+  const settle = waitUntilIdle === undefined ? runMicrotasks : () => runMicrotasks().then(waitUntilIdle)
 
   return {
     nowMs: () => nowMs,
@@ -59,6 +64,6 @@ function earliest(sleepers: ReadonlySet<Sleeper>): Sleeper | undefined {
 // Microtask turns to run so that all pending promises settle. Our longest chain of awaits is far shorter.
 const settleTurns = 500
 
-async function settle(): Promise<void> {
+async function runMicrotasks(): Promise<void> {
   for (let turn = 0; turn < settleTurns; turn++) await Promise.resolve()
 }

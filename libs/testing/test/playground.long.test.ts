@@ -40,6 +40,8 @@ it('the large scene moves the units of a lost machine, and changes states at the
   await using playground = await createPlayground({ scene: 'large' })
   const { fleet } = playground
   expect([(await fleet.listMachines()).length, playground.running().size]).toEqual([1000, 10_000 - 6])
+  expect(await fleet.engine()).toMatchObject({ machineId: expect.any(String) })
+  expect(await fleet.anomalies()).toMatchObject({ staleMachines: [] })
   await play(playground, { kind: 'power-off', machines: ['lon-100'] })
   expect(playground.running().size).toBe(10_000 - 16)
   await play(playground, wait(20))

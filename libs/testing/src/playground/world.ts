@@ -3,6 +3,7 @@ import type { FleetConfig, StoreMembers } from '@cluster/fleet'
 import { FleetApiError, type FleetClient } from '@cluster/fleet-api/browser'
 import { createFleetClient, createInProcessTransport, type FleetTransport } from '@cluster/fleet-api/internal'
 import { getOrCreate } from '@cluster/prelude'
+import { waitForPendingYields } from '@cluster/prelude/system'
 import { sha256Hex } from '@cluster/rollout'
 import { createFakeSystemd } from '../fakes/fake-systemd.ts'
 import { createModelKv } from '../fakes/model-kv.ts'
@@ -49,7 +50,8 @@ const certificateLifeMs = 21.5 * 86_400_000
 
 /** A store without machines, at the virtual time `startMs`. */
 export function createWorld(startMs: number, config: FleetConfig) {
-  const clock = createManualClock(startMs)
+  // A daemon's long computation takes no virtual time. Otherwise its lease would expire during a plan for 10,000 units.
+  const clock = createManualClock(startMs, waitForPendingYields)
   const store = createModelKv({ clock, timeoutHint: 'start the store, or bring its members back' })
   const hosts: Host[] = []
   const daemons: Daemon[] = []
