@@ -186,7 +186,21 @@ async function answer(
     response = onError(error, request)
   }
   try {
-    await respond(response, incoming, outgoing)
+    await respond(response, incoming, outgoing, (source) => {
+      // A stream whose client stops reading would keep its producer and its unsent chunk for ever.
+      let stall: NodeJS.Timeout | undefined
+      const onDrain = (): void => {
+        clearTimeout(stall)
+        capacity.outgoing.leave(unread)
+      }
+      outgoing.on('drain', onDrain).on('close', onDrain)
+      source.on('pause', () => {
+        if (!outgoing.writableNeedDrain) return
+        clearTimeout(stall)
+        stall = setTimeout(unread.evict, limits.stallTimeoutMs)
+        capacity.outgoing.hold(unread, outgoing.writableLength)
+      })
+    })
     // A response that is written but unsent stays in memory, so it counts against the process's memory limit, and
     // times out if the client stops reading.
     if (!outgoing.writableEnded || outgoing.writableFinished) return
@@ -201,7 +215,13 @@ async function answer(
   }
 }
 
-async function respond(response: HttpResponse, incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> {
+/** @param onStream is called with the source of a streamed body, before it is piped */
+async function respond(
+  response: HttpResponse,
+  incoming: IncomingMessage,
+  outgoing: ServerResponse,
+  onStream: (source: Readable) => void,
+): Promise<void> {
   const { status, headers = [], body } = response
   // Node's flat header list preserves duplicates and the case of names.
   const flat = headers.flat()
@@ -221,7 +241,9 @@ async function respond(response: HttpResponse, incoming: IncomingMessage, outgoi
     outgoing.end(body)
   } else {
     outgoing.flushHeaders()
-    await pipeline(Readable.from(body, { objectMode: true, highWaterMark: 1 }), outgoing)
+    const source = Readable.from(body, { objectMode: true, highWaterMark: 1 })
+    onStream(source)
+    await pipeline(source, outgoing)
   }
 }
 

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { pbkdf2 } from 'node:crypto'
-import { once } from 'node:events'
+import { EventEmitter, once } from 'node:events'
 import { mkdtemp, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -557,4 +557,30 @@ it('answers a request that arrives before serve() has resolved', async () => {
   }
   expect(await early()).toBe(204)
   await Promise.all([opening, ...busy])
+})
+
+it('ends a streamed response whose client has stopped reading, but not one that is idle', async () => {
+  const ended: string[] = []
+  const events = new EventEmitter()
+  async function* stream(path: string, signal: AbortSignal): AsyncGenerator<string> {
+    try {
+      while (path === '/busy') yield 'x'.repeat(65_536)
+      yield 'first'
+      await once(signal, 'abort')
+    } finally {
+      ended.push(path)
+      events.emit('end')
+    }
+  }
+  const { address } = await listen(({ path, signal }) => ({ status: 200, body: stream(path, signal) }), {
+    limits: { stallTimeoutMs: 20 },
+  })
+  for (const path of ['/idle', '/busy']) {
+    const socket = connect(address.kind === 'tcp' ? address.port : 0, '127.0.0.1').on('error', () => undefined)
+    toStop.push(() => socket.destroy())
+    socket.write(`GET ${path} HTTP/1.1\r\nHost: a\r\n\r\n`)
+    await once(socket, 'readable')
+  }
+  if (ended.length === 0) await once(events, 'end')
+  expect(ended).toEqual(['/busy'])
 })
