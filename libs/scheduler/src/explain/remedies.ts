@@ -1,6 +1,6 @@
 /** Suggests the smallest changes that would let an unplaced unit run. Each is checked with a dry run first. */
 
-import { groupBy } from '@cluster/prelude'
+import { getOrCreate, groupBy } from '@cluster/prelude'
 import { matchGlob } from '@cluster/unit-file'
 import type { DryRun } from '../dry-run.ts'
 import type { ClusterChange, Machine, Unit } from '../model.ts'
@@ -62,9 +62,12 @@ export function findRemedies(
   const unit = planner.unitByName(unitName)
   if (unit === undefined || !planner.isUnplaced(unitName)) return []
   const found: Remedy[] = []
+  const outcomes = new Map<string, DryRun>()
   const byKind = groupBy(ideasFor(unit, planner), ({ kind }) => kind)
   for (const idea of [...byKind.values()].flatMap((ideas) => ideas.slice(0, triesPerKind)).slice(0, tries)) {
-    const outcome = planner.attempt([idea.change])
+    // Dropping a glob costs a step per unit that it matches, and is one change for all these units.
+    const key = remedyText(idea.kind === 'drop-conflict' ? { ...idea, other: '' } : idea)
+    const outcome = getOrCreate(outcomes, key, () => planner.attempt([idea.change]))
     if (outcome.noLongerUnplaced.includes(unitName)) found.push({ ...idea, outcome })
   }
   return found.sort(bySize).slice(0, most)
