@@ -65,6 +65,21 @@ it("has the cluster's details and the server's time, whatever the own clock says
   expect(test.follower.serverNowMs()).toBe(test.cluster.clock.nowMs())
 })
 
+it('tells the age of its data if it is slow to catch up after a pause', async () => {
+  await using test = await follow()
+  const { follower, network, cluster, clock } = test
+  await test.becomes('live')
+  const lastLiveAtMs = clock.nowMs()
+  follower.setPaused(true)
+  await cluster.clock.advance(2000)
+  network.isSilent = true
+  follower.setPaused(false)
+  await cluster.clock.advance(500)
+  expect(follower.connection()).toEqual({ kind: 'paused' })
+  await cluster.clock.advance(1000)
+  expect(follower.connection()).toEqual({ kind: 'paused', lines: [], lastLiveAtMs })
+})
+
 it('closes its one stream while it is paused, is not live until it has caught up, and gets only the changes', async () => {
   await using test = await follow()
   const { follower, network, cluster } = test

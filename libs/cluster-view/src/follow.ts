@@ -20,6 +20,8 @@ type FollowOptions = {
 type Failure = Omit<Extract<Connection, { readonly lines: unknown }>, 'lastLiveAtMs'>
 
 const retryMs = 2000
+/** A resumed session that catches up within this time shows no warning, which would only flash. */
+const catchUpMs = 1000
 
 /** Nothing is sent before `run` is called. */
 export function createFollower({ fleet, clock, onChange }: FollowOptions) {
@@ -52,8 +54,14 @@ export function createFollower({ fleet, clock, onChange }: FollowOptions) {
     }
   }
 
+  async function warnIfSlow(signal: AbortSignal): Promise<void> {
+    await clock.sleep(catchUpMs, signal)
+    if (!signal.aborted && connection.kind === 'paused') fail({ kind: 'paused', lines: [] })
+  }
+
   async function watch(signal: AbortSignal): Promise<void> {
     replica.dropBatch()
+    if (connection.kind === 'paused') void warnIfSlow(signal)
     try {
       for await (const event of fleet.watch({ signal, withDetails: true, after: cursor }))
         if (!signal.aborted) take(event)
