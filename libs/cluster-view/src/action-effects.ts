@@ -74,7 +74,7 @@ const originalTimeoutMs = 60_000
 export function started(name: string, { hash, order }: { hash: string; order?: string | undefined }): EffectCheck {
   const checkers = new Map<string, ReturnType<typeof createStartOutcomeChecker>>()
   let wasSeen = false
-  return ({ units, states, planner }, elapsedMs) => {
+  return ({ units, states, planner, unitStatuses }, elapsedMs) => {
     const unit = units.get(name)
     if (unit?.targetState !== 'launched' || hashOptions(unit.options) !== hash)
       return wasSeen ? failed(`Another client has stopped, replaced or destroyed ${name}`) : asked()
@@ -84,7 +84,8 @@ export function started(name: string, { hash, order }: { hash: string; order?: s
     const own = (states.get(name) ?? []).filter((state) => isGlobal || state.machineId === machineId)
     if (own.length === 0) return planner().isUnplaced(name) ? noPlace(name) : asked()
     const request = { targetState: 'launched', options, expectedHash: hash, order, originalTimeoutMs } as const
-    let isOpen = false
+    // The first machine to report a global unit does not speak for the others.
+    let isOpen = isGlobal && unitStatuses(name).some(({ health }) => health === 'not-loaded')
     for (const state of own) {
       const outcome = getOrCreate(checkers, state.machineId, () => createStartOutcomeChecker(request))(state, elapsedMs)
       if (outcome?.kind === 'failed') return failureOf('did not start', state, outcome.reason)
@@ -114,7 +115,7 @@ export const stopped =
 export const destroyed = (name: string): EffectCheck =>
   until(({ units, states }) => !units.has(name) && !states.get(name)?.some(isActiveOrChanging))
 
-/** The unit is on another machine than `from`, and has come to rest there. */
+/** The unit is on another machine than `from`, has come to rest there, and has stopped on `from`. */
 export const moved =
   (name: string, from: string | undefined): EffectCheck =>
   ({ units, unitStatuses, details }) => {
@@ -126,6 +127,8 @@ export const moved =
       return group?.waitsFor === undefined ? asked() : asked(`${name} waits: ${group.waitsFor}`)
     }
     if (status.tone === 'failed') return failureOf('has moved, but does not run', status.state)
+    if (unitStatuses(name).some(({ health, machineId }) => health === 'stray' && machineId === from))
+      return asked(`${name} has yet to stop on ${from}`)
     return status.tone === 'ok' || status.tone === 'idle' ? done : asked()
   }
 
@@ -150,3 +153,16 @@ export const updated =
       return failed(...renderUpdateFailure(status.newest.failure).slice(0, 1), `See: fleetctl status ${name}/`)
     return status.state === 'done' || status.state === 'paused' ? done : asked(`${ready} of ${size} ready`)
   }
+
+/** Ends a check when the machines no longer drain, because its units would then never leave. */
+export function whileDraining(machineIds: readonly string[], check: EffectCheck): EffectCheck {
+  let wasSeen = false
+  return (cluster, elapsedMs) => {
+    const [progress, isDraining] = [
+      check(cluster, elapsedMs),
+      machineIds.some((id) => cluster.machines.get(id)?.cordon === 'draining'),
+    ]
+    wasSeen ||= isDraining
+    return wasSeen && !isDraining && progress.tone === 'progress' ? failed('The drain was called off') : progress
+  }
+}

@@ -34,6 +34,7 @@ import {
   stopped,
   until,
   updated,
+  whileDraining,
 } from './action-effects.ts'
 import { predictAction } from './action-prediction.ts'
 import type { Action, ActionResult } from './actions.ts'
@@ -94,10 +95,15 @@ async function send(context: OpsContext, cluster: Cluster, action: Action): Prom
       }
       return accepted(until(isLabelled), ...effects)
     }
-    case 'release-brake':
+    case 'release-brake': {
+      const effects = predictedEffects(cluster, action)
       if ((await fleet.releaseBrake(signal)) !== 'done')
         return refused('The brake does not hold: there is nothing to release')
-      return accepted(until(({ details }) => details.brake?.kind !== 'held'))
+      return accepted(
+        until(({ details }) => details.brake?.kind !== 'held'),
+        ...effects,
+      )
+    }
     case 'promote':
     case 'rollback':
     case 'scale':
@@ -272,7 +278,8 @@ async function setCordons(
   )
   const cordon = ({ cordon: 'cordoned', uncordon: undefined, drain: 'draining' } as const)[kind]
   const isSet = (now: Cluster): boolean => machines.every((id) => now.machines.get(id)?.cordon === cordon)
-  return refusal ?? accepted(until(isSet), ...effects)
+  const check = allOf([until(isSet), ...effects])
+  return refusal ?? accepted(kind === 'drain' ? whileDraining(machines, check) : check)
 }
 
 /** Checks for the moves that an action is predicted to cause. Call it before the request, which changes the planner. */
@@ -281,7 +288,10 @@ function predictedEffects(cluster: Cluster, action: Action): readonly EffectChec
   if (!prediction?.ok) return []
   const { moves, unplaced } = prediction.value
   const stay = unplaced.items.flatMap(({ unit, stays }) => (stays ? unit : []))
-  const own = moves.items.filter(({ from }) => action.kind !== 'drain' || action.machines.includes(from ?? ''))
+  // A step of another machine's drain is not a part of this action.
+  const own = moves.items.filter(({ from, step }) =>
+    action.kind === 'drain' ? action.machines.includes(from ?? '') : step === undefined,
+  )
   return [
     ...(action.kind === 'cordon' ? [] : own).map(({ unit, from }) => moved(unit, from)),
     ...(stay.length > 0 ? [staying(stay)] : []),

@@ -105,6 +105,24 @@ it('previews what moves or stops, notices a new answer, and reports what a drain
   expect(await test.cluster.client.getUnit(move?.unit ?? '')).toMatchObject({ machineId: move?.to })
 })
 
+it('reports a drain as done only when its units have stopped on the machine, and as failed if it is called off', async () => {
+  await using test = await openActing()
+  await test.start('web.service')
+  await test.cluster.settle(2000)
+  const drain = async (): Promise<number> => {
+    const [from = 0] = test.cluster.runsOn('web.service')
+    test.cluster.machine(from).systemd.slowStop('web.service')
+    await test.act({ kind: 'drain', machines: [test.idOf(from)] })
+    expect(await test.latest()).toMatchObject({ word: 'Asked' })
+    return from
+  }
+  test.cluster.machine(await drain()).systemd.finishStop('web.service')
+  expect(await test.latest()).toMatchObject({ word: 'Done' })
+
+  await test.cluster.client.uncordon(test.idOf(await drain()))
+  expect(await test.latest()).toMatchObject({ word: 'Failed', lines: ['The drain was called off'] })
+})
+
 it('denies exactly what fleetd denies, and names the role that it takes', async () => {
   await using test = await openActing()
   const { cluster } = test
