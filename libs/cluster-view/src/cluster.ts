@@ -106,7 +106,7 @@ function deriveCluster(
   const placed = once(() => groupBy(facts().units, ({ machineId }) => machineId ?? ''))
   const snapshot = once(
     (): FleetSnapshot => ({
-      ...toClusterSnapshot(facts().units, [...upMachines().values()], facts().states, details.homes),
+      ...toClusterSnapshot(facts().units, [...upMachines().values()], facts().states, details.homes, sparesOf(details)),
       states: facts().states,
       machines: upMachines(),
       knownMachines: machines,
@@ -135,6 +135,12 @@ function deriveCluster(
   })
   return at
 }
+
+/** The instances above the count of their group. */
+const sparesOf = ({ applications }: ClusterDetails): readonly string[] =>
+  applications
+    .flatMap(({ groups }) => groups)
+    .flatMap(({ members = [] }) => members.filter(({ role }) => role !== 'member').map(({ unit }) => unit))
 
 /** Orders names as people expect: `web@2` before `web@10`. */
 export const compareNames: (one: string, other: string) => number = new Intl.Collator('en', { numeric: true }).compare

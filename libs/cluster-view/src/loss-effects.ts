@@ -29,14 +29,18 @@ export function storeEffect({ details: { store }, machines }: Cluster, lost: rea
   return { kind: 'store', tone: mayFail === 0 ? 'waiting' : 'ok', text }
 }
 
+/** The loss of a drained machine is no sign of a broken network, so the brake neither counts it nor holds its units. */
+export const isPlannedLoss = ({ machines }: Cluster, id: string): boolean => machines.get(id)?.cordon === 'draining'
+
 /** Whether the brake would keep the units on the lost machines. Moves of the last minute are not known here. */
 export function brakeEffect(
   cluster: Cluster,
-  lost: readonly string[],
+  machineIds: readonly string[],
   tasks: readonly EngineTask[],
 ): Effect | undefined {
   const { details, machines, units, nowMs } = cluster
   const policy = details.brakePolicy
+  const lost = machineIds.filter((id) => !isPlannedLoss(cluster, id))
   if (policy === 'off' || !lost.some((id) => cluster.unitsOn(id).length > 0)) return undefined
   const until = 'until the machines return, or an admin releases it'
   if (details.brake?.kind === 'held')
@@ -47,7 +51,9 @@ export function brakeEffect(
     }
   const lostAtMs = new Map(lost.map((id) => [id, nowMs]))
   for (const { id, state, downSinceMs } of machines.values())
-    if (state === 'lost' && downSinceMs !== undefined) lostAtMs.set(id, downSinceMs)
+    if (state === 'lost' && downSinceMs !== undefined && !isPlannedLoss(cluster, id)) lostAtMs.set(id, downSinceMs)
+  if ([...lostAtMs.values()].filter((atMs) => atMs > nowMs - policy.windowMs).length <= policy.freeLosses)
+    return undefined
   const decision = applyRescheduleBrake(
     // Units that leave a drained machine are not counted.
     tasks.filter(({ machine }) => lostAtMs.has(machine)),
@@ -63,6 +69,19 @@ export function brakeEffect(
   const { wouldMove, allowed, placedUnits } = decision.reason
   const text = `The brake would hold: ${wouldMove} of ${placedUnits} units would move at once, and it allows ${allowed}. They stay ${until}.`
   return { kind: 'brake', tone: 'waiting', text }
+}
+
+/** Warns that the brake may hold after all, because it also counts the moves after a recent loss. */
+export function recentLossEffect(cluster: Cluster, lost: readonly string[]): Effect | undefined {
+  const { details, machines, label, nowMs } = cluster
+  const policy = details.brakePolicy
+  if (policy === 'off' || lost.every((id) => isPlannedLoss(cluster, id))) return undefined
+  const recent = [...machines.values()].find(
+    ({ id, state, downSinceMs = 0 }) =>
+      state === 'lost' && downSinceMs > nowMs - policy.windowMs && !isPlannedLoss(cluster, id),
+  )
+  const text = recent && `${label(recent.id)} was lost just now. Its moves count towards the brake, which may hold.`
+  return text === undefined ? undefined : { kind: 'units', tone: 'waiting', text }
 }
 
 export function leaderEffect({ details, label }: Cluster, lost: readonly string[]): Effect | undefined {

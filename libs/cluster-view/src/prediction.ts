@@ -10,7 +10,17 @@ import {
 } from '@cluster/fleet-ops'
 import { hasMetadata, type Planner } from '@cluster/scheduler'
 import { type Cluster, compareNames } from './cluster.ts'
-import { brakeEffect, type Effect, leaderEffect, plannerWithBrake, storeEffect, versionEffect } from './loss-effects.ts'
+import { type DrainStep, findDrainSteps } from './drain-steps.ts'
+import {
+  brakeEffect,
+  type Effect,
+  isPlannedLoss,
+  leaderEffect,
+  plannerWithBrake,
+  recentLossEffect,
+  storeEffect,
+  versionEffect,
+} from './loss-effects.ts'
 import type { Tone } from './status.ts'
 import { capitalize, countOf, shortUnitName } from './text.ts'
 
@@ -21,8 +31,10 @@ type PredictedMove = {
   readonly to: string
   readonly fromLabel: string | undefined
   readonly toLabel: string
-  /** The unit would move only after the brake is released, or the store has a quorum again. */
+  /** The unit would move only after the brake is released, the store has a quorum again, or its budget allows a step. */
   readonly isHeld: boolean
+  /** Set if it leaves a draining machine in a step. The engine chooses its machine then, so `to` is an estimate. */
+  readonly step: DrainStep | undefined
 }
 
 type PredictedWait = {
@@ -67,15 +79,18 @@ export function predict(cluster: Cluster, scenario: QuestionScenario): Predictio
   const store = storeEffect(cluster, lost)
   const hasQuorum = store?.tone !== 'failed'
   const brake = hasQuorum ? brakeEffect(cluster, lost, impact.tasks) : undefined
-  const isLost = new Set(lost)
+  const braked = new Set(brake === undefined ? [] : lost.filter((id) => !isPlannedLoss(cluster, id)))
+  const held = new Set([...braked].flatMap((id) => cluster.unitsOn(id).map(({ name }) => name)))
+  const steps = findDrainSteps(cluster, scenario, impact, held)
   const moves = impact.moves
     .flatMap(({ unit, to }): PredictedMove | [] => {
       // The planner takes its own earlier plan as done, so its `from` may be a place that the unit never had.
       const from = units.get(unit)?.machineId
       if (from === to) return []
-      const isHeld = !hasQuorum || (brake !== undefined && isLost.has(from ?? ''))
+      const step = steps.get(unit)
+      const isHeld = !hasQuorum || held.has(unit) || step?.waitsFor !== undefined
       const toLabel = cluster.machines.has(to) ? label(to) : to
-      return { unit, from, to, fromLabel: from && label(from), toLabel, isHeld }
+      return { unit, from, to, fromLabel: from && label(from), toLabel, isHeld, step }
     })
     .sort((one, other) => compareNames(one.unit, other.unit))
   const unplaced = listUnplaced(cluster, planner, impact.unplaced, drained)
@@ -89,7 +104,9 @@ export function predict(cluster: Cluster, scenario: QuestionScenario): Predictio
     detail: others.map(({ text }) => `${capitalize(text)}.`).join(' '),
     effects: [
       store,
-      brake,
+      brake ?? (hasQuorum ? recentLossEffect(cluster, lost) : undefined),
+      ...(hasQuorum ? stepEffects(moves) : []),
+      hasQuorum && lost.length > 1 && moves.length > 0 ? staggeredLossEffect : undefined,
       ...dataEffects(cluster, impact),
       ...unitEffects(cluster, scenario, impact),
       hasQuorum ? leaderEffect(cluster, lost) : undefined,
@@ -115,14 +132,16 @@ const unitsThat = (count: number, one: string, many: string): string =>
 
 /** One clause for each count that is not zero, the most important first. */
 function countClauses(moves: readonly PredictedMove[], unplaced: readonly PredictedWait[], stopped: number) {
-  const held = moves.filter(({ isHeld }) => isHeld).length
+  const blocked = moves.filter(({ step }) => step?.waitsFor !== undefined).length
+  const held = moves.filter(({ isHeld }) => isHeld).length - blocked
   const placed = moves.filter(({ from }) => from === undefined).length
   const staying = unplaced.filter(({ stays }) => stays).length
-  const [waiting, moving] = [unplaced.length - staying, moves.length - held - placed]
+  const [waiting, moving] = [unplaced.length - staying, moves.length - held - blocked - placed]
   const clauses: readonly (readonly [count: number, tone: Tone, text: string])[] = [
     [held, 'waiting', `the brake would hold ${countOf(held, 'unit')}`],
     [waiting, 'waiting', unitsThat(waiting, 'has no place', 'have no place')],
     [staying, 'waiting', unitsThat(staying, 'cannot leave, and stays', 'cannot leave, and stay')],
+    [blocked, 'waiting', unitsThat(blocked, 'has to wait for its budget', 'have to wait for their budgets')],
     [stopped, 'idle', unitsThat(stopped, 'stops', 'stop')],
     [placed, 'ok', unitsThat(placed, 'gets a machine', 'get a machine')],
     [moving, 'ok', unitsThat(moving, 'moves', 'move')],
@@ -178,6 +197,24 @@ const ruleVerbs = new Map([
 ])
 
 const namedMax = 3
+
+/** The key of each machine expires a TTL after its own last heartbeat, and the engine plans after each expiry. */
+const staggeredLossEffect: Effect = {
+  kind: 'units',
+  tone: 'idle',
+  text: 'If the engine notices these losses one after another, it may move other units, or choose other machines.',
+}
+
+function stepEffects(moves: readonly PredictedMove[]): readonly Effect[] {
+  const blocked = moves.flatMap(({ unit, step }): Effect | [] => {
+    if (step?.waitsFor === undefined) return []
+    const text = `${shortUnitName(unit)} cannot leave while ${shortUnitName(step.waitsFor)} is unavailable, because of MaxUnavailable=.`
+    return { kind: 'units', tone: 'waiting', text }
+  })
+  const free = moves.filter(({ step, isHeld }) => step !== undefined && !isHeld).map(({ unit }) => shortUnitName(unit))
+  const text = `${joinTruncated(free, namedMax)} may get another machine than shown: a unit with a budget is placed when its turn comes.`
+  return [...blocked.slice(0, namedMax), ...(free.length === 0 ? [] : [{ kind: 'units', tone: 'idle', text } as const])]
+}
 
 function dataEffects({ label }: Cluster, { leftBehind }: PlacementImpact): readonly Effect[] {
   const texts = leftBehind

@@ -1,3 +1,4 @@
+import { createPlayground } from '@cluster/testing/playground'
 import { expect, it } from 'vitest'
 import { checkPrediction } from './prediction-check.ts'
 
@@ -6,5 +7,17 @@ it.each([
   [['fra-a2', 'fra-a3', 'fra-b2', 'fra-c2', 'fra-c3'], 'brake'],
   [['fra-a1', 'fra-b1'], 'store'],
 ])('the loss of %j goes as predicted, and %s holds units back', async (machines, obstacle) => {
-  expect(await checkPrediction({ scene: 'shop', before: [], change: { kind: 'lose', machines } })).toBe(obstacle)
+  await using playground = await createPlayground({ scene: 'shop' })
+  expect(await checkPrediction(playground, { kind: 'lose', machines })).toBe(obstacle)
+})
+
+it('a drain waits for a budget that lost members use up, as predicted', async () => {
+  await using playground = await createPlayground({ scene: 'lost-zone' })
+  expect(await checkPrediction(playground, { kind: 'drain', machines: ['fra-a1'] })).toBe('budget')
+})
+
+it('the brake does not hold the units of a lost machine that was being drained', async () => {
+  await using playground = await createPlayground({ scene: 'lost-zone' })
+  await checkPrediction(playground, { kind: 'drain', machines: ['fra-a3'] })
+  expect(await checkPrediction(playground, { kind: 'lose', machines: ['fra-a3'] })).toBe('nothing')
 })

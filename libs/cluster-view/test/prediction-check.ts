@@ -1,5 +1,7 @@
 /** Asks What if a question, does the same to the playground, and compares the places of all units. */
-import { type Control, createPlayground, type Playground, type SceneName } from '@cluster/testing/playground'
+import { isDeepStrictEqual } from 'node:util'
+import { groupOf } from '@cluster/rollout'
+import type { Playground } from '@cluster/testing/playground'
 import { expect } from 'vitest'
 import { openSession } from '../src/session.ts'
 // Loaded here, because virtual time would pass during the session's lazy import.
@@ -9,26 +11,27 @@ import type { ValueOf } from '../src/views.ts'
 /** Machines are given by name. */
 export type Change =
   | { readonly kind: 'lose' | 'drain' | 'uncordon'; readonly machines: readonly string[] }
-  | { readonly kind: 'add'; readonly metadata: Readonly<Record<string, string>> }
+  | { readonly kind: 'add'; readonly name: string; readonly metadata: Readonly<Record<string, string>> }
   | { readonly kind: 'relabel'; readonly machine: string; readonly key: string; readonly value: string }
+  /** Adds a line to [X-Fleet] of a unit that belongs to no application. */
+  | { readonly kind: 'edit'; readonly unit: string; readonly key: string; readonly value: string }
 
-export type PredictionCase = { readonly scene: SceneName; readonly before: readonly Control[]; readonly change: Change }
-
-const minute: Control = { kind: 'wait', ms: 60_000 }
-
-/** @returns what has kept units from moving, if anything has */
-export async function checkPrediction({
-  scene,
-  before,
-  change,
-}: PredictionCase): Promise<'brake' | 'store' | 'nothing'> {
-  await using playground = await createPlayground({ scene, controls: before })
+/**
+ * Leaves the playground at rest, so that another change can follow.
+ *
+ * @returns what has kept units from moving, if anything has. A brake that this change has set off is released.
+ */
+export async function checkPrediction(
+  playground: Playground,
+  change: Change,
+): Promise<'brake' | 'budget' | 'store' | 'nothing'> {
   const { fleet } = playground
-  const places = await placesOf(playground)
+  const wasHeld = (await fleet.brake()).kind === 'held'
+  const expected = await placesOf(playground)
   const runningBefore = playground.running()
   const { moves, unplaced, effects, lost } = await predict(playground, questionOf(change))
   await carryOut(playground, change)
-  await playground.control(change.kind === 'drain' ? minute : { kind: 'wait', ms: 30_000 })
+  await wait(playground, change.kind === 'lose' ? 15 : 1)
 
   if (effects.some(({ kind, tone }) => kind === 'store' && tone === 'failed')) {
     await expect(waitFor(playground, fleet.listUnits())).rejects.toThrow()
@@ -37,29 +40,67 @@ export async function checkPrediction({
     return 'store'
   }
 
-  const expected = new Map(places)
-  const isHeld = effects.some(({ kind }) => kind === 'brake')
+  /** The units whose machine the prediction calls an estimate, each with the machine that it has to leave. */
+  const estimated = new Map<string, string | undefined>()
   const move = (held: boolean): void => {
-    // The prediction cannot know the ID of a new machine.
-    for (const { unit, to, isHeld } of moves.items) if (isHeld === held) expected.set(unit, isKnown(to) ? to : 'new')
+    for (const { unit, fromLabel, toLabel, isHeld, step } of moves.items) {
+      if (isHeld !== held) continue
+      if (step !== undefined) estimated.set(unit, held ? undefined : fromLabel)
+      // The prediction cannot know the name of a new machine.
+      else expected.set(unit, change.kind === 'add' && /^new/.test(toLabel) ? change.name : toLabel)
+    }
   }
-  const isKnown = (id: string): boolean => /^[0-9a-f]{32}$/.test(id)
-  for (const { unit, machine = '', stays } of unplaced.items) {
-    if (!stays) expect(playground.running().get(unit), unit).toBeUndefined()
-    // A unit without another place stays assigned to its lost machine.
-    if (!stays && !lost.includes(machine)) expected.set(unit, undefined)
+  const expectPlaces = async (): Promise<void> => {
+    const places = await placesAtRest(playground)
+    for (const [unit, from] of estimated) {
+      expect([from, undefined], `${questionOf(change)}: ${unit} has left`).not.toContain(places.get(unit))
+      expected.set(unit, places.get(unit))
+    }
+    // A group whose step waits for its budget keeps its spare.
+    const blocked = moves.items.flatMap(({ unit, step }) => (step?.waitsFor === undefined ? [] : groupOf(unit)))
+    for (const unit of places.keys()) if (!expected.has(unit) && blocked.includes(groupOf(unit))) places.delete(unit)
+    expect(Object.fromEntries(places), questionOf(change)).toEqual(Object.fromEntries(expected))
   }
+  const waiting = unplaced.items.filter(({ stays }) => !stays)
+  // A unit without another place stays assigned to its lost machine.
+  for (const { unit, machine = '' } of waiting) if (!lost.includes(machine)) expected.set(unit, undefined)
   move(false)
-  expect(await placesOf(playground)).toEqual(expected)
-  if (!isHeld) return 'nothing'
-
-  if (scene !== 'lost-zone') {
-    await fleet.releaseBrake()
-    await playground.control({ kind: 'wait', ms: 10_000 })
-    move(true)
-    expect(await placesOf(playground)).toEqual(expected)
+  await expectPlaces()
+  for (const { unit } of waiting) expect(playground.running().get(unit), unit).toBeUndefined()
+  if (change.kind === 'drain') {
+    const told = [...unplaced.items, ...moves.items].map(({ unit }) => unit)
+    for (const [unit, machine = ''] of expected)
+      if (change.machines.includes(machine)) expect(told, `${questionOf(change)}: ${unit} stays`).toContain(unit)
   }
-  return 'brake'
+
+  const isHeld = effects.some(({ kind }) => kind === 'brake')
+  if (!wasHeld) expect((await fleet.brake()).kind === 'held', 'the brake holds').toBe(isHeld)
+  if (isHeld && !wasHeld) {
+    await fleet.releaseBrake()
+    await wait(playground, 1)
+    move(true)
+    await expectPlaces()
+  }
+  if (isHeld) return 'brake'
+  return moves.items.some(({ step }) => step?.waitsFor !== undefined) ? 'budget' : 'nothing'
+}
+
+const wait = ({ control }: Playground, seconds: number) => control({ kind: 'wait', ms: seconds * 1000 })
+
+type Places = Map<string, string | undefined>
+
+/** Waits until no unit is in a step or starting, and none has moved for two seconds. */
+async function placesAtRest(playground: Playground): Promise<Places> {
+  let [before, places]: [Places | undefined, Places] = [undefined, await placesOf(playground)]
+  const isBusy = async (): Promise<boolean> =>
+    (await playground.fleet.listSteps()).groups.some(
+      ({ steps, waitsFor = '' }) => steps.length > 0 || /spare|not ready|starting/.test(waitsFor),
+    )
+  for (let round = 0; round < 30 && (!isDeepStrictEqual(before, places) || (await isBusy())); round++) {
+    await wait(playground, 2)
+    ;[before, places] = [places, await placesOf(playground)]
+  }
+  return places
 }
 
 async function waitFor<Value>(playground: Playground, work: Promise<Value>): Promise<Value> {
@@ -71,10 +112,10 @@ async function waitFor<Value>(playground: Playground, work: Promise<Value>): Pro
   return await work
 }
 
-async function placesOf({ fleet }: Playground): Promise<Map<string, string | undefined>> {
-  const added = (await fleet.listMachines()).find(({ hostName }) => hostName === 'new')?.id
-  const units = await fleet.listUnits()
-  return new Map(units.map(({ name, machineId }) => [name, machineId && machineId === added ? 'new' : machineId]))
+/** The name of each unit's machine. */
+async function placesOf({ fleet }: Playground): Promise<Places> {
+  const names = new Map((await fleet.listKnownMachines()).map(({ id, hostName }) => [id, hostName]))
+  return new Map((await fleet.listUnits()).map(({ name, machineId }) => [name, machineId && names.get(machineId)]))
 }
 
 async function predict(playground: Playground, q: string) {
@@ -92,6 +133,7 @@ async function predict(playground: Playground, q: string) {
 
 function questionOf(change: Change): string {
   if (change.kind === 'relabel') return `relabel ${change.machine} ${change.key}=${change.value}`
+  if (change.kind === 'edit') return `edit ${change.unit} ${change.key}=${change.value}`
   const args = change.kind === 'add' ? Object.entries(change.metadata).map((pair) => pair.join('=')) : change.machines
   return [change.kind, ...args].join(' ')
 }
@@ -99,10 +141,14 @@ function questionOf(change: Change): string {
 async function carryOut({ fleet, control }: Playground, change: Change): Promise<void> {
   const machines = await fleet.listMachines()
   const idOf = (name: string): string => machines.find(({ hostName }) => hostName === name)?.id ?? name
-  if (change.kind === 'add') await control({ kind: 'add-machine', name: 'new', metadata: change.metadata })
+  if (change.kind === 'add') await control({ kind: 'add-machine', name: change.name, metadata: change.metadata })
   else if (change.kind === 'relabel')
     await fleet.changeMetadata([{ kind: 'set', machineId: idOf(change.machine), key: change.key, value: change.value }])
-  else if (change.kind === 'lose') await control({ kind: 'power-off', machines: [...change.machines] })
+  else if (change.kind === 'edit') {
+    const { options = [] } = (await fleet.getUnit(change.unit)) ?? {}
+    const line = { section: 'X-Fleet', name: change.key, value: change.value }
+    await fleet.putUnit(change.unit, { options: [...options, line], targetState: 'launched' })
+  } else if (change.kind === 'lose') await control({ kind: 'power-off', machines: [...change.machines] })
   else if (change.kind === 'uncordon') for (const name of change.machines) await fleet.uncordon(idOf(name))
   else for (const name of change.machines) await fleet.cordon({ machineId: idOf(name), drain: true })
 }

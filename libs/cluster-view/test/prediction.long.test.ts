@@ -1,11 +1,10 @@
-import type { Control } from '@cluster/testing/playground'
+import { type Control, createPlayground, type Playground } from '@cluster/testing/playground'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { it } from 'vitest'
 import { type Change, checkPrediction } from './prediction-check.ts'
 
 const zones = ['a', 'b', 'c']
-const machinesIn = (some: readonly string[]) => some.flatMap((zone) => [1, 2, 3].map((at) => `fra-${zone}${at}`))
 const metadata = fc.record(
   { zone: fc.constantFrom(...zones), disk: fc.constantFrom('ssd', 'hdd'), role: fc.constant('db') },
   { requiredKeys: ['zone', 'disk'], noNullPrototype: true },
@@ -28,36 +27,96 @@ const before = fc
   .map(([machines, texts]): Control[] => [
     ...machines.map((metadata, at): Control => ({ kind: 'add-machine', name: `extra-${at}`, metadata })),
     { kind: 'add-files', files: Object.fromEntries(texts.map((text, at) => [`own${at}@.service`, text])) },
-    { kind: 'wait', ms: 20_000 },
+    { kind: 'wait', ms: 5000 },
   ])
 
-const changesOf = (names: readonly string[]): Record<Change['kind'], fc.Arbitrary<Change>> => ({
-  lose: fc.subarray([...names], { minLength: 1, maxLength: 5 }).map((machines) => ({ kind: 'lose', machines })),
-  drain: fc.constantFrom(...names).map((name) => ({ kind: 'drain', machines: [name] })),
-  uncordon: fc.constant({ kind: 'uncordon', machines: ['fra-b3'] }),
-  add: metadata.map((metadata) => ({ kind: 'add', metadata })),
-  relabel: fc
-    .tuple(fc.constantFrom(...names), fc.constantFrom(['disk', 'ssd'], ['disk', 'hdd'], ['role', 'web'], ['zone', 'a']))
-    .map(([machine, [key, value]]) => ({ kind: 'relabel', machine, key, value })),
+const pick = <Item>(items: readonly Item[], at: number): Item[] => items.slice(at % items.length).slice(0, 1)
+
+/** A change, given the machines that are up and those that are cordoned when its turn comes. */
+type Step = (up: readonly string[], cordoned: readonly string[], turn: number) => readonly Change[]
+
+const index = fc.nat({ max: 1000 })
+const labels = fc.constantFrom(['disk', 'ssd'], ['disk', 'hdd'], ['role', 'web'], ['role', 'db'], ['zone', 'a'])
+const lines = fc.constantFrom(
+  ['MachineMetadata', 'disk=hdd'],
+  ['MachineMetadata', 'zone=a'],
+  ['Conflicts', 'worker@*.service'],
+  ['Conflicts', 'postgres@*.service'],
+  ['MachineOf', 'prometheus.service'],
+)
+const ownUnits = fc.constantFrom('redis.service', 'invoices.service', 'postgres@1.service', 'search@2.service')
+
+/** Each value has a description, which is printed with a counterexample. */
+const stepOf = <Value>(kind: Change['kind'], values: fc.Arbitrary<Value>, toStep: (value: Value) => Step) =>
+  values.map((value) => Object.assign(toStep(value), { toString: () => `${kind} ${JSON.stringify(value)}` }))
+
+const loseOne = stepOf('lose', index, (at) => (up) => [{ kind: 'lose', machines: pick(up, at) }])
+/** The prediction says that it assumes simultaneous losses. The scene's own machines send their heartbeats together. */
+const loseSeveral = stepOf('lose', fc.array(index, { minLength: 2, maxLength: 5 }), (chosen) => (up) => {
+  const own = up.filter((name) => name.startsWith('fra-'))
+  return [{ kind: 'lose', machines: [...new Set(chosen.flatMap((at) => pick(own, at)))] }]
+})
+const drain = stepOf('drain', index, (at) => (up) => [{ kind: 'drain', machines: pick(up, at) }])
+const uncordon = stepOf(
+  'uncordon',
+  index,
+  (at) => (_, cordoned) => pick(cordoned, at).map((name) => ({ kind: 'uncordon', machines: [name] })),
+)
+const add = stepOf('add', metadata, (metadata) => (_up, _cordoned, turn) => [
+  { kind: 'add', name: `added-${turn}`, metadata },
+])
+const relabel = stepOf(
+  'relabel',
+  fc.tuple(index, labels),
+  ([at, [key, value]]) =>
+    (up) =>
+      pick(up, at).map((machine) => ({ kind: 'relabel', machine, key, value })),
+)
+const edit = stepOf('edit', fc.tuple(ownUnits, lines), ([unit, [key, value]]) => () => [
+  { kind: 'edit', unit, key, value },
+])
+
+/** Building a scene costs as much as ten changes, so each playground gets every kind of change, in a random order. */
+const inAnyOrder = (...steps: readonly fc.Arbitrary<Step>[]) =>
+  fc.tuple(...steps).chain((all) => fc.shuffledSubarray(all, { minLength: all.length }))
+
+/** Two losses within the brake's window count together, and the prediction says that it lacks the moves of the first. */
+const brakeWindowMs = 70_000
+
+async function checkSteps(playground: Playground, steps: readonly Step[]): Promise<void> {
+  const { fleet, clock, control } = playground
+  let lostAtMs = 0
+  for (const [turn, step] of steps.entries()) {
+    const machines = await fleet.listMachines()
+    const namesOf = (some: typeof machines) => some.map(({ hostName = '' }) => hostName).sort()
+    for (const change of step(namesOf(machines), namesOf(machines.filter(({ cordon }) => cordon)), turn)) {
+      if (change.kind === 'lose') {
+        await control({ kind: 'wait', ms: Math.max(0, lostAtMs + brakeWindowMs - clock.nowMs()) })
+        lostAtMs = clock.nowMs()
+      }
+      const obstacle = await checkPrediction(playground, change)
+      if (obstacle === 'store') return
+      if (obstacle !== 'budget') continue
+      // A prediction does not say when a spare is removed, so the drain that keeps spares is called off.
+      for (const { id, cordon } of await fleet.listMachines()) if (cordon === 'draining') await fleet.uncordon(id)
+      await control({ kind: 'wait', ms: 10_000 })
+    }
+  }
+}
+
+it('each of a series of changes goes as predicted', async () => {
+  const steps = inAnyOrder(loseOne, drain, drain, uncordon, add, relabel, relabel, edit, edit)
+  const property = fc.asyncProperty(before, steps, loseSeveral, async (controls, steps, last) => {
+    await using playground = await createPlayground({ scene: 'shop', controls })
+    await checkSteps(playground, [...steps, last])
+  })
+  await fc.assert(property, { numRuns: sampleSize(8), endOnFailure: true })
 })
 
-it.each([
-  ['lose', 48],
-  ['drain', 24],
-  ['relabel', 16],
-  ['add', 8],
-  ['uncordon', 4],
-] as const)('what is predicted for "%s" is what the playground then does', async (kind, runs) => {
-  const property = fc.asyncProperty(before, changesOf(machinesIn(zones))[kind], async (before, change) => {
-    await checkPrediction({ scene: 'shop', before, change })
+it('changes go as predicted while the brake holds', async () => {
+  const property = fc.asyncProperty(inAnyOrder(drain, uncordon, add, relabel, edit), loseOne, async (steps, last) => {
+    await using playground = await createPlayground({ scene: 'lost-zone' })
+    await checkSteps(playground, [...steps, last])
   })
-  await fc.assert(property, { numRuns: sampleSize(runs), endOnFailure: true })
-})
-
-it('what is predicted while the brake holds is what the playground then does', async () => {
-  const { lose, relabel, add, uncordon } = changesOf(machinesIn(['a', 'b']))
-  const property = fc.asyncProperty(fc.oneof(lose, relabel, add, uncordon), async (change) => {
-    await checkPrediction({ scene: 'lost-zone', before: [], change })
-  })
-  await fc.assert(property, { numRuns: sampleSize(16), endOnFailure: true })
+  await fc.assert(property, { numRuns: sampleSize(3), endOnFailure: true })
 })

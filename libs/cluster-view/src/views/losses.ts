@@ -1,8 +1,8 @@
 /** Whether any one machine may be lost: each machine that is up, lost alone. */
 import { pluralize, renderQuestions } from '@cluster/fleet-ops'
-import { machineLossChanges } from '@cluster/scheduler'
+import { type DryRun, machineLossChanges } from '@cluster/scheduler'
 import { type Cluster, compareNames } from '../cluster.ts'
-import { plannerWithBrake, storeEffect } from '../loss-effects.ts'
+import { brakeEffect, plannerWithBrake, storeEffect } from '../loss-effects.ts'
 import { machineName } from '../machine-name.ts'
 import type { Status } from '../status.ts'
 import { slicedView } from '../view.ts'
@@ -20,7 +20,7 @@ export type Losses = {
   /** The machines that were simulated so far, out of `total`. */
   readonly done: number
   readonly total: number
-  /** Those whose loss would leave a unit without a place, or the store without a quorum. */
+  /** Those whose loss would leave a unit without a place or held by the brake, or the store without a quorum. */
   readonly failing: number
   readonly summary: string
   /** The summary in a few words: `safe`, `unsafe for 6 of 9`. */
@@ -37,19 +37,22 @@ export const lossesView = slicedView(function* (cluster, query: { readonly limit
   // Asked once: a call with an older read model would take the shared planner back to that state.
   const planner = plannerWithBrake(cluster)
   for (const id of ids) {
-    results.push(lossOf(cluster, id, planner.attempt(machineLossChanges([id])).newlyUnplaced.length))
+    results.push(lossOf(cluster, id, planner.attempt(machineLossChanges([id]))))
     yield results.length % 50 === 0 ? summarize() : undefined
   }
   yield summarize()
 })
 
-function lossOf(cluster: Cluster, id: string, unplaced: number): MachineLoss {
+function lossOf(cluster: Cluster, id: string, { newlyUnplaced, tasks }: DryRun): MachineLoss {
+  const unplaced = newlyUnplaced.length
   const status: Status =
     storeEffect(cluster, [id])?.tone === 'failed'
       ? { tone: 'failed', word: 'no quorum' }
       : unplaced > 0
         ? { tone: 'waiting', word: `${unplaced} ${unplaced === 1 ? 'waits' : 'wait'}` }
-        : { tone: 'ok', word: 'safe' }
+        : brakeEffect(cluster, [id], tasks) === undefined
+          ? { tone: 'ok', word: 'safe' }
+          : { tone: 'waiting', word: 'brake' }
   const q = renderQuestions([{ kind: 'lose', args: [machineName(cluster, id)] }])
   return { ...status, id, label: cluster.label(id), unplaced, q }
 }
@@ -65,6 +68,7 @@ function summaryOf(results: readonly MachineLoss[], total: number, limit: number
           .slice(0, limit)
   const harms = [
     ...(failing.some(({ unplaced }) => unplaced > 0) ? ['some unit would have no place'] : []),
+    ...(failing.some(({ word }) => word === 'brake') ? ['the brake would hold'] : []),
     ...(failing.some(({ tone }) => tone === 'failed') ? ['the store would have no quorum'] : []),
   ]
   const verdict =

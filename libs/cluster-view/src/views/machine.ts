@@ -137,7 +137,10 @@ function describeMachine(cluster: Cluster, machine: FleetKnownMachine, drain: Dr
 
 function stateDetail({ state, cordonedBy }: FleetKnownMachine, units: number): string {
   const by = cordonedBy === undefined ? '' : ` Asked for by ${cordonedBy}.`
-  const stranded = units === 0 ? 'No unit waits for it.' : `${countOf(units, 'unit')} could not be moved away.`
+  const stranded =
+    units === 0
+      ? 'No unit waits for it.'
+      : `${countOf(units, 'unit')} ${units === 1 ? 'is' : 'are'} still assigned to it.`
   const details: Readonly<Record<typeof state, string>> = {
     up: 'Before maintenance, drain it: its units move to other machines, and you see where before you confirm.',
     cordoned: `Its units stay, and it gets no new ones.${by}`,

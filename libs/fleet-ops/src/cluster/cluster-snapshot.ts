@@ -32,17 +32,18 @@ export type ClusterSnapshot = {
 
 const noHomes: FleetHomes = { homes: [], dataLocations: [] }
 
-/** Builds a snapshot from the lists that the API returns. */
+/** Builds a snapshot from the lists that the API returns. `spares` names the instances that `Spread=` does not count. */
 export const toClusterSnapshot = (
   units: readonly FleetUnit[],
   machines: readonly ListedMachine[],
   states: readonly ListedUnitState[] = [],
   homes: FleetHomes = noHomes,
+  spares: readonly string[] = [],
 ): ClusterSnapshot => ({
   units: new Map(units.map((unit) => [unit.name, unit])),
   states,
   homes,
-  state: { machines: machines.map(plannedMachine), units: toSchedulerUnits(units, homes) },
+  state: { machines: machines.map(plannedMachine), units: toSchedulerUnits(units, homes, spares) },
 })
 
 const plannedMachine = ({ id, metadata, cordon, state, unsupportedKeys }: ListedMachine): Machine => ({
@@ -60,8 +61,12 @@ export const toFleet1SchedulerState = ({ state, units }: ClusterSnapshot): Clust
 })
 
 /** Converts API units for the scheduler. A socket or timer gets an implicit `MachineOf=` on the unit that it starts. */
-export const toSchedulerUnits = (units: readonly FleetUnit[], homes: FleetHomes = noHomes): readonly Unit[] =>
-  withConstraints(withTriggerAffinity(units.map(convertOnce)), toPlacementFacts(homes))
+export const toSchedulerUnits = (
+  units: readonly FleetUnit[],
+  homes: FleetHomes = noHomes,
+  spares: readonly string[] = [],
+): readonly Unit[] =>
+  withConstraints(withTriggerAffinity(units.map(convertOnce)), { ...toPlacementFacts(homes), spares })
 
 /** A follower of the event stream asks again after each change, and only the changed units are new objects. */
 const converted = new WeakMap<FleetUnit, Unit & Pick<FleetUnit, 'options'>>()

@@ -4,11 +4,12 @@ import {
   type DryRun,
   explain,
   type MachineLossOutcome,
-  machineDrainChanges,
   machineLossChanges,
   type Planner,
+  type Unit,
 } from '@cluster/scheduler'
 import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
+import { drainChanges } from '../cluster/drain-progress.ts'
 import { createUnitSourceLookup, type UnitSource, type UnitSourceLookup } from '../files/unit-source.ts'
 import { groupPlacementReasons, listPlacementReasons, type PlacementReasonGroup } from './machine-reasons.ts'
 import { findUnitsWithData, type UnprotectedUnit } from './unit-data.ts'
@@ -77,7 +78,9 @@ export function predictPlacementImpact(
   given?: DryRun,
 ): PlacementImpact {
   const draining = drainingBeside(changes, snapshot)
-  const attempt = given ?? planner.attempt([...machineDrainChanges(draining), ...changes])
+  const ongoing = given !== undefined || draining.length === 0 ? [] : drainChanges(snapshot, draining)
+  const { attempt, settled } =
+    given === undefined ? attemptStepsLast(planner, [...ongoing, ...changes]) : { attempt: given, settled: [] }
   const loads = loadsWithDrained(planner, attempt, [...drained, ...draining])
   const unplaced = attempt.newlyUnplaced.filter((unit) => !draining.includes(planner.placeOf(unit) ?? ''))
   const gone = new Set(attempt.noLongerUnplaced)
@@ -98,12 +101,36 @@ export function predictPlacementImpact(
       return found?.kind === 'unprotected' && found.machine === from ? found : []
     }),
     ended: attempt.moves.flatMap(({ unit }) => (ended.has(unit) ? [unit] : [])),
-    ...(unplaced.length + globals.length > 0 ? planner.inspect(changes, readAfter) : readAfter()),
+    ...(unplaced.length + globals.length > 0 ? planner.inspect([...changes, ...settled], readAfter) : readAfter()),
     placed: attempt.noLongerUnplaced,
     stillUnplaced: planner.unplaced().filter((unit) => !gone.has(unit)),
     loads: loads.map(({ machine, before, after: then }) => ({ machine, before: before ?? null, after: then ?? null })),
     ...summaries(planner, loads),
   }
+}
+
+/**
+ * A dry run in the order of a drain: the engine places the units without a budget at once, and the steps follow. A single
+ * plan would carry out the steps first. `settled` has the units where they are before the first step.
+ */
+function attemptStepsLast(planner: Planner, changes: readonly ClusterChange[]) {
+  const changed = new Map(
+    changes.flatMap((change) => (change.kind === 'put-unit' ? [[change.unit.name, change.unit]] : [])),
+  )
+  const held = [...changed.values()].filter(({ constraints }) => constraints?.isHeld)
+  if (held.length === 0) return { attempt: planner.attempt(changes), settled: [] }
+  const put = (unit: Unit): ClusterChange => ({ kind: 'put-unit', unit })
+  const waiting = held.map((unit) => put({ ...unit, constraints: { ...unit.constraints, move: undefined } }))
+  const first = planner.attempt([...changes, ...waiting])
+  const places = new Map(
+    first.tasks.map(({ kind, unit, machine }) => [unit, kind === 'schedule' ? machine : undefined]),
+  )
+  const settled = [...places].flatMap(([name, machine]) => {
+    const unit = changed.get(name) ?? planner.unitByName(name)
+    return unit === undefined ? [] : put({ ...unit, machine })
+  })
+  const second = planner.attempt([...changes, ...settled])
+  return { attempt: { ...second, tasks: [...first.tasks, ...second.tasks] }, settled }
 }
 
 /** Machines that are being drained already. The scenario may make room for their remaining units. */
