@@ -10,6 +10,12 @@ import { decode, encode } from './wire.ts'
 const text = fc.string({ minLength: 1 })
 
 describe('decoding reverses encoding', () => {
+  it.each(['prototype', 'constructor', '__proto__'])('a machine with the metadata key %s', (key) => {
+    const machine = { id: 'm', primaryIp: '', metadata: { [key]: 'yes' } }
+    const decoded = decode(schema.machine, JSON.parse(JSON.stringify(encode(schema.machine, machine))))
+    expect(decoded.ok && Object.entries(decoded.value.metadata)).toEqual([[key, 'yes']])
+  })
+
   it('a unit', () => {
     const option = fc.record({ section: fc.string(), name: fc.string(), value: fc.string() })
     const unit = fc.record(

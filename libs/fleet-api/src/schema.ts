@@ -8,6 +8,7 @@ import * as v from 'valibot'
 import {
   type DecodedValue,
   type Schema,
+  stringRecord,
   wireObject,
   withOpenApiDescription,
   withWireConversion,
@@ -223,7 +224,7 @@ export const unitState = wireObject({
 /** The systemd state of a unit on one machine. `report` is absent if the machine runs an original agent. */
 export type FleetUnitState = DecodedValue<typeof unitState>
 
-const metadata = withWireConversion(v.record(v.string(), v.string()), identity, (value) =>
+const metadata = withWireConversion(stringRecord, identity, (value) =>
   Object.fromEntries(Object.entries(value).sort(([one], [other]) => (one < other ? -1 : 1))),
 )
 
