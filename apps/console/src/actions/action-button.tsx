@@ -7,6 +7,8 @@ import { useActions } from './actions.tsx'
 type ActionButtonProps = {
   readonly action: Action
   readonly variant?: 'primary' | undefined
+  /** `submit` lets Enter in a field of the surrounding `ActionForm` press the button. */
+  readonly type?: 'submit'
   /** For input that is not valid yet. */
   readonly isDisabled?: boolean | undefined
   /** Called when fleetd has answered. */
@@ -18,14 +20,14 @@ type ActionButtonProps = {
  * Asks for a change, and confirms it by a preview where needed. Without the right or without live data it is disabled,
  * stays focusable, and says why.
  */
-export function ActionButton({ action, variant, isDisabled = false, onResult, children }: ActionButtonProps) {
+export function ActionButton({ action, variant, type, isDisabled = false, onResult, children }: ActionButtonProps) {
   const { start, denialOf, isAsked } = useActions()
   const [denial, isPending] = [denialOf(action), isAsked(action)]
   return (
     <TooltipTrigger isDisabled={denial === undefined} delay={200}>
       <Focusable>
         <button
-          type="button"
+          type={type ?? 'button'}
           className={`button ${variant ?? ''}`}
           aria-disabled={denial !== undefined || isPending || isDisabled}
           aria-description={denial}
@@ -47,3 +49,8 @@ export function ActionButton({ action, variant, isDisabled = false, onResult, ch
     </TooltipTrigger>
   )
 }
+
+/** Fields with the button that acts on them. */
+export const ActionForm = (props: { readonly className: string; readonly children: ReactNode }) => (
+  <form {...props} noValidate onSubmit={(event) => event.preventDefault()} />
+)

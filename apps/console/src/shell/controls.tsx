@@ -4,6 +4,7 @@ import { useRouter } from '@tanstack/react-router'
 import { type ComponentType, useEffect, useEffectEvent, useState } from 'react'
 import { Icon } from '../ui/icon.tsx'
 import { useKey } from '../ui/use-key.ts'
+import { focusScreen, recoverLostFocus } from './focus.ts'
 import type { OverlayName, OverlayProps } from './overlays.tsx'
 import { setTheme, themes, useTheme } from './theme.ts'
 
@@ -72,16 +73,10 @@ export const ThemeChoice = () => (
   </div>
 )
 
-/** Focuses the part of the screen that scrolls, so that the arrow keys scroll it and Tab goes on from its top. */
-function focusScreen(): void {
-  const screen = document.querySelector<HTMLElement>('.page-main') ?? document.querySelector('main')
-  screen?.setAttribute('tabindex', '-1')
-  screen?.focus({ preventScroll: true })
-}
-
 /** The first tab stop. It also moves the focus to each new screen, unless that has taken the focus itself. */
 export function SkipLink() {
   const router = useRouter()
+  useEffect(recoverLostFocus, [])
   useEffect(
     () =>
       router.subscribe('onRendered', ({ fromLocation, pathChanged }) => {

@@ -1,7 +1,7 @@
 import { formatCount, type ValueOf } from '@cluster/cluster-view'
 import { Link } from '@tanstack/react-router'
 import { useState } from 'react'
-import { ActionButton } from '../../actions/action-button.tsx'
+import { ActionButton, ActionForm } from '../../actions/action-button.tsx'
 import { SectionHead } from '../../ui/page.tsx'
 import { RolloutBar } from '../../ui/rollout-bar.tsx'
 import { ToneIcon } from '../../ui/status.tsx'
@@ -23,7 +23,7 @@ export const Group = ({ application, group }: GroupProps) => (
         </span>
       }
     >
-      {group.replicas !== undefined && <Scale key={group.replicas} application={application} group={group} />}
+      {group.replicas !== undefined && <Scale application={application} group={group} />}
     </SectionHead>
     <ul className="list members">
       {group.waitsFor && (
@@ -76,9 +76,15 @@ export const Group = ({ application, group }: GroupProps) => (
 
 function Scale({ application, group }: GroupProps) {
   const [typed, setTyped] = useState(String(group.replicas))
+  // The field follows the cluster. A key on this component would do that too, but would drop the focus.
+  const [replicas, setReplicas] = useState(group.replicas)
+  if (replicas !== group.replicas) {
+    setReplicas(group.replicas)
+    setTyped(String(group.replicas))
+  }
   const count = Number(typed)
   return (
-    <>
+    <ActionForm className="row">
       <label className="row faint">
         Instances
         <input
@@ -92,11 +98,12 @@ function Scale({ application, group }: GroupProps) {
         />
       </label>
       <ActionButton
+        type="submit"
         action={{ kind: 'scale', application, group: group.name, count }}
         isDisabled={!/^\d{1,4}$/.test(typed) || count === group.replicas}
       >
         Scale
       </ActionButton>
-    </>
+    </ActionForm>
   )
 }

@@ -1,6 +1,6 @@
 import { parseLabelAction } from '@cluster/cluster-view'
 import { useId, useState } from 'react'
-import { ActionButton } from '../../actions/action-button.tsx'
+import { ActionButton, ActionForm } from '../../actions/action-button.tsx'
 
 type MetadataEditorProps = {
   readonly machine: string
@@ -32,7 +32,7 @@ export function MetadataEditor({ machine, metadata }: MetadataEditorProps) {
           </li>
         ))}
       </ul>
-      <div className="row machine-label">
+      <ActionForm className="row machine-label">
         <input
           className="input"
           aria-label="Metadata to set"
@@ -43,23 +43,17 @@ export function MetadataEditor({ machine, metadata }: MetadataEditorProps) {
           autoCapitalize="off"
           value={text}
           onChange={({ target }) => change(target.value)}
-          onKeyDown={(event) => {
-            if (event.key !== 'Enter') return
-            // Otherwise the same key would go on to press the first button of the confirmation.
-            event.preventDefault()
-            event.currentTarget.parentElement?.querySelector('button')?.click()
-          }}
         />
         {action.ok ? (
-          <ActionButton action={action.value} onResult={({ kind }) => kind === 'accepted' && change('')}>
+          <ActionButton type="submit" action={action.value} onResult={({ kind }) => kind === 'accepted' && change('')}>
             Set
           </ActionButton>
         ) : (
-          <button type="button" className="button" onClick={() => setIsChecked(true)}>
+          <button type="submit" className="button" onClick={() => setIsChecked(true)}>
             Set
           </button>
         )}
-      </div>
+      </ActionForm>
       <p id={hintId} className="note" data-tone={problem && 'failed'}>
         {problem ?? 'MachineMetadata= in a unit selects by these.'}
       </p>
