@@ -1,11 +1,10 @@
 import { readFileSync } from 'node:fs'
 import type { Page } from 'playwright-core'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { chromiumPath, setUpChromium, visit } from './playground-harness.ts'
+import { chromiumPath, control, headline, press, setUpChromium, visit } from './playground-harness.ts'
 
 const { openPlayground } = setUpChromium()
 
-const headline = (page: Page, name: string | RegExp) => page.getByRole('heading', { level: 1, name }).waitFor()
 const editorOf = (page: Page) => page.getByRole('textbox', { name: 'Unit file' })
 
 async function append(page: Page, text: string): Promise<void> {
@@ -13,17 +12,20 @@ async function append(page: Page, text: string): Promise<void> {
   await page.keyboard.type(text)
 }
 
-/** Adds `upgrade()` to the page, which repeats the worker's last value of `navigation` with another version. */
+/** Adds `upgrade(version)` to the page. From then on, the worker's values of `navigation` have that version. */
 const upgradeScript = `globalThis.Worker = class extends Worker {
   constructor(...args) {
     super(...args)
+    let last, version = '1.0.0'
     this.addEventListener('message', ({ data }) => {
-      const value = data?.reply?.value
-      if (value?.servedBy === undefined) return
-      const send = (version) =>
-        this.dispatchEvent(new MessageEvent('message', { data: { ...data, reply: { value: { ...value, version } } } }))
-      globalThis.upgrade = () => ['1.0.0', '99.0.0'].forEach((version, at) => setTimeout(send, 100 * at, version))
+      if (data?.reply?.value?.servedBy === undefined) return
+      data.reply.value.version = version
+      last = data
     })
+    globalThis.upgrade = (next) => {
+      version = next
+      this.dispatchEvent(new MessageEvent('message', { data: structuredClone(last) }))
+    }
   }
 }`
 
@@ -57,6 +59,26 @@ describe.skipIf(chromiumPath === undefined)('the editor in Chromium (Debian pack
     expect(readFileSync(await (await download).path(), 'utf8')).toMatch(/^\+\+\+ b\/web@\.service$.*^\+Canary=1$/ms)
   })
 
+  it("shows another person's change of the same unit, saves nothing over it, and merges it", async () => {
+    const page = await openPlayground({ scene: 'shop' })
+    await visit(page, '/editor?unit=redis.service')
+    await editorOf(page).getByText('ExecStart=').waitFor()
+    const stored = (await editorOf(page).locator('.cm-line').allTextContents()).join('\n')
+    await append(page, 'Nice=7\n')
+    const text = stored.replace(/^Description=.*/m, 'Description=Theirs')
+    const body = JSON.stringify({ text, desiredState: 'launched' })
+    await control(page, { kind: 'request', method: 'PUT', path: '/fleet/v1/units/redis.service/text', body })
+    await headline(page, 'Someone else has changed redis.service')
+    await page.getByRole('insertion').getByText('Description=Theirs').waitFor()
+    expect(await page.getByRole('button', { name: 'Save' }).isDisabled()).toBe(true)
+
+    await press(page, 'Merge it into my draft')
+    await press(page, 'Save')
+    await press(page.getByRole('dialog'), 'Replace redis')
+    await headline(page, /^redis runs on/)
+    for (const line of ['Description=Theirs', 'Nice=7']) await page.locator('.unit-text').getByText(line).waitFor()
+  })
+
   it('offers to reload after an upgrade, or if a file is gone, and keeps the draft', async () => {
     const first = await openPlayground({ scene: 'shop' })
     // A tab of its own, because the missing file is a browser error.
@@ -66,7 +88,10 @@ describe.skipIf(chromiumPath === undefined)('the editor in Chromium (Debian pack
     await page.addInitScript(upgradeScript)
     await page.goto(`${first.url().split('#')[0]}#scene=shop`)
     await first.close()
-    await page.locator('[data-connection="live"]').waitFor()
+    await page
+      .getByRole('navigation')
+      .getByText(/^through /)
+      .waitFor()
     await visit(page, '/editor?unit=redis.service')
     await append(page, 'Nice=7\n')
 
@@ -77,8 +102,8 @@ describe.skipIf(chromiumPath === undefined)('the editor in Chromium (Debian pack
     expect(await page.evaluate('performance.getEntriesByType("navigation")[0].type')).toBe('navigate')
 
     await page.goBack()
-    await page.evaluate('upgrade()')
-    await page.getByRole('alert').getByText('fleetd is now version 99.0.0').waitFor()
+    await page.evaluate('upgrade("99.0.0")')
+    await page.getByRole('alert').getByText('fleetd is now version 99.0.0, and this page is of 1.0.0').waitFor()
     await Promise.all([page.waitForEvent('load'), page.getByRole('button', { name: 'Reload' }).first().press('Enter')])
     await editorOf(page).getByText('Nice=7').waitFor()
   })

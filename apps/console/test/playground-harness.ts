@@ -9,7 +9,7 @@ import { withConsole } from '@cluster/fleet-api/console'
 import { type Handler, serve } from '@cluster/http'
 import { type Control, type ControlResult, encodeScript, type Script } from '@cluster/testing/playground'
 import type { AxeResults, RunOptions } from 'axe-core'
-import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core'
+import { type Browser, type BrowserContextOptions, chromium, type Locator, type Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, onTestFinished } from 'vitest'
 
 const { resolve } = createRequire(import.meta.url)
@@ -81,9 +81,12 @@ export function setUpChromium() {
       if (!/^(data|blob):/.test(request.url()) && new URL(request.url()).origin !== new URL(url).origin)
         problems.push(`a request to another host: ${request.url()}`)
     })
-    onTestFinished(async () => {
+    onTestFinished(async ({ task }) => {
+      const hasFailed = task.result?.state === 'fail' && !page.isClosed()
+      const screen = hasFailed ? await page.locator('body').ariaSnapshot() : undefined
       await page.close()
       expect(problems).toEqual([])
+      if (screen !== undefined) throw new Error(`the page at the end of the test:\n${screen}`)
     })
     await page.goto(url)
     await page.locator('[data-connection]:not([data-connection="loading"])').waitFor()
@@ -116,6 +119,26 @@ export async function visit(page: Page, route: string): Promise<void> {
     location.hash = hash
   }, route)
   await page.locator('.page:not([data-left]):not(:has(.skeleton)) h1').waitFor()
+}
+
+/** Waits until the screen's first sentence matches. */
+export const headline = (page: Page, name: string | RegExp): Promise<void> =>
+  page.getByRole('heading', { level: 1, name }).waitFor()
+
+/** Presses Tab until the control has the focus. Fails if the keyboard cannot reach it. */
+export async function tabTo(target: Locator): Promise<void> {
+  const page = target.page()
+  for (let presses = 0; !(await target.evaluate((element) => element === document.activeElement)); presses++) {
+    expect(presses, `Tab reaches ${target}`).toBeLessThan(200)
+    await page.keyboard.press('Tab')
+  }
+}
+
+/** Reaches a button by Tab, once it is enabled, and presses Enter. */
+export async function press(scope: Page | Locator, name: string | RegExp): Promise<void> {
+  const button = scope.getByRole('button', { name, exact: true, disabled: false })
+  await tabTo(button)
+  await button.page().keyboard.press('Enter')
 }
 
 /** What axe finds on the page in both themes, a line for each element. */

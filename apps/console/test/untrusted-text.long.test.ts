@@ -1,10 +1,12 @@
 import type { Control } from '@cluster/testing/playground'
 import { expect, it } from 'vitest'
-import { chromiumPath, listRoutes, setUpChromium, visit } from './playground-harness.ts'
+import { chromiumPath, control, listRoutes, setUpChromium, visit } from './playground-harness.ts'
 
 const { openPlayground } = setUpChromium()
 
 const html = '<img/src=x/onerror=alert(1)/class=planted>'
+/** For `MachineMetadata=`, whose value must not contain `=`. */
+const tag = '<iframe>'
 const script = 'javascript:alert(1)'
 /** A right-to-left override, an isolate, and a terminal's escape sequence. */
 const invisible = '\u202e\u2066\u001b[2J'
@@ -32,8 +34,8 @@ const controls: readonly Control[] = [
   },
   { kind: 'add-machine', name: '__proto__', metadata: { zone: '__proto__', ['__proto__']: 'constructor', at: 'b' } },
   submit('planted.service', 'at=a'),
-  submit('__proto__.service', 'at=b'),
-  submit('waits.service', `zone=${html}`),
+  submit('constructor.service', 'at=b'),
+  submit('waits.service', `zone=${tag}`),
   { kind: 'wait', ms: 3000 },
   { kind: 'crash', unit: 'planted.service', message: `${planted('log')} ${script}` },
   { kind: 'wait', ms: 3000 },
@@ -44,21 +46,22 @@ const screens: readonly (readonly [route: string, ...texts: string[]])[] = [
   ['/', `zone${html}`, '__proto__'],
   // A host name that is not valid is replaced by the machine's ID and address.
   ['/machines', `zone${html}`, '__proto__'],
-  ['/machines/__proto__', '__proto__'],
+  ['/machines/__proto__', '__proto__=constructor'],
   ['/units/planted.service', `description${html}`, `log${html}`, script],
   ['/events', `log${html}`],
   ['/units/planted.service?tab=log', `log${html}`],
-  ['/units/__proto__.service', '__proto__'],
-  ['/units/waits.service', html],
-  ['/what-if?q=lose __proto__', '__proto__'],
+  ['/units/constructor.service', 'constructor runs on'],
+  ['/units/waits.service', tag],
+  ['/what-if?q=lose __proto__', 'constructor'],
   ['/editor?unit=planted.service', `description${html}`],
   ...listRoutes.map((route) => [route] as const),
 ]
 
 it.skipIf(chromiumPath === undefined)('what agents and deployers write is shown as text only', async () => {
-  const page = await openPlayground({ scene: 'shop', controls })
+  const page = await openPlayground({ scene: 'shop' })
+  for (const each of controls) await control(page, each)
   async function expectHarmless(where: string): Promise<void> {
-    expect.soft(await page.locator('img[src*=onerror], [onerror], .planted').count(), where).toBe(0)
+    expect.soft(await page.locator('img[src*=onerror], [onerror], .planted, iframe').count(), where).toBe(0)
     const links = await page
       .locator('a[href]')
       .evaluateAll((all) => all.map((link) => (link as HTMLAnchorElement).href))
@@ -75,7 +78,7 @@ it.skipIf(chromiumPath === undefined)('what agents and deployers write is shown 
   for (const [route, ...texts] of screens) {
     await visit(page, route)
     for (const text of texts)
-      await expect.poll(() => page.getByRole('main').textContent(), { message: route, timeout: 30_000 }).toContain(text)
+      await expect.poll(() => page.getByRole('main').textContent(), { message: route }).toContain(text)
     await expectHarmless(route)
   }
   await page.getByRole('button', { name: 'Power' }).click()
