@@ -3,7 +3,9 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Browser, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { runCommand } from '../src/command.ts'
 import { killMachine } from '../src/local-cluster.ts'
+import { programs } from '../src/repository.ts'
 import {
   activate,
   connectionIs,
@@ -64,7 +66,9 @@ describe.skipIf(!hasChromium)('the console (Debian package chromium)', () => {
     await live.fleetctl('apply --yes --no-block shop/')
     await page.getByText(/^Revision 2 failed: www@/).waitFor()
     await headline(page, /^shop is back at revision 1/)
-    expect(JSON.parse(await live.fleetctl('status shop/ --output json')).state).toBe('rolled-back')
+    const status = [programs.fleetctl, 'status', 'shop/', '--output', 'json']
+    const { code, stdout } = await runCommand(process.execPath, status, { cwd: live.cwd, env: live.onNode1 })
+    expect([code, JSON.parse(stdout).state]).toEqual([1, 'rolled-back'])
   })
 
   it.each([
@@ -101,6 +105,19 @@ describe.skipIf(!hasChromium)('the console (Debian package chromium)', () => {
       .first()
       .waitFor()
     await live.reboot(lost)
+  })
+
+  it('notices a stream that is open and silent, as after a sleep of the laptop, and goes on afterwards', async () => {
+    const { link, freeze } = await live.startConsole('console hello')
+    const page = await openTab(browser, link, failedRequest)
+    await headline(page, /^hello runs on/)
+    {
+      using _frozen = freeze()
+      await page.getByText(/No connection\. This picture is .* old/).waitFor({ timeout: 120_000 })
+      expect(await stopButton(page).isDisabled()).toBe(true)
+    }
+    await connectionIs(page, 'Live')
+    expect(await stopButton(page).isDisabled()).toBe(false)
   })
 
   it('keeps its picture with its age while fleetd is away, and goes on when that has restarted', async () => {

@@ -101,7 +101,12 @@ async function startConsole(words: readonly string[], env: Environment) {
     child.stdin.write('\n')
     return nextLink()
   }
-  return { link: await nextLink(), pressEnter, interrupt, output, stdin: child.stdin }
+  /** Stops the process, whose connections then stay open and silent. Disposing of the result continues it. */
+  const freeze = (): Disposable => {
+    child.kill('SIGSTOP')
+    return { [Symbol.dispose]: () => void child.kill('SIGCONT') }
+  }
+  return { link: await nextLink(), pressEnter, interrupt, freeze, output, stdin: child.stdin }
 }
 
 const executablePath = (process.env['PATH'] ?? '')
