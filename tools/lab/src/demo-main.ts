@@ -1,11 +1,13 @@
 /**
  * Entry point of the demo on systemd machines. `--exit` cuts one machine's power and then exits; otherwise the cluster
- * stays up until Ctrl-C. `--etcd` uses Debian's etcd as the store, without certificates.
+ * and its console stay up until Ctrl-C. `--etcd` uses Debian's etcd as the store, without certificates.
  */
-import { once } from 'node:events'
 import { createProcessIo, exitCodes, isInterruption, printError } from '@cluster/cli'
+import { fleetSocket } from './cluster.ts'
 import { nextStepsText, runLabDemo } from './demo.ts'
-import { labOwnerPid, takeDown } from './lab.ts'
+import { runConsoleUntilAborted } from './demo-console.ts'
+import { labOwnerPid, openLab, takeDown } from './lab.ts'
+import { cleanEnvironment } from './local-cluster.ts'
 import { labNames } from './names.ts'
 import { streamProgress } from './progress.ts'
 import { programs } from './repository.ts'
@@ -29,12 +31,9 @@ async function run(): Promise<number> {
     isComplete = true
     if (cutsPower) return exitCodes.done
     io.stdout.write(nextStepsText(names.lab))
-    if (!interrupted.signal.aborted) {
-      // A pending promise alone does not keep a process alive.
-      const alive = setInterval(() => undefined, 60_000)
-      await once(interrupted.signal, 'abort')
-      clearInterval(alive)
-    }
+    // fleetctl runs on the host, because a browser cannot reach the loopback interface of a machine.
+    const env = { ...cleanEnvironment(), FLEETCTL_ENDPOINT: `unix://${openLab(names).pathInto('m1', fleetSocket)}` }
+    await runConsoleUntilAborted(programs.fleetctl, env, interrupted.signal)
     return exitCodes.done
   } catch (error) {
     if (interrupted.signal.aborted || isInterruption(error)) return isComplete ? exitCodes.done : exitCodes.interrupted

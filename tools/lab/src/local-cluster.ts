@@ -403,7 +403,7 @@ export function readLogTail(logPath: string): string {
  * This process's environment, without the variables that would configure the daemons or connect them to a service
  * manager.
  */
-const cleanEnvironment = (): Record<string, string> =>
+export const cleanEnvironment = (): Record<string, string> =>
   Object.fromEntries(
     Object.entries(process.env).flatMap(([name, value]) =>
       value === undefined || /^(FLEET|ETCD|KVD|LISTEN_|NOTIFY_SOCKET$|WATCHDOG_|NODE_OPTIONS$)/.test(name)

@@ -3,11 +3,19 @@
  * stay up until Ctrl-C.
  * `--machine FOLDER lose|return NAME` is what `machine` in a cluster's bin/ calls.
  */
-import { once } from 'node:events'
 import { createProcessIo, exitCodes, isInterruption, printError } from '@cluster/cli'
+import { assert } from '@cluster/prelude'
+import { runConsoleUntilAborted } from './demo-console.ts'
 import { LabError } from './errors.ts'
-import { killMachine, makeLocalFolder, openLocal, restartMachine, takeDownLocal } from './local-cluster.ts'
-import { demonstrateLocally, localNextStepsText, runLocalConsole } from './local-demo.ts'
+import {
+  fleetctlEnvironment,
+  killMachine,
+  makeLocalFolder,
+  openLocal,
+  restartMachine,
+  takeDownLocal,
+} from './local-cluster.ts'
+import { demonstrateLocally, localNextStepsText } from './local-demo.ts'
 import { programs } from './repository.ts'
 
 const io = createProcessIo(process)
@@ -27,13 +35,9 @@ async function runDemo(losesMachine: boolean): Promise<number> {
     isComplete = true
     if (losesMachine) return exitCodes.done
     io.stdout.write(localNextStepsText(cluster))
-    await runLocalConsole(cluster, programs, signal)
-    if (!signal.aborted) {
-      // A pending promise alone does not keep a process alive.
-      const alive = setInterval(() => undefined, 60_000)
-      await once(signal, 'abort')
-      clearInterval(alive)
-    }
+    const [first] = cluster.machines
+    assert(first !== undefined, 'the demo cluster has machines')
+    await runConsoleUntilAborted(programs.fleetctl, fleetctlEnvironment(cluster, first), signal)
     return exitCodes.done
   } catch (error) {
     if (signal.aborted || isInterruption(error)) return isComplete ? exitCodes.done : exitCodes.interrupted

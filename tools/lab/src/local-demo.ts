@@ -2,7 +2,6 @@
  * The demonstration on this computer alone, whose machines are processes: states come from fleetd, times from the
  * process managers' own logs.
  */
-import { spawn } from 'node:child_process'
 import { cpSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { runCommand } from './command.ts'
@@ -97,20 +96,6 @@ function localStage(cluster: LocalCluster, programs: LocalPrograms, signal: Abor
       event: 'the loss',
     },
   }
-}
-
-/** Runs `fleetctl console` on this terminal. Resolves when it has ended, by the signal or with an error of its own. */
-export async function runLocalConsole(
-  cluster: LocalCluster,
-  { fleetctl }: LocalPrograms,
-  signal: AbortSignal,
-): Promise<void> {
-  const [first] = cluster.machines
-  if (first === undefined || signal.aborted) return
-  const env = fleetctlEnvironment(cluster, first)
-  const child = spawn(process.execPath, [fleetctl, 'console'], { env, stdio: 'inherit', signal })
-  // The signal's abort arrives as an error, before the process has ended.
-  await new Promise((resolve) => child.on('error', () => undefined).on('close', resolve))
 }
 
 /** The help text with commands to try while the local cluster is up. */
