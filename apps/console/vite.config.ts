@@ -20,7 +20,13 @@ export default defineConfig(({ mode }) => ({
   worker: {
     format: 'es',
     plugins: () => [licences.worker],
-    rolldownOptions: { checks: { ineffectiveDynamicImport: false } },
+    rolldownOptions: {
+      checks: { ineffectiveDynamicImport: false },
+      // The client loads these two on demand, but the first screen always needs them.
+      output: {
+        codeSplitting: { groups: [{ name: 'worker', test: /\/worker\.ts$|fleet-api\/src\/(watch|lazy-routes)\.ts$/ }] },
+      },
+    },
   },
   logLevel: 'warn',
   build: {

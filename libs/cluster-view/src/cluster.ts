@@ -48,6 +48,8 @@ export type Cluster = ClusterData & {
   readonly nowMs: number
   /** The machines that are up. */
   readonly upMachines: () => MachinesById
+  /** The position of each machine in the order of labels, by ID and in that order. */
+  readonly machineRanks: () => ReadonlyMap<string, number>
   /** The scheduled units that the engine has placed on a machine, by name. Global units are not among them. */
   readonly unitsOn: (machineId: string) => readonly FleetUnit[]
   /** The state of a unit, on the machine where it is worst; `undefined` if the cluster does not know the name. */
@@ -118,6 +120,7 @@ function deriveCluster(
     ...data,
     nowMs,
     upMachines,
+    machineRanks: () => rankMachines(machines),
     unitsOn: (machineId) =>
       (placed().get(machineId) ?? []).toSorted((one, other) => compareNames(one.name, other.name)),
     unitStatus(unit) {
@@ -141,6 +144,19 @@ const sparesOf = ({ applications }: ClusterDetails): readonly string[] =>
   applications
     .flatMap(({ groups }) => groups)
     .flatMap(({ members = [] }) => members.filter(({ role }) => role !== 'member').map(({ unit }) => unit))
+
+/** Machines change far less often than the rest of a cluster, and a collator is slow. */
+const ranksByMachines = new WeakMap<ClusterData['machines'], ReadonlyMap<string, number>>()
+
+function rankMachines(machines: ClusterData['machines']): ReadonlyMap<string, number> {
+  const known = ranksByMachines.get(machines)
+  if (known !== undefined) return known
+  const labelled = Array.from(machines.keys(), (id) => ({ id, label: machineLabel(id, machines) }))
+  labelled.sort((one, other) => compareNames(one.label, other.label))
+  const ranks = new Map(labelled.map(({ id }, rank) => [id, rank]))
+  ranksByMachines.set(machines, ranks)
+  return ranks
+}
 
 /** Orders names as people expect: `web@2` before `web@10`. */
 export const compareNames: (one: string, other: string) => number = new Intl.Collator('en', { numeric: true }).compare

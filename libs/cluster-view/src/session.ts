@@ -123,4 +123,8 @@ export function openSession({ fleet, clock = systemClock }: SessionOptions): Ses
 
 /** Agents and deployers write many of the strings in a view. Line breaks are kept, for the texts of units. */
 const escapeStrings = (_key: string, value: unknown): unknown =>
-  typeof value === 'string' ? value.replace(/[^\n]+/g, escapeControlCharacters) : value
+  typeof value !== 'string'
+    ? value
+    : value.includes('\n')
+      ? value.split('\n').map(escapeControlCharacters).join('\n')
+      : escapeControlCharacters(value)

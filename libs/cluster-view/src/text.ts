@@ -4,7 +4,7 @@
 export const shortUnitName = (name: string): string => name.replace(/\.service$/, '')
 
 /** A count with separators: `10,000`. */
-export const formatCount: (count: number) => string = new Intl.NumberFormat('en').format
+export const formatCount = (count: number): string => (count < 1000 ? String(count) : count.toLocaleString('en'))
 
 /** A count with its noun: `1 machine`, `1,000 machines`. */
 export const countOf = (count: number, noun: string): string => `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`

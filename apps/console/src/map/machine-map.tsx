@@ -4,6 +4,7 @@ import type { MachineMap as MachineMapValue, MapCard, MapGroup, MapUnit } from '
 import { Link } from '@tanstack/react-router'
 import { type CSSProperties, memo } from 'react'
 import { Icon } from '../ui/icon.tsx'
+import { MachineLink, UnitLink } from '../ui/row-links.tsx'
 import { Segmented } from '../ui/segmented.tsx'
 import { MarkIcon, Squares } from './squares.tsx'
 
@@ -89,9 +90,9 @@ function Card({ card: { id, label, mark, isNew, badge, metadata, units, omitted 
         {isNew ? (
           <b className="truncate">{label}</b>
         ) : (
-          <Link to="/machines/$id" params={{ id }} className="truncate map-card-link">
+          <MachineLink id={id} className="truncate map-card-link">
             {label}
-          </Link>
+          </MachineLink>
         )}
         {badge && (
           <span className="map-badge end" data-tone={badge.tone}>
@@ -116,9 +117,8 @@ function Card({ card: { id, label, mark, isNew, badge, metadata, units, omitted 
 const UnitChip = memo(({ name, text, tone, word, change, to }: MapUnit) => {
   const description = `${text}${to === undefined ? '' : ` → ${to}`}: ${word}`
   return (
-    <Link
-      to="/units/$name"
-      params={{ name }}
+    <UnitLink
+      name={name}
       className="chip"
       data-tone={tone}
       data-change={change}
@@ -128,6 +128,6 @@ const UnitChip = memo(({ name, text, tone, word, change, to }: MapUnit) => {
       {tone !== 'ok' && <Icon name={change === 'arrives' ? 'plus' : tone} />}
       {text}
       {to !== undefined && <span> → {to}</span>}
-    </Link>
+    </UnitLink>
   )
 })

@@ -1,11 +1,12 @@
 import './event-list.css'
 import type { EventRow } from '@cluster/cluster-view'
 import { Link } from '@tanstack/react-router'
+import { timeFormat } from './format-time.ts'
 import { Icon } from './icon.tsx'
 import { ToneIcon } from './status.tsx'
 
-const timeOfDay = new Intl.DateTimeFormat('en-GB', { hour: '2-digit', minute: '2-digit' })
-const day = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' })
+const timeOfDay = timeFormat({ hour: '2-digit', minute: '2-digit' })
+const day = timeFormat({ day: 'numeric', month: 'short' })
 
 /** A timeline of the rows of the view `events`. */
 export const EventList = ({ rows }: { readonly rows: readonly EventRow[] }) =>
@@ -23,7 +24,7 @@ export const EventList = ({ rows }: { readonly rows: readonly EventRow[] }) =>
             <span>{row.text.slice(row.text.lastIndexOf(' ') + 1)}</span>
           </span>
           <time dateTime={new Date(row.atMs).toISOString()} title={new Date(row.atMs).toLocaleString()}>
-            {(row.isRecent ? timeOfDay : day).format(row.atMs)}
+            {(row.isRecent ? timeOfDay : day)(row.atMs)}
           </time>
           {row.brief && <small title={row.detail}>{row.brief}</small>}
           {row.lastLine && (
@@ -31,9 +32,7 @@ export const EventList = ({ rows }: { readonly rows: readonly EventRow[] }) =>
               {row.lastLine}
             </code>
           )}
-          {row.repeats && (
-            <small>{`${row.repeats.count} times, until ${timeOfDay.format(row.repeats.lastAtMs)}`}</small>
-          )}
+          {row.repeats && <small>{`${row.repeats.count} times, until ${timeOfDay(row.repeats.lastAtMs)}`}</small>}
         </li>
       ))}
     </ol>

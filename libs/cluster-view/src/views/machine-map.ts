@@ -109,7 +109,7 @@ export function drawMachineMap(
   { by, overlay }: { readonly by?: string | undefined; readonly overlay?: MapOverlay | undefined } = {},
 ): MachineMap {
   const entries = listEntries(cluster, overlay)
-  const usable = groupingKeys(cluster)
+  const usable = cluster.memoize(groupingKeys)
   const key = by !== undefined && usable.includes(by) ? by : usable[0]
   const grouped = [...groupBy(entries, ({ machine }) => metadataValue(machine.metadata, key))].sort(([one], [other]) =>
     one === undefined ? 1 : other === undefined ? -1 : compareNames(one, other),
@@ -132,7 +132,7 @@ export function drawMachineMap(
     keys: usable.filter((each, index) => index < keysMax || each === key),
     key,
     isPrediction: overlay !== undefined,
-    note: globalUnitsNote(cluster),
+    note: cluster.memoize(globalUnitsNote),
   }
   if (entries.length <= cardsMax) {
     const unitsMax = Math.min(unitsOnCardMax, Math.floor(unitsOnAllCardsMax / entries.length))
@@ -209,9 +209,14 @@ function listEntries(cluster: Cluster, overlay: MapOverlay | undefined): readonl
     return { name, text, tone: 'ok', word: 'Stays' }
   }
 
+  // Squares name only a few units, so sorting all would be most of the work.
+  const unitsOn =
+    cluster.machines.size + added.length <= cardsMax
+      ? cluster.unitsOn
+      : (id: string) => cluster.memoize(unitsByMachine).get(id) ?? []
   const toEntry = (machine: FleetKnownMachine): Entry => {
     const { id } = machine
-    const present = cluster.unitsOn(id).map(({ name }) => toUnit(name, id))
+    const present = unitsOn(id).map(({ name }) => toUnit(name, id))
     const arriving = (arrivals.get(id) ?? [])
       .filter(({ unit }) => cluster.units.get(unit)?.machineId !== id)
       .map(({ unit: name }): MapUnit => {
@@ -235,9 +240,11 @@ function listEntries(cluster: Cluster, overlay: MapOverlay | undefined): readonl
     }
   }
 
-  const byLabel = (one: Entry, other: Entry): number => compareNames(one.label, other.label)
-  return [...[...cluster.machines.values()].map(toEntry).sort(byLabel), ...added.map(toEntry)]
+  const known = [...cluster.machineRanks().keys()].flatMap((id) => cluster.machines.get(id) ?? [])
+  return [...known, ...added].map(toEntry)
 }
+
+const unitsByMachine = ({ units }: Cluster) => groupBy([...units.values()], ({ machineId }) => machineId)
 
 function markOf(state: FleetKnownMachine['state'], units: readonly MapUnit[]): MapMark {
   if (state === 'lost') return 'lost'
@@ -252,7 +259,7 @@ const isNotable = ({ tone, change }: MapUnit): boolean => change !== undefined |
 
 function toSquare({ machine: { id }, label, mark, status, units, before, after }: Entry): MapSquare {
   const notable = [...groupBy(units.filter(isNotable), ({ word }) => word)].map(([word, found]) => {
-    const names = found.map(({ text }) => text)
+    const names = found.map(({ text }) => text).sort(compareNames)
     return `${word}: ${joinTruncated(names, 3)}`
   })
   const load = `${before === after ? '' : `${before} → `}${countOf(after, 'unit')}`

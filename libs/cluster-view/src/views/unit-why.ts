@@ -18,7 +18,7 @@ import {
   type PlacementVerdict,
   verdictText,
 } from '@cluster/scheduler'
-import { type Cluster, compareNames } from '../cluster.ts'
+import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import { plannerWithBrake } from '../loss-effects.ts'
 import { machineStatus, type Tone } from '../status.ts'
@@ -59,6 +59,8 @@ export const unitWhyView = computedView((cluster, { name, machine = '', page }: 
   const lineOf: LineFinder = (verdict) => findLine(name, verdict)
   const members = groupMachines(cluster, explanation, lineOf)
   const wanted = machine.trim().toLowerCase()
+  const ranks = cluster.machineRanks()
+  const rankOf = ({ id }: Member): number => ranks.get(id) ?? 0
   const ruledOut = new Map<number, Set<string>>()
 
   const groups = [...members].map(([key, all]) => {
@@ -70,7 +72,7 @@ export const unitWhyView = computedView((cluster, { name, machine = '', page }: 
     if (line?.unit === name) for (const { id } of all) getOrCreate(ruledOut, line.line, () => new Set()).add(id)
     const matching = all
       .filter(({ label }) => label.toLowerCase().includes(wanted))
-      .sort((one, other) => one.others - other.others || compareNames(one.label, other.label))
+      .sort((one, other) => one.others - other.others || rankOf(one) - rankOf(other))
     const from = page?.group === key && page.from < matching.length ? page.from : undefined
     const shown = from === undefined ? matching.slice(0, namedMax) : matching.slice(from, from + pageSize)
     const end = (from ?? 0) + shown.length

@@ -6,14 +6,15 @@ import { useView } from '../../data/hooks.ts'
 import { useDebounced } from '../../data/use-debounced.ts'
 import { EventIcon, EventSubject } from '../../ui/event-list.tsx'
 import { FilterField } from '../../ui/filter-field.tsx'
+import { timeFormat } from '../../ui/format-time.ts'
 import { Icon } from '../../ui/icon.tsx'
 import { Empty, Headline, Page, SectionHead } from '../../ui/page.tsx'
 import { Segmented } from '../../ui/segmented.tsx'
 import { ErrorLines } from '../../ui/status.tsx'
 
 const route = getRouteApi('/events')
-const time = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' })
-const day = new Intl.DateTimeFormat('en-GB', { weekday: 'long', day: 'numeric', month: 'long' })
+const time = timeFormat({ timeStyle: 'medium' })
+const day = timeFormat({ weekday: 'long', day: 'numeric', month: 'long' })
 const newest = { until: undefined, skip: undefined }
 
 export function EventsScreen() {
@@ -85,7 +86,7 @@ export function EventsScreen() {
               }
             />
           )}
-          {[...groupBy(value?.rows ?? [], ({ atMs }) => day.format(atMs))].map(([date, rows]) => (
+          {[...groupBy(value?.rows ?? [], ({ atMs }) => day(atMs))].map(([date, rows]) => (
             <section key={date}>
               <SectionHead title={date} />
               <ol className="list event-rows">
@@ -123,14 +124,12 @@ const scrollToTop = (): void => document.querySelector('h1')?.scrollIntoView({ b
 
 const Row = ({ row }: { readonly row: EventRow }) => (
   <li>
-    <time dateTime={new Date(row.atMs).toISOString()}>{time.format(row.atMs)}</time>
+    <time dateTime={new Date(row.atMs).toISOString()}>{time(row.atMs)}</time>
     <EventIcon row={row} />
     <span>
       <EventSubject subject={row.subject} />
       {row.text}
-      {row.repeats && (
-        <span className="chip">{`${row.repeats.count} times, until ${time.format(row.repeats.lastAtMs)}`}</span>
-      )}
+      {row.repeats && <span className="chip">{`${row.repeats.count} times, until ${time(row.repeats.lastAtMs)}`}</span>}
       {row.detail && <span className="event-detail">{row.detail}</span>}
       {row.lastLine && <code>{row.lastLine}</code>}
     </span>

@@ -5,6 +5,7 @@ import { useNavigate, useSearch } from '@tanstack/react-router'
 import { useVirtualizer } from '@tanstack/react-virtual'
 import { useEffect, useLayoutEffect, useRef, useState } from 'react'
 import { useClient, useIsLive } from '../../data/hooks.ts'
+import { timeFormat } from '../../ui/format-time.ts'
 import { Icon } from '../../ui/icon.tsx'
 import { Empty, SectionHead, Skeleton } from '../../ui/page.tsx'
 import { ErrorLines } from '../../ui/status.tsx'
@@ -77,8 +78,8 @@ function useLog(name: string, machineId: string | undefined, choice: string | un
 }
 
 const rowHeight = 20
-const timeOfDay = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' })
-const day = new Intl.DateTimeFormat('en-GB', { day: '2-digit', month: 'short' })
+const timeOfDay = timeFormat({ timeStyle: 'medium' })
+const day = timeFormat({ day: '2-digit', month: 'short' })
 
 function LogRows({ log: { rows, dropped } }: { readonly log: LogBuffer }) {
   const scroller = useRef<HTMLDivElement>(null)
@@ -144,4 +145,4 @@ function LogRows({ log: { rows, dropped } }: { readonly log: LogBuffer }) {
 
 /** An agent may report any number, and `Intl` throws for one that is no date. */
 const formatTime = (timeMs: number): string =>
-  Number.isNaN(new Date(timeMs).getTime()) ? '' : `${day.format(timeMs)} ${timeOfDay.format(timeMs)}`
+  Number.isNaN(new Date(timeMs).getTime()) ? '' : `${day(timeMs)} ${timeOfDay(timeMs)}`

@@ -8,6 +8,7 @@ import { FilterField, StateFilters } from '../../ui/filter-field.tsx'
 import { Icon } from '../../ui/icon.tsx'
 import { Empty, Headline, Page } from '../../ui/page.tsx'
 import { SelectionBar, useSelection } from '../../ui/selection.tsx'
+import { MachineLink, UnitLink } from '../../ui/row-links.tsx'
 import { StatusTag, ToneIcon } from '../../ui/status.tsx'
 import { type Column, firstWindow, VirtualTable } from '../../ui/virtual-table.tsx'
 
@@ -149,9 +150,9 @@ const columnsFor = (asked: ReadonlySet<string>): readonly Column<UnitRow>[] => [
         {kind === 'group' ? (
           <b className="truncate">{title}</b>
         ) : (
-          <Link to="/units/$name" params={{ name }} tabIndex={-1} className="truncate" title={name}>
+          <UnitLink name={name} tabIndex={-1} className="truncate" title={name}>
             {kind === 'unit' ? <b>{title}</b> : title}
-          </Link>
+          </UnitLink>
         )}
         <span className="units-note truncate">{note}</span>
       </>
@@ -184,9 +185,9 @@ const columnsFor = (asked: ReadonlySet<string>): readonly Column<UnitRow>[] => [
       machine?.id === undefined ? (
         <span className="faint truncate">{machine?.label}</span>
       ) : (
-        <Link to="/machines/$id" params={{ id: machine.id }} tabIndex={-1} className="soft truncate">
+        <MachineLink id={machine.id} tabIndex={-1} className="soft truncate">
           {machine.label}
-        </Link>
+        </MachineLink>
       ),
   },
   {
