@@ -222,11 +222,23 @@ describe.skipIf(chromiumPath === undefined)('by keys alone, in Chromium (Debian 
     await page.keyboard.press('Control+a')
     await press(page, 'Cordon')
     await expect.poll(cordoned).toBe(3)
-    await page.locator('.machines-bar :focus').waitFor()
+    await page.locator('.selection :focus, .selection:focus').waitFor()
     await press(page, 'Uncordon')
     await expect.poll(cordoned).toBe(0)
-    await press(page, 'Clear')
-    await page.locator('.machines-bar:focus-within').waitFor()
+    await press(page, 'Clear the selection')
+    await page.locator('.selection').waitFor({ state: 'detached' })
+    await page.locator('main :focus').waitFor()
+  })
+
+  it('a long selection stays out of the address, and outlasts a filter and a reload', async () => {
+    const page = await open('/units')
+    await page.keyboard.press('j')
+    await page.keyboard.press('Control+a')
+    await page.getByText('35 units selected').waitFor()
+    await filter(page, 'redis', 1)
+    expect(new URL(page.url()).hash).toBe('#/units?q=redis')
+    await page.reload()
+    await page.getByText('35 units selected, 34 hidden by the filter').waitFor()
   })
 
   it('the rows keep their order while the focus is in the list', async () => {

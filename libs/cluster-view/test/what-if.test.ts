@@ -48,8 +48,8 @@ it('explains a unit that would have no place, offers remedies that work, and pre
   expect(losses.machines.map(({ word }) => word)).toEqual(['safe', 'safe', 'safe', '2 wait'])
   expect(await test.read('losses', { limit: 2 }, 300)).toMatchObject({ failing: 1, machines: [{ q: 'lose m3' }] })
   for (const [q, problem] of [
-    ['lose m9', 'there is no machine m9'],
-    ['lose zone=c', 'no machine that is up has zone=c'],
+    ['lose m9', 'There is no machine m9'],
+    ['lose zone=c', 'No machine that is up has zone=c'],
     ['edit db@1 -Global', 'db@1.service has no Global in [X-Fleet]'],
   ] as const)
     expect(await test.read('whatIf', { q }, 0)).toMatchObject({ problem: expect.stringContaining(problem) })

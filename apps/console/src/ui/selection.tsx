@@ -12,8 +12,8 @@ declare module '@tanstack/react-router' {
   }
 }
 
-/** A longer selection would make an address that nobody can read or send. */
-const addressLengthMax = 1000
+/** A longer selection would make the address too long to read or to send. */
+const addressLengthMax = 500
 
 const readText = ({ search, state }: ParsedLocation<{ selected?: unknown }>): string =>
   textParam(search.selected) ?? state.selected ?? ''

@@ -110,7 +110,10 @@ function remarksOn(
       }
       const headline = running.length === 0 ? 'No running unit stops' : subjectOf(running, 'stop')
       if (action.kind === 'destroy')
-        return { headline, notes: [...named, note('The cluster forgets the text. Data on the machines stays.')] }
+        return {
+          headline,
+          notes: [...named, note('The unit file is removed from the cluster. Data on the machines stays.')],
+        }
       const all = running.length > listedMax ? [] : [...units.values()]
       const triggered = running.flatMap((name) => {
         const triggers = findTriggeringUnits(name, all).filter((each) => !action.units.includes(each))

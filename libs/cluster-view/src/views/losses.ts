@@ -1,10 +1,11 @@
 /** Whether any one machine may be lost: each machine that is up, lost alone. */
-import { pluralize, renderQuestions } from '@cluster/fleet-ops'
+import { renderQuestions } from '@cluster/fleet-ops'
 import { type DryRun, machineLossChanges } from '@cluster/scheduler'
 import { type Cluster, compareNames } from '../cluster.ts'
 import { brakeEffect, plannerWithBrake, storeEffect } from '../loss-effects.ts'
 import { machineName } from '../machine-name.ts'
 import type { Status } from '../status.ts'
+import { countOf, formatCount } from '../text.ts'
 import { slicedView } from '../view.ts'
 
 export type MachineLoss = Status & {
@@ -12,6 +13,8 @@ export type MachineLoss = Status & {
   readonly label: string
   /** The number of units that would have no place. */
   readonly unplaced: number
+  /** The machine and the harm in a few words: `m1: 2 units wait`. */
+  readonly brief: string
   /** The question for the What if screen. */
   readonly q: string
 }
@@ -54,7 +57,15 @@ function lossOf(cluster: Cluster, id: string, { newlyUnplaced, tasks }: DryRun):
           ? { tone: 'ok', word: 'safe' }
           : { tone: 'waiting', word: 'brake' }
   const q = renderQuestions([{ kind: 'lose', args: [machineName(cluster, id)] }])
-  return { ...status, id, label: cluster.label(id), unplaced, q }
+  const label = cluster.label(id)
+  return {
+    ...status,
+    id,
+    label,
+    unplaced,
+    q,
+    brief: `${label}: ${status.word.replace(/^\d+/, countOf(unplaced, 'unit'))}`,
+  }
 }
 
 function summaryOf(results: readonly MachineLoss[], total: number, limit: number): Losses {
@@ -71,14 +82,18 @@ function summaryOf(results: readonly MachineLoss[], total: number, limit: number
     ...(failing.some(({ word }) => word === 'brake') ? ['the brake would hold'] : []),
     ...(failing.some(({ tone }) => tone === 'failed') ? ['the store would have no quorum'] : []),
   ]
+  const share = `${formatCount(failing.length)} of ${formatCount(total)}`
   const verdict =
     failing.length > 0
-      ? `For ${failing.length} of ${total}, ${harms.join(' or ')}`
+      ? `${total === 1 ? 'Without it' : `For ${share}`}, ${harms.join(' or ')}`
       : total === 0
         ? 'No machine is up'
         : 'Any one machine may be lost'
-  const summary = results.length < total ? `Checked ${results.length} of ${pluralize(total, 'machine')}` : verdict
-  const brief = failing.length > 0 ? `unsafe for ${failing.length} of ${total}` : total === 0 ? 'none is up' : 'safe'
-  const progress = results.length < total ? `checked ${results.length} of ${total}` : undefined
+  const summary =
+    results.length < total ? `Checked ${formatCount(results.length)} of ${countOf(total, 'machine')}` : verdict
+  const unsafe = total === 1 ? 'unsafe' : `unsafe for ${share}`
+  const brief = failing.length > 0 ? unsafe : total === 0 ? 'none is up' : 'safe'
+  const progress =
+    results.length < total ? `checked ${formatCount(results.length)} of ${formatCount(total)}` : undefined
   return { done: results.length, total, failing: failing.length, summary, verdict: progress ?? brief, machines }
 }

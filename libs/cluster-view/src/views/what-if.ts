@@ -16,7 +16,7 @@ import { toLabelAction } from '../label-action.ts'
 import { plannerWithBrake } from '../loss-effects.ts'
 import { machineName } from '../machine-name.ts'
 import { limitPrediction, type Prediction, predict } from '../prediction.ts'
-import { shortUnitName } from '../text.ts'
+import { shortUnitName, toSentence } from '../text.ts'
 import { slicedView } from '../view.ts'
 import { questionOfRemedy } from '../what-if-question.ts'
 import { drawMachineMap, groupingKeys, type MachineMap, type MapOverlay, metadataValue } from './machine-map.ts'
@@ -61,7 +61,7 @@ export const whatIfView = slicedView(function* (
   const invalid = (problem: string): WhatIfAnswer => ({
     ...unanswered('This question has no answer'),
     kind: 'invalid',
-    problem,
+    problem: toSentence(problem),
   })
   const questions = parseQuestions(q)
   if (!questions.ok) return yield invalid(questions.error)

@@ -37,7 +37,7 @@ function Machine({ machine }: { readonly machine: string }) {
             <Headline>
               {machine} <span className="predicate">is not in this cluster</span>
             </Headline>
-            <Empty title="It was removed, or never joined" text={value.message} />
+            <Empty title="No single machine has this name or ID" text={value.message} />
           </>
         )}
       </Page>

@@ -95,7 +95,7 @@ function Aside({ facts }: Pick<Overview, 'facts'>) {
             <dt>Worst loss</dt>
             <dd>
               <Link to="/what-if" search={{ q: worst.q }} className="link">
-                {worst.label}: {worst.word}
+                {worst.brief}
               </Link>
             </dd>
           </>
