@@ -23,6 +23,10 @@ export function describeConnectionProblem(connection: Extract<Connection, { line
       lastLiveAtMs === undefined
         ? undefined
         : `This picture is ${formatAge(nowMs - lastLiveAtMs)} old, and actions are off.`,
-    detail: lines.map(toSentence).join(' '),
+    detail: lines
+      .flatMap((text) => text.split('\n'))
+      .filter(Boolean)
+      .map((line) => toSentence(line.replace(/^its store: /, '')))
+      .join(' '),
   }
 }

@@ -8,6 +8,7 @@ import {
 } from '@cluster/fleet-api/browser'
 import { type Clock, createTrigger, describeError } from '@cluster/prelude'
 import type { Connection } from './connection.ts'
+import { isStoreAway } from './read-error.ts'
 import { createReplica } from './replica.ts'
 
 type FollowOptions = {
@@ -118,7 +119,7 @@ const withoutWatch: Failure = {
 function failureOf(error: unknown): Failure {
   const { code, answer } = isFleetApiError(error) ? error : { code: undefined, answer: undefined }
   if (code === 'fleet-api/unsupported') return withoutWatch
-  if (code === 'fleet-api/unavailable') return storeAway(answer?.reasons)
+  if (isStoreAway(error)) return storeAway(answer?.reasons)
   const isRefused = code === 'fleet-api/session-ended' || answer?.status === 401 || answer?.status === 403
   return { kind: isRefused ? 'refused' : 'disconnected', lines: describeError(error) }
 }

@@ -5,12 +5,16 @@ import { describeReadError } from './read-error.ts'
 const id = 'a'.repeat(32)
 const answered = (code: FleetApiError['code'], status: number, message: string, hint?: string) =>
   new FleetApiError(code, `GET /fleet/v1/x at m1: HTTP ${status}: ${message}`, {
-    answer: { status, message, body: '', reasons: [] },
+    answer: { status, message, body: '', reasons: hint?.split('\n') ?? [] },
     hint,
   })
 
 it.each([
   [answered('fleet-api/unavailable', 503, 'no etcd', 'see the log'), ['This cannot be read while the store is away.']],
+  [
+    answered('fleet-api/server-failed', 500, '', 'its store: no answer'),
+    ['This cannot be read while the store is away.'],
+  ],
   [answered('fleet-api/refused', 409, `machine ${id} does not answer`), ['Machine m2 does not answer.']],
   [
     answered('fleet-api/server-failed', 500, 'fleetd is busy', 'try again\nor look with: fleetctl status'),

@@ -4,11 +4,16 @@ import { describeError } from '@cluster/prelude'
 import type { Cluster } from './cluster.ts'
 import { toSentence } from './text.ts'
 
+/** Whether fleetd answers and cannot use its store. Until it has given the store up, it says so in an HTTP 500. */
+export const isStoreAway = (error: unknown): boolean =>
+  isFleetApiError(error) &&
+  (error.code === 'fleet-api/unavailable' || error.answer?.reasons?.[0]?.startsWith('its store: ') === true)
+
 /** Sentences with fleetd's own message in place of the method, path and status, and with machines by name. */
 export function describeReadError(error: unknown, cluster: Pick<Cluster, 'withLabels'> | undefined): readonly string[] {
-  const { code, answer } = isFleetApiError(error) ? error : { code: undefined, answer: undefined }
   // The view `connection` has the reasons.
-  if (code === 'fleet-api/unavailable') return ['This cannot be read while the store is away.']
+  if (isStoreAway(error)) return ['This cannot be read while the store is away.']
+  const answer = isFleetApiError(error) ? error.answer : undefined
   const [first = '', ...others] = describeError(error)
   return [answer?.message || first, ...others]
     .flatMap((text) => text.split('\n'))

@@ -26,7 +26,7 @@ export function Page({ title, parent, actions, command, aside, asideWidth, error
   useEffect(() => {
     document.title = `${title} · Console`
   }, [title])
-  const hasAside = Boolean(aside) || (!children && asideWidth !== undefined)
+  const hasAside = Boolean(aside) || (!children && !error && asideWidth !== undefined)
   const commandLine = command !== undefined && (
     <div className="page-command">
       <Command text={command} />
@@ -99,7 +99,7 @@ export const Empty = ({ title, text, command }: EmptyProps) => (
 export function Skeleton() {
   const { value: connection } = useView('connection', undefined)
   if (connection !== undefined && 'lines' in connection)
-    return <Empty title="Nothing to show yet" text="It appears here as soon as fleetd answers." />
+    return <Empty title="Waiting for data" text="This fills in as soon as the data arrives." />
   return (
     <div className="skeleton" role="progressbar" aria-label="Loading">
       <i />

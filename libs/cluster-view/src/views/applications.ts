@@ -64,7 +64,7 @@ function describe(application: ApplicationStatus, cluster: Cluster) {
   return {
     ...summary,
     headline: `${name} ${predicateOf(application)}`,
-    detail: `${summary.text}. Revision ${newest.number}: ${describeCause(newest)}, ${summary.age} ago.`,
+    detail: `${summary.text}. Revision ${newest.number}: ${describeCause(newest)}, ${summary.age.replace(' ', '\u00a0')} ago.`,
     failures: failures.flatMap(([title, failure]) =>
       failure === undefined
         ? []

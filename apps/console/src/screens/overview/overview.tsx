@@ -87,7 +87,7 @@ function Aside({ facts }: Pick<Overview, 'facts'>) {
       </SectionHead>
       <Facts facts={facts}>
         <dt>Any one machine</dt>
-        <dd data-tone={worst?.tone} title={error?.[0] ?? losses?.summary}>
+        <dd data-tone={losses?.done === losses?.total ? worst?.tone : undefined} title={error?.[0] ?? losses?.summary}>
           {error ? 'unknown' : (losses?.verdict ?? 'checking…')}
         </dd>
         {worst && (
