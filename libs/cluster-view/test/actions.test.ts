@@ -1,5 +1,6 @@
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import { valueOr } from '@cluster/prelude'
+import type { TestClusterOptions } from '@cluster/testing'
 import { hashOptions, readOptions } from '@cluster/unit-file'
 import { expect, it } from 'vitest'
 import { type Action, findDenial } from '../src/actions.ts'
@@ -9,8 +10,8 @@ import { openTestSession } from './support.ts'
 const service = (...lines: string[]): string => `[Service]\nExecStart=/bin/true\n${lines.join('\n')}\n`
 const hashOf = (text: string): string => hashOptions(valueOr(readOptions(text), []))
 
-async function openActing() {
-  const test = await openTestSession({ machines: [0, 1, 2].map((at) => ({ hostName: `m${at}` })) })
+async function openActing(config: TestClusterOptions['config'] = {}) {
+  const test = await openTestSession({ machines: [0, 1, 2].map((at) => ({ hostName: `m${at}` })), config })
   await test.read('navigation', undefined, 0)
   return {
     ...test,
@@ -121,6 +122,22 @@ it('reports a drain as done only when its units have stopped on the machine, and
 
   await test.cluster.client.uncordon(test.idOf(await drain()))
   expect(await test.latest()).toMatchObject({ word: 'Failed', lines: ['The drain was called off'] })
+})
+
+it('reports a new global unit as started only when every machine has it', async () => {
+  await using test = await openActing({ agentTtlSeconds: 60 })
+  const { kv } = test.cluster.machine(2)
+  kv.setUnavailable(true)
+  await test.act({
+    kind: 'submit',
+    unit: 'log.service',
+    text: service('[X-Fleet]', 'Global=true'),
+    baseHash: undefined,
+  })
+  expect(await test.latest(2000)).toMatchObject({ word: 'Asked' })
+  expect(test.cluster.runsOn('log.service')).toEqual([0, 1])
+  kv.setUnavailable(false)
+  expect(await test.latest(5000)).toMatchObject({ word: 'Done' })
 })
 
 it('denies exactly what fleetd denies, and names the role that it takes', async () => {

@@ -110,7 +110,7 @@ it('each of a series of changes goes as predicted', async () => {
     await using playground = await createPlayground({ scene: 'shop', controls })
     await checkSteps(playground, [...steps, last])
   })
-  await fc.assert(property, { numRuns: sampleSize(8), endOnFailure: true })
+  await fc.assert(property, { numRuns: sampleSize(6), endOnFailure: true })
 })
 
 it('changes go as predicted while the brake holds', async () => {

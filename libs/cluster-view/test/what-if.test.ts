@@ -75,6 +75,7 @@ it('says that the brake would hold, and while it holds takes places from the str
   // A planner has moved two of the held units to m1 already.
   expect((await test.ask('drain m1')).moves.items.map(({ fromLabel }) => fromLabel)).toEqual(['m1', 'm1'])
   expect((await test.ask('lose m1')).headline).toBe('Without m1, the brake would hold 2 units')
+  expect((await test.read('losses', undefined, 0)).summary).toBe('For 2 of 2, the brake would hold')
 
   const { prediction } = await test.read('actionPreview', { kind: 'release-brake' }, 0)
   expect(prediction?.moves.items.map(({ unit }) => unit)).toEqual(moves.items.map(({ unit }) => unit))
