@@ -34,6 +34,9 @@ async function take(browser, url, folder, { name, theme, scene, to, text }) {
   await page.emulateMedia({ colorScheme: theme })
   await page.goto(`${url}#${new URLSearchParams({ scene, to })}`)
   await page.evaluate("playground.control({ kind: 'speed', speed: 0 })")
+  // fleetd reads the ages of units from its event log after the watch has opened, which takes a moment of its time.
+  await page.locator('[data-connection="live"]').waitFor()
+  await page.evaluate("playground.control({ kind: 'wait', ms: 500 })")
   // The pictures show the console, which has no toolbar.
   await page.addStyleTag({ content: '.toolbar { display: none }' })
   await page.getByRole('main').getByText(text).first().waitFor()
