@@ -104,7 +104,9 @@ export function setUpChromium() {
 
 /** Carries out a control of the playground without its toolbar. */
 export async function control(page: Page, asked: Control): Promise<void> {
-  const { isDone, lines } = await page.evaluate<ControlResult>(`playground.control(${JSON.stringify(asked)})`)
+  // An object literal would lose the key `__proto__`.
+  const parsed = `JSON.parse(${JSON.stringify(JSON.stringify(asked))})`
+  const { isDone, lines } = await page.evaluate<ControlResult>(`playground.control(${parsed})`)
   expect(isDone, lines.join('\n')).toBe(true)
 }
 
