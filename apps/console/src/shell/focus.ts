@@ -46,7 +46,13 @@ const ancestryOf = (element: HTMLElement | null): readonly HTMLElement[] =>
 function focusTemporarily(element: HTMLElement): void {
   if (element.tabIndex < 0 && !element.hasAttribute('tabindex')) {
     element.tabIndex = -1
-    element.addEventListener('blur', () => element.removeAttribute('tabindex'), { once: true })
+    const restore = (): void => {
+      // When the user changes to another window, the element is blurred but stays the active one.
+      if (document.activeElement === element) return
+      element.removeAttribute('tabindex')
+      element.removeEventListener('blur', restore)
+    }
+    element.addEventListener('blur', restore)
   }
   element.focus({ preventScroll: true })
 }
