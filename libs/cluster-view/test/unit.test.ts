@@ -102,7 +102,10 @@ describe('a unit', () => {
   })
 
   it('that is a template lists its instances, also if it is not stored itself', async () => {
-    expect(await readUnit('search@.service')).toMatchObject({ kind: 'template', instances: { summary: '1 of 2 running' } })
+    expect(await readUnit('search@.service')).toMatchObject({
+      kind: 'template',
+      instances: { summary: '1 of 2 running' },
+    })
   })
 
   it.each([
