@@ -70,7 +70,7 @@ describe('on a running cluster', () => {
     expect(selection.actions.drain).toEqual({ kind: 'drain', machines: [testMachineId(0)] })
   })
 
-  it('calls a drained machine ready for maintenance only when no unit stays on it', async () => {
+  it('calls a drained machine safe to switch off only when no unit stays on it', async () => {
     await using test = await openTestSession({ machines })
     const { client, wait, settle } = test.cluster
     await test.start('db.service', service('MachineMetadata=zone=b'))

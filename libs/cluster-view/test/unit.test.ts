@@ -221,3 +221,22 @@ describe('a log', () => {
     expect([rows.length, dropped, rows[0]?.text]).toEqual([10_000, 2000, '2000'])
   })
 })
+
+it('a unit that keeps a drain from finishing says so, and has remedies', async () => {
+  await using test = await openTestSession({
+    machines: ['ssd', 'hdd'].map((disk, at) => ({ hostName: `m${at}`, metadata: { disk } })),
+  })
+  const { client, clock, machine, wait } = test.cluster
+  await test.start('search@1.service', search)
+  await clock.advance(1000)
+  await wait(client.cordon({ machineId: machine(0).id, drain: true }))
+  await clock.advance(1000)
+  const why = await test.read('unitWhy', { name: 'search@1.service' }, 0)
+  expect(why).toMatchObject({ heading: '0 of 2 machines can run it', isBlocked: true })
+  expect(why.notes[0]?.lines[0]).toBe('It keeps the drain of m0 from finishing')
+  const { remedies = [] } = await test.read('unitRemedies', { name: 'search@1.service' }, 0)
+  expect(remedies.map(({ title, outcome }) => [title, outcome])).toEqual([
+    ['Give m1 the label disk=ssd', 'search@1 starts on m1. Nothing else moves.'],
+    ['Add a machine with disk=ssd', 'search@1 starts on the new machine. Nothing else moves.'],
+  ])
+})

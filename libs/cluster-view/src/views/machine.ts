@@ -202,11 +202,12 @@ function describeDrain(cluster: Cluster, { id }: FleetKnownMachine, { before, le
   const notice = (tone: Tone, ...lines: string[]) => ({ tone, lines, moved })
   if (left > 0)
     return notice('progress', `${countOf(left, 'unit')} still to move`, ...(staying.length > 0 ? [stay] : []))
-  if (staying.length > 0) return notice('waiting', 'The drain cannot finish', stay)
+  if (staying.length > 0)
+    return notice('waiting', 'The drain cannot finish', stay, 'Open a unit to see what would help.')
   if (unwell > 0) return notice('progress', 'All scheduled units have left', `Not running yet: ${unwell} of them.`)
   const store = storeEffect(cluster, [id])
   if (store?.tone === 'failed') return notice('waiting', 'Its units have left, but the store needs it', store.text)
-  return notice('ok', 'All scheduled units have left', 'The machine is ready for maintenance. Uncordon it afterwards.')
+  return notice('ok', 'All scheduled units have left', 'It is safe to switch the machine off. Uncordon it afterwards.')
 }
 
 function factsOf(cluster: Cluster, machine: FleetKnownMachine): readonly Fact[] {

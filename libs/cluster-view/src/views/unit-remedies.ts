@@ -1,7 +1,15 @@
 /** The dry runs for one unit: what would give it a machine, or where it would go. They follow the quicker `unitWhy`. */
 import { joinTruncated, leaveDataFix, machineArgument, type Question, renderQuestions } from '@cluster/fleet-ops'
-import { type ClusterChange, findRemedies, machineLossChanges, type Planner, type Remedy } from '@cluster/scheduler'
+import {
+  type ClusterChange,
+  createPlanner,
+  findRemedies,
+  machineLossChanges,
+  type Planner,
+  type Remedy,
+} from '@cluster/scheduler'
 import type { Action } from '../actions.ts'
+import { blockedDrainOf } from '../blocked-drain.ts'
 import type { Cluster } from '../cluster.ts'
 import { brakeEffect, plannerWithBrake, storeEffect } from '../loss-effects.ts'
 import type { Tone } from '../status.ts'
@@ -24,11 +32,14 @@ type Trial = {
 
 const triesPerKind = 6
 
-/** A unit that should run and has no machine gets `remedies`; any other may get a `forecast`. */
+/** A unit that has no machine, or cannot leave a draining one, gets `remedies`; any other may get a `forecast`. */
 export const unitRemediesView = polledView(1000, async ({ cluster }, { name }: { readonly name: string }) => {
-  const planner = plannerWithBrake(cluster)
+  const draining = blockedDrainOf(cluster, name)
+  const planner = draining === undefined ? plannerWithBrake(cluster) : plannerWithout(cluster, draining)
   if (!planner.isUnplaced(name)) return { remedies: undefined, forecast: forecastOf(cluster, name) }
-  const found = findRemedies(planner, name, { most: Number.POSITIVE_INFINITY, triesPerKind })
+  const found = findRemedies(planner, name, { most: Number.POSITIVE_INFINITY, triesPerKind }).filter(
+    (remedy) => draining === undefined || remedy.kind !== 'add-machine' || remedy.machine === undefined,
+  )
   // The best of each kind comes first, because a large cluster offers the same change for many machines.
   const best = found.filter((remedy) => found.find(({ kind }) => kind === remedy.kind) === remedy)
   const remedies = [...new Set([...recovery(cluster, planner, name), ...best, ...found])].map((remedy) =>
@@ -37,6 +48,13 @@ export const unitRemediesView = polledView(1000, async ({ cluster }, { name }: {
   const distinct = [...new Map(remedies.map((remedy) => [remedy.title, remedy])).values()]
   return { remedies: [...distinct, ...leaveDataTrial(planner, name)], forecast: undefined }
 })
+
+/** Remedies are for units without a machine, so the draining one is taken away. */
+function plannerWithout(cluster: Cluster, machine: string): Planner {
+  const { state, policy } = plannerWithBrake(cluster)
+  const { machines, ...rest } = state()
+  return createPlanner({ ...rest, machines: machines.filter(({ id }) => id !== machine) }, policy)
+}
 
 /** The return of the machine that the unit was on. The scheduler knows no lost machine, except a sticky unit's home. */
 function recovery({ units, machines, upMachines }: Cluster, planner: Planner, name: string): readonly Remedy[] {
@@ -128,7 +146,7 @@ function forecastOf(cluster: Cluster, name: string): Trial | undefined {
     const why = unit.constraints?.home === undefined ? 'No machine would fit.' : 'It stays with its data.'
     return {
       title: `${title}, it ${to === undefined ? 'waits' : `goes to ${cluster.label(to)}`}`,
-      outcome: to === undefined ? (hold?.text ?? why) : 'Tried on the cluster as it is now.',
+      outcome: to === undefined ? (hold?.text ?? why) : 'Simulated on the cluster as it is now.',
       tone: to === undefined ? 'waiting' : 'ok',
       preview: renderQuestions([question]),
     }

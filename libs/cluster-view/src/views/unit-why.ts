@@ -18,6 +18,7 @@ import {
   type PlacementVerdict,
   verdictText,
 } from '@cluster/scheduler'
+import { blockedDrainOf } from '../blocked-drain.ts'
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import { plannerWithBrake } from '../loss-effects.ts'
@@ -83,7 +84,7 @@ export const unitWhyView = computedView((cluster, { name, machine = '', page }: 
       /** In the stored text of `line.unit`. */
       line: line && { unit: line.unit, number: line.line, text: line.text },
       /** Whether this is the only rule that its machines fail. */
-      isOnlyObstacle: key !== 'fits' && key !== 'down' && all.every(({ others }) => others === 0),
+      isOnlyObstacle: !['fits', 'down', 'draining'].includes(key) && all.every(({ others }) => others === 0),
       machines: shown.map(({ id, label, objections, others }) => ({
         id,
         label,
@@ -108,8 +109,9 @@ export const unitWhyView = computedView((cluster, { name, machine = '', page }: 
   const orderOf = (key: string): number => (key === 'fits' ? 0 : key === 'down' ? 2 : 1)
   return {
     heading: `${formatCount(fitting)} of ${countOf(total, 'machine')} ${verb} run it`,
-    /** No machine can run the unit, although it should run. */
-    isBlocked: fitting === 0 && explanation.situation.kind !== 'not-wanted',
+    /** No machine can run the unit, although it should run or has to leave a draining machine. */
+    isBlocked:
+      (fitting === 0 && explanation.situation.kind !== 'not-wanted') || blockedDrainOf(cluster, name) !== undefined,
     machineCount: cluster.machines.size,
     notes: notesOf(cluster, explanation),
     groups: groups
@@ -145,7 +147,8 @@ function groupMachines(cluster: Cluster, { unit, machines }: Explanation, lineOf
   const here = cluster.units.get(unit)?.machineId
   for (const { machine: id, verdict, otherFailures = [] } of machines) {
     const objections = [verdict, ...otherFailures].flatMap((each) => objectionsOf(cluster, id, each, lineOf))
-    add(id, id === here && verdict.kind === 'fits' ? [{ ...fits, note: 'current machine' }] : objections)
+    const current = { ...(cluster.machines.get(id)?.cordon === 'draining' ? draining : fits), note: 'current machine' }
+    add(id, id === here && verdict.kind === 'fits' ? [current] : objections)
   }
   for (const machine of cluster.machines.values()) {
     if (isMachineUp(machine)) continue
@@ -156,6 +159,7 @@ function groupMachines(cluster: Cluster, { unit, machines }: Explanation, lineOf
 }
 
 const fits = { key: 'fits', title: 'Nothing is in the way' }
+const draining = { key: 'draining', title: 'The machine is draining' }
 
 const ago = ({ nowMs }: Cluster, atMs: number | undefined): string =>
   atMs === undefined ? '' : ` ${formatAge(nowMs - atMs)} ago`
@@ -233,6 +237,12 @@ function notesOf(cluster: Cluster, { unit: name, situation, summary }: Explanati
     note('waiting', `The brake keeps it on ${machineId}, which is lost`, brake.text)
   else if (unconfirmedMachines.includes(machineId))
     note('waiting', `${machineId} is missing`, 'The unit stays there until the loss is certain.')
+  else if (blockedDrainOf(cluster, name) !== undefined)
+    note(
+      'waiting',
+      `It keeps the drain of ${machineId} from finishing`,
+      'It stays there until another machine can run it.',
+    )
   else if (planned !== undefined && planned !== machineId && !planner.isUnplaced(name))
     note('progress', `The next plan places it on ${planned}`)
   else if (down !== undefined && unit?.constraints?.home === undefined && planner.isUnplaced(name))

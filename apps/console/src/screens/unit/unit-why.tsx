@@ -186,7 +186,7 @@ function Trials({ name, isBlocked }: { readonly name: string; readonly isBlocked
   if (value !== undefined && remedies === undefined) return undefined
   return (
     <>
-      <SectionHead title="What would help" detail="Each one was tried on the cluster as it is now">
+      <SectionHead title="What would help" detail="Each one was simulated on the cluster as it is now">
         {remedies !== undefined && remedies.length > firstRemedies && (
           <button
             type="button"
