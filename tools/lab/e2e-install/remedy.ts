@@ -19,11 +19,16 @@ export const untilProblems = (
     { what, timeoutMs: 90_000, everyMs: 1000, is },
   )
 
-/** Waits until `status` on `asked` reports this kind of problem, and types its command on `typedOn`. */
-export async function typeRemedy(guideLab: GuideLab, kind: string, asked: string, typedOn = asked) {
+/**
+ * Waits until `status` on `asked` reports this kind of problem, and types its command on `typedOn`.
+ *
+ * @param repair a script that removes the cause first. It runs after the report, which fleetd may withdraw by itself.
+ */
+export async function typeRemedy(guideLab: GuideLab, kind: string, asked: string, typedOn = asked, repair?: string) {
   const isIt = (problem: Problem): boolean => problem.kind === kind
   const problem = (await untilProblems(guideLab, asked, `a problem of kind ${kind}`, (all) => all.some(isIt))).find(
     isIt,
   )
+  if (repair !== undefined) await guideLab.sh(typedOn, repair)
   return { message: problem?.message, output: await guideLab.sh(typedOn, problem?.next.split(': ').at(-1) ?? 'false') }
 }

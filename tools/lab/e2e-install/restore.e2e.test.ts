@@ -39,9 +39,8 @@ it('status reports a backup that fails, and the remedy makes one', async () => {
   await sh('m2', 'rm -r /var/lib/fleet/backups; touch /var/lib/fleet/backups')
   await expect(sh('m2', 'fleetctl backup --nightly')).rejects.toThrow('/var/lib/fleet/backups')
   await expect(sh('m1', 'fleetctl status')).rejects.toThrow()
-  await sh('m2', 'rm /var/lib/fleet/backups')
-  expect((await typeRemedy(cluster, 'backup', 'm1', 'm2')).output).toMatch(
-    /^\/var\/lib\/fleet\/backups\/cluster-000001-/,
+  expect((await typeRemedy(cluster, 'backup', 'm1', 'm2', 'rm /var/lib/fleet/backups')).output).toMatch(
+    /^\/var\/lib\/fleet\/backups\/cluster-\d{6}-/,
   )
   await untilWell(cluster, 'm1')
 })
