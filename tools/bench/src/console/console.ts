@@ -147,14 +147,16 @@ const scroll = (run: Run): Promise<readonly Row[]> =>
       }
       await churning
     })
-    const longest = tasks.reduce((one, other) => Math.max(one, other))
-    const long = tasks.filter((taskMs) => taskMs > 50).length
+    const longest = (key: 'cpuMs' | 'elapsedMs'): string =>
+      `${ms(Math.max(...tasks.map((task) => task[key])))} (${tasks.filter((task) => task[key] > 50).length} of ${count(tasks.length)} over 50 ms)`
     return [
       [
         `longest task of the main thread, scrolling at ${count(rate ?? 0)} changes a second`,
-        `${ms(longest)} (${long} of ${count(tasks.length)} over 50 ms)`,
+        longest('elapsedMs'),
         '50 ms',
       ],
+      // The store, fleetd and the source of the changes take most of two cores, which a user's laptop does not share.
+      ['the same in CPU time, without waiting for a core', longest('cpuMs'), '50 ms'],
       ['elements of the list of units', count(await tab.countElements()), '3,000'],
     ]
   })
