@@ -103,3 +103,36 @@ export async function traceTasks(browser: Browser, page: Page, act: () => Promis
   if (tasks.length === 0) throw new Error('the trace has no task of a main thread')
   return tasks.map(({ dur = 0, tdur = 0 }) => ({ elapsedMs: dur / 1000, cpuMs: tdur / 1000 }))
 }
+
+/** The JavaScript heaps of the only page and its worker after a garbage collection, and the size of their process. */
+export async function readMemory(browser: Browser): Promise<Record<'page' | 'worker' | 'process', number>> {
+  const session = await browser.newBrowserCDPSession()
+  const { targetInfos } = await session.send('Target.getTargets')
+  let lastId = 0
+  // Playwright has no session for a worker, so the commands are tunnelled.
+  const heapOf = async (type: string): Promise<number> => {
+    const targetId = targetInfos.find((each) => each.type === type && each.url.includes('/console/'))?.targetId ?? ''
+    const { sessionId } = await session.send('Target.attachToTarget', { targetId, flatten: false })
+    const call = (method: string) =>
+      new Promise<{ usedSize: number }>((resolve, reject) => {
+        const id = ++lastId
+        // The target's events come the same way as its replies.
+        session.on('Target.receivedMessageFromTarget', ({ message }) => {
+          const reply = JSON.parse(message)
+          if (reply.id === id && reply.error === undefined) resolve(reply.result)
+          else if (reply.id === id) reject(new Error(`${method} in the ${type}: ${reply.error.message}`))
+        })
+        session.send('Target.sendMessageToTarget', { sessionId, message: JSON.stringify({ id, method }) }).catch(reject)
+      })
+    await call('HeapProfiler.collectGarbage')
+    return (await call('Runtime.getHeapUsage')).usedSize
+  }
+  const heaps = { page: await heapOf('page'), worker: await heapOf('worker') }
+  const { processInfo } = await session.send('SystemInfo.getProcessInfo')
+  await session.detach()
+  // Chromium has further renderers, which are idle.
+  const [busiest] = processInfo
+    .filter(({ type }) => type === 'renderer')
+    .sort((one, other) => other.cpuTime - one.cpuTime)
+  return { ...heaps, process: readProcessUsage(busiest?.id ?? 0).rssBytes }
+}
