@@ -153,7 +153,7 @@ describe('the overview', () => {
     )
     expect(overview).toMatchObject({
       headline: 'The brake holds, and two machines are lost',
-      brake: { title: '2 units stay on m1, m3', age: '3 min' },
+      brake: { title: '2 units wait to move from m1, m3', age: '3 min' },
     })
     expect(overview?.rows.slice(0, 2)).toMatchObject([
       { subject: '2 machines', text: 'Lost: m1, m3. All have zone=b', age: '4 min' },

@@ -138,7 +138,7 @@ function brakeOf({ details: { brake }, nowMs, label, withLabels }: Cluster): Ove
   if (brake?.kind !== 'held') return undefined
   const lost = joinTruncated(brake.lostMachines.map(label).sort(compareNames), 5)
   return {
-    title: `${countOf(brake.wouldMove, 'unit')} ${brake.wouldMove === 1 ? 'stays' : 'stay'} on ${lost}`,
+    title: `${countOf(brake.wouldMove, 'unit')} ${brake.wouldMove === 1 ? 'waits' : 'wait'} to move from ${lost}`,
     text: `${capitalize(withLabels(brake.text))}. Release it only if they are really gone: on a machine that is merely cut off, units still run.`,
     age: formatAge(nowMs - brake.sinceMs),
   }
