@@ -206,9 +206,9 @@ describe.skipIf(reason !== undefined)(`a machine${reason === undefined ? '' : ` 
     const changes = kernel.changes(stop.signal)[Symbol.asyncIterator]()
     expect((await changes.next()).value).toMatchObject({ kind: 'unknown' })
     await become(withPeers(2, 3))
-    expect(
-      await kernel.apply(diffNetworkState(withPeers(3, 4), kernel.known() ?? emptyNetworkState, ownership).commands),
-    ).toEqual([])
+    // The monitor may report the new device late, which drops the known state.
+    const current = kernel.known() ?? (await kernel.observe(ownership))
+    expect(await kernel.apply(diffNetworkState(withPeers(3, 4), current, ownership).commands)).toEqual([])
     /** The first change of a kind; the making of the device may be told, too. */
     const next = async (kind: string): Promise<string> => {
       for (;;) {
