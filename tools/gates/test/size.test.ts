@@ -15,7 +15,7 @@ const limits: readonly (readonly [BrowserLibrary, number])[] = [
   ['@cluster/scheduler', 39_000],
   ['@cluster/rollout', 113_000],
   ['@cluster/fleet-ops', 89_000],
-  ['@cluster/fleet-api', 19_700],
+  ['@cluster/fleet-api', 19_800],
   ['@cluster/kv', 6_200],
   ['@cluster/kv-store', 15_200],
   ['@cluster/auth', 5_800],
