@@ -50,12 +50,11 @@ const byReason: ByReason = {
       },
       'unknown-command-and-flags 9': {
         stderr:
-          'Error: unknown command "list" for "fleetctl"\nDid you mean list-units, list-unit-files or list-machines? See "fleetctl --help"\n',
+          'Error: unknown command "list" for "fleetctl"\nDid you mean list-apps, list-units or list-unit-files? See "fleetctl --help"\n',
         exit: 2,
       },
       'unknown-command-and-flags 11': {
-        stderr:
-          'Error: unknown command "s" for "fleetctl"\nDid you mean start, stop or status? See "fleetctl --help"\n',
+        stderr: 'Error: unknown command "s" for "fleetctl"\nDid you mean scale, start or stop? See "fleetctl --help"\n',
         exit: 2,
       },
       'unknown-command-and-flags 13': {
