@@ -84,6 +84,9 @@ export {
   type MaxUnavailable,
   portVariable,
   readFleetSettings,
+  type SecretReference,
+  secretSetsDirectory,
+  secretsPlaceholder,
   type UnitPort,
   type UnitTextChange,
 } from './fleet/settings.ts'

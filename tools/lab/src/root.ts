@@ -49,7 +49,10 @@ const variants = {
   plain: { packages: [], maskedUnits: [] },
   containers: { packages: containerPackages, maskedUnits: containerMaskedUnits },
   /** The programs of the application in docs/deploying.md. */
-  shop: { packages: ['busybox', 'git', 'redis-server'], maskedUnits: ['redis-server.service'] },
+  shop: {
+    packages: ['busybox', 'git', 'redis-server', 'caddy', 'haproxy', 'nginx', 'curl', 'age', 'bind9-dnsutils'],
+    maskedUnits: ['redis-server.service', 'caddy.service', 'haproxy.service', 'nginx.service'],
+  },
 } as const
 
 export type RootfsKind = keyof typeof variants

@@ -65,6 +65,12 @@ export type MachineObject = {
   readonly shutdown?: 'announced' | 'draining' | undefined
   /** Those of the scheduler's `agentKeys` that its fleetd implements. Absent if it is older than all of them. */
   readonly agentKeys?: readonly string[] | undefined
+  /** What its units may take in all, in the units of `FleetSettings.needs`. Absent if its fleetd does not say. */
+  readonly capacity?: Readonly<Record<string, number>> | undefined
+  /** Changes with every boot. */
+  readonly bootId?: string | undefined
+  /** The age recipient to which its secrets are encrypted. */
+  readonly recipient?: string | undefined
 }
 
 /** What the cluster remembers of a machine, also while it is down. The leader writes it. Not in fleet. */
@@ -194,6 +200,9 @@ export const encodeMachine = (machine: MachineObject): string =>
     Shutdown: machine.shutdown,
     Stale: machine.isStale,
     AgentKeys: machine.agentKeys,
+    Capacity: machine.capacity,
+    BootID: machine.bootId,
+    Recipient: machine.recipient,
   })
 
 const machineSchema = caseInsensitiveObjectSchema({
@@ -208,6 +217,9 @@ const machineSchema = caseInsensitiveObjectSchema({
   shutdown: absentIfInvalid(v.picklist(['announced', 'draining'])),
   stale: absentIfInvalid(v.literal(true)),
   agentKeys: absentIfInvalid(v.array(v.string())),
+  capacity: absentIfInvalid(v.record(v.string(), v.pipe(v.number(), v.safeInteger(), v.minValue(0)))),
+  bootId: absentIfInvalid(v.pipe(v.string(), v.regex(/^[\w-]{1,64}$/))),
+  recipient: absentIfInvalid(v.pipe(v.string(), v.regex(/^age1[a-z\d]{58}$/))),
 })
 
 export function decodeMachine(value: string): Decoded<MachineObject> {

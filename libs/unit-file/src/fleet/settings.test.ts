@@ -107,7 +107,7 @@ describe('checkUnit and lint', () => {
     expect(check(name, lines, service)).toMatchObject({ ok: true, value: { warnings: [] } })
   })
 
-  it.each(['Secret=a', 'Memory=1G', 'CPU=50%', 'sticky=yes', 'constructor=1'])('do not know %s', (line) => {
+  it.each(['sticky=yes', 'constructor=1'])('do not know %s', (line) => {
     expect(check(web, line)).toMatchObject({ value: { warnings: [{ kind: 'unknown-key' }] } })
   })
 

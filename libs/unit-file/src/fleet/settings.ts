@@ -6,7 +6,7 @@
 import { valueOr } from '@cluster/prelude'
 import { renderOptions, type UnitOption } from '../syntax/unit-option.ts'
 import { quotedKeepEscapesSyntax, splitWords } from '../syntax/words.ts'
-import { parseBoolean, parseTimeSpan } from '../values/scalars.ts'
+import { parseBoolean, parseSize, parseTimeSpan } from '../values/scalars.ts'
 import { checkFleetUnitName } from './fleet-name.ts'
 import { expandFleetSpecifiers } from './fleet-specifiers.ts'
 import { joinContinuationLines } from './read-options.ts'
@@ -27,6 +27,9 @@ export type HealthCheck = { readonly intervalMs: number } & (
 
 /** How many members of a group may be unavailable at once. */
 export type MaxUnavailable = { readonly count: number } | { readonly percent: number }
+
+/** A secret of the unit's application. The stored text names its version; the user's file does not. */
+export type SecretReference = { readonly name: string; readonly version: number | undefined }
 
 /** The settings of a unit, with the defaults that apply to every unit. `apply` writes its own into the stored text. */
 export type FleetSettings = {
@@ -55,11 +58,20 @@ export type FleetSettings = {
   readonly startAfter: readonly string[]
   /** `CompanionPorts=`, which `apply` writes: the fixed ports of the units that will follow this one, as `80/tcp`. */
   readonly companionPorts: readonly string[]
+  /** What it needs of a machine: `memory` in bytes, `cpu` in hundredths of a core, and the amounts of `Resource=`. */
+  readonly needs: Readonly<Record<string, number>>
+  readonly secrets: readonly SecretReference[]
+  /** `SecretSet=`, which a commit writes: a SHA-256 of the application's name and the versions of the unit's secrets. */
+  readonly secretSet: string | undefined
 }
 
 /** In any line of a unit, `apply` replaces this text by the directory that holds the unit's files. */
 // biome-ignore lint/suspicious/noTemplateCurlyInString: the syntax of a variable in a unit file
 export const filesPlaceholder = '${FLEET_FILES}'
+
+/** In any line of a unit, a commit replaces this text by the directory that holds the unit's secrets. */
+// biome-ignore lint/suspicious/noTemplateCurlyInString: the syntax of a variable in a unit file
+export const secretsPlaceholder = '${FLEET_SECRETS}'
 
 type SettingKey = {
   /** Parses a value, or one word of a list; `undefined` if it is invalid. */
@@ -80,6 +92,8 @@ const keys = {
   DrainSec: { parse: parseDurationMs },
   File: { parse: matching(/^(?!\/|(?:.*\/)?\.\.(?:\/|$))./), isList: true, isApplyOnly: true },
   FileSet: { parse: matching(/^[0-9a-f]{64}$/), isApplyOnly: true },
+  Secret: { parse: parseSecretReference, isList: true, isApplyOnly: true },
+  SecretSet: { parse: matching(/^[0-9a-f]{64}$/), isApplyOnly: true },
   OnFileChange: { parse: oneOf('restart', 'reload'), isApplyOnly: true },
   // Written by `apply --restart`, so that the text differs from the one that the members run.
   RestartGeneration: { parse: matching(/^\S+$/), isApplyOnly: true },
@@ -93,6 +107,9 @@ const keys = {
   AutoRollback: { parse: parseBoolean, isApplyOnly: true, isLive: true },
   Recover: { parse: oneOf('no', 'restart', 'move'), isLive: true },
   Sticky: { parse: parseBoolean, isLive: true },
+  Memory: { parse: parseBytes, isLive: true },
+  CPU: { parse: parseCpu, isLive: true },
+  Resource: { parse: parseResource, isList: true, isLive: true },
   Spread: { parse: matching(/^[^\s=,]+$/), isLive: true },
   StartAfter: { parse: (text) => (checkFleetUnitName(text).ok ? text : undefined), isList: true, isLive: true },
 } as const satisfies Record<string, SettingKey>
@@ -145,6 +162,7 @@ export function readFleetSettings(unitName: string, options: readonly UnitOption
     readSettingValues(unitName, own, key).flatMap(({ value }) => (value === undefined ? [] : [value]))
   const last = <Key extends FleetSettingKey>(key: Key) => all(key).at(-1)
   const ports = all('Port')
+  const needs = { ...Object.fromEntries(all('Resource')), memory: last('Memory'), cpu: last('CPU') }
   return {
     replicas: last('Replicas'),
     ports,
@@ -164,6 +182,9 @@ export function readFleetSettings(unitName: string, options: readonly UnitOption
     spread: last('Spread'),
     startAfter: all('StartAfter'),
     companionPorts: all('CompanionPorts'),
+    needs: Object.fromEntries(Object.entries(needs).flatMap(([name, amount]) => (amount ? [[name, amount]] : []))),
+    secrets: all('Secret'),
+    secretSet: last('SecretSet'),
   }
 }
 
@@ -236,6 +257,29 @@ function parseMaxUnavailable(text: string): MaxUnavailable | undefined {
   return number <= 100 ? { percent: number } : undefined
 }
 
+/** Parses `NAME` and `NAME@VERSION`. A name is also that of a file and of a systemd credential. */
+function parseSecretReference(text: string): SecretReference | undefined {
+  const [, name, version] = /^([A-Za-z\d][\w.-]{0,63})(?:@([1-9]\d{0,8}))?$/.exec(text) ?? []
+  return name === undefined ? undefined : { name, version: version === undefined ? undefined : Number(version) }
+}
+
+/** Parses a size as `MemoryMax=` does, without percentages. */
+function parseBytes(text: string): number | undefined {
+  const size = parseSize(text)
+  return size.ok && size.value <= Number.MAX_SAFE_INTEGER ? Number(size.value) : undefined
+}
+
+/** Parses a percentage of one core, as in `CPUQuota=`. Fractions are rounded up. */
+function parseCpu(text: string): number | undefined {
+  return /^\d{1,6}(?:\.\d{1,2})?%$/.test(text) ? Math.ceil(Number.parseFloat(text)) : undefined
+}
+
+/** Parses `NAME=AMOUNT`. Memory and CPU have keys of their own. */
+function parseResource(text: string): readonly [name: string, amount: number] | undefined {
+  const [, name, amount] = /^(?!memory=|cpu=)([a-z][a-z\d.-]{0,62})=(\d{1,15})$/.exec(text) ?? []
+  return name === undefined ? undefined : [name, Number(amount)]
+}
+
 function parseCount(text: string): number | undefined {
   return /^\d{1,4}$/.test(text) ? Number(text) : undefined
 }
@@ -256,3 +300,6 @@ function matching(pattern: RegExp) {
 
 /** The directory in which a machine has the files of units, each set in a subdirectory named after its `FileSet=`. */
 export const fileSetsDirectory = '/var/lib/fleet/files'
+
+/** The directory in which a machine has the secrets of units, each set in a subdirectory named after its `SecretSet=`. */
+export const secretSetsDirectory = '/run/fleet/secrets'

@@ -1,0 +1,1 @@
+export { clusterDomain, nameServerAddress, type Zone, type ZoneMember } from './zone.ts'

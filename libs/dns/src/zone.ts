@@ -1,0 +1,21 @@
+/** The names of a cluster, as the leader decides them and as every machine keeps them in a file. */
+
+/** The domain below which the names are. */
+export const clusterDomain = 'cluster.internal'
+
+/** The link-local address on which every machine's name server listens. */
+export const nameServerAddress = '169.254.53.53'
+
+/** One member of a name: `2.web.cluster.internal`. */
+export type ZoneMember = {
+  /** The instance, or the host name for a global unit, as a DNS label. */
+  readonly label: string
+  /** IPv4 and IPv6 addresses of its machine. */
+  readonly addresses: readonly string[]
+  readonly ports: readonly { readonly name: string; readonly protocol: 'tcp' | 'udp'; readonly port: number }[]
+  /** Only ready members are in the answers for the name itself. */
+  readonly isReady: boolean
+}
+
+/** The members of each name, by its label: `web`. */
+export type Zone = Readonly<Record<string, readonly ZoneMember[]>>
