@@ -6,6 +6,9 @@ export const clusterDomain = 'cluster.internal'
 /** The link-local address on which every machine's name server listens. */
 export const nameServerAddress = '169.254.53.53'
 
+/** The file in which fleetd keeps the zone for the name server: JSON `{ "names": Zone }`, mode 0644, replaced atomically. */
+export const zoneFilePath = '/var/lib/fleet/names.json'
+
 /** One member of a name: `2.web.cluster.internal`. */
 export type ZoneMember = {
   /** The instance, or the host name for a global unit, as a DNS label. */
