@@ -10,6 +10,7 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   apply: ['deploy', 'update', 'upgrade', 'rollout'],
   rollback: ['undo', 'revert'],
   'list-apps': ['apps', 'list-applications'],
+  names: ['dns', 'endpoints', 'list-names'],
   stop: ['down', 'kill', 'disable'],
   restart: ['try-restart', 'reload-or-restart'],
   status: ['describe', 'health', 'is-active', 'info', 'inspect'],
@@ -62,6 +63,7 @@ const commands: readonly CommandEntry<CommandContext>[] = [
     ['rollback', 'Go back to an earlier revision', () => import('./commands/rollback.ts')],
     ['promote', 'Continue an update that is paused for its canary', () => import('./commands/promote.ts')],
     ['scale', 'Set the number of instances of a template', () => import('./commands/scale.ts')],
+    ['names', 'List the DNS names of units, with their members', () => import('./commands/names.ts')],
   ]),
   ...listed({ section: 'Units' }, [
     ['start', 'Run units somewhere in the cluster', () => import('./commands/start.ts')],

@@ -6,6 +6,7 @@ import { createFleetClient, type FleetClient, type FleetClientOptions } from './
 import { FleetApiError } from './errors.ts'
 
 export type { EventQuery, RecordedEvent } from './event-log-schema.ts'
+export type { ClusterName } from './name-routes.ts'
 
 export { canAcknowledge, failureTolerance } from './failure-tolerance.ts'
 

@@ -33,6 +33,7 @@ export {
   isTransientError,
 } from './errors.ts'
 export type { EventQuery, RecordedEvent } from './event-log-schema.ts'
+export type { ClusterName } from './name-routes.ts'
 export { canAcknowledge, failureTolerance } from './failure-tolerance.ts'
 export { hasAgentAcceptedOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'

@@ -113,6 +113,7 @@ const requests: readonly Ask[] = [
   ['PUT', '/fleet/v1/units/{name}/step-request', 'a.service', { kind: 'restart' }],
   ['GET', '/fleet/v1/steps'],
   ['GET', '/fleet/v1/homes'],
+  ['GET', '/fleet/v1/names'],
   ['POST', '/fleet/v1/blobs', undefined, { blobs: [emptyBlob] }],
   ['PUT', '/fleet/v1/blobs/{name}', emptyBlob, { base64: '' }],
   ['GET', '/fleet/v1/blobs/{name}', emptyBlob],

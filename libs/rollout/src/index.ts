@@ -15,6 +15,22 @@ export { type BuiltRevision, buildRevision, type RevisionSource } from './build/
 export { encodeRevision, sha256Hex } from './build/encoding.ts'
 export type { SourceProblem } from './build/problem.ts'
 export { createSourceTree, type FileContent, type SourceEntry, type SourceTree } from './build/source-tree.ts'
+export {
+  declaredPorts,
+  findNameConflict,
+  hasName,
+  hostLabel,
+  joinName,
+  type MemberReport,
+  type NamedUnit,
+  type NameMachine,
+  type NameMember,
+  type NameRecord,
+  nameOfUnit,
+  planName,
+  servesName,
+  splitName,
+} from './names.ts'
 export type { Observation, ObservedMachine, Problem, Run, StoredUnit, UnitText } from './planner/observation.ts'
 export { activeRecords, planApplication } from './planner/plan-application.ts'
 export { planGroup } from './planner/plan-group.ts'

@@ -12,6 +12,7 @@ import {
   type UnitTextChange,
 } from '@cluster/unit-file'
 import { type Proposal, type Refusal, type StoredApplication, wantedRevision } from './commit.ts'
+import { findNameConflict, hasName, nameOfUnit } from './names.ts'
 import type { FileEntry, RevisionGroup } from './revision.ts'
 import { groupMembers, type RevisionMember, revisionMembers } from './revision-members.ts'
 import { groupOf } from './steps.ts'
@@ -134,6 +135,7 @@ export function planProposal(stored: StoredApplication, proposal: Proposal, clus
     pruned: proposal.cause === undefined ? [] : leaving.map(({ unit }) => unit).filter((unit) => !isReplica(unit)),
     refusals: [
       ...foreignUnitRefusals(stored.name, proposal.revision.groups, cluster),
+      ...nameRefusals(stored.name, proposal.revision.groups, cluster),
       ...sharedResourceRefusals(
         stored.name,
         leaving.map(({ unit }) => unit),
@@ -160,6 +162,34 @@ export function foreignUnitRefusals(
     if (owner === undefined) return []
     const hint = `rename the file, or remove the unit from ${owner} first; to update ${owner} itself, add --name ${owner}`
     return [{ kind: 'foreign-unit', source, text: `${name} belongs to the application ${owner}`, hint }]
+  })
+}
+
+/** Refuses each group whose DNS name another has. A group that the revision removes may hand its name over. */
+function nameRefusals(
+  application: string,
+  groups: readonly RevisionGroup[],
+  { units, owners }: PlanCluster,
+): readonly Refusal[] {
+  const named = groups
+    .map(({ name, source, text }) => ({ name, source, options: readOptionsOrEmpty(text) }))
+    .filter(({ name, options }) => hasName(name, options))
+  if (named.length === 0) return []
+  const own = new Set(groups.map(({ name }) => name))
+  const isForeign = (unit: string) => owners.get(unit) !== application && !own.has(groupOf(unit))
+  const claims = groupBy(
+    [...units].filter(([unit]) => isForeign(unit)),
+    ([unit]) => nameOfUnit(unit),
+  )
+  const claimed = new Map<string, (typeof named)[number]>()
+  return named.flatMap((group) => {
+    const { name, source } = group
+    const first = getOrCreate(claimed, nameOfUnit(name), () => group)
+    const conflict = findNameConflict(
+      name,
+      first === group ? (claims.get(nameOfUnit(name)) ?? []) : [[first.name, first]],
+    )
+    return conflict === undefined ? [] : [{ kind: 'not-possible', source, ...conflict }]
   })
 }
 

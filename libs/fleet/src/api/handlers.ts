@@ -21,6 +21,7 @@ import { listEvents } from './event-log.ts'
 import { forgetMachine, listKnownMachines } from './inventory.ts'
 import { readLog } from './log.ts'
 import { listMachines, patchMachines } from './machines.ts'
+import { listNames } from './names.ts'
 import { postUnitCommand } from './orders.ts'
 import { putMachineText, putUnit, putUnitText } from './put-unit.ts'
 import { customReply, errorReply } from './reply.ts'
@@ -68,6 +69,7 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   requestStep,
   listSteps,
   listHomes,
+  listNames,
   readLog,
   watch: watchCluster,
   listEvents,

@@ -14,6 +14,7 @@ import {
 } from '@cluster/unit-file'
 import { toSchedulerState } from '../registry/cluster-view.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
+import { refuseTakenName } from './names.ts'
 import { changedReply, checkPrecondition, isConditional } from './precondition.ts'
 import { customReply, type ErrorReply, errorReply } from './reply.ts'
 import {
@@ -115,7 +116,10 @@ async function writeUnit(
   noteChange(`${state}; content ${content.hash}`)
   const denial = await authorizeUnitSubmit(guard, registry, name, content.hash)
   if (denial !== undefined) return err(denial)
-  const refusal = (await refuseMember(registry, name, stored, signal)) ?? refuseApplyOnlyKey(options)
+  const refusal =
+    (await refuseMember(registry, name, stored, signal)) ??
+    refuseApplyOnlyKey(options) ??
+    (await refuseTakenName(context, { name, options }, signal))
   if (refusal !== undefined) return err(refusal)
   const targetState = checkTargetState(name, stateText)
   if (!targetState.ok) return targetState

@@ -10,6 +10,7 @@ import * as applicationCodecs from './application-codecs.ts'
 import * as codec from './codec.ts'
 import { eventLogCodec } from './event-codec.ts'
 import { compileKeyTemplate } from './key-path.ts'
+import { namePageCodec } from './name-codec.ts'
 import * as placementCodecs from './placement-codecs.ts'
 import { agentValueLimits, type DecodeError } from './stored-value.ts'
 import { timerStampCodec } from './timer-codec.ts'
@@ -349,6 +350,8 @@ export const registryKeys = {
   blob: { kind: 'blob', path: '-data/blobs/{sha256}', codec: applicationCodecs.blob, writers: ['api', 'engine'] },
   /** The last events of a unit, an application, a machine or the cluster: see `event-store.ts`. */
   eventLog: { kind: 'event-log', path: '-data/events/{of}/{name}', codec: eventLogCodec, writers: ['api', 'engine'] },
+  /** The members of a DNS name: see `name-store.ts`. It has no TTL, so that an outage empties no name. */
+  namePage: { kind: 'name-page', path: '-data/names/{page}', codec: namePageCodec, writers: ['engine'] },
   /** The size of a blob, or a mark that it is being written or deleted: see `blobs.ts`. */
   blobIndex: { kind: 'blob-index', path: '-data/blob-index/{sha256}', codec: plainText, writers: ['api', 'engine'] },
   /** The application that is committing a revision with this new group. It has a TTL. */
@@ -413,6 +416,7 @@ export const registryDirectories = {
   data: { path: '-data' },
   blobIndexes: { path: '-data/blob-index' },
   blobs: { path: '-data/blobs', agentMayRead: true },
+  names: { path: '-data/names', agentMayRead: true },
   eventLogs: { path: '-data/events' },
   eventLogsOfKind: { path: '-data/events/{of}' },
   slices: { path: '-slices' },

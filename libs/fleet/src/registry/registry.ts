@@ -17,6 +17,7 @@ import { type AccessRules, decodeAccessRules, decodeJobObject, encodeJobObject, 
 import { createEngineWrites } from './engine-writes.ts'
 import { createEventStore } from './event-store.ts'
 import type { Keyspace } from './keyspace.ts'
+import { createNameStore } from './name-store.ts'
 import { removeMachineRecords } from './remove-machine.ts'
 import { createRolloutWrites } from './rollout-writes.ts'
 import { registryRangeOptions } from './stored-value.ts'
@@ -117,6 +118,7 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
     engine: createEngineWrites(kv, keyspace),
     rollout: createRolloutWrites(kv, keyspace),
     agent: createAgentWrites(kv, keyspace, hasLegacyStates),
+    names: createNameStore(kv, keyspace),
     eventLog: createEventStore(kv, keyspace),
     claims: createAtMostOneClaimWrites(kv, keyspace),
   }

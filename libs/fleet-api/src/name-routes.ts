@@ -1,0 +1,33 @@
+/** The DNS names of groups with `Port=`, an extension of fleet's API. */
+import * as v from 'valibot'
+import { route } from './route.ts'
+import { optionalString, stringArray } from './schema.ts'
+import { type DecodedValue, singleFieldObject, wireObject, withOpenApiDescription, withWireName } from './wire.ts'
+
+const member = wireObject({
+  label: withOpenApiDescription('The instance, or the host name for a global unit: LABEL.NAME resolves', v.string()),
+  unit: v.string(),
+  machineId: withWireName('machineID', v.string()),
+  addresses: stringArray,
+  ports: v.array(wireObject({ name: v.string(), protocol: v.picklist(['tcp', 'udp']), port: v.number() })),
+  status: v.picklist(['ready', 'draining', 'unready']),
+  isServing: withWireName('serving', v.boolean(), 'In the answers for the name: ready, or draining while none is'),
+})
+
+const clusterName = wireObject({
+  name: withOpenApiDescription('Such as web.cluster.internal', v.string()),
+  groups: withOpenApiDescription('Its unit or template; two while an application replaces one by another', stringArray),
+  application: optionalString,
+  conflicts: withOpenApiDescription('Groups that would have the same name, and have none', v.optional(stringArray)),
+  members: v.array(member),
+})
+
+/** Extension: a DNS name with its members, as the leader has last decided them. */
+export type ClusterName = DecodedValue<typeof clusterName>
+
+export const nameRoutes = {
+  listNames: route('GET', '/fleet/v1/names', 'read', {
+    summary: 'The DNS names of groups with Port=, and their members',
+    reply: singleFieldObject('names', v.array(clusterName)),
+  }),
+}

@@ -1,0 +1,40 @@
+/** `GET names`, an extension of fleet's API, and the refusal of a unit whose name is taken. */
+import { clusterDomain } from '@cluster/dns/zone'
+import { isClusterError } from '@cluster/prelude'
+import { findNameConflict, groupOf, hasName, nameOfUnit, servesName } from '@cluster/rollout'
+import type { UnitOption } from '@cluster/unit-file'
+import type { ApiContext, RouteHandler } from './context.ts'
+import { type ErrorReply, errorReply } from './reply.ts'
+
+export const listNames: RouteHandler<'listNames'> = async ({ registry }, { signal }) => {
+  const table = await registry.names.readAll(signal)
+  return table.names().map((name) => {
+    const { groups = [], members = [], ...record } = table.get(name) ?? {}
+    const isServing = servesName(members)
+    return {
+      name: `${name}.${clusterDomain}`,
+      groups,
+      ...record,
+      members: members.map((member) => {
+        const { machine: machineId, ...fields } = member
+        return { ...fields, machineId, isServing: isServing(member) }
+      }),
+    }
+  })
+}
+
+/** The reply for a unit with `Port=` whose DNS name another group has; `undefined` if there is none. */
+export async function refuseTakenName(
+  { registry, readView }: ApiContext,
+  { name, options }: { readonly name: string; readonly options: readonly UnitOption[] },
+  signal: AbortSignal,
+): Promise<ErrorReply | undefined> {
+  if (!hasName(name, options)) return undefined
+  // Spares each further instance of a template a read of the whole registry.
+  const holders = await registry.names.readGroups(nameOfUnit(name), signal).catch((error: unknown) => {
+    if (!isClusterError(error, 'kv/refused')) throw error
+  })
+  if (holders?.includes(groupOf(name))) return undefined
+  const conflict = findNameConflict(name, (await readView(1, signal)).units)
+  return conflict && errorReply(409, `${conflict.text}: ${conflict.hint}`)
+}

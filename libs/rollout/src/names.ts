@@ -1,0 +1,283 @@
+/**
+ * Who is in a name. Every group with `Port=` has one. A member leaves it only on evidence, so the result depends on the
+ * stored members too: without data, they stay as they are.
+ */
+import { groupBy } from '@cluster/prelude'
+import { parseFleetName, readFleetSettings, type UnitOption, type UnitPort } from '@cluster/unit-file'
+import { sha256Hex } from './build/encoding.ts'
+import { groupOf } from './steps.ts'
+
+export type NameMember = {
+  /** Unique in the name: the `2` of `2.web.cluster.internal`. */
+  readonly label: string
+  readonly unit: string
+  readonly machine: string
+  /** Empty if the machine publishes no valid address. */
+  readonly addresses: readonly string[]
+  readonly ports: readonly { readonly name: string; readonly protocol: 'tcp' | 'udp'; readonly port: number }[]
+  /** `draining`: it was ready, and still serves while it is being stopped. */
+  readonly status: 'ready' | 'draining' | 'unready'
+}
+
+/** A name, or one page of a large one. */
+export type NameRecord = {
+  /** The groups that have the name. Several only while an application replaces one group by another. */
+  readonly groups: readonly string[]
+  readonly application?: string | undefined
+  /** Groups that would have the same name, and have none. The API refuses them, but two requests can race. */
+  readonly conflicts?: readonly string[] | undefined
+  readonly members: readonly NameMember[]
+}
+
+/** What a machine says about a unit. Nothing in it is trusted beyond that machine's own member. */
+export type MemberReport = {
+  readonly status: 'ready' | 'stopping' | 'unready'
+  readonly ports?: Readonly<Record<string, number>> | undefined
+}
+
+/** A unit or template with `Port=`. */
+export type NamedUnit = {
+  readonly name: string
+  readonly application: string | undefined
+  /** `unreadable`: its text cannot be read, so its members stay as they are. */
+  readonly kind: 'scheduled' | 'global' | 'unreadable'
+  /** The machine that it is placed on; for a global unit, the machines that may run it and report it. */
+  readonly machines: readonly string[]
+  readonly portsOn: (machine: string) => readonly UnitPort[]
+  /** `undefined`: no data. `absent`: the machine has had the time to report the unit, and has not. */
+  readonly reportOn: (machine: string) => MemberReport | 'absent' | undefined
+}
+
+export type NameMachine = {
+  /** `missing`: not registered, but its loss is not confirmed, or the brake holds it. */
+  readonly status: 'up' | 'missing' | 'lost'
+  readonly address: string | undefined
+  /** `hostLabel` of its host name. */
+  readonly label: string
+  /** Another machine, up or down, has the same label. */
+  readonly isLabelShared: boolean
+}
+
+const labelLengthMax = 63
+const portsMax = 1000
+/** The weight of a page: about 55 bytes for each unit of weight, and 64 members with one port. */
+const pageWeightMax = 320
+
+/** A text as a DNS label: small letters, digits, and `-` for all other characters, but not at either end. */
+const toDnsLabel = (text: string): string =>
+  text
+    .replace(/[^A-Za-z\d]/g, '-')
+    .toLowerCase()
+    .replace(/^-+/, '')
+    .slice(0, labelLengthMax)
+    .replace(/-+$/, '')
+
+/** The name of a unit's group: `web` for `web@2.service`. */
+export const nameOfUnit = (unit: string): string => toDnsLabel(parseFleetName(unit)?.prefix ?? unit) || 'unit'
+
+/** The label of a machine in the name of a global unit: its host name without the domain, or else its ID. */
+export const hostLabel = (id: string, hostName = ''): string =>
+  toDnsLabel(hostName.split('.')[0] ?? '') || toDnsLabel(id)
+
+/** The ports that a unit or template declares. */
+export const declaredPorts = (unit: string, options: readonly UnitOption[]): readonly UnitPort[] =>
+  options.some(isPortOption) ? readFleetSettings(unit, options).ports : []
+
+/** Whether a unit or template has a name. A template's port may be valid only with an instance, as `Port=80%i`. */
+export const hasName = (unit: string, options: readonly UnitOption[]): boolean =>
+  declaredPorts(unit.replace(/@(?=\.\w+$)/, '@1'), options).length > 0
+
+const isPortOption = ({ section, name }: UnitOption): boolean => section === 'X-Fleet' && name === 'Port'
+
+/** The refusal of a unit with `Port=` whose name one of `others` has; `undefined` if the name is free or its group's. */
+export function findNameConflict(
+  unit: string,
+  others: Iterable<readonly [name: string, { readonly options: readonly UnitOption[] }]>,
+): { readonly text: string; readonly hint: string } | undefined {
+  const [name, group] = [nameOfUnit(unit), groupOf(unit)]
+  const holders = [...others]
+    .filter(([other, { options }]) => nameOfUnit(other) === name && hasName(other, options))
+    .map(([other]) => groupOf(other))
+  if (holders.length === 0 || holders.includes(group)) return undefined
+  return {
+    text: `${group} and ${holders[0]} both have Port=, and would have the same DNS name "${name}"`,
+    hint: `rename the file of ${group}, or remove Port= from one of them`,
+  }
+}
+
+/** The next record of a name, from all its units and the stored record; `undefined` if the name is to be removed. */
+export function planName(
+  units: readonly NamedUnit[],
+  stored: NameRecord | undefined,
+  machineOf: (id: string) => NameMachine,
+): NameRecord | undefined {
+  const isHolder = ({ name }: NamedUnit): boolean => stored?.groups.includes(groupOf(name)) === true
+  const sorted = units
+    .filter((unit) => unit.kind !== 'unreadable' || isHolder(unit))
+    .sort((one, other) => compareNames(one.name, other.name))
+  const first = sorted.find(isHolder) ?? sorted[0]
+  if (first === undefined) return undefined
+  const { application } = first
+  const belongs = (unit: NamedUnit): boolean =>
+    groupOf(unit.name) === groupOf(first.name) || (application !== undefined && unit.application === application)
+  const groupsOf = (some: readonly NamedUnit[]) => [...new Set(some.map(({ name }) => groupOf(name)))]
+  const [own, conflicts] = [sorted.filter(belongs), groupsOf(sorted.filter((unit) => !belongs(unit)))]
+  const before = groupBy(stored?.members ?? [], ({ unit }) => unit)
+  const candidates = own.flatMap((unit) => candidatesOf(unit, before.get(unit.name) ?? [], machineOf))
+  return {
+    groups: groupsOf(own),
+    application,
+    conflicts: conflicts.length === 0 ? undefined : conflicts,
+    members: assignLabels(candidates),
+  }
+}
+
+/** Shorter names first, so that `web@2` comes before `web@10`. */
+const compareNames = (one: string, other: string): number => one.length - other.length || (one < other ? -1 : 1)
+
+/** A member with the label that it asks for, and the one that it has had. */
+type Candidate = {
+  readonly member: NameMember
+  readonly had: string | undefined
+  /** The label that it gets if another member or machine claims the same. */
+  readonly fallback: () => string
+  readonly isContested?: boolean
+}
+
+function candidatesOf(
+  unit: NamedUnit,
+  before: readonly NameMember[],
+  machineOf: (id: string) => NameMachine,
+): readonly Candidate[] {
+  const { name, kind, machines } = unit
+  if (kind === 'unreadable')
+    return before.map((member) => ({ member, had: member.label, fallback: () => member.label }))
+  const instance = parseFleetName(name)?.instance ?? ''
+  const stored = new Map(before.map((member) => [member.machine, member]))
+  const on = (id: string, label: string) => observeMember(unit, { id, label, machine: machineOf(id) }, stored.get(id))
+  const hashed = (label: string, key: string) => () =>
+    toDnsLabel(`${label.slice(0, 50)}-${sha256Hex(new TextEncoder().encode(key)).slice(0, 12)}`)
+
+  if (kind === 'scheduled') {
+    const label = toDnsLabel(instance) || '1'
+    const [placed] = machines.map((id) => on(id, label))
+    // A unit that moves serves on its old machine until it has stopped there.
+    const left = before
+      .filter(({ machine }) => !machines.includes(machine) && machineOf(machine).status === 'up')
+      .map(({ machine }) => on(machine, label))
+      .find(({ status }) => status !== 'unready')
+    const member = placed?.status === 'ready' ? placed : (left ?? placed)
+    return member === undefined ? [] : [{ member, had: before[0]?.label, fallback: hashed(label, name) }]
+  }
+  const placed = new Set(machines)
+  return [...new Set([...machines, ...stored.keys()])].sort().flatMap((id) => {
+    const { status, label: host, isLabelShared } = machineOf(id)
+    const label = instance === '' ? host : toDnsLabel(`${instance}-${host}`)
+    const [member, report] = [on(id, label), unit.reportOn(id)]
+    const hasLeft = report === 'absent' || (report !== undefined && !placed.has(id) && member.status === 'unready')
+    if (status === 'lost' || hasLeft) return []
+    return { member, had: stored.get(id)?.label, fallback: hashed(label, `${name} ${id}`), isContested: isLabelShared }
+  })
+}
+
+function observeMember(
+  unit: NamedUnit,
+  { id, label, machine }: { readonly id: string; readonly label: string; readonly machine: NameMachine },
+  before: NameMember | undefined,
+): NameMember {
+  const report = machine.status === 'lost' ? 'absent' : unit.reportOn(id)
+  const published = machine.address !== undefined && isIpAddress(machine.address) ? [machine.address] : []
+  const addresses = machine.status === 'up' ? published : (before?.addresses ?? published)
+  const member = { label, unit: unit.name, machine: id, addresses }
+  if (report === undefined || report === 'absent') {
+    // A drain ends by itself, so it does not outlast its reports.
+    const status = report === undefined && before?.status === 'ready' ? 'ready' : 'unready'
+    return { ...member, ports: before?.ports ?? portsOf(unit.portsOn(id), {}), status }
+  }
+  const declared = unit.portsOn(id)
+  // During an update, the process still has the ports of the previous text.
+  const earlier = (before?.ports ?? []).filter(
+    ({ name }) => Object.hasOwn(report.ports ?? {}, name) && !declared.some((port) => port.name === name),
+  )
+  const ports = portsOf([...declared, ...earlier], report.ports ?? {})
+  const wasServing = before !== undefined && before.status !== 'unready'
+  const status = report.status === 'stopping' ? (wasServing ? 'draining' : 'unready') : report.status
+  if (status === 'draining') return { ...member, ports: before?.ports ?? ports, status }
+  return { ...member, ports, status: addresses.length === 0 ? 'unready' : status }
+}
+
+const portsOf = (declared: readonly UnitPort[], reported: Readonly<Record<string, number>>): NameMember['ports'] =>
+  declared.slice(0, portsMax).flatMap(({ name, protocol, port: fixed }) => {
+    const port = Object.hasOwn(reported, name) ? reported[name] : fixed
+    const isValid = typeof port === 'number' && Number.isInteger(port) && port >= 1 && port <= 65_535
+    return isValid ? [{ name, protocol, port }] : []
+  })
+
+/** A member keeps a label that it has. Another gets one only if nothing else claims it, because a host name proves nothing. */
+function assignLabels(candidates: readonly Candidate[]): readonly NameMember[] {
+  const claims = groupBy(candidates, ({ member }) => member.label)
+  const held = new Set(candidates.map(({ had }) => had))
+  const wanted = candidates.map(({ member, had, fallback, isContested }) => {
+    const isFree = !isContested && claims.get(member.label)?.length === 1 && !held.has(member.label)
+    return had === member.label || isFree ? member : { ...member, label: fallback() }
+  })
+  // A host name can also imitate a fallback.
+  const taken = groupBy(wanted, ({ label }) => label)
+  return candidates.map(({ member, had, fallback }, at) => {
+    const chosen = wanted[at] ?? member
+    return taken.get(chosen.label)?.length === 1 || had === chosen.label ? chosen : { ...member, label: fallback() }
+  })
+}
+
+const ip4Pattern = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/
+
+/** Whether a text is an IPv4 address, or an IPv6 address without a zone. */
+function isIpAddress(text: string): boolean {
+  return ip4Pattern.test(text) || (/^[\da-f]*:[\da-f:]{1,38}$/i.test(text) && URL.canParse(`http://[${text}]`))
+}
+
+/** Whether a member is in the answers for the name itself. A draining member is, while no other is ready. */
+export function servesName(members: readonly NameMember[]): (member: NameMember) => boolean {
+  const serving = members.some(({ status }) => status === 'ready') ? 'ready' : 'draining'
+  return ({ status }) => status === serving
+}
+
+/**
+ * Splits a name into pages of limited size, by number. A member stays on its page, so that one change rewrites one page,
+ * which is all that the machines have to read. Page 0 always exists, and alone names the groups.
+ */
+export function splitName(
+  record: NameRecord,
+  stored: ReadonlyMap<number, NameRecord>,
+): ReadonlyMap<number, NameRecord> {
+  const pageOf = new Map([...stored].flatMap(([page, { members }]) => members.map(({ label }) => [label, page])))
+  const weights = new Map<number, number>()
+  const take = (page: number, { ports }: NameMember): boolean => {
+    const [before = 0, weight] = [weights.get(page), 4 + ports.length]
+    if (before > 0 && before + weight > pageWeightMax) return false
+    weights.set(page, before + weight)
+    return true
+  }
+  const homeless = record.members.filter((member) => {
+    const page = pageOf.get(member.label)
+    return page === undefined || !take(page, member)
+  })
+  let page = 0
+  for (const member of homeless) {
+    while (!take(page, member)) page++
+    pageOf.set(member.label, page)
+  }
+  const byPage = groupBy(record.members, ({ label }) => pageOf.get(label) ?? 0)
+  const pages = new Map(Array.from(byPage, ([at, members]): [number, NameRecord] => [at, { groups: [], members }]))
+  return pages.set(0, { ...record, members: byPage.get(0) ?? [] })
+}
+
+/** Joins the pages of a name. A member that is on two pages, between two writes, is listed once. */
+export function joinName(pages: ReadonlyMap<number, NameRecord>): NameRecord {
+  const members = new Map([...pages.values()].flatMap((page) => page.members.map((member) => [member.label, member])))
+  return {
+    groups: [],
+    ...pages.get(0),
+    members: [...members.values()].sort((one, other) => compareNames(one.label, other.label)),
+  }
+}
