@@ -31,9 +31,20 @@ export {
   machineLossChanges,
   whatIf,
 } from './explain/what-if.ts'
-export type { ClusterChange, ClusterState, EngineTask, Machine, Placement, TargetState, Unit } from './model.ts'
+export type {
+  Amounts,
+  ClusterChange,
+  ClusterState,
+  EngineTask,
+  Machine,
+  Placement,
+  TargetState,
+  Unit,
+  WithData,
+} from './model.ts'
 export { type ClusterPlan, planCluster } from './plan-cluster.ts'
 export { createPlanner, type Planner } from './planner.ts'
+export type { Candidate, Filter, PlannerOptions, Score } from './rules/rule.ts'
 export {
   type UnitFromTextOptions,
   type UnitRegistryFields,

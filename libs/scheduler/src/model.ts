@@ -10,10 +10,23 @@ export type TargetState = (typeof targetStates)[number]
 /** Whether `text` is a valid target state. The comparison is case-sensitive. */
 export const isTargetState = (text: string): text is TargetState => targetStates.some((word) => word === text)
 
+/**
+ * Amounts by resource name: `memory` in bytes, `cpu` in hundredths of a core, and any other name in a unit of your choice.
+ * Each is a finite number that is not negative; six decimal places count.
+ */
+export type Amounts = Readonly<Record<string, number>>
+
+/** The caller's own `data`, which only the caller's filters and scores read. It is required if its type says so. */
+export type WithData<Data> = { readonly data?: Data } & ([Data] extends [NonNullable<unknown> | null]
+  ? { readonly data: Data }
+  : unknown)
+
 /** A machine that is alive. */
-export type Machine = {
+export type Machine<Data = unknown> = WithData<Data> & {
   readonly id: string
   readonly metadata: Readonly<Record<string, string>>
+  /** What its units, global ones included, may need in all. It has none of a resource that is not listed. */
+  readonly capacity?: Amounts | undefined
   /** A cordoned machine keeps its units and gets no further scheduled ones. */
   readonly isCordoned?: boolean | undefined
   /** A drained machine's units are moved to other machines; see `withoutDrainedMachines`. */
@@ -41,6 +54,8 @@ export type PlacementSettings = {
   readonly companionPorts?: readonly string[] | undefined
   /** The keys that the machine's fleetd must implement. */
   readonly agentKeys: readonly string[]
+  /** `Memory=`, `CPU=` and `Resource=`; absent if there are none. The planner reads them from `Unit.needs`. */
+  readonly needs?: Amounts | undefined
 }
 
 /**
@@ -66,7 +81,7 @@ export type UnitConstraints = {
 }
 
 /** A unit as the registry has it. */
-export type Unit = {
+export type Unit<Data = unknown> = WithData<Data> & {
   readonly name: string
   /** Absent if the registry lacks the key (docs/rules/fleet.md trap 7); see `Policy.missingTargetState`. */
   readonly targetState?: TargetState | undefined
@@ -75,6 +90,10 @@ export type Unit = {
   /** fleet's hash of the text (`hashOptions` of @cluster/unit-file). Agents load a unit again when it changes. */
   readonly hash: string
   readonly requirements: FleetRequirements
+  /** What it takes of a machine's `capacity`. Every amount must fit, except `cpu`, which only ranks machines. */
+  readonly needs?: Amounts | undefined
+  /** The units that `Spread=` keeps apart. Default: the instances of its template. */
+  readonly group?: string | undefined
   readonly settings?: PlacementSettings | undefined
   readonly constraints?: UnitConstraints | undefined
   /** The machine the unit is placed on, as the registry says; it may be gone. */
@@ -82,10 +101,10 @@ export type Unit = {
 }
 
 /** A cluster at one moment. Order of units and machines does not matter to any planner. */
-export type ClusterState = {
+export type ClusterState<UnitData = unknown, MachineData = unknown> = {
   /** The machines that are alive. */
-  readonly machines: readonly Machine[]
-  readonly units: readonly Unit[]
+  readonly machines: readonly Machine<MachineData>[]
+  readonly units: readonly Unit<UnitData>[]
   /** Placements left in the registry (`target` keys) for units that do not exist. */
   readonly orphanTargets?: readonly Placement[] | undefined
   /**
@@ -131,16 +150,16 @@ export type MachineTask =
   | { readonly kind: 'reload'; readonly reason: string }
 
 /** One change to the units or machines of a cluster. */
-export type ClusterChange =
+export type ClusterChange<UnitData = unknown, MachineData = unknown> =
   /**
    * Adds a unit, or replaces its text, target state or machine. A unit given without `machine` becomes unplaced;
    * `Planner.unitByName` returns it with its current one. A new unit takes over an orphaned target of the same name.
    */
-  | { readonly kind: 'put-unit'; readonly unit: Unit }
+  | { readonly kind: 'put-unit'; readonly unit: Unit<UnitData> }
   /** Removes the unit and its placement. */
   | { readonly kind: 'remove-unit'; readonly unit: string }
-  /** Adds a machine, or replaces its metadata or cordon. */
-  | { readonly kind: 'put-machine'; readonly machine: Machine }
+  /** Adds a machine, or replaces its metadata, capacity, data or cordon. */
+  | { readonly kind: 'put-machine'; readonly machine: Machine<MachineData> }
   /**
    * Removes a machine. With `mayBeAlive` its loss is not confirmed yet; the caller sends the change again without the
    * flag when it is.

@@ -19,8 +19,8 @@ export function readPlacementSettings(name: string, options: readonly UnitOption
   const keepsData = findLocalData(options).length > 0
   const publishedPorts = findPublishedPorts(name, options)
   if (!hasKeys && !keepsData && publishedPorts.length === 0) return undefined
-  const { ports, drainMs, fileSet, healthCheck, startAfter, spread, sticky, maxUnavailable, companionPorts } =
-    readFleetSettings(name, options)
+  const settings = readFleetSettings(name, options)
+  const { ports, drainMs, fileSet, healthCheck, startAfter, spread, sticky, maxUnavailable, companionPorts } = settings
   const needs = {
     DrainSec: drainMs > 0,
     FileSet: fileSet !== undefined,
@@ -38,5 +38,6 @@ export function readPlacementSettings(name: string, options: readonly UnitOption
     publishedPorts,
     companionPorts,
     agentKeys: agentKeys.filter((key) => needs[key]),
+    needs: Object.keys(settings.needs).length === 0 ? undefined : settings.needs,
   }
 }

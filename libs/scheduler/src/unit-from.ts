@@ -33,7 +33,7 @@ export function unitFromText(
   }
   const { hash, requirements } = read.value
   const settings = rules === 'fleet' ? undefined : readPlacementSettings(name, read.value.options)
-  return unitOf(name, { hash, requirements, ...(settings && { settings }) }, options)
+  return unitOf(name, { hash, requirements, ...(settings && { settings, needs: settings.needs }) }, options)
 }
 
 /** A unit's placement requirements as data. Names and globs include the suffix: `web@*.service`. */
@@ -66,7 +66,7 @@ export function unitFromData(name: string, spec: UnitRequirementsSpec = {}, opti
 
 function unitOf(
   name: string,
-  content: Pick<Unit, 'hash' | 'requirements' | 'settings'>,
+  content: Pick<Unit, 'hash' | 'requirements' | 'settings' | 'needs'>,
   { targetState = parseFleetName(name)?.isTemplate === true ? 'inactive' : 'launched', machine }: UnitRegistryFields,
 ): Unit {
   const checked = checkUnitName(name)
