@@ -111,3 +111,4 @@ export function createFetchFleetClient({
     options,
   )
 }
+export type { FleetRebalancePlan } from './rebalance-routes.ts'

@@ -38,6 +38,7 @@ export { canAcknowledge, failureTolerance } from './failure-tolerance.ts'
 export { hasAgentAcceptedOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'
 export { isUnitReady } from './readiness.ts'
+export type { FleetRebalancePlan } from './rebalance-routes.ts'
 export type {
   AgentUnitReport,
   FleetAccessRules,

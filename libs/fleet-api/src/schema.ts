@@ -251,8 +251,16 @@ export const machine = wireObject(machineFields)
 /** A machine that is up. `primaryIp` is `''` if the machine published none. */
 export type FleetMachine = DecodedValue<typeof machine>
 
+/** Amounts by name: `memory` in bytes, `cpu` in hundredths of a core, and those of `Resource=`. */
+export const amounts = v.record(v.string(), v.number())
+
 export const knownMachine = wireObject({
   ...machineFields,
+  allocated: withOpenApiDescription('What its units need of its capacity; absent if nothing', v.optional(amounts)),
+  capacity: withOpenApiDescription(
+    'Of a machine that is up: memory in bytes, cpu in hundredths of a core, and other amounts',
+    v.optional(amounts),
+  ),
   cordonedAtMs: withOpenApiDescription('When it was cordoned, in milliseconds since 1970', v.optional(v.number())),
   cordonedBy: withOpenApiDescription('The user who cordoned it', optionalString),
   downSinceMs: withOpenApiDescription('When it was found missing, in milliseconds since 1970', v.optional(v.number())),
@@ -348,7 +356,7 @@ export const steps = wireObject({
   ),
   requests: withOpenApiDescription(
     'Not yet turned into steps',
-    v.array(wireObject({ kind: requestKind, ...stepFields })),
+    v.array(wireObject({ kind: requestKind, ...stepFields, cause: optionalString })),
   ),
   transitions: withOpenApiDescription(
     'Units that a move or restart took away while they were ready, and new spares and instances, until ReadyTimeoutSec=',

@@ -52,6 +52,8 @@ export type FleetMachine = {
   /** Published, so that fleetctl accepts it as the machine's name. */
   readonly hostName?: string | undefined
   readonly metadata: Readonly<Record<string, string>>
+  /** What its units may need in all: `memory` in bytes, `cpu` in hundredths of a core, and the amounts of `Resource=`. */
+  readonly capacity?: Readonly<Record<string, number>> | undefined
 }
 
 export type FleetOptions = Pick<
@@ -95,8 +97,8 @@ export type Fleet = {
   readonly run: (signal: AbortSignal) => Promise<void>
   /** Whether this machine is registered and the store answers. */
   readonly isServing: () => boolean
-  /** Changes the machine's metadata or address without restarting anything. */
-  readonly reconfigure: (change: Partial<Pick<FleetMachine, 'publicIp' | 'metadata'>>) => void
+  /** Changes the machine's metadata, capacity or address without restarting anything. */
+  readonly reconfigure: (change: Partial<Pick<FleetMachine, 'publicIp' | 'metadata' | 'capacity'>>) => void
 }
 
 /** The numeric defaults of `FleetConfig`, which are also those of fleetd's options. */
@@ -197,9 +199,9 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   const registration = createRegistration({
     ...shared,
     machine: () => {
-      const { publicIp, metadata, hostName } = machine()
+      const { publicIp, metadata, hostName, capacity } = machine()
       const abilities = { engineDisabled, isAgent, seesSlice: seesSlice || undefined, agentKeys }
-      return { id, publicIp, metadata, version, hostName, ...abilities }
+      return { id, publicIp, metadata, version, hostName, capacity, ...abilities }
     },
     ttlSeconds: config.agentTtlSeconds,
     checkpointer,

@@ -1,5 +1,6 @@
 /** The `inventory` routes, an extension of fleet's API: all machines that the cluster knows, also those that are down. */
 import type { FleetKnownMachine } from '@cluster/fleet-api'
+import { getOrCreate } from '@cluster/prelude'
 import { type ClusterView, mergeMetadata, unsupportedAgentKeys } from '../registry/cluster-view.ts'
 import type { RouteHandler } from './context.ts'
 import { toCordonState } from './machines.ts'
@@ -29,7 +30,7 @@ export const forgetMachine: RouteHandler<'forgetMachine'> = async (
  */
 export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
   const { machines, cordons, dynamicMetadata, records } = view
-  const { placed, global } = countUnits(view)
+  const { placed, global, allocated } = countUnits(view)
   const ids = new Set([...machines.keys(), ...records.machineRecord.keys(), ...cordons.keys(), ...placed.keys()])
   return [...ids].sort().map((id) => {
     const [live, record, cordon] = [machines.get(id), records.machineRecord.get(id), toCordonState(cordons.get(id))]
@@ -52,18 +53,29 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
       version,
       unsupportedKeys: live && unsupportedAgentKeys(live),
       units: (placed.get(id) ?? 0) + (live === undefined ? 0 : (global.get(id) ?? 0)),
+      capacity: live?.capacity,
+      allocated: live && allocated.get(id),
       downSinceMs: live === undefined ? record?.downSinceMs : undefined,
     }
   })
 }
 
-/** For each machine, the number of units that are placed on it, and of global units that it has loaded. */
+/** For each machine, the number of units that are placed on it and of global units that it has loaded, and their needs. */
 function countUnits({ units, states }: ClusterView) {
   const [placed, global] = [new Map<string, number>(), new Map<string, number>()]
-  const count = (counts: Map<string, number>, id: string) => counts.set(id, (counts.get(id) ?? 0) + 1)
-  for (const { name, machine, requirements } of units.values()) {
-    if (requirements.global) for (const id of states.get(name)?.keys() ?? []) count(global, id)
-    else if (machine !== undefined) count(placed, machine)
+  const needed = new Map<string, Map<string, number>>()
+  const count = (counts: Map<string, number>, key: string, by = 1) => counts.set(key, (counts.get(key) ?? 0) + by)
+  for (const { name, machine, requirements, needs = {}, targetState = 'inactive' } of units.values()) {
+    for (const id of requirements.global ? (states.get(name)?.keys() ?? []) : machine === undefined ? [] : [machine]) {
+      count(requirements.global ? global : placed, id)
+      if (targetState === 'inactive') continue
+      for (const [resource, amount] of Object.entries(needs))
+        count(
+          getOrCreate(needed, id, () => new Map()),
+          resource,
+          amount,
+        )
+    }
   }
-  return { placed, global }
+  return { placed, global, allocated: new Map(Array.from(needed, ([id, sums]) => [id, Object.fromEntries(sums)])) }
 }

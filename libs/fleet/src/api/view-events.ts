@@ -170,10 +170,14 @@ export function createViewEvents(times: UnitTimes, onEvent: (event: ServerEvent)
     emitted = 0
     const units = yield* emitUnits(input)
     const machineParts = ['machines', 'cordons', 'dynamicMetadata'] as const
-    // A machine has the number of its units. Most changes of a state do not affect that.
+    // A machine has the number of its units and their needs. Most changes of a state do not affect those.
     const mayCount = (name: string): boolean => {
       const [unit, old] = [view.units.get(name), before?.units.get(name)]
-      return unit?.machine !== old?.machine || [unit, old].some((each) => each?.requirements.global)
+      const mayAllocate = unit?.hash !== old?.hash || unit?.targetState !== old?.targetState
+      return (
+        unit?.machine !== old?.machine ||
+        [unit, old].some((each) => each?.requirements.global || (mayAllocate && each?.needs !== undefined))
+      )
     }
     if (
       [...units].some(mayCount) ||

@@ -34,6 +34,7 @@ export type RegistryUnit = Unit & {
   /** The unit file as stored, which agents write to disk. */
   readonly text: string
   readonly options: readonly UnitOption[]
+  readonly needs?: Readonly<Record<string, number>> | undefined
   /** ID of the machine that reports having launched the unit. */
   readonly heartbeat?: string | undefined
   /** ID of the unit's previous machine, which has its older logs. */

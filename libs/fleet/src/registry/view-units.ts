@@ -9,6 +9,7 @@ import {
   checkUnitName,
   hashProcessOptions,
   parseFleetName,
+  readNeeds,
   readOptions,
   readRequirements,
   type UnitOption,
@@ -46,7 +47,7 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
   const unusedTexts = new Set<string>()
   const units = createSnapshotMap<string, RegistryUnit>()
   /** Each unit's explicit scheduling requirements, cached until its unit file changes. */
-  const parsed = new Map<string, Pick<RegistryUnit, 'options' | 'requirements' | 'settings'>>()
+  const parsed = new Map<string, Pick<RegistryUnit, 'options' | 'requirements' | 'settings' | 'needs'>>()
   const affinity = createTriggerAffinity()
   const unreadableUnits = createSnapshotMap<string, UnreadableUnit>()
   let stale = new Set<string>()
@@ -97,11 +98,15 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
     }
     const before = parsed.get(name)
     const { options } = text
-    const { requirements, settings } =
+    const { requirements, settings, needs } =
       before?.options === options
         ? before
-        : { requirements: readRequirements(name, options), settings: readPlacementSettings(name, options) }
-    parsed.set(name, { options, requirements, settings })
+        : {
+            requirements: readRequirements(name, options),
+            settings: readPlacementSettings(name, options),
+            needs: readNeeds(name, options),
+          }
+    parsed.set(name, { options, requirements, settings, needs })
     const [endedEntry, cameFrom] = [job.get('ended'), job.get('came-from')]
     const ended = endedEntry && usable(endedEntry, decodeCompletionRecord)
     return {
@@ -111,6 +116,7 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
       options,
       requirements,
       settings,
+      needs,
       ...readTargetState(isTemplate && targetState !== undefined ? 'inactive' : targetState?.value),
       machine,
       heartbeat: job.get('heartbeat')?.value,
