@@ -35,6 +35,7 @@ import {
   resolveReference,
   volumeMapping,
 } from './references.ts'
+import { secretMapping } from './secrets.ts'
 
 /** Maps the keys of `[Container]` to `podman run` flags. The rows are in the order of the generated arguments. */
 const table: readonly FlagMapping[] = [
@@ -77,7 +78,7 @@ const table: readonly FlagMapping[] = [
   mapKeyToFlag('args', 'Mask', '--security-opt mask='),
   mapKeyToFlag('args', 'Unmask', '--security-opt unmask='),
   mapKeyToFlag('args', 'EnvironmentFile', '--env-file', absolutePath),
-  mapKeyToFlag('args', 'Secret', '--secret'),
+  secretMapping,
   mapKeyToFlag('args', 'Mount', '--mount', resolveMount),
   ...mapKeysToFlags(
     'one',

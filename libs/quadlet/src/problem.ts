@@ -18,7 +18,7 @@ export type QuadletErrorKind =
   | 'duplicate-service'
 
 export type QuadletWarningKind =
-  /** Podman drops a value with an escape that it does not know. */
+  /** A value has no effect: it has an escape that podman does not know, or is the owner of a cluster's secret. */
   | 'dropped-value'
   /** An image name without a registry, which machines may resolve differently. */
   | 'short-image-name'

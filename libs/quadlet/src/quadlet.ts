@@ -90,7 +90,8 @@ export const lastCommandArgsOfKey = (unit: Quadlet, key: string): readonly strin
     .slice(-1)
     .flatMap((line) => argsOf(unit, line))
 
-function argsOf(unit: Quadlet, line: QuadletLine): readonly string[] {
+/** The arguments of one assignment. */
+export function argsOf(unit: Quadlet, line: QuadletLine): readonly string[] {
   const split = splitWords(line.value, { quotes: 'undone', escapes: 'c', openQuote: 'allow' })
   if (split.ok) return split.value
   const message = `podman drops ${line.key}= as a whole: it has an unknown escape`

@@ -589,6 +589,35 @@ export const lintExamples: Readonly<Record<LintId, LintExample>> = {
     bad: [file('x.service', `${ofDocker}ExecStart=/usr/bin/docker run --rm nginx:latest\n`)],
     good: [file('x.service', `${ofDocker}ExecStart=/usr/bin/docker run --rm nginx:1.27\n`)],
   },
+  UF136: {
+    bad: [file('x.service', '[Service]\nExecStart=/bin/ls $FLEET_SECRETS\n[X-Fleet]\nSecret=key\n')],
+    good: [file('x.service', `[Service]\nExecStart=/bin/ls \${FLEET_SECRETS}/key\n[X-Fleet]\nSecret=key\n`)],
+  },
+  UF137: {
+    bad: [
+      file(
+        'x.service',
+        `${ofDocker}ExecStart=/usr/bin/docker run --rm --env-file \${FLEET_SECRETS}/env db:1\n[X-Fleet]\nSecret=env\n`,
+      ),
+    ],
+    good: [
+      file(
+        'x.service',
+        `${ofDocker}ExecStart=/usr/bin/docker run --rm -v \${FLEET_SECRETS}:/run/secrets:ro db:1\n[X-Fleet]\nSecret=env\n`,
+      ),
+    ],
+  },
+  UF138: {
+    bad: [
+      file(
+        'x.service',
+        `[Service]\nEnvironmentFile=\${FLEET_SECRETS}/env\nExecStart=/bin/db \${KEY}\n[X-Fleet]\nSecret=env\n`,
+      ),
+    ],
+    good: [
+      file('x.service', `[Service]\nEnvironmentFile=\${FLEET_SECRETS}/env\nExecStart=/bin/db\n[X-Fleet]\nSecret=env\n`),
+    ],
+  },
   UF123: {
     bad: [file('x.service', `${ofDocker}ExecStart=/usr/bin/docker run --rm --link db:db web\n`)],
     good: [

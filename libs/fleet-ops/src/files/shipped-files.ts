@@ -77,7 +77,7 @@ function toLocalFile(
     return { kind: 'file', bytes: entry.bytes, mode: entry.mode & 0o777, owner }
   }
   const why = `it ${isPrivateKey ? 'holds a private key' : 'is private'}, and every user of the cluster and of its machines could read it`
-  const remedy = `put it on the machines and name it by its absolute path${isPrivateKey ? '' : `; or, if it holds no secret: ${publish(folder, entry.privateBy)}`}`
+  const remedy = `make it a secret (fleetctl secret set, Secret= in [X-Fleet], fleetctl apply)${isPrivateKey ? '' : `; or, if it holds no secret: ${publish(folder, entry.privateBy)}`}`
   return !isNamed && /(?:^|\/)\./.test(path) ? leftOut(why, remedy) : { kind: 'unreadable', why, remedy }
 }
 

@@ -26,6 +26,7 @@ import { attachFiles, createBlobCollector } from './file-sets.ts'
 import { type PlacedDraft, placeDrafts } from './placement.ts'
 import { errorAt, type LineFinder, type SourceProblem, warningAt } from './problem.ts'
 import { readUnits } from './read-units.ts'
+import { checkSecretNames, withCredentials } from './secrets.ts'
 import type { SourceTree } from './source-tree.ts'
 
 export type RevisionSource = {
@@ -68,11 +69,12 @@ export function buildRevision(source: RevisionSource): Result<BuiltRevision, rea
     if (entry?.kind === 'file') collector.addSource({ path, entry }, { path, line: 1 })
   }
   problems.push(...read.drafts.flatMap((draft) => refuseGeneratedKeys(draft, lineOf)))
+  problems.push(...read.drafts.flatMap((draft) => checkSecretNames(draft, lineOf)))
   if (read.drafts.length === 0 && ![...read.problems, ...read.unusable].some(isError)) problems.push(noUnits(only))
 
-  const owned = read.drafts.map((draft) =>
-    isResourceUnit(draft) ? withLines(draft, 'Unit', [`${applicationKey}=${name}`]) : draft,
-  )
+  const owned = read.drafts
+    .map(withCredentials)
+    .map((draft) => (isResourceUnit(draft) ? withLines(draft, 'Unit', [`${applicationKey}=${name}`]) : draft))
   const withFiles = attachFiles(owned, { tree, place: placeOf({ name: usableName }), collector, lineOf, problems })
   problems.push(...read.unusable.filter(({ path }) => !collector.refused.has(path)))
   const placed = placeDrafts(withFiles, { cluster, sources: read.sources, lineOf, problems })
@@ -111,7 +113,7 @@ function noUnits(only: string | undefined): SourceProblem {
 }
 
 const refuseGeneratedKeys = (draft: Draft, lineOf: LineFinder): readonly SourceProblem[] =>
-  ['FileSet', 'RestartGeneration', 'CompanionPorts']
+  ['FileSet', 'SecretSet', 'RestartGeneration', 'CompanionPorts']
     .filter((key) => hasFleetKey(draft, key))
     .map((key) => errorAt(lineOf(draft, `${key}=`), `fleetctl apply writes ${key}= itself`, 'remove the line'))
 

@@ -70,7 +70,7 @@ export function readContent(entry: SourceEntry): FileContent {
 function readShareable(path: string, entry: SourceEntry): FileContent {
   const content = readContent(entry)
   if (!content.ok || entry.kind !== 'file') return content
-  const secrets = 'put the secret on the machines yourself, and name it by its absolute path'
+  const secrets = 'store it with "fleetctl secret set", and name it with Secret= in [X-Fleet]'
   if (holdsPrivateKey(content.value))
     return err({ why: 'it holds a private key, and every machine of the cluster could read it', remedy: secrets })
   if (entry.privateAt === undefined) return content

@@ -31,6 +31,7 @@ import { type Draft, withLines } from './draft.ts'
 import { pendingFileSetDirectory, readContent, replaceFilesPlaceholder } from './file-sets.ts'
 import { lintDrafts } from './lint-units.ts'
 import { errorAt, type SourceProblem } from './problem.ts'
+import { hideSecretsPlaceholder, restoreSecretsPlaceholder } from './secrets.ts'
 import { type SourceTree, walkTree } from './source-tree.ts'
 
 export type UnitSource = {
@@ -65,7 +66,7 @@ export function readUnits({ name, files: tree, only, cluster }: UnitSource): Rea
   const instances = impliedInstances(all)
   const files = [...all, ...instances].map(({ path, text }) => ({
     path,
-    text: replaceFilesPlaceholder(text, pendingFileSetDirectory),
+    text: hideSecretsPlaceholder(replaceFilesPlaceholder(text, pendingFileSetDirectory)),
   }))
   const translated = (only === undefined ? [undefined] : withTriggeredFile(only, all)).map((each) =>
     translateQuadletSet({ name, files, only: each, cluster }),
@@ -84,7 +85,7 @@ export function readUnits({ name, files: tree, only, cluster }: UnitSource): Rea
       name,
       path: templatePathOf(path),
       needs,
-      options: readOptionsOrEmpty(text),
+      options: readOptionsOrEmpty(restoreSecretsPlaceholder(text)),
     }))
     .map((draft) => withLines(draft, 'X-Fleet', impliedSettingLines(draft)))
     .map((draft) => withLines(draft, 'Service', kubeVolumeLines(draft.options, placeOf({ name }), read)))
@@ -110,8 +111,8 @@ export function readUnits({ name, files: tree, only, cluster }: UnitSource): Rea
     path,
     line,
     severity,
-    message: message.replaceAll(pendingFileSetDirectory, filesPlaceholder),
-    remedy: remedy.replaceAll(pendingFileSetDirectory, filesPlaceholder),
+    message: restoreSecretsPlaceholder(message.replaceAll(pendingFileSetDirectory, filesPlaceholder)),
+    remedy: restoreSecretsPlaceholder(remedy.replaceAll(pendingFileSetDirectory, filesPlaceholder)),
   }))
   return { drafts, sources, problems, unusable }
 }

@@ -71,7 +71,7 @@ function writableMountSource(spec: string): string | undefined {
 
 /** Directories that a reboot empties, and the files that `apply` ships. */
 const volatile =
-  /^(?:%[tTd]|\$\{?(?:RUNTIME_DIRECTORY|CREDENTIALS_DIRECTORY|XDG_RUNTIME_DIR|FLEET_FILES)\}?|\/+(?:var\/run|var\/lock|run|dev|proc|sys|tmp|var\/lib\/fleet\/files\/[0-9a-f]{64}))(?:\/|$)/
+  /^(?:%[tTd]|\$\{?(?:RUNTIME_DIRECTORY|CREDENTIALS_DIRECTORY|XDG_RUNTIME_DIR|FLEET_FILES|FLEET_SECRETS)\}?|\/+(?:var\/run|var\/lock|run|dev|proc|sys|tmp|var\/lib\/fleet\/files\/[0-9a-f]{64}))(?:\/|$)/
 
 function mountedData(source = ''): readonly string[] {
   if (source === '' || (volatile.test(source) && !source.includes('/../'))) return []

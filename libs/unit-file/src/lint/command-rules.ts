@@ -181,17 +181,17 @@ const isOperator = (raw: string): boolean =>
 const ownVariables =
   /^(?:MAINPID|HOME|USER|LOGNAME|SHELL|PATH|LANG|LC_\w+|TERM|TZ|TMPDIR|PWD|INVOCATION_ID|NOTIFY_SOCKET|JOURNAL_STREAM|SERVICE_RESULT|EXIT_CODE|EXIT_STATUS|MANAGERPID|SYSTEMD_\w+|LISTEN_\w+|WATCHDOG_\w+|MONITOR_\w+|TRIGGER_\w+|XDG_\w+|REMOTE_\w+|PIDFILE|FDSTORE|MEMORY_PRESSURE_\w+|DBUS_SESSION_BUS_ADDRESS|DISPLAY|WAYLAND_DISPLAY|(?:RUNTIME|STATE|CACHE|LOGS|CONFIGURATION|CREDENTIALS)_DIRECTORY)$/
 
-type Variables = { readonly has: (name: string) => boolean; readonly isWhole: boolean }
+export type Variables = { readonly has: (name: string) => boolean; readonly isWhole: boolean }
 
 /** The variables that a unit sets. The set is incomplete if environment files or PAM sessions may add more. */
-function variablesOf(unit: LintedUnit): Variables {
+export function variablesOf(unit: LintedUnit): Variables {
   const section = typeSpecificSectionName(unit.type)
   const { ports } = readFleetSettings(
     unit.parts?.kind === 'template' ? 'a@1.service' : unit.name,
     unitXFleetOptions(unit),
   )
-  // UF134 reports FLEET_FILES in a unit without files.
-  const names = new Set(['FLEET_FILES', ...ports.flatMap(({ name }) => ['PORT', portVariable(name)])])
+  // UF134 and UF136 report the placeholders in a unit without files or secrets.
+  const names = new Set(['FLEET_FILES', 'FLEET_SECRETS', ...ports.flatMap(({ name }) => ['PORT', portVariable(name)])])
   for (const { value } of effectiveAssignments(unit, section, 'Environment')) {
     for (const word of valueOr(splitWords(value, cEscapedWordSyntax), [])) names.add(word.slice(0, word.indexOf('=')))
   }

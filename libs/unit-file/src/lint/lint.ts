@@ -25,6 +25,7 @@ import {
 } from './linted-unit.ts'
 import { lookalikeRules } from './lookalike-rules.ts'
 import type { LintRules } from './rule.ts'
+import { secretRules } from './secret-rules.ts'
 import { serviceRules } from './service-rules.ts'
 import { syntaxRules } from './syntax-rules.ts'
 import { valueRules } from './value-rules.ts'
@@ -42,6 +43,7 @@ const topics: readonly LintRules[] = [
   fleetRules,
   colocationRules,
   applicationRules,
+  secretRules,
 ]
 
 /**

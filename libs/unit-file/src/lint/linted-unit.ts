@@ -1,7 +1,7 @@
 /** The input of lint rules: a parsed file with its assignments, and a unit made of a main file and drop-ins. */
 
 import { groupBy } from '@cluster/prelude'
-import { fileSetsDirectory, filesPlaceholder } from '../fleet/settings.ts'
+import { fileSetsDirectory, filesPlaceholder, secretSetsDirectory, secretsPlaceholder } from '../fleet/settings.ts'
 import { baseName } from '../names/path-text.ts'
 import { expandSpecifiers, placeholderSpecifierContext } from '../names/specifiers.ts'
 import { type UnitNameParts, type UnitType, unitNameParts, unitTypes } from '../names/unit-name.ts'
@@ -105,7 +105,9 @@ export function assembleLintedUnit(
   const expand: SpecifierExpander = (word) =>
     expandSpecifiers(
       loadedName ?? 'a.service',
-      word.replaceAll(filesPlaceholder, placeholderFilesDirectory),
+      word
+        .replaceAll(filesPlaceholder, placeholderFilesDirectory)
+        .replaceAll(secretsPlaceholder, `${secretSetsDirectory}/HASH`),
       placeholderSpecifierContext,
     )
   return { name, type: typeOf(name), dropIns, assignments, byKey, expand, main, parts, loadedName }

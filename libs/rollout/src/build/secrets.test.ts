@@ -1,0 +1,81 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables of unit files
+import { expect, it } from 'vitest'
+import { buildRevision } from './build-revision.ts'
+import { createSourceTree } from './source-tree.ts'
+
+function build(path: string, text: string, fleet = 'Secret=db web.env') {
+  const built = buildRevision({ name: 'shop', files: createSourceTree({ [path]: `${text}\n[X-Fleet]\n${fleet}\n` }) })
+  const problems = (built.ok ? built.value.warnings : built.error).map(({ line, message }) => `${line}: ${message}`)
+  return { text: built.ok ? built.value.revision.groups[0]?.text : undefined, problems }
+}
+const service = (lines: string, fleet?: string) =>
+  build('web.service', `[Unit]\nAfter=docker.service\nRequires=docker.service\n[Service]\n${lines}`, fleet)
+const container = (lines: string) => build('web.container', `[Container]\nImage=docker.io/library/nginx:1\n${lines}`)
+
+it('a service loads each secret as a credential, and keeps the placeholder for the commit', () => {
+  const { text, problems } = service(
+    "EnvironmentFile=${FLEET_SECRETS}/web.env\nExecStart=/bin/sh -c 'exec serve < $${FLEET_SECRETS}/db'",
+  )
+  expect(problems).toEqual([])
+  expect(text?.match(/.*FLEET_SECRETS.*/g)).toEqual([
+    'EnvironmentFile=${FLEET_SECRETS}/web.env',
+    "ExecStart=/bin/sh -c 'exec serve < ${FLEET_SECRETS}/db'",
+    'LoadCredential=db:${FLEET_SECRETS}/db',
+    'LoadCredential=web.env:${FLEET_SECRETS}/web.env',
+  ])
+})
+
+it.each([
+  ['Secret=db', '--mount type=bind,source=${FLEET_SECRETS}/db,destination=/run/secrets/db,ro=true'],
+  ['Secret=db,type=mount,target=pw', 'source=${FLEET_SECRETS}/db,destination=/run/secrets/pw,ro=true'],
+  ['Secret=source=db,target=/etc/pw', 'source=${FLEET_SECRETS}/db,destination=/etc/pw,ro=true'],
+  ['Volume=${FLEET_SECRETS}:/run/secrets', '-v ${FLEET_SECRETS}:/run/secrets'],
+  ['Secret=local', '--secret local'],
+])('%s of a container becomes %s, which is no data', (line, argument) => {
+  const { text, problems } = container(line)
+  expect(problems).toEqual([])
+  expect(text).toContain(argument)
+  expect(text).not.toMatch(/--secret (?!local)|Sticky=yes|FileSet=/)
+})
+
+it.each([
+  ['Secret=db,type=env,target=PW', /^3: .*cannot have type=env/, false],
+  ['Secret=db,mode=0400,uid=7', /^3: mode=, uid= is ignored/, true],
+  ['EnvironmentFile=${FLEET_SECRETS}/web.env', /^3: docker and podman write/, true],
+  ['Volume=${FLEET_SECRETS}/bd:/pw:ro', /^3: .*bd is not among the secrets/, false],
+])('%s of a container is reported at its line', (line, problem, isBuilt) => {
+  const { text, problems } = container(line)
+  expect(problems).toEqual([expect.stringMatching(problem)])
+  expect(text !== undefined).toBe(isBuilt)
+})
+
+const fromFile = 'EnvironmentFile=${FLEET_SECRETS}/web.env\n'
+it.each([
+  [`${fromFile}ExecStart=/usr/bin/docker run --rm -e PW db:1`, 'environment'],
+  [`${fromFile}ExecStart=/usr/bin/docker run --rm --env=A=\${PW} db:1`, 'environment'],
+  ['ExecStart=/usr/bin/docker run --rm --env-file ${CREDENTIALS_DIRECTORY}/web.env db:1', 'environment'],
+  ["ExecStart=/bin/sh -c 'exec docker run --rm -e A=$$(cat ${FLEET_SECRETS}/db) db:1'", 'environment'],
+  [`${fromFile}ExecStart=/bin/serve --password=\${PW}`, 'command line'],
+  ["ExecStart=/bin/sh -c 'exec serve --password=$$(cat $$CREDENTIALS_DIRECTORY/db)'", 'command line'],
+  ["ExecStart=/bin/sh -c 'PW=$$(cat $$CREDENTIALS_DIRECTORY/db) exec serve'", undefined],
+  [`${fromFile}Environment=MODE=a\nExecStart=/bin/serve \${MODE} \${CREDENTIALS_DIRECTORY}/db`, undefined],
+  ['ExecStart=/usr/bin/docker run --rm -e PW_FILE=/s/db -v ${FLEET_SECRETS}:/s:ro db:1', undefined],
+])('%s exposes a secret in: %s', (lines, where) => {
+  const { text, problems } = service(lines)
+  expect(text).toBeDefined()
+  expect(problems.flatMap((problem) => /environment|command line/.exec(problem)?.[0] ?? [])).toEqual(
+    where ? [where] : [],
+  )
+})
+
+it.each([
+  ['', 'the unit has none'],
+  ['Secret=db@3', 'cannot name a version'],
+  ['Secret=db-%p', 'cannot have a specifier'],
+  [`Secret=db\nSecretSet=${'1'.repeat(64)}`, 'writes SecretSet= itself'],
+])('the placeholder with "%s" is refused: %s', (fleet, message) => {
+  expect(service('ExecStart=/bin/ls ${FLEET_SECRETS}', fleet)).toEqual({
+    text: undefined,
+    problems: [expect.stringContaining(message)],
+  })
+})

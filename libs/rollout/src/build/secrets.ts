@@ -1,0 +1,38 @@
+/** Prepares the units that have `Secret=`. Their texts keep `${FLEET_SECRETS}`: the commit binds the versions. */
+import { readFleetSettings, secretSetsDirectory, secretsPlaceholder } from '@cluster/unit-file'
+import { type Draft, isFleetKey, withLines } from './draft.ts'
+import { errorAt, type LineFinder, type SourceProblem } from './problem.ts'
+
+/** Stands for `${FLEET_SECRETS}` while Quadlet files are translated, so that it counts as an absolute path. */
+const pendingDirectory = `${secretSetsDirectory}/${'0'.repeat(64)}`
+
+/** Replaces `${FLEET_SECRETS}`, also where its `$` is doubled for a shell, by an absolute path. */
+export const hideSecretsPlaceholder = (text: string): string =>
+  text.replace(/\$?\$\{FLEET_SECRETS\}/g, pendingDirectory)
+
+/** The reverse of `hideSecretsPlaceholder`. */
+export const restoreSecretsPlaceholder = (text: string): string =>
+  text.replaceAll(pendingDirectory, () => secretsPlaceholder)
+
+/** Gives a service a `LoadCredential=` for each secret, unless it loads a credential of that name itself. */
+export function withCredentials(draft: Draft): Draft {
+  if (!draft.name.endsWith('.service')) return draft
+  const loaded = draft.options.filter(({ section, name }) => section === 'Service' && name === 'LoadCredential')
+  const names = new Set(readFleetSettings('', draft.options).secrets.map(({ name }) => name))
+  const missing = [...names].filter((name) => !loaded.some(({ value }) => value.startsWith(`${name}:`)))
+  return withLines(
+    draft,
+    'Service',
+    missing.map((name) => `LoadCredential=${name}:${secretsPlaceholder}/${name}`),
+  )
+}
+
+/** Refuses versions, which only a commit writes, and specifiers, because all instances of a template share one text. */
+export const checkSecretNames = (draft: Draft, lineOf: LineFinder): readonly SourceProblem[] =>
+  draft.options.flatMap((option) => {
+    if (!isFleetKey(option, 'Secret') || !/[@%]/.test(option.value)) return []
+    const [message, remedy] = option.value.includes('%')
+      ? ['Secret= cannot have a specifier', 'give each instance a drop-in with its own Secret=']
+      : ['Secret= cannot name a version: a unit gets the current value', 'write only the name']
+    return [errorAt(lineOf(draft, `Secret=${option.value}`), message, remedy)]
+  })
