@@ -12,6 +12,8 @@ export {
   lockSubdirectory,
   readLockHolder,
 } from './lock-directory.ts'
+export { createSecretSetDirectory } from './secret-set-directory.ts'
+export { ensureVolatileDirectory } from './volatile-directory.ts'
 export {
   type AtomicWriteOptions,
   type FileOwner,

@@ -1,17 +1,19 @@
-/** Without root, the files that travel with units cannot be where their texts name them, so the supervisor maps the path. */
+/** Without root, the files and secrets of units cannot be where their texts name them, so the supervisor maps the paths. */
 import { join } from 'node:path'
-import { fileSetsDirectory } from '@cluster/unit-file'
+import { fileSetsDirectory, secretSetsDirectory } from '@cluster/unit-file'
+import { processSecretSetsDirectory } from './secret-sets.ts'
 
 /** The directory in which a manager's units find their file sets. */
 export const processFileSetsDirectory = (directory: string): string => join(directory, 'files')
 
-const fileSetPath = new RegExp(`${fileSetsDirectory}(?=/[0-9a-f]{64}\\b)`, 'g')
+const setPath = new RegExp(`(?:${fileSetsDirectory}|${secretSetsDirectory})(?=/[0-9a-f]{64}\\b)`, 'g')
 
-/** Replaces the path of each file set in a unit file by one below `files`. */
-export function withLocalFileSets(content: Buffer, files: string): Buffer {
-  const local = Buffer.from(files.replaceAll('%', '%%')).toString('latin1')
-  return Buffer.from(
-    content.toString('latin1').replace(fileSetPath, () => local),
-    'latin1',
-  )
+/** Replaces the path of each file set and secret set in a unit file by that of the manager with this directory. */
+export function withLocalSets(content: Buffer, directory: string): Buffer {
+  const localPathOf = (path: string): string => {
+    const local =
+      path === fileSetsDirectory ? processFileSetsDirectory(directory) : processSecretSetsDirectory(directory)
+    return Buffer.from(local.replaceAll('%', '%%')).toString('latin1')
+  }
+  return Buffer.from(content.toString('latin1').replace(setPath, localPathOf), 'latin1')
 }

@@ -7,6 +7,7 @@ import { existsSync } from 'node:fs'
 import { arch, homedir, hostname, release, tmpdir, userInfo } from 'node:os'
 import { parseEnvironmentFile, type SpecifierContext } from '@cluster/unit-file'
 import { readTextOrEmpty } from './best-effort.ts'
+import { processCredentialsDirectory } from './secret-sets.ts'
 import { lookUpUserOrGroupName } from './service/accounts.ts'
 
 /** Overrides for `%m` and `%H`, so that several unit managers on one host can act as different machines. */
@@ -47,7 +48,7 @@ export function readSpecifiers(identity: HostIdentity, directory: string): Speci
     configDir: user.uid === 0 ? '/etc' : `${homedir()}/.config`,
     tmpDir: tmpdir(),
     varTmpDir: '/var/tmp',
-    credentialsDir: `${directory}/credentials`,
+    credentialsDir: processCredentialsDirectory(directory),
   }
 }
 

@@ -16,3 +16,4 @@ export {
   type ProcessUnitManager,
   type ProcessUnitManagerOptions,
 } from './process-unit-manager.ts'
+export { processSecretSetsDirectory } from './secret-sets.ts'

@@ -13,7 +13,7 @@ import {
 } from '@cluster/unit-file'
 import { readUnitDefinition, type UnitDefinition } from '@cluster/unit-manager'
 import { tryOrUndefined } from './best-effort.ts'
-import { processFileSetsDirectory, withLocalFileSets } from './file-sets.ts'
+import { withLocalSets } from './file-sets.ts'
 import { createUserGroupValidator } from './service/accounts.ts'
 import { checkUnitOptionSupport } from './supported-options.ts'
 
@@ -68,16 +68,16 @@ export function readUnits(
 
 /** Reads the files in the directory and in its drop-in directories (`*.d`). */
 function readFolder(folder: string): readonly UnitTreeEntry[] {
-  const files = processFileSetsDirectory(dirname(folder))
+  const directory = dirname(folder)
   return readdirSync(folder).flatMap((name) => {
     const path = join(folder, name)
     if (name.endsWith('.d') && statSync(path).isDirectory()) {
-      return readdirSync(path).flatMap((inner) => readEntry(join(path, inner), files))
+      return readdirSync(path).flatMap((inner) => readEntry(join(path, inner), directory))
     }
-    return readEntry(path, files)
+    return readEntry(path, directory)
   })
 }
 
 /** Skips entries that were deleted in the meantime or are not files. */
-const readEntry = (path: string, files: string): readonly UnitTreeEntry[] =>
-  tryOrUndefined(() => [{ path, content: withLocalFileSets(readFileSync(path), files) }]) ?? []
+const readEntry = (path: string, directory: string): readonly UnitTreeEntry[] =>
+  tryOrUndefined(() => [{ path, content: withLocalSets(readFileSync(path), directory) }]) ?? []

@@ -11,6 +11,7 @@ import { ensureDirectory } from '@cluster/fs'
 import { describeError, isClusterError, type LogFields, type Logger } from '@cluster/prelude'
 import { SystemdError } from '@cluster/unit-manager'
 import { openSocketPath, readLines, writeLine } from './line-socket.ts'
+import { removeSecrets } from './saved-state.ts'
 import { readSettings, writeSettings } from './settings-file.ts'
 import { createSupervisor } from './supervisor.ts'
 import { tryLockSupervisor } from './supervisor-lock.ts'
@@ -127,6 +128,7 @@ export async function runProcessSupervisor(directory: string): Promise<void> {
     log.info('supervisor runs', { directory, pid: process.pid })
     watchIdleness()
     await finished
+    removeSecrets(directory)
   } finally {
     clearTimeout(idle)
     supervisor.close()

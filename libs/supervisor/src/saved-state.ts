@@ -3,11 +3,12 @@
  * Files from another boot or another container are ignored.
  */
 
-import { readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
+import { lstatSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
 import * as v from 'valibot'
 import { readTextOrEmpty, tryOrUndefined, tryParseJson } from './best-effort.ts'
+import { processCredentialsDirectory, processSecretSetsDirectory } from './secret-sets.ts'
 import { readProcess } from './service/process-table.ts'
 import { initialServiceState, serviceStateSchema } from './service/service-state.ts'
 
@@ -74,8 +75,23 @@ export function writeSavedState(directory: string, unit: string, memory: SavedUn
   writeFileAtomicSync(path, JSON.stringify(memory), { mode: 0o600 })
 }
 
-export const removeUnitRuntimeDirectory = (directory: string, unit: string): void =>
+/** Removes a unit's state file, output pipe and credentials. */
+export function removeUnitRuntimeDirectory(directory: string, unit: string): void {
   rmSync(unitRuntimeDirectory(directory, unit), { recursive: true, force: true })
+  removeVolatile(processCredentialsDirectory(directory), unit)
+}
+
+/** Removes all secrets and credentials of a manager whose units have stopped. */
+export function removeSecrets(directory: string): void {
+  removeVolatile(processCredentialsDirectory(directory))
+  removeVolatile(processSecretSetsDirectory(directory))
+}
+
+/** Another user may have created `root`, even as a link. */
+function removeVolatile(root: string, name = ''): void {
+  if (lstatSync(root, { throwIfNoEntry: false })?.uid !== process.getuid?.()) return
+  rmSync(join(root, name), { recursive: true, force: true })
+}
 
 /** Reads a unit's saved state. Returns undefined if the file is missing or invalid. */
 export const readSavedState = (directory: string, unit: string): SavedUnitState | undefined =>

@@ -79,6 +79,8 @@ const refusedValues: Readonly<Record<string, (value: string) => string | undefin
     value === 'abort' ? 'only terminate and kill can be kept here' : undefined,
   'Service.TimeoutStopFailureMode': (value) => (value === 'terminate' ? undefined : 'only terminate can be kept here'),
   'Service.Restart': (value) => (value === 'on-watchdog' ? 'there is no watchdog; use on-failure' : undefined),
+  'Service.LoadCredential': (value) =>
+    /^[^:]+:[/%]/.test(value) ? undefined : 'the supervisor has no credentials of its own; write ID:/PATH',
   'Service.DynamicUser': unlessOff,
   'Timer.WakeSystem': unlessOff,
   'Timer.OnClockChange': unlessOff,

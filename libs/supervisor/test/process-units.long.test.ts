@@ -1,9 +1,10 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
 import { chmod, lstat, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { createFileSetDirectory, lockSubdirectory, readLockHolder } from '@cluster/fs'
+import { createFileSetDirectory, createSecretSetDirectory, lockSubdirectory, readLockHolder } from '@cluster/fs'
 import { isClusterError } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { failingUnitFixtures } from '@cluster/testing/contracts/unit-manager'
@@ -15,6 +16,7 @@ import { processFileSetsDirectory } from '../src/file-sets.ts'
 import { readUnitDescription } from '../src/process-description.ts'
 import { readProcessJournal } from '../src/process-journal.ts'
 import { endProcessSupervisor, type ProcessUnitManager } from '../src/process-unit-manager.ts'
+import { processCredentialsDirectory, processSecretSetsDirectory } from '../src/secret-sets.ts'
 import { listProcesses } from '../src/service/process-table.ts'
 import { createProcessWorld, type ProcessWorld } from './process-machine.ts'
 
@@ -341,6 +343,32 @@ it('a unit finds its file set in the directory of its supervisor, and keeps the 
   expect((await startAnd(machine.units, 'a.service')).hash).toBe(loadableUnit(text).hash)
   await heard(machine, 'a.service', 'mapped')
   await machine.units[Symbol.asyncDispose]()
+})
+
+it('a unit gets its secrets as credentials in shared memory, which go with the supervisor', async () => {
+  const set = 'cd'.repeat(32)
+  const [one, two] = ['one', 'two'].map((name) => `LoadCredential=${name}:/run/fleet/secrets/${set}/${name}\n`)
+  const script = 'cat $$CREDENTIALS_DIRECTORY/one %d/two; echo; echo $$CREDENTIALS_DIRECTORY; exec sleep 1000'
+  const text = `[Service]\n${one}${two}ExecStart=/bin/sh -c '${script}'\n`
+  const machine = await machineWith({ 'a.service': text })
+  const missing = await startAnd(machine.units, 'a.service', 'failed')
+  expect(diagnose('a.service', text, missing)?.text).toBe(
+    'systemd could not read the secret one or two on this machine',
+  )
+
+  const [secrets, credentials] = [processSecretSetsDirectory, processCredentialsDirectory].map((of) =>
+    of(machine.directory),
+  )
+  const values = new Map(['one', 'two'].map((name) => [name, Buffer.from(`<${name}>`)]))
+  await createSecretSetDirectory(secrets ?? '').write(set, values)
+  await startAnd(machine.units, 'a.service')
+  await heard(machine, 'a.service', '<one><two>')
+  await heard(machine, 'a.service', `${credentials}/a.service`)
+  await machine.units[Symbol.asyncDispose]()
+  await endProcessSupervisor({ directory: machine.directory, clock: systemClock })
+  await expect
+    .poll(() => [secrets, credentials].filter((path) => existsSync(path ?? '')), { timeout: 60_000 })
+    .toEqual([])
 })
 
 it('what one unit requires is there before it, and a stop takes it along', async () => {

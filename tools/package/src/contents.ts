@@ -63,7 +63,7 @@ export function collectPackageFiles(
   }
 
   const own = join(repository, 'tools/package/files')
-  for (const name of readdirSync(own).filter((one) => /\.(service|socket|path)$/.test(one))) {
+  for (const name of readdirSync(own).filter((one) => /\.(service|socket|path|mount)$/.test(one))) {
     add(`usr/lib/systemd/system/${name}`, readFileSync(join(own, name)))
   }
   for (const [path, to] of Object.entries(coreosNames)) contents.set(path, { kind: 'link', to })

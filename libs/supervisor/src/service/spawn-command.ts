@@ -7,6 +7,7 @@ import { spawn } from 'node:child_process'
 import { closeSync, constants, openSync, readFileSync } from 'node:fs'
 import { constants as osConstants, userInfo } from 'node:os'
 import { basename, delimiter, join } from 'node:path'
+import { describeError } from '@cluster/prelude'
 import {
   type Environment,
   type ExecCommand,
@@ -18,6 +19,7 @@ import {
 import { type OutputTarget, type ServiceDefinition, spawnExitCodes } from '@cluster/unit-manager'
 import { isExecutable } from '../best-effort.ts'
 import { type Account, findAccount } from './accounts.ts'
+import { writeCredentials } from './credentials.ts'
 import { type ProcessIdentity, readProcess } from './process-table.ts'
 import type { ProcessExit } from './service-state.ts'
 
@@ -52,7 +54,15 @@ export function spawnCommand(request: SpawnRequest): SpawnOutcome {
   if (typeof environment === 'string') return { kind: 'failed', exit: { kind: 'unstarted' }, message: environment }
   const identity = readIdentity(service, command)
   if ('problem' in identity) return failed(identity.status, identity.problem)
-  const variables = mergeEnvironments(identity.environment, environment, request.ownEnvironment)
+  const { credentials } = service
+  try {
+    // A privileged command must not take the files away from the unit's user.
+    if (credentials) writeCredentials(credentials, service.user === undefined ? undefined : findUser(service.user)?.id)
+  } catch (error) {
+    return failed(spawnExitCodes.credentials, `a credential cannot be read: ${describeError(error).join(': ')}`)
+  }
+  const ofCredentials = new Map(credentials ? [['CREDENTIALS_DIRECTORY', credentials.directory]] : [])
+  const variables = mergeEnvironments(identity.environment, ofCredentials, environment, request.ownEnvironment)
   const directory = workingDirectoryOf(service, identity.home)
   if (directory === undefined) {
     return failed(spawnExitCodes.chdir, `working directory ${service.workingDirectory.path} cannot be entered`)

@@ -4,7 +4,14 @@
  */
 
 import { describeError, isClusterError } from '@cluster/prelude'
-import { escapePath, evaluateUnit, parseBoolean, signalNames, type UnitMessage } from '@cluster/unit-file'
+import {
+  escapePath,
+  evaluateUnit,
+  parseBoolean,
+  secretSetsDirectory,
+  signalNames,
+  type UnitMessage,
+} from '@cluster/unit-file'
 import { unitNameTakenError } from '../errors.ts'
 import { unitTypeOf } from '../manageable-name.ts'
 import { classifyActiveState } from '../states.ts'
@@ -392,6 +399,8 @@ function exitReason(subject: Subject, exit: UnitExit): UnitFailureReason {
     const hint = 'install it there or correct the path; a script needs "chmod +x" and a first line such as #!/bin/sh'
     return reason('missing-program', `${program} is not on this machine, or cannot be executed`, line, hint)
   }
+  const secret = status === 243 ? missingSecretReason(lines.all('LoadCredential')) : undefined
+  if (secret !== undefined) return secret
   const failure = setupFailuresByExitStatus[status]
   const blamed = lines.firstSet(failure?.keys ?? [])
   if (failure !== undefined && blamed !== undefined) {
@@ -404,6 +413,14 @@ function exitReason(subject: Subject, exit: UnitExit): UnitFailureReason {
   const meaning = meaningOf(path, status)
   const text = `${program} exited with status ${status}`
   return reason('exited', meaning === undefined ? text : `${text}: ${meaning}`, line)
+}
+
+/** The reason for a file that systemd could not read, if all candidates are secrets of the cluster. */
+function missingSecretReason(files: readonly UnitLine[]): UnitFailureReason | undefined {
+  if (files.length === 0 || !files.every(({ value }) => value.includes(`${secretSetsDirectory}/`))) return undefined
+  const names = files.map(({ value }) => value.slice(value.lastIndexOf('/') + 1)).join(' or ')
+  const hint = `fleetd writes it again if it runs and reaches the store; check that nothing empties ${secretSetsDirectory}, and restart the unit`
+  return reason('missing-file', `systemd could not read the secret ${names} on this machine`, files[0], hint)
 }
 
 /** The conventional meaning of an exit status of docker, podman, a shell or sysexits.h. */
@@ -529,6 +546,8 @@ function resourcesReason({ name, lines, runtime }: Subject): UnitFailureReason {
       const files = lines.all('EnvironmentFile').filter(({ value }) => !value.startsWith('-'))
       const [first] = files
       if (first === undefined) break
+      const secret = missingSecretReason(files)
+      if (secret !== undefined) return secret
       const names = files.map(({ value }) => value).join(' or ')
       const hint = `put it there, or write EnvironmentFile=-${first.value} to do without it`
       return reason('missing-file', `${names} is not on this machine, or cannot be read`, first, hint)

@@ -48,6 +48,10 @@ export type ServiceDefinition = {
   /** The `NAME=value` assignments of `Environment=`. */
   readonly environment: readonly string[]
   readonly environmentFiles: readonly UnitEnvironmentFile[]
+  /** `LoadCredential=`: the files to copy, and the unit's `$CREDENTIALS_DIRECTORY`. Absent without any. */
+  readonly credentials?:
+    | { readonly directory: string; readonly files: readonly { readonly id: string; readonly path: string }[] }
+    | undefined
   readonly passEnvironment: readonly string[]
   /** `UnsetEnvironment=`: variable names, or `NAME=value` assignments that must match exactly. */
   readonly unsetEnvironment: readonly string[]
@@ -117,7 +121,8 @@ export function readUnitDefinition(
     requiredBy: unitsListedInInstallKey(unitName, text, 'RequiredBy', specifiers),
   }
   if (timer !== undefined) return { ...base, kind: 'timer', timer }
-  if (type === 'service') return { ...base, kind: 'service', service: readService(evaluation) }
+  if (type === 'service')
+    return { ...base, kind: 'service', service: readService(evaluation, `${specifiers.credentialsDir}/${unitName}`) }
   return { ...base, kind: 'plain' }
 }
 
@@ -141,7 +146,7 @@ function millisecondsOf(text: string): number | undefined {
 const defaultTimeoutMs = 90_000
 const signals = { kill: 9, term: 15 } as const
 
-function readService(evaluation: UnitEvaluation): ServiceDefinition {
+function readService(evaluation: UnitEvaluation, credentialsDirectory: string): ServiceDefinition {
   const service = settingsOf(evaluation, 'Service')
   const unit = settingsOf(evaluation, 'Unit')
   const commands = recordOf((key) => evaluation.commands.get(key) ?? [])
@@ -154,6 +159,10 @@ function readService(evaluation: UnitEvaluation): ServiceDefinition {
   const burst = parseUnsigned(unit.text('StartLimitBurst') ?? service.text('StartLimitBurst') ?? '5')
   const workingDirectory = service.text('WorkingDirectory') ?? ''
   const output = outputTarget(service.text('StandardOutput'), { kind: 'journal' }, { kind: 'null' })
+  const files = service.list('LoadCredential').flatMap((value) => {
+    const [, id, path] = /^([^:]+):(.+)$/s.exec(value) ?? []
+    return id === undefined || path === undefined ? [] : [{ id, path }]
+  })
   return {
     rules: {
       type: isOneshot ? 'oneshot' : written === 'exec' ? 'exec' : 'simple',
@@ -183,6 +192,7 @@ function readService(evaluation: UnitEvaluation): ServiceDefinition {
     commands,
     environment: evaluation.environment,
     environmentFiles: evaluation.environmentFiles,
+    credentials: files.length === 0 ? undefined : { directory: credentialsDirectory, files },
     passEnvironment: service.list('PassEnvironment'),
     unsetEnvironment: service.list('UnsetEnvironment'),
     searchPath: service.list('ExecSearchPath').flatMap((paths) => paths.split(':')),
