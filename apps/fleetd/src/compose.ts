@@ -4,6 +4,7 @@ import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
 import { createProcessMetrics, createSystemdNotifier, type DaemonLifecycle } from '@cluster/daemon'
 import { findPublicIp, isSystemdRestartingService, isSystemdShuttingDown } from '@cluster/daemon/system'
+import { zoneFilePath } from '@cluster/dns/zone'
 import { createFleet, type Fleet, type StoreMembers } from '@cluster/fleet'
 import { withConsole } from '@cluster/fleet-api/console'
 import { createFileSetDirectory } from '@cluster/fs'
@@ -27,7 +28,7 @@ import { chooseListeners, serveApi } from './listeners.ts'
 import { chooseMachineId, readHostId } from './machine-id.ts'
 import { hasAgentRole } from './machine-role.ts'
 import { openProcessSupervisor } from './process-units.ts'
-import { createCheckpointFile } from './record-file.ts'
+import { createCheckpointFile, createZoneFile } from './record-file.ts'
 import { type StoreUpstream, serveStoreSocket } from './store-socket.ts'
 import { version } from './version.ts'
 
@@ -111,6 +112,7 @@ export async function composeFleetd(
     fileSetStorage: createFileSetDirectory(
       config.unitManager === 'process' ? processFileSetsDirectory(config.processDir) : fileSetsDirectory,
     ),
+    zoneFile: createZoneFile(zonePath(config)),
     store: store.members,
     remoteStore: store.remoteMembers,
     certificates: certified?.certificates,
@@ -156,6 +158,12 @@ export async function composeFleetd(
 /** The file with the state that must survive a crash of fleetd. It is kept next to the unit files. */
 const recordPath = ({ unitManager, processDir, unitsDirectory }: FleetdConfig): string =>
   unitManager === 'process' ? join(processDir, 'fleetd.json') : join(unitsDirectory, '..', 'fleetd.json')
+
+/** Only the machine's own fleetd, which runs the system's units, writes the file that the machine's name server reads. */
+const zonePath = (config: FleetdConfig): string =>
+  config.unitManager === 'process' || config.systemdUser
+    ? join(dirname(recordPath(config)), 'names.json')
+    : zoneFilePath
 
 function openUnits(
   config: FleetdConfig,

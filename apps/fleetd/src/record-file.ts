@@ -6,7 +6,12 @@ import { type CheckpointStorage, FleetError } from '@cluster/fleet'
 import { ensureDirectoryAsync, writeFileAtomic } from '@cluster/fs'
 
 /** Keeps fleetd's crash-recovery state in the file `path`. Each write replaces the file atomically. */
-export function createCheckpointFile(path: string): CheckpointStorage {
+export const createCheckpointFile = (path: string): CheckpointStorage => createStateFile(path, { mode: 0o600 })
+
+/** The zone file. The name server has no rights, and must find it whole after a power cut. */
+export const createZoneFile = (path: string): CheckpointStorage => createStateFile(path, { mode: 0o644, fsync: true })
+
+function createStateFile(path: string, options: Parameters<typeof writeFileAtomic>[2]): CheckpointStorage {
   return {
     read: () =>
       readFile(path, 'utf8').catch((cause: NodeJS.ErrnoException) => {
@@ -16,7 +21,7 @@ export function createCheckpointFile(path: string): CheckpointStorage {
     async write(text) {
       try {
         await ensureDirectoryAsync(dirname(path))
-        await writeFileAtomic(path, text, { mode: 0o600 })
+        await writeFileAtomic(path, text, options)
       } catch (cause) {
         throw failure(path, 'written', cause)
       }

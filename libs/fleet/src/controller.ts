@@ -5,13 +5,14 @@ import type { Clock, Random } from '@cluster/prelude'
 import { allowManyListeners } from '@cluster/prelude/system'
 import type { Policy, RescheduleBrakePolicy } from '@cluster/scheduler'
 import type { HealthProber, UnitManager } from '@cluster/unit-manager'
-import type { Checkpointer } from './agent/checkpoint.ts'
+import type { Checkpointer, CheckpointStorage } from './agent/checkpoint.ts'
 import type { MachineAndBootId } from './agent/ended-runs.ts'
 import type { FileSetStorage } from './agent/file-sets.ts'
 import type { Registration } from './agent/registration.ts'
 import type { SystemdStateCache } from './agent/runtime-cache.ts'
 import type { EventWriter } from './event-log/event-writer.ts'
 import type { FleetEvents } from './events.ts'
+import type { NameMirror } from './names/name-mirror.ts'
 import type { ObservedCluster } from './observed-cluster.ts'
 import type { Keyspace } from './registry/keyspace.ts'
 import type { Registry } from './registry/registry.ts'
@@ -89,6 +90,8 @@ export type ControllerContext = {
   readonly keyspace: Keyspace
   readonly registry: Registry
   readonly observed: ObservedCluster
+  readonly names: NameMirror
+  readonly zoneFile?: CheckpointStorage | undefined
   readonly health: StoreHealth
   readonly registration: Registration
   readonly units: UnitManager

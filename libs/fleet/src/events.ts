@@ -19,6 +19,8 @@ export type FleetEvents = ReturnType<typeof createFleetEvents>
 /** Limit on per-unit log lines of one kind in ten minutes; further ones are only counted. */
 const unitLinesMax = 20
 
+const dataRightHint = "if the store has users, give fleetd's user the right to read and write PREFIX-data/"
+
 const errorFields = (error: unknown) => ({
   error: describeError(error).join(': ').replaceAll('.: ', ': '),
   ...(isClusterError(error) ? { code: error.code } : {}),
@@ -38,6 +40,9 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
   const brakeUnits = meter.gauge('fleet_engine_brake_held_units', 'Units that the brake keeps from moving')
   const agentTasks = meter.counter('fleet_agent_task_count_total', 'Tasks of the agent', ['type'])
   const agentFailures = meter.counter('fleet_agent_task_failure_count_total', 'Tasks that failed', ['type'])
+  const nameWrites = meter.counter('fleet_name_writes_total', 'Changes of names that this machine has made as leader')
+  const zoneNames = meter.gauge('fleet_zone_names', "Names in this machine's zone file")
+  const zoneFailures = meter.counter('fleet_zone_write_failures_total', 'Failed writes of the zone file')
   const beats = meter.counter('fleet_beat_failure_count_total', 'Heartbeats that failed')
 
   /** Rate-limits per-unit log lines, as thousands of units may fail at once. Each unit's state has its own reason. */
@@ -143,6 +148,19 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
       log.info('somebody else changed the unit, deciding anew', { unit: task.unit, task: task.kind })
     },
     rolloutFailed: failure('rollout round failed', () => roundFailures.add({ type: 'rollout' })),
+    nameWritten(fields: { name: string; page: number }): void {
+      nameWrites.add()
+      log.debug('name written', fields)
+    },
+    namesFailed: failure('names not updated', () => roundFailures.add({ type: 'names' })),
+    namesRefused: (error: unknown): void =>
+      log.warn('the names of the cluster cannot be read', { ...errorFields(error), hint: dataRightHint }),
+    zoneIsCurrent: ({ names }: { names: number }): void => zoneNames.set(names),
+    zoneNotWritten(error: unknown): void {
+      zoneFailures.add()
+      const warn = (all: LogFields) => log.warn('the zone file cannot be written; names keep their last answers', all)
+      tell('zone', warn, errorFields(error))
+    },
     revisionMissing: (fields: { application: string; sha256: string }): void =>
       tell(
         'revision',
@@ -186,7 +204,7 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
     eventNotWritten: (error: unknown): void =>
       log.warn('the event log cannot be updated', {
         ...errorFields(error),
-        hint: "if the store has users, give fleetd's user the right to read and write PREFIX-data/",
+        hint: dataRightHint,
       }),
     apiFailed: failure('request failed'),
   }

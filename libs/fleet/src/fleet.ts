@@ -31,6 +31,8 @@ import {
 import { engineControllers } from './engine/controllers.ts'
 import { createEventWriter } from './event-log/event-writer.ts'
 import { createFleetEvents } from './events.ts'
+import { nameControllers } from './names/controllers.ts'
+import { createNameMirror } from './names/name-mirror.ts'
 import { createObservedCluster } from './observed-cluster.ts'
 import type { ClusterView } from './registry/cluster-view.ts'
 import type { AccessRules } from './registry/codec.ts'
@@ -66,6 +68,8 @@ export type FleetOptions = Pick<
   readonly prober?: HealthProber | undefined
   /** Holds the files that travel with units. Without it, a unit with `File=` does not start on this machine. */
   readonly fileSetStorage?: FileSetStorage | undefined
+  /** The file from which the name server answers: `{ "names": Zone }` of `@cluster/dns`. Default: none is written. */
+  readonly zoneFile?: CheckpointStorage | undefined
   readonly machine: FleetMachine
   /** Published in the machine key and sent in the `Server` header. */
   readonly version: string
@@ -105,7 +109,7 @@ export type Fleet = {
 export const fleetDefaults = { agentTtlSeconds: 5, engineIntervalMs: 2000, tokenLimit: 100 } as const
 
 /** Everything that runs in a fleetd besides the registration, the registry watch and the API. */
-const controllerFactories: readonly ControllerFactory[] = [agentControllers, engineControllers]
+const controllerFactories: readonly ControllerFactory[] = [agentControllers, nameControllers, engineControllers]
 
 /** systemd sends no signal when a unit file is edited by hand. The agent notices after this time at the latest. */
 const runtimeCacheMaxAgeMs = 60_000
@@ -210,6 +214,8 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   return {
     ...shared,
     eventWriter: createEventWriter(shared),
+    names: createNameMirror({ ...shared, observed }),
+    zoneFile: options.zoneFile,
     shutdown: options.shutdown,
     fileSetStorage: options.fileSetStorage,
     prober: options.prober ?? (async () => 'this fleetd cannot run health checks'),

@@ -26,6 +26,8 @@ export type TestMachine = {
   readonly systemd: FakeSystemd
   /** The files that travel with units. They outlive a reboot. */
   readonly files: MemoryFileSets
+  /** The text of the zone file, from which a name server would answer. It outlives a reboot. */
+  readonly zoneText: () => string | undefined
   /** This machine's connection to the store. Faults that are set on it affect no other machine. */
   readonly kv: ModelKv
   /** Everything that fleetd has logged on this machine, across restarts. */
@@ -102,6 +104,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
   let isRestarting = false
   let isShuttingDown = false
   let record: string | undefined
+  let zoneText: string | undefined
   let fleet: Fleet | undefined
   let daemon: TestDaemon | undefined
 
@@ -120,6 +123,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
     id,
     systemd,
     files,
+    zoneText: () => zoneText,
     log,
     failCheck: (unit, text) => void failingChecks.set(unit, text),
     get kv() {
@@ -150,6 +154,12 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
         config: { ...config, ...overrides },
         records,
         fileSetStorage: files,
+        zoneFile: {
+          read: async () => zoneText,
+          write: async (text) => {
+            zoneText = text
+          },
+        },
         isRestarting: async () => isRestarting,
         shutdown: { isUnderWay: async () => isShuttingDown, extendTimeout: () => undefined },
         clock,

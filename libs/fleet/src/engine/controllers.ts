@@ -1,6 +1,7 @@
 /** The controllers of a machine that may become leader. They write only while it holds the engine lease. */
 import type { ControllerFactory } from '../controller.ts'
 import { createEventRecorder, runEventRetention } from '../event-log/event-recorder.ts'
+import { createNameWriter } from '../names/name-writer.ts'
 import { createRolloutController } from '../rollout/controller.ts'
 import { runAssignmentWriter } from './assignments.ts'
 import { runBlobCollector } from './blob-collector.ts'
@@ -16,6 +17,7 @@ export const engineControllers: ControllerFactory = (context) => {
   return [
     engine,
     createRolloutController(context, engine.holdsLease),
+    createNameWriter(context, engine),
     eventRecorder,
     { run: (signal) => runEventRetention(context, signal) },
     { run: (signal) => runMachineRecorder(context, signal) },

@@ -29,14 +29,18 @@ const leftoverGraceMs = 60_000
 /** How long the engine waits for its last write to appear in the view before it plans again anyway. */
 const catchUpMs = 1000
 
+export type Engine = Controller & {
+  /** Whether this machine certainly still holds the engine's lease. */
+  readonly holdsLease: () => boolean
+  /** Whether the last round has found the loss of an unregistered machine confirmed, and the brake does not hold it. */
+  readonly isLost: (machine: string) => boolean
+}
+
 /**
  * Creates the engine's controller. It keeps the lease when `run` ends, and releases it in `close`.
  * @param onTask called with each task that was written
  */
-export function createEngine(
-  context: ControllerContext,
-  onTask: (task: EngineTask) => void,
-): Controller & { readonly holdsLease: () => boolean } {
+export function createEngine(context: ControllerContext, onTask: (task: EngineTask) => void): Engine {
   const { config, observed, health, policy, events, clock, random } = context
   const [{ machine }, registry, intervalMs] = [context.here, context.registry.engine, config.engineIntervalMs]
   const trigger = createTrigger(clock)
@@ -52,6 +56,7 @@ export function createEngine(
   let wasTooOld = false
   let neededVersion = baseEngineVersion
   let lastWrite: { readonly revision: Revision; readonly atMs: number } | undefined
+  let lastVerdict: { readonly atMs: number; readonly withheld: ReadonlySet<string> } | undefined
   let conflictedBefore: ReadonlySet<string> = new Set()
 
   const wrote = (revision: Revision): void => {
@@ -80,6 +85,7 @@ export function createEngine(
     const didLeadBefore = didLead
     await campaign(view, signal)
     if (!didLead) {
+      lastVerdict = undefined
       held.forget()
       brakes.forget()
       brakeReporter.reset()
@@ -105,7 +111,9 @@ export function createEngine(
     })
     for (const lost of verdict.letGo) events.machineAway({ machine: lost, units: placed.on.get(lost) ?? 0 })
     brakeReporter.log(verdict)
-    const tasks = await runYielding(held.plan(new Set([...absent.unconfirmed, ...verdict.withheld])))
+    const withheld = new Set([...absent.unconfirmed, ...verdict.withheld])
+    lastVerdict = { atMs: startedMs, withheld }
+    const tasks = await runYielding(held.plan(withheld))
     const conflicted = new Set<string>()
     for (const task of tasks) {
       if (signal.aborted || !election.holds()) break
@@ -182,6 +190,9 @@ export function createEngine(
     run: (signal) => runReconcileLoop({ trigger, round, onFailure: events.engineFailed, random }, signal),
     close: election.release,
     holdsLease: election.holds,
+    isLost: (id) =>
+      lastVerdict?.withheld.has(id) === false &&
+      (observed.losses.confirmedAtMs(id, health.healthySinceMs()) ?? Number.POSITIVE_INFINITY) <= lastVerdict.atMs,
   }
 }
 

@@ -1,0 +1,194 @@
+/** Names on whole clusters: what the leader decides, and what every machine has in its zone file. */
+import type { Zone } from '@cluster/dns/zone'
+import { createModelKv, type TestCluster, type TestClusterOptions } from '@cluster/testing'
+import { expect, it } from 'vitest'
+import { createWorld, keyspace, service, web } from './rollout-world.ts'
+
+const text = (...fleet: readonly string[]) => `[Service]\nExecStart=/bin/serve\n[X-Fleet]\n${fleet.join('\n')}\n`
+
+const zoneOf = ({ machine }: TestCluster, index: number): Zone => JSON.parse(machine(index).zoneText() ?? '').names
+const answers = (cluster: TestCluster, name: string, index = 0): readonly string[] | undefined =>
+  zoneOf(cluster, index)
+    [name]?.filter(({ isReady }) => isReady)
+    .flatMap(({ addresses }) => addresses)
+    .sort()
+const addressOf = (index: number | undefined): string => `10.0.0.${(index ?? -2) + 1}`
+
+async function start(cluster: TestCluster, name: string, ...fleet: readonly string[]): Promise<void> {
+  await cluster.wait(cluster.client.putUnit(name, { text: text(...fleet), targetState: 'launched' }))
+  await cluster.clock.advance(1000)
+}
+
+/** A cluster that has been well for a while, with `web@1` to `web@3`. */
+async function startShop(options: TestClusterOptions = {}) {
+  const world = await createWorld(options)
+  await world.clock.advance(10_000)
+  await world.apply([web('1')])
+  return world
+}
+
+/** Counts the writes of names from now on. */
+async function countWrites({ store }: TestCluster): Promise<() => Promise<number>> {
+  const { revision } = await store.range(keyspace.names)
+  return async () => (await store.range(keyspace.names)).entries.filter((entry) => entry.revision > revision).length
+}
+
+it('every machine, also an agent that sees a slice, has the members with their ports', async () => {
+  await using world = await startShop({ machines: [{}, {}, { config: { agentView: 'slice', isAgent: true } }] })
+  const ports = [{ name: 'main', protocol: 'tcp', port: 20_000 }]
+  const members = ['1', '2', '3'].map((label) => {
+    return { label, addresses: [addressOf(world.runsOn(`web@${label}.service`)[0])], ports, isReady: true }
+  })
+  for (const index of [0, 1, 2]) expect(zoneOf(world, index)).toEqual({ web: members })
+  expect(await world.client.listNames()).toMatchObject([
+    { name: 'web.cluster.internal', groups: ['web@.service'], application: 'shop', members: { length: 3 } },
+  ])
+  const writes = await countWrites(world)
+  await world.clock.advance(700_000)
+  expect(await writes()).toBe(0)
+})
+
+it('a name follows a move within a second, and has the draining member until then', async () => {
+  await using world = await createWorld()
+  await start(world, 'db.service', 'Port=6379')
+  const [from = 0] = world.runsOn('db.service')
+  world.machine(from).systemd.slowStop('db.service')
+  await world.client.cordon({ machineId: world.machine(from).id, drain: true })
+  await world.clock.advance(3000)
+  expect(await world.client.listNames()).toMatchObject([{ members: [{ status: 'draining', isServing: true }] }])
+  expect(answers(world, 'db')).toEqual([addressOf(from)])
+  world.machine(from).systemd.finishStop('db.service')
+  await world.clock.advance(1000)
+  expect(world.runsOn('db.service')).not.toEqual([from])
+  expect(answers(world, 'db')).toEqual([addressOf(world.runsOn('db.service')[0])])
+
+  await world.client.deleteUnit('db.service')
+  await world.clock.advance(1000)
+  expect(zoneOf(world, 0)).toEqual({})
+})
+
+it('an outage of the store in which all states expire, and a new leader, change no name', async () => {
+  await using world = await startShop()
+  await start(world, 'edge.service', 'Port=80', 'Global=true')
+  const [before, writes] = [zoneOf(world, 0), await countWrites(world)]
+  for (const index of [0, 1, 2]) world.cut(index)
+  await world.machine(1).kill()
+  world.cut(1)
+  await world.machine(1).start()
+  await world.clock.advance(150_000)
+  expect([0, 1, 2].map((index) => zoneOf(world, index))).toEqual([before, before, before])
+  for (const index of [2, 1, 0]) {
+    world.heal(index)
+    await world.clock.advance(1000)
+  }
+  await world.clock.advance(60_000)
+  const leader = await world.leader()
+  await leader.stopForRestart()
+  await world.clock.advance(3000)
+  await leader.start()
+  await world.clock.advance(60_000)
+  expect(await writes()).toBe(0)
+})
+
+it('a machine that was cut off reads the whole table again', async () => {
+  await using world = await createWorld()
+  await start(world, 'old.service', 'Port=80')
+  world.cut(2)
+  await world.client.deleteUnit('old.service')
+  await start(world, 'new.service', 'Port=81', `MachineID=${world.machine(0).id}`)
+  world.store.compact()
+  world.heal(2)
+  await world.clock.advance(3000)
+  expect(Object.keys(zoneOf(world, 2))).toEqual(['new'])
+})
+
+it('a member leaves when the loss of its machine is confirmed, but not while the brake holds it', async () => {
+  await using world = await createWorld({ machines: 6 })
+  await world.clock.advance(10_000)
+  await start(world, 'edge.service', 'Port=80', 'Global=true')
+  for (const index of [1, 2, 3, 4, 5]) await start(world, `db@${index}.service`, 'Port=81', 'Conflicts=db@*')
+  const [spare = 0] = [5, 4, 3, 2, 1].filter((index) => world.machine(index).systemd.upNames().length === 2)
+  await world.powerOff(spare)
+  await world.clock.advance(8000)
+  expect(answers(world, 'edge')).toHaveLength(5)
+  expect([...(answers(world, 'edge') ?? []), ...(answers(world, 'db') ?? [])]).not.toContain(addressOf(spare))
+
+  await world.powerOn(spare)
+  for (let at = 0; at < 12; at++) await start(world, `u${at}.service`, 'Spread=machine')
+  await world.clock.advance(600_000)
+  await Promise.all([2, 3, 4, 5].map((index) => world.powerOff(index)))
+  await world.clock.advance(30_000)
+  const { brake, units } = await world.registry.readView()
+  const held = [2, 3, 4, 5].filter((index) =>
+    [...units.values()].some(({ machine }) => machine === world.machine(index).id),
+  )
+  expect(brake).toBeDefined()
+  expect(answers(world, 'edge')?.filter((address) => held.map(addressOf).includes(address)).length).toBeGreaterThan(1)
+  await world.client.releaseBrake()
+  await world.clock.advance(3000)
+  expect(answers(world, 'edge')).toEqual([addressOf(0), addressOf(1)])
+}, 60_000)
+
+it('a global unit is labelled by host names, which no other machine can take over', async () => {
+  const machines = [{ hostName: 'Node1.example.org' }, { hostName: 'node2' }, { hostName: 'node1', publicIp: '' }]
+  await using world = await createWorld({ machines })
+  await world.powerOff(2)
+  await world.clock.advance(10_000)
+  await world.client.forgetMachine(world.machine(2).id)
+  await start(world, 'edge.service', 'Port=80', 'Global=true')
+  await world.powerOn(2)
+  await world.clock.advance(3000)
+  expect(zoneOf(world, 0)['edge']).toMatchObject([
+    { label: 'node1', addresses: ['10.0.0.1'], isReady: true },
+    { label: 'node2' },
+    { label: expect.stringMatching(/^node1-/), addresses: [], isReady: false },
+  ])
+})
+
+it('a name that is changed directly in the store is put back, and damage does not reach the file', async () => {
+  await using world = await startShop()
+  const [before, key] = [zoneOf(world, 1), keyspace.namePage('web')]
+  const { value } = (await world.store.get(key)) ?? {}
+  await world.store.put(key, '{')
+  await world.store.put(keyspace.namePage('other'), value ?? '')
+  await world.clock.advance(1000)
+  expect((await world.store.range(keyspace.names)).entries).toMatchObject([{ key, value }])
+  expect(zoneOf(world, 1)).toEqual(before)
+})
+
+it('a wiped store empties no name, because the units keep running', async () => {
+  await using world = await startShop({ machines: 1 })
+  const before = zoneOf(world, 0)
+  await world.machine(0).stop()
+  world.machine(0).use(createModelKv({ clock: world.clock }))
+  await world.machine(0).start()
+  await world.clock.advance(60_000)
+  expect(zoneOf(world, 0)).toEqual(before)
+})
+
+it('a group that replaces another of its application takes over the name without a gap', async () => {
+  await using world = await createWorld()
+  await world.apply([service('web.service', '1', ['Port=auto'])])
+  const revision = { groups: [web('2')], sources: [] }
+  const { refusals } = await world.client.planApplication('shop', { revision })
+  expect(refusals.filter(({ kind }) => kind !== 'other-directory')).toEqual([])
+  await world.apply([web('2')], () => expect(answers(world, 'web')).not.toEqual([]))
+  await world.clock.advance(1000)
+  expect(zoneOf(world, 0)['web']?.map(({ label }) => label)).toEqual(['1', '2', '3'])
+})
+
+it('start and apply refuse a second group with the same name', async () => {
+  await using world = await createWorld({ machines: 1 })
+  await start(world, 'my_db.service', 'Port=6379')
+  await expect(start(world, 'My-DB@1.service', 'Port=auto')).rejects.toThrow(
+    /my_db.service.*same DNS name "my-db": rename/,
+  )
+  await start(world, 'My-DB@1.service', 'Spread=machine')
+  await start(world, 'my_db.service', 'Port=6380')
+  const groups = ['my.db.service', 'api.service', 'API.service'].map((name) => service(name, '1', ['Port=auto']))
+  const { refusals } = await world.client.planApplication('shop', { revision: { groups, sources: [] } })
+  expect(refusals).toMatchObject([
+    { source: 'my.db.service' },
+    { text: expect.stringContaining('API.service and api.service') },
+  ])
+})
