@@ -30,6 +30,7 @@ export {
 export { hasAgentAcceptedOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'
 export { isUnitReady } from './readiness.ts'
+export type { FleetReboot } from './reboot-routes.ts'
 export type {
   AgentUnitReport,
   FleetAccessRules,

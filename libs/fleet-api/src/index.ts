@@ -39,6 +39,7 @@ export { hasAgentAcceptedOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'
 export { isUnitReady } from './readiness.ts'
 export type { FleetRebalancePlan } from './rebalance-routes.ts'
+export type { FleetReboot } from './reboot-routes.ts'
 export type {
   AgentUnitReport,
   FleetAccessRules,

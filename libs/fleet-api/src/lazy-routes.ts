@@ -6,6 +6,7 @@ import * as v from 'valibot'
 import * as applications from './application-schema.ts'
 import { eventList, eventQuery } from './event-log-schema.ts'
 import { nameRoutes } from './name-routes.ts'
+import { rebootRoutes } from './reboot-routes.ts'
 import { route } from './route.ts'
 import * as schema from './schema.ts'
 import { singleFieldObject, wireObject, withOpenApiDescription, withWireConversion, withWireName } from './wire.ts'
@@ -130,6 +131,7 @@ export const lazyRoutes = {
     bodyBytesMax: 2 * 1024 * 1024,
   }),
   ...nameRoutes,
+  ...rebootRoutes,
   /** The event log. With `after`, the reply may take five seconds. */
   listEvents: route('GET', '/fleet/v1/events', 'read', {
     summary: 'What happened to units, applications and machines, and why',

@@ -254,6 +254,22 @@ export type FleetMachine = DecodedValue<typeof machine>
 /** Amounts by name: `memory` in bytes, `cpu` in hundredths of a core, and those of `Resource=`. */
 export const amounts = v.record(v.string(), v.number())
 
+export const rebootFields = {
+  state: withOpenApiDescription(
+    'wanted: it waits for a slot; leaving: its units move away; cleared: it reboots; settling: it is back',
+    v.picklist(['wanted', 'leaving', 'cleared', 'settling']),
+  ),
+  source: withOpenApiDescription('operator, reboot-required or fleetlock', optionalString),
+  user: optionalString,
+  isForced: withWireName('force', v.optional(v.boolean())),
+  requestedAtMs: v.number(),
+  slotSinceMs: withOpenApiDescription('When it got its slot, in milliseconds since 1970', v.optional(v.number())),
+  windowOpensAtMs: withOpenApiDescription('Present while its reboot_window is closed', v.optional(v.number())),
+  waitsFor: withOpenApiDescription('Why the next state has not begun', optionalString),
+  problem: withOpenApiDescription('Why its fleetd could not reboot it', optionalString),
+  units: withOpenApiDescription('The units that stay on it, and are down while it reboots', v.optional(stringArray)),
+}
+
 export const knownMachine = wireObject({
   ...machineFields,
   allocated: withOpenApiDescription('What its units need of its capacity; absent if nothing', v.optional(amounts)),
@@ -264,6 +280,7 @@ export const knownMachine = wireObject({
   cordonedAtMs: withOpenApiDescription('When it was cordoned, in milliseconds since 1970', v.optional(v.number())),
   cordonedBy: withOpenApiDescription('The user who cordoned it', optionalString),
   downSinceMs: withOpenApiDescription('When it was found missing, in milliseconds since 1970', v.optional(v.number())),
+  reboot: withOpenApiDescription('Its entry in GET reboots', v.optional(wireObject(rebootFields))),
   role: withOpenApiDescription('As the machine reports it', v.optional(v.picklist(['member', 'agent']))),
   state: v.picklist(['up', 'cordoned', 'draining', 'drained', 'shutting-down', 'shut-down', 'lost']),
   units: withOpenApiDescription('Units that are placed on it, and global units that it has loaded', v.number()),

@@ -32,6 +32,8 @@ const documented = new Map(
     }),
 )
 
+const isOfMachine = (route: string): boolean => /\/(cordons|reboots)\//.test(route)
+
 /** The naive model. It knows routes only by their method and path, so a new row with too weak a right is found. */
 function mayNaively(roles: readonly string[], route: string, name: string, isNewContent = false): boolean {
   if (['GET /health', 'GET /fleet/v1/discovery', 'PUT /fleet/v1/sessions'].includes(route)) return true
@@ -42,7 +44,7 @@ function mayNaively(roles: readonly string[], route: string, name: string, isNew
     if (route.includes('/backup')) return manages
     if (route.startsWith('GET') || /\/(what-if|plan|blobs)$/.test(route) || route.includes('/sessions/'))
       return sees || kind === 'agent'
-    if (kind === 'agent') return route.includes('/cordons/') && name === scope
+    if (kind === 'agent') return isOfMachine(route) && name === scope
     // The scope is checked for each unit that is affected: see application-api.test.ts.
     if (/\/(apps|blobs)\//.test(route)) return /\/(scale|promotion)$/.test(route) ? runs : submits
     if (!route.includes('/units/')) return manages
@@ -73,7 +75,7 @@ async function may(peer: HttpPeer, route: string, name: string, body: unknown = 
 }
 
 describe.each(routes)('%s', (route) => {
-  const name = route.includes('/cordons/') ? machineIdAt(5) : 'web@1.service'
+  const name = isOfMachine(route) ? machineIdAt(5) : 'web@1.service'
   const scoped = ['operator:web@*', 'operator:db*', 'deployer:web@*', 'deployer:db*']
 
   it.each([...documented.keys(), ...scoped])('is decided for the role %s as the guide says', async (role) => {

@@ -45,6 +45,19 @@ export {
 } from './revision.ts'
 export { type GroupSteps, groupOf, type Step, type StepRequest } from './steps.ts'
 
+// Coordinated reboots.
+
+export {
+  isSlotOf,
+  type RebootRequest,
+  type RebootSlot,
+  type RebootSlots,
+  rebootQueue,
+  rebootSlotStates,
+  rebootSources,
+} from './reboot/reboot.ts'
+export type { ObservedStoreMember } from './reboot/store-health.ts'
+
 // From an operator's command to the next stored state.
 
 export { isResolvedByApply } from './build/lint-units.ts'

@@ -24,6 +24,7 @@ import { listMachines, patchMachines } from './machines.ts'
 import { listNames } from './names.ts'
 import { postUnitCommand } from './orders.ts'
 import { putMachineText, putUnit, putUnitText } from './put-unit.ts'
+import { rebootHandlers } from './reboots.ts'
 import { customReply, errorReply } from './reply.ts'
 import { createLoginCode, createSession, deleteSession, getClusterInfo } from './sessions.ts'
 import { getUnitState, listStates } from './states.ts'
@@ -89,6 +90,7 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
     noteRequest('machine', name, 'uncordon')
     await registry.api.setCordon(name, undefined)
   },
+  ...rebootHandlers,
   brake: getRescheduleBrake,
   releaseBrake,
   engine: async ({ readView }, { signal }) => ({ machineId: (await readView(1, signal)).lease?.machine }),

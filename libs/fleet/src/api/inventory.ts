@@ -5,6 +5,7 @@ import { type ClusterView, mergeMetadata, unsupportedAgentKeys } from '../regist
 import type { RouteHandler } from './context.ts'
 import { toCordonState } from './machines.ts'
 import { pagedReply } from './pages.ts'
+import { toReboots } from './reboots.ts'
 import { errorReply } from './reply.ts'
 
 export const listKnownMachines: RouteHandler<'listKnownMachines'> = (context, call) =>
@@ -32,12 +33,15 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
   const { machines, cordons, dynamicMetadata, records } = view
   const { placed, global, allocated } = countUnits(view)
   const ids = new Set([...machines.keys(), ...records.machineRecord.keys(), ...cordons.keys(), ...placed.keys()])
+  const reboots = new Map(toReboots(view).map(({ machineId, hostName: _, ...reboot }) => [machineId, reboot]))
   return [...ids].sort().map((id) => {
     const [live, record, cordon] = [machines.get(id), records.machineRecord.get(id), toCordonState(cordons.get(id))]
     const { publicIp = '', metadata = {}, version, hostName, isAgent } = live ?? record ?? {}
+    const reboot = reboots.get(id)
     const stateOf = (): FleetKnownMachine['state'] => {
-      if (live === undefined) return record?.isShutDown ? 'shut-down' : 'lost'
-      if (live.shutdown !== undefined) return 'shutting-down'
+      if (live === undefined) return record?.isShutDown || reboot?.state === 'cleared' ? 'shut-down' : 'lost'
+      if (live.shutdown !== undefined || reboot?.state === 'cleared') return 'shutting-down'
+      if (reboot?.state === 'leaving') return 'draining'
       return cordon === 'draining' && !placed.has(id) ? 'drained' : (cordon ?? 'up')
     }
     return {
@@ -49,6 +53,7 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
       cordonedAtMs: cordons.get(id)?.atMs,
       cordonedBy: cordons.get(id)?.by,
       role: (live ?? record) && (isAgent ? 'agent' : 'member'),
+      reboot,
       state: stateOf(),
       version,
       unsupportedKeys: live && unsupportedAgentKeys(live),

@@ -181,7 +181,7 @@ export function createViewEvents(times: UnitTimes, onEvent: (event: ServerEvent)
     }
     if (
       [...units].some(mayCount) ||
-      hasChanged('machineRecord') ||
+      hasChanged('machineRecord', 'rebootRequest', 'rebootSlots') ||
       machineParts.some((part) => view[part] !== before?.[part])
     )
       emitMachines(view)

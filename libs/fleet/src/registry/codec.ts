@@ -69,6 +69,8 @@ export type MachineObject = {
   readonly capacity?: Readonly<Record<string, number>> | undefined
   /** Changes with every boot. */
   readonly bootId?: string | undefined
+  /** Why its fleetd does not reboot it: "it does not run as root". */
+  readonly rebootRefusal?: string | undefined
   /** The age recipient to which its secrets are encrypted. */
   readonly recipient?: string | undefined
 }
@@ -202,6 +204,7 @@ export const encodeMachine = (machine: MachineObject): string =>
     AgentKeys: machine.agentKeys,
     Capacity: machine.capacity,
     BootID: machine.bootId,
+    RebootRefusal: machine.rebootRefusal,
     Recipient: machine.recipient,
   })
 
@@ -219,6 +222,7 @@ const machineSchema = caseInsensitiveObjectSchema({
   agentKeys: absentIfInvalid(v.array(v.string())),
   capacity: absentIfInvalid(v.record(v.string(), v.pipe(v.number(), v.safeInteger(), v.minValue(0)))),
   bootId: absentIfInvalid(v.pipe(v.string(), v.regex(/^[\w-]{1,64}$/))),
+  rebootRefusal: absentIfInvalid(v.pipe(v.string(), v.transform(sanitizeLine))),
   recipient: absentIfInvalid(v.pipe(v.string(), v.regex(/^age1[a-z\d]{58}$/))),
 })
 

@@ -12,6 +12,7 @@ import { eventLogCodec } from './event-codec.ts'
 import { compileKeyTemplate } from './key-path.ts'
 import { namePageCodec } from './name-codec.ts'
 import * as placementCodecs from './placement-codecs.ts'
+import * as rebootCodecs from './reboot-codecs.ts'
 import { agentValueLimits, type DecodeError } from './stored-value.ts'
 import { timerStampCodec } from './timer-codec.ts'
 
@@ -229,6 +230,25 @@ export const registryKeys = {
     writers: ['api'],
     agentMay: { put: always, delete: always },
     wakes: ['engine', 'rollout'],
+  },
+  /** The machine wants a reboot. The leader deletes the key when the machine is back and has settled. */
+  rebootRequest: {
+    kind: 'reboot-request',
+    path: '/reboot/wanted/{machine}',
+    codec: rebootCodecs.rebootRequest,
+    writers: ['api', 'agent', 'engine'],
+    agentMay: { put: always, delete: always, valueBytesMax: 1024 },
+    wakes: ['assignments', 'rollout'],
+    isRecord: true,
+  },
+  /** The machines that may reboot now. It has no TTL, so a machine that does not return stops all further reboots. */
+  rebootSlots: {
+    kind: 'reboot-slots',
+    path: '/reboot/slots',
+    codec: rebootCodecs.rebootSlots,
+    writers: ['engine'],
+    wakes: ['engine', 'assignments', 'rollout'],
+    isRecord: true,
   },
   engineLease: {
     kind: 'engine-lease',

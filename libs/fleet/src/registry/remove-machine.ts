@@ -27,8 +27,8 @@ export type RemainingClaim = { readonly unit: string; readonly ttlSeconds: numbe
 const writesAtOnce = 16
 
 /**
- * Removes a machine's presence, unit states, heartbeats, completion records, log requests and replies, assignment, cordon
- * and trust report. Without its completion record, a unit that had ended runs again. Claims are never deleted, only shortened to
+ * Removes a machine's presence, unit states, heartbeats, completion records, log requests and replies, assignment, cordon,
+ * reboot request and trust report. Without its completion record, a unit that had ended runs again. Claims are never deleted, only shortened to
  * the longest time that the machine's fencing can need. Call it when the machine can no longer write; it is idempotent.
  *
  * @throws KvError if the store fails: call it again
@@ -80,7 +80,13 @@ export async function removeMachineRecords(
     await kv.delete(keyspace.logAnswer(key.slice(questions.length + 1)), { signal })
   })
   const report = trustStoreKeyPaths(keyspace.trust).report(machine)
-  for (const key of [questions, keyspace.slice(machine), keyspace.cordon(machine), report]) {
+  for (const key of [
+    questions,
+    keyspace.slice(machine),
+    keyspace.cordon(machine),
+    keyspace.rebootRequest(machine),
+    report,
+  ]) {
     await kv.deletePrefix(key, signal)
   }
   const fencingTimeoutMs = Math.max(agentTtlSeconds, agentTtlSecondsMax) * 1000

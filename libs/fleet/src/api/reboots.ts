@@ -1,0 +1,115 @@
+/** The `reboots` routes, an extension of fleet's API. They write only requests; the leader gives the slots. */
+import type { FleetReboot } from '@cluster/fleet-api'
+import { isSlotOf, type RebootRequest, type RebootSlot, rebootQueue } from '@cluster/rollout'
+import { locateStoreMembers } from '../reboot/store-members.ts'
+import type { ClusterView } from '../registry/cluster-view.ts'
+import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
+import { errorReply } from './reply.ts'
+
+const nameOf = ({ machines, records }: ClusterView, id: string): string | undefined =>
+  (machines.get(id) ?? records.machineRecord.get(id))?.hostName
+
+/** The holders of slots, and then the queue. */
+export function toReboots(view: ClusterView): readonly FleetReboot[] {
+  const [requests, stored] = [view.records.rebootRequest, view.records.rebootSlots.get('')]
+  const entry = (machineId: string, request: RebootRequest | undefined) => ({
+    machineId,
+    hostName: nameOf(view, machineId),
+    source: request?.source,
+    user: request?.user,
+    isForced: request?.isForced,
+  })
+  const ofSlot = (slot: RebootSlot): FleetReboot => {
+    const request = requests.get(slot.machine)
+    return {
+      ...entry(slot.machine, request),
+      state: slot.state,
+      requestedAtMs: slot.requestedAtMs,
+      slotSinceMs: slot.sinceMs,
+      waitsFor: slot.waitsFor,
+      units: slot.units?.map(({ unit }) => unit),
+      problem: isSlotOf(slot, request) ? request?.problem : undefined,
+    }
+  }
+  const queue = rebootQueue({ requests, stored, leader: view.lease?.machine }).map(
+    ({ machine, request }): FleetReboot => ({
+      ...entry(machine, request),
+      state: 'wanted',
+      requestedAtMs: request.atMs,
+      windowOpensAtMs: request.windowOpensAtMs,
+      waitsFor: !view.machines.has(machine)
+        ? 'it is down'
+        : request.windowOpensAtMs !== undefined
+          ? 'its reboot_window is closed'
+          : (stored?.waits?.find((wait) => wait.machine === machine)?.waitsFor ?? stored?.waitsFor),
+    }),
+  )
+  return [...(stored?.slots.map(ofSlot) ?? []), ...queue]
+}
+
+export const rebootHandlers: {
+  readonly [Name in 'listReboots' | 'requestReboots' | 'requestReboot' | 'cancelReboot']: RouteHandler<Name>
+} = {
+  listReboots: async ({ readView }, { signal }) => toReboots(await readView(1, signal)),
+  requestReboots: (context, call) => requestReboots(context, call, [...new Set(call.input.machineIds)]),
+  requestReboot: (context, call) => requestReboots(context, call, [call.name]),
+  async cancelReboot({ registry }, { name, noteRequest }) {
+    const deleted = await registry.api.keys.rebootRequest(name).delete({ onlyIf: { kind: 'present' } })
+    if (deleted.ok) noteRequest('machine', name, 'cancellation of the reboot')
+  },
+}
+
+type RequestOptions = { readonly isForced?: boolean | undefined; readonly isDryRun?: boolean | undefined }
+
+/** Checks all machines before it queues the first, and queues all of them even if the client hangs up. */
+async function requestReboots(context: ApiContext, call: RouteRequest<RequestOptions>, ids: readonly string[]) {
+  const { input, user, signal, noteChange, noteRequest } = call
+  const view = await context.readView(1, signal)
+  const refusals = ids.flatMap((id) => refusalOf(view, id) ?? [])
+  if (refusals.length > 0) return errorReply(409, refusals.slice(0, 10).join('\n'))
+  const warnings = await warningsOf(context, view, ids)
+  const action = input.isForced ? 'reboot --force' : 'reboot'
+  noteChange(input.isDryRun ? 'dry run' : `${action} of ${ids.slice(0, 20).join(', ')}`)
+  if (input.isDryRun) return { warnings }
+  // The leader may give a slot after the first write, so its own request is written last.
+  const leader = view.lease?.machine
+  const nowMs = Math.floor(context.nowMs())
+  for (const [index, id] of ids.toSorted((a, b) => Number(a === leader) - Number(b === leader)).entries()) {
+    const [before, bootId = ''] = [view.records.rebootRequest.get(id), view.machines.get(id)?.bootId]
+    const queued = before?.bootId === bootId ? before : undefined
+    const isForced = input.isForced || queued?.isForced
+    const request = { source: 'operator', bootId, atMs: queued?.atMs ?? nowMs + index, user, isForced } as const
+    await context.registry.api.keys.rebootRequest(id).put(request)
+    noteRequest('machine', id, action)
+  }
+  return { warnings }
+}
+
+function refusalOf(view: ClusterView, id: string): string | undefined {
+  const [machine, name] = [view.machines.get(id), nameOf(view, id) ?? id]
+  if (machine === undefined)
+    return view.records.machineRecord.has(id) ? `${name} is down: start it` : `there is no machine ${id}`
+  if (machine.bootId === undefined) return `the fleetd of ${name} is too old to reboot it: upgrade that fleetd`
+  if (machine.rebootRefusal === undefined) return undefined
+  return `fleetd does not reboot ${name}, because ${machine.rebootRefusal}: drain it, and reboot it by other means`
+}
+
+async function warningsOf(
+  { store, remoteStore, describeServer }: ApiContext,
+  view: ClusterView,
+  ids: readonly string[],
+) {
+  const effect = 'no unit can be started or moved meanwhile, and units with AtMostOne=true stop'
+  if (new Set([...view.machines.keys(), ...view.records.machineRecord.keys()]).size === 1)
+    return ['The cluster has only this machine: all units are down during the reboot, whatever their budgets.']
+  const port = store ?? remoteStore
+  // Without the port, this fleetd embeds a store without peers.
+  const own = { id: '', name: describeServer?.().hostName ?? '', peerUrls: [], leads: true, votes: true }
+  const members = port === undefined ? [own] : await port.list().catch(() => [])
+  const voters = locateStoreMembers(view, members).filter(({ votes }) => votes)
+  if (voters.length > 2) return []
+  const hit = ids.filter((id) => voters.some(({ machines }) => machines.includes(id)))
+  if (hit.length === 0) return []
+  const [size, names] = [voters.length === 1 ? 'one member' : 'two members', hit.map((id) => nameOf(view, id) ?? id)]
+  return [`The store has ${size}, so it is unavailable while ${names.join(' or ')} reboots: ${effect}.`]
+}

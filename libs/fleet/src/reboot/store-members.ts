@@ -1,0 +1,31 @@
+/** Tells which machine each member of the store runs on. Pure. */
+import { canAcknowledge, type FleetStoreMember } from '@cluster/fleet-api/browser'
+import { urlHostname } from '@cluster/http/portable'
+import type { ObservedStoreMember } from '@cluster/rollout'
+import type { ClusterView } from '../registry/cluster-view.ts'
+
+/** A member that has restarted counts as healthy again when it lacks at most this many log entries. */
+const behindMax = 1000
+
+/** An embedded member is named after its machine. A member of an external store is recognised by its address. */
+export function locateStoreMembers(
+  { machines, records }: ClusterView,
+  members: readonly FleetStoreMember[],
+): readonly ObservedStoreMember[] {
+  const known = [...new Map([...records.machineRecord, ...machines])]
+  return members.map((member) => {
+    const { id, name, peerUrls, votes, behind = 0 } = member
+    const hosts = peerUrls.filter((url) => URL.canParse(url)).map(urlHostname)
+    const named = known.filter(([machine]) => machine === name)
+    const there = known.filter(
+      ([, { publicIp, hostName = '' }]) =>
+        hosts.includes(publicIp) || (hostName !== '' && [name, ...hosts].includes(hostName)),
+    )
+    return {
+      name: name || (peerUrls[0] ?? id),
+      machines: (named.length > 0 ? named : there).map(([machine]) => machine),
+      votes,
+      isHealthy: canAcknowledge(member) && behind <= behindMax,
+    }
+  })
+}

@@ -1,0 +1,39 @@
+/** Codecs for the values of coordinated reboots. None of them is in fleet. */
+import { type RebootRequest, type RebootSlots, rebootSlotStates, rebootSources } from '@cluster/rollout'
+import * as v from 'valibot'
+import { jsonCodec } from './application-codecs.ts'
+import { epochMsSchema, sanitizeLine } from './stored-value.ts'
+
+const line = v.pipe(v.string(), v.transform(sanitizeLine))
+const bootId = v.pipe(v.string(), v.regex(/^[\w-]{1,64}$/))
+
+export const rebootRequest = jsonCodec<RebootRequest>(
+  v.object({
+    source: v.picklist(rebootSources),
+    bootId,
+    atMs: epochMsSchema,
+    user: v.optional(line),
+    isForced: v.optional(v.literal(true)),
+    windowOpensAtMs: v.optional(epochMsSchema),
+    problem: v.optional(line),
+  }),
+)
+
+export const rebootSlots = jsonCodec<RebootSlots>(
+  v.object({
+    slots: v.array(
+      v.object({
+        machine: line,
+        state: v.picklist(rebootSlotStates),
+        bootId,
+        requestedAtMs: epochMsSchema,
+        sinceMs: epochMsSchema,
+        units: v.optional(v.array(v.object({ unit: line, invocation: v.optional(v.string()) }))),
+        waitsFor: v.optional(line),
+      }),
+    ),
+    waitsFor: v.optional(line),
+    waits: v.optional(v.array(v.object({ machine: line, waitsFor: line, sinceMs: epochMsSchema }))),
+    deferred: v.optional(v.array(line)),
+  }),
+)
