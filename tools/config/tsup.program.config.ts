@@ -54,7 +54,7 @@ export const lazyFiles = {
   watch: '../../libs/fleet-api/src/watch.ts',
   /** The routes of applications, events and administration. */
   lazyRoutes: '../../libs/fleet-api/src/lazy-routes.ts',
-  /** The age library, which encrypts backups. */
+  /** The age library, which encrypts backups and secrets. */
   age: '../../libs/trust/src/age.ts',
   /** TLS, with the code that reads certificates. */
   tls: '../../libs/http/src/secure.ts',

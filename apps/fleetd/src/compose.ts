@@ -26,6 +26,7 @@ import type { EmbeddedStoreOptions } from './embedded-store.ts'
 import { createHealthProber } from './health-prober.ts'
 import { chooseListeners, serveApi } from './listeners.ts'
 import { chooseMachineId, readHostId } from './machine-id.ts'
+import { openMachineKey } from './machine-key.ts'
 import { hasAgentRole } from './machine-role.ts'
 import { openProcessSupervisor } from './process-units.ts'
 import { createCheckpointFile, createZoneFile } from './record-file.ts'
@@ -85,6 +86,7 @@ export async function composeFleetd(
   const fleet = await createFleet({
     kv,
     units,
+    age: await openMachineKey(config, log),
     prober: createHealthProber(units),
     machine: { id, bootId, hostId, ...(await readMachineDetails(config)) },
     version,

@@ -153,6 +153,7 @@ const lazyRouteNames: Readonly<Record<keyof typeof lazyRoutes, true>> = {
   findMissingBlobs: true,
   getBlob: true,
   putBlob: true,
+  listSecrets: true,
   listNames: true,
   listReboots: true,
   requestReboots: true,

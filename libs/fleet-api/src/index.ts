@@ -72,4 +72,5 @@ export type {
   WhatIfQuestion,
   WhatIfResult,
 } from './schema.ts'
+export type { FleetSecrets } from './secret-routes.ts'
 export type { FleetEvent, WatchCursor, WatchOptions } from './watch.ts'

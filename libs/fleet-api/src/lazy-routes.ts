@@ -9,6 +9,7 @@ import { nameRoutes } from './name-routes.ts'
 import { rebootRoutes } from './reboot-routes.ts'
 import { route } from './route.ts'
 import * as schema from './schema.ts'
+import { secretRoutes } from './secret-routes.ts'
 import { singleFieldObject, wireObject, withOpenApiDescription, withWireConversion, withWireName } from './wire.ts'
 
 /** Compiles the pattern on use: a literal with a Unicode property would be built at every start of a client. */
@@ -131,6 +132,7 @@ export const lazyRoutes = {
     bodyBytesMax: 2 * 1024 * 1024,
   }),
   ...nameRoutes,
+  ...secretRoutes,
   ...rebootRoutes,
   /** The event log. With `after`, the reply may take five seconds. */
   listEvents: route('GET', '/fleet/v1/events', 'read', {

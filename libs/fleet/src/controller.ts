@@ -17,6 +17,8 @@ import type { ObservedCluster } from './observed-cluster.ts'
 import type { Keyspace } from './registry/keyspace.ts'
 import type { Registry } from './registry/registry.ts'
 import type { RemoteLogs } from './remote-logs.ts'
+import type { AgePort } from './secrets/age-port.ts'
+import type { Vault } from './secrets/vault.ts'
 import type { StoreHealth } from './store-health.ts'
 
 /** One loop of fleetd, with its hooks. */
@@ -97,6 +99,9 @@ export type ControllerContext = {
   readonly units: UnitManager
   readonly prober: HealthProber
   readonly fileSetStorage?: FileSetStorage | undefined
+  readonly age?: AgePort | undefined
+  /** Absent without `age`, and on a machine that never leads. */
+  readonly vault?: Vault | undefined
   readonly shutdown?: MachineShutdown | undefined
   /** Reads the logs of units on any machine. Absent if this fleetd serves no logs. */
   readonly logs?: RemoteLogs | undefined

@@ -7,6 +7,8 @@ export type FleetErrorCode =
   | 'fleet/unreadable-unit'
   /** The key of an application cannot be decoded. */
   | 'fleet/unreadable-application'
+  /** The record of the cluster's key, or an index of secrets, cannot be decoded. */
+  | 'fleet/unreadable-secrets'
   /** The files of a unit are missing or damaged in the store, or cannot be written. */
   | 'fleet/unit-files'
   /** A listener would be open to the network. */

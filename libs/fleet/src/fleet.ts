@@ -40,6 +40,8 @@ import { defaultPrefix } from './registry/default-prefix.ts'
 import { createKeyspace } from './registry/keyspace.ts'
 import { createRegistry } from './registry/registry.ts'
 import { createRemoteLogs, type ReadLog } from './remote-logs.ts'
+import type { AgePort } from './secrets/age-port.ts'
+import { createVault, parseIdentities } from './secrets/vault.ts'
 import { createStoreHealth } from './store-health.ts'
 
 export type FleetMachine = {
@@ -70,6 +72,8 @@ export type FleetOptions = Pick<
   readonly fileSetStorage?: FileSetStorage | undefined
   /** The file from which the name server answers: `{ "names": Zone }` of `@cluster/dns`. Default: none is written. */
   readonly zoneFile?: CheckpointStorage | undefined
+  /** Without it, this machine gets no secrets and is no keeper. */
+  readonly age?: AgePort | undefined
   readonly machine: FleetMachine
   /** Published in the machine key and sent in the `Server` header. */
   readonly version: string
@@ -171,7 +175,7 @@ function withDefaults(config: FleetConfig = {}): ControllerConfig {
 }
 
 async function createContext(options: FleetOptions, machine: () => FleetMachine) {
-  const { kv, units, version, clock, random, log, meter, policy = defaultPolicy } = options
+  const { kv, units, age, version, clock, random, log, meter, policy = defaultPolicy } = options
   const config = withDefaults(options.config)
   const { isAgent, engineDisabled, seesSlice } = config
   const { id, bootId, hostId } = machine()
@@ -205,14 +209,20 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     machine: () => {
       const { publicIp, metadata, hostName, capacity } = machine()
       const abilities = { engineDisabled, isAgent, seesSlice: seesSlice || undefined, agentKeys }
-      return { id, publicIp, metadata, version, hostName, capacity, ...abilities }
+      return { id, publicIp, metadata, version, hostName, capacity, recipient: age?.machineKey.recipient, ...abilities }
     },
     ttlSeconds: config.agentTtlSeconds,
     checkpointer,
     observed,
   })
+  const readBackupKeys = async () => parseIdentities((await options.authority?.backupKey()) ?? '')
   return {
     ...shared,
+    age,
+    vault:
+      age && !engineDisabled
+        ? createVault({ ...age, machine: id, store: registry.secrets, readBackupKeys })
+        : undefined,
     eventWriter: createEventWriter(shared),
     names: createNameMirror({ ...shared, observed }),
     zoneFile: options.zoneFile,

@@ -43,6 +43,7 @@ export {
   type RevisionGroup,
   revisionLimits,
 } from './revision.ts'
+export { bindSecrets, revisionSecrets, type SecretVersions, secretSetOf } from './secret-binding.ts'
 export { type GroupSteps, groupOf, type Step, type StepRequest } from './steps.ts'
 
 // Coordinated reboots.

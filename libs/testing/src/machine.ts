@@ -4,6 +4,7 @@ import type { Kv } from '@cluster/kv'
 import { type LogFields, type Logger, seededRandom } from '@cluster/prelude'
 import type { HealthProbe } from '@cluster/unit-manager'
 import { startTestDaemon, type TestDaemon } from './daemon.ts'
+import { createFakeAgeCipher, fakeAgeKey } from './fakes/fake-age.ts'
 import { createFakeSystemd, type FakeSystemd } from './fakes/fake-systemd.ts'
 import { createMemoryFileSets, type MemoryFileSets } from './fakes/memory-file-sets.ts'
 import type { ModelKv } from './fakes/model-kv.ts'
@@ -80,7 +81,7 @@ export type TestMachineOptions = {
     | Partial<
         Pick<
           FleetOptions,
-          'audit' | 'authority' | 'certificates' | 'clusterInfo' | 'meter' | 'readLog' | 'remoteStore' | 'store'
+          'age' | 'audit' | 'authority' | 'certificates' | 'clusterInfo' | 'meter' | 'readLog' | 'remoteStore' | 'store'
         >
       >
     | undefined
@@ -98,6 +99,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
   const { id = testMachineId(index), publicIp = addressOf(index), hostName } = options
   const log: LogLine[] = []
   const files = createMemoryFileSets()
+  const age = { cipher: createFakeAgeCipher(`m${index}`), machineKey: fakeAgeKey(`m${index}`) }
   const failingChecks = new Map<string, string | undefined>()
   let { kv } = options
   let boot = 1
@@ -144,6 +146,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
         },
       }
       daemon = await startTestDaemon({
+        age,
         ...ports,
         kv: withoutFound(kv),
         units: systemd.open(),

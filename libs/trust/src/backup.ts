@@ -9,6 +9,7 @@ import { promisify } from 'node:util'
 import { createGzip, gunzip } from 'node:zlib'
 import { joinPem, type RevocationList, readRevocationLists } from '@cluster/pki'
 import * as v from 'valibot'
+import { armor, dearmor, isArmored } from './age-cipher.ts'
 import { TrustError } from './errors.ts'
 import { assembleKeyring, type Keyring, sealKeyring, secretsOf, secretsSchema } from './keyring.ts'
 import { caRecordSchema, parseRecord } from './records.ts'
@@ -81,12 +82,8 @@ export async function encodeBackup(backup: ClusterBackup): Promise<string> {
   const compressed = Readable.from(frames()).compose(createGzip({ chunkSize: 64 * 1024 }))
   // The cast is safe: Node's and the DOM's `ReadableStream` are one class with two declarations.
   const plain = Readable.toWeb(compressed as Readable) as ReadableStream<Uint8Array>
-  // The library's own armor takes seconds for a large store, without yielding.
-  const base64 = (await buffer(await encrypter.encrypt(plain))).toString('base64')
-  return `${armorBegin}\n${base64.replace(/.{1,64}/g, '$&\n')}-----END AGE ENCRYPTED FILE-----\n`
+  return armor(await buffer(await encrypter.encrypt(plain)))
 }
-
-const armorBegin = '-----BEGIN AGE ENCRYPTED FILE-----'
 
 const badBackup = (message: string, hint: string): TrustError => new TrustError('trust/bad-backup', message, { hint })
 
@@ -128,7 +125,7 @@ const notBackup = (): TrustError =>
   )
 
 async function decrypt(file: string, keyText: string): Promise<Uint8Array> {
-  if (!file.startsWith(armorBegin)) throw notBackup()
+  if (!isArmored(file)) throw notBackup()
   const keyHint = 'give the key that "fleetctl backup key" printed in the cluster that made the backup'
   const { Decrypter } = await import('./age.ts')
   const decrypter = new Decrypter()
@@ -139,7 +136,7 @@ async function decrypt(file: string, keyText: string): Promise<Uint8Array> {
     // The library's message would repeat the key.
     throw badBackup('this is not a backup key: expected one whole line that begins with AGE-SECRET-KEY-1', keyHint)
   }
-  return await decrypter.decrypt(Buffer.from(file.replace(/^-----.*$/gm, ''), 'base64')).catch((error: unknown) => {
+  return await decrypter.decrypt(dearmor(file)).catch((error: unknown) => {
     if (String(error).includes('no identity matched'))
       throw badBackup('the backup was encrypted for another key', keyHint)
     throw badBackup('the backup is damaged or incomplete', 'copy the file again, or take an older one')

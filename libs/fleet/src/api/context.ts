@@ -11,6 +11,7 @@ import type { AccessRules } from '../registry/codec.ts'
 import type { EventSubject } from '../registry/event-codec.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { RemoteLogs } from '../remote-logs.ts'
+import type { Vault } from '../secrets/vault.ts'
 import type { AuthorityPort } from './authority-port.ts'
 import type { ChangeFeed } from './change-feed.ts'
 import type { createEventTable } from './event-table.ts'
@@ -88,6 +89,8 @@ export type ApiContext = {
   /** The sources of `GET watch`; absent when the API runs without a daemon (`createStoreApi`). */
   readonly feeds?: { readonly changes: ChangeFeed; readonly details: DetailFeed } | undefined
   readonly logs?: RemoteLogs | undefined
+  /** Absent on a machine that cannot be a keeper of the cluster's key. */
+  readonly vault?: Vault | undefined
   /** Lists the machines' certificates. Absent if they have none. */
   readonly certificates?: ListCertificates | undefined
   /** The cluster's CA and its backups. Absent unless this is a member of a cluster with its own CA. */

@@ -26,6 +26,7 @@ import { postUnitCommand } from './orders.ts'
 import { putMachineText, putUnit, putUnitText } from './put-unit.ts'
 import { rebootHandlers } from './reboots.ts'
 import { customReply, errorReply } from './reply.ts'
+import { listSecrets } from './secret-list.ts'
 import { createLoginCode, createSession, deleteSession, getClusterInfo } from './sessions.ts'
 import { getUnitState, listStates } from './states.ts'
 import { listHomes, listSteps, requestStep } from './steps.ts'
@@ -57,6 +58,7 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   findMissingBlobs,
   getBlob,
   putBlob,
+  listSecrets,
   health: ({ isServing }) =>
     isServing()
       ? { status: 'ok' }

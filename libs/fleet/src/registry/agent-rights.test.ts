@@ -41,7 +41,8 @@ it('docs/security.md shows the table that decides', () => {
 /** The same rules for this one cluster, spelled out. */
 function mayNaively(request: Exclude<StoreRequest, { kind: 'route' }>): boolean {
   const is = (pattern: string): boolean => new RegExp(`^(${pattern})$`).test(request.key)
-  if (request.kind === 'read') return is('(/f|/f-data/blobs|/f-data/names|/f-slices/me|/f-trust|/net|/any)(/.*)?')
+  if (request.kind === 'read')
+    return is('(/f|/f-data/blobs|/f-data/names|/f-data/grants/me|/f-slices/me|/f-trust|/net|/any)(/.*)?')
   if (request.kind === 'directory') return false
   if (
     request.comparedBytes > 256 &&

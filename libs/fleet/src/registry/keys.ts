@@ -13,6 +13,7 @@ import { compileKeyTemplate } from './key-path.ts'
 import { namePageCodec } from './name-codec.ts'
 import * as placementCodecs from './placement-codecs.ts'
 import * as rebootCodecs from './reboot-codecs.ts'
+import * as secretCodecs from './secret-codecs.ts'
 import { agentValueLimits, type DecodeError } from './stored-value.ts'
 import { timerStampCodec } from './timer-codec.ts'
 
@@ -376,6 +377,39 @@ export const registryKeys = {
   blobIndex: { kind: 'blob-index', path: '-data/blob-index/{sha256}', codec: plainText, writers: ['api', 'engine'] },
   /** The application that is committing a revision with this new group. It has a TTL. */
   reservation: { kind: 'reservation', path: '-data/reservations/{group}', codec: plainText, writers: ['api'] },
+  /** Written after each change of a key of secrets below, to wake their readers. Absent in a cluster without secrets. */
+  secretsChanged: {
+    kind: 'secrets-changed',
+    path: '/secrets/changed',
+    codec: plainText,
+    writers: ['api', 'engine'],
+    isRecord: true,
+  },
+  /** The cluster's key, encrypted to the keepers. */
+  secretKey: {
+    kind: 'secret-key',
+    path: '-data/secret-key',
+    codec: secretCodecs.secretKey,
+    writers: ['api', 'engine'],
+  },
+  /** The recipient of a machine that may lead. Writing it makes the machine a keeper, so an agent may not. */
+  keeper: { kind: 'keeper', path: '-data/keepers/{machine}', codec: plainText, writers: ['api', 'engine'] },
+  /** The names and versions of an application's secrets. */
+  secretIndex: {
+    kind: 'secret-index',
+    path: '-data/secret-index/{application}',
+    codec: secretCodecs.secretIndex,
+    writers: ['api', 'engine'],
+  },
+  /** The value of `NAME@VERSION`, as an armored age file for the cluster's key. */
+  secretValue: {
+    kind: 'secret-value',
+    path: '-data/secrets/{application}/{secret}',
+    codec: plainText,
+    writers: ['api', 'engine'],
+  },
+  /** The values of a `SecretSet=`, encrypted to a machine that has a unit with that set. */
+  grant: { kind: 'grant', path: '-data/grants/{machine}/{secretSet}', codec: secretCodecs.grant, writers: ['engine'] },
   /** Users and roles of the API. */
   access: {
     kind: 'access',
@@ -439,6 +473,10 @@ export const registryDirectories = {
   names: { path: '-data/names', agentMayRead: true },
   eventLogs: { path: '-data/events' },
   eventLogsOfKind: { path: '-data/events/{of}' },
+  keepers: { path: '-data/keepers' },
+  secretIndexes: { path: '-data/secret-index' },
+  allGrants: { path: '-data/grants' },
+  grants: { path: '-data/grants/{machine}', agentMayRead: true },
   slices: { path: '-slices' },
   slice: { path: '-slices/{machine}', agentMayRead: true },
   /** The root of `@cluster/trust`'s keys. */

@@ -20,6 +20,7 @@ import type { Keyspace } from './keyspace.ts'
 import { createNameStore } from './name-store.ts'
 import { removeMachineRecords } from './remove-machine.ts'
 import { createRolloutWrites } from './rollout-writes.ts'
+import { createSecretStore } from './secret-store.ts'
 import { registryRangeOptions } from './stored-value.ts'
 import { createClusterViewReader } from './view-reader.ts'
 
@@ -115,6 +116,7 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
     api,
     blobs,
     applications: createApplicationStore(kv, keyspace, blobs),
+    secrets: createSecretStore(kv, keyspace),
     engine: createEngineWrites(kv, keyspace),
     rollout: createRolloutWrites(kv, keyspace),
     agent: createAgentWrites(kv, keyspace, hasLegacyStates),

@@ -113,7 +113,7 @@ function noUnits(only: string | undefined): SourceProblem {
 }
 
 const refuseGeneratedKeys = (draft: Draft, lineOf: LineFinder): readonly SourceProblem[] =>
-  ['FileSet', 'SecretSet', 'RestartGeneration', 'CompanionPorts']
+  ['FileSet', 'SecretSet', 'SecretOnly', 'RestartGeneration', 'CompanionPorts']
     .filter((key) => hasFleetKey(draft, key))
     .map((key) => errorAt(lineOf(draft, `${key}=`), `fleetctl apply writes ${key}= itself`, 'remove the line'))
 

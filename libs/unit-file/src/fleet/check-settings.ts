@@ -87,6 +87,7 @@ const remedies: Readonly<Record<FleetSettingKey, string>> = {
   FileSet: generated,
   Secret: 'write the names of secrets, separated by blanks; a name has up to 64 letters, digits and signs of ._-',
   SecretSet: generated,
+  SecretOnly: generated,
   Memory: 'write a size, such as 512M or 2G',
   CPU: 'write a percentage of one core, such as 50% or 200%',
   Resource: 'write NAME=AMOUNT with a whole number, such as gpu=1; for memory and CPU, write Memory= and CPU=',

@@ -63,6 +63,8 @@ export type FleetSettings = {
   readonly secrets: readonly SecretReference[]
   /** `SecretSet=`, which a commit writes: a SHA-256 of the application's name and the versions of the unit's secrets. */
   readonly secretSet: string | undefined
+  /** `SecretOnly=`, which a commit writes: the `KEY=VALUE` pairs of `secret set --only`. A machine needs all, set through the API. */
+  readonly secretOnly: readonly string[]
 }
 
 /** In any line of a unit, `apply` replaces this text by the directory that holds the unit's files. */
@@ -94,6 +96,7 @@ const keys = {
   FileSet: { parse: matching(/^[0-9a-f]{64}$/), isApplyOnly: true },
   Secret: { parse: parseSecretReference, isList: true, isApplyOnly: true },
   SecretSet: { parse: matching(/^[0-9a-f]{64}$/), isApplyOnly: true },
+  SecretOnly: { parse: matching(/^[^\s=]+=\S+$/), isList: true, isApplyOnly: true },
   OnFileChange: { parse: oneOf('restart', 'reload'), isApplyOnly: true },
   // Written by `apply --restart`, so that the text differs from the one that the members run.
   RestartGeneration: { parse: matching(/^\S+$/), isApplyOnly: true },
@@ -185,6 +188,7 @@ export function readFleetSettings(unitName: string, options: readonly UnitOption
     needs: Object.fromEntries(Object.entries(needs).flatMap(([name, amount]) => (amount ? [[name, amount]] : []))),
     secrets: all('Secret'),
     secretSet: last('SecretSet'),
+    secretOnly: all('SecretOnly'),
   }
 }
 

@@ -1,0 +1,34 @@
+/** `GET secrets`, an extension of fleet's API. */
+import type { FleetSecrets } from '@cluster/fleet-api'
+import { unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
+import { livingKeepers } from '../secrets/keepers.ts'
+import { effectiveVersions, secretsOfUnits } from '../secrets/versions.ts'
+import type { RouteHandler } from './context.ts'
+
+export const listSecrets: RouteHandler<'listSecrets'> = async ({ registry, readView }, { signal }) => {
+  const view = await readView(1, signal)
+  // A cluster without secrets works with a user of etcd that has no right to `PREFIX-data`.
+  if (!view.records.secretsChanged.has('')) return { key: { state: 'none', keepers: [] }, secrets: [] }
+  const record = await registry.secrets.readKey(signal)
+  const keepers = record === undefined ? [] : livingKeepers(record, view)
+  const uses = secretsOfUnits(view)
+  const secrets: FleetSecrets['secrets'][number][] = []
+  for (const application of await registry.secrets.listApplications(signal)) {
+    const index = await registry.secrets.readIndex(application, signal)
+    if (index.every(({ versions }) => versions.length === 0)) continue
+    const stored = await registry.applications.withRevisions(application, view.records.application.get(application), {
+      signal,
+    })
+    for (const [name, { version, atMs, user, only, recipient }] of effectiveVersions(index, stored)) {
+      const units = sortedSet((uses.get(application) ?? []).flatMap((use) => (use.name === name ? [use.unit] : [])))
+      const machines = sortedSet(units.flatMap((unit) => unitStatesOnLiveMachines(view, unit).map((at) => at.machine)))
+      const age = record?.recipients.indexOf(recipient) ?? -1
+      const key = age < 0 ? 'unknown' : age === 0 ? 'current' : 'earlier'
+      secrets.push({ application, name, version, atMs, user, only: [...only], units, machines, key })
+    }
+  }
+  const state = record === undefined ? 'none' : keepers.length === 0 ? 'lost' : 'ready'
+  return { key: { state, recipient: record?.recipients[0], keepers }, secrets }
+}
+
+const sortedSet = (texts: readonly string[]): string[] => [...new Set(texts)].sort()

@@ -1,0 +1,44 @@
+/** Which version of each secret holds, and which are in use. Pure. */
+import { revisionSecrets, type StoredApplication, wantedRevision } from '@cluster/rollout'
+import { readFleetSettings } from '@cluster/unit-file'
+import type { ClusterView } from '../registry/cluster-view.ts'
+import type { IndexedSecret, SecretVersion } from '../registry/secret-codecs.ts'
+
+/**
+ * The version of each secret that a new revision gets, by name. It is the one that was set last, until a revision names
+ * that one. From then on the wanted revision decides, so the one write that rolls an application back also discards the
+ * value.
+ */
+export function effectiveVersions(
+  secrets: readonly IndexedSecret[],
+  stored: StoredApplication,
+): ReadonlyMap<string, SecretVersion> {
+  const wanted = stored.application?.state === 'destroying' ? [] : revisionSecrets(wantedRevision(stored))
+  const committed = [...stored.revisions.values()].flatMap(revisionSecrets)
+  return new Map(
+    secrets.flatMap(({ name, current, versions }) => {
+      const isNew = current !== undefined && !committed.some((each) => each.name === name && each.version === current)
+      const bound = isNew ? undefined : wanted.find((each) => each.name === name)?.version
+      const find = (number: number | undefined) => versions.find(({ version }) => version === number)
+      const effective = find(bound) ?? find(current)
+      return effective === undefined ? [] : [[name, effective] as const]
+    }),
+  )
+}
+
+/** One stored text of a unit, and a secret that it names. */
+export type SecretUse = { readonly unit: string; readonly name: string; readonly version: number | undefined }
+
+/** The secrets that the units of each application name, also in the texts that global units have during an update. */
+export function secretsOfUnits({ units, unitTexts, records }: ClusterView): ReadonlyMap<string, readonly SecretUse[]> {
+  const uses = new Map<string, SecretUse[]>()
+  const note = (unit: string, stored: ReturnType<typeof unitTexts.get>): void => {
+    const application = records.owner.get(unit)
+    if (application === undefined || !stored?.text.includes('SecretSet')) return
+    if (!uses.has(application)) uses.set(application, [])
+    uses.get(application)?.push(...readFleetSettings(unit, stored.options).secrets.map((each) => ({ unit, ...each })))
+  }
+  for (const [name, unit] of units) note(name, unit)
+  for (const [path, hash] of records.machineText) note(path.slice(0, path.indexOf('/')), unitTexts.get(hash))
+  return uses
+}
