@@ -109,7 +109,7 @@ async function send(context: OpsContext, cluster: Cluster, action: Action): Prom
     case 'scale':
       return await changeApplication(context, action)
     case 'submit': {
-      const result = await submitUnit(fleet, cluster, action)
+      const result = await submitUnit(fleet, action)
       if (result.kind !== 'accepted') return result
       const options = readOptions(action.text)
       const hash = hashOptions(options.ok ? options.value : [])

@@ -12,7 +12,7 @@ export type UnitChange = {
   /** The text of a unit file. An original fleetd cannot take it (`fleet-api/unsupported`); send `options` there. */
   readonly text?: string | undefined
   readonly options?: readonly UnitOption[] | undefined
-  /** Absent: a new or replaced unit is `inactive`. */
+  /** Absent: a new or replaced unit is `inactive`; but with `text` and a hash in `onlyIf`, it keeps its target state. */
   readonly targetState?: TargetState | undefined
   /**
    * Write only if the unit still has this hash (`hashOptions` of `@cluster/unit-file`), or with `absent` only if it does

@@ -48,6 +48,16 @@ it.each([
 
 const preconditionFailed = { code: 'fleet-api/refused', answer: { status: 412 } }
 
+it('a text that is saved with its hash and no target state does not undo a stop', async () => {
+  const name = 'edited.service'
+  const { hash = '' } = await client.putUnit(name, { text: sleeping(1), targetState: 'launched' })
+  await client.setTargetState(name, 'loaded')
+  const change = { text: sleeping(2), onlyIf: { hash } }
+  expect((await client.putUnit(name, change)).kind).toBe('replaced')
+  expect((await client.putUnit(name, change)).kind).toBe('updated')
+  expect(await client.getUnit(name)).toMatchObject({ targetState: 'loaded', options: parseUnitOptions(sleeping(2)) })
+})
+
 it.each([
   ['text', (seconds: number) => ({ text: sleeping(seconds) })],
   ['options', (seconds: number) => ({ options: parseUnitOptions(sleeping(seconds)) })],

@@ -49,7 +49,9 @@ export const putUnitText: RouteHandler<'putUnitText'> = async (context, call) =>
   const { options } = unit.value
   // Refuse a unit file without options: `writeUnit` would take an empty list to mean "keep the content".
   if (options.length === 0) return errorReply(400, `the text of ${call.name} has no options`)
-  const outcome = await writeUnit(context, call, { options, targetState: targetState ?? '' })
+  // An editor knows only the target state of a moment ago, and would undo a stop by sending it.
+  const isEdit = getHeader(call.request.headers, 'If-Match') !== undefined
+  const outcome = await writeUnit(context, call, { options, targetState: targetState ?? (isEdit ? undefined : '') })
   return outcome.ok ? outcome.value : outcome.error
 }
 
@@ -77,19 +79,22 @@ export const putMachineText: RouteHandler<'putMachineText'> = async ({ registry 
 /** The command that sets each target state, for the event log. */
 const verbs = { inactive: 'submit', loaded: 'load', launched: 'start' } as const
 
+/** A target state of `undefined` leaves that of the unit as it is. It takes `If-Match`. */
 async function writeUnit(
   context: ApiContext,
   call: RouteRequest,
-  { options, targetState: stateText }: UnitRequest,
+  { options, targetState: asked }: Pick<UnitRequest, 'options'> & { readonly targetState: string | undefined },
 ): Promise<Result<PutUnitResult, ErrorReply>> {
   const { registry } = context
   const { name, request, signal, guard, noteChange, noteRequest } = call
   const stored = await registry.readUnit(name, signal)
   const storedHash = stored?.units.get(name)?.hash
+  const stateText = asked ?? stored?.units.get(name)?.targetState ?? ''
   const state = `state ${stateText.slice(0, 20) || 'not given'}`
   noteChange(state)
 
   const retarget = async (): Promise<Result<PutUnitResult, ErrorReply>> => {
+    if (asked === undefined) return ok({ kind: 'updated', hash: storedHash, warnings: [] })
     if (stateText === '') return err(errorReply(409, 'must provide DesiredState to update existing unit'))
     const targetState = checkTargetState(name, stateText)
     if (!targetState.ok) return targetState
@@ -126,7 +131,8 @@ async function writeUnit(
   noteRequest('unit', name, `${verbs[targetState.value]}${stored === undefined ? '' : ' --replace'}`)
   // No abort signal is passed: these writes belong together, so they must finish even if the client hangs up.
   if (isConditional(request.headers) && (stored === undefined || storedHash !== undefined)) {
-    if (!(await registry.api.swapUnit(content, targetState.value, storedHash))) return err(changedReply(name))
+    const next = asked === undefined ? undefined : targetState.value
+    if (!(await registry.api.swapUnit(content, next, storedHash))) return err(changedReply(name))
   } else if (stored === undefined) await registry.api.createUnit(content, targetState.value)
   else await registry.api.replaceUnit(content, targetState.value)
   await registry.api.removeMachineTexts(

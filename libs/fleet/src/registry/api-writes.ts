@@ -83,15 +83,20 @@ export function createApiWrites(kv: Kv, keyspace: Keyspace) {
     /**
      * Writes a unit only if it has the hash `before`, or does not exist for `undefined`. Returns whether it did. The
      * compare-and-set of `object` comes first, unlike above, because the loser of a race must not set the target state.
+     * Without `targetState`, that key is not written.
      */
-    async swapUnit(content: UnitContent, targetState: TargetState, before: string | undefined): Promise<boolean> {
+    async swapUnit(
+      content: UnitContent,
+      targetState: TargetState | undefined,
+      before: string | undefined,
+    ): Promise<boolean> {
       const [written, entry] = await Promise.all([writeText(content), kv.get(keyspace.jobObject(content.name))])
       const found = entry && decodeJobObject(entry.value)
       if (found === undefined ? before !== undefined : !found.ok || found.value.hash !== before) return false
       const onlyIf =
         entry === undefined ? ({ kind: 'absent' } as const) : ({ kind: 'value', value: entry.value } as const)
       if (!(await keys.jobObject(content.name).put(content, { onlyIf })).ok) return false
-      await setTargetState(content.name, targetState)
+      if (targetState !== undefined) await setTargetState(content.name, targetState)
       if (!written.ok) await keepText(content)
       return true
     },
