@@ -10,10 +10,24 @@ const playgroundEntry: Plugin = {
   transformIndexHtml: { order: 'pre', handler: (html) => html.replace('src/main.tsx', 'src/playground/main.tsx') },
 }
 
+/** The entry imports the app on demand, so that the worker starts first. The app's files must not wait for that. */
+const preloadApp: Plugin = {
+  name: 'preload-app',
+  transformIndexHtml: (_html, { bundle = {} }) =>
+    Object.keys(bundle).flatMap((file) => {
+      const attrs = /\/app-.*\.js$/.test(file)
+        ? { rel: 'modulepreload' }
+        : /\/app-.*\.css$/.test(file)
+          ? { rel: 'stylesheet' }
+          : file.endsWith('.woff2') && { rel: 'preload', as: 'font' }
+      return attrs ? { tag: 'link', injectTo: 'head', attrs: { ...attrs, href: `./${file}`, crossorigin: true } } : []
+    }),
+}
+
 /** `vite build` makes the files that fleetd serves; `vite build --mode playground` makes a folder for any web host. */
 export default defineConfig(({ mode }) => ({
   base: './',
-  plugins: [react(), mode === 'playground' && playgroundEntry, licences.page],
+  plugins: [react(), mode === 'playground' && playgroundEntry, preloadApp, licences.page],
   // fleetd replaces the placeholder for each page.
   html: { cspNonce: 'NONCE' },
   resolve: { conditions: ['@cluster/source', ...defaultClientConditions] },
@@ -35,7 +49,16 @@ export default defineConfig(({ mode }) => ({
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },
     // One file for the first screen. By default it is split into 25, and a browser makes six requests at a time.
-    rolldownOptions: { output: { codeSplitting: { groups: [{ name: 'app', tags: ['$initial'] }] } } },
+    rolldownOptions: {
+      output: {
+        codeSplitting: {
+          groups: [
+            { name: 'start', tags: ['$initial'], priority: 1 },
+            { name: 'app', test: /\/src\/app\.tsx$/ },
+          ],
+        },
+      },
+    },
     reportCompressedSize: false,
     // The playground's worker holds a whole fleetd. A test limits the size of the console.
     chunkSizeWarningLimit: 1000,

@@ -1,8 +1,6 @@
 /** All views by name. A subscriber gets the types of queries and values from this table. */
 import { backgroundView, lazyView, type View } from './view.ts'
 import { activityView, identityView } from './views/actions.ts'
-import { eventsView } from './views/events.ts'
-import { lossesView } from './views/losses.ts'
 import { machineMapView } from './views/machine-map.ts'
 import { connectionView, navigationView } from './views/navigation.ts'
 import { overviewView } from './views/overview.ts'
@@ -27,7 +25,7 @@ export const views = {
 
   // What if, and actions
   whatIf: lazyView(async () => (await import('./views/what-if.ts')).whatIfView),
-  losses: backgroundView(lossesView),
+  losses: lazyView(async () => backgroundView((await import('./views/losses.ts')).lossesView)),
   questionOptions: lazyView(async () => (await import('./views/question-options.ts')).questionOptionsView),
   identity: identityView,
   activity: activityView,
@@ -42,7 +40,7 @@ export const views = {
   // Applications, events and the editor
   applications: lazyView(async () => (await import('./views/applications.ts')).applicationsView),
   application: lazyView(async () => (await import('./views/applications.ts')).applicationView),
-  events: eventsView,
+  events: lazyView(async () => (await import('./views/events.ts')).eventsView),
   editor: lazyView(async () => (await import('./views/editor.ts')).editorView),
   draftEffects: lazyView(async () => (await import('./views/draft-effects.ts')).draftEffectsView),
   history: lazyView(async () => (await import('./views/history.ts')).historyView),

@@ -1,6 +1,6 @@
 /** The flow of every action: rights, preview, confirmation, and progress. It lives above the screens, and outlasts them. */
 import './actions.css'
-import { type Action, type ActionResult, type ActionStatus, findDenial } from '@cluster/cluster-view'
+import { type Action, type ActionResult, type ActionStatus, findDenial, type Identity } from '@cluster/cluster-view'
 import { assert } from '@cluster/prelude'
 import { createContext, lazy, type ReactNode, Suspense, use, useEffect, useMemo, useState } from 'react'
 import { useIsLive, useView } from '../data/hooks.ts'
@@ -10,6 +10,7 @@ import { StatusTag } from '../ui/status.tsx'
 const Confirmation = lazy(async () => ({ default: (await import('./confirmation.tsx')).Confirmation }))
 
 type Actions = {
+  readonly identity: Identity | undefined
   /** Previews the action, asks for confirmation if it moves or stops something, and sends it. */
   readonly start: (action: Action, onResult?: (result: ActionResult) => void) => void
   /** Why the action is not possible now: the role that it takes, or that the data is not live. */
@@ -48,6 +49,7 @@ export function ActionsProvider({ children }: { readonly children: ReactNode }) 
     const denialOf = (action: Action) =>
       isLive ? identity && findDenial(identity, action) : 'Actions are off until the data is live'
     return {
+      identity,
       denialOf,
       isAsked: (action) => asked.length > 0 && asked.includes(JSON.stringify(action)),
       start(action, onResult) {
@@ -127,7 +129,7 @@ const Notice = ({ tone, word, title, lines, command, onDismiss }: NoticeProps) =
 
 /** The user and the roles, for the foot of the navigation. */
 export function SignedInUser() {
-  const { value: identity } = useView('identity', undefined)
+  const { identity } = useActions()
   if (identity === undefined) return undefined
   const roles = identity.isReadOnly ? 'read-only' : identity.roles.join(', ')
   return (

@@ -36,6 +36,15 @@ export function useView<Name extends ViewName>(name: Name, query: QueryOf<Name>)
   return { value: state.value, error: state.error, isPending: state.key !== key }
 }
 
+/** Becomes true after the first frame in which `isReady` holds, and stays so. */
+export function useHasPainted(isReady: boolean): boolean {
+  const [hasPainted, setHasPainted] = useState(false)
+  useEffect(() => {
+    if (isReady) requestAnimationFrame(() => setTimeout(setHasPainted, 0, true))
+  }, [isReady])
+  return hasPainted
+}
+
 /** Whether the data is current. Actions are off while it is not. */
 export const useIsLive = (): boolean => use(LiveContext)
 

@@ -1,4 +1,4 @@
-import { ToggleButton, ToggleButtonGroup } from 'react-aria-components'
+import type { KeyboardEvent } from 'react'
 
 type SegmentedProps<Key extends string> = {
   readonly label: string
@@ -7,13 +7,33 @@ type SegmentedProps<Key extends string> = {
   readonly onChange: (key: Key) => void
 }
 
-/** A choice of one among a few. */
-export const Segmented = <Key extends string>({ label, options, value, onChange }: SegmentedProps<Key>) => (
-  <ToggleButtonGroup className="segmented" aria-label={label} selectedKeys={value === undefined ? [] : [value]}>
-    {options.map(([key, text]) => (
-      <ToggleButton key={key} id={key} onPress={() => onChange(key)}>
-        {text}
-      </ToggleButton>
-    ))}
-  </ToggleButtonGroup>
-)
+const steps = new Map(Object.entries({ ArrowLeft: -1, ArrowRight: 1 }))
+
+/** A choice of one among a few. It is on the first screen, where React Aria's would cost a quarter of the page's code. */
+export function Segmented<Key extends string>({ label, options, value, onChange }: SegmentedProps<Key>) {
+  const tabStop = options.find(([key]) => key === value) ?? options[0]
+  const onKeyDown = (event: KeyboardEvent<HTMLElement>): void => {
+    const step = steps.get(event.key)
+    if (step === undefined || event.altKey || event.metaKey) return
+    event.preventDefault()
+    const buttons = [...event.currentTarget.querySelectorAll('button')]
+    buttons.at((buttons.findIndex((button) => button === event.target) + step) % buttons.length)?.focus()
+  }
+  return (
+    <div className="segmented" role="radiogroup" aria-label={label} onKeyDown={onKeyDown}>
+      {options.map(([key, text]) => (
+        // biome-ignore lint/a11y/useSemanticElements: an arrow key would choose a native one, and a choice may move the focus
+        <button
+          key={key}
+          type="button"
+          role="radio"
+          aria-checked={key === value}
+          tabIndex={key === tabStop?.[0] ? 0 : -1}
+          onClick={() => onChange(key)}
+        >
+          {text}
+        </button>
+      ))}
+    </div>
+  )
+}

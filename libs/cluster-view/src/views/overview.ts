@@ -30,8 +30,11 @@ export type Overview = {
 /** An explanation checks every machine, so a larger cluster gets fewer, and no remedies. */
 const smallClusterMax = 60
 
-/** `limit` bounds the rows. The reasons of waiting units come last, because the first one has to wait for the planner. */
-export function* computeOverview(cluster: Cluster, { limit }: { readonly limit: number }): Generator<Overview> {
+/** `limit` bounds the rows. With `explains: false`, waiting units get no reasons, so that no planner is built. */
+type OverviewQuery = { readonly limit: number; readonly explains?: boolean | undefined }
+
+/** The reasons of waiting units come last, because the first one has to wait for the planner. */
+export function* computeOverview(cluster: Cluster, { limit, explains = true }: OverviewQuery): Generator<Overview> {
   const all = listAttention(cluster)
   // A button that reveals one row would take as much room as that row.
   const rows = all.slice(0, all.length === limit + 1 ? all.length : limit).map((row) => row())
@@ -47,6 +50,7 @@ export function* computeOverview(cluster: Cluster, { limit }: { readonly limit: 
     facts: [storeFact(cluster), ...certificateFacts(cluster)],
   })
   yield overview()
+  if (!explains) return
   const isSmall = cluster.machines.size <= smallClusterMax
   const unplaced = rows.filter((row) => row.unplaced !== undefined).slice(0, isSmall ? 8 : 2)
   const planner = unplaced.length > 0 ? plannerWithBrake(cluster) : undefined

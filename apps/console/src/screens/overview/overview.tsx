@@ -1,9 +1,8 @@
 import './overview.css'
 import type { Overview } from '@cluster/cluster-view'
 import { Link, useNavigate, useSearch } from '@tanstack/react-router'
-import { useState } from 'react'
-import { ActionButton } from '../../actions/action-button.tsx'
-import { useIsLive, useView } from '../../data/hooks.ts'
+import { lazy, Suspense, useState } from 'react'
+import { useHasPainted, useIsLive, useView } from '../../data/hooks.ts'
 import { GroupBy, MachineMap } from '../../map/machine-map.tsx'
 import { Facts } from '../../ui/facts.tsx'
 import { Icon } from '../../ui/icon.tsx'
@@ -12,13 +11,17 @@ import { Empty, Headline, Page, SectionHead } from '../../ui/page.tsx'
 import { ErrorLines } from '../../ui/status.tsx'
 import { AttentionList } from './attention-list.tsx'
 
+const Brake = lazy(async () => ({ default: (await import('./brake.tsx')).Brake }))
+
 export function OverviewScreen() {
   const { by } = useSearch({ from: '/' })
   const navigate = useNavigate()
   const isLive = useIsLive()
   const [isExpanded, setIsExpanded] = useState(false)
-  const { value, error } = useView('overview', { limit: isExpanded ? 30 : 5 })
   const { value: map, error: mapError } = useView('machineMap', { by })
+  // The planner's work waits for the first picture, with which it would compete for the CPU.
+  const hasPainted = useHasPainted(map !== undefined || mapError !== undefined)
+  const { value, error } = useView('overview', { limit: isExpanded ? 30 : 5, explains: hasPainted })
   return (
     <Page
       title="Overview"
@@ -30,13 +33,13 @@ export function OverviewScreen() {
           Start a unit
         </Link>
       }
-      aside={value && <Aside facts={value.facts} />}
+      aside={value && <Aside facts={value.facts} hasPainted={hasPainted} />}
       asideWidth={300}
     >
       {value && (
         <>
           <Headline detail={value.detail}>{isLive ? value.headline : value.lastKnownHeadline}</Headline>
-          {value.brake && <Brake brake={value.brake} />}
+          <Suspense>{value.brake && <Brake brake={value.brake} />}</Suspense>
           <AttentionList
             rows={value.rows}
             omitted={value.omitted}
@@ -60,49 +63,40 @@ export function OverviewScreen() {
   )
 }
 
-const Brake = ({ brake: { title, text, age } }: { readonly brake: NonNullable<Overview['brake']> }) => (
-  <div className="callout brake" data-tone="failed">
-    <Icon name="failed" />
-    <div>
-      <p>
-        <b>{title}</b>
-      </p>
-      <p>{text}</p>
-    </div>
-    <time>{age}</time>
-    <ActionButton action={{ kind: 'release-brake' }}>Release the brake</ActionButton>
-  </div>
+const Aside = ({ facts, hasPainted }: Pick<Overview, 'facts'> & { readonly hasPainted: boolean }) => (
+  <>
+    <SectionHead title="If something dies">
+      <Link to="/what-if" className="link">
+        What if
+      </Link>
+    </SectionHead>
+    <Facts facts={facts}>
+      <dt>Any one machine</dt>
+      {hasPainted ? <Losses /> : <dd>checking…</dd>}
+    </Facts>
+    <hr className="rule" />
+    {hasPainted && <LatestEvents limit={8} />}
+  </>
 )
 
-/** It is mounted after the first answer, so that its simulations do not delay that answer. */
-function Aside({ facts }: Pick<Overview, 'facts'>) {
+function Losses() {
   const { value: losses, error } = useView('losses', { limit: 1 })
   const worst = losses?.machines.find(({ tone }) => tone !== 'ok')
   return (
     <>
-      <SectionHead title="If something dies">
-        <Link to="/what-if" className="link">
-          What if
-        </Link>
-      </SectionHead>
-      <Facts facts={facts}>
-        <dt>Any one machine</dt>
-        <dd data-tone={losses?.done === losses?.total ? worst?.tone : undefined} title={error?.[0] ?? losses?.summary}>
-          {error ? 'unknown' : (losses?.verdict ?? 'checking…')}
-        </dd>
-        {worst && (
-          <>
-            <dt>Worst loss</dt>
-            <dd>
-              <Link to="/what-if" search={{ q: worst.q }} className="link">
-                {worst.brief}
-              </Link>
-            </dd>
-          </>
-        )}
-      </Facts>
-      <hr className="rule" />
-      <LatestEvents limit={8} />
+      <dd data-tone={losses?.done === losses?.total ? worst?.tone : undefined} title={error?.[0] ?? losses?.summary}>
+        {error ? 'unknown' : (losses?.verdict ?? 'checking…')}
+      </dd>
+      {worst && (
+        <>
+          <dt>Worst loss</dt>
+          <dd>
+            <Link to="/what-if" search={{ q: worst.q }} className="link">
+              {worst.brief}
+            </Link>
+          </dd>
+        </>
+      )}
     </>
   )
 }
