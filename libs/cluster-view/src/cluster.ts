@@ -52,6 +52,8 @@ export type Cluster = ClusterData & {
   readonly machineRanks: () => ReadonlyMap<string, number>
   /** The scheduled units that the engine has placed on a machine, by name. Global units are not among them. */
   readonly unitsOn: (machineId: string) => readonly FleetUnit[]
+  /** The same in no order, which is much cheaper for many machines. */
+  readonly unsortedUnitsOn: (machineId: string) => readonly FleetUnit[]
   /** The state of a unit, on the machine where it is worst; `undefined` if the cluster does not know the name. */
   readonly unitStatus: (unit: string) => UnitStatus | undefined
   /** The state of a unit on each machine that has it or should have it. */
@@ -106,6 +108,7 @@ function deriveCluster(
   const healths = once(() => classifyUnits(facts()))
   const healthsByUnit = once(() => groupBy(healths(), ({ name }) => name))
   const placed = once(() => groupBy(facts().units, ({ machineId }) => machineId ?? ''))
+  const unsortedUnitsOn = (machineId: string): readonly FleetUnit[] => placed().get(machineId) ?? []
   const snapshot = once(
     (): FleetSnapshot => ({
       ...toClusterSnapshot(facts().units, [...upMachines().values()], facts().states, details.homes, sparesOf(details)),
@@ -121,8 +124,8 @@ function deriveCluster(
     nowMs,
     upMachines,
     machineRanks: () => rankMachines(machines),
-    unitsOn: (machineId) =>
-      (placed().get(machineId) ?? []).toSorted((one, other) => compareNames(one.name, other.name)),
+    unitsOn: (machineId) => unsortedUnitsOn(machineId).toSorted((one, other) => compareNames(one.name, other.name)),
+    unsortedUnitsOn,
     unitStatus(unit) {
       const worst = worstHealth(healthsByUnit().get(unit) ?? [])
       return worst && toUnitStatus(worst)

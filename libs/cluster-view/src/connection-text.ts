@@ -1,4 +1,5 @@
 /** The state of the connection in words. */
+import { storeReasonPrefix } from '@cluster/fleet-api/browser'
 import type { Connection } from './connection.ts'
 import { formatAge } from './format-age.ts'
 import { toSentence } from './text.ts'
@@ -26,7 +27,7 @@ export function describeConnectionProblem(connection: Extract<Connection, { line
     detail: lines
       .flatMap((text) => text.split('\n'))
       .filter(Boolean)
-      .map((line) => toSentence(line.replace(/^its store: /, '')))
+      .map((line) => toSentence(line.replace(storeReasonPrefix, '')))
       .join(' '),
   }
 }

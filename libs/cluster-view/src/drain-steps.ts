@@ -1,10 +1,10 @@
 /**
- * Which moves of a drain wait for a step of the leader, and which of those a budget holds up. The rules are those of
- * `admitSteps` in @cluster/rollout, for a cluster that has come to rest.
+ * Which moves of a drain wait for a step of the leader, and which of those a budget holds up. The leader's `admitSteps` decides
+ * on the present; this asks the same `fitsBudget` about the cluster as it would be at rest, with all spares passed.
  */
 import type { PlacementImpact, QuestionScenario } from '@cluster/fleet-ops'
 import { getOrCreate, groupBy } from '@cluster/prelude'
-import { groupOf, unavailableLimit } from '@cluster/rollout'
+import { fitsBudget, groupOf } from '@cluster/rollout'
 import { indexCompanions } from '@cluster/scheduler'
 import { readFleetSettings } from '@cluster/unit-file'
 import type { Cluster } from './cluster.ts'
@@ -51,7 +51,8 @@ export function findDrainSteps(
     if (!members.includes(unit) || isUnavailable(unit)) return undefined
     const away = getOrCreate(unavailable, groupOf(unit), () => members.filter(isUnavailable))
     const { maxUnavailable, maxSurge } = readFleetSettings(unit, units.get(unit)?.options ?? [])
-    return away.length < unavailableLimit(maxUnavailable, members.length, maxSurge) ? undefined : away[0]
+    const counts = { size: members.length, away: away.length, passedSpares: maxSurge }
+    return fitsBudget(maxUnavailable, counts, 1) ? undefined : away[0]
   }
   return new Map(
     leaving.flatMap(({ unit }) => {

@@ -63,6 +63,7 @@ export type {
   WhatIfQuestion,
   WhatIfResult,
 } from './schema.ts'
+export { storeReasonPrefix } from './warning.ts'
 export type { FleetEvent, WatchCursor, WatchOptions } from './watch.ts'
 
 export type FetchFleetClientOptions = FleetClientOptions & {

@@ -20,6 +20,6 @@ export type { Route, RouteInput, RoutePermission, RouteResponseBody } from './ro
 export { toApiUnitExplanation } from './schema.ts'
 export { decodeAgentUnitReport, encodeAgentUnitReport, renderError, renderServerSentEvent } from './server-codec.ts'
 export type { FleetTransport } from './transport.ts'
-export { encodeWarningHeader } from './warning.ts'
+export { encodeWarningHeader, storeReasonPrefix } from './warning.ts'
 export type { ServerEvent } from './watch-schema.ts'
 export { decode as decodeWire, encode as encodeWire } from './wire.ts'

@@ -3,6 +3,9 @@
  * original clients expect them.
  */
 
+/** Begins the reason of an HTTP 500 that the store has caused. */
+export const storeReasonPrefix = 'its store: '
+
 /** The header's value: `299 fleetd "TEXT"`, ASCII only. */
 export function encodeWarningHeader(text: string): string {
   const ascii = JSON.stringify(text.slice(0, 1000)).replace(

@@ -64,7 +64,7 @@ it('a new leader records the loss of the old one, the moves, and that events may
   await cluster.powerOn(0)
   await cluster.clock.advance(5000)
   expect((await textsOf(cluster, { sinceMs })).toSorted()).toEqual([
-    'became the leader; events of the last minute may be missing',
+    'became the leader: events of the last minute may be missing',
     'is back',
     'lost: its heartbeats have stopped',
     'moved from m0 to m1: m0 is lost',

@@ -18,3 +18,13 @@ export function unavailableLimit(
   const { percent } = maxUnavailable
   return Math.max(Math.floor((members * percent) / 100), Math.sign(percent), passedSpares)
 }
+
+/** A group's members, counted for {@link fitsBudget}. `size` and `passedSpares` are as for {@link unavailableLimit}. */
+type GroupCounts = { readonly size: number; readonly away: number; readonly passedSpares?: number | undefined }
+
+/** Whether the budget allows a step that makes `added` more members unavailable, beside those that are `away`. */
+export const fitsBudget = (
+  maxUnavailable: MaxUnavailable | undefined,
+  { size, away, passedSpares }: GroupCounts,
+  added: number,
+): boolean => away + added <= unavailableLimit(maxUnavailable, size, passedSpares)

@@ -10,7 +10,7 @@ export {
   type RevisionRecord,
   type UpdateFailure,
 } from './application.ts'
-export { unavailableLimit } from './budget.ts'
+export { fitsBudget, unavailableLimit } from './budget.ts'
 export { type BuiltRevision, buildRevision, type RevisionSource } from './build/build-revision.ts'
 export { encodeRevision, sha256Hex } from './build/encoding.ts'
 export type { SourceProblem } from './build/problem.ts'

@@ -41,7 +41,7 @@ const tones: ReadonlyMap<string, Tone> = new Map(
       ['failed', ['failed', 'ended', 'lost', 'halted', 'rolling-back']],
       ['waiting', ['waits', 'not-ready', 'restarted', 'paused', 'rolled-back', 'restored', 'dropped', 'brake']],
       ['progress', ['step', 'draining', 'rolling', 'destroying']],
-      ['ok', ['ready', 'up', 'done', 'placed', 'moved']],
+      ['ok', ['ready', 'up', 'done', 'placed', 'moved', 'succeeded', 'brake-ended']],
     ] as const
   ).flatMap(([tone, kinds]) => kinds.map((kind) => [kind, tone] as const)),
 )
@@ -52,20 +52,13 @@ const verbs: ReadonlyMap<string, string> = new Map([
   ...['placed', 'unloaded', 'destroyed', 'restarted', 'cordoned', 'uncordoned'].map((kind) => [kind, 'was '] as const),
 ])
 
-/** Gives the long texts of the log the form `WHAT: DETAIL`, so that a row's first line stays short. */
-const reword = (text: string): string =>
-  text
-    .replace(/^ended with success$/, 'finished')
-    .replace(/^has a new text, /, 'has a new unit file: hash ')
-    .replace(/^became the leader; /, 'became the leader: ')
-
 /** Identifies an entry across its repeats. The key of an entry for several machines is a prefix of those for one. */
 export const eventKey = ({ subjectKind, subject, atMs, text, machineId = '' }: RecordedEvent): string =>
   `${subjectKind} ${subject} ${atMs} ${text} @${machineId}`
 
 export function toEventRow(event: RecordedEvent, cluster: Cluster): EventRow {
   const { kind, subjectKind, machineId, atMs, count, lastAtMs = atMs } = event
-  const [head = '', ...reasons] = reword(event.text).split(': ')
+  const [head = '', ...reasons] = event.text.split(': ')
   const machine = event.isOnManyMachines ? 'several machines' : machineId && cluster.label(machineId)
   const hasPlace = machine && subjectKind === 'unit' && !(machineId && head.includes(machineId))
   const isClause = subjectKind === 'application' ? !kind.startsWith('destroy') : subjectKind === 'cluster'
@@ -77,11 +70,10 @@ export function toEventRow(event: RecordedEvent, cluster: Cluster): EventRow {
         : isClause || ['requested', 'restored'].includes(kind) || head.startsWith('its ')
           ? `: ${head}`
           : ` ${verbs.get(kind) ?? ''}${head}`
-  const isHarmless = event.text === 'ended with success' || head === 'the brake holds no longer'
   const detail = cluster.withLabels(reasons.join(': '))
   return {
     key: eventKey(event),
-    tone: isHarmless ? 'ok' : (tones.get(kind) ?? 'idle'),
+    tone: tones.get(kind) ?? 'idle',
     subject: subjectOf(event, cluster),
     text: cluster.withLabels(predicate) + (hasPlace ? ` on ${machine}` : ''),
     detail,

@@ -210,10 +210,7 @@ function listEntries(cluster: Cluster, overlay: MapOverlay | undefined): readonl
   }
 
   // Squares name only a few units, so sorting all would be most of the work.
-  const unitsOn =
-    cluster.machines.size + added.length <= cardsMax
-      ? cluster.unitsOn
-      : (id: string) => cluster.memoize(unitsByMachine).get(id) ?? []
+  const unitsOn = cluster.machines.size + added.length <= cardsMax ? cluster.unitsOn : cluster.unsortedUnitsOn
   const toEntry = (machine: FleetKnownMachine): Entry => {
     const { id } = machine
     const present = unitsOn(id).map(({ name }) => toUnit(name, id))
@@ -243,8 +240,6 @@ function listEntries(cluster: Cluster, overlay: MapOverlay | undefined): readonl
   const known = [...cluster.machineRanks().keys()].flatMap((id) => cluster.machines.get(id) ?? [])
   return [...known, ...added].map(toEntry)
 }
-
-const unitsByMachine = ({ units }: Cluster) => groupBy([...units.values()], ({ machineId }) => machineId)
 
 function markOf(state: FleetKnownMachine['state'], units: readonly MapUnit[]): MapMark {
   if (state === 'lost') return 'lost'

@@ -60,13 +60,13 @@ export const machinesView = listView((cluster, { filter = '', sort = 'name', sel
       id: ({ id }) => [id, id.slice(0, 8)],
       role: (machine) => [roleOf(machine)],
       version: ({ version = '' }) => [version],
-      unit: ({ id }) => cluster.unitsOn(id).flatMap(({ name }) => [name, shortUnitName(name)]),
+      unit: ({ id }) => cluster.unsortedUnitsOn(id).flatMap(({ name }) => [name, shortUnitName(name)]),
     },
     metadata: ({ metadata }) => [metadata],
   })
   const by = sort.replace(/^-/, '')
   const rankOf = ({ id, state }: FleetKnownMachine): number =>
-    by === 'state' ? stateOrder.indexOf(state) : by === 'units' ? cluster.unitsOn(id).length : 0
+    by === 'state' ? stateOrder.indexOf(state) : by === 'units' ? cluster.unsortedUnitsOn(id).length : 0
   const keys = all
     .filter(matches)
     .map((machine) => ({ id: machine.id, name: label(machine.id), rank: rankOf(machine) }))

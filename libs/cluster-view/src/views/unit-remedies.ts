@@ -1,20 +1,14 @@
 /** The dry runs for one unit: what would give it a machine, or where it would go. They follow the quicker `unitWhy`. */
 import { joinTruncated, leaveDataFix, machineArgument, type Question, renderQuestions } from '@cluster/fleet-ops'
-import {
-  type ClusterChange,
-  createPlanner,
-  findRemedies,
-  machineLossChanges,
-  type Planner,
-  type Remedy,
-} from '@cluster/scheduler'
+import { type ClusterChange, findRemedies, machineLossChanges, type Planner, type Remedy } from '@cluster/scheduler'
 import type { Action } from '../actions.ts'
 import { blockedDrainOf } from '../blocked-drain.ts'
 import type { Cluster } from '../cluster.ts'
 import { brakeEffect, plannerWithBrake, storeEffect } from '../loss-effects.ts'
+import { createSharedPlanner } from '../shared-planner.ts'
 import type { Tone } from '../status.ts'
 import { countOf, shortUnitName } from '../text.ts'
-import { polledView } from '../view.ts'
+import { polledView, type View } from '../view.ts'
 import { questionOfRemedy } from '../what-if-question.ts'
 
 /** A change that was tried on the planner, and its result. */
@@ -33,7 +27,12 @@ type Trial = {
 const triesPerKind = 6
 
 /** A unit that has no machine, or cannot leave a draining one, gets `remedies`; any other may get a `forecast`. */
-export const unitRemediesView = polledView(1000, async ({ cluster }, { name }: { readonly name: string }) => {
+export const unitRemediesView: View<{ readonly name: string }, ReturnType<typeof findTrials>> = (context, query) => {
+  const plannerWithout = createPlannerWithout()
+  return polledView(1000, async ({ cluster }) => findTrials(cluster, query.name, plannerWithout))(context, query)
+}
+
+function findTrials(cluster: Cluster, name: string, plannerWithout: ReturnType<typeof createPlannerWithout>) {
   const draining = blockedDrainOf(cluster, name)
   const planner = draining === undefined ? plannerWithBrake(cluster) : plannerWithout(cluster, draining)
   if (!planner.isUnplaced(name)) return { remedies: undefined, forecast: forecastOf(cluster, name) }
@@ -47,13 +46,16 @@ export const unitRemediesView = polledView(1000, async ({ cluster }, { name }: {
   )
   const distinct = [...new Map(remedies.map((remedy) => [remedy.title, remedy])).values()]
   return { remedies: [...distinct, ...leaveDataTrial(planner, name)], forecast: undefined }
-})
+}
 
 /** Remedies are for units without a machine, so the draining one is taken away. */
-function plannerWithout(cluster: Cluster, machine: string): Planner {
-  const { state, policy } = plannerWithBrake(cluster)
-  const { machines, ...rest } = state()
-  return createPlanner({ ...rest, machines: machines.filter(({ id }) => id !== machine) }, policy)
+function createPlannerWithout(): (cluster: Cluster, machine: string) => Planner {
+  const plannerFor = createSharedPlanner()
+  return (cluster, machine) => {
+    const { state, policy } = plannerWithBrake(cluster)
+    const { machines, ...rest } = state()
+    return plannerFor({ ...rest, machines: machines.filter(({ id }) => id !== machine) }, policy)
+  }
 }
 
 /** The return of the machine that the unit was on. The scheduler knows no lost machine, except a sticky unit's home. */

@@ -4,7 +4,14 @@
  */
 
 import { decideAccess, type FleetAccess, fleetAccessRules } from '@cluster/auth'
-import { decodeWire, encodeWarningHeader, type Route, type RoutePermission, routes } from '@cluster/fleet-api/internal'
+import {
+  decodeWire,
+  encodeWarningHeader,
+  type Route,
+  type RoutePermission,
+  routes,
+  storeReasonPrefix,
+} from '@cluster/fleet-api/internal'
 import { cleanGoPath, renderGoRedirect } from '@cluster/go-text'
 import {
   type Handler,
@@ -189,7 +196,7 @@ function failed(error: unknown, { method, path }: HttpRequest, events: ApiContex
 function reasonHeader(error: unknown): HttpHeaders {
   if (!isClusterError(error)) return []
   const reason = describeError(error).join('\n')
-  return [['Warning', encodeWarningHeader(error.code.startsWith('kv/') ? `its store: ${reason}` : reason)]]
+  return [['Warning', encodeWarningHeader(error.code.startsWith('kv/') ? storeReasonPrefix + reason : reason)]]
 }
 
 function redirect({ method, query }: HttpRequest, clean: string): HttpResponse {

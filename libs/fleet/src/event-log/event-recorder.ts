@@ -45,7 +45,7 @@ export function createEventRecorder(context: ControllerContext): Controller & { 
         { ...all, view: change.resync ? view : (before ?? view) },
         { ...all, view },
       ]
-      const text = 'became the leader; events of the last minute may be missing'
+      const text = 'became the leader: events of the last minute may be missing'
       eventWriter.record(clusterSubject, { atMs, kind: 'leader', text, machineId: leader })
     } else if (leader !== undefined && leader !== here.machine) [tracker, backlog] = [undefined, []]
     else if (tracker !== undefined) backlog.push({ ...change, view, atMs })

@@ -147,7 +147,7 @@ export function createEventTracker(record: (subject: EventSubject, event: Stored
       emitUnit(seen, name, { kind: 'restored', text: `text put back: it was changed outside of ${owner}/` })
       return undefined
     }
-    emitUnit(seen, name, { kind: 'replaced', text: `has a new text, ${hash.slice(0, 7)}` })
+    emitUnit(seen, name, { kind: 'replaced', text: `has a new text: hash ${hash.slice(0, 7)}` })
     return isAtRest ? (before.overwritten ?? before.hash) : undefined
   }
 
@@ -215,7 +215,7 @@ export function createEventTracker(record: (subject: EventSubject, event: Stored
     if (isBraking === (brake !== undefined)) return
     isBraking = brake !== undefined
     const text = brake === undefined ? 'the brake holds no longer' : `the brake holds: ${renderBrakeReason(brake)}`
-    emit(clusterSubject, atMs, { kind: 'brake', text })
+    emit(clusterSubject, atMs, { kind: isBraking ? 'brake' : 'brake-ended', text })
   }
 
   const changedNames = ({ view, keys, resync, ...changed }: Observation) => {

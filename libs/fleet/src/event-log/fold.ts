@@ -8,7 +8,16 @@ const repeatGapMsMax = 15 * 60_000
 const machinesNamedMax = 5
 
 /** The kinds that alternate while a unit or machine flaps. A repeat is counted across these, and across no others. */
-const flappingKinds: ReadonlySet<string> = new Set(['ready', 'not-ready', 'ended', 'failed', 'restarted', 'up', 'lost'])
+const flappingKinds: ReadonlySet<string> = new Set([
+  'ready',
+  'not-ready',
+  'ended',
+  'succeeded',
+  'failed',
+  'restarted',
+  'up',
+  'lost',
+])
 
 /** The time of an event's last repeat. */
 export const lastTimeOf = ({ atMs, lastAtMs = atMs }: StoredEvent): number => lastAtMs

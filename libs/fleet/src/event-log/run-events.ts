@@ -55,8 +55,9 @@ export function deriveRunEvents(before: RunMemory | undefined, state: UnitState,
     const wasRunning = before !== undefined && !hasEnded(before.state.activeState)
     const isStop = report.hasEnded !== true && (job?.kind === 'stop' || state.report === undefined)
     if (wasRunning || (isNewRun && invocation !== undefined)) {
-      const text = activeState === 'failed' ? 'ended: failed' : 'ended with success'
-      events.push(isStop && activeState !== 'failed' ? { kind: 'stopped', text: 'stopped' } : { kind: 'ended', text })
+      if (activeState === 'failed') events.push({ kind: 'ended', text: 'ended: failed' })
+      else
+        events.push(isStop ? { kind: 'stopped', text: 'stopped' } : { kind: 'succeeded', text: 'ended with success' })
       reported = invocation === undefined ? undefined : { invocation, text: undefined }
     }
   }

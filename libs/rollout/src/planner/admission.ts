@@ -1,7 +1,7 @@
 /** Decides which of the wanted steps the budgets allow. A step counts in every group that it interrupts. */
 import { getOrCreate, groupBy } from '@cluster/prelude'
 import type { MaxUnavailable } from '@cluster/unit-file'
-import { unavailableLimit } from '../budget.ts'
+import { fitsBudget } from '../budget.ts'
 import { groupOf, type Step } from '../steps.ts'
 import { describeMember, isDown, type Member, observeMembers } from './members.ts'
 import type { Round } from './round.ts'
@@ -60,7 +60,7 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
     const { maxUnavailable } = serving[0]?.settings ?? {}
     if (serving.length === 0 || (isForced && inStep.size === 0)) return undefined
     const added = serving.filter(({ key }) => !away.has(key)).length
-    if (away.size + added <= unavailableLimit(maxUnavailable, size, passedSpares)) return undefined
+    if (fitsBudget(maxUnavailable, { size, away: away.size, passedSpares }, added)) return undefined
     const [first] = away
     const other = members.get(first ?? '')
     if (other === undefined) return `the step would take ${added} of ${name} down, and ${renderBudget(maxUnavailable)}`
