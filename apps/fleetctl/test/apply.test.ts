@@ -532,3 +532,27 @@ it.each([
 ])('"%s" exits with %i', async (line, exit, says) => {
   expect(await type(await deployed(), line)).toMatchObject({ exit, stderr: expect.stringMatching(says) })
 })
+
+it('names lists the members of a name, and apply refuses a second group with that name until it is renamed', async () => {
+  const world = await deployed({ 'shop/web@.service': web(), 'blog/Web@.service': web() })
+  const { stdout } = await type(world, 'names')
+  expect(stdout.split('\n').map((line) => line.split(/\t+/))).toEqual([
+    ['NAME', 'MEMBER', 'UNIT', 'MACHINE', 'ADDRESS', 'PORTS', 'STATE'],
+    ...['1', '2'].map((label) => [
+      ...['web.cluster.internal', label, `web@${label}.service`],
+      ...[expect.stringMatching(/^m\d$/), expect.stringMatching(/^[\d.]+$/), 'main:20000', 'ready'],
+    ]),
+    [''],
+  ])
+  for (const word of ['web', 'web@', 'shop/', 'WEB.cluster.internal.'])
+    expect(await type(world, `names ${word}`)).toMatchObject({ exit: 0, stdout })
+  expect(await type(world, 'names wbe')).toMatchObject({ exit: 1, stdout: '', stderr: expect.stringContaining('wbe') })
+
+  expect(await type(world, 'apply blog/')).toMatchObject({
+    exit: 1,
+    stderr: expect.stringMatching(/same DNS name "web".*rename/s),
+  })
+  world.files.delete('blog/Web@.service')
+  world.files.set('blog/blog@.service', web())
+  expect(await type(world, 'apply blog/')).toMatchObject({ exit: 0 })
+})

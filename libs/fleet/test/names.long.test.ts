@@ -52,19 +52,33 @@ it('a name follows a move within a second, and has the draining member until the
   await using world = await createWorld()
   await start(world, 'db.service', 'Port=6379')
   const [from = 0] = world.runsOn('db.service')
-  world.machine(from).systemd.slowStop('db.service')
   await world.client.cordon({ machineId: world.machine(from).id, drain: true })
   await world.clock.advance(3000)
   expect(await world.client.listNames()).toMatchObject([{ members: [{ status: 'draining', isServing: true }] }])
   expect(answers(world, 'db')).toEqual([addressOf(from)])
-  world.machine(from).systemd.finishStop('db.service')
-  await world.clock.advance(1000)
+  await world.clock.advance(3000)
   expect(world.runsOn('db.service')).not.toEqual([from])
   expect(answers(world, 'db')).toEqual([addressOf(world.runsOn('db.service')[0])])
 
   await world.client.deleteUnit('db.service')
-  await world.clock.advance(1000)
+  await world.clock.advance(6000)
   expect(zoneOf(world, 0)).toEqual({})
+})
+
+it('a destroyed member keeps its label while it drains, but not for ever', async () => {
+  await using world = await createWorld({ machines: 1 })
+  for (const unit of ['web@1.service', 'web@2.service', 'web@3.service']) await start(world, unit, 'Port=auto')
+  for (const unit of ['web@2.service', 'web@3.service']) {
+    world.machine(0).systemd.slowStop(unit)
+    await world.client.deleteUnit(unit)
+  }
+  await world.clock.advance(3000)
+  expect(zoneOf(world, 0)['web']?.map(({ isReady }) => isReady)).toEqual([true, false, false])
+  world.machine(0).systemd.finishStop('web@2.service')
+  await world.clock.advance(1000)
+  expect(zoneOf(world, 0)['web']?.map(({ label }) => label)).toEqual(['1', '3'])
+  await world.clock.advance(30_000)
+  expect(zoneOf(world, 0)['web']?.map(({ label }) => label)).toEqual(['1'])
 })
 
 it('an outage of the store in which all states expire, and a new leader, change no name', async () => {
@@ -92,7 +106,7 @@ it('an outage of the store in which all states expire, and a new leader, change 
 
 it('a machine that was cut off reads the whole table again', async () => {
   await using world = await createWorld()
-  await start(world, 'old.service', 'Port=80')
+  await start(world, 'old.service', 'Port=80', 'DrainSec=0')
   world.cut(2)
   await world.client.deleteUnit('old.service')
   await start(world, 'new.service', 'Port=81', `MachineID=${world.machine(0).id}`)

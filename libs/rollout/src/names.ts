@@ -39,8 +39,8 @@ export type MemberReport = {
 export type NamedUnit = {
   readonly name: string
   readonly application: string | undefined
-  /** `unreadable`: its text cannot be read, so its members stay as they are. */
-  readonly kind: 'scheduled' | 'global' | 'unreadable'
+  /** `unreadable`: its text cannot be read, so its members stay as they are. `removed`: they drain, and leave. */
+  readonly kind: 'scheduled' | 'global' | 'unreadable' | 'removed'
   /** The machine that it is placed on; for a global unit, the machines that may run it and report it. */
   readonly machines: readonly string[]
   readonly portsOn: (machine: string) => readonly UnitPort[]
@@ -150,8 +150,12 @@ function candidatesOf(
   machineOf: (id: string) => NameMachine,
 ): readonly Candidate[] {
   const { name, kind, machines } = unit
-  if (kind === 'unreadable')
-    return before.map((member) => ({ member, had: member.label, fallback: () => member.label }))
+  const keep = (member: NameMember): Candidate => ({ member, had: member.label, fallback: () => member.label })
+  if (kind === 'unreadable') return before.map(keep)
+  if (kind === 'removed') {
+    const serving = before.filter(({ machine, status }) => status !== 'unready' && unit.reportOn(machine) !== 'absent')
+    return serving.map((member) => keep({ ...member, status: 'draining' }))
+  }
   const instance = parseFleetName(name)?.instance ?? ''
   const stored = new Map(before.map((member) => [member.machine, member]))
   const on = (id: string, label: string) => observeMember(unit, { id, label, machine: machineOf(id) }, stored.get(id))

@@ -8,8 +8,10 @@ import {
   declaredPorts,
   hasName,
   hostLabel,
+  type MemberReport,
   type NamedUnit,
   type NameMachine,
+  type NameMember,
   type NameRecord,
   nameOfUnit,
   planName,
@@ -18,6 +20,7 @@ import { hasMetadata } from '@cluster/scheduler'
 import type { UnitPort } from '@cluster/unit-file'
 import type { RegistryChange } from '../observed-cluster.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
+import type { UnitState } from '../registry/codec.ts'
 import { unitOnMachine } from '../registry/machine-view.ts'
 import { setOrDelete } from '../registry/snapshot-map.ts'
 import { forEachYielding, type YieldingComputation } from '../yielding.ts'
@@ -42,7 +45,7 @@ export function createNameTerm(first: ClusterView, storedNames: readonly string[
   const unitsByName = new SetMultimap<string, string>()
   /** What the last plan of each name depends on, besides its units. `*` stands for the host names of all machines. */
   const machinesRead = new Map<string, ReadonlySet<string>>()
-  /** For each name, since when each of its members has had no state on a registered machine. */
+  /** For each name, since when each member has had no state on its registered machine, or one without a unit. */
   const silentSinceMs = new Map<string, ReadonlyMap<string, number>>()
   /** The machines that were missing, but not lost, when a plan read them. */
   const missing = new Set<string>()
@@ -77,6 +80,13 @@ export function createNameTerm(first: ClusterView, storedNames: readonly string[
       return { status, address, label, isLabelShared: hostClaims.get(label)?.some((other) => other !== id) === true }
     }
 
+    /** Starts or continues the wait for a member's next report, and says whether it has lasted too long. */
+    const isOverdue = (unit: string, id: string): boolean => {
+      const sinceMs = silentSinceMs.get(name)?.get(`${unit}/${id}`) ?? nowMs
+      silent.set(`${unit}/${id}`, sinceMs)
+      return nowMs - sinceMs >= reportDueMs
+    }
+
     const toNamedUnit = (unit: string): NamedUnit => {
       const [stored, states] = [view.units.get(unit), view.states.get(unit)]
       const mayRunOn = (id: string): boolean => {
@@ -107,21 +117,28 @@ export function createNameTerm(first: ClusterView, storedNames: readonly string[
         reportOn(id) {
           const [machine, state] = [machines.get(id), states?.get(id)]
           if (machine === undefined || machine.isStale) return undefined
-          if (state !== undefined) {
-            const isReady = isUnitReady(state) && state.activeState !== 'inactive'
-            const status = isReady ? 'ready' : state.activeState === 'deactivating' ? 'stopping' : 'unready'
-            return { status, ports: state.report?.ports }
-          }
-          const sinceMs = silentSinceMs.get(name)?.get(`${unit}/${id}`) ?? nowMs
-          silent.set(`${unit}/${id}`, sinceMs)
+          if (state !== undefined) return { status: statusOf(state), ports: state.report?.ports }
           // An agent removes the state of a unit that it has unloaded.
           const isTakenOff = kind === 'global' ? !mayRunOn(id) : stored?.machine !== id
-          return isTakenOff || nowMs - sinceMs >= reportDueMs ? 'absent' : undefined
+          return isTakenOff || isOverdue(unit, id) ? 'absent' : undefined
         },
       }
     }
 
-    const record = planName(Array.from(unitsByName.get(name), toNamedUnit), storedOf(name), machineOf)
+    const before = storedOf(name)
+    /** A destroyed unit still drains. Its label resolves meanwhile, because clients may have it from an SRV record. */
+    const toLeavingUnit = ([unit, members]: readonly [string, readonly NameMember[]]): readonly NamedUnit[] => {
+      const stillServes = (id: string): boolean =>
+        !isOverdue(unit, id) && machines.has(id) && statusOf(view.states.get(unit)?.get(id)) !== 'unready'
+      if (!members.some(({ machine, status }) => status !== 'unready' && stillServes(machine))) return []
+      const reportOn = (id: string) => (stillServes(id) ? ({ status: 'stopping' } as const) : 'absent')
+      return [
+        { name: unit, application: before?.application, kind: 'removed', machines: [], portsOn: () => [], reportOn },
+      ]
+    }
+    const removed = groupBy(before?.members.filter(({ unit }) => !named.has(unit)) ?? [], ({ unit }) => unit)
+    const units = [...Array.from(unitsByName.get(name), toNamedUnit), ...[...removed].flatMap(toLeavingUnit)]
+    const record = planName(units, before, machineOf)
     setOrDelete(machinesRead, name, read.size === 0 ? undefined : read)
     setOrDelete(silentSinceMs, name, silent.size === 0 ? undefined : silent)
     const deadlines = [...silent.values()].map((sinceMs) => sinceMs + reportDueMs).filter((atMs) => atMs > nowMs)
@@ -138,7 +155,8 @@ export function createNameTerm(first: ClusterView, storedNames: readonly string[
           changedMachines.add(key.machine)
         } else if (key.kind === 'unit-state' || key.kind === 'owner' || key.kind === 'machine-text') {
           // While a plan is being made, the unit may be about to enter the index.
-          if (isIndexing || named.has(key.unit)) due.add(nameOfUnit(key.unit))
+          const name = nameOfUnit(key.unit)
+          if (isIndexing || named.has(key.unit) || silentSinceMs.has(name)) due.add(name)
         }
       }
       return changedUnits.size + changedMachines.size + due.size > 0
@@ -170,6 +188,12 @@ export function createNameTerm(first: ClusterView, storedNames: readonly string[
       return plans
     },
   }
+}
+
+function statusOf(state: UnitState | undefined): MemberReport['status'] {
+  if (state?.activeState === 'deactivating') return 'stopping'
+  // A oneshot that has ended counts as ready elsewhere, but serves nothing.
+  return state !== undefined && state.activeState !== 'inactive' && isUnitReady(state) ? 'ready' : 'unready'
 }
 
 const earliest = (times: readonly number[]): number =>
