@@ -7,16 +7,16 @@ import { findPublicIp, isSystemdRestartingService, isSystemdShuttingDown } from 
 import { zoneFilePath } from '@cluster/dns/zone'
 import { createFleet, type Fleet, type StoreMembers } from '@cluster/fleet'
 import { withConsole } from '@cluster/fleet-api/console'
-import { createFileSetDirectory } from '@cluster/fs'
+import { createFileSetDirectory, createSecretSetDirectory } from '@cluster/fs'
 import { defaultCrlFileForCa, readReloadableTlsFiles, withGzip } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'
 import type { StoreDump, StoreMembersApi } from '@cluster/kv-server'
 import { describeError, type Logger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
-import { processFileSetsDirectory, readProcessJournal } from '@cluster/supervisor'
+import { processFileSetsDirectory, processSecretSetsDirectory, readProcessJournal } from '@cluster/supervisor'
 import { openDbusUnitManager, readBootId, readJournal, stopOrphanedContainers } from '@cluster/systemd'
-import { fileSetsDirectory } from '@cluster/unit-file'
+import { fileSetsDirectory, secretSetsDirectory } from '@cluster/unit-file'
 import type { ProbingUnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'
 import { createClusterInfoReader } from './cluster-info.ts'
@@ -115,6 +115,9 @@ export async function composeFleetd(
       config.unitManager === 'process' ? processFileSetsDirectory(config.processDir) : fileSetsDirectory,
     ),
     zoneFile: createZoneFile(zonePath(config)),
+    secretSetStorage: createSecretSetDirectory(
+      config.unitManager === 'process' ? processSecretSetsDirectory(config.processDir) : secretSetsDirectory,
+    ),
     store: store.members,
     remoteStore: store.remoteMembers,
     certificates: certified?.certificates,

@@ -273,6 +273,10 @@ export const rebootFields = {
 export const knownMachine = wireObject({
   ...machineFields,
   allocated: withOpenApiDescription('What its units need of its capacity; absent if nothing', v.optional(amounts)),
+  apiMetadata: withOpenApiDescription(
+    'Of a machine that is up: the metadata that was set through the API, which alone counts for secret set --only',
+    v.optional(metadata),
+  ),
   capacity: withOpenApiDescription(
     'Of a machine that is up: memory in bytes, cpu in hundredths of a core, and other amounts',
     v.optional(amounts),

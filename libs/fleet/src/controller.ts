@@ -10,6 +10,7 @@ import type { MachineAndBootId } from './agent/ended-runs.ts'
 import type { FileSetStorage } from './agent/file-sets.ts'
 import type { Registration } from './agent/registration.ts'
 import type { SystemdStateCache } from './agent/runtime-cache.ts'
+import type { SecretSets } from './agent/secret-sets.ts'
 import type { EventWriter } from './event-log/event-writer.ts'
 import type { FleetEvents } from './events.ts'
 import type { NameMirror } from './names/name-mirror.ts'
@@ -102,6 +103,7 @@ export type ControllerContext = {
   readonly age?: AgePort | undefined
   /** Absent without `age`, and on a machine that never leads. */
   readonly vault?: Vault | undefined
+  readonly secretSets: SecretSets
   readonly shutdown?: MachineShutdown | undefined
   /** Reads the logs of units on any machine. Absent if this fleetd serves no logs. */
   readonly logs?: RemoteLogs | undefined

@@ -11,6 +11,10 @@ export type FleetErrorCode =
   | 'fleet/unreadable-secrets'
   /** The files of a unit are missing or damaged in the store, or cannot be written. */
   | 'fleet/unit-files'
+  /** The secrets of a unit cannot be opened or kept on this machine. */
+  | 'fleet/unit-secrets'
+  /** The leader has not granted the secrets of a unit to this machine. */
+  | 'fleet/secret-withheld'
   /** A listener would be open to the network. */
   | 'fleet/insecure-listener'
   /** The checkpoint file cannot be read or written. */

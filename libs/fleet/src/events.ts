@@ -43,6 +43,7 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
   const nameWrites = meter.counter('fleet_name_writes_total', 'Changes of names that this machine has made as leader')
   const zoneNames = meter.gauge('fleet_zone_names', "Names in this machine's zone file")
   const zoneFailures = meter.counter('fleet_zone_write_failures_total', 'Failed writes of the zone file')
+  const grants = meter.counter('fleet_secret_grant_count_total', 'Grants that the leader wrote', ['type'])
   const beats = meter.counter('fleet_beat_failure_count_total', 'Heartbeats that failed')
 
   /** Rate-limits per-unit log lines, as thousands of units may fail at once. Each unit's state has its own reason. */
@@ -161,6 +162,15 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
       const warn = (all: LogFields) => log.warn('the zone file cannot be written; names keep their last answers', all)
       tell('zone', warn, errorFields(error))
     },
+    grantWritten(
+      type: 'granted' | 'refused' | 'removed',
+      fields: { machine: string; secretSet: string; reason?: string | undefined },
+    ): void {
+      grants.add({ type })
+      if (type === 'refused') tell('grant', (all) => log.warn('secrets cannot be granted', all), fields)
+      else log.debug(`secrets ${type}`, fields)
+    },
+    grantsFailed: failure('grants cannot be written', () => roundFailures.add({ type: 'grants' })),
     revisionMissing: (fields: { application: string; sha256: string }): void =>
       tell(
         'revision',
@@ -195,7 +205,7 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
     handoverBegins: (): void => log.info('the machine shuts down; each unit is handed over when it has stopped'),
     handoverIncomplete: (fields: { units: readonly string[] | 'unknown' }): void =>
       log.warn('fleetd ends before these units have stopped; they may start elsewhere while they still run', fields),
-    prefetchFailed: failure('the files or the image of a unit cannot be fetched'),
+    prefetchFailed: failure('the secrets, files or image of a unit cannot be fetched'),
     agentFailed: failure('agent round failed'),
     publishFailed: failure('state not published'),
     textRemoved: (fields: { hash: string }): void => log.debug('text of no unit removed', fields),

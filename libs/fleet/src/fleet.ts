@@ -12,8 +12,10 @@ import type { HealthProber, UnitManager } from '@cluster/unit-manager'
 import { type CheckpointStorage, createMemoryCheckpointStorage, openCheckpointer } from './agent/checkpoint.ts'
 import { agentControllers } from './agent/controllers.ts'
 import type { FileSetStorage } from './agent/file-sets.ts'
+import { withMaskedFailures, withMaskedMessages } from './agent/masked-ports.ts'
 import { createRegistration } from './agent/registration.ts'
 import { createSystemdStateCache } from './agent/runtime-cache.ts'
+import { createSecretSets, type SecretSetStorage } from './agent/secret-sets.ts'
 import { createAccessReader, createRegistryLoginLimiter } from './api/access.ts'
 import { createCachedClient } from './api/cached-client.ts'
 import { createChangeFeed } from './api/change-feed.ts'
@@ -41,6 +43,7 @@ import { createKeyspace } from './registry/keyspace.ts'
 import { createRegistry } from './registry/registry.ts'
 import { createRemoteLogs, type ReadLog } from './remote-logs.ts'
 import type { AgePort } from './secrets/age-port.ts'
+import { createGrantOpener } from './secrets/open-grant.ts'
 import { createVault, parseIdentities } from './secrets/vault.ts'
 import { createStoreHealth } from './store-health.ts'
 
@@ -74,6 +77,8 @@ export type FleetOptions = Pick<
   readonly zoneFile?: CheckpointStorage | undefined
   /** Without it, this machine gets no secrets and is no keeper. */
   readonly age?: AgePort | undefined
+  /** Holds the secrets of units, in memory. Without it, a unit with `Secret=` does not start on this machine. */
+  readonly secretSetStorage?: SecretSetStorage | undefined
   readonly machine: FleetMachine
   /** Published in the machine key and sent in the `Server` header. */
   readonly version: string
@@ -128,7 +133,8 @@ const shutdownTimeoutMs = 5000
 export async function createFleet(options: FleetOptions): Promise<Fleet> {
   let machine = options.machine
   const base = await createContext(options, () => machine)
-  const context = { ...base, logs: options.readLog && createRemoteLogs(base, options.readLog) }
+  const readLog = options.readLog && withMaskedMessages(options.readLog, base.secretSets)
+  const context = { ...base, logs: readLog && createRemoteLogs(base, readLog) }
   const { observed, registration, checkpointer, clock } = context
   const controllers: readonly Controller[] = [
     ...controllerFactories.flatMap((create) => create(context)),
@@ -216,6 +222,8 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     observed,
   })
   const readBackupKeys = async () => parseIdentities((await options.authority?.backupKey()) ?? '')
+  const openGrant = createGrantOpener(registry, id, age)
+  const secretSets = createSecretSets({ ...shared, storage: options.secretSetStorage, openGrant })
   return {
     ...shared,
     age,
@@ -228,7 +236,8 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     zoneFile: options.zoneFile,
     shutdown: options.shutdown,
     fileSetStorage: options.fileSetStorage,
-    prober: options.prober ?? (async () => 'this fleetd cannot run health checks'),
+    secretSets,
+    prober: withMaskedFailures(options.prober ?? (async () => 'this fleetd cannot run health checks'), secretSets),
     config,
     machine,
     here,

@@ -20,6 +20,7 @@ export { type RemainingClaim, type RemoveMachineOptions, removeMachineRecords } 
 // For fleetd, fleetctl, kvctl, the benches and the simulation.
 
 export type { FileSetStorage } from './agent/file-sets.ts'
+export type { SecretSetStorage } from './agent/secret-sets.ts'
 export type { AuthorityPort } from './api/authority-port.ts'
 export { assertLocalListener } from './api/check-listener.ts'
 export { createStoreApi, type StoreApiOptions } from './api/store-api.ts'

@@ -92,6 +92,7 @@ export {
   withConstraints,
 } from './rules/constraints.ts'
 export { isNotDrained, machineDrainChanges, withoutDrainedMachines } from './rules/drain.ts'
+export { matchesMetadata, missingApiMetadata } from './rules/api-metadata.ts'
 export { hasMetadata, type MissingMetadata, metadataWarnings } from './rules/metadata.ts'
 export type { MachineVerdict, PlacementVerdict } from './rules/placement-rules.ts'
 export { planMachine } from './rules/plan-machine.ts'

@@ -25,6 +25,8 @@ export type WithData<Data> = { readonly data?: Data } & ([Data] extends [NonNull
 export type Machine<Data = unknown> = WithData<Data> & {
   readonly id: string
   readonly metadata: Readonly<Record<string, string>>
+  /** The part of `metadata` that was set through the API, and that the machine itself cannot claim. */
+  readonly apiMetadata?: Readonly<Record<string, string>> | undefined
   /** What its units, global ones included, may need in all. It has none of a resource that is not listed. */
   readonly capacity?: Amounts | undefined
   /** A cordoned machine keeps its units and gets no further scheduled ones. */
@@ -52,6 +54,8 @@ export type PlacementSettings = {
   readonly publishedPorts: readonly string[]
   /** The ports of followers that may not exist yet. They only rank machines. */
   readonly companionPorts?: readonly string[] | undefined
+  /** `SecretOnly=`: the `KEY=VALUE` pairs that a machine must have in its `apiMetadata`. Absent if there are none. */
+  readonly secretOnly?: readonly string[] | undefined
   /** The keys that the machine's fleetd must implement. */
   readonly agentKeys: readonly string[]
   /** `Memory=`, `CPU=` and `Resource=`; absent if there are none. The planner reads them from `Unit.needs`. */

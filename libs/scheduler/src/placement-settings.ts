@@ -9,7 +9,7 @@ import {
 import type { PlacementSettings } from './model.ts'
 
 /** The [X-Fleet] keys that work only if the agent implements them. A machine publishes those that its fleetd has. */
-export const agentKeys = ['DrainSec', 'FileSet', 'HealthCheck', 'Port', 'StartAfter'] as const
+export const agentKeys = ['DrainSec', 'FileSet', 'HealthCheck', 'Port', 'SecretSet', 'StartAfter'] as const
 
 /** The placement settings of a unit; `undefined` if it has no key of `fleetSettingKeys`, no data and no published port. */
 export function readPlacementSettings(name: string, options: readonly UnitOption[]): PlacementSettings | undefined {
@@ -26,6 +26,7 @@ export function readPlacementSettings(name: string, options: readonly UnitOption
     FileSet: fileSet !== undefined,
     HealthCheck: healthCheck !== undefined,
     Port: ports.length > 0,
+    SecretSet: settings.secretSet !== undefined,
     StartAfter: startAfter.length > 0,
   }
   return {
@@ -37,6 +38,7 @@ export function readPlacementSettings(name: string, options: readonly UnitOption
     ports: ports.flatMap(({ port, protocol }) => (port === 'auto' ? [] : `${port}/${protocol}`)),
     publishedPorts,
     companionPorts,
+    secretOnly: settings.secretOnly.length === 0 ? undefined : settings.secretOnly,
     agentKeys: agentKeys.filter((key) => needs[key]),
     needs: Object.keys(settings.needs).length === 0 ? undefined : settings.needs,
   }

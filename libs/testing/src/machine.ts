@@ -7,6 +7,7 @@ import { startTestDaemon, type TestDaemon } from './daemon.ts'
 import { createFakeAgeCipher, fakeAgeKey } from './fakes/fake-age.ts'
 import { createFakeSystemd, type FakeSystemd } from './fakes/fake-systemd.ts'
 import { createMemoryFileSets, type MemoryFileSets } from './fakes/memory-file-sets.ts'
+import { createMemorySecretSets, type MemorySecretSets } from './fakes/memory-secret-sets.ts'
 import type { ModelKv } from './fakes/model-kv.ts'
 import type { ManualClock } from './manual-clock.ts'
 import { advanceUntilSettled, runEventLoopTurns } from './virtual-time.ts'
@@ -27,6 +28,8 @@ export type TestMachine = {
   readonly systemd: FakeSystemd
   /** The files that travel with units. They outlive a reboot. */
   readonly files: MemoryFileSets
+  /** The secrets of its units, in clear. A reboot clears them. */
+  readonly secrets: MemorySecretSets
   /** The text of the zone file, from which a name server would answer. It outlives a reboot. */
   readonly zoneText: () => string | undefined
   /** This machine's connection to the store. Faults that are set on it affect no other machine. */
@@ -100,6 +103,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
   const log: LogLine[] = []
   const files = createMemoryFileSets()
   const age = { cipher: createFakeAgeCipher(`m${index}`), machineKey: fakeAgeKey(`m${index}`) }
+  const secrets = createMemorySecretSets()
   const failingChecks = new Map<string, string | undefined>()
   let { kv } = options
   let boot = 1
@@ -125,6 +129,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
     id,
     systemd,
     files,
+    secrets,
     zoneText: () => zoneText,
     log,
     failCheck: (unit, text) => void failingChecks.set(unit, text),
@@ -157,6 +162,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
         config: { ...config, ...overrides },
         records,
         fileSetStorage: files,
+        secretSetStorage: secrets,
         zoneFile: {
           read: async () => zoneText,
           write: async (text) => {
@@ -184,12 +190,14 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
       daemon = undefined
       isShuttingDown = false
       systemd.reboot()
+      secrets.sets.clear()
       boot += 1
     },
     kill,
     async powerOff() {
       await kill()
       systemd.reboot()
+      secrets.sets.clear()
       boot += 1
     },
     forget() {

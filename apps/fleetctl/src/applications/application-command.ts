@@ -185,7 +185,7 @@ export function memberPhaseText({ phase, detail, unit }: ApplicationMember): str
     missing: 'not created yet',
     unplaced: `waits for a machine (fleetctl why ${unit})`,
     lost: 'its machine is lost',
-    fetching: 'fetching its files or its image',
+    fetching: 'fetching its secrets, files or image',
     'not-ready': 'not ready',
   }
   return `${texts[phase] ?? phase}${detail === undefined ? '' : `: ${detail}`}`

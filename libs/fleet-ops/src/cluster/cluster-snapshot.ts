@@ -16,7 +16,10 @@ import { hashOptions, readRequirements, type UnitOption, type UnitParserDialect 
 import type { MachineDetails } from './machine-label.ts'
 
 /** The fields of a machine that are needed to explain the placement of units. */
-export type ListedMachine = Pick<MachineDetails, 'id' | 'metadata' | 'cordon' | 'state' | 'unsupportedKeys'>
+export type ListedMachine = Pick<
+  MachineDetails,
+  'id' | 'metadata' | 'apiMetadata' | 'cordon' | 'state' | 'unsupportedKeys'
+>
 
 /** The fields of a published unit state that are needed to explain the placement of units. */
 export type ListedUnitState = Pick<FleetUnitState, 'name' | 'machineId' | 'report'>
@@ -46,10 +49,11 @@ export const toClusterSnapshot = (
   state: { machines: machines.map(plannedMachine), units: toSchedulerUnits(units, homes, spares) },
 })
 
-const plannedMachine = ({ id, metadata, cordon, state, unsupportedKeys }: ListedMachine): Machine => ({
+const plannedMachine = ({ id, metadata, apiMetadata, cordon, state, unsupportedKeys }: ListedMachine): Machine => ({
   unsupportedKeys,
   id,
   metadata,
+  apiMetadata,
   isCordoned: cordon !== undefined || state === 'shutting-down',
   isDrained: cordon === 'draining' || state === 'shutting-down',
 })

@@ -179,12 +179,19 @@ function eachUnit(
 function label({ machines }: Draft, machine: Machine, args: readonly string[]): string | undefined {
   const changes = parseLabelChanges(machine.id, args)
   if (!changes.ok) return changes.error
-  const metadata = new Map(Object.entries(machine.metadata))
-  for (const change of changes.value) {
-    if (change.kind === 'set') metadata.set(change.key, change.value)
-    else metadata.delete(change.key)
+  const changed = (before: Machine['metadata'] = {}): Machine['metadata'] => {
+    const metadata = new Map(Object.entries(before))
+    for (const change of changes.value) {
+      if (change.kind === 'set') metadata.set(change.key, change.value)
+      else metadata.delete(change.key)
+    }
+    return Object.fromEntries(metadata)
   }
-  machines.set(machine.id, { ...machine, metadata: Object.fromEntries(metadata) })
+  machines.set(machine.id, {
+    ...machine,
+    metadata: changed(machine.metadata),
+    apiMetadata: changed(machine.apiMetadata),
+  })
   return undefined
 }
 

@@ -10,11 +10,12 @@ export const unitProblems = (facts: ClusterFacts, units: readonly UnitHealth[]):
 
 function problemOf(facts: ClusterFacts, unit: UnitHealth): ClusterProblem | undefined {
   const { name, health, machineId = '', isGlobal, state } = unit
+  const secretReason = state?.report?.fetch?.reason
   const problem = (kind: ProblemKind, text: string, next: string): ClusterProblem => ({
     kind,
     about: name,
     message: `${name} ${text}`,
-    next,
+    next: (secretReason?.kind.startsWith('secret') && secretReason.hint) || next,
   })
   // The escapes in the name of a mount unit must survive the shell.
   const fleetctl = (verb: string): string => `fleetctl ${verb} ${name.includes('\\') ? `'${name}'` : name}`
@@ -57,7 +58,7 @@ function problemOf(facts: ClusterFacts, unit: UnitHealth): ClusterProblem | unde
     case 'pulling':
       return problem(
         'starting',
-        `is ${state?.subState === 'pulling' ? 'pulling its image' : 'fetching its files or its image'} on ${machineId}`,
+        `is ${state?.subState === 'pulling' ? 'pulling its image' : 'fetching its secrets, files or image'} on ${machineId}`,
         fleetctl('status'),
       )
     case 'waiting':

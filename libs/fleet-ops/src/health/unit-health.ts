@@ -57,7 +57,8 @@ export type UnitHealth = {
   readonly state?: FleetUnitState | undefined
 }
 
-type UnitFacts = Pick<ClusterFacts, 'units' | 'states' | 'machines' | 'anomalies'>
+type UnitFacts = Pick<ClusterFacts, 'units' | 'states' | 'machines' | 'anomalies'> &
+  Partial<Pick<ClusterFacts, 'knownMachines'>>
 
 /** One entry for each unit and machine, and at least one for each unit. */
 export function classifyUnits(facts: UnitFacts): readonly UnitHealth[] {
@@ -126,7 +127,15 @@ function indexStates(statesByUnit: ReadonlyMap<string, readonly FleetUnitState[]
 const isWanted = ({ targetState }: FleetUnit): boolean => targetState === 'launched' || targetState === 'loaded'
 
 /** The reason codes with which an agent reports that it delays a start. Such a unit is waiting, not failed. */
-const delayReasons = ['still-elsewhere', 'at-most-one', 'comes-along', 'service-runs', 'start-after', 'fetching']
+const delayReasons = [
+  'still-elsewhere',
+  'at-most-one',
+  'comes-along',
+  'service-runs',
+  'start-after',
+  'fetching',
+  'secret-withheld',
+]
 /** The reason codes of a unit that is inactive without a failure. */
 const cleanEndReasons = ['condition', 'ended', 'stopped']
 
@@ -162,15 +171,19 @@ function healthOfState(
 
 /** For each wanted global unit, the machines whose agents should have it. */
 function machinesOfGlobalUnits(
-  { units, machines }: UnitFacts,
+  { units, machines, knownMachines = [] }: UnitFacts,
   stateOn: StateLookup,
 ): ReadonlyMap<string, readonly string[]> {
   const globals = toSchedulerUnits(units.filter((unit) => isWanted(unit) && traitsOf(unit).isGlobal))
   const found = new Map(globals.map(({ name }): [string, string[]] => [name, []]))
   if (globals.length === 0) return found
   const placed = groupBy(units, (unit) => (traitsOf(unit).isGlobal ? '' : (unit.machineId ?? '')))
+  const apiMetadata = new Map(knownMachines.map(({ id, apiMetadata }) => [id, apiMetadata]))
   const targetsOf = (machine: FleetMachine, others: readonly FleetUnit[]): readonly string[] =>
-    computeTargetUnits({ machines: [], units: [...globals, ...toSchedulerUnits(others)] }, machine)
+    computeTargetUnits(
+      { machines: [], units: [...globals, ...toSchedulerUnits(others)] },
+      { ...machine, apiMetadata: apiMetadata.get(machine.id) },
+    )
       .units.map(({ name }) => name)
       .filter((name) => found.has(name))
   for (const machine of machines.values()) {

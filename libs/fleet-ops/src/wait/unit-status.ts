@@ -31,7 +31,7 @@ export function deriveUnitFailureReason(state: FleetUnitState): UnitFailureReaso
   const { loadState, activeState, subState, report } = state
   const reported = report?.reason ?? report?.restartLoop ?? report?.fetch?.reason ?? notReadyReason(state)
   if (reported !== undefined) return reported
-  if (report?.fetch !== undefined) return { kind: 'fetching', text: 'its files or its image are being fetched' }
+  if (report?.fetch !== undefined) return { kind: 'fetching', text: 'its secrets, files or image are being fetched' }
   if (report?.job?.result === 'skipped')
     return { kind: 'condition', text: 'it was skipped: a condition of the unit is not met' }
   if (loadState !== 'loaded') return { kind: 'load', text: `systemd could not load the unit: ${loadState}` }

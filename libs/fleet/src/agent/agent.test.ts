@@ -12,6 +12,7 @@ import { createClusterViewReader } from '../registry/view-reader.ts'
 import { createAgent } from './agent.ts'
 import { createMemoryCheckpointStorage, openCheckpointer } from './checkpoint.ts'
 import { createSystemdStateCache } from './runtime-cache.ts'
+import { createSecretSets } from './secret-sets.ts'
 
 const id = 'm1'
 const keyspace = createKeyspace('/f')
@@ -79,6 +80,12 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
   const retries: number[] = []
   const units = { ...real, ...change(real) }
   const agent = createAgent({
+    secretSets: createSecretSets({
+      storage: undefined,
+      openGrant: async () => undefined,
+      events: { agentFailed: () => undefined },
+      clock,
+    }),
     machine: () => ({ id, metadata: {} }),
     registrationStatus: () => 'registered',
     claims: { keep: () => undefined, of: () => ({ kind: 'taken' }) },

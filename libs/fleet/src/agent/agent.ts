@@ -29,6 +29,7 @@ import {
 import { markFencedUnits, observeUnits, pendingUnitCommands } from './observe.ts'
 import type { RegistrationStatus } from './registration.ts'
 import { type AgentRoundPlan, machineOfWaitReasonKind, planAgentRound } from './round-plan.ts'
+import type { SecretSets } from './secret-sets.ts'
 import { createStepRunner, type StepRunnerOptions } from './step-runner.ts'
 import { requirementPollMs, resumeStoppedUnits } from './stopped-requirements.ts'
 import { currentUnitsFromSystemd, targetUnitsForMachine } from './target.ts'
@@ -39,6 +40,7 @@ import { createUnitUpdates } from './updates.ts'
 export type AgentOptions = Omit<StepRunnerOptions, 'managed' | 'onBackgroundStepEnded'> &
   Pick<FileSetsOptions, 'fileSetStorage' | 'readBlob'> & {
     readonly observed: Pick<ObservedCluster, 'view' | 'onChange'>
+    readonly secretSets: SecretSets
     readonly policy: Policy
     readonly machine: () => LocalMachineIdentity
     readonly registrationStatus: () => RegistrationStatus

@@ -26,9 +26,12 @@ const checkpointSchema = v.object({
   launched: byUnit,
   /** By hash, the texts that units were launched with and that a load has overwritten. */
   launchedTexts: v.optional(byUnit, {}),
-  /** The units whose text has changed during their present run, with the file sets of the earlier texts. */
+  /** The units whose text has changed during their present run, with the file sets of the earlier texts and the run's secrets. */
   updatedRuns: v.optional(
-    v.record(v.string(), v.object({ invocation: v.string(), fileSets: v.array(v.string()) })),
+    v.record(
+      v.string(),
+      v.object({ invocation: v.string(), fileSets: v.array(v.string()), secretSet: v.optional(v.string()) }),
+    ),
     {},
   ),
   /** The launched units that were stopped on the machine, each with the required unit that took it along, if any. */

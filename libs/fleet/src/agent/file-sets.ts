@@ -5,6 +5,7 @@ import { FleetError } from '../errors.ts'
 import type { FleetEvents } from '../events.ts'
 import { forEachLimited } from '../for-each-limited.ts'
 import { decodeFileSet } from '../registry/application-codecs.ts'
+import { createTurns } from '../turns.ts'
 
 /** A file, or a directory if it has no content. */
 type Entry = {
@@ -44,17 +45,7 @@ export function createFileSets({ fileSetStorage: storage, readBlob, events, cloc
   /** The sets on this machine, each with the time since which it is unused. */
   const unusedSinceMs = new Map<string, number | undefined>()
   let isListed = false
-  const queues = new Map<string, Promise<unknown>>()
-
-  /** Runs the writes and removals of one set one after the other. */
-  function inTurn(sha256: string, work: () => Promise<void>): Promise<void> {
-    const turn = (queues.get(sha256) ?? Promise.resolve()).then(work)
-    const over: Promise<unknown> = turn
-      .catch(() => undefined)
-      .then(() => queues.get(sha256) === over && queues.delete(sha256))
-    queues.set(sha256, over)
-    return turn
-  }
+  const inTurn = createTurns()
 
   async function readChecked(sha256: string, what: string, signal: AbortSignal): Promise<Uint8Array> {
     const bytes = await readBlob(sha256, signal)

@@ -66,10 +66,11 @@ export function createLoadedTexts(units: Pick<UnitManager, 'read'>, managed: Man
         const options = optionsOf(hash)
         if (options && hashesInUse(managed.get(unit)).includes(hash)) launchedTexts[hash] = renderOptions(options)
         if (invocation === undefined) continue
-        const { fileSet } = readFleetSettings(unit, options ?? [])
+        const { fileSet, secretSet } = readFleetSettings(unit, options ?? [])
         const all = [...new Set([...(updatedRuns[unit]?.fileSets ?? []), ...(fileSet === undefined ? [] : [fileSet])])]
         updatedRuns[unit] = {
           invocation,
+          secretSet: updatedRuns[unit]?.secretSet ?? secretSet,
           fileSets: all.filter((_, at) => at === 0 || at >= all.length - laterFileSetsMax),
         }
       }

@@ -1,5 +1,5 @@
 /**
- * Fetches the files and images of a text before the agent loads it. The unit's old process serves meanwhile, and goes on
+ * Fetches the secrets, files and images of a text before the agent loads it. The unit's old process serves meanwhile, and goes on
  * if they cannot be had. Each unit fetches in the background, so that it delays no other.
  */
 import type { AgentUnitReport, UnitFailureReason } from '@cluster/fleet-api'
@@ -17,10 +17,12 @@ import {
 import type { FleetEvents } from '../events.ts'
 import type { RegistryUnit } from '../registry/cluster-view.ts'
 import type { FileSets } from './file-sets.ts'
+import { type SecretSetNeeds, type SecretSets, secretNeedsOf } from './secret-sets.ts'
 
 /** What the text with this hash needs on the machine. */
 export type PrefetchNeeds = {
   readonly hash: string
+  readonly secretSet: SecretSetNeeds | undefined
   readonly fileSet: string | undefined
   readonly images: readonly ContainerImage[]
   /** If not, the text is loaded also when a pull fails, and the unit's own start reports what is wrong. */
@@ -34,12 +36,14 @@ export function prefetchNeedsOf(
 ): PrefetchNeeds | undefined {
   const { fileSet, maxUnavailable } = readFleetSettings(name, options)
   const images = maxUnavailable === undefined ? [] : findUnitImages(name, options)
-  if (fileSet === undefined && images.length === 0) return undefined
+  const secretSet = secretNeedsOf(options)
+  if (secretSet === undefined && fileSet === undefined && images.length === 0) return undefined
   const isRunning = classifyActiveState(runtime?.activeState ?? 'inactive') === 'running'
-  return { hash, fileSet, images, areImagesRequired: isRunning && !providesOwnImages(options) }
+  return { hash, secretSet, fileSet, images, areImagesRequired: isRunning && !providesOwnImages(options) }
 }
 
 export type PrefetcherOptions = {
+  readonly secretSets: Pick<SecretSets, 'install'>
   readonly fileSets: Pick<FileSets, 'install'>
   readonly units: Pick<UnitManager, 'pullImage'>
   readonly events: Pick<FleetEvents, 'prefetchFailed'>
@@ -62,11 +66,12 @@ const reportAfterMs = 500
 const failuresBeforeReport = 3
 const backoff = { initialMs: 1000, maxMs: 60_000 }
 
-export function createPrefetcher({ fileSets, units, events, onChange, clock, random }: PrefetcherOptions) {
+export function createPrefetcher({ secretSets, fileSets, units, events, onChange, clock, random }: PrefetcherOptions) {
   const fetches = new Map<string, Fetch>()
 
   async function attempt(fetch: Fetch): Promise<void> {
     const { needs, stop } = fetch
+    if (needs.secretSet !== undefined) await secretSets.install(needs.secretSet, stop.signal)
     if (needs.fileSet !== undefined) await fileSets.install(needs.fileSet, stop.signal)
     for (const image of needs.images) {
       await units.pullImage(image, stop.signal).catch((error: unknown) => {
@@ -95,7 +100,9 @@ export function createPrefetcher({ fileSets, units, events, onChange, clock, ran
         const isOutage = isKvError(error) && error.code !== 'kv/refused'
         if (!isOutage && ++failures >= failuresBeforeReport) publish(reasonOf(error))
         if (!isOutage && failures === failuresBeforeReport) events.prefetchFailed(error, { unit })
-        await clock.sleep(jitteredBackoffMs(backoff, isOutage ? Math.min(retry, 2) : failures - 1, random), signal)
+        // One read of the store is cheap, and the unit should start soon after the remedy.
+        const isCheap = isOutage || isClusterError(error, 'fleet/secret-withheld')
+        await clock.sleep(jitteredBackoffMs(backoff, isCheap ? Math.min(retry, 2) : failures - 1, random), signal)
       }
     }
   }
@@ -131,5 +138,11 @@ export function createPrefetcher({ fileSets, units, events, onChange, clock, ran
 function reasonOf(error: unknown): UnitFailureReason {
   const { code = '', hint } = isClusterError(error) ? error : {}
   const text = describeError(error).filter((line) => line !== hint)
-  return { kind: code.startsWith('systemd/') ? 'image' : 'files', text: text.join(': '), hint }
+  const kind = code.startsWith('systemd/') ? 'image' : (secretReasonKinds[code] ?? 'files')
+  return { kind, text: text.join(': '), hint }
+}
+
+const secretReasonKinds: Readonly<Record<string, string>> = {
+  'fleet/secret-withheld': 'secret-withheld',
+  'fleet/unit-secrets': 'secret',
 }

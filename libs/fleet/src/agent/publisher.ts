@@ -10,6 +10,7 @@ import { runReconcileLoop } from '../reconcile-loop.ts'
 import { encodeCompletionRecord, type UnitCompletionRecord } from '../registry/codec.ts'
 import type { ReadUnitHealth } from './health-monitor.ts'
 import { createLogTails } from './log-tails.ts'
+import { withMaskedLines } from './masked-ports.ts'
 import type { UnitSummary } from './managed-units.ts'
 import {
   isSameState,
@@ -41,7 +42,8 @@ export function createUnitStatePublisher(
   const [{ machine }, registry] = [here, context.registry.agent]
   const trigger = createTrigger(clock)
   const refreshMs = ttlRefreshAfterMs(stateTtlSeconds)
-  const report = createUnitStateReporter(here, createLogTails(units, clock, trigger.notify), readHealth)
+  const logTails = createLogTails(withMaskedLines(units, context.secretSets), clock, trigger.notify)
+  const report = createUnitStateReporter(here, logTails, readHealth)
   const published = new Map<string, LastPublishedState>()
   /** Completion records (`job/N/ended`) that were written, but that the registry watch has not delivered yet. */
   const writtenEnds = new Map<string, string>()

@@ -227,7 +227,7 @@ function* startsWithUnreadyUnits(
         break
       }
       if (name !== unit && fetching.has(name) && !runtimes.has(name)) {
-        yield [unit, { kind: 'fetching', text: `waits for the files or the image of ${name}, which it starts` }]
+        yield [unit, { kind: 'fetching', text: `waits for the secrets, files or image of ${name}, which it starts` }]
       }
     }
   }

@@ -29,7 +29,12 @@ export function targetUnitsForMachine(
 ): MachineTargetUnits {
   const effective = mergeMetadata(metadata, view.dynamicMetadata.get(id))
   const units = [...view.units.values()].filter((unit) => isScheduledHereOrGlobal(unit, id))
-  const own = { id, metadata: effective, isRegistered: view.machines.has(id) }
+  const own = {
+    id,
+    metadata: effective,
+    apiMetadata: view.dynamicMetadata.get(id),
+    isRegistered: view.machines.has(id),
+  }
   return computeTargetUnits({ machines: [], units }, own, policy)
 }
 

@@ -3,17 +3,19 @@ import type { TargetUnit } from '@cluster/scheduler'
 import { readFleetSettings, type UnitOption } from '@cluster/unit-file'
 import { hasEnded, type UnitManager, type UnitRuntimeState } from '@cluster/unit-manager'
 import type { FleetEvents } from '../events.ts'
-import type { ClusterView } from '../registry/cluster-view.ts'
+import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
 import type { Checkpointer } from './checkpoint.ts'
 import type { MachineAndBootId } from './ended-runs.ts'
 import { createFileSets, type FileSetsOptions } from './file-sets.ts'
 import { createLoadedTexts } from './loaded-texts.ts'
 import type { ManagedUnits } from './managed-units.ts'
 import { createPrefetcher, type PrefetcherOptions, type PrefetchNeeds, prefetchNeedsOf } from './prefetch.ts'
+import { type SecretSets, secretNeedsOf } from './secret-sets.ts'
 import { type TextChange, textChangeOf } from './text-changes.ts'
 
 export type UnitUpdatesOptions = FileSetsOptions &
   Pick<PrefetcherOptions, 'onChange' | 'random'> & {
+    readonly secretSets: SecretSets
     readonly units: UnitManager
     readonly managed: ManagedUnits
     readonly checkpointer: Checkpointer
@@ -26,21 +28,53 @@ export type UnitUpdatesOptions = FileSetsOptions &
 type Runtimes = ReadonlyMap<string, UnitRuntimeState>
 
 export function createUnitUpdates(options: UnitUpdatesOptions) {
-  const { units, managed, checkpointer, here, onAdopted } = options
+  const { units, secretSets, managed, checkpointer, here, onAdopted } = options
   const texts = createLoadedTexts(units, managed, checkpointer)
   const fileSets = createFileSets(options)
   const prefetcher = createPrefetcher({ ...options, fileSets })
 
-  /** The file sets of the texts that are wanted or loaded, and of those that a running process has had. */
-  function usedFileSets(wanted: readonly TargetUnit[], runtimes: Runtimes, view: ClusterView): ReadonlySet<string> {
-    const named = [
+  /** The texts that are wanted or loaded. */
+  const textsInUse = (wanted: readonly TargetUnit[], runtimes: Runtimes, view: ClusterView) =>
+    [
       ...wanted.map(({ name }) => view.units.get(name)?.options),
       ...Array.from(runtimes.values(), ({ hash }) => texts.optionsOf(hash)),
-    ].flatMap((text) => (text && fileSetOf(text)) ?? [])
-    const ofRuns = Object.entries(checkpointer.record().updatedRuns).flatMap(([unit, run]) =>
-      hasEnded(runtimes.get(unit)?.activeState ?? 'inactive') ? [] : run.fileSets,
+    ].filter((text) => text !== undefined)
+
+  /** The processes that still run although another text has been loaded. */
+  const outdatedRuns = (runtimes: Runtimes) =>
+    Object.entries(checkpointer.record().updatedRuns).flatMap(([unit, run]) =>
+      hasEnded(runtimes.get(unit)?.activeState ?? 'inactive') ? [] : run,
     )
-    return new Set([...named, ...ofRuns])
+
+  function collectSets(wanted: readonly TargetUnit[], runtimes: Runtimes, view: ClusterView): void {
+    const used = (ofText: typeof fileSetOf, ofRuns: readonly string[]) =>
+      new Set([...textsInUse(wanted, runtimes, view).flatMap((text) => ofText(text) ?? []), ...ofRuns])
+    const runs = outdatedRuns(runtimes)
+    fileSets.collect(() =>
+      used(
+        fileSetOf,
+        runs.flatMap(({ fileSets }) => fileSets),
+      ),
+    )
+    // A unit that is being unloaded reads its secrets until it has stopped.
+    if (managed.entries().some(([, { activity }]) => activity.kind === 'unloading')) return
+    secretSets.collect(() =>
+      used(
+        (text) => secretNeedsOf(text)?.sha256,
+        runs.flatMap(({ secretSet }) => secretSet ?? []),
+      ),
+    )
+  }
+
+  /** The secrets that a loaded unit has lost, and needs for its next start. A running one has its own copy. */
+  async function lostSecretsOf(
+    { hash, options }: RegistryUnit,
+    runtime: UnitRuntimeState,
+  ): Promise<PrefetchNeeds | undefined> {
+    const secretSet = secretNeedsOf(options)
+    const isDown = hasEnded(runtime.activeState) || runtime.subState.startsWith('auto-restart')
+    if (secretSet === undefined || !isDown || (await secretSets.has(secretSet))) return undefined
+    return { hash, secretSet, fileSet: undefined, images: [], areImagesRequired: false }
   }
 
   return {
@@ -62,13 +96,14 @@ export function createUnitUpdates(options: UnitUpdatesOptions) {
           managed.dispatch(name, { type: 'text-adopted', hash: stored.hash })
           onAdopted()
         } else if (change !== undefined && targetState === 'launched') changes.set(name, change)
-        if (runtime?.hash === stored.hash || (change === 'settings' && !stored.skipsRun)) continue
-        const found = prefetchNeedsOf(stored, runtime)
+        const isFetched = runtime?.hash === stored.hash || (change === 'settings' && !stored.skipsRun)
+        if (isFetched && secretNeedsOf(stored.options) === undefined) continue
+        const found = isFetched && runtime ? await lostSecretsOf(stored, runtime) : prefetchNeedsOf(stored, runtime)
         if (found !== undefined) needs.set(name, found)
       }
-      // The files of a text that cannot be read are unknown.
+      // The files and secrets of a text that cannot be read are unknown.
       if ([...runtimes.values()].every(({ hash }) => texts.optionsOf(hash) !== undefined)) {
-        fileSets.collect(() => usedFileSets(wanted, runtimes, view))
+        collectSets(wanted, runtimes, view)
       }
       return { changes, fetching: prefetcher.update(needs) }
     },

@@ -49,6 +49,7 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
       primaryIp: publicIp,
       hostName,
       metadata: mergeMetadata(metadata, dynamicMetadata.get(id)),
+      apiMetadata: live?.apiMetadata,
       cordon,
       cordonedAtMs: cordons.get(id)?.atMs,
       cordonedBy: cordons.get(id)?.by,

@@ -47,7 +47,7 @@ const stateLines = (view: ClusterView, name: string): readonly string[] =>
 
 function troubleLines(unit: string, { loadState, activeState, subState, report }: UnitState): readonly string[] {
   const { restartLoop, fetch, reason = restartLoop ?? fetch?.reason, hasEnded = false } = report ?? {}
-  if (fetch !== undefined && reason === undefined) return ['it fetches the files or the image of its next text']
+  if (fetch !== undefined && reason === undefined) return ['it fetches the secrets, files or image of its next text']
   const ended = `it has ended by itself, and does not run again when it moves; "fleetctl start ${unit}" runs it again`
   const isWrong = reason !== undefined || loadState !== 'loaded' || activeState === 'failed'
   return [

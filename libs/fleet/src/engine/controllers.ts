@@ -3,6 +3,7 @@ import type { ControllerFactory } from '../controller.ts'
 import { createEventRecorder, runEventRetention } from '../event-log/event-recorder.ts'
 import { createNameWriter } from '../names/name-writer.ts'
 import { createRolloutController } from '../rollout/controller.ts'
+import { runGrantWriter } from '../secrets/grant-writer.ts'
 import { runAssignmentWriter } from './assignments.ts'
 import { runBlobCollector } from './blob-collector.ts'
 import { createEngine } from './engine.ts'
@@ -23,6 +24,7 @@ export const engineControllers: ControllerFactory = (context) => {
     { run: (signal) => runMachineRecorder(context, signal) },
     { run: (signal) => runRefusalRecorder(context, signal) },
     { run: (signal) => runAssignmentWriter(context, signal) },
+    { run: (signal) => runGrantWriter(context, signal) },
     { run: (signal) => runBlobCollector(context, signal) },
   ]
 }

@@ -210,6 +210,7 @@ const withoutOrphans = ({ orphanTargets: _, ...state }: ClusterState): ClusterSt
 function isSameMachine(one: Machine | 'away' | undefined, other: Machine): boolean {
   if (one === undefined || one === 'away') return false
   if (one.isCordoned !== other.isCordoned || !isSameJson(one.unsupportedKeys, other.unsupportedKeys)) return false
+  if (!isSameJson(one.apiMetadata, other.apiMetadata)) return false
   const [before, now] = [Object.entries(one.metadata), Object.entries(other.metadata)]
   return before.length === now.length && before.every(([key, value]) => other.metadata[key] === value)
 }

@@ -16,7 +16,7 @@ import {
   nameOfUnit,
   planName,
 } from '@cluster/rollout'
-import { hasMetadata } from '@cluster/scheduler'
+import { matchesMetadata } from '@cluster/scheduler'
 import type { UnitPort } from '@cluster/unit-file'
 import type { RegistryChange } from '../observed-cluster.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
@@ -90,12 +90,12 @@ export function createNameTerm(first: ClusterView, storedNames: readonly string[
     const toNamedUnit = (unit: string): NamedUnit => {
       const [stored, states] = [view.units.get(unit), view.states.get(unit)]
       const mayRunOn = (id: string): boolean => {
-        const metadata = machines.get(id)?.effectiveMetadata
+        const { effectiveMetadata: metadata, apiMetadata } = machines.get(id) ?? {}
         return (
           stored !== undefined &&
           stored.targetState !== 'inactive' &&
           metadata !== undefined &&
-          hasMetadata(stored.requirements.metadata, metadata)
+          matchesMetadata(stored, { metadata, apiMetadata })
         )
       }
       const kind = stored === undefined ? 'unreadable' : stored.requirements.global ? 'global' : 'scheduled'

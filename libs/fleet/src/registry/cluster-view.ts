@@ -54,6 +54,8 @@ export type UnreadableUnit = { readonly name: string; readonly machine?: string 
 export type RegistryMachine = MachineObject & {
   /** The machine's configured metadata, overridden by the metadata that was set through the API. */
   readonly effectiveMetadata: Readonly<Record<string, string>>
+  /** The metadata that was set through the API; absent if there is none. */
+  readonly apiMetadata?: Readonly<Record<string, string>> | undefined
   readonly cordon?: Cordon | undefined
 }
 
@@ -131,6 +133,7 @@ export function toSchedulerMachine(machine: RegistryMachine): Machine {
   return {
     id,
     metadata: effectiveMetadata,
+    apiMetadata: machine.apiMetadata,
     isCordoned: cordon !== undefined || shutdown !== undefined,
     isDrained: cordon?.drain === true || shutdown === 'draining',
     unsupportedKeys: unsupportedAgentKeys(machine),

@@ -16,6 +16,7 @@ import type { ClusterView } from './cluster-view.ts'
 import { type AccessRules, decodeAccessRules, decodeJobObject, encodeJobObject, encodeUnitText } from './codec.ts'
 import { createEngineWrites } from './engine-writes.ts'
 import { createEventStore } from './event-store.ts'
+import { createGrantStore } from './grant-store.ts'
 import type { Keyspace } from './keyspace.ts'
 import { createNameStore } from './name-store.ts'
 import { removeMachineRecords } from './remove-machine.ts'
@@ -117,6 +118,7 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
     blobs,
     applications: createApplicationStore(kv, keyspace, blobs),
     secrets: createSecretStore(kv, keyspace),
+    grants: createGrantStore(kv, keyspace),
     engine: createEngineWrites(kv, keyspace),
     rollout: createRolloutWrites(kv, keyspace),
     agent: createAgentWrites(kv, keyspace, hasLegacyStates),

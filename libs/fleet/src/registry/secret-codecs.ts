@@ -46,7 +46,12 @@ export type SecretIndex = { readonly secrets: readonly IndexedSecret[] }
 export type Grant = {
   readonly recipient: string
   readonly values: readonly { readonly name: string; readonly sealed: string }[]
+  /** Instead of values. */
+  readonly refusal?: GrantRefusal | undefined
 }
+
+/** Why the leader cannot grant a set, and the remedy. The agent reports it as the reason of the units that wait. */
+export type GrantRefusal = { readonly text: string; readonly hint: string }
 
 const recipient = v.pipe(v.string(), v.regex(/^age1[a-z\d]{58}$/))
 const version = v.pipe(v.number(), v.safeInteger(), v.minValue(1))
@@ -90,5 +95,9 @@ export const secretIndex = largeJsonCodec<SecretIndex>(
 )
 
 export const grant = largeJsonCodec<Grant>(
-  v.object({ recipient, values: v.array(v.object({ name: v.string(), sealed: v.string() })) }),
+  v.object({
+    recipient,
+    values: v.array(v.object({ name: v.string(), sealed: v.string() })),
+    refusal: v.optional(v.object({ text: v.string(), hint: v.string() })),
+  }),
 )

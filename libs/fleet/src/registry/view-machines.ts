@@ -27,8 +27,10 @@ export function createMachineKeyDecoder({ report, usable }: InvalidKeyTracker) {
 
   const settleMachine = (id: string): void => {
     const object = objects.get(id)
-    const effectiveMetadata = mergeMetadata(object?.metadata ?? {}, dynamicMetadata.get(id))
-    machines.set(id, object && { ...object, effectiveMetadata, cordon: cordons.get(id) })
+    const dynamic = dynamicMetadata.get(id)
+    const effectiveMetadata = mergeMetadata(object?.metadata ?? {}, dynamic)
+    const apiMetadata = dynamic && mergeMetadata({}, dynamic)
+    machines.set(id, object && { ...object, effectiveMetadata, apiMetadata, cordon: cordons.get(id) })
   }
 
   return {

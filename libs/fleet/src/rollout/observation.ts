@@ -4,7 +4,7 @@
  */
 import { getOrCreate, groupBy } from '@cluster/prelude'
 import { groupOf, type Observation, type ObservedMachine, type StoredUnit } from '@cluster/rollout'
-import { computeTargetUnits, hasMetadata, type Policy, unitFromText } from '@cluster/scheduler'
+import { computeTargetUnits, matchesMetadata, type Policy, unitFromText } from '@cluster/scheduler'
 import { matchGlob } from '@cluster/unit-file'
 import { canMove, canPlace, companionsOf } from '../engine/placement-queries.ts'
 import { type ClusterView, toSchedulerMachine, unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
@@ -89,12 +89,13 @@ export function createObservation({
     const listed = machines.get(id)
     const name = (listed ?? records.machineRecord.get(id))?.hostName ?? id.slice(0, 8)
     if (listed === undefined) return { name, status: isLost(id) ? 'lost' : 'missing', metadata: {} }
-    const { cordon, shutdown, effectiveMetadata: metadata } = listed
+    const { cordon, shutdown, effectiveMetadata: metadata, apiMetadata } = listed
     // The units of a machine that shuts down move without a step.
     return {
       name,
       status: cordon?.drain && shutdown !== 'draining' ? 'draining' : 'up',
       metadata,
+      apiMetadata,
       isDrainForced: cordon?.isForced,
     }
   }
@@ -147,8 +148,8 @@ export function createObservation({
     machinesOf(unit) {
       const states = view.states.get(unit.name)
       const listed = [...machines.values()].filter(
-        ({ id, effectiveMetadata }) =>
-          hasMetadata(unit.requirements.metadata, effectiveMetadata) && (states?.has(id) || !isKeptOff(unit, id)),
+        ({ id, effectiveMetadata: metadata, apiMetadata }) =>
+          matchesMetadata(unit, { metadata, apiMetadata }) && (states?.has(id) || !isKeptOff(unit, id)),
       )
       return [...listed.map(({ id }) => id), ...missingMachines()].sort()
     },

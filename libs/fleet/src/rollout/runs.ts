@@ -38,7 +38,8 @@ function readRun(state: UnitState): Run {
     restarts,
     order,
     problem: problemOf(reason) ?? check ?? problemOf(start?.reason ?? restartLoop),
-    isHeld: reason?.kind === 'start-after' || reason?.kind === 'fetching',
+    // Neither a restart nor another machine helps while the leader withholds a secret.
+    isHeld: ['start-after', 'fetching', 'secret-withheld'].includes(reason?.kind ?? ''),
     pending: fetch ? { hash: fetch.hash, problem: problemOf(fetch.reason) } : failedReload,
   }
 }

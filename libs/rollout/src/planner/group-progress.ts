@@ -1,5 +1,5 @@
 /** Compares one group of an application with its revisions: which members are outdated, changed, or have failed. */
-import { hasMetadata } from '@cluster/scheduler'
+import { hasMetadata, missingApiMetadata } from '@cluster/scheduler'
 import type { Application, UpdateFailure } from '../application.ts'
 import { describeMember, keepTimers, type Member, observeMembers } from './members.ts'
 import type { UnitText } from './observation.ts'
@@ -150,8 +150,9 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
 /** Whether the new text of a global unit does not run on this machine. The member goes when the unit's object changes. */
 function isLeaving({ cluster }: Round, { unit, machine, hash }: Member, text: UnitText): boolean {
   if (!unit.requirements.global || machine === undefined || hash === text.hash) return false
-  const { status, metadata } = cluster.machine(machine)
-  return status !== 'missing' && !hasMetadata(requirementsOf(unit.name, text).metadata, metadata)
+  const { status, metadata, apiMetadata } = cluster.machine(machine)
+  const mayHaveSecrets = missingApiMetadata(settingsOf(text).secretOnly, apiMetadata).length === 0
+  return status !== 'missing' && !(mayHaveSecrets && hasMetadata(requirementsOf(unit.name, text).metadata, metadata))
 }
 
 const failureOf = ({ unit, machine, failure }: Member): UpdateFailure => ({

@@ -44,6 +44,8 @@ export type ObservedMachine = {
   /** `missing`: it is not registered, but its loss is not confirmed, as after an outage of the store. */
   readonly status: 'up' | 'draining' | 'missing' | 'lost'
   readonly metadata: Readonly<Record<string, string>>
+  /** The part of it that was set through the API. */
+  readonly apiMetadata?: Readonly<Record<string, string>> | undefined
   /** `drain --force`. */
   readonly isDrainForced?: boolean | undefined
 }

@@ -4,7 +4,7 @@ import { MachineOccupancy } from '../indexes/occupancy.ts'
 import { buildUnitEntries } from '../indexes/prepare-units.ts'
 import type { ClusterState, Machine, TargetUnit, Unit } from '../model.ts'
 import { defaultPolicy, type Policy } from '../policy.ts'
-import { hasMetadata } from './metadata.ts'
+import { matchesMetadata } from './api-metadata.ts'
 import { compareByPrecedence, conflictVerdict, type PlacementVerdict } from './placement-rules.ts'
 
 /** The agent's own machine, as its registry entry says. */
@@ -66,7 +66,7 @@ export function computeTargetUnits(
 
 function belongsOn(unit: Unit, own: Machine): boolean {
   if (!unit.requirements.global) return unit.machine === own.id
-  return hasMetadata(unit.requirements.metadata, own.metadata)
+  return matchesMetadata(unit, own)
 }
 
 /** Sorts by precedence in a conflict: by name in fleet, else scheduled units first (docs/rules/fleet.md trap 10). */

@@ -1,0 +1,148 @@
+/** Brings the secrets of units from their grants into this machine's memory, and removes them when their units have left. */
+import type { Clock } from '@cluster/prelude'
+import { readFleetSettings, secretSetsDirectory, type UnitOption } from '@cluster/unit-file'
+import { FleetError } from '../errors.ts'
+import type { FleetEvents } from '../events.ts'
+import { createTurns } from '../turns.ts'
+import { createSecretMask, findSecretTexts } from './secret-mask.ts'
+
+type Values = ReadonlyMap<string, Uint8Array>
+
+/** The machine's directories of `${FLEET_SECRETS}`, by the SHA-256 in `SecretSet=`. They outlive fleetd, not a reboot. */
+export type SecretSetStorage = {
+  /** All sets, also incomplete ones. */
+  readonly list: () => Promise<readonly string[]>
+  /** The values that a set has, by name; none if it is missing. */
+  readonly read: (sha256: string) => Promise<Values>
+  /** Rejects if the values would reach a disk. */
+  readonly write: (sha256: string, values: Values) => Promise<void>
+  readonly remove: (sha256: string) => Promise<void>
+}
+
+/** The secrets of one text. */
+export type SecretSetNeeds = { readonly sha256: string; readonly names: readonly string[] }
+
+const needsByText = new WeakMap<readonly UnitOption[], SecretSetNeeds | undefined>()
+
+/** The secrets of a stored text. Cached, because every round asks for those of every unit. */
+export function secretNeedsOf(options: readonly UnitOption[]): SecretSetNeeds | undefined {
+  if (!needsByText.has(options)) {
+    const { secretSet: sha256, secrets } = readFleetSettings('', options)
+    needsByText.set(options, sha256 === undefined ? undefined : { sha256, names: secrets.map(({ name }) => name) })
+  }
+  return needsByText.get(options)
+}
+
+export type SecretSetsOptions = {
+  /** Absent: units with secrets cannot run on this machine. */
+  readonly storage: SecretSetStorage | undefined
+  /** Resolves to `undefined` while the store has no grant for this machine's present key. */
+  readonly openGrant: (sha256: string, signal: AbortSignal) => Promise<Values | undefined>
+  readonly events: Pick<FleetEvents, 'agentFailed'>
+  readonly clock: Clock
+}
+
+export type SecretSets = ReturnType<typeof createSecretSets>
+
+/** The limit of one attempt. Three of them fail an update, which is longer than the election of another leader takes. */
+const grantTimeoutMs = 10_000
+/** The leader writes a grant right after the placement, so the first reads are close together. */
+const pollMs = { min: 25, max: 1000 }
+/** The journal keeps the lines of a unit that has left, so the values of so many sets stay masked. */
+const maskedSetsMax = 1000
+
+export function createSecretSets({ storage, openGrant, events, clock }: SecretSetsOptions) {
+  const inTurn = createTurns()
+  /** The sets that the storage may have. */
+  const present = new Set<string>()
+  const maskedTexts = new Map<string, readonly string[]>()
+  let mask: ((text: string) => string) | undefined
+
+  function addToMask(sha256: string, values: Values): void {
+    maskedTexts.delete(sha256)
+    maskedTexts.set(sha256, [...values.values()].flatMap(findSecretTexts))
+    for (const old of maskedTexts.keys()) {
+      if (maskedTexts.size > maskedSetsMax && !present.has(old)) maskedTexts.delete(old)
+    }
+    mask = undefined
+  }
+
+  /** Finds the sets that an earlier fleetd has written. */
+  async function adopt(from: SecretSetStorage): Promise<void> {
+    for (const sha256 of await from.list()) {
+      present.add(sha256)
+      addToMask(sha256, await from.read(sha256))
+    }
+  }
+  let adoption: Promise<void> | undefined
+  const adopted = (): Promise<void> =>
+    (adoption ??= storage ? adopt(storage).catch(events.agentFailed) : Promise.resolve())
+
+  async function has({ sha256, names }: SecretSetNeeds): Promise<boolean> {
+    const values = await storage?.read(sha256).catch(() => undefined)
+    return names.every((name) => values?.has(name))
+  }
+
+  async function awaitGrant({ sha256, names }: SecretSetNeeds, signal: AbortSignal): Promise<Values> {
+    const beganMs = clock.monotonicMs()
+    for (let waitedMs = 0; waitedMs < grantTimeoutMs; waitedMs = clock.monotonicMs() - beganMs) {
+      signal.throwIfAborted()
+      const values = await openGrant(sha256, signal)
+      if (values !== undefined) return values
+      await clock.sleep(Math.min(pollMs.max, pollMs.min + waitedMs / 4), signal)
+    }
+    throw new FleetError('fleet/secret-withheld', `waits for the leader to grant the secret ${names.join(' and ')}`, {
+      hint: 'see whether the cluster has a leader: fleetctl status',
+    })
+  }
+
+  return {
+    /** Whether the machine has all values of the set. */
+    has,
+    /**
+     * Resolves when the machine has all values of the set.
+     *
+     * @throws FleetError `fleet/secret-withheld`, `fleet/unit-secrets`; the store's KvErrors
+     */
+    async install(needs: SecretSetNeeds, signal: AbortSignal): Promise<void> {
+      const { sha256, names } = needs
+      if (storage === undefined) throw new FleetError('fleet/unit-secrets', 'this fleetd has no directory for secrets')
+      await adopted()
+      if (await inTurn(sha256, () => has(needs))) return void present.add(sha256)
+      const values = await awaitGrant(needs, signal)
+      const missing = names.find((name) => !values.has(name))
+      if (missing !== undefined) throw new FleetError('fleet/unit-secrets', `its grant lacks the secret ${missing}`)
+      await inTurn(sha256, async () => {
+        signal.throwIfAborted()
+        present.add(sha256)
+        addToMask(sha256, values)
+        await storage.write(sha256, values).catch((cause: unknown) => {
+          throw new FleetError('fleet/unit-secrets', `the secret ${names.join(' and ')} cannot be kept in memory`, {
+            hint: `mount ${secretSetsDirectory} on that machine: systemctl restart run-fleet-secrets.mount`,
+            cause,
+          })
+        })
+      })
+    },
+    /** Removes the sets that are not in use, in the background. Call it in every round. */
+    collect(findUsed: () => ReadonlySet<string>): void {
+      void adopted()
+      if (storage === undefined || present.size === 0) return
+      const used = findUsed()
+      for (const sha256 of present) {
+        if (used.has(sha256)) continue
+        present.delete(sha256)
+        inTurn(sha256, () => storage.remove(sha256)).catch((error: unknown) => {
+          present.add(sha256)
+          events.agentFailed(error)
+        })
+      }
+    },
+    /** Resolves to a function that masks the values which this machine has, or has had since fleetd started. */
+    async masker(): Promise<(text: string) => string> {
+      await adopted()
+      mask ??= createSecretMask([...maskedTexts.values()].flat())
+      return mask
+    },
+  }
+}
