@@ -620,6 +620,13 @@ const verdict: Schema<PlacementVerdict> = v.variant('kind', [
   v.object({ kind: v.literal('home'), machine: v.string(), unit: v.string() }),
   v.object({ kind: v.literal('port'), port: v.string(), unit: v.string() }),
   v.object({ kind: v.literal('unsupported'), keys: stringArray }),
+  v.object({
+    kind: v.literal('resource'),
+    resource: v.string(),
+    needed: v.number(),
+    allocated: v.number(),
+    capacity: v.optional(v.number()),
+  }),
   v.object({ kind: v.literal('machine-id'), required: v.string() }),
   v.object({
     kind: v.literal('metadata'),

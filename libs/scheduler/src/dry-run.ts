@@ -32,16 +32,14 @@ export type DryRun = ReplanResult & {
 }
 
 /**
- * Plans the changes and restores the model afterwards.
+ * Plans the changes. `rollBack` restores the model; without that call the changes stand.
  * @param plan plans the model's current state
- * @param read is called while the model has the changes; its result is returned
  */
-export function dryRun<Result>(
+export function beginDryRun(
   model: ClusterModel,
   changes: readonly ClusterChange[],
   plan: () => ReplanResult,
-  read: (outcome: DryRun) => Result,
-): Result {
+): { readonly outcome: DryRun; readonly rollBack: () => void } {
   const { dirty, machines, stored, units } = model
   const { review } = dirty
   const orphans = [...stored.orphans]
@@ -71,29 +69,30 @@ export function dryRun<Result>(
   for (const [entry, from] of storedBefore) if (!named.has(entry.unit.name)) noteMove(entry, from)
   const outcome = { ...replan, moves, loads: changedLoads(loadsBefore, model) }
   machines.trackLoads(undefined)
-  const answer = read(outcome)
 
-  for (const change of back.toReversed()) model.apply(change)
-  for (const [entry, machine] of storedBefore) if (!named.has(entry.unit.name)) restore(model, entry, machine)
-  for (const [name, machine] of named) {
-    const entry = units.byName(name)
-    if (entry !== undefined) restore(model, entry, machine)
+  const rollBack = (): void => {
+    for (const change of back.toReversed()) model.apply(change)
+    for (const [entry, machine] of storedBefore) if (!named.has(entry.unit.name)) restore(model, entry, machine)
+    for (const [name, machine] of named) {
+      const entry = units.byName(name)
+      if (entry !== undefined) restore(model, entry, machine)
+    }
+    // Also restore the queue of units whose placement must be checked. Units that were rolled back onto a
+    // lost machine stay queued, because they must leave it.
+    const stranded = [...review.members].filter(
+      ({ machine }) => machine !== undefined && machines.byId(machine) === undefined,
+    )
+    review.clear()
+    for (const entry of stranded) review.add(entry)
+    for (const name of [...toReview, ...named.keys()]) {
+      const entry = units.byName(name)
+      if (entry !== undefined) review.add(entry)
+    }
+    stored.updateUnplaced()
+    stored.orphans.clear()
+    for (const [unit, machine] of orphans) stored.orphans.set(unit, machine)
   }
-  // Also restore the queue of units whose placement must be checked. Units that were rolled back onto a
-  // lost machine stay queued, because they must leave it.
-  const stranded = [...review.members].filter(
-    ({ machine }) => machine !== undefined && machines.byId(machine) === undefined,
-  )
-  review.clear()
-  for (const entry of stranded) review.add(entry)
-  for (const name of [...toReview, ...named.keys()]) {
-    const entry = units.byName(name)
-    if (entry !== undefined) review.add(entry)
-  }
-  stored.updateUnplaced()
-  stored.orphans.clear()
-  for (const [unit, machine] of orphans) stored.orphans.set(unit, machine)
-  return answer
+  return { outcome, rollBack }
 }
 
 /** Puts a unit back on its previous machine, in the model's copy of the registry and in the plan under construction. */

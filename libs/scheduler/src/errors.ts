@@ -8,10 +8,16 @@ export type SchedulerErrorCode =
   | 'scheduler/duplicate-unit'
   /** The name is not a valid unit name. */
   | 'scheduler/invalid-unit-name'
+  /** An option, a policy or a rule has an unknown key or an invalid value. */
+  | 'scheduler/invalid-option'
+  /** An amount in `needs` or `capacity` is not a finite number, or is negative. */
+  | 'scheduler/invalid-amount'
+  /** A filter or score of the caller threw, or returned a value of the wrong type. */
+  | 'scheduler/rule-failed'
   /** The unit file cannot be parsed by fleet's rules. */
   | 'scheduler/unreadable-unit'
 
-/** Thrown for invalid input. Planning itself never fails. */
+/** Thrown for invalid input. Planning itself fails only if a rule of the caller does. */
 export class SchedulerError extends ClusterError<SchedulerErrorCode> {
   override readonly name = 'SchedulerError'
 }

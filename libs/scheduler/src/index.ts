@@ -82,7 +82,13 @@ export {
   type RescheduleBrakePolicy,
   renderBrakeReason,
 } from './rules/brake.ts'
-export { checkPlacement, checkPlan, type PlanViolation } from './rules/check-plan.ts'
+export {
+  checkPlacement,
+  checkPlan,
+  findOvercommitted,
+  type Overcommitment,
+  type PlanViolation,
+} from './rules/check-plan.ts'
 export {
   deriveConstraints,
   indexCompanions,
@@ -94,7 +100,9 @@ export {
 export { isNotDrained, machineDrainChanges, withoutDrainedMachines } from './rules/drain.ts'
 export { matchesMetadata, missingApiMetadata } from './rules/api-metadata.ts'
 export { hasMetadata, type MissingMetadata, metadataWarnings } from './rules/metadata.ts'
-export type { MachineVerdict, PlacementVerdict } from './rules/placement-rules.ts'
 export { planMachine } from './rules/plan-machine.ts'
+export type { Shortage } from './rules/resources.ts'
+export { groupNameOf } from './rules/spread.ts'
 export { computeTargetUnits, type LocalMachine, type MachineTargetUnits } from './rules/target-units.ts'
 export { createTriggerAffinity, withTriggerAffinity } from './rules/trigger-affinity.ts'
+export type { MachineVerdict, PlacementVerdict } from './rules/verdict.ts'

@@ -1,8 +1,11 @@
 /** The engine's decision: which units to schedule and unschedule. Rules: docs/rules/fleet.md §5.4. */
 import { createClusterModel } from './indexes/cluster-model.ts'
 import type { ClusterState, EngineTask } from './model.ts'
-import { defaultPolicy, type Policy } from './policy.ts'
+import { checkOptions } from './options.ts'
+import type { Policy } from './policy.ts'
+import { allRules } from './rules/all-rules.ts'
 import { planTasks } from './rules/decide.ts'
+import type { PlannerOptions } from './rules/rule.ts'
 
 /** The engine's tasks, and the placement that results from them. */
 export type ClusterPlan = {
@@ -21,11 +24,15 @@ export type ClusterPlan = {
  *
  * With `fleetPolicy` this is one round of fleet's engine, which may need further rounds to converge, or never does.
  * With `defaultPolicy` the plan is complete: planning the resulting state gives no tasks.
- * @throws SchedulerError scheduler/duplicate-machine, scheduler/duplicate-unit
+ * @throws SchedulerError for an invalid state or option, and if a rule of the caller fails
  */
-export function planCluster(state: ClusterState, policy: Policy = defaultPolicy): ClusterPlan {
-  const model = createClusterModel(state, policy)
+export function planCluster<UnitData = unknown, MachineData = unknown>(
+  state: ClusterState<UnitData, MachineData>,
+  options?: Policy | PlannerOptions<UnitData, MachineData>,
+): ClusterPlan {
+  const model = createClusterModel(state, allRules(checkOptions(options)))
   const tasks = planTasks(model)
+  model.options.throwIfRuleFailed()
   const { newly: unplaced } = model.stored.updateUnplaced()
   const placement = new Map<string, string>()
   for (const { unit, storedMachine } of model.units) {

@@ -3,18 +3,26 @@
  * affects. Under every policy the result equals a plan from scratch.
  */
 
-import { type DryRun, dryRun, type ReplanResult, unitWithPlannedMachine } from './dry-run.ts'
+import { beginDryRun, type DryRun, type ReplanResult, unitWithPlannedMachine } from './dry-run.ts'
 import { type ClusterModel, createClusterModel } from './indexes/cluster-model.ts'
 import { compareByName } from './indexes/entries.ts'
 import { buildUnitEntriesYielding, largeClusterUnits } from './indexes/prepare-units.ts'
-import type { ClusterChange, ClusterState, EngineTask, Machine, Unit } from './model.ts'
+import type { Amounts, ClusterChange, ClusterState, EngineTask, Machine, Unit } from './model.ts'
+import { checkOptions } from './options.ts'
 import { compareUtf8 } from './order.ts'
-import { defaultPolicy, type Policy } from './policy.ts'
+import type { Policy } from './policy.ts'
+import { allRules } from './rules/all-rules.ts'
 import { planTasks, planTasksYielding, pruneReviewQueue } from './rules/decide.ts'
-import { failedRules, type MachineVerdict, type PlacementVerdict, verdictsPerMachine } from './rules/placement-rules.ts'
+import { failedRules, verdictsPerMachine } from './rules/placement-rules.ts'
+import { checkAmounts } from './rules/resources.ts'
+import type { PlannerOptions } from './rules/rule.ts'
+import type { MachineVerdict, PlacementVerdict } from './rules/verdict.ts'
 
-/** An incremental planner. It keeps a model of the cluster, and the caller reports changes to it. */
-export type Planner = {
+/**
+ * An incremental planner. It keeps a model of the cluster, and the caller reports changes to it. A call that throws
+ * leaves it unchanged. The functions that take changes are methods, so that a planner with typed data is a `Planner`.
+ */
+export type Planner<UnitData = unknown, MachineData = unknown> = {
   /** The plan for the initial state. */
   readonly firstPlan: ReplanResult
   /**
@@ -23,68 +31,81 @@ export type Planner = {
    * Takes O(log n) per unit that moves, is on a changed machine, or waited for the change. Adding a glob also costs a
    * step per unit that it matches, and adding a global unit a step per machine.
    */
-  readonly apply: (change: ClusterChange) => ReplanResult
+  apply(change: ClusterChange<UnitData, MachineData>): ReplanResult
   /** Like `apply` for several changes, with one plan after the last of them. */
-  readonly applyAll: (changes: Iterable<ClusterChange>) => ReplanResult
+  applyAll(changes: Iterable<ClusterChange<UnitData, MachineData>>): ReplanResult
   /** Dry run: returns what `applyAll` would, with the moves and loads, and leaves the planner unchanged. */
-  readonly attempt: (changes: readonly ClusterChange[]) => DryRun
+  attempt(changes: readonly ClusterChange<UnitData, MachineData>[]): DryRun
   /**
    * Like `attempt`, but returns the result of `read`, during which the planner answers as if the changes were made.
-   * This avoids a copy of the planner. `read` must not throw, and must not apply or attempt changes.
+   * This avoids a copy of the planner. `read` must not apply or attempt changes.
    */
-  readonly inspect: <Result>(changes: readonly ClusterChange[], read: (outcome: DryRun) => Result) => Result
+  inspect<Result>(changes: readonly ClusterChange<UnitData, MachineData>[], read: (outcome: DryRun) => Result): Result
   /** Plans another round without any change, for policies that plan one round at a time. */
   readonly round: () => ReplanResult
   /** The unit, with its machine after all planned tasks. */
-  readonly unitByName: (name: string) => Unit | undefined
+  readonly unitByName: (name: string) => Unit<UnitData> | undefined
   /** The unit's machine after all planned tasks. */
   readonly placeOf: (name: string) => string | undefined
   /** Number of units on a live machine, including global ones; `undefined` for any other ID. */
   readonly loadOf: (machine: string) => number | undefined
+  /** What the units on a live machine need in all, including global ones; `undefined` for any other ID. */
+  readonly allocatedOn: (machine: string) => Amounts | undefined
   /** For each machine in ID order, whether it can run the unit, and why not. Empty if there is no such unit. */
   readonly ableToRun: (name: string) => readonly MachineVerdict[]
   /** All rules that keep the unit off a machine; `ableToRun` has the first of them. Empty if it fits. */
   readonly failedRules: (name: string, machine: string) => readonly PlacementVerdict[]
   readonly policy: Policy
+  /** The policy and the caller's rules, for another planner that is to decide as this one does. */
+  readonly options: PlannerOptions
   /** The live machines, in ID order. */
-  readonly machines: () => readonly Machine[]
+  readonly machines: () => readonly Machine<MachineData>[]
   /** Whether a unit should run and has no live machine. */
   readonly isUnplaced: (name: string) => boolean
   /** Units that should run and have no live machine, in name order. */
   readonly unplaced: () => readonly string[]
   /** A copy of the whole state, sorted by name and ID. Takes O(n). */
-  readonly state: () => ClusterState
+  readonly state: () => ClusterState<UnitData, MachineData>
 }
 
 /**
  * Creates an incremental planner and plans the state, which it does not modify. It needs about twice the state's
  * memory.
- * @throws SchedulerError scheduler/duplicate-machine, scheduler/duplicate-unit
+ * @throws SchedulerError for an invalid state or option, and if a rule of the caller fails
  */
-export function createPlanner(state: ClusterState, policy: Policy = defaultPolicy): Planner {
-  const model = createClusterModel(state, policy)
-  return plannerOn(model, planTasks(model))
+export function createPlanner<UnitData = unknown, MachineData = unknown>(
+  state: ClusterState<UnitData, MachineData>,
+  options?: Policy | PlannerOptions<UnitData, MachineData>,
+): Planner<UnitData, MachineData> {
+  const model = createClusterModel(state, allRules(checkOptions(options)))
+  // The planner returns only units and machines that it was given.
+  return plannerOn(model, planTasks(model)) as Planner<UnitData, MachineData>
 }
 
 /**
  * Like `createPlanner`, but yields so that the caller can keep its event loop responsive. With 10,000 units, placed
  * or pending, no step takes more than some tens of milliseconds. Below 1,000 units it does not yield.
- * @throws SchedulerError scheduler/duplicate-machine, scheduler/duplicate-unit
+ * @throws SchedulerError as `createPlanner` does
  */
 export function* createPlannerYielding(
   state: ClusterState,
-  policy: Policy = defaultPolicy,
+  options?: Policy | PlannerOptions,
 ): Generator<undefined, Planner, undefined> {
-  const prepared = yield* buildUnitEntriesYielding(state.units, policy)
+  const rules = allRules(checkOptions(options))
+  const prepared = yield* buildUnitEntriesYielding(state.units, rules.options)
   const isLarge = prepared.entries.length >= largeClusterUnits
   if (isLarge) yield
-  const model = createClusterModel(state, policy, prepared)
+  const model = createClusterModel(state, rules, prepared)
   if (isLarge) yield
   return plannerOn(model, isLarge ? yield* planTasksYielding(model) : planTasks(model))
 }
 
 function plannerOn(model: ClusterModel, firstTasks: readonly EngineTask[]): Planner {
-  const { machines, units, stored, policy } = model
+  const { machines, units, stored, policy, options } = model
+  const checked = <Answer>(answer: Answer): Answer => {
+    options.throwIfRuleFailed()
+    return answer
+  }
   let isReviewQueuePruned = false
   /** Prune the queue of units to check only at the next change: a planner that is only queried never needs it. */
   const pruneOnce = (): void => {
@@ -96,19 +117,45 @@ function plannerOn(model: ClusterModel, firstTasks: readonly EngineTask[]): Plan
     return { tasks, newlyUnplaced: newly, noLongerUnplaced: noLonger }
   }
   const planOnly = (): ReplanResult => resultOf(planTasks(model))
-  const planAfter = (changes: Iterable<ClusterChange>): ReplanResult => {
+  const prepare = (changes: readonly ClusterChange[]): void => {
+    for (const change of changes) {
+      if (change.kind === 'put-unit') checkAmounts(change.unit.needs, 'needs', change.unit.name)
+      if (change.kind === 'put-machine') checkAmounts(change.machine.capacity, 'capacity', change.machine.id)
+    }
     pruneOnce()
-    for (const change of changes) model.apply(change)
-    const replan = planOnly()
+  }
+  const begin = (changes: readonly ClusterChange[]) => {
+    const run = beginDryRun(model, changes, planOnly)
+    try {
+      return checked(run)
+    } catch (error) {
+      run.rollBack()
+      throw error
+    }
+  }
+  const planAfter = (given: Iterable<ClusterChange>): ReplanResult => {
+    const changes = [...given]
+    prepare(changes)
     isReviewQueuePruned = false
-    return replan
+    // Only a rule of the caller can fail, so only then must the changes be reversible.
+    if (options.filters.length + options.scores.length > 0) {
+      const { tasks, newlyUnplaced, noLongerUnplaced } = begin(changes).outcome
+      return { tasks, newlyUnplaced, noLongerUnplaced }
+    }
+    for (const change of changes) model.apply(change)
+    return planOnly()
   }
   const inspect: Planner['inspect'] = (changes, read) => {
-    pruneOnce()
-    return dryRun(model, changes, planOnly, read)
+    prepare(changes)
+    const { outcome, rollBack } = begin(changes)
+    try {
+      return read(outcome)
+    } finally {
+      rollBack()
+    }
   }
   return {
-    firstPlan: resultOf(firstTasks),
+    firstPlan: checked(resultOf(firstTasks)),
     apply: (change) => planAfter([change]),
     applyAll: planAfter,
     attempt: (changes) => inspect(changes, (outcome) => outcome),
@@ -120,9 +167,11 @@ function plannerOn(model: ClusterModel, firstTasks: readonly EngineTask[]): Plan
     },
     placeOf: (name) => units.byName(name)?.storedMachine,
     loadOf: (machine) => machines.byId(machine)?.load,
-    ableToRun: (name) => verdictsPerMachine(model, name),
-    failedRules: (name, machine) => failedRules(model, name, machine),
+    allocatedOn: (machine) => machines.byId(machine)?.units.allocated,
+    ableToRun: (name) => checked(verdictsPerMachine(model, name)),
+    failedRules: (name, machine) => checked(failedRules(model, name, machine)),
     policy,
+    options: options.given,
     machines: () => machines.inOrder.map(({ machine }) => machine),
     isUnplaced(name) {
       const entry = units.byName(name)

@@ -48,5 +48,9 @@ describe('unitFromData', () => {
     })
   })
 
-  it('refuses a name that no unit can have', () => expect(() => unitFromData('web')).toThrow(/names no unit/))
+  it('takes any name but the empty one', () => {
+    const units = [unitFromData('job-17', { conflicts: ['job-*'] }), unitFromData('job-18'), unitFromData('ü b/c')]
+    expect([...planCluster({ machines, units }).placement.values()]).toEqual(['m1', 'm2', 'm1'])
+    expect(() => unitFromData('')).toThrow('a unit has no name')
+  })
 })

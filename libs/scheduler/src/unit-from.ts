@@ -1,8 +1,11 @@
 /** Builds the scheduler's `Unit` values, from the text of a unit file or from requirements given as data. */
 import { checkUnitName, parseFleetName, readUnit, type UnitParserDialect } from '@cluster/unit-file'
 import { SchedulerError } from './errors.ts'
-import type { TargetState, Unit } from './model.ts'
+import type { Amounts, TargetState, Unit } from './model.ts'
+import { refuseUnknownKeys } from './options.ts'
 import { readPlacementSettings } from './placement-settings.ts'
+import { checkAmounts } from './rules/resources.ts'
+import { groupNameOf } from './rules/spread.ts'
 
 /** The properties of a unit that are not in its file. */
 export type UnitRegistryFields = {
@@ -25,19 +28,25 @@ export function unitFromText(
   text: string | Uint8Array,
   { rules, ...options }: UnitFromTextOptions = {},
 ): Unit {
+  refuseUnknownKeys(options, ['rules', ...registryKeys], `the options of ${name}`)
   const read = readUnit(name, text, rules)
   if (!read.ok) {
     throw new SchedulerError('scheduler/unreadable-unit', `${name}:${read.error.line}: ${read.error.message}`, {
       hint: `correct line ${read.error.line} of ${name}; fleet refuses a unit whose text it cannot read`,
     })
   }
+  const checked = checkUnitName(name)
+  if (!checked.ok) {
+    const { message, remedy } = checked.error
+    throw new SchedulerError('scheduler/invalid-unit-name', `“${name}” names no unit: ${message}`, { hint: remedy })
+  }
   const { hash, requirements } = read.value
   const settings = rules === 'fleet' ? undefined : readPlacementSettings(name, read.value.options)
   return unitOf(name, { hash, requirements, ...(settings && { settings, needs: settings.needs }) }, options)
 }
 
-/** A unit's placement requirements as data. Names and globs include the suffix: `web@*.service`. */
-export type UnitRequirementsSpec = {
+/** A unit's placement requirements as data. Names and globs include the suffix, if any: `web@*.service`. */
+export type UnitRequirementsSpec<Data = unknown> = {
   /** A machine ID, or its first 8 characters. */
   readonly machineId?: string | undefined
   /** Units that must be on the same machine. */
@@ -50,27 +59,64 @@ export type UnitRequirementsSpec = {
   readonly replaces?: readonly string[] | undefined
   /** Whether it runs on every machine that has the metadata. */
   readonly global?: boolean | undefined
+  /** What it takes of a machine's `capacity`: `{ gpu: 1 }`. */
+  readonly needs?: Amounts | undefined
+  /** Ports that no other unit on its machine may have: `80`, or `'53/udp'`. */
+  readonly ports?: readonly (number | string)[] | undefined
+  /** Keeps the members of its group apart, as far as possible: by `machine`, or by this key of the metadata. */
+  readonly spread?: string | undefined
+  /** Default: all units with the same name up to `@`, and the same suffix. */
+  readonly group?: string | undefined
+  /** For your own filters and scores. */
+  readonly data?: Data
 }
+
+const registryKeys = ['targetState', 'machine']
+const requirementKeys = ['machineId', 'machineOf', 'metadata', 'conflicts', 'replaces', 'global']
+const specKeys = [...requirementKeys, 'needs', 'ports', 'spread', 'group', 'data']
 
 /**
- * A unit without a text: `unitFromData('db.service', { metadata: { disk: 'ssd' } })`. Its hash is empty.
+ * A unit without a text, and of any name: `unitFromData('job-17', { needs: { gpu: 1 } })`. Its hash is empty.
  *
- * @throws SchedulerError scheduler/invalid-unit-name
+ * @throws SchedulerError scheduler/invalid-unit-name, scheduler/invalid-option, scheduler/invalid-amount
  */
-export function unitFromData(name: string, spec: UnitRequirementsSpec = {}, options: UnitRegistryFields = {}): Unit {
-  const { machineId, machineOf = [], metadata = {}, conflicts = [], replaces = [], global = false } = spec
+export function unitFromData<Data = unknown>(
+  name: string,
+  spec: UnitRequirementsSpec<Data> = {},
+  options: UnitRegistryFields = {},
+): Unit<Data> {
+  if (typeof name !== 'string' || name === '') {
+    throw new SchedulerError('scheduler/invalid-unit-name', 'a unit has no name', { hint: 'give any text: job-17' })
+  }
+  refuseUnknownKeys(spec, specKeys, `the data of ${name}`, '; amounts go in needs, and your own fields in data')
+  refuseUnknownKeys(options, registryKeys, `the options of ${name}`)
+  const { machineId, machineOf = [], metadata = {}, conflicts = [], replaces = [], global = false, ...rest } = spec
+  const { ports = [], spread, ...own } = rest
+  checkAmounts(own.needs, 'needs', name)
+  if (spread !== undefined && groupNameOf({ name, group: own.group }) === undefined) {
+    throw new SchedulerError('scheduler/invalid-option', `${name} has spread, but belongs to no group`, {
+      hint: "name the units that are to be kept apart like web@1, or give each the same group: { group: 'web' }",
+    })
+  }
   const allowed = Object.entries(metadata).map(([key, values]) => [key, [values].flat()] as const)
   const requirements = { machineId, machineOf, metadata: new Map(allowed), conflicts, replaces, global }
-  return unitOf(name, { hash: '', requirements }, options)
+  const settings = { ...noSettings, spread, ports: ports.map((port) => portOf(name, port)) }
+  const content = { hash: '', requirements, ...((spread !== undefined || ports.length > 0) && { settings }), ...own }
+  // `Data` is inferred from `spec.data`, so the unit has data if its type says so.
+  return unitOf(name, content, options) as Unit<Data>
 }
 
-function unitOf(
-  name: string,
-  content: Pick<Unit, 'hash' | 'requirements' | 'settings' | 'needs'>,
-  { targetState = parseFleetName(name)?.isTemplate === true ? 'inactive' : 'launched', machine }: UnitRegistryFields,
-): Unit {
-  const checked = checkUnitName(name)
-  if (checked.ok) return { name, targetState, ...content, machine }
-  const { message, remedy } = checked.error
-  throw new SchedulerError('scheduler/invalid-unit-name', `“${name}” names no unit: ${message}`, { hint: remedy })
+const noSettings = { hasKeys: true, keepsData: false, hasBudget: false, publishedPorts: [], agentKeys: [] }
+
+function portOf(unit: string, port: number | string): string {
+  const [, number, protocol = 'tcp'] = /^([1-9]\d*)(?:\/(tcp|udp))?$/.exec(String(port)) ?? []
+  if (Number(number) <= 65_535) return `${number}/${protocol}`
+  const hint = "give a number from 1 to 65535, or a text such as '53/udp'"
+  throw new SchedulerError('scheduler/invalid-option', `“${port}” in the ports of ${unit} is no port`, { hint })
 }
+
+const unitOf = (
+  name: string,
+  content: Omit<Unit, 'name'>,
+  { targetState = parseFleetName(name)?.isTemplate === true ? 'inactive' : 'launched', machine }: UnitRegistryFields,
+): Unit => ({ name, targetState, ...content, machine })

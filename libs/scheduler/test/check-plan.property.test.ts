@@ -50,7 +50,15 @@ const requiring = (unit: Unit, more: Partial<Unit['requirements']>): Unit => ({
   requirements: { ...unit.requirements, ...more },
 })
 
-const injections: Readonly<Record<PlanViolation['rule'], Injection>> = {
+/** Filters of the caller are checked in own-rules.test.ts. */
+type BuiltInRule = Exclude<PlanViolation['rule'], 'filter'>
+
+const injections: Readonly<Record<BuiltInRule, Injection>> = {
+  resource: (state) => ({
+    state: put(state, { ...bare, needs: { gpu: 1 }, machine: undefined }),
+    tasks: [task('schedule', 'bare.service', 'spare')],
+    found: { unit: 'bare.service', machine: 'spare', other: 'gpu' },
+  }),
   'unknown-unit': (state) => ({
     state,
     tasks: [task('schedule', 'stranger.service', 'spare')],
@@ -163,7 +171,7 @@ function placedUnits({ machines, units }: ClusterState): readonly (Unit & { read
 
 const rules = Object.keys(injections).flatMap((rule) => (isRule(rule) ? [rule] : []))
 
-function isRule(name: string): name is PlanViolation['rule'] {
+function isRule(name: string): name is BuiltInRule {
   return Object.hasOwn(injections, name)
 }
 

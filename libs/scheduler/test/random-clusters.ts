@@ -1,5 +1,15 @@
 /** Clusters for property tests: few machines and names, so that requirements meet each other. */
-import type { ClusterChange, ClusterState, Machine, Placement, Policy, Unit } from '@cluster/scheduler'
+import type {
+  ClusterChange,
+  ClusterState,
+  Filter,
+  Machine,
+  Placement,
+  PlannerOptions,
+  Policy,
+  Score,
+  Unit,
+} from '@cluster/scheduler'
 import fc from 'fast-check'
 
 const machineIds = ['a1000000000000000000000000000001', 'b2000000000000000000000000000002', 'c3', 'd4'] as const
@@ -10,12 +20,16 @@ const globs = [...unitNames, 'web@*.service', 'db@?.service', '[a-c].service', '
 
 const metadata = fc.dictionary(fc.constantFrom('disk', 'az'), fc.constantFrom('1', '2'), { maxKeys: 2 })
 
+const amounts = (amount: fc.Arbitrary<number>) =>
+  seldom(fc.record({ memory: amount, cpu: amount, gpu: amount }, { requiredKeys: [] }))
+
 const machine = fc
   .record({
     id: fc.constantFrom(...machineIds),
     metadata,
     isCordoned: fc.integer({ min: 0, max: 7 }).map((dice) => dice === 0),
     unsupportedKeys: seldom(fc.constant(['Port'])),
+    capacity: amounts(fc.constantFrom(0, 0.3, 2, 4, 6, 9)),
   })
   .map(({ isCordoned, ...rest }): Machine => (isCordoned ? { ...rest, isCordoned } : rest))
 
@@ -80,10 +94,12 @@ const constrainedUnit = fc
         move: seldom(fc.record({ from: anyMachineId, to: seldom(anyMachineId), avoid: rarely(anyMachineId) })),
       }),
     ),
+    amounts(fc.constantFrom(0, 0.1, 0.2, 1, 1, 2, 3)),
   )
   .map(
-    ([plain, settings, constraints]): Unit => ({
+    ([plain, settings, constraints, needs]): Unit => ({
       ...plain,
+      needs,
       settings,
       constraints: plain.requirements.global ? undefined : constraints,
     }),
@@ -103,7 +119,7 @@ export const clusters: fc.Arbitrary<ClusterState> = fc.record({
   unconfirmedMachines: fc.subarray(['gone', 'd4']),
 })
 
-/** Like `clusters`, with ports, spread, homes, holds and moves, none of which fleet 1.0 has. */
+/** Like `clusters`, with needs, ports, spread, homes, holds and moves, none of which fleet 1.0 has. */
 export const constrainedClusters: fc.Arbitrary<ClusterState> = fc
   .tuple(clusters, fc.uniqueArray(constrainedUnit, { selector: ({ name }: Unit) => name, maxLength: 11 }))
   .map(([cluster, units]) => ({ ...cluster, units }))
@@ -122,6 +138,24 @@ export const policies: fc.Arbitrary<Policy> = fc.record({
   changedText: fc.constantFrom('restarted', 'unloaded-first'),
   rounds: fc.constantFrom('until-settled', 'one'),
   staleTargets: fc.constantFrom('cleared', 'kept'),
+})
+
+const filters: readonly Filter[] = [
+  { name: 'two-at-most', passes: ({ others }) => others.length < 2 },
+  { name: 'web-joins-others', passes: ({ unit: { name }, others }) => !name.startsWith('web') || others.length > 0 },
+  { name: 'one-text', passes: ({ unit: { hash }, others }) => others.every((other) => other.hash === hash) },
+  { name: 'az', evicts: true, passes: (each) => each.unit.hash === '11' || each.machine.metadata['az'] !== '1' },
+]
+
+const scores: readonly Score[] = [
+  { name: 'pack', score: ({ others }) => others.length },
+  { name: 'disk', score: (each) => Number(each.machine.metadata['disk'] ?? 0) },
+]
+
+/** Rules of a caller. They depend on the other units in both directions. */
+export const ownRules: fc.Arbitrary<PlannerOptions> = fc.record({
+  filters: fc.subarray([...filters], { maxLength: 2 }),
+  scores: fc.subarray([...scores]),
 })
 
 /** One thing that happens to such a cluster; `edit` leaves the unit where it is. */

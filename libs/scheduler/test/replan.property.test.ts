@@ -6,6 +6,7 @@ import {
   defaultPolicy,
   fleetPolicy,
   type Planner,
+  type PlannerOptions,
   type Policy,
   planCluster,
 } from '@cluster/scheduler'
@@ -18,6 +19,7 @@ import {
   constrainedClusters,
   constrainedEvents,
   events,
+  ownRules,
   policies,
   type RandomEvent,
 } from './random-clusters.ts'
@@ -27,7 +29,7 @@ const history = fc.array(events, { minLength: 1, maxLength: 30 })
 const constrainedHistory = fc.array(constrainedEvents, { minLength: 1, maxLength: 30 })
 
 /** Goes through a history with a held planner and, beside it, from scratch. */
-function compare(start: ClusterState, steps: readonly RandomEvent[], policy: Policy): void {
+function compare(start: ClusterState, steps: readonly RandomEvent[], policy: Policy | PlannerOptions): void {
   const planner = createPlanner(start, policy)
   let state = start
   let plan = planCluster(state, policy)
@@ -64,6 +66,8 @@ const sorted = ({ units }: ClusterState): Pick<ClusterState, 'units'> => ({
   units: units.toSorted((one, other) => (one.name < other.name ? -1 : 1)),
 })
 
+const withOrWithoutRules = fc.oneof(fc.constant(defaultPolicy), ownRules)
+
 describe('createPlanner', () => {
   it.each([
     ['the default policy', fc.constant(defaultPolicy), 300],
@@ -73,19 +77,24 @@ describe('createPlanner', () => {
     fc.assert(fc.property(clusters, history, policy, compare), { numRuns: sampleSize(numRuns) })
   })
 
-  it('plans each change as planning from scratch does, with homes, ports, spread and moves', () => {
+  it('plans each change as planning from scratch does, with homes, needs, ports, spread, moves and own rules', () => {
     fc.assert(
-      fc.property(constrainedClusters, constrainedHistory, fc.constantFrom(defaultPolicy, fleetPolicy), compare),
+      fc.property(
+        constrainedClusters,
+        constrainedHistory,
+        fc.oneof(withOrWithoutRules, fc.constant(fleetPolicy)),
+        compare,
+      ),
       {
         numRuns: sampleSize(600),
       },
     )
   })
 
-  it('is unchanged by a dry run, and then does what the dry run said, with homes, ports, spread and moves', () => {
+  it('is unchanged by a dry run, and then does what the dry run said, with all kinds of rules', () => {
     fc.assert(
-      fc.property(constrainedClusters, constrainedHistory, (start, steps) => {
-        const planner = createPlanner(start, defaultPolicy)
+      fc.property(constrainedClusters, constrainedHistory, withOrWithoutRules, (start, steps, options) => {
+        const planner = createPlanner(start, options)
         for (const step of steps) {
           const change =
             step.kind === 'change' ? step.change : { kind: 'put-unit' as const, unit: edited(planner, step.unit) }
@@ -100,17 +109,17 @@ describe('createPlanner', () => {
 
   it.each([
     ["fleet's requirements", clusters, history],
-    ['homes, ports, spread and moves', constrainedClusters, constrainedHistory],
+    ['homes, needs, ports, spread and moves', constrainedClusters, constrainedHistory],
   ])('has nothing left to do after any change, and breaks no rule, with %s', (_, starts, histories) => {
     fc.assert(
-      fc.property(starts, histories, (start, steps) => {
-        const planner = createPlanner(start, defaultPolicy)
+      fc.property(starts, histories, withOrWithoutRules, (start, steps, options) => {
+        const planner = createPlanner(start, options)
         for (const step of steps) {
           const change =
             step.kind === 'change' ? step.change : { kind: 'put-unit' as const, unit: edited(planner, step.unit) }
           const before = applyChange(planner.state(), change)
           const { tasks } = planner.apply(change)
-          expect(checkPlan(before, tasks, defaultPolicy)).toEqual([])
+          expect(checkPlan(before, tasks, options)).toEqual([])
         }
         expect(planner.round().tasks).toEqual([])
       }),

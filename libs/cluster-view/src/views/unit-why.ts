@@ -205,6 +205,9 @@ function objectionsOf(
       return one(`The data of ${shortUnitName(verdict.unit)} is on ${cluster.withLabels(verdict.machine)}`)
     case 'unsupported':
       return one(`fleetd is too old for ${verdict.keys.join('=, ')}=`, cluster.machines.get(id)?.version)
+    case 'resource':
+      return one(`Not enough ${verdict.resource} is free`, verdictText(verdict).split(': ')[0])
+    case 'filter':
     case 'machine-gone':
       return one(verdictText(verdict))
     default:

@@ -1,14 +1,16 @@
 /** Explains a unit's placement: the verdict for each machine, and the state of the units that it waits for. */
 import type { ClusterState, Machine, Unit } from '../model.ts'
+import { plannerOptionKeys, refuseUnknownKeys } from '../options.ts'
 import { compareUtf8 } from '../order.ts'
 import { createPlanner, type Planner } from '../planner.ts'
-import type { Policy } from '../policy.ts'
 import { isConflict } from '../rules/conflict.ts'
 import { isNotDrained, withoutDrainedMachines } from '../rules/drain.ts'
 import { hasMetadata } from '../rules/metadata.ts'
-import type { MachineVerdict, PlacementVerdict } from '../rules/placement-rules.ts'
+import { amountOf, freeAmount, hardNeeds, isKnownCapacity } from '../rules/resources.ts'
+import { groupNameOf } from '../rules/spread.ts'
 import { shouldBeScheduled } from '../rules/target-state.ts'
 import { computeTargetUnits } from '../rules/target-units.ts'
+import type { MachineVerdict, PlacementVerdict } from '../rules/verdict.ts'
 import type {
   ExplainOptions,
   Explanation,
@@ -23,20 +25,24 @@ import { createDecidingLineFinder } from './rule-line.ts'
 /**
  * Explains where a unit runs, or why it cannot. A cluster state is planned first, so the answer describes the cluster
  * after the engine's tasks. A planner is queried as it is.
- * @throws SchedulerError scheduler/duplicate-machine, scheduler/duplicate-unit
+ * @throws SchedulerError as `createPlanner` does
  */
-export function explain(
-  cluster: ClusterState | Planner,
+export function explain<UnitData = unknown, MachineData = unknown>(
+  cluster: ClusterState<UnitData, MachineData> | Planner<UnitData, MachineData>,
   unitName: string,
-  { policy, textOf, allRules = false }: ExplainOptions = {},
+  options: ExplainOptions<UnitData, MachineData> = {},
 ): Explanation {
   const isHeld = 'apply' in cluster
+  if (isHeld)
+    refuseUnknownKeys(options, ['textOf', 'allRules', 'policy'], 'the options', '; a planner has its own rules')
+  else refuseUnknownKeys(options, ['textOf', 'allRules', ...plannerOptionKeys], 'the options')
+  const { textOf, allRules = false, ...rules } = options
   const before = isHeld ? cluster.unitByName(unitName) : cluster.units.find(({ name }) => name === unitName)
   const isGlobal = before?.requirements.global === true
   // The engine plans without drained machines; global units stay on them.
   const drained =
     isHeld || isGlobal || before === undefined ? [] : cluster.machines.filter((machine) => !isNotDrained(machine))
-  const planner = isHeld ? cluster : createPlanner(isGlobal ? cluster : withoutDrainedMachines(cluster), policy)
+  const planner: Planner = isHeld ? cluster : createPlanner(isGlobal ? cluster : withoutDrainedMachines(cluster), rules)
   const { unitByName } = planner
   const unit = unitByName(unitName)
   const firstVerdicts =
@@ -45,19 +51,54 @@ export function explain(
       : withDrained(planner.ableToRun(unitName), drained, unit?.machine)
   const verdicts = allRules ? withOtherFailures(firstVerdicts, withMachines(planner, drained), unitName) : firstVerdicts
   const lineOf = textOf && createDecidingLineFinder(textOf)
+  const drainedIds = drained.map(({ id }) => id)
+  const situation =
+    unit === undefined
+      ? unknown(planner, unitName)
+      : situationOf(planner, unit, { from: before?.machine, verdicts, drained: drainedIds })
+  const hosts = situation.kind === 'global' ? situation.machines : 'machine' in situation ? [situation.machine] : []
   const facts = {
     unit: unitName,
     targetState: unit?.targetState,
-    situation:
-      unit === undefined
-        ? unknown(planner, unitName)
-        : situationOf(planner, unit, { from: before?.machine, verdicts, drained: drained.map(({ id }) => id) }),
+    situation,
+    ...(unit && hosts.length > 0 && { ...overcommitOf(planner, unit, hosts), ...spreadOf(planner, unit) }),
     machines: lineOf ? verdicts.map((each) => ({ ...each, line: lineOf(unitName, each.verdict) })) : verdicts,
     home: unit?.constraints?.home,
-    peers: (unit?.requirements.machineOf ?? []).map((peer) => peerState(unitByName, peer, planner.policy)),
+    peers: (unit?.requirements.machineOf ?? []).map((peer) => peerState(planner, peer, drainedIds)),
     cycle: planner.isUnplaced(unitName) ? cycleAhead(unitByName, unitName) : undefined,
   }
   return { ...facts, ...explanationLines(facts) }
+}
+
+function overcommitOf(planner: Planner, unit: Unit, hosts: readonly string[]): Pick<Explanation, 'overcommitted'> {
+  const needs = hardNeeds(unit.needs)
+  if (needs.length === 0) return {}
+  const ids = new Set(hosts)
+  const overcommitted = planner.machines().flatMap(({ id, capacity }) =>
+    (ids.has(id) ? needs : []).flatMap(({ resource }) => {
+      const declared = amountOf(capacity, resource)
+      const missing = -freeAmount(declared, amountOf(planner.allocatedOn(id), resource) ?? 0)
+      return missing > 0 && isKnownCapacity(resource, declared) ? { machine: id, resource, missing } : []
+    }),
+  )
+  return overcommitted.length === 0 ? {} : { overcommitted }
+}
+
+function spreadOf(planner: Planner, unit: Unit): Pick<Explanation, 'spread'> {
+  const [key, group] = [unit.settings?.spread, groupNameOf(unit)]
+  if (key === undefined || key === 'machine' || group === undefined || unit.requirements.global) return {}
+  const { machines, units } = planner.state()
+  const values = new Map(
+    machines.map(({ id, metadata = {} }) => [id, Object.hasOwn(metadata, key) ? metadata[key] : '']),
+  )
+  const counts = new Map(Array.from(values.values(), (value = '') => [value, 0]))
+  for (const member of units) {
+    const value = values.get(member.machine ?? '')
+    if (value === undefined || member.constraints?.isSpare || groupNameOf(member) !== group) continue
+    counts.set(value, (counts.get(value) ?? 0) + 1)
+  }
+  const members = [...counts].sort(([one, some], [other, more]) => more - some || compareUtf8(one, other))
+  return { spread: { key, members } }
 }
 
 /** Adds a placement verdict for each drained machine: it accepts no unit, but keeps those that fit nowhere else. */
@@ -73,7 +114,7 @@ function withMachines(planner: Planner, drained: readonly Machine[]): Planner {
   if (drained.length === 0) return planner
   const state = planner.state()
   const machines = [...state.machines, ...drained.map((machine) => ({ ...machine, isCordoned: true }))]
-  return createPlanner({ ...state, machines, unconfirmedMachines: [] }, planner.policy)
+  return createPlanner({ ...state, machines, unconfirmedMachines: [] }, planner.options)
 }
 
 const withOtherFailures = (verdicts: readonly MachineVerdict[], planner: Planner, unit: string) =>
@@ -146,12 +187,19 @@ const fits: PlacementVerdict = { kind: 'fits' }
 
 type Find = Planner['unitByName']
 
-function peerState(find: Find, peer: string, policy: Policy): MachineOfPeerState {
-  const unit = find(peer)
+function peerState(
+  { unitByName, isUnplaced, policy }: Planner,
+  peer: string,
+  drained: readonly string[],
+): MachineOfPeerState {
+  const unit = unitByName(peer)
   if (unit === undefined) return { peer, kind: 'missing' }
   if (!shouldBeScheduled(unit, policy)) return { peer, kind: 'inactive' }
   if (unit.requirements.global) return { peer, kind: 'global' }
-  return unit.machine === undefined ? { peer, kind: 'waiting' } : { peer, kind: 'placed', machine: unit.machine }
+  const { machine } = unit
+  // A unit that fits nowhere else stays assigned to its lost machine.
+  const waits = machine === undefined || (isUnplaced(peer) && !drained.includes(machine))
+  return waits ? { peer, kind: 'waiting' } : { peer, kind: 'placed', machine }
 }
 
 /** The first cycle that is reachable from the unit along `MachineOf=`. */

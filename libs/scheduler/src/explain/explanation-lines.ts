@@ -1,7 +1,8 @@
 /** Renders verdicts and explanations as text. */
 
 import type { MissingMetadata } from '../rules/metadata.ts'
-import type { PlacementVerdict } from '../rules/placement-rules.ts'
+import { shortageText, shortText } from '../rules/resources.ts'
+import type { PlacementVerdict } from '../rules/verdict.ts'
 import type { Explanation, MachineOfPeerState } from './explanation.ts'
 import { type DecidingUnitFileLine, renderDecidingLine } from './rule-line.ts'
 
@@ -20,6 +21,10 @@ export function verdictText(verdict: PlacementVerdict): string {
       return `port ${verdict.port} is taken by ${verdict.unit}, which is here`
     case 'unsupported':
       return `its fleetd is too old for ${verdict.keys.map((key) => `${key}=`).join(', ')}; upgrade it`
+    case 'resource':
+      return shortageText(verdict)
+    case 'filter':
+      return `${verdict.filter}: ${verdict.reason}`
     case 'avoided':
       return 'the unit was moved off it, or it refused the unit; it is used only if no other machine fits'
     case 'machine-id':
@@ -66,7 +71,7 @@ export function explanationLines(facts: Facts): Pick<Explanation, 'summary' | 'l
     .filter(({ machine }) => machine !== here)
     .map(({ machine, verdict, line }) => `${machine}: ${verdictText(verdict)}${lineText(line)}`)
   const waits = here === undefined ? [...facts.peers.map(peerLine), ...cycleLine(facts.cycle)] : []
-  const notes = [...homeLine(facts), ...waits]
+  const notes = [...homeLine(facts), ...spreadLine(facts), ...overcommitLine(facts), ...waits]
   return { summary: [head, ...notes], lines: [head, ...verdicts, ...notes] }
 }
 
@@ -74,6 +79,23 @@ function homeLine({ unit, home }: Facts): readonly string[] {
   if (home === undefined) return []
   const whose = home.unit === unit ? 'its data' : `it is tied by MachineOf= to ${home.unit}, whose data`
   return [`sticky: ${whose} is on ${home.machine}, so it runs there or nowhere`]
+}
+
+/** Joins the first few items of a list that may have one for each machine. */
+const someOf = (items: readonly string[], most = 5): string =>
+  [...items.slice(0, most), ...(items.length > most ? [`and ${items.length - most} more`] : [])].join(', ')
+
+function spreadLine({ spread }: Facts): readonly string[] {
+  if (spread === undefined) return []
+  const { key, members } = spread
+  const counts = members.map(([value, count]) => `${count} ${value === '' ? `without ${key}` : `in ${key}=${value}`}`)
+  return [`Spread=${key}: its group has ${someOf(counts)}`]
+}
+
+function overcommitLine({ overcommitted }: Facts): readonly string[] {
+  if (overcommitted === undefined) return []
+  const each = overcommitted.map(({ machine, resource, missing }) => `${machine} is ${shortText(resource, missing)}`)
+  return [`overcommitted: ${someOf(each)}; the unit runs anyway, so lower its needs or move other units away`]
 }
 
 const lineText = (line: DecidingUnitFileLine | undefined): string =>

@@ -1,7 +1,7 @@
 /** The types that `explain` returns. */
 import type { TargetState, UnitConstraints } from '../model.ts'
-import type { Policy } from '../policy.ts'
-import type { MachineVerdict, PlacementVerdict } from '../rules/placement-rules.ts'
+import type { PlannerOptions } from '../rules/rule.ts'
+import type { MachineVerdict, PlacementVerdict } from '../rules/verdict.ts'
 import type { DecidingUnitFileLine, UnitTextLookup } from './rule-line.ts'
 
 /** Where a unit is placed, or why it is not. */
@@ -51,10 +51,8 @@ export type MachineExplanation = MachineVerdict & {
   readonly otherFailures?: readonly PlacementVerdict[] | undefined
 }
 
-/** Options of `explain`. */
-export type ExplainOptions = {
-  /** The policy for planning a cluster state; a planner uses its own. Default `defaultPolicy`. */
-  readonly policy?: Policy | undefined
+/** Options of `explain`. Policy and rules are for planning a cluster state; a planner has its own. */
+export type ExplainOptions<UnitData = unknown, MachineData = unknown> = PlannerOptions<UnitData, MachineData> & {
   /** Returns the texts of unit files, so that verdicts in `machines` and `lines` can cite their line. */
   readonly textOf?: UnitTextLookup | undefined
   /** Also evaluates the rules after the first one that fails, for `otherFailures`. Default false. */
@@ -69,6 +67,10 @@ export type Explanation = {
   /** The verdict for each machine after the plan is done, in ID order. */
   readonly machines: readonly MachineExplanation[]
   readonly home?: UnitConstraints['home']
+  /** The machines that run the unit although they have too little of a resource that it needs. Absent if none. */
+  readonly overcommitted?: readonly { readonly machine: string; readonly resource: string; readonly missing: number }[]
+  /** For a placed unit that spreads by a key of the metadata: how many members of its group each value has. */
+  readonly spread?: { readonly key: string; readonly members: readonly (readonly [value: string, count: number])[] }
   readonly peers: readonly MachineOfPeerState[]
   /** A `MachineOf=` cycle that the unit is part of or waits for. */
   readonly cycle?: readonly string[] | undefined

@@ -7,7 +7,7 @@ import type { ClusterChange, Machine, Unit } from '../model.ts'
 import { compareUtf8 } from '../order.ts'
 import type { Planner } from '../planner.ts'
 import { replacedMachineId } from '../rules/constraints.ts'
-import type { PlacementVerdict } from '../rules/placement-rules.ts'
+import type { PlacementVerdict } from '../rules/verdict.ts'
 
 /** A suggested action. `remedyText` renders it. */
 export type RemedyAction =
@@ -183,6 +183,8 @@ function ideaFor(unit: Unit, verdict: PlacementVerdict, machine: Machine, { unit
       const { required } = verdict
       return { kind: 'drop-machine-id', unit: unit.name, required, ...edit(unit, { machineId: undefined }) }
     }
+    case 'resource':
+    case 'filter':
     case 'home':
     case 'port':
     case 'unsupported':

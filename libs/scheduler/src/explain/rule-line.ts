@@ -4,7 +4,7 @@ import { getOrCreate } from '@cluster/prelude'
 import { type FleetRequirements, matchGlob, parseUnitFile, readRequirements } from '@cluster/unit-file'
 import type { PlacementSettings } from '../model.ts'
 import { readPlacementSettings } from '../placement-settings.ts'
-import type { PlacementVerdict } from '../rules/placement-rules.ts'
+import type { PlacementVerdict } from '../rules/verdict.ts'
 
 /** The `[X-Fleet]` line of a unit file that decides whether a machine can run a unit. */
 export type DecidingUnitFileLine = {
@@ -73,6 +73,9 @@ function ruleOf(unit: string, verdict: PlacementVerdict): Rule | undefined {
       return { unit, isStatedBy: ({ ports = [] }) => ports.includes(verdict.port) }
     case 'unsupported':
       return { unit, isStatedBy: ({ agentKeys = [] }) => agentKeys.some((key) => verdict.keys.includes(key)) }
+    case 'resource':
+      return { unit, isStatedBy: ({ needs = {} }) => Object.hasOwn(needs, verdict.resource) }
+    case 'filter':
     case 'avoided':
     case 'fits':
     case 'cordoned':

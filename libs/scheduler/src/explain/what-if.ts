@@ -6,16 +6,20 @@ import type { ClusterChange, ClusterState, Machine } from '../model.ts'
 import { compareUtf8 } from '../order.ts'
 import { createPlanner, type Planner } from '../planner.ts'
 import type { Policy } from '../policy.ts'
+import type { PlannerOptions } from '../rules/rule.ts'
 import { explain } from './explain.ts'
 import type { ExplainOptions, Explanation } from './explanation.ts'
 
 /**
  * Predicts the effect of changes. The state is planned first, so the result shows only what the changes cause. For
  * several questions about one state, `createPlanner(state).attempt` avoids planning it again.
- * @throws SchedulerError scheduler/duplicate-machine, scheduler/duplicate-unit
+ * @throws SchedulerError as `createPlanner` does
  */
-export const whatIf = (state: ClusterState, changes: readonly ClusterChange[], policy?: Policy): DryRun =>
-  createPlanner(state, policy).attempt(changes)
+export const whatIf = <UnitData = unknown, MachineData = unknown>(
+  state: ClusterState<UnitData, MachineData>,
+  changes: readonly ClusterChange<UnitData, MachineData>[],
+  options?: Policy | PlannerOptions<UnitData, MachineData>,
+): DryRun => createPlanner(state, options).attempt(changes)
 
 /**
  * Explains every unit that is unplaced after the changes, in name order, including those that were unplaced before. It
@@ -32,13 +36,13 @@ export function explainUnplaced(
 
 /** A new planner for the cluster after the changes. */
 export function plannerAfterChanges(planner: Planner, changes: readonly ClusterChange[]): Planner {
-  const after = createPlanner(planner.state(), planner.policy)
+  const after = createPlanner(planner.state(), planner.options)
   after.applyAll(changes)
   return after
 }
 
 /** The changes for a confirmed loss of these machines. */
-export const machineLossChanges = (ids: readonly string[]): readonly ClusterChange[] =>
+export const machineLossChanges = (ids: readonly string[]): readonly ClusterChange<never, never>[] =>
   ids.map((machine) => ({ kind: 'remove-machine', machine }))
 
 /** Selects the sets of machines whose loss is simulated, one set at a time. */
@@ -58,7 +62,7 @@ export function enumerateLossScenarios(
     return { total: combinations(ids.length, which.count), sets: { [Symbol.iterator]: () => choose(ids, which.count) } }
   }
   const byValue = new Map<string, string[]>()
-  for (const { id, metadata } of machines) {
+  for (const { id, metadata = {} } of machines) {
     const value = Object.hasOwn(metadata, which.key) ? metadata[which.key] : undefined
     if (value === undefined || (which.value !== undefined && which.value !== value)) continue
     getOrCreate(byValue, value, () => []).push(id)

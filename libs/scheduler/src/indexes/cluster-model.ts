@@ -6,20 +6,57 @@
  */
 
 import type { ClusterChange, ClusterState, Machine, Unit } from '../model.ts'
+import type { CheckedOptions } from '../options.ts'
 import type { Policy } from '../policy.ts'
+import type { Candidate, Filter, Score } from '../rules/rule.ts'
+import type { PlacementVerdict } from '../rules/verdict.ts'
 import { createDirtyUnitTracker, type DirtyUnits } from './dirty-units.ts'
 import type { MachineEntry, UnitEntry } from './entries.ts'
 import { createGlobalUnitIndex } from './global-units.ts'
+import type { SpreadCounts } from './machine-columns.ts'
 import { createMachineTable, type MachineTable } from './machine-table.ts'
 import { type BuiltUnitEntries, buildUnitEntries } from './prepare-units.ts'
 import type { InternedRequirements } from './shape.ts'
 import { createStoredPlacements, type StoredPlacements } from './stored-placements.ts'
 import { createUnitTable, type UnitTable } from './unit-table.ts'
 
-export type ClusterModel = {
+/** A `Candidate` with access to the indexes, which let the built-in rules answer without a look at each other unit. */
+export type Trial = Candidate & { readonly model: ClusterModel; readonly entry: UnitEntry; readonly host: MachineEntry }
+
+/** A `Filter` that gives its reasons as data. `explain` runs only if `passes` is false. */
+export type PlacementFilter = Pick<Filter, 'name' | 'evicts'> & {
+  readonly passes: (trial: Trial) => boolean
+  readonly explain: (trial: Trial) => readonly PlacementVerdict[]
+}
+
+/** A `Score` that may use what was computed once for the unit. */
+export type PlacementScore = Pick<Score, 'name'> & {
+  readonly score: (trial: Trial, preferences?: Preferences) => number
+}
+
+/** What the built-in scores need to know about a unit and its companions. */
+export type Preferences = {
+  readonly spread: SpreadCounts | undefined
+  /** Whether they need memory or CPU. Other units would all go to one machine, because they do not change its share. */
+  readonly ranksByShare: boolean
+  /** 0 if all companions can follow to the machine, and no port is taken there. */
+  readonly obstaclesOn: ((machine: MachineEntry) => number) | undefined
+}
+
+/** All rules: the built-in ones, and those of the options. */
+export type Rules = {
+  readonly options: CheckedOptions
+  readonly filters: readonly PlacementFilter[]
+  readonly scores: readonly PlacementScore[]
+}
+
+export type ClusterModel = Rules & {
   readonly policy: Policy
-  readonly machines: Pick<MachineTable, 'inOrder' | 'byId' | 'byShortId' | 'leastLoaded' | 'trackLoads'>
-  readonly units: Pick<UnitTable, 'byName' | 'moving' | 'hasSettings' | typeof Symbol.iterator>
+  readonly machines: Pick<
+    MachineTable,
+    'inOrder' | 'byId' | 'byShortId' | 'leastLoaded' | 'trackLoads' | 'columns' | 'flagsOf'
+  >
+  readonly units: Pick<UnitTable, 'byName' | 'moving' | 'groupOf' | typeof Symbol.iterator>
   readonly stored: StoredPlacements
   readonly dirty: DirtyUnits
   /** Whether the machine has the metadata that the unit requires. */
@@ -39,11 +76,12 @@ export type ClusterModel = {
  */
 export function createClusterModel(
   state: ClusterState,
-  policy: Policy,
-  prepared: BuiltUnitEntries = buildUnitEntries(state.units, policy),
+  { options, filters, scores }: Rules,
+  prepared: BuiltUnitEntries = buildUnitEntries(state.units, options),
 ): ClusterModel {
+  const { policy } = options
   const machines = createMachineTable(state.machines)
-  const dirty = createDirtyUnitTracker()
+  const dirty = createDirtyUnitTracker(options.filters.length > 0)
   const units = createUnitTable(prepared, policy, reshape)
   const globals = createGlobalUnitIndex(prepared.entries, machines, dirty)
   const stored = createStoredPlacements(state, prepared.entries, machines, policy)
@@ -52,13 +90,13 @@ export function createClusterModel(
   function enter(machine: MachineEntry, entry: UnitEntry): void {
     entry.liveMachine = machine
     machine.units.add(entry)
-    machines.changeLoad(machine, 1)
+    machines.changeLoad(machine, 1, entry)
     dirty.entered(machine, entry)
   }
   function leave(machine: MachineEntry, entry: UnitEntry): void {
     entry.liveMachine = undefined
     machine.units.remove(entry)
-    machines.changeLoad(machine, -1)
+    machines.changeLoad(machine, -1, entry)
     dirty.left(machine, entry)
   }
   function move(entry: UnitEntry, id: string | undefined): void {
@@ -169,6 +207,9 @@ export function createClusterModel(
   for (const machine of machines.inOrder) globals.fill(machine)
 
   return {
+    options,
+    filters,
+    scores,
     policy,
     machines,
     units,

@@ -12,10 +12,11 @@ export type DirtyUnitTracker = ReturnType<typeof createDirtyUnitTracker>
 /** The planner's view of the units that need another check. It lacks the methods that mark units as dirty. */
 export type DirtyUnits = Pick<DirtyUnitTracker, 'review' | 'replaced' | 'waiting' | 'stuck' | 'version' | 'untracked'>
 
-export function createDirtyUnitTracker() {
+/** @param hasOwnFilters the caller's filters may let any unit pass after any change on a machine */
+export function createDirtyUnitTracker(hasOwnFilters: boolean) {
   const review = createWorkQueue()
   const replaced = createWorkQueue()
-  const waiting = createPendingQueue()
+  const waiting = createPendingQueue(hasOwnFilters)
   const stuck = new Map<UnitEntry, string>()
   let silence = 0
   let version = 0
@@ -51,7 +52,8 @@ export function createDirtyUnitTracker() {
     entered(machine: MachineEntry, entry: UnitEntry): void {
       if (silence > 0) return
       machine.version++
-      if (entry.followers !== undefined || entry.isGlobal) version++
+      if (entry.followers !== undefined || entry.isGlobal || hasOwnFilters) version++
+      if (hasOwnFilters) waiting.wakeWatchers(machine)
       wakeFollowers(entry.followers, machine)
       const mayConflict = machine.units.hasConflict(entry)
       const mayReplace = machine.units.mayReplace(entry)
@@ -72,6 +74,7 @@ export function createDirtyUnitTracker() {
         if (follower.machine === machine.machine.id) review.add(follower)
       }
       waiting.wakeByDeparture(entry.shape, machine)
+      if (hasOwnFilters || entry.shape.needs.length > 0) waiting.wakeWatchers(machine)
     },
     /** Makes this machine a candidate for pending units that name a unit on it in `MachineOf=`. */
     wakeFollowers,

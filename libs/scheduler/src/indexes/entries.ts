@@ -2,7 +2,7 @@
  * The planner's internal form of units and machines. Names get integer sort keys (ranks) and globs integer IDs, so that
  * planning rarely compares strings. Only the cluster model writes the mutable fields.
  */
-import type { Machine, Unit } from '../model.ts'
+import type { Amounts, Machine, Unit } from '../model.ts'
 import { compareUtf8 } from '../order.ts'
 import type { InternedRequirements } from './shape.ts'
 
@@ -31,6 +31,8 @@ export type MachineEntry = {
   machine: Machine
   /** Sort key in ID order. It may change when machines join. */
   rank: number
+  /** The machine's index in the `MachineColumns`, while there are any. */
+  position: number
   /** Number of units on the machine. */
   load: number
   /** The scheduled units that should run, and the global units that do not conflict with them. */
@@ -51,8 +53,11 @@ export type UnitsOnMachine = {
   has(entry: UnitEntry): boolean
   add(entry: UnitEntry): void
   remove(entry: UnitEntry): void
-  /** The number of scheduled instances of a template, without spares. */
-  countInstances(template: string): number
+  /** What the units need in all. */
+  readonly allocated: Amounts
+  allocatedOf(resource: string): number
+  /** All units but this one, in name order. */
+  othersThan(entry: UnitEntry): readonly Unit[]
   /** Whether the unit conflicts with any other member. The unit itself may be a member. */
   hasConflict(entry: UnitEntry): boolean
   /** The conflicting member with the smallest name. */

@@ -26,7 +26,7 @@ export function createGlobalUnitIndex(entries: readonly UnitEntry[], machines: M
       machine.units.add(entry)
     }
     machine.globals = after
-    if (after.size !== before.size) machines.changeLoad(machine, after.size - before.size)
+    machines.changeLoad(machine, after.size - before.size)
     for (const entry of before) if (!machine.units.has(entry)) dirty.left(machine, entry)
     for (const entry of after) if (!before.has(entry)) dirty.entered(machine, entry)
   }

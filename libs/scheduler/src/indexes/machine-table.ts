@@ -4,8 +4,10 @@ import { SchedulerError } from '../errors.ts'
 import type { Machine } from '../model.ts'
 import { compareUtf8, partitionPoint } from '../order.ts'
 import { hasMetadata } from '../rules/metadata.ts'
+import { checkAmounts } from '../rules/resources.ts'
 import type { MachineEntry, UnitEntry } from './entries.ts'
 import { createLoadIndex, type LoadIndex } from './load-index.ts'
+import { createMachineColumns, type MachineColumns } from './machine-columns.ts'
 import { MachineOccupancy } from './occupancy.ts'
 import type { MetadataRequirement } from './shape.ts'
 
@@ -22,6 +24,7 @@ const gap = 4
 
 /** @throws SchedulerError scheduler/duplicate-machine */
 export function createMachineTable(machines: readonly Machine[]) {
+  for (const { id, capacity } of machines) checkAmounts(capacity, 'capacity', id)
   const inOrder = [...machines].sort((one, other) => compareUtf8(one.id, other.id)).map(createMachineEntry)
   const byId = new Map<string, MachineEntry>()
   for (const entry of inOrder) byId.set(entry.machine.id, entry)
@@ -32,6 +35,8 @@ export function createMachineTable(machines: readonly Machine[]) {
   let loads = createLoadIndex(capacity)
   const classes = new Map<MetadataRequirement, MachineClass>()
   let classList: readonly MachineClass[] = []
+  /** Built on demand, because most clusters of plain units never need them. */
+  let columns: MachineColumns | undefined
   let notes: MachineLoadChanges | undefined
   const note = (entry: MachineEntry, before: number | undefined): void => {
     if (notes !== undefined && !notes.has(entry)) notes.set(entry, before)
@@ -56,6 +61,7 @@ export function createMachineTable(machines: readonly Machine[]) {
     group.loads.leave(rank, load)
   }
   const admitEverywhere = (entry: MachineEntry): void => {
+    columns = undefined
     byRank[entry.rank] = entry
     loads.enter(entry.rank, entry.load)
     for (const [{ required }, group] of classes) if (hasMetadata(required, entry.machine.metadata)) admit(group, entry)
@@ -74,6 +80,7 @@ export function createMachineTable(machines: readonly Machine[]) {
   }
 
   const withdraw = (entry: MachineEntry): void => {
+    columns = undefined
     byRank[entry.rank] = undefined
     loads.leave(entry.rank, entry.load)
     for (const each of classes.values()) dismiss(each, entry)
@@ -103,13 +110,22 @@ export function createMachineTable(machines: readonly Machine[]) {
       while (inOrder[to]?.machine.id.slice(0, 8) === shortId) to++
       return inOrder.slice(from, to)
     },
-    changeLoad(entry: MachineEntry, by: number): void {
+    /** Updates the indexes after units came or went. `unit` is the scheduled unit that did. */
+    changeLoad(entry: MachineEntry, by: number, unit?: UnitEntry): void {
       const { rank, load } = entry
       if (notes !== undefined) note(entry, load)
       entry.load = load + by
       loads.move(rank, load, entry.load)
       for (const group of classList) if (group.fits[rank] === 1) group.loads.move(rank, load, entry.load)
+      columns?.update(entry, by, unit)
     },
+    columns(): MachineColumns {
+      columns ??= createMachineColumns(inOrder)
+      return columns
+    },
+    /** By machine rank, 1 for the machines that meet the requirement. */
+    flagsOf: (requirement: MetadataRequirement | undefined): Uint8Array | undefined =>
+      requirement && classOf(requirement).fits,
     /** Records every later load change in the given map. `undefined` stops the recording. */
     trackLoads: (given: MachineLoadChanges | undefined): void => {
       notes = given
@@ -158,6 +174,7 @@ const noGlobals: ReadonlySet<UnitEntry> = new Set()
 const createMachineEntry = (machine: Machine, rank: number): MachineEntry => ({
   machine,
   rank,
+  position: 0,
   load: 0,
   units: new MachineOccupancy(),
   globals: noGlobals,

@@ -2,8 +2,10 @@
  * The units on one machine, with counts of the globs that they declare and the globs that match their names. A conflict
  * check takes one lookup per glob of the unit, however many units the machine has.
  */
-import { parseFleetName } from '@cluster/unit-file'
+import type { Amounts, Unit } from '../model.ts'
+import { addAmounts, sumNeeds } from '../rules/resources.ts'
 import {
+  compareByName,
   conflictBetween,
   findFirstUnitByName,
   replacesRelation,
@@ -20,8 +22,9 @@ export class MachineOccupancy implements UnitsOnMachine {
   #conflictCarriers: Counts | undefined
   #replaceCarriers: Counts | undefined
   #matches: Counts | undefined
-  /** Instances by template. Counted from the first question on, because only `Spread=` asks. */
-  #instances: Map<string, number> | undefined
+  #allocated: Map<string, number> | undefined
+  /** Kept until the next change, for the rules of the caller. */
+  #sorted: readonly Unit[] | undefined
 
   get members(): readonly UnitEntry[] {
     return this.#globals === undefined ? this.#scheduled : [...this.#scheduled, ...this.#globals]
@@ -60,12 +63,17 @@ export class MachineOccupancy implements UnitsOnMachine {
     this.#count(entry, -1)
   }
 
-  countInstances(template: string): number {
-    if (this.#instances === undefined) {
-      this.#instances = new Map()
-      for (const entry of this.#scheduled) countInstance(this.#instances, entry, 1)
-    }
-    return this.#instances.get(template) ?? 0
+  get allocated(): Amounts {
+    return Object.fromEntries([...(this.#allocated ?? [])].filter(([, amount]) => amount > 0))
+  }
+
+  allocatedOf(resource: string): number {
+    return this.#allocated?.get(resource) ?? 0
+  }
+
+  othersThan(entry: UnitEntry): readonly Unit[] {
+    this.#sorted ??= Object.freeze(this.members.toSorted(compareByName).map(({ unit }) => unit))
+    return this.has(entry) ? this.#sorted.filter((unit) => unit !== entry.unit) : this.#sorted
   }
 
   hasConflict(entry: UnitEntry): boolean {
@@ -88,10 +96,24 @@ export class MachineOccupancy implements UnitsOnMachine {
 
   #count(entry: UnitEntry, by: number): void {
     const { conflicts, replaces, matchedBy } = entry.shape
-    if (this.#instances !== undefined && !entry.isGlobal) countInstance(this.#instances, entry, by)
+    this.#sorted = undefined
+    if (entry.unit.needs !== undefined) this.#allocate(entry.unit.needs, by)
     if (conflicts.length > 0) this.#conflictCarriers = counted(this.#conflictCarriers, conflicts, by)
     if (replaces.length > 0) this.#replaceCarriers = counted(this.#replaceCarriers, replaces, by)
     if (matchedBy.length > 0) this.#matches = counted(this.#matches, matchedBy, by)
+  }
+
+  #allocate(needs: Amounts, by: number): void {
+    this.#allocated ??= new Map()
+    for (const resource of Object.keys(needs)) {
+      const before = this.allocatedOf(resource)
+      // Such a sum has lost its last digits, so a subtraction would not give them back.
+      if (before > Number.MAX_SAFE_INTEGER) {
+        this.#allocated = new Map(Object.entries(sumNeeds(this.members.map(({ unit }) => unit))))
+        return
+      }
+      this.#allocated.set(resource, addAmounts(before, by * addAmounts(0, needs[resource] ?? 0)))
+    }
   }
 
   /** Whether another unit on this machine declares a glob that matches `entry`, or is matched by a glob of `entry`. */
@@ -112,14 +134,6 @@ export class MachineOccupancy implements UnitsOnMachine {
     }
     return false
   }
-}
-
-function countInstance(counts: Map<string, number>, { unit }: UnitEntry, by: number): void {
-  const template = parseFleetName(unit.name)?.template
-  if (!template || unit.constraints?.isSpare) return
-  const sum = (counts.get(template) ?? 0) + by
-  if (sum === 0) counts.delete(template)
-  else counts.set(template, sum)
 }
 
 /** For each glob ID, the number of units on the machine that declare the glob, or whose names it matches. */

@@ -18,7 +18,11 @@ type Queue = {
   isIndexed: boolean
 }
 
-export function createPendingQueue() {
+/** With more candidates than this, a search of all machines is as fast, and needs no record of further changes. */
+const candidatesMax = 32
+
+/** @param hasOwnFilters the caller's filters may let any unit pass after any change on a machine */
+export function createPendingQueue(hasOwnFilters: boolean) {
   const queues = new Map<InternedRequirements, Queue>()
   /** A pool of empty unit sets for reuse, because most queues are created for one unit and dropped right after. */
   const spare: SortedUnitSet[] = []
@@ -29,6 +33,8 @@ export function createPendingQueue() {
   /** The queues of pending units that have no `MachineOf=`. */
   const alone = new Set<Queue>()
   const byMachineId = new SetMultimap<string, Queue>()
+  /** The queues that wait for room, or for a filter of the caller. */
+  const watchers = new Set<Queue>()
   let pass: { readonly heap: EntryHeap<Queue>; cursor: UnitEntry | undefined } | undefined
 
   const open = (shape: InternedRequirements): Queue => {
@@ -38,6 +44,7 @@ export function createPendingQueue() {
     return queue
   }
   const index = (queue: Queue): void => {
+    if (hasOwnFilters || queue.shape.needs.length > 0) watchers.add(queue)
     if (queue.isIndexed) return
     queue.isIndexed = true
     const { shape } = queue
@@ -55,6 +62,7 @@ export function createPendingQueue() {
     for (const glob of shape.conflicts) carriers.delete(glob, queue)
     for (const glob of shape.matchedBy) matched.delete(glob, queue)
     alone.delete(queue)
+    watchers.delete(queue)
     if (shape.machineId !== undefined) byMachineId.delete(shape.machineId, queue)
   }
   const rouse = (queue: Queue): void => {
@@ -117,6 +125,16 @@ export function createPendingQueue() {
     wakeByDeparture(left: InternedRequirements, machine: MachineEntry): void {
       for (const glob of left.conflicts) for (const queue of matched.get(glob)) wakeQueue(queue, machine)
       for (const glob of left.matchedBy) for (const queue of carriers.get(glob)) wakeQueue(queue, machine)
+    },
+    /** Marks for a retry the pending units that wait for room, or for a filter of the caller. */
+    wakeWatchers(machine: MachineEntry): void {
+      for (const queue of watchers) {
+        if (queue.candidates !== 'unknown' && queue.candidates.size < candidatesMax) wakeQueue(queue, machine)
+        else {
+          watchers.delete(queue)
+          wakeQueueForAll(queue)
+        }
+      }
     },
     /**
      * Moves a pending unit to the queue of its new interned requirements. It keeps its candidate machines,

@@ -4,11 +4,14 @@ import type { ClusterState, Unit } from '../model.ts'
 import { compareUtf8 } from '../order.ts'
 import type { Policy } from '../policy.ts'
 import { portKeysMatching } from '../rules/ports.ts'
+import { checkAmounts } from '../rules/resources.ts'
 import { shouldBeScheduled } from '../rules/target-state.ts'
 import { runSync } from '../run-sync.ts'
 import type { UnitEntry } from './entries.ts'
 import { type GlobIndex, indexGlobs } from './glob-index.ts'
 import { createRequirementsInterner, type InternedRequirements, type RequirementsInterner } from './shape.ts'
+
+type EntryOptions = { readonly policy: Policy; readonly filters?: readonly unknown[] }
 
 export type BuiltUnitEntries = {
   /** In name order. */
@@ -21,8 +24,8 @@ export type BuiltUnitEntries = {
  * Returns the entries in name order, each on the machine that its unit names.
  * @throws SchedulerError scheduler/duplicate-unit
  */
-export function buildUnitEntries(units: ClusterState['units'], policy: Policy): BuiltUnitEntries {
-  return runSync(buildUnitEntriesYielding(units, policy))
+export function buildUnitEntries(units: ClusterState['units'], options: EntryOptions): BuiltUnitEntries {
+  return runSync(buildUnitEntriesYielding(units, options))
 }
 
 /** A cluster with fewer units is planned without a yield. */
@@ -33,17 +36,18 @@ const unitsPerBatch = 100
 /** Like `buildUnitEntries`, but yields after each batch of units. */
 export function* buildUnitEntriesYielding(
   units: ClusterState['units'],
-  policy: Policy,
+  { policy, filters = [] }: EntryOptions,
 ): Generator<undefined, BuiltUnitEntries, undefined> {
   const sorted = sortByName(units)
   const isLarge = sorted.length >= largeClusterUnits
   if (isLarge) yield
   const globs = globsOf(sorted)
-  const shapes = createRequirementsInterner()
+  const shapes = createRequirementsInterner(filters.length > 0)
   const entries: UnitEntry[] = []
   // A separate function, because the loop inside the generator was the slowest part in a profile of `explain`.
   const prepareSome = (some: readonly Unit[]): void => {
     for (const unit of some) {
+      checkAmounts(unit.needs, 'needs', unit.name)
       const shape = shapes.acquire(unit, globs.idOf, globsMatching(unit, globs))
       entries.push(createUnitEntry(unit, entries.length, shape, policy))
     }

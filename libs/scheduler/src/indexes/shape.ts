@@ -4,6 +4,7 @@
  */
 import type { Unit } from '../model.ts'
 import { portKeysDeclared } from '../rules/ports.ts'
+import { hardNeeds, type Need } from '../rules/resources.ts'
 
 export type InternedRequirements = {
   readonly machineId: string | undefined
@@ -15,6 +16,7 @@ export type InternedRequirements = {
   readonly replaces: readonly number[]
   /** IDs of all globs, from any unit, that match this unit's name, and of the port keys that match it. */
   readonly matchedBy: readonly number[]
+  readonly needs: readonly Need[]
   /** The map key under which these requirements are interned. */
   readonly key: string
 }
@@ -24,7 +26,8 @@ export type MetadataRequirement = { readonly required: Unit['requirements']['met
 
 export type RequirementsInterner = ReturnType<typeof createRequirementsInterner>
 
-export function createRequirementsInterner() {
+/** @param hasOwnFilters the caller's filters may tell any two units apart, so no two share a shape */
+export function createRequirementsInterner(hasOwnFilters: boolean) {
   const shapes = new Map<string, { readonly shape: InternedRequirements; readonly metadataKey: string; uses: number }>()
   const metadata = new Map<string, { readonly requirement: MetadataRequirement; uses: number }>()
 
@@ -37,7 +40,8 @@ export function createRequirementsInterner() {
     ): InternedRequirements {
       const { requirements } = unit
       const { machineId, machineOf } = requirements
-      const restrictions = keyOfRestrictions(unit)
+      const needs = hardNeeds(unit.needs)
+      const restrictions = keyOfRestrictions(unit) + keyOfNeeds(needs) + (hasOwnFilters ? `#${unit.name}` : '')
       if (isPlain(requirements) && matchedBy.length === 0 && restrictions === '') return plain
       const declared = unit.settings ? [...requirements.conflicts, ...portKeysDeclared(unit)] : requirements.conflicts
       const conflicts = idsOf(declared, idOf)
@@ -63,6 +67,7 @@ export function createRequirementsInterner() {
         conflicts,
         replaces,
         matchedBy: matchedBy.length === 0 ? none : matchedBy,
+        needs,
         key,
       }
       shapes.set(key, { shape, metadataKey, uses: 1 })
@@ -91,6 +96,7 @@ const plain: InternedRequirements = {
   conflicts: none,
   replaces: none,
   matchedBy: none,
+  needs: none,
   key: '',
 }
 
@@ -121,6 +127,12 @@ function keyOfRestrictions({ settings, constraints }: Unit): string {
   if (constraints?.home === undefined && !settings?.agentKeys.length) return ''
   const homes = constraints?.home === undefined ? [] : [constraints.home.machine, constraints.move?.to ?? '']
   return `;${keyOfTexts(homes)};${keyOfTexts(settings?.agentKeys ?? [])}`
+}
+
+function keyOfNeeds(needs: readonly Need[]): string {
+  let key = ''
+  for (const { resource, amount } of needs) key += `+${keyOfText(resource)}${amount}`
+  return key
 }
 
 function keyOfMetadata(required: Unit['requirements']['metadata']): string {

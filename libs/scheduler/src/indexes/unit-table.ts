@@ -4,6 +4,7 @@ import { getOrCreate } from '@cluster/prelude'
 import type { Unit } from '../model.ts'
 import type { Policy } from '../policy.ts'
 import { portKeysMatching } from '../rules/ports.ts'
+import { groupNameOf } from '../rules/spread.ts'
 import type { UnitEntry } from './entries.ts'
 import { literalPrefix } from './glob-index.ts'
 import { type BuiltUnitEntries, createUnitEntry, globsMatching } from './prepare-units.ts'
@@ -24,10 +25,19 @@ export function createUnitTable(
   const followers = new Map<string, Set<UnitEntry>>()
 
   const moving = new Set<UnitEntry>()
-  let unitsWithSettings = 0
+  /** Indexed from the first question on, because only `Spread=` asks. */
+  let groups: Map<string, Set<UnitEntry>> | undefined
+  const joinGroup = (entry: UnitEntry, all: Map<string, Set<UnitEntry>>): void => {
+    const name = entry.role === 'scheduled' && !entry.unit.constraints?.isSpare ? groupNameOf(entry.unit) : undefined
+    if (name !== undefined) getOrCreate(all, name, () => new Set()).add(entry)
+  }
+  const leaveGroup = (entry: UnitEntry, all: Map<string, Set<UnitEntry>>): void => {
+    const name = groupNameOf(entry.unit) ?? ''
+    if (all.get(name)?.delete(entry) && all.get(name)?.size === 0) all.delete(name)
+  }
 
   const index = (entry: UnitEntry): void => {
-    if (entry.unit.settings !== undefined) unitsWithSettings++
+    if (groups !== undefined) joinGroup(entry, groups)
     if (entry.unit.constraints?.move !== undefined) moving.add(entry)
     for (const peer of entry.shape.machineOf) {
       const group = getOrCreate(followers, peer, () => new Set()).add(entry)
@@ -36,7 +46,7 @@ export function createUnitTable(
     }
   }
   const unindex = (entry: UnitEntry): void => {
-    if (entry.unit.settings !== undefined) unitsWithSettings--
+    if (groups !== undefined) leaveGroup(entry, groups)
     moving.delete(entry)
     for (const peer of entry.shape.machineOf) {
       const group = followers.get(peer)
@@ -76,8 +86,16 @@ export function createUnitTable(
     byName: (name: string): UnitEntry | undefined => byName.get(name),
     /** The units that have `UnitConstraints.move`. */
     moving,
-    /** Whether any unit has placement settings. */
-    hasSettings: (): boolean => unitsWithSettings > 0,
+    /** The members of the unit's group that `Spread=` counts: those that should run, and are no spares. */
+    groupOf(unit: Unit): ReadonlySet<UnitEntry> | undefined {
+      const name = groupNameOf(unit)
+      if (name === undefined) return undefined
+      if (groups === undefined) {
+        groups = new Map()
+        for (const entry of byName.values()) joinGroup(entry, groups)
+      }
+      return groups.get(name)
+    },
     /** Iterates over all units in name order. */
     [Symbol.iterator]: (): Iterator<UnitEntry> => inOrder[Symbol.iterator](),
     /** Adds a unit. The caller must call `acquireGlobs` first. */

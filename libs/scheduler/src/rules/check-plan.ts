@@ -4,12 +4,25 @@
  */
 
 import { applyTasks } from '../apply-tasks.ts'
-import type { ClusterState, EngineTask, Machine, Unit } from '../model.ts'
+import type { Amounts, ClusterState, EngineTask, Machine, Unit } from '../model.ts'
+import { type CheckedOptions, checkOptions } from '../options.ts'
 import { compareUtf8 } from '../order.ts'
-import { defaultPolicy, type Policy } from '../policy.ts'
+import type { Policy } from '../policy.ts'
 import { isConflict, isReplacing } from './conflict.ts'
 import { hasMetadata, missingMetadata } from './metadata.ts'
 import { matchesMachineId } from './placement-rules.ts'
+import {
+  amountOf,
+  checkAmounts,
+  findShortages,
+  freeAmount,
+  hardNeeds,
+  isKnownCapacity,
+  shortageText,
+  shortText,
+  sumNeeds,
+} from './resources.ts'
+import type { Filter, PlannerOptions } from './rule.ts'
 import { shouldBeScheduled } from './target-state.ts'
 
 /** A placement rule that a plan violates for one unit. */
@@ -46,8 +59,12 @@ export type PlanViolation = {
     | 'conflict'
     /** The unit `other` on the same machine names this unit in `Replaces=`, and another machine fits this one. */
     | 'replaced'
+    /** The machine has too little of the resource `other`. */
+    | 'resource'
+    /** The caller's filter `other` objects. */
+    | 'filter'
   readonly machine?: string | undefined
-  /** The other unit or the metadata key that the violation is about. */
+  /** The other unit, the metadata key, the resource or the filter that the violation is about. */
   readonly other?: string | undefined
   /** The violation as text. */
   readonly message: string
@@ -55,15 +72,41 @@ export type PlanViolation = {
 
 /**
  * Returns the tasks that cannot be carried out in the given order, and all violations in the resulting placement.
- * Leaving a unit unplaced is no violation.
+ * Leaving a unit unplaced is no violation. Resources, and filters that do not evict, count only for the units that the
+ * plan schedules: a unit breaks them if it fits neither when it arrives nor in the end.
+ * @throws SchedulerError for an invalid amount or option, and if a filter of the caller fails
  */
-export function checkPlan(
+export function checkPlan<UnitData = unknown, MachineData = unknown>(
+  state: ClusterState<UnitData, MachineData>,
+  tasks: readonly EngineTask[],
+  options?: Policy | PlannerOptions<UnitData, MachineData>,
+): readonly PlanViolation[] {
+  const rules = checkOptions(options)
+  const after = applyTasks(state, tasks)
+  const misfits = findMisfitArrivals(state, tasks, rules)
+  const inPlacement = findViolations(after, rules, ({ name }) => misfits.has(name))
+  return [...checkTasks(state, tasks), ...checkHeld(state, tasks, rules.policy), ...inPlacement]
+}
+
+/** The units that a task puts on a machine that does not admit them at that moment. */
+function findMisfitArrivals(
   state: ClusterState,
   tasks: readonly EngineTask[],
-  policy: Policy = defaultPolicy,
-): readonly PlanViolation[] {
-  const after = applyTasks(state, tasks)
-  return [...checkTasks(state, tasks), ...checkHeld(state, tasks, policy), ...checkPlacement(after, policy)]
+  rules: CheckedOptions,
+): ReadonlySet<string> {
+  const misfits = new Set<string>()
+  if (rules.filters.length === 0 && state.units.every(({ needs }) => needs === undefined)) return misfits
+  const scene = new Map(sceneOf(state, rules))
+  const units = new Map(state.units.map((unit) => [unit.name, unit]))
+  for (const task of tasks) {
+    const [unit, place] = [units.get(task.unit), scene.get(task.machine)]
+    if (unit === undefined || place === undefined) continue
+    const others = place.scheduled.filter((other) => other !== unit)
+    const next = place.with(task.kind === 'schedule' ? [...others, unit] : others)
+    scene.set(task.machine, next)
+    if (task.kind === 'schedule' && checkAdmission(unit, next, reportOn(unit)).length > 0) misfits.add(unit.name)
+  }
+  return misfits
 }
 
 function checkHeld(state: ClusterState, tasks: readonly EngineTask[], policy: Policy): readonly PlanViolation[] {
@@ -114,36 +157,86 @@ function checkTasks(state: ClusterState, tasks: readonly EngineTask[]): readonly
 /**
  * Returns all violations in a placement, in name order. Units on unconfirmed or lost machines are skipped if the policy
  * lets them stay there.
+ * @throws SchedulerError as `checkPlan` does
  */
-export function checkPlacement(state: ClusterState, policy: Policy = defaultPolicy): readonly PlanViolation[] {
+export function checkPlacement<UnitData = unknown, MachineData = unknown>(
+  state: ClusterState<UnitData, MachineData>,
+  options?: Policy | PlannerOptions<UnitData, MachineData>,
+): readonly PlanViolation[] {
+  return findViolations(state, checkOptions(options), () => true)
+}
+
+/** A machine whose units need more of a resource than it has. */
+export type Overcommitment = {
+  readonly machine: string
+  readonly resource: string
+  readonly allocated: number
+  readonly capacity: number
+  /** The units there that need the resource, including global ones; those that need most come first. */
+  readonly units: readonly string[]
+  /** `210 MB short of memory`. */
+  readonly text: string
+}
+
+/**
+ * The overcommitted machines, in ID order. No plan causes this, but a changed number or a global unit can, and neither
+ * evicts a unit. `cpu` is never short, nor the memory of a machine that declares none.
+ */
+export function findOvercommitted(state: ClusterState, policy?: Policy): readonly Overcommitment[] {
+  const places = [...sceneOf(state, checkOptions(policy)).values()]
+  return places
+    .sort((one, other) => compareUtf8(one.machine.id, other.machine.id))
+    .flatMap(({ machine, present }) =>
+      hardNeeds(sumNeeds(present)).flatMap(({ resource, amount: allocated }) => {
+        const capacity = amountOf(machine.capacity, resource)
+        const missing = -freeAmount(capacity, allocated)
+        if (missing <= 0 || !isKnownCapacity(resource, capacity)) return []
+        const needOf = ({ needs }: Unit): number => amountOf(needs, resource) ?? 0
+        const sorted = present.filter(needOf).sort((one, other) => needOf(other) - needOf(one) || byName(one, other))
+        const [units, text] = [sorted.map(({ name }) => name), shortText(resource, missing)]
+        return { machine: machine.id, resource, allocated, capacity: capacity ?? 0, units, text }
+      }),
+    )
+}
+
+/** @param mustBeAdmitted whether the rules that do not evict count for a unit */
+function findViolations(state: ClusterState, rules: CheckedOptions, mustBeAdmitted: (unit: Unit) => boolean) {
+  const { policy } = rules
   const spared = new Set(policy.unconfirmedLoss === 'keep-units' ? state.unconfirmedMachines : [])
-  const scene = sceneOf(state, policy)
+  const scene = sceneOf(state, rules)
   const orphans = policy.staleTargets === 'cleared' ? (state.orphanTargets ?? []) : []
   const ofOrphans = orphans.map(({ unit, machine }): PlanViolation => {
     return { unit, rule: 'orphan-target', machine, message: `${machine} is kept for ${unit}, which does not exist` }
   })
   const ofUnits = state.units.flatMap((unit): readonly PlanViolation[] => {
-    const { name, machine: id } = unit
+    const { machine: id } = unit
     if (id === undefined) return []
-    const broken: Report = (rule, message, other) => [
-      { unit: name, rule, machine: id, other, message: `${name} is on ${id}: ${message}` },
-    ]
+    const broken = reportOn(unit)
     if (unit.requirements.global) {
       return policy.staleTargets === 'cleared' ? broken('global', 'global units have no target') : []
     }
     if (!shouldBeScheduled(unit, policy)) return broken('inactive', 'it should not run')
     const here = scene.get(id)
-    if (here !== undefined)
-      return [...checkUnit(unit, here, broken), ...checkReplaced(unit, here, scene, policy, broken)]
+    if (here !== undefined) {
+      const unadmitted = mustBeAdmitted(unit) ? checkAdmission(unit, here, broken) : []
+      return [...checkUnit(unit, here, broken), ...unadmitted, ...checkReplaced(unit, here, scene, policy, broken)]
+    }
     if (!isAllowedByHome(unit, id)) return broken('home', 'that is not its home')
     // This checker does not verify that no other machine would fit a unit that stays on a lost one.
     const isSpared = policy.lostPlaces === 'kept-until-another-fits' || spared.has(id) || unit.constraints?.isHeld
     return isSpared ? [] : broken('machine-gone', 'that machine is not alive')
   })
+  rules.throwIfRuleFailed()
   return [...ofOrphans, ...ofUnits].sort((one, other) => compareUtf8(one.unit, other.unit))
 }
 
 type Report = (rule: PlanViolation['rule'], message: string, other?: string) => readonly PlanViolation[]
+
+const reportOn =
+  ({ name, machine }: Unit): Report =>
+  (rule, message, other) => [{ unit: name, rule, machine, other, message: `${name} is on ${machine}: ${message}` }]
+
+const byName = (one: Unit, other: Unit): number => compareUtf8(one.name, other.name)
 
 /** A live machine and its units. */
 type Place = {
@@ -152,6 +245,7 @@ type Place = {
   readonly scheduled: readonly Unit[]
   /** The scheduled units, and the global units that do not conflict with them. */
   readonly present: readonly Unit[]
+  readonly filters: readonly Filter[]
   /** The same machine with other scheduled units. */
   readonly with: (scheduled: readonly Unit[]) => Place
 }
@@ -159,12 +253,14 @@ type Place = {
 /** The live machines by ID. */
 type MachinesById = ReadonlyMap<string, Place>
 
-function sceneOf({ machines, units }: ClusterState, policy: Policy): MachinesById {
+function sceneOf({ machines, units }: ClusterState, { policy, filters }: CheckedOptions): MachinesById {
+  for (const { id, capacity } of machines) checkAmounts(capacity, 'capacity', id)
+  for (const { name, needs } of units) checkAmounts(needs, 'needs', name)
   const globals = units
     .filter(
       (unit) => unit.requirements.global && (policy.inactiveGlobals === 'counted' || shouldBeScheduled(unit, policy)),
     )
-    .sort((one, other) => compareUtf8(one.name, other.name))
+    .sort(byName)
   const onMachine = new Map<string, Unit[]>(machines.map(({ id }) => [id, []]))
   for (const unit of units) {
     if (!unit.requirements.global && shouldBeScheduled(unit, policy)) onMachine.get(unit.machine ?? '')?.push(unit)
@@ -173,6 +269,7 @@ function sceneOf({ machines, units }: ClusterState, policy: Policy): MachinesByI
     machine,
     scheduled,
     present: withGlobals(machine, scheduled, globals),
+    filters,
     with: (others) => placeOf(machine, others),
   })
   return new Map(machines.map((machine) => [machine.id, placeOf(machine, onMachine.get(machine.id) ?? [])]))
@@ -188,7 +285,33 @@ function withGlobals(machine: Machine, scheduled: readonly Unit[], globals: read
   return present
 }
 
-function checkUnit(unit: Unit, { machine, scheduled, present }: Place, broken: Report): readonly PlanViolation[] {
+/** The rules that a unit must meet only when it arrives. */
+function checkAdmission(unit: Unit, place: Place, broken: Report): readonly PlanViolation[] {
+  const needs = hardNeeds(unit.needs)
+  const allocated: Amounts = needs.length === 0 ? {} : sumNeeds(place.present.filter((other) => other !== unit))
+  return [
+    ...findShortages(needs, place.machine, allocated).flatMap((each) =>
+      broken('resource', shortageText(each), each.resource),
+    ),
+    ...checkFilters(
+      unit,
+      place,
+      place.filters.filter(({ evicts }) => !evicts),
+      broken,
+    ),
+  ]
+}
+
+function checkFilters(unit: Unit, { machine, present }: Place, filters: readonly Filter[], broken: Report) {
+  if (filters.length === 0) return []
+  const candidate = { unit, machine, others: present.filter((other) => other !== unit).sort(byName) }
+  return filters.flatMap(({ name, passes, reason }) =>
+    passes(candidate) ? [] : broken('filter', `${name}: ${reason?.(candidate)}`, name),
+  )
+}
+
+function checkUnit(unit: Unit, place: Place, broken: Report): readonly PlanViolation[] {
+  const { machine, scheduled, present, filters } = place
   const { machineId, metadata } = unit.requirements
   return [
     ...(isAllowedByHome(unit, machine.id) ? [] : broken('home', 'that is not its home')),
@@ -205,6 +328,12 @@ function checkUnit(unit: Unit, { machine, scheduled, present }: Place, broken: R
     ...scheduled
       .filter((other) => isConflict(unit, other))
       .flatMap(({ name }) => broken('conflict', `it conflicts with ${name}`, name)),
+    ...checkFilters(
+      unit,
+      place,
+      filters.filter(({ evicts }) => evicts),
+      broken,
+    ),
   ]
 }
 
@@ -248,6 +377,6 @@ function fits(unit: Unit, place: Place): boolean {
   const { id, isCordoned } = place.machine
   const { from, to, avoid = [] } = unit.constraints?.move ?? {}
   if (isCordoned === true || (to === undefined ? [from, ...avoid].includes(id) : to !== id)) return false
-  if (checkUnit(unit, place, (rule, message) => [{ unit: unit.name, rule, message }]).length > 0) return false
+  if ([checkUnit, checkAdmission].some((check) => check(unit, place, reportOn(unit)).length > 0)) return false
   return !place.present.some((other) => isConflict(unit, other) || isReplacing(unit, other) || isReplacing(other, unit))
 }

@@ -6,17 +6,12 @@ import { type MachineEntry, machineOfDependents, type UnitEntry } from '../index
 import type { DraftPlan, PlanStep } from './draft.ts'
 import { moveRequestedUnits } from './move.ts'
 import { selectMachine } from './place.ts'
-import {
-  conflictVerdict,
-  evictingConflict,
-  findMissingMachineOfPeer,
-  type PlacementVerdict,
-  unmetRequirement,
-} from './placement-rules.ts'
+import { conflictVerdict, evictingConflict, findMissingMachineOfPeer, unmetRequirement } from './placement-rules.ts'
 import { displaceReplacedUnits, isPending, unscheduleReason } from './plan-round.ts'
 import { scheduleReason, unableToRunReason } from './reason.ts'
 import { moveReplacedUnits } from './replace.ts'
 import { storedTargetState } from './target-state.ts'
+import type { PlacementVerdict } from './verdict.ts'
 
 /** The tasks of the whole plan: for each unit at most one unschedule and one schedule, and none that cancel out. */
 export function* planUntilConverged(draft: DraftPlan): Generator<undefined, readonly PlanStep[], undefined> {
@@ -30,7 +25,6 @@ export function* planUntilConverged(draft: DraftPlan): Generator<undefined, read
     while (moveRequestedUnits(draft))
     return netSteps(draft)
   }
-  // Scheduling never frees a machine, so a pending unit needs another try only after other units have moved.
   do yield* placeWaiting(draft)
   while (moveReplacedUnits(draft) || moveRequestedUnits(draft))
   return netSteps(draft)
@@ -89,8 +83,17 @@ function evict(draft: DraftPlan, first: UnitEntry, firstReason: string): void {
 /** The search for one unit's machine can visit every machine and every scheduled unit. */
 const searchesPerYield = 32
 
-/** Schedules every pending unit that fits a machine, and right after it the pending units with `MachineOf=` on it. */
+/** Scheduling never frees a machine, so one pass is enough, unless a filter of the caller waits for another unit. */
 function* placeWaiting(draft: DraftPlan): Generator<undefined, void, undefined> {
+  for (let before = -1; before < draft.steps.length; ) {
+    before = draft.steps.length
+    yield* placeInNameOrder(draft)
+    if (draft.model.options.filters.length === 0) return
+  }
+}
+
+/** Schedules every pending unit that fits a machine, and right after it the pending units with `MachineOf=` on it. */
+function* placeInNameOrder(draft: DraftPlan): Generator<undefined, void, undefined> {
   const { model } = draft
   let searches = 0
   for (const entry of model.dirty.waiting.inOrder()) {

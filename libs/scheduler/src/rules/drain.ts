@@ -8,11 +8,13 @@ import type { ClusterChange, ClusterState, Machine } from '../model.ts'
 export const isNotDrained = ({ isDrained }: Machine): boolean => isDrained !== true
 
 /** The cluster state without its drained machines, as the engine plans it. */
-export const withoutDrainedMachines = (state: ClusterState): ClusterState => ({
+export const withoutDrainedMachines = <UnitData, MachineData>(
+  state: ClusterState<UnitData, MachineData>,
+): ClusterState<UnitData, MachineData> => ({
   ...state,
   machines: state.machines.filter(isNotDrained),
 })
 
 /** The planner changes for draining these machines. */
-export const machineDrainChanges = (ids: readonly string[]): readonly ClusterChange[] =>
+export const machineDrainChanges = (ids: readonly string[]): readonly ClusterChange<never, never>[] =>
   ids.map((machine) => ({ kind: 'remove-machine', machine }))

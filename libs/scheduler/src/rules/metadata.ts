@@ -12,7 +12,7 @@ export type MissingMetadata = {
 /** The `MachineMetadata=` keys for which the machine has no allowed value; empty if it meets the requirement. */
 export function missingMetadata(
   required: FleetRequirements['metadata'],
-  metadata: Machine['metadata'],
+  metadata: Machine['metadata'] = {},
 ): readonly MissingMetadata[] {
   const missing: MissingMetadata[] = []
   for (const [key, allowed] of required) {
@@ -24,7 +24,7 @@ export function missingMetadata(
 }
 
 /** Whether all required keys are met. */
-export function hasMetadata(required: FleetRequirements['metadata'], metadata: Machine['metadata']): boolean {
+export function hasMetadata(required: FleetRequirements['metadata'], metadata: Machine['metadata'] = {}): boolean {
   for (const [key, allowed] of required) {
     const found = Object.hasOwn(metadata, key) ? metadata[key] : undefined
     if (found === undefined || !allowed.includes(found)) return false

@@ -3,7 +3,7 @@ import type { ClusterModel } from '../indexes/cluster-model.ts'
 import { compareByName, type MachineEntry, machineOfDependents, type UnitEntry } from '../indexes/entries.ts'
 import type { DraftPlan } from './draft.ts'
 import { findMissingMachineOfPeer, placementPenalty } from './placement-rules.ts'
-import { rankingFor, selectRanked } from './ranking.ts'
+import { preferencesOf, selectRanked } from './ranking.ts'
 import { requestedMoveReason } from './reason.ts'
 
 /**
@@ -61,9 +61,10 @@ function destinationOf(model: ClusterModel, group: readonly UnitEntry[], fromId:
     ![...from.units.members].some((entry) => findMissingMachineOfPeer(model, entry, from) !== undefined)
   const fits = (machine: MachineEntry): boolean => machine !== from && takesAll(model, group, machine)
   const select = (): MachineEntry | undefined => {
-    const ranking = group.map((member) => rankingFor(model, member)).find((each) => each !== undefined)
-    if (ranking === undefined) return model.machines.leastLoaded(group[0]?.shape.metadata, fits)
-    return selectRanked(model.machines.inOrder.filter(fits), () => 0, ranking)
+    const [first] = group
+    const preferences = preferencesOf(model, group)
+    if (first === undefined || preferences === undefined) return model.machines.leastLoaded(first?.shape.metadata, fits)
+    return selectRanked(model, first, preferences, 'all', ({ host }) => fits(host))
   }
   const to = remainComplete ? select() : undefined
   for (const member of group) model.move(member, fromId)

@@ -1,21 +1,17 @@
-/** Selects the machine for a pending unit: the least loaded one that can run it, then the smallest ID. */
+/** Selects the machine for a pending unit: of those that pass the filters, the one with the best scores. */
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
-import { placementPenalty } from './placement-rules.ts'
-import { rankingFor, selectRanked } from './ranking.ts'
+import { passesFilters, placementPenalty } from './placement-rules.ts'
+import { preferencesOf, selectRanked } from './ranking.ts'
 
 /** The best machine for the unit; `undefined` if none can run it. */
 export function selectMachine(model: ClusterModel, entry: UnitEntry): MachineEntry | undefined {
   const candidates = candidatesFor(model, entry)
-  const ranking = candidates === 'all' || candidates.length > 1 ? rankingFor(model, entry) : undefined
+  const preferences = candidates === 'all' || candidates.length > 1 ? preferencesOf(model, [entry]) : undefined
   const found =
-    ranking === undefined
+    preferences === undefined
       ? selectLeastLoaded(model, entry, candidates)
-      : selectRanked(
-          candidates === 'all' ? model.machines.inOrder : candidates,
-          (machine) => placementPenalty(model, entry, machine),
-          ranking,
-        )
+      : selectRanked(model, entry, preferences, candidates, passesFilters)
   if (found === undefined) model.dirty.waiting.sleep(entry.shape)
   return found
 }

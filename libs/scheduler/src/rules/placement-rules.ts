@@ -1,9 +1,9 @@
 /**
- * The placement rules. As in kube-scheduler, a filter rules a machine out and a score ranks the machines that remain.
- * Rules and their order: docs/rules/fleet.md §5.3.
+ * The built-in filters, and the scores that make a machine a last resort. Their order: docs/rules/fleet.md §5.3. The
+ * scores that rank the other machines are in ranking.ts.
  */
 
-import type { ClusterModel } from '../indexes/cluster-model.ts'
+import type { ClusterModel, PlacementFilter, PlacementScore, Trial } from '../indexes/cluster-model.ts'
 import {
   compareByName,
   conflictBetween,
@@ -14,59 +14,52 @@ import {
 } from '../indexes/entries.ts'
 import type { Machine, Unit } from '../model.ts'
 import { isAnchored, isAwayFromHome } from './constraints.ts'
-import { type MissingMetadata, missingMetadata } from './metadata.ts'
+import { missingMetadata } from './metadata.ts'
 import { findSharedPort, reservedPorts } from './ports.ts'
+import { amountOf, findShortages, freeAmount } from './resources.ts'
+import type { Filter } from './rule.ts'
+import type { MachineVerdict, PlacementVerdict } from './verdict.ts'
 
-/** Whether a machine can run a unit: `fits`, or the first rule that objects, with its details. */
-export type PlacementVerdict =
-  | { readonly kind: 'fits' }
-  /** MachineID asks for another machine. */
-  | { readonly kind: 'machine-id'; readonly required: string }
-  | { readonly kind: 'metadata'; readonly missing: readonly MissingMetadata[] }
-  /** MachineOf names a unit that is not on the machine. */
-  | { readonly kind: 'peer-missing'; readonly peer: string }
-  /** `declaredBy` tells which of the two units has the matching `Conflicts=`. */
-  | { readonly kind: 'conflict'; readonly unit: string; readonly declaredBy: 'this-unit' | 'other-unit' }
-  /** The unit fits, but `Replaces=` would then evict either `unit` (`replaces`) or this one (`replaced-by`). */
-  | { readonly kind: 'replace'; readonly unit: string; readonly direction: 'replaces' | 'replaced-by' }
-  /** The unit runs only on `machine`, where `unit` (itself or a companion) has its data. */
-  | { readonly kind: 'home'; readonly machine: string; readonly unit: string }
-  /** `unit`, which is on the machine, has the same fixed port. */
-  | { readonly kind: 'port'; readonly port: string; readonly unit: string }
-  /** The machine's fleetd is too old for these [X-Fleet] keys of the unit. */
-  | { readonly kind: 'unsupported'; readonly keys: readonly string[] }
-  /** The unit moves off this machine, or the machine has refused it. It is used only if no other one fits. */
-  | { readonly kind: 'avoided' }
-  /** The machine takes no further units. */
-  | { readonly kind: 'cordoned' }
-  /** The machine is not alive. */
-  | { readonly kind: 'machine-gone' }
-
-/** Whether one machine can run a unit, and if not, why. */
-export type MachineVerdict = { readonly machine: string; readonly verdict: PlacementVerdict }
+/** A class, so that all trials share the getters. */
+class IndexedCandidate implements Trial {
+  readonly model: ClusterModel
+  readonly entry: UnitEntry
+  readonly host: MachineEntry
+  constructor(model: ClusterModel, entry: UnitEntry, host: MachineEntry) {
+    this.model = model
+    this.entry = entry
+    this.host = host
+  }
+  get unit(): Unit {
+    return this.entry.unit
+  }
+  get machine(): Machine {
+    return this.host.machine
+  }
+  get others(): readonly Unit[] {
+    return this.host.units.othersThan(this.entry)
+  }
+}
 
 type Rule<Result> = (model: ClusterModel, entry: UnitEntry, machine: MachineEntry) => Result
 
-/** A hard constraint. `passes` is on the hot path and must not allocate; `explain` runs only if `passes` is false. */
-type Filter = {
-  readonly passes: Rule<boolean>
-  readonly explain: Rule<PlacementVerdict | undefined>
-  /** For a filter that can fail for several units at once. The first verdict is that of `explain`. */
-  readonly explainAll?: Rule<readonly PlacementVerdict[]>
+/** What the rules get to see of a unit and a machine. */
+export const trialOf: Rule<Trial> = (model, entry, machine) => new IndexedCandidate(model, entry, machine)
+
+/** Whether the unit would be new on the machine. Global units never are, because each agent places them itself. */
+const isArriving = ({ entry, machine }: Trial): boolean => !entry.isGlobal && entry.machine !== machine.id
+
+const cordonFilter: PlacementFilter = {
+  name: 'cordon',
+  passes: (trial) => trial.machine.isCordoned !== true || !isArriving(trial),
+  explain: () => [{ kind: 'cordoned' }],
 }
 
-/** A preference. The machine with the lowest sum of penalties wins, and among those the least loaded one. */
-type Score = { readonly penalty: Rule<number>; readonly explain: Rule<PlacementVerdict | undefined> }
-
-const cordonFilter: Filter = {
-  // A cordon does not apply to global units, or to units that are already on the machine.
-  passes: (_, entry, { machine }) => machine.isCordoned !== true || entry.isGlobal || entry.machine === machine.id,
-  explain: () => ({ kind: 'cordoned' }),
-}
-
-const homeFilter: Filter = {
-  passes: (_, { unit }, { machine }) => !isAwayFromHome(unit, machine.id),
-  explain: (_, { unit }) => homeVerdict(unit),
+const homeFilter: PlacementFilter = {
+  name: 'home',
+  evicts: true,
+  passes: ({ unit, machine }) => !isAwayFromHome(unit, machine.id),
+  explain: ({ unit }) => [homeVerdict(unit) ?? fits],
 }
 
 /** The verdict on a unit for every machine but its home. */
@@ -77,132 +70,163 @@ export const homeVerdict = ({ constraints }: Unit): PlacementVerdict | undefined
 export const unsupportedKeysOf = ({ settings }: Unit, { unsupportedKeys = [] }: Machine): readonly string[] =>
   settings?.agentKeys.filter((key) => unsupportedKeys.includes(key)) ?? []
 
-const agentFilter: Filter = {
-  passes: (_, { unit }, { machine }) =>
+const agentFilter: PlacementFilter = {
+  name: 'agent',
+  evicts: true,
+  passes: ({ unit, machine }) =>
     unit.settings === undefined ||
     machine.unsupportedKeys === undefined ||
     unsupportedKeysOf(unit, machine).length === 0,
-  explain: (_, { unit }, { machine }) => ({ kind: 'unsupported', keys: unsupportedKeysOf(unit, machine) }),
+  explain: ({ unit, machine }) => [{ kind: 'unsupported', keys: unsupportedKeysOf(unit, machine) }],
 }
 
-const machineIdFilter: Filter = {
-  passes: (_, { shape }, { machine }) => shape.machineId === undefined || matchesMachineId(shape.machineId, machine.id),
-  explain: (_, { shape }) => ({ kind: 'machine-id', required: shape.machineId ?? '' }),
+const machineIdFilter: PlacementFilter = {
+  name: 'machine-id',
+  evicts: true,
+  passes: ({ entry: { shape }, machine }) =>
+    shape.machineId === undefined || matchesMachineId(shape.machineId, machine.id),
+  explain: ({ entry }) => [{ kind: 'machine-id', required: entry.shape.machineId ?? '' }],
 }
 
-const metadataFilter: Filter = {
-  passes: (model, entry, machine) => model.hasMetadata(entry, machine),
-  explain: (_, { unit }, { machine }) => ({
-    kind: 'metadata',
-    missing: missingMetadata(unit.requirements.metadata, machine.metadata),
-  }),
+const metadataFilter: PlacementFilter = {
+  name: 'metadata',
+  evicts: true,
+  passes: ({ model, entry, host }) => model.hasMetadata(entry, host),
+  explain: ({ unit, machine }) => [
+    { kind: 'metadata', missing: missingMetadata(unit.requirements.metadata, machine.metadata) },
+  ],
 }
 
-const machineOfFilter: Filter = {
-  passes: (model, entry, machine) => findMissingMachineOfPeer(model, entry, machine) === undefined,
-  explain: (model, entry, machine) => ({
-    kind: 'peer-missing',
-    peer: findMissingMachineOfPeer(model, entry, machine) ?? '',
-  }),
-  explainAll: (model, { shape }, { units }) =>
-    [...new Set(shape.machineOf)].flatMap((peer) => {
+const machineOfFilter: PlacementFilter = {
+  name: 'machine-of',
+  evicts: true,
+  passes: ({ model, entry, host }) => findMissingMachineOfPeer(model, entry, host) === undefined,
+  explain: ({ model, entry, host }) =>
+    [...new Set(entry.shape.machineOf)].flatMap((peer) => {
       const found = model.units.byName(peer)
-      return found !== undefined && units.has(found) ? [] : { kind: 'peer-missing' as const, peer }
+      return found !== undefined && host.units.has(found) ? [] : { kind: 'peer-missing' as const, peer }
     }),
 }
 
-const conflictsFilter: Filter = {
-  passes: (_, entry, { units }) => !units.hasConflict(entry),
-  explain(_, entry, { units }) {
-    const other = units.firstConflict(entry)
-    return other && conflictVerdict(entry, other)
-  },
-  explainAll: (_, entry, { units }) =>
-    units.members
+/** `Conflicts=` and fixed ports. Which of two units on a machine must leave is decided by `evictingConflict`. */
+const conflictsFilter: PlacementFilter = {
+  name: 'conflicts',
+  passes: ({ entry, host }) => !host.units.hasConflict(entry),
+  explain: ({ entry, host }) =>
+    host.units.members
       .filter((other) => conflictBetween(entry, other) !== undefined)
       .sort(compareByName)
       .map((other) => conflictVerdict(entry, other)),
 }
 
-/** Penalises a machine where `Replaces=` would evict another unit (1) or this one (2): docs/rules/fleet.md trap 9. */
-const replacesScore: Score = {
-  penalty({ policy }, entry, { units }) {
-    if (!units.mayReplace(entry) || policy.replacement !== 'replaced-unit-if-it-fits') return 0
-    let penalty = 0
-    for (const other of units.members) {
-      const relation = replacesRelation(entry, other)
-      if (relation === 'replaced-by') return 2
-      if (relation === 'replaces') penalty = 1
+/** It does not evict: a unit that runs is not moved because a number has changed. */
+const resourcesFilter: PlacementFilter = {
+  name: 'resources',
+  passes(trial) {
+    const { capacity } = trial.machine
+    for (const { resource, amount } of trial.entry.shape.needs) {
+      if (amount > freeAmount(amountOf(capacity, resource), trial.host.units.allocatedOf(resource))) {
+        return !isArriving(trial)
+      }
     }
-    return penalty
+    return true
   },
-  explain(_, entry, { units }) {
-    const other = units.firstReplace(entry)
-    const direction = other && replacesRelation(entry, other)
-    return other && direction && { kind: 'replace', unit: other.unit.name, direction }
-  },
+  explain: ({ entry, machine, host }) =>
+    findShortages(entry.shape.needs, machine, host.units.allocated).map((each) => ({ kind: 'resource', ...each })),
 }
 
-const isAvoided = ({ unit }: UnitEntry, { machine: { id } }: MachineEntry): boolean => {
-  const move = unit.constraints?.move
-  return move !== undefined && id !== move.to && (id === move.from || move.avoid?.includes(id) === true)
-}
-
-/** Penalises the machines that a move leaves or avoids (8), and the others that are not its destination (4). */
-const moveScore: Score = {
-  penalty(_, entry, machine) {
-    const move = entry.unit.constraints?.move
-    if (move === undefined) return 0
-    if (isAvoided(entry, machine)) return 8
-    return move.to === undefined || move.to === machine.machine.id ? 0 : 4
-  },
-  explain: (_, entry, machine) =>
-    isAvoided(entry, machine) && entry.liveMachine !== machine ? { kind: 'avoided' } : undefined,
-}
-
-/** The filters that a scheduled unit must keep passing, or it is evicted. For conflicts see `evictingConflict`. */
-const requirementFilters: readonly Filter[] = [
+/** The filters in the order of their verdicts. The home comes first: no other objection to a machine matters then. */
+export const withBuiltInFilters = (own: readonly Filter[]): readonly PlacementFilter[] => [
   homeFilter,
+  cordonFilter,
   machineIdFilter,
   metadataFilter,
   agentFilter,
   machineOfFilter,
+  conflictsFilter,
+  resourcesFilter,
+  ...own.map(
+    ({ name, passes, reason, evicts }): PlacementFilter => ({
+      name,
+      evicts,
+      passes: (trial) => (evicts ? trial.entry.isGlobal : !isArriving(trial)) || passes(trial),
+      explain: (trial) => [{ kind: 'filter', filter: name, reason: reason?.(trial) ?? '' }],
+    }),
+  ),
 ]
-/** The home comes first: no other objection to a machine matters then. */
-const filters: readonly Filter[] = [...new Set([homeFilter, cordonFilter, ...requirementFilters, conflictsFilter])]
-const scores: readonly Score[] = [replacesScore, moveScore]
-/** For units with neither settings nor constraints, the rules of fleet are enough. */
-const plainFilters = filters.filter((filter) => filter !== homeFilter && filter !== agentFilter)
-const plainScores = scores.filter((score) => score !== moveScore)
 
-/** How badly a machine suits a unit: 0 is ideal, and `Infinity` means that a filter rules it out. */
+/** Avoids a machine where `Replaces=` would evict another unit (-1) or this one (-2): docs/rules/fleet.md trap 9. */
+const replacesScore: PlacementScore = {
+  name: 'replaces',
+  score({ model, entry, host: { units } }) {
+    if (!units.mayReplace(entry) || model.policy.replacement !== 'replaced-unit-if-it-fits') return 0
+    let score = 0
+    for (const other of units.members) {
+      const relation = replacesRelation(entry, other)
+      if (relation === 'replaced-by') return -2
+      if (relation === 'replaces') score = -1
+    }
+    return score
+  },
+}
+
+const isAvoided = ({ unit, machine: { id } }: Trial): boolean => {
+  const move = unit.constraints?.move
+  return move !== undefined && id !== move.to && (id === move.from || move.avoid?.includes(id) === true)
+}
+
+/** Avoids the machines that a move leaves or avoids (-8), and the others that are not its destination (-4). */
+const moveScore: PlacementScore = {
+  name: 'move',
+  score(trial) {
+    const move = trial.unit.constraints?.move
+    if (move === undefined) return 0
+    if (isAvoided(trial)) return -8
+    return move.to === undefined || move.to === trial.machine.id ? 0 : -4
+  },
+}
+
+/** The scores that count most. Each is 0 unless the machine is a last resort, and their sum keeps their order. */
+export const lastResortScores: readonly PlacementScore[] = [moveScore, replacesScore]
+
+/** Whether a machine passes every filter. */
+export function passesFilters(trial: Trial): boolean {
+  for (const filter of trial.model.filters) if (!filter.passes(trial)) return false
+  return true
+}
+
+/** How badly a machine suits a unit: 0 unless it is a last resort, and `Infinity` if a filter rules it out. */
 export function placementPenalty(model: ClusterModel, entry: UnitEntry, machine: MachineEntry): number {
-  const isPlain = entry.unit.settings === undefined && entry.unit.constraints === undefined
-  for (const filter of isPlain ? plainFilters : filters) {
-    if (!filter.passes(model, entry, machine)) return Number.POSITIVE_INFINITY
-  }
+  const trial = trialOf(model, entry, machine)
+  if (!passesFilters(trial)) return Number.POSITIVE_INFINITY
   let sum = 0
-  for (const score of isPlain ? plainScores : scores) sum += score.penalty(model, entry, machine)
+  for (const { score } of lastResortScores) sum -= score(trial)
   return sum
 }
+
+/** Whether a machine passes the filters that fleet 1.0's `Replaces=` has no reason to ignore: it does not know them. */
+export const admitsDisplaced: Rule<boolean> = (model, entry, machine) =>
+  [cordonFilter, ...model.filters.slice(model.filters.indexOf(resourcesFilter))].every(({ passes }) =>
+    passes(trialOf(model, entry, machine)),
+  )
 
 /** The verdict on a unit for every machine, in ID order. Empty if the cluster has no such unit. */
 export function verdictsPerMachine(model: ClusterModel, unitName: string): readonly MachineVerdict[] {
   const entry = model.units.byName(unitName)
   if (entry === undefined) return []
-  return model.machines.inOrder.map((machine) => ({
-    machine: machine.machine.id,
-    verdict: firstFailure(filters, model, entry, machine) ?? scoreVerdict(model, entry, machine),
-  }))
+  return model.machines.inOrder.map((machine) => {
+    const trial = trialOf(model, entry, machine)
+    const failed = model.filters.find(({ passes }) => !passes(trial))
+    return { machine: machine.machine.id, verdict: failed?.explain(trial)[0] ?? lastResortVerdict(trial) }
+  })
 }
 
 /** All rules that keep a unit off a machine, in the order of the filters. Empty if it fits, or either is unknown. */
 export function failedRules(model: ClusterModel, unitName: string, machineId: string): readonly PlacementVerdict[] {
   const [entry, machine] = [model.units.byName(unitName), model.machines.byId(machineId)]
   if (entry === undefined || machine === undefined) return []
-  return filters
-    .filter(({ passes }) => !passes(model, entry, machine))
-    .flatMap(({ explain, explainAll = explain }) => explainAll(model, entry, machine) ?? [])
+  const trial = trialOf(model, entry, machine)
+  return model.filters.flatMap(({ passes, explain }) => (passes(trial) ? [] : explain(trial)))
 }
 
 /** The verdict on a unit for the machine that it is already on. */
@@ -210,26 +234,24 @@ export const verdictOnCurrentMachine: Rule<PlacementVerdict> = (model, entry, ma
   const unmet = unmetRequirement(model, entry, machine)
   if (unmet !== undefined) return unmet
   const other = evictingConflict(model, entry, machine)
-  return other === undefined ? scoreVerdict(model, entry, machine) : conflictVerdict(entry, other)
+  return other === undefined ? lastResortVerdict(trialOf(model, entry, machine)) : conflictVerdict(entry, other)
 }
 
-/** The first of the unit's own requirements that the machine does not meet; `undefined` if it meets all. */
-export const unmetRequirement: Rule<PlacementVerdict | undefined> = (model, entry, machine) =>
-  firstFailure(requirementFilters, model, entry, machine)
-
-function firstFailure(some: readonly Filter[], model: ClusterModel, entry: UnitEntry, machine: MachineEntry) {
-  for (const filter of some) if (!filter.passes(model, entry, machine)) return filter.explain(model, entry, machine)
+/** The verdict of the first filter that evicts the unit from the machine; `undefined` if there is none. */
+export const unmetRequirement: Rule<PlacementVerdict | undefined> = (model, entry, machine) => {
+  const trial = trialOf(model, entry, machine)
+  for (const filter of model.filters) if (filter.evicts && !filter.passes(trial)) return filter.explain(trial)[0]
   return undefined
 }
 
 const fits: PlacementVerdict = { kind: 'fits' }
 
-function scoreVerdict(model: ClusterModel, entry: UnitEntry, machine: MachineEntry): PlacementVerdict {
-  for (const score of scores) {
-    const verdict = score.explain(model, entry, machine)
-    if (verdict !== undefined) return verdict
-  }
-  return fits
+function lastResortVerdict(trial: Trial): PlacementVerdict {
+  const { entry, host } = trial
+  const other = host.units.firstReplace(entry)
+  const direction = other && replacesRelation(entry, other)
+  if (other && direction) return { kind: 'replace', unit: other.unit.name, direction }
+  return isAvoided(trial) && entry.liveMachine !== host ? { kind: 'avoided' } : fits
 }
 
 /** The verdict on a unit that conflicts with `other`. */

@@ -1,5 +1,6 @@
 /** Plans the agent's tasks from one machine's target and current units. Rules: docs/rules/fleet.md §6.3. */
 import type { CurrentAgentUnit, MachineTask, TargetUnit } from '../model.ts'
+import { checkPolicy } from '../options.ts'
 import { compareUtf8 } from '../order.ts'
 import { defaultPolicy, type Policy } from '../policy.ts'
 import { effectiveTargetState } from './target-state.ts'
@@ -28,6 +29,7 @@ export function planMachine(
   current: readonly CurrentAgentUnit[],
   policy: Policy = defaultPolicy,
 ): readonly MachineTask[] {
+  checkPolicy(policy)
   if (!target.isCertain) return []
   const targetByName = new Map(target.units.map((unit) => [unit.name, unit]))
   const currentByName = new Map(current.map((unit) => [unit.name, unit]))

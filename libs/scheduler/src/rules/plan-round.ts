@@ -6,7 +6,7 @@ import { isAwayFromHome } from './constraints.ts'
 import type { DraftPlan, PlanStep } from './draft.ts'
 import { moveRequestedUnits } from './move.ts'
 import { selectMachine } from './place.ts'
-import { homeVerdict, verdictOnCurrentMachine } from './placement-rules.ts'
+import { admitsDisplaced, homeVerdict, verdictOnCurrentMachine } from './placement-rules.ts'
 import { scheduleReason, unableToRunReason, unscheduleInactiveReason } from './reason.ts'
 import { moveReplacedUnits } from './replace.ts'
 import { storedTargetState } from './target-state.ts'
@@ -68,7 +68,7 @@ function displace(draft: DraftPlan, machine: MachineEntry, name: string, reason:
   if (displaced === undefined || displaced.unit.constraints?.home !== undefined) return
   const other = model.machines.leastLoaded(
     undefined,
-    (candidate) => candidate !== machine && candidate.machine.isCordoned !== true,
+    (candidate) => candidate !== machine && admitsDisplaced(model, displaced, candidate),
   )
   draft.note(displaced, { kind: 'unschedule', unit: name, machine: machine.machine.id, reason })
   if (other === undefined) return

@@ -1,76 +1,145 @@
 /**
- * Ranks the machines that can run a unit with placement settings: first by whether its `MachineOf=` dependents can
- * follow, then by `Spread=`, then by load. The ranking never rules a machine out.
+ * Ranks the machines that can run a unit. Scores are compared in the order of `withBuiltInScores`, and the smallest ID
+ * wins a tie. The ranking never rules a machine out.
  */
-import { parseFleetName } from '@cluster/unit-file'
-import type { ClusterModel } from '../indexes/cluster-model.ts'
+import type { ClusterModel, PlacementScore, Preferences, Trial } from '../indexes/cluster-model.ts'
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
-import { unsupportedKeysOf } from './placement-rules.ts'
+import { lastResortScores, trialOf, unsupportedKeysOf } from './placement-rules.ts'
 import { collidesWith, declaredPorts } from './ports.ts'
+import { amountOf, freeAmount, hardNeeds, type Need, sumNeeds } from './resources.ts'
+import type { Score } from './rule.ts'
 
-/** A machine's rank. Lower numbers are better, and earlier ones count more. */
-type Ranking = (machine: MachineEntry) => readonly number[]
+/** Avoids a machine where a port that is expected later is taken, or where a `MachineOf=` dependent cannot follow. */
+const companionsScore: PlacementScore = {
+  name: 'companions',
+  score: ({ host }, preferences) => -(preferences?.obstaclesOn?.(host) ?? 0),
+}
 
-/** The ranking for a unit that has no machine; `undefined` if only the load counts. */
-export function rankingFor(model: ClusterModel, entry: UnitEntry): Ranking | undefined {
-  if (entry.unit.settings === undefined && (entry.followers === undefined || !model.units.hasSettings()))
+/** Fewest members of the group on the machines with the same value of `Spread=`, then fewest on the machine. */
+const spreadScores: readonly PlacementScore[] = [
+  { name: 'spread', score: ({ host }, preferences) => -(preferences?.spread?.inDomainOf(host) ?? 0) },
+  { name: 'spread-machine', score: ({ host }, preferences) => -(preferences?.spread?.on(host) ?? 0) },
+]
+
+const shareScore: PlacementScore = {
+  name: 'share',
+  score: ({ model, host }, preferences) => (preferences?.ranksByShare ? -model.machines.columns().shareOf(host) : 0),
+}
+
+const loadScore: PlacementScore = { name: 'load', score: ({ host }) => -host.load }
+
+/** These are 0 on an ideal machine. The machine columns index all later built-in scores. */
+const leadingScores = [...lastResortScores, companionsScore]
+
+/** All scores; earlier ones count more. */
+export const withBuiltInScores = (own: readonly Score[]): readonly PlacementScore[] => [
+  ...leadingScores,
+  ...spreadScores,
+  ...own,
+  shareScore,
+  loadScore,
+]
+
+/**
+ * What the scores need to know about units that go to one machine, and about their dependents. It is valid until the
+ * next call. `undefined` if only the load counts, for which the load index is the faster one.
+ */
+export function preferencesOf(model: ClusterModel, units: readonly UnitEntry[]): Preferences | undefined {
+  const together = units.some(({ followers }) => followers !== undefined) ? withFollowers(units) : units
+  const hasOwnScores = model.options.scores.length > 0
+  if (!hasOwnScores && together.every(({ unit }) => unit.settings === undefined && unit.needs === undefined)) {
     return undefined
-  const together = new Set([entry])
+  }
+  const spreading = together.find(({ unit }) => unit.settings?.spread !== undefined && model.units.groupOf(unit))?.unit
+  const group = spreading && model.units.groupOf(spreading)
+  const spread = group && model.machines.columns().countSpread(group, spreading.settings?.spread ?? '')
+  const ranksByShare = together.some(({ unit: { needs } }) => amountOf(needs, 'memory') || amountOf(needs, 'cpu'))
+  const obstaclesOn = obstaclesFor(together)
+  const isRanked = hasOwnScores || ranksByShare || spread || obstaclesOn || units[0]?.shape.needs.length
+  return isRanked ? { spread, ranksByShare, obstaclesOn } : undefined
+}
+
+function withFollowers(units: readonly UnitEntry[]): readonly UnitEntry[] {
+  const together = new Set(units)
   for (const member of together) for (const follower of member.followers ?? []) together.add(follower)
-  const ports = [...together].flatMap(expectedPorts)
-  const needy = [...together].filter((member) => member !== entry && member.unit.settings?.agentKeys.length)
-  const spread = [...together].map((member) => spreadOf(model, member)).find((ranking) => ranking !== undefined)
-  if (ports.length === 0 && needy.length === 0 && spread === undefined) return undefined
+  return [...together]
+}
+
+/** Ports and needs of stopped units count here, so that a later start finds its port and its room. */
+function obstaclesFor(together: readonly UnitEntry[]): Preferences['obstaclesOn'] {
+  if (together.length === 1 && !together.some(hasPorts)) return undefined
+  const ports = together.flatMap(expectedPorts)
+  const needy = together.slice(1).filter(({ unit }) => unit.settings?.agentKeys.length)
+  const coming = together.filter(({ isGlobal, liveMachine }) => !isGlobal && liveMachine === undefined)
+  const needsOf = (some: readonly UnitEntry[]) => hardNeeds(sumNeeds(some.map(({ unit }) => unit)))
+  const [needsNow, needsLater] = [needsOf(coming.filter(({ isWanted }) => isWanted)), needsOf(coming)]
+  if (ports.length === 0 && needy.length === 0 && needsLater.length === 0) return undefined
   const collides = collidesWith(ports)
-  // Ports of stopped containers count here, so that a later start finds its port free.
   const isPortTaken = ({ units }: MachineEntry): boolean =>
-    ports.length > 0 && units.members.some((other) => !together.has(other) && expectedPorts(other).some(collides))
-  return (machine) => [
-    Number(needy.some(({ unit }) => unsupportedKeysOf(unit, machine.machine).length > 0) || isPortTaken(machine)),
-    ...(spread?.(machine) ?? []),
-  ]
+    ports.length > 0 &&
+    units.members.some((other) => hasPorts(other) && !together.includes(other) && expectedPorts(other).some(collides))
+  return (host) =>
+    2 * Number(!hasRoom(host, needsNow)) +
+    2 * Number(needy.some(({ unit }) => unsupportedKeysOf(unit, host.machine).length > 0) || isPortTaken(host)) +
+    Number(!hasRoom(host, needsLater))
 }
 
-const expectedPorts = ({ unit }: UnitEntry): readonly string[] =>
-  unit.settings?.companionPorts?.length
-    ? [...declaredPorts(unit), ...unit.settings.companionPorts]
-    : declaredPorts(unit)
+const hasRoom = ({ machine, units }: MachineEntry, needs: readonly Need[]): boolean =>
+  needs.every(
+    ({ resource, amount }) => amount <= freeAmount(amountOf(machine.capacity, resource), units.allocatedOf(resource)),
+  )
 
-/** Counts the members of the unit's group with the machine's value of `Spread=`, and on the machine. Spares do not count. */
-function spreadOf(model: ClusterModel, { unit }: UnitEntry): Ranking | undefined {
-  const key = unit.settings?.spread
-  const template = key === undefined ? undefined : parseFleetName(unit.name)?.template
-  if (key === undefined || !template) return undefined
-  const countOn = ({ units }: MachineEntry): number => units.countInstances(template)
-  if (key === 'machine') return (machine) => [countOn(machine)]
-  // Machines that lack the key count as one value.
-  const valueAt = ({ machine: { metadata } }: MachineEntry): string =>
-    Object.hasOwn(metadata, key) ? `=${metadata[key]}` : ''
-  const byValue = new Map<string, number>()
-  for (const machine of model.machines.inOrder) {
-    const value = valueAt(machine)
-    byValue.set(value, (byValue.get(value) ?? 0) + countOn(machine))
-  }
-  return (machine) => [byValue.get(valueAt(machine)) ?? 0, countOn(machine)]
-}
+const hasPorts = ({ unit: { settings } }: UnitEntry): boolean =>
+  settings !== undefined &&
+  settings.ports.length + settings.publishedPorts.length + (settings.companionPorts?.length ?? 0) > 0
 
-/** The machine with the lowest finite penalty, then the best rank, then the lowest load, then the smallest ID. */
+const expectedPorts = ({ unit }: UnitEntry): readonly string[] => [
+  ...declaredPorts(unit),
+  ...(unit.settings?.companionPorts ?? []),
+]
+
+/** The machine with the best scores among the candidates that `accepts` lets pass. */
 export function selectRanked(
-  machines: readonly MachineEntry[],
-  penaltyOf: (machine: MachineEntry) => number,
-  ranking: Ranking,
+  model: ClusterModel,
+  entry: UnitEntry,
+  preferences: Preferences,
+  candidates: 'all' | readonly MachineEntry[],
+  accepts: (trial: Trial) => boolean,
 ): MachineEntry | undefined {
-  let best: { readonly machine: MachineEntry; readonly rank: readonly number[] } | undefined
-  for (const machine of machines) {
-    const penalty = penaltyOf(machine)
-    if (penalty === Number.POSITIVE_INFINITY) continue
-    const rank = [penalty, ...ranking(machine), machine.load, machine.rank]
-    if (best === undefined || isLower(rank, best.rank)) best = { machine, rank }
+  let best: { readonly host: MachineEntry; readonly scores: readonly number[] } | undefined
+  /** The best machine so far if it is ideal: only a machine that is ahead of it in the columns can then beat it. */
+  let bound: MachineEntry | undefined
+  const consider = (host: MachineEntry): void => {
+    const trial = trialOf(model, entry, host)
+    if (!accepts(trial)) return
+    const scores = model.scores.map(({ score }) => score(trial, preferences))
+    if (best !== undefined && (compareScores(scores, best.scores) || best.host.rank - host.rank) < 0) return
+    best = { host, scores }
+    bound = leadingScores.every((_, index) => scores[index] === 0) ? host : undefined
   }
-  return best?.machine
+  if (candidates !== 'all') {
+    for (const host of candidates) consider(host)
+    return best?.host
+  }
+  const hasOwnScores = model.options.scores.length > 0
+  const search = model.machines.columns().search({
+    needs: entry.shape.needs,
+    hasMetadata: model.machines.flagsOf(entry.shape.metadata),
+    spread: preferences.spread,
+    ranksBy: hasOwnScores ? 'unknown' : preferences.ranksByShare ? 'share' : 'load',
+  })
+  if (!hasOwnScores) {
+    // Usually the machine that is ahead of all others is ideal, and the rules are asked about no other.
+    const first = search.best()
+    if (first !== undefined) consider(first)
+    if (first === bound) return first
+  }
+  for (let host = search.next(undefined, bound); host !== undefined; host = search.next(host, bound)) consider(host)
+  return best?.host
 }
 
-function isLower(one: readonly number[], other: readonly number[]): boolean {
-  const at = one.findIndex((value, index) => value !== other[index])
-  return (one[at] ?? 0) < (other[at] ?? 0)
+/** Positive if the first scores are the better ones. */
+function compareScores(some: readonly number[], others: readonly number[]): number {
+  const at = some.findIndex((value, index) => value !== others[index])
+  return at < 0 ? 0 : (some[at] ?? 0) - (others[at] ?? 0)
 }

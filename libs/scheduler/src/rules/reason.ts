@@ -1,6 +1,7 @@
 /** The reason texts of tasks, worded exactly as fleet logs them (docs/rules/fleet.md §5.3, §5.4, §6.3). */
 import { goQuote } from '@cluster/go-text'
-import type { PlacementVerdict } from './placement-rules.ts'
+import { shortageText } from './resources.ts'
+import type { PlacementVerdict } from './verdict.ts'
 
 /** Why a unit cannot stay on its machine. `''` for the verdict that it fits. */
 export function unableToRunReason(unit: string, machine: string, verdict: PlacementVerdict): string {
@@ -21,6 +22,10 @@ export function unableToRunReason(unit: string, machine: string, verdict: Placem
       return unable(`port ${verdict.port} is taken by locally-scheduled Unit(${verdict.unit})`)
     case 'unsupported':
       return unable(`its fleetd does not implement ${verdict.keys.join(', ')}`)
+    case 'resource':
+      return unable(shortageText(verdict))
+    case 'filter':
+      return unable(`${verdict.filter}: ${verdict.reason}`)
     case 'machine-id':
       return unable(`agent ID ${goQuote(machine)} does not match required ${goQuote(verdict.required)}`)
     case 'metadata':

@@ -17,9 +17,9 @@ export type Candidate<UnitData = unknown, MachineData = unknown> = {
 export type Filter<UnitData = unknown, MachineData = unknown> = {
   /** Appears in explanations, violations and errors. */
   readonly name: string
-  passes(candidate: Candidate<UnitData, MachineData>): boolean
+  readonly passes: (candidate: Candidate<UnitData, MachineData>) => boolean
   /** Why the candidate does not pass, as a clause: `it needs CUDA 12`. */
-  reason?(candidate: Candidate<UnitData, MachineData>): string
+  readonly reason?: ((candidate: Candidate<UnitData, MachineData>) => string) | undefined
   /** Whether a unit must also leave a machine that no longer passes. Such a filter may not read `others`. */
   readonly evicts?: boolean | undefined
 }
@@ -28,7 +28,7 @@ export type Filter<UnitData = unknown, MachineData = unknown> = {
 export type Score<UnitData = unknown, MachineData = unknown> = {
   /** Appears in errors. */
   readonly name: string
-  score(candidate: Candidate<UnitData, MachineData>): number
+  readonly score: (candidate: Candidate<UnitData, MachineData>) => number
 }
 
 /** How to plan. Unknown keys are refused. */

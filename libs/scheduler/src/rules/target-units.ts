@@ -3,9 +3,11 @@ import { compareByName, type UnitEntry } from '../indexes/entries.ts'
 import { MachineOccupancy } from '../indexes/occupancy.ts'
 import { buildUnitEntries } from '../indexes/prepare-units.ts'
 import type { ClusterState, Machine, TargetUnit, Unit } from '../model.ts'
+import { checkPolicy } from '../options.ts'
 import { defaultPolicy, type Policy } from '../policy.ts'
 import { matchesMetadata } from './api-metadata.ts'
-import { compareByPrecedence, conflictVerdict, type PlacementVerdict } from './placement-rules.ts'
+import { compareByPrecedence, conflictVerdict } from './placement-rules.ts'
+import type { PlacementVerdict } from './verdict.ts'
 
 /** The agent's own machine, as its registry entry says. */
 export type LocalMachine = Machine & {
@@ -34,13 +36,14 @@ export function computeTargetUnits(
   machine: LocalMachine,
   policy: Policy = defaultPolicy,
 ): MachineTargetUnits {
+  checkPolicy(policy)
   const isUnregistered = machine.isRegistered === false
   if (isUnregistered && policy.unknownOwnMachine === 'keep-units') return { units: [], refused: [], isCertain: false }
   // If the machine's record is missing from its etcd directory, fleet's agent sees ID "" and no metadata.
   const own = isUnregistered ? { id: '', metadata: {} } : machine
   const { entries: candidates } = buildUnitEntries(
     units.filter((unit) => belongsOn(unit, own)),
-    policy,
+    { policy },
   )
   const occupancy = new MachineOccupancy()
   const accepted: UnitEntry[] = []

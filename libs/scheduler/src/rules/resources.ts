@@ -1,0 +1,119 @@
+/** Arithmetic and wording for the amounts that units need and machines have. */
+import { SchedulerError } from '../errors.ts'
+import type { Amounts, Machine, Unit } from '../model.ts'
+import { compareUtf8 } from '../order.ts'
+
+/** An amount that must fit on the unit's machine. */
+export type Need = { readonly resource: string; readonly amount: number }
+
+/** More of a resource is needed than a machine has free. */
+export type Shortage = {
+  readonly resource: string
+  readonly needed: number
+  /** What the other units on the machine need. */
+  readonly allocated: number
+  /** Absent if the machine does not declare the resource. */
+  readonly capacity?: number | undefined
+}
+
+/** The amount of a resource; `undefined` if it is not listed. A resource may be named like a method of `Object`. */
+export const amountOf = (amounts: Amounts | undefined, resource: string): number | undefined =>
+  amounts !== undefined && Object.hasOwn(amounts, resource) ? amounts[resource] : undefined
+
+/** A sum rounded to six decimal places, so that it does not depend on the order in which units came and went. */
+export function addAmounts(one: number, other: number): number {
+  return Number.isInteger(one) && Number.isInteger(other)
+    ? one + other
+    : (Math.round(one * 1e6) + Math.round(other * 1e6)) / 1e6
+}
+
+/** What these units need together. */
+export function sumNeeds(units: Iterable<Pick<Unit, 'needs'>>): Amounts {
+  const sums = new Map<string, number>()
+  for (const { needs = {} } of units) {
+    for (const [name, amount] of Object.entries(needs)) sums.set(name, addAmounts(sums.get(name) ?? 0, amount))
+  }
+  return Object.fromEntries(sums)
+}
+
+const none: readonly Need[] = []
+
+/** The amounts that must fit, in name order: all but `cpu`, which only ranks. */
+export function hardNeeds(needs: Amounts | undefined): readonly Need[] {
+  if (needs === undefined) return none
+  const hard: Need[] = []
+  for (const resource of Object.keys(needs)) {
+    const amount = addAmounts(0, needs[resource] ?? 0)
+    if (amount > 0 && resource !== 'cpu') hard.push({ resource, amount })
+  }
+  return hard.length < 2 ? hard : hard.sort((one, other) => compareUtf8(one.resource, other.resource))
+}
+
+/** What is left of a resource. It is negative on an overcommitted machine. */
+export const freeAmount = (capacity: number | undefined, allocated: number): number =>
+  addAmounts(capacity ?? 0, -allocated)
+
+/** The needs that do not fit on a machine beside what is allocated there. */
+export const findShortages = (needs: readonly Need[], machine: Machine, allocated: Amounts): readonly Shortage[] =>
+  needs.flatMap(({ resource, amount: needed }) => {
+    const [capacity, taken = 0] = [amountOf(machine.capacity, resource), amountOf(allocated, resource)]
+    return needed > freeAmount(capacity, taken) ? { resource, needed, allocated: taken, capacity } : []
+  })
+
+/** A machine has none of a resource that it does not declare, but it has some memory: its fleetd is too old to say. */
+export const isKnownCapacity = (resource: string, capacity: number | undefined): boolean =>
+  capacity !== undefined || resource !== 'memory'
+
+/** By how much the machine is too small. */
+export const missingAmount = ({ needed, allocated, capacity }: Shortage): number =>
+  addAmounts(needed, -freeAmount(capacity, allocated))
+
+/** Renders what is missing: `210 MB short of memory`, `1 gpu short`. */
+export const shortText = (resource: string, missing: number): string =>
+  resource === 'memory' ? `${sizeText(missing, Math.ceil)} short of memory` : `${missing} ${resource} short`
+
+/** Renders a shortage as a clause: `210 MB short of memory: it needs 512 MB, and 302 MB of 1 GB are free`. */
+export function shortageText(shortage: Shortage): string {
+  const { resource, needed, allocated, capacity } = shortage
+  const short = shortText(resource, missingAmount(shortage))
+  if (!isKnownCapacity(resource, capacity)) {
+    return `it needs ${sizeText(needed, Math.ceil)} of memory, but the machine declares none, or its fleetd is too old`
+  }
+  if (!capacity) return `${short}: the machine has none`
+  const text = (amount: number, round: Rounding) => (resource === 'memory' ? sizeText(amount, round) : `${amount}`)
+  const free = text(Math.max(0, freeAmount(capacity, allocated)), Math.floor)
+  return `${short}: it needs ${text(needed, Math.ceil)}, and ${free} of ${text(capacity, Math.floor)} are free`
+}
+
+/** Renders amounts, rounded up: `512 MB of memory`, `2 gpu`. */
+export const amountTexts = (amounts: Amounts | undefined): readonly string[] =>
+  hardNeeds(amounts).map(({ resource, amount }) =>
+    resource === 'memory' ? `${sizeText(amount, Math.ceil)} of memory` : `${amount} ${resource}`,
+  )
+
+type Rounding = (amount: number) => number
+
+/** A megabyte as in `Memory=1M`. */
+export const megabyte = 1024 ** 2
+
+function sizeText(bytes: number, round: Rounding): string {
+  const gigabytes = bytes / megabyte / 1024
+  if (gigabytes >= 10 || (gigabytes >= 1 && Number.isInteger(gigabytes))) return `${round(gigabytes * 10) / 10} GB`
+  return bytes >= megabyte || bytes === 0 ? `${round(bytes / megabyte)} MB` : `${bytes} bytes`
+}
+
+/** @throws SchedulerError scheduler/invalid-amount */
+export function checkAmounts(amounts: Amounts | undefined, field: 'needs' | 'capacity', owner: string): void {
+  if (amounts === undefined) return
+  const refuse = (what: string, value: unknown): never => {
+    const found = typeof value === 'number' ? value : `of type ${typeof value}`
+    throw new SchedulerError('scheduler/invalid-amount', `${what} of ${owner} is ${found}`, {
+      hint: `give finite numbers that are not negative, and memory in bytes: ${field}: { gpu: 1, memory: 2 ** 30 }`,
+    })
+  }
+  if (typeof amounts !== 'object' || amounts === null || amounts instanceof Map) refuse(field, amounts)
+  for (const resource of Object.keys(amounts)) {
+    const amount = amounts[resource] ?? Number.NaN
+    if (!Number.isFinite(amount) || amount < 0) refuse(`${field}.${resource}`, amounts[resource])
+  }
+}
