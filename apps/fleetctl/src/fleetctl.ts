@@ -96,6 +96,9 @@ const commands: readonly CommandEntry<CommandContext>[] = [
     ['store', 'Show and change which machines keep the store of the cluster', () => import('./commands/store.ts')],
     ['doctor', 'Find what is wrong with this machine, or with a connection', () => import('./commands/doctor.ts')],
   ]),
+  ...listed({ section: 'Machines', needsFullName: true }, [
+    ['reboot', 'Reboot machines one at a time, or show the reboot queue', () => import('./commands/reboot.ts')],
+  ]),
   ...listed({ section: 'Before you change something' }, [
     ['lint', 'Find mistakes in unit files', () => import('./commands/lint.ts')],
     ['what-if', 'Show what a change would do, without making it', () => import('./commands/what-if.ts')],

@@ -124,6 +124,22 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       result: /10.0.0.4:2380\s+gets the data/,
     },
   ],
+  reboot: [
+    {
+      when: 'a machine has not come back from its reboot',
+      async cause({ cluster }) {
+        cluster.machine(3).failNextBoot()
+        await cluster.client.requestReboot(testMachineId(3), {})
+        await cluster.clock.advance(10_000)
+        // Dating the slot back spares half an hour of heartbeats.
+        const key = createKeyspace(registryPrefix).rebootSlots
+        const { value = '' } = (await cluster.store.get(key)) ?? {}
+        await cluster.store.put(key, value.replace(/"sinceMs":\d+/, `"sinceMs":${cluster.clock.nowMs() - 31 * 60_000}`))
+      },
+      says: /m4 has held a reboot slot for 31 minutes \(cleared\): it has yet to come back/,
+      result: /Cancelled the reboot of m4; its slot is free/,
+    },
+  ],
   application: [
     {
       when: 'an update is halted',

@@ -29,6 +29,7 @@ import { chooseMachineId, readHostId } from './machine-id.ts'
 import { openMachineKey } from './machine-key.ts'
 import { hasAgentRole } from './machine-role.ts'
 import { openProcessSupervisor } from './process-units.ts'
+import { chooseRebooter, rebootSettings, serveFleetLock } from './reboots.ts'
 import { createCheckpointFile, createZoneFile } from './record-file.ts'
 import { type StoreUpstream, serveStoreSocket } from './store-socket.ts'
 import { version } from './version.ts'
@@ -101,7 +102,9 @@ export async function composeFleetd(
       tokenLimit: config.tokenLimit,
       brake: rescheduleBrakePolicy(config),
       drainOnStop: config.drainOnStop,
+      ...rebootSettings(config),
     },
+    rebooter: chooseRebooter(config, globalThis.process.geteuid?.()),
     isRestarting: isSystemdRestartingService,
     shutdown: {
       isUnderWay: isSystemdShuttingDown,
@@ -139,6 +142,7 @@ export async function composeFleetd(
   const api = withConsole(withGzip(fleet.api), chooseConsoleSite(config, { isAgent, programFolder }))
   await serveApi(api, listeners, { ...config, clientAuth }, wiring)
   trust?.serveApi(api)
+  await serveFleetLock(fleet.fleetLock, config, wiring)
   const overlayOptions = { kv, isAgent, storeAddresses: store.addresses, programFolder, log, meter: metrics.meter }
   const overlay =
     config.overlay !== 'none' &&

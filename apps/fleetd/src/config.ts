@@ -23,7 +23,9 @@ import {
 } from '@cluster/daemon'
 import { createKeyspace, defaultPrefix, fleetDefaults } from '@cluster/fleet'
 import { defaultConfigFile, defaultStoreEndpoint, defaultSupervisorDirectory } from '@cluster/fleet-api'
+import { isLocalOnly, parseListenAddress } from '@cluster/http'
 import { localStoreSockets } from '@cluster/kv-client'
+import { parseRebootWindow } from '@cluster/rollout'
 import { defaultBrakePolicy, metadataWarnings, type RescheduleBrakePolicy } from '@cluster/scheduler'
 import { defaultNetworkPrefix, parseNet4 } from '@cluster/subnet'
 import { defaultUnitsDirectory } from '@cluster/unit-manager'
@@ -211,6 +213,32 @@ const options = {
   }),
   overlayIpMasq: booleanFlag({ help: 'masquerade packets that leave the overlay', default: true }),
   drainOnStop: booleanFlag({ help: 'stop all units when fleetd stops' }),
+  reboot: choiceFlag({
+    help: 'when fleetd reboots this machine: manual (for "fleetctl reboot"), when-required (also if /run/reboot-required exists), or off',
+    default: 'manual',
+    choices: ['manual', 'when-required', 'off'],
+  }),
+  rebootWindow: stringFlag({
+    help: 'local time in which reboots for when-required and FleetLock may begin, such as "Sun 03:00 2h"; default: always',
+    validate(text) {
+      const window = parseRebootWindow(text)
+      return text === '' || window.ok ? undefined : window.error
+    },
+  }),
+  rebootSlots: integerFlag({
+    help: 'how many machines may reboot at once; the same on each member',
+    default: 1,
+    min: 1,
+    max: 100,
+  }),
+  fleetlockListen: stringFlag({
+    help: '127.0.0.1:PORT where Zincati asks for a reboot of this machine by FleetLock; default: off',
+    validate(text) {
+      const address = parseListenAddress(text)
+      if (text === '' || (address.ok && isLocalOnly(address.value))) return undefined
+      return 'expected a loopback address such as 127.0.0.1:3333, because FleetLock has no authentication'
+    },
+  }),
   logFormat: choiceFlag({ help: 'form of the log', default: 'text', choices: logFormats }),
 }
 
@@ -302,6 +330,13 @@ export function ineffectiveOptionWarnings(config: FleetdConfig): readonly string
   const isProcess = config.unitManager === 'process'
   const given = [
     config.disableWatches && 'disable_watches: fleetd always watches the store',
+    config.reboot === 'when-required' &&
+      (isProcess || config.systemdUser) &&
+      'reboot: fleetd reboots only with the systemd of the system',
+    config.rebootWindow !== '' &&
+      config.reboot !== 'when-required' &&
+      config.fleetlockListen === '' &&
+      'reboot_window: used only with reboot = when-required or fleetlock_listen',
     config.enableGrpc && 'enable_grpc: fleetd has no gRPC',
     config.verifyUnits && 'verify_units: signed units no longer exist since fleet 0.11',
     config.authorizedKeysFile !== '' && 'authorized_keys_file: signed units no longer exist since fleet 0.11',

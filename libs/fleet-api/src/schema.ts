@@ -284,6 +284,7 @@ export const knownMachine = wireObject({
   cordonedAtMs: withOpenApiDescription('When it was cordoned, in milliseconds since 1970', v.optional(v.number())),
   cordonedBy: withOpenApiDescription('The user who cordoned it', optionalString),
   downSinceMs: withOpenApiDescription('When it was found missing, in milliseconds since 1970', v.optional(v.number())),
+  bootId: withWireName('bootID', optionalString, 'Changes with every boot; absent while the machine is down'),
   reboot: withOpenApiDescription('Its entry in GET reboots', v.optional(wireObject(rebootFields))),
   role: withOpenApiDescription('As the machine reports it', v.optional(v.picklist(['member', 'agent']))),
   state: v.picklist(['up', 'cordoned', 'draining', 'drained', 'shutting-down', 'shut-down', 'lost']),

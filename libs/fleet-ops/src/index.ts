@@ -131,6 +131,12 @@ export {
 export { derivePeerUrl, findStoreMembers, pollStoreMembership } from './cluster/store-members.ts'
 export { describeFaultTolerance, describeStoreMember, storeMemberAddress } from './cluster/store-text.ts'
 export { listTimers, type TimerStatus } from './cluster/timers.ts'
+export {
+  type RebootEvent,
+  type RebootOutcome,
+  type RebootWaitOptions,
+  waitForReboots,
+} from './cluster/wait-for-reboots.ts'
 
 // The health of a cluster.
 

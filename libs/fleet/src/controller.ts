@@ -1,8 +1,10 @@
 /** A controller is one loop of fleetd, such as the agent or the engine. `createFleet` runs a list of them. */
 
+import type { FleetStoreMember } from '@cluster/fleet-api'
 import type { Kv } from '@cluster/kv'
 import type { Clock, Random } from '@cluster/prelude'
 import { allowManyListeners } from '@cluster/prelude/system'
+import type { RebootWindow } from '@cluster/rollout'
 import type { Policy, RescheduleBrakePolicy } from '@cluster/scheduler'
 import type { HealthProber, UnitManager } from '@cluster/unit-manager'
 import type { Checkpointer, CheckpointStorage } from './agent/checkpoint.ts'
@@ -59,6 +61,12 @@ export type FleetConfig = {
   readonly brake?: RescheduleBrakePolicy | 'off' | undefined
   /** Whether fleetd stops all units when it exits. By default they keep running through a restart of fleetd. */
   readonly drainOnStop?: boolean | undefined
+  /** How many machines may reboot at once. The leader's value counts. Default 1. */
+  readonly rebootSlots?: number | undefined
+  /** Whether this machine asks for a reboot when `MachineRebooter.isRequired` says so. */
+  readonly rebootsWhenRequired?: boolean | undefined
+  /** When a reboot that no operator has asked for may begin, in local time. Default `always`. */
+  readonly rebootWindow?: RebootWindow | 'always' | undefined
 }
 
 /** `FleetConfig` with the defaults applied. */
@@ -81,6 +89,16 @@ export type MachineShutdown = {
   /** Called every few seconds while fleetd waits for units to stop, so that it is not killed for being slow. */
   readonly extendTimeout: () => void
 }
+
+/** Reboots the machine that fleetd runs on, or says why fleetd must not: "it does not run as root". */
+export type MachineRebooter =
+  | {
+      /** Begins an orderly reboot, and resolves before fleetd is stopped. */
+      readonly reboot: () => Promise<void>
+      /** Whether an update of the system waits for a reboot. */
+      readonly isRequired: () => Promise<boolean>
+    }
+  | { readonly refusal: string }
 
 /** The dependencies that all controllers of one fleetd share. */
 export type ControllerContext = {
@@ -105,6 +123,9 @@ export type ControllerContext = {
   readonly vault?: Vault | undefined
   readonly secretSets: SecretSets
   readonly shutdown?: MachineShutdown | undefined
+  readonly rebooter: MachineRebooter
+  /** Asks each member of the store for its state. Absent if the store is embedded without peers. */
+  readonly listStoreMembers?: (() => Promise<readonly FleetStoreMember[]>) | undefined
   /** Reads the logs of units on any machine. Absent if this fleetd serves no logs. */
   readonly logs?: RemoteLogs | undefined
   readonly runtimeCache: SystemdStateCache

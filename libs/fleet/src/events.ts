@@ -10,7 +10,7 @@ import {
   type Logger,
   type Meter,
 } from '@cluster/prelude'
-import type { Step } from '@cluster/rollout'
+import type { RebootEvent, Step } from '@cluster/rollout'
 import type { EngineTask, MachineTask } from '@cluster/scheduler'
 import { migrationEngineVersion } from './registry/codec.ts'
 
@@ -38,6 +38,7 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
   const roundSeconds = meter.histogram('fleet_engine_reconcile_duration_second', 'Duration of a round of the engine')
   const roundFailures = meter.counter('fleet_engine_reconcile_failure_count_total', 'Failures by kind', ['type'])
   const brakeUnits = meter.gauge('fleet_engine_brake_held_units', 'Units that the brake keeps from moving')
+  const reboots = meter.counter('fleet_engine_reboot_events_total', 'Decisions of the leader about reboots', ['kind'])
   const agentTasks = meter.counter('fleet_agent_task_count_total', 'Tasks of the agent', ['type'])
   const agentFailures = meter.counter('fleet_agent_task_failure_count_total', 'Tasks that failed', ['type'])
   const nameWrites = meter.counter('fleet_name_writes_total', 'Changes of names that this machine has made as leader')
@@ -202,6 +203,13 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
     },
     unitKeptOff: (fields: { unit: string; rule: string }): void =>
       tell('kept off', (all) => log.warn('unit kept off this machine', all), fields),
+    rebootChanged({ machine, kind, text }: RebootEvent): void {
+      reboots.add({ kind })
+      log.info(text, { machine })
+    },
+    rebootBegins: (fields: { source: string; user: string | undefined }): void =>
+      log.info('the machine is cleared, and reboots', fields),
+    rebootFailed: failure('the machine cannot be rebooted'),
     handoverBegins: (): void => log.info('the machine shuts down; each unit is handed over when it has stopped'),
     handoverIncomplete: (fields: { units: readonly string[] | 'unknown' }): void =>
       log.warn('fleetd ends before these units have stopped; they may start elsewhere while they still run', fields),

@@ -27,6 +27,7 @@ import {
   type ControllerConfig,
   type ControllerFactory,
   type FleetConfig,
+  type MachineRebooter,
   type MachineShutdown,
   runControllers,
 } from './controller.ts'
@@ -36,6 +37,8 @@ import { createFleetEvents } from './events.ts'
 import { nameControllers } from './names/controllers.ts'
 import { createNameMirror } from './names/name-mirror.ts'
 import { createObservedCluster } from './observed-cluster.ts'
+import { runRebootAgent } from './reboot/agent.ts'
+import { createFleetLockHandler } from './reboot/fleet-lock.ts'
 import type { ClusterView } from './registry/cluster-view.ts'
 import type { AccessRules } from './registry/codec.ts'
 import { defaultPrefix } from './registry/default-prefix.ts'
@@ -90,6 +93,8 @@ export type FleetOptions = Pick<
   readonly isRestarting?: (() => Promise<boolean>) | undefined
   /** With it, a machine that shuts down hands each unit over when it has stopped. Without it, the machine is just lost. */
   readonly shutdown?: MachineShutdown | undefined
+  /** Without it, fleetd refuses to reboot this machine. */
+  readonly rebooter?: MachineRebooter | undefined
   /** Reads the logs of this machine's units. Without it, the API serves no logs. */
   readonly readLog?: ReadLog | undefined
   readonly clock: Clock
@@ -106,6 +111,8 @@ export type Fleet = {
    * and with `agent_view = slice`.
    */
   readonly cachedClient: FleetClient | undefined
+  /** The FleetLock protocol for this machine. It authenticates nobody, so serve it on loopback only. */
+  readonly fleetLock: Handler
   /** Runs until the signal fires and everything has ended. */
   readonly run: (signal: AbortSignal) => Promise<void>
   /** Whether this machine is registered and the store answers. */
@@ -138,11 +145,13 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const { observed, registration, checkpointer, clock } = context
   const controllers: readonly Controller[] = [
     ...controllerFactories.flatMap((create) => create(context)),
+    { run: (signal) => runRebootAgent(context, signal) },
     context.eventWriter,
   ]
 
   return {
     ...createApis(options, context),
+    fleetLock: createFleetLockHandler(context),
     isServing: registration.isCurrent,
     reconfigure(change) {
       machine = { ...machine, ...change }
@@ -175,9 +184,11 @@ function withDefaults(config: FleetConfig = {}): ControllerConfig {
   const { prefix = defaultPrefix, agentTtlSeconds = fleetDefaults.agentTtlSeconds } = config
   const { engineIntervalMs = fleetDefaults.engineIntervalMs, tokenLimit = fleetDefaults.tokenLimit } = config
   const { isAgent = false, brake = defaultBrakePolicy, drainOnStop = false } = config
+  const { rebootSlots = 1, rebootsWhenRequired = false, rebootWindow = 'always' } = config
+  const reboots = { rebootSlots, rebootsWhenRequired, rebootWindow }
   const seesSlice = config.agentView === 'slice'
   const role = { isAgent, seesSlice, engineDisabled: isAgent || seesSlice || config.engineDisabled === true }
-  return { ...role, prefix, agentTtlSeconds, engineIntervalMs, tokenLimit, brake, drainOnStop }
+  return { ...role, ...reboots, prefix, agentTtlSeconds, engineIntervalMs, tokenLimit, brake, drainOnStop }
 }
 
 async function createContext(options: FleetOptions, machine: () => FleetMachine) {
@@ -210,12 +221,14 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   })
   const here = { machine: id, bootId, hostId }
   const checkpointer = await openCheckpointer(options.records ?? createMemoryCheckpointStorage(), here, log)
+  const { rebooter = { refusal: 'it has no means to' } } = options
+  const boot = { bootId, rebootRefusal: 'refusal' in rebooter ? rebooter.refusal : undefined }
   const registration = createRegistration({
     ...shared,
     machine: () => {
       const { publicIp, metadata, hostName, capacity } = machine()
       const abilities = { engineDisabled, isAgent, seesSlice: seesSlice || undefined, agentKeys }
-      return { id, publicIp, metadata, version, hostName, capacity, recipient: age?.machineKey.recipient, ...abilities }
+      return { id, publicIp, metadata, version, hostName, capacity, recipient: age?.machineKey.recipient, ...boot, ...abilities }
     },
     ttlSeconds: config.agentTtlSeconds,
     checkpointer,
@@ -235,6 +248,8 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     names: createNameMirror({ ...shared, observed }),
     zoneFile: options.zoneFile,
     shutdown: options.shutdown,
+    rebooter,
+    listStoreMembers: (options.store ?? options.remoteStore)?.list,
     fileSetStorage: options.fileSetStorage,
     secretSets,
     prober: withMaskedFailures(options.prober ?? (async () => 'this fleetd cannot run health checks'), secretSets),

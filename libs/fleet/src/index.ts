@@ -7,7 +7,7 @@
 export type { CheckpointStorage } from './agent/checkpoint.ts'
 export { isAccessDenied } from './api/access.ts'
 export type { AuditEntry, ListCertificates, StoreMembers } from './api/context.ts'
-export type { FleetConfig, MachineShutdown } from './controller.ts'
+export type { FleetConfig, MachineRebooter, MachineShutdown } from './controller.ts'
 export { FleetError, type FleetErrorCode } from './errors.ts'
 export { createFleet, type Fleet, type FleetMachine, type FleetOptions, fleetDefaults } from './fleet.ts'
 export { agentRights } from './registry/agent-rights.ts'

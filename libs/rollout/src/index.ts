@@ -48,6 +48,7 @@ export { type GroupSteps, groupOf, type Step, type StepRequest } from './steps.t
 
 // Coordinated reboots.
 
+export { planReboots, type RebootEvent, type RebootObservation, type RebootWrite } from './reboot/plan-reboots.ts'
 export {
   isSlotOf,
   type RebootRequest,
@@ -58,6 +59,7 @@ export {
   rebootSources,
 } from './reboot/reboot.ts'
 export type { ObservedStoreMember } from './reboot/store-health.ts'
+export { currentOrNextWindow, parseRebootWindow, type RebootWindow } from './reboot/window.ts'
 
 // From an operator's command to the next stored state.
 

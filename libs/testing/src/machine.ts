@@ -57,6 +57,12 @@ export type TestMachine = {
   readonly kill: () => Promise<void>
   /** Ends fleetd and all units. The next `start` is a new boot. */
   readonly powerOff: () => Promise<void>
+  /** How many times fleetd has rebooted the machine. It is down for 10 s each time. */
+  readonly rebootCount: () => number
+  /** Creates `/run/reboot-required`, which the next boot removes. */
+  readonly requireReboot: () => void
+  /** The machine stays down after its next reboot, until `start`. */
+  readonly failNextBoot: () => void
   /** Deletes the agent's local checkpoint, which otherwise survives a restart of fleetd. */
   readonly forget: () => void
   /** Connects to another store from the next `start` on. */
@@ -84,7 +90,16 @@ export type TestMachineOptions = {
     | Partial<
         Pick<
           FleetOptions,
-          'age' | 'audit' | 'authority' | 'certificates' | 'clusterInfo' | 'meter' | 'readLog' | 'remoteStore' | 'store'
+          | 'age'
+          | 'audit'
+          | 'authority'
+          | 'certificates'
+          | 'clusterInfo'
+          | 'meter'
+          | 'readLog'
+          | 'rebooter'
+          | 'remoteStore'
+          | 'store'
         >
       >
     | undefined
@@ -95,6 +110,8 @@ export const testMachineId = (index: number): string =>
   index < 9
     ? `${index + 1}abcdef0`.padEnd(32, `${index}`)
     : `f${(index + 1).toString(16).padStart(7, '0')}`.padEnd(32, '0')
+
+const bootMs = 10_000
 
 /** A machine whose fleetd has not been started yet. */
 export function createTestMachine(options: TestMachineOptions): TestMachine {
@@ -114,7 +131,28 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
   let fleet: Fleet | undefined
   let daemon: TestDaemon | undefined
 
+  let rebootCount = 0
+  let requiredInBoot = 0
+  let failsNextBoot = false
+  let rebooting: AbortController | undefined
+
+  const reboot = async (signal: AbortSignal): Promise<void> => {
+    const staysDown = failsNextBoot
+    failsNextBoot = false
+    await machine.shutDown()
+    if (!signal.aborted) await clock.sleep(bootMs, signal)
+    if (!signal.aborted && !staysDown && daemon === undefined) await machine.start()
+  }
+  const rebooter = {
+    isRequired: async () => requiredInBoot === boot,
+    async reboot() {
+      rebootCount += 1
+      rebooting = new AbortController()
+      void reboot(rebooting.signal)
+    },
+  }
   const stop = async (): Promise<void> => {
+    rebooting?.abort()
     const stopping = daemon?.stop()
     daemon = undefined
     if (stopping !== undefined) await advanceUntilSettled(clock, stopping)
@@ -125,8 +163,15 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
     await stop()
     kv.setUnavailable(false)
   }
-  return {
+  const machine: TestMachine = {
     id,
+    rebootCount: () => rebootCount,
+    requireReboot() {
+      requiredInBoot = boot
+    },
+    failNextBoot() {
+      failsNextBoot = true
+    },
     systemd,
     files,
     secrets,
@@ -152,6 +197,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
       }
       daemon = await startTestDaemon({
         age,
+        rebooter,
         ...ports,
         kv: withoutFound(kv),
         units: systemd.open(),
@@ -207,6 +253,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
       kv = store.connect()
     },
   }
+  return machine
 }
 
 const addressOf = (index: number): string => `10.0.${(index + 1) >> 8}.${(index + 1) & 255}`

@@ -42,11 +42,33 @@ export async function bootMachine(
   const consoleFile = `${folder}/console.log`
   const log = openSync(consoleFile, 'w')
   // The shell moves itself into the group and then becomes nspawn: nothing of the machine is ever outside.
-  const script = `for group in "$@"; do [ "$group" = -- ] && break; echo $$ > "$group/cgroup.procs" || exit 1; done
+  const boot = `for group in "$@"; do [ "$group" = -- ] && break; echo $$ > "$group/cgroup.procs" || exit 1; done
 while [ "$1" != -- ]; do shift; done; shift; exec "$@"`
+  // nspawn leaves the restart of a machine that reboots itself to its caller, and says so with the exit code 133. The
+  // shell that waits for that is outside the group, and ends with nspawn.
+  const script = `boot=$1; shift
+while :; do
+  /bin/sh -c "$boot" lab "$@"; code=$?
+  [ $code = 133 ] || exit $code
+  for group in "$@"; do
+    [ "$group" = -- ] && break
+    find "$group" -mindepth 1 -depth -type d -delete
+    for name in $(cat "$group/cgroup.subtree_control" 2>/dev/null); do echo "-$name" > "$group/cgroup.subtree_control"; done
+  done
+done`
   const child = spawn(
     '/bin/sh',
-    ['-c', script, 'lab', ...groupFolders(host, group), '--', 'nsenter', `--net=${names.networkFile}`, ...nspawn()],
+    [
+      '-c',
+      script,
+      'lab',
+      boot,
+      ...groupFolders(host, group),
+      '--',
+      'nsenter',
+      `--net=${names.networkFile}`,
+      ...nspawn(),
+    ],
     {
       detached: true,
       stdio: ['ignore', log, log],

@@ -7,10 +7,12 @@ const notesMax = 5
 export const utcSeconds = (timeMs: number | undefined): string | undefined =>
   timeMs === undefined ? undefined : `${new Date(timeMs).toISOString().slice(0, 19)}Z`
 
-/** One line for each of the first few machines that has a cordon with a time. An earlier release stored none. */
+/** One line for each of the first few machines that reboots, or has a cordon with a time. */
 export function cordonNotes(ids: readonly string[], machines: MachinesById, full: boolean): readonly string[] {
   const notes = ids.flatMap((id) => {
-    const { cordonedAtMs, cordonedBy } = machines.get(id) ?? {}
+    const { cordonedAtMs, cordonedBy, reboot } = machines.get(id) ?? {}
+    if (reboot?.state === 'leaving' || reboot?.state === 'cleared')
+      return [`${machineLabel(id, machines, { full })} takes no units until it has rebooted; see "fleetctl reboot"`]
     if (cordonedAtMs === undefined) return []
     const by = cordonedBy === undefined ? '' : ` by ${cordonedBy}`
     return [`${machineLabel(id, machines, { full })} was cordoned${by} at ${utcSeconds(cordonedAtMs)}`]

@@ -47,6 +47,7 @@ export const problemTraits: Readonly<Record<ProblemKind, readonly [Category, Ton
   'store-tolerance': ['store', 'waiting'],
   unanswered: ['cluster', 'waiting'],
   'duplicate-id': ['machine', 'failed'],
+  reboot: ['machine', 'failed'],
   away: ['machine', 'failed'],
   address: ['machine', 'failed'],
   certificate: ['machine', 'waiting'],

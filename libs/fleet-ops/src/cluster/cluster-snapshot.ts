@@ -54,8 +54,8 @@ const plannedMachine = ({ id, metadata, apiMetadata, cordon, state, unsupportedK
   id,
   metadata,
   apiMetadata,
-  isCordoned: cordon !== undefined || state === 'shutting-down',
-  isDrained: cordon === 'draining' || state === 'shutting-down',
+  isCordoned: cordon !== undefined || state === 'draining' || state === 'shutting-down',
+  isDrained: cordon === 'draining' || state === 'draining' || state === 'shutting-down',
 })
 
 /** The scheduler's input with `[X-Fleet]` options parsed by the original fleetd's rules. */

@@ -87,6 +87,11 @@ function adviseOnAbsentHome({ unit, owner, home }: StickyUnit, machines: Machine
       next: `restore the data${to === undefined ? ' on a machine and name that' : ' there'}, or give it up; then: ${leaveDataCommand(owner, to)}`,
     }
   }
+  if (known?.reboot?.state === 'cleared')
+    return {
+      message: `${waits} is on ${home}, which reboots`,
+      next: 'it starts when that machine is back; see: fleetctl reboot',
+    }
   const elsewhere = `start it without that data on another machine: ${leaveDataCommand(owner)}`
   return known === undefined
     ? { message: `${waits} is on ${home}, which is no longer in the cluster`, next: elsewhere }

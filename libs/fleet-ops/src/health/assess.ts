@@ -18,6 +18,7 @@ import {
   staleMachineProblems,
 } from './machine-checks.ts'
 import { type ClusterProblem, problemKinds, readFleetdLog } from './problem.ts'
+import { explainByReboots, rebootProblems } from './reboot-checks.ts'
 import { localStoreProblems, storeMemberProblems, storeToleranceProblems } from './store-checks.ts'
 import { separateTransitions } from './transitions.ts'
 import { unitProblems } from './unit-checks.ts'
@@ -48,7 +49,7 @@ export type ClusterStatus =
       readonly restarts: number
       /** Updates that are under way, sticky units, and units that would leave data behind. They name machines by ID. */
       readonly notes: readonly string[]
-      /** Units that are unavailable for an orderly move, restart or scale-up, each with the cause. They are no problems. */
+      /** Units that are unavailable for an orderly move, restart or scale-up, and machines that reboot in turn, each with the cause. They are no problems. */
       readonly inProgress: readonly string[]
       /** Most urgent first. Empty if the cluster is healthy. */
       readonly problems: readonly ClusterProblem[]
@@ -73,6 +74,7 @@ const storeChecks: readonly ((facts: StoreFacts) => readonly ClusterProblem[])[]
 const checks: readonly ((facts: ClusterFacts, units: readonly UnitHealth[]) => readonly ClusterProblem[])[] = [
   ...storeChecks,
   duplicateIdProblems,
+  rebootProblems,
   awayProblems,
   certificateProblems,
   authorityProblems,
@@ -103,7 +105,9 @@ export function assessCluster(facts: ClusterFacts | StoreFacts, derived?: Derive
   const units = derived?.healths() ?? classifyUnits(facts)
   const data = assessData(facts, derived?.snapshot)
   const homeless = new Set(data.problems.flatMap(({ kind, about }) => (kind === 'waiting' ? about : [])))
-  const { others: unplanned, inProgress } = separateTransitions(facts, withoutPlannedOutages(facts, units))
+  const reboots = explainByReboots(facts)
+  const unexplained = withoutPlannedOutages(facts, units).filter((unit) => !reboots.explainsUnit(unit))
+  const { others: unplanned, inProgress } = separateTransitions(facts, unexplained)
   const others = checks
     .flatMap((check) => check(facts, unplanned))
     .filter(({ kind, about }) => kind !== 'waiting' || !homeless.has(about))
@@ -116,8 +120,8 @@ export function assessCluster(facts: ClusterFacts | StoreFacts, derived?: Derive
     certificates: certificates.filter(({ machineId }) => machines.has(machineId)),
     unitsByState: countUnits(units),
     restarts: states.reduce((sum, { report }) => sum + (report?.restarts ?? 0), 0),
-    notes: [...updateNotes(facts), ...data.notes],
-    inProgress,
-    problems: byUrgency([...data.problems, ...others]),
+    notes: [...updateNotes(facts), ...reboots.notes, ...data.notes],
+    inProgress: [...reboots.inProgress, ...inProgress],
+    problems: byUrgency([...data.problems, ...others].filter((problem) => !reboots.explainsProblem(problem))),
   }
 }

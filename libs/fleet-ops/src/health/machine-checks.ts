@@ -49,10 +49,10 @@ export const cordonProblems = ({ machines }: ClusterFacts): readonly ClusterProb
       : [{ kind: 'machine', about: id, message: `${id} is ${cordon}`, next: `fleetctl uncordon ${id}` }],
   )
 
-/** Machines that have announced their shutdown and are still up. They get no units. */
+/** Machines that have announced their shutdown and are still up, other than for a reboot in turn. They get no units. */
 export const shutdownProblems = ({ knownMachines }: ClusterFacts): readonly ClusterProblem[] =>
   knownMachines
-    .filter(({ state }) => state === 'shutting-down')
+    .filter(({ state, reboot }) => state === 'shutting-down' && reboot?.state !== 'cleared')
     .map(({ id }) => ({
       kind: 'machine',
       about: id,

@@ -42,6 +42,13 @@ export function recordHealthMetrics(meter: Meter, status: ClusterStatus): void {
   setAll('fleet_units', 'Units, each by its worst state on any machine', 'state', unitsByState)
   meter.gauge('fleet_unit_restarts', 'Automatic restarts of all units, each since it was last started').set(restarts)
   setAll('fleet_machines', 'Machines', 'state', { ...noMachines, ...countBy(knownMachines, ({ state }) => state) })
+  setAll('fleet_reboots', 'Machines in the reboot queue', 'state', {
+    ...{ wanted: 0, leaving: 0, cleared: 0, settling: 0 },
+    ...countBy(
+      knownMachines.flatMap(({ reboot }) => reboot ?? []),
+      ({ state }) => state,
+    ),
+  })
   if (certificates.length === 0) return
   meter
     .gauge('fleet_certificate_expiry_timestamp_seconds', 'When the first certificate of a machine that is up expires')

@@ -7,6 +7,7 @@ export const problemKinds = [
   'store-tolerance',
   'unanswered',
   'duplicate-id',
+  'reboot',
   'away',
   'address',
   'certificate',

@@ -55,6 +55,7 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
       cordonedBy: cordons.get(id)?.by,
       role: (live ?? record) && (isAgent ? 'agent' : 'member'),
       reboot,
+      bootId: live?.bootId,
       state: stateOf(),
       version,
       unsupportedKeys: live && unsupportedAgentKeys(live),

@@ -100,7 +100,9 @@ export function runAssignmentWriter(context: ControllerContext, signal: AbortSig
 /** A full re-read of the registry reports all keys and no deletions, so derive the real changes from the views. */
 function newsOfResync(change: RegistryChange, before: ClusterView | undefined, view: ClusterView): RegistryChange {
   const { states, records } = view
-  const keys = change.keys.filter(({ kind }) => ['order', 'unit-state', 'log-question'].includes(kind))
+  const keys = change.keys.filter(({ kind }) =>
+    ['order', 'unit-state', 'log-question', 'reboot-request'].includes(kind),
+  )
   for (const unit of change.units) keys.push({ kind: 'job-object', unit })
   for (const machine of change.machines) keys.push({ kind: 'machine', machine })
   for (const path of new Set([...(before?.records.machineText.keys() ?? []), ...records.machineText.keys()])) {
@@ -121,7 +123,11 @@ function machineTextKey(path: string) {
 }
 
 /** Records the revision of each changed unit and machine. Returns whether a machine's unit list may change. */
-function noteChanges(changes: Changes, { keys, units: touched }: RegistryChange, view: ClusterView): boolean {
+function noteChanges(
+  changes: Changes,
+  { keys, units: touched, machines: touchedMachines }: RegistryChange,
+  view: ClusterView,
+): boolean {
   const units = new Set(keys.some(({ kind }) => kind === 'unit-text') ? touched : [])
   const machines = new Set<string>()
   let hasAwaitedChanged = false
@@ -143,7 +149,8 @@ function noteChanges(changes: Changes, { keys, units: touched }: RegistryChange,
       const isThere = view.states.get(key.unit)?.has(key.machine) === true
       setOrDelete(states, `${key.unit}/${key.machine}`, isAwaited && isThere ? view.revision : undefined)
       hasAwaitedChanged ||= isAwaited
-    } else if ('unit' in key) units.add(key.unit)
+    } else if (key.kind === 'reboot-slots') for (const id of touchedMachines) machines.add(id)
+    else if ('unit' in key) units.add(key.unit)
     else if ('machine' in key) machines.add(key.machine)
   }
   for (const unit of units) {

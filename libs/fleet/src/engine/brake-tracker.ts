@@ -2,12 +2,12 @@
  * State of the reschedule brake, which keeps units in place when many machines are lost at once: when machines
  * vanished, which moves were made, and which lost machines are held. Their units stay until the machines return
  * or an operator releases the brake. If only some return, the others are evaluated again after one window. A new
- * leader takes over the held machines from the registry. A machine that was drained, shut down in order, revoked or
- * forgotten is no sign of a broken network, so it does not count and its units move. Pure; time is an argument.
+ * leader takes over the held machines from the registry. A machine that was drained, rebooted, shut down in order,
+ * revoked or forgotten is no sign of a broken network, so it does not count and its units move. Pure; time is an argument.
  */
 
 import { applyRescheduleBrake, type BrakeReason, type EngineTask, type RescheduleBrakePolicy } from '@cluster/scheduler'
-import type { ClusterView } from '../registry/cluster-view.ts'
+import { type ClusterView, rebootSlotOf } from '../registry/cluster-view.ts'
 
 export type BrakeTrackerInput = {
   readonly view: ClusterView
@@ -78,7 +78,10 @@ export function createRescheduleBrakeTracker(policy: RescheduleBrakePolicy | 'of
 
   const releasedIn = ({ brakeRelease }: ClusterView): ReadonlySet<string> => new Set(brakeRelease?.machines ?? [])
   const isPlannedLoss = (view: ClusterView, id: string): boolean =>
-    view.cordons.get(id)?.drain === true || view.records.machineRecord.get(id)?.isShutDown === true || forgotten.has(id)
+    view.cordons.get(id)?.drain === true ||
+    rebootSlotOf(view, id)?.state === 'cleared' ||
+    view.records.machineRecord.get(id)?.isShutDown === true ||
+    forgotten.has(id)
 
   const observeRecords = (view: ClusterView, nowMs: number): void => {
     const current = view.records.machineRecord

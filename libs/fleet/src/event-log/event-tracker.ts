@@ -6,7 +6,7 @@ import { getOrCreate } from '@cluster/prelude'
 import { type Application, type GroupSteps, groupOf } from '@cluster/rollout'
 import { renderBrakeReason } from '@cluster/scheduler'
 import type { RegistryChange } from '../observed-cluster.ts'
-import type { ClusterView, RegistryUnit } from '../registry/cluster-view.ts'
+import { type ClusterView, type RegistryUnit, rebootSlotOf } from '../registry/cluster-view.ts'
 import { clusterSubject, type EventSubject, type StoredEvent } from '../registry/event-codec.ts'
 import { setOrDelete } from '../registry/snapshot-map.ts'
 import { forEachYielding, type YieldingComputation } from '../yielding.ts'
@@ -91,13 +91,15 @@ export function createEventTracker(record: (subject: EventSubject, event: Stored
   const confirmLosses = (view: ClusterView, atMs: number, isLost: (machine: string) => boolean): void => {
     const lost = new Set([...missing.keys()].filter(isLost))
     for (const id of lost) {
-      const isShuttingDown = machines.get(id)?.isShuttingDown === true
+      const isShuttingDown = machines.get(id)?.isShuttingDown === true || rebootSlotOf(view, id)?.state === 'cleared'
       const [kind, text] = isShuttingDown ? ['shut-down', 'shut down'] : ['lost', 'lost: its heartbeats have stopped']
       emitMachine(id, missing.get(id) ?? atMs, kind, text)
       machines.set(id, { status: 'down', isShuttingDown, isInherited: false })
       missing.delete(id)
     }
     if (lost.size === 0) return
+    // The event of the clearance names the units that stay on a machine while it reboots.
+    for (const id of lost) if (rebootSlotOf(view, id)?.state === 'cleared') lost.delete(id)
     for (const { name, machine = '' } of view.units.values()) if (lost.has(machine)) unplaced.set(name, atMs)
   }
 
@@ -108,6 +110,7 @@ export function createEventTracker(record: (subject: EventSubject, event: Stored
     if (machine.shutdown !== undefined) return `${id} shuts down`
     const step = records.steps.get(groupOf(unit))?.steps.find((each) => each.kind === 'move' && each.unit === unit)
     if (step?.cause === 'move') return 'as requested'
+    if (machine.isLeavingForReboot) return step?.cause ?? `${id} reboots`
     return step?.cause ?? (machine.cordon?.drain ? `${id} is drained` : undefined)
   }
 

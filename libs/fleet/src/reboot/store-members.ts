@@ -16,14 +16,16 @@ export function locateStoreMembers(
   return members.map((member) => {
     const { id, name, peerUrls, votes, behind = 0 } = member
     const hosts = peerUrls.filter((url) => URL.canParse(url)).map(urlHostname)
-    const named = known.filter(([machine]) => machine === name)
-    const there = known.filter(
-      ([, { publicIp, hostName = '' }]) =>
-        hosts.includes(publicIp) || (hostName !== '' && [name, ...hosts].includes(hostName)),
-    )
+    const matches = [
+      known.filter(([machine]) => machine === name),
+      known.filter(([, { hostName = '' }]) => hostName !== '' && [name, ...hosts].includes(hostName)),
+      known.filter(([, { publicIp }]) => hosts.includes(publicIp)),
+    ]
+    // Machines from one image may share a host name; their addresses then tell them apart.
+    const there = matches.find(({ length }) => length === 1) ?? matches.find(({ length }) => length > 0) ?? []
     return {
       name: name || (peerUrls[0] ?? id),
-      machines: (named.length > 0 ? named : there).map(([machine]) => machine),
+      machines: there.map(([machine]) => machine),
       votes,
       isHealthy: canAcknowledge(member) && behind <= behindMax,
     }

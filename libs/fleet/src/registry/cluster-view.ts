@@ -5,6 +5,7 @@
  */
 
 import type { Key, KvEntry, Revision } from '@cluster/kv'
+import type { RebootSlot } from '@cluster/rollout'
 import {
   agentKeys,
   type ClusterState,
@@ -57,6 +58,8 @@ export type RegistryMachine = MachineObject & {
   /** The metadata that was set through the API; absent if there is none. */
   readonly apiMetadata?: Readonly<Record<string, string>> | undefined
   readonly cordon?: Cordon | undefined
+  /** It holds a reboot slot and has not rebooted yet, so it is drained. An operator's cordon is independent of this. */
+  readonly isLeavingForReboot?: true | undefined
 }
 
 export type RegistryEngineLease = EngineLease & {
@@ -129,16 +132,20 @@ export function toSchedulerState(view: ClusterView, unconfirmedMachines: readonl
 
 /** Converts a machine into the scheduler's form. A machine that is drained or shuts down is also cordoned. */
 export function toSchedulerMachine(machine: RegistryMachine): Machine {
-  const { id, effectiveMetadata, cordon, shutdown } = machine
+  const { id, effectiveMetadata, cordon, shutdown, isLeavingForReboot = false } = machine
   return {
     id,
     metadata: effectiveMetadata,
     apiMetadata: machine.apiMetadata,
-    isCordoned: cordon !== undefined || shutdown !== undefined,
-    isDrained: cordon?.drain === true || shutdown === 'draining',
+    isCordoned: cordon !== undefined || shutdown !== undefined || isLeavingForReboot,
+    isDrained: cordon?.drain === true || shutdown === 'draining' || isLeavingForReboot,
     unsupportedKeys: unsupportedAgentKeys(machine),
   }
 }
+
+/** The reboot slot of a machine, also of one that is down. */
+export const rebootSlotOf = ({ records }: Pick<ClusterView, 'records'>, machine: string): RebootSlot | undefined =>
+  records.rebootSlots.get('')?.slots.find((slot) => slot.machine === machine)
 
 /** The [X-Fleet] keys that need the agent, and that this machine's fleetd does not implement; `undefined` if none. */
 export function unsupportedAgentKeys(machine: MachineObject): readonly string[] | undefined {

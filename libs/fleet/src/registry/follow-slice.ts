@@ -146,7 +146,12 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
       }
       if (update.resync || !own.every((part) => isCurrent(part, assignment?.machine))) {
         own = await Promise.all(
-          [keyspace.machineKeys(machine), keyspace.logQuestions(machine)].map((prefix) => kv.range(prefix, signal)),
+          [
+            keyspace.machineKeys(machine),
+            keyspace.logQuestions(machine),
+            keyspace.rebootRequest(machine),
+            keyspace.rebootSlots,
+          ].map((prefix) => kv.range(prefix, signal)),
         )
       }
       const states = new Map<string, KvSnapshot>()

@@ -19,6 +19,7 @@ import { createEventStore } from './event-store.ts'
 import { createGrantStore } from './grant-store.ts'
 import type { Keyspace } from './keyspace.ts'
 import { createNameStore } from './name-store.ts'
+import { createRebootStore } from './reboot-store.ts'
 import { removeMachineRecords } from './remove-machine.ts'
 import { createRolloutWrites } from './rollout-writes.ts'
 import { createSecretStore } from './secret-store.ts'
@@ -121,6 +122,7 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
     grants: createGrantStore(kv, keyspace),
     engine: createEngineWrites(kv, keyspace),
     rollout: createRolloutWrites(kv, keyspace),
+    reboots: createRebootStore(kv, keyspace),
     agent: createAgentWrites(kv, keyspace, hasLegacyStates),
     names: createNameStore(kv, keyspace),
     eventLog: createEventStore(kv, keyspace),

@@ -6,7 +6,7 @@ import type { DecodedValuesByKind } from './keys.ts'
 /** The parts of a `ClusterView` that the facts come from. */
 type ClusterView = {
   readonly units: ReadonlyMap<string, Unit>
-  readonly machines: ReadonlyMap<string, MachineObject>
+  readonly machines: ReadonlyMap<string, MachineObject & { readonly isLeavingForReboot?: true | undefined }>
   readonly cordons: ReadonlyMap<string, Cordon>
   readonly states: ReadonlyMap<string, ReadonlyMap<string, UnitState>>
   readonly records: DecodedValuesByKind
@@ -40,13 +40,17 @@ export function placementFactsOf(view: ClusterView, more: readonly NamedMove[] =
     }
   }
   // A machine's shutdown waits for no budget, and neither does its loss.
-  const isDrainedByOperator = (id: string): boolean =>
-    cordons.get(id)?.drain === true && machines.has(id) && machines.get(id)?.shutdown !== 'draining'
+  const isDrainedBySteps = (id: string): boolean => {
+    const machine = machines.get(id)
+    if (machine === undefined || machine.shutdown === 'draining') return false
+    return cordons.get(id)?.drain === true || machine.isLeavingForReboot === true
+  }
+  const holders = records.rebootSlots.get('')?.slots.map(({ machine }) => machine) ?? []
   return {
     homes: records.home,
     lastDataMachineOf: (unit) => records.dataLocations.get(unit)?.machines.at(-1),
     moves: [...Array.from(records.refusals.keys(), (unit) => ({ unit })), ...steps, ...more].map(withRefusals),
-    draining: new Set([...cordons.keys()].filter(isDrainedByOperator)),
+    draining: new Set([...cordons.keys(), ...holders].filter(isDrainedBySteps)),
     spares: groups.flatMap(({ spares = [] }) => spares),
   }
 }

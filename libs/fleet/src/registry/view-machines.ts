@@ -1,4 +1,4 @@
-/** Builds the machines of a view from their machine keys, dynamic metadata and cordons. */
+/** Builds the machines of a view from their machine keys, dynamic metadata, cordons and reboot slots. */
 
 import type { KvEntry } from '@cluster/kv'
 import { excerpt } from '@cluster/prelude'
@@ -6,6 +6,7 @@ import { forEachYielding, type YieldingComputation } from '../yielding.ts'
 import { type ClusterView, mergeMetadata, type RegistryMachine } from './cluster-view.ts'
 import { type Cordon, decodeCordon, decodeMachine, type MachineObject } from './codec.ts'
 import type { ParsedKey } from './keyspace.ts'
+import { rebootSlots } from './reboot-codecs.ts'
 import { createSnapshotMap, setOrDelete } from './snapshot-map.ts'
 import { sanitizeLine } from './stored-value.ts'
 import type { InvalidKeyTracker } from './view-problems.ts'
@@ -17,6 +18,8 @@ export function createMachineKeyDecoder({ report, usable }: InvalidKeyTracker) {
   const machines = createSnapshotMap<string, RegistryMachine>()
   const dynamicMetadata = createSnapshotMap<string, Readonly<Record<string, string>>>()
   const cordons = createSnapshotMap<string, Cordon>()
+  /** The boot ID that is to end, by machine with a reboot slot. */
+  let leaving: ReadonlyMap<string, string> = new Map()
   let stale = new Set<string>()
 
   const takeMetadata = (machine: string, name: string, entry: KvEntry | undefined): void => {
@@ -30,7 +33,9 @@ export function createMachineKeyDecoder({ report, usable }: InvalidKeyTracker) {
     const dynamic = dynamicMetadata.get(id)
     const effectiveMetadata = mergeMetadata(object?.metadata ?? {}, dynamic)
     const apiMetadata = dynamic && mergeMetadata({}, dynamic)
-    machines.set(id, object && { ...object, effectiveMetadata, apiMetadata, cordon: cordons.get(id) })
+    const mark = object?.bootId !== undefined &&
+      object.bootId === leaving.get(id) && { isLeavingForReboot: true as const }
+    machines.set(id, object && { ...object, effectiveMetadata, apiMetadata, cordon: cordons.get(id), ...mark })
   }
 
   return {
@@ -47,6 +52,14 @@ export function createMachineKeyDecoder({ report, usable }: InvalidKeyTracker) {
       } else if (kind === 'machine-metadata') takeMetadata(machine, meaning.name, entry)
       // A cordon with an invalid value still counts as a cordon.
       else cordons.set(machine, entry && (usable(entry, decodeCordon) ?? { drain: false }))
+    },
+    /** Applies the current entry of `reboot/slots`. Its former and present holders count as changed. */
+    takeRebootSlots(entry: KvEntry | undefined): void {
+      const decoded = entry && rebootSlots.decode(entry.value)
+      const slots = decoded?.ok ? decoded.value.slots : []
+      for (const machine of leaving.keys()) stale.add(machine)
+      leaving = new Map(slots.map(({ machine, bootId }) => [machine, bootId]))
+      for (const machine of leaving.keys()) stale.add(machine)
     },
     /** Rebuilds the machines whose keys have changed, and returns their IDs. */
     *settle(batchSize: number): YieldingComputation<ReadonlySet<string>> {

@@ -61,6 +61,9 @@ export function createClusterViewReader(keyspace: Keyspace) {
       case 'machine-metadata':
       case 'cordon':
         return machines.take(meaning, entry)
+      case 'reboot-slots':
+        records.take(meaning, entry)
+        return machines.takeRebootSlots(entry)
       default:
         records.take(meaning, entry)
     }

@@ -62,9 +62,10 @@ export function createAgenda(first: ClusterView) {
     nextWakeAtMs: (): number =>
       [...times.values()].reduce((one, other) => Math.min(one, other), Number.POSITIVE_INFINITY),
     /** Notes a change of the registry, and says whether it matters to the rollout controller. */
-    note({ keys, units: changed }: Pick<RegistryChange, 'keys' | 'units'>): boolean {
+    note({ keys, units: changed, machines }: Pick<RegistryChange, 'keys' | 'units' | 'machines'>): boolean {
       // A unit becomes readable or unreadable with its text.
       if (keys.some(({ kind }) => kind === 'unit-text')) for (const unit of changed) units.add(unit)
+      if (keys.some(({ kind }) => kind === 'reboot-slots')) for (const id of machines) topics.add(`machine ${id}`)
       const relevant = keys.filter((key) => keyWakesWatcher(key, 'rollout'))
       for (const key of relevant) {
         for (const topic of topicsOf(key)) topics.add(topic)

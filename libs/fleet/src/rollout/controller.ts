@@ -1,5 +1,5 @@
 /**
- * The leader's loop for applications and steps: it observes the registry, plans with `@cluster/rollout`, and writes. It
+ * The leader's loop for applications, steps and reboots: it observes the registry, plans with `@cluster/rollout`, and writes. It
  * keeps nothing but timers and indexes, so the next leader goes on from the store alone.
  */
 import type { Revision as StoreRevision } from '@cluster/kv'
@@ -7,6 +7,7 @@ import { createTrigger } from '@cluster/prelude'
 import type { Write } from '@cluster/rollout'
 import type { Controller, ControllerContext } from '../controller.ts'
 import { forEachLimited } from '../for-each-limited.ts'
+import { createRebootLeader } from '../reboot/leader.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { engineVersion } from '../registry/codec.ts'
 import { runYielding } from '../yielding.ts'
@@ -37,6 +38,7 @@ export function createRolloutController(context: ControllerContext, holdsLease: 
     term?.agenda.wakeAt(`application ${name}`, 0)
     trigger.notify()
   })
+  const reboots = createRebootLeader(context, trigger.notify)
   observed.onChange((change) => {
     if (change.resync) term = undefined
     const isRelevant = term?.agenda.note(change) ?? observed.view()?.lease?.machine === here.machine
@@ -91,7 +93,16 @@ export function createRolloutController(context: ControllerContext, holdsLease: 
       }
       current.agenda.wakeAt(scope, clock.monotonicMs() + retryMs)
     })
-    return Math.min(idleMs, current.agenda.nextWakeAtMs() - clock.monotonicMs())
+    let rebootsWaitMs = recheckMs
+    // A reboot spends budgets too, so it is planned only from a view that has all steps.
+    if (plans.length === 0) {
+      const roundOf = () => current.rebootRound(view, clock.monotonicMs(), Math.floor(clock.nowMs()))
+      const { revision, waitMs } = await reboots.round(view, roundOf, () => term === current && holdsLease(), signal)
+      if (revision !== undefined) observed.wrote(revision)
+      lastWrite = revision
+      rebootsWaitMs = waitMs
+    }
+    return Math.min(idleMs, rebootsWaitMs, current.agenda.nextWakeAtMs() - clock.monotonicMs())
   }
 
   return {

@@ -7,7 +7,12 @@ import { groupOf, type Observation, type ObservedMachine, type StoredUnit } from
 import { computeTargetUnits, matchesMetadata, type Policy, unitFromText } from '@cluster/scheduler'
 import { matchGlob } from '@cluster/unit-file'
 import { canMove, canPlace, companionsOf } from '../engine/placement-queries.ts'
-import { type ClusterView, toSchedulerMachine, unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
+import {
+  type ClusterView,
+  rebootSlotOf,
+  toSchedulerMachine,
+  unitStatesOnLiveMachines,
+} from '../registry/cluster-view.ts'
 import type { ParsedKey } from '../registry/keyspace.ts'
 import { nextOrderId } from '../registry/order-id.ts'
 import type { GroupIndex } from './group-index.ts'
@@ -26,6 +31,8 @@ export type Topic =
 export function topicsOf(key: ParsedKey): readonly Topic[] {
   if (key.kind === 'application') return [`application ${key.application}`]
   if (key.kind === 'steps') return [`group ${key.group}`, 'steps', 'placement']
+  if (key.kind === 'reboot-request') return [`machine ${key.machine}`]
+  if (key.kind === 'reboot-slots') return ['machines', 'placement']
   if (!('unit' in key)) return 'machine' in key ? [`machine ${key.machine}`, 'machines', 'placement'] : []
   const isRunState =
     key.kind === 'unit-state' || key.kind === 'order' || key.kind === 'ended' || key.kind === 'machine-text'
@@ -88,15 +95,18 @@ export function createObservation({
   const machineOf = (id: string): ObservedMachine => {
     const listed = machines.get(id)
     const name = (listed ?? records.machineRecord.get(id))?.hostName ?? id.slice(0, 8)
-    if (listed === undefined) return { name, status: isLost(id) ? 'lost' : 'missing', metadata: {} }
-    const { cordon, shutdown, effectiveMetadata: metadata, apiMetadata } = listed
+    const isRebooting = rebootSlotOf(view, id)?.state === 'cleared'
+    if (listed === undefined) return { name, status: isLost(id) ? 'lost' : 'missing', metadata: {}, isRebooting }
+    const { cordon, shutdown, isLeavingForReboot, effectiveMetadata: metadata, apiMetadata } = listed
     // The units of a machine that shuts down move without a step.
     return {
       name,
-      status: cordon?.drain && shutdown !== 'draining' ? 'draining' : 'up',
+      status: (cordon?.drain || isLeavingForReboot) && shutdown !== 'draining' ? 'draining' : 'up',
       metadata,
       apiMetadata,
-      isDrainForced: cordon?.isForced,
+      isRebooting,
+      drainCause: isLeavingForReboot ? 'reboot' : 'drain',
+      isDrainForced: cordon?.isForced || (isLeavingForReboot && records.rebootRequest.get(id)?.isForced),
     }
   }
 

@@ -80,5 +80,14 @@ export function createRolloutTerm(
     return plans
   }
 
-  return { agenda, plan }
+  const rebootTimers: Timers = new Map()
+  /** A round for the reboot planner. The view must be that of the last `plan`, which has updated the indexes. */
+  function rebootRound(view: ClusterView, nowMs: number, wallMs: number): Round {
+    const isLost = (machine: string): boolean => (lossConfirmedAtMs(machine) ?? never) <= nowMs
+    const input = { view, placementView: agenda.placementView(), index: agenda.index, policy, isLost, wallMs }
+    const cluster = createObservation({ ...input, machineTtlMs, onRead: () => undefined })
+    return { cluster, timers: rebootTimers, nowMs, wallMs, plannedSteps: new Map() }
+  }
+
+  return { agenda, plan, rebootRound }
 }

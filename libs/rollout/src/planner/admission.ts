@@ -26,7 +26,7 @@ export type AdmissionInput = {
 const stepsMax = 250
 
 /** The members of one group that count, and those of them that are away: in a step, not ready, or without a machine. */
-type Ledger = {
+export type Ledger = {
   readonly members: ReadonlyMap<string, Member>
   readonly away: Set<string>
   readonly inStep: Set<string>
@@ -45,7 +45,9 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
   const others = [...stepsOfOtherGroups(round, group)]
   const interrupted = new Set([...input.steps, ...others].flatMap(keysOf))
   const moving = new Set(others.flatMap((step) => (step.kind === 'move' ? keysOf(step) : [])))
-  const passedSpares = input.spares.filter(({ hasPassed, key }) => hasPassed && !interrupted.has(key)).length
+  const passedSpares = input.spares.filter(
+    ({ hasPassed, isRebooting, key }) => hasPassed && !isRebooting && !interrupted.has(key),
+  ).length
   const ledgers = new Map([[group, openLedger(input.members, interrupted, passedSpares)]])
   const ledgerOf = (name: string) =>
     getOrCreate(ledgers, name, () => {
@@ -55,16 +57,15 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
 
   /** Why the budget of a group does not allow a step that interrupts these members of it. */
   const objection = (name: string, hit: readonly Member[], isForced = false): string | undefined => {
-    const { members, away, inStep, size, passedSpares } = ledgerOf(name)
+    const ledger = ledgerOf(name)
+    const { away, inStep, size, passedSpares } = ledger
     const serving = hit.filter((member) => !isDown(member))
     const { maxUnavailable } = serving[0]?.settings ?? {}
     if (serving.length === 0 || (isForced && inStep.size === 0)) return undefined
     const added = serving.filter(({ key }) => !away.has(key)).length
     if (fitsBudget(maxUnavailable, { size, away: away.size, passedSpares }, added)) return undefined
     const [first] = away
-    const other = members.get(first ?? '')
-    if (other === undefined) return `the step would take ${added} of ${name} down, and ${renderBudget(maxUnavailable)}`
-    const why = inStep.has(other.key) ? `${other.unit.name} is in a step` : describeMember(round, other)
+    const why = describeAway(round, ledger, first ?? '') ?? `the step would take ${added} of ${name} down`
     return `${why}, and ${renderBudget(maxUnavailable)}`
   }
 
@@ -91,6 +92,13 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
   return { admitted, waitsFor }
 }
 
+/** Why a member of a ledger is away; `undefined` if the ledger has no such member. */
+export function describeAway(round: Round, { members, inStep }: Ledger, key: string): string | undefined {
+  const member = members.get(key)
+  if (member === undefined) return undefined
+  return inStep.has(key) && !member.isRebooting ? `${member.unit.name} is in a step` : describeMember(round, member)
+}
+
 /** Broken members first. Members without data last, because their step cannot end until they report again. */
 function rank(member: Member): number {
   if (isDown(member)) return 0
@@ -104,11 +112,14 @@ function* stepsOfOtherGroups({ cluster, plannedSteps }: Round, group: string): I
 }
 
 /** The possible keys of the members that a step interrupts: each unit may be scheduled or global. */
-const keysOf = ({ unit, machine, interrupts = [] }: Step): readonly string[] =>
+export const keysOf = ({ unit, machine, interrupts = [] }: Step): readonly string[] =>
   [unit, ...interrupts].flatMap((name) => [name, `${name}/${machine}`])
 
-/** @param surplus instances among `all` that count when they are away, because they may stand in for a member, but add no budget */
-function openLedger(
+/**
+ * Counts the members of a group that are away.
+ * @param surplus instances among `all` that count when they are away, because they may stand in for a member, but add no budget
+ */
+export function openLedger(
   all: readonly Member[],
   interrupted: ReadonlySet<string>,
   passedSpares: number,
@@ -125,7 +136,7 @@ function openLedger(
     passedSpares,
   }
   for (const member of members.values()) {
-    if (interrupted.has(member.key)) takeAway(ledger, member)
+    if (interrupted.has(member.key) || member.isRebooting) takeAway(ledger, member)
     // A member whose restart is still to come is as good as down.
     else if (member.availability !== 'ready' || !(member.isCurrent || member.isStuck)) ledger.away.add(member.key)
   }
@@ -156,5 +167,6 @@ function interruptedUnits({ cluster }: Round, { unit, machine }: Member, { kind 
   return [...found].slice(1)
 }
 
-const renderBudget = (budget: MaxUnavailable | undefined): string =>
+/** A budget as its line in a unit file. */
+export const renderBudget = (budget: MaxUnavailable | undefined): string =>
   `MaxUnavailable=${budget !== undefined && 'percent' in budget ? `${budget.percent}%` : budget?.count}`

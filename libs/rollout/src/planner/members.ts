@@ -23,6 +23,8 @@ export type Member = {
   readonly run: Run | undefined
   readonly step: Step | undefined
   readonly availability: Availability
+  /** Its machine is cleared for a reboot, which is a step in place. */
+  readonly isRebooting: boolean
   /** Whether the run has the registry's text, and is the result of the member's step. */
   readonly isCurrent: boolean
   /** The agent could not fetch or reload what the text needs. An old process goes on. */
@@ -96,7 +98,7 @@ function observeMember(
   const key = memberKey(unit, machine)
   const hash = (unit.requirements.global ? cluster.machineTexts(unit.name).get(machine ?? '') : undefined) ?? unit.hash
   const place = machine ?? cluster.home(unit.name)
-  const status = place === undefined ? undefined : cluster.machine(place).status
+  const { status, isRebooting = false } = place === undefined ? {} : cluster.machine(place)
   const isListed = status !== 'lost' && status !== 'missing'
   const run = machine !== undefined && isListed ? cluster.run(unit.name, machine) : undefined
   const isCurrent =
@@ -133,6 +135,7 @@ function observeMember(
     run,
     step,
     availability: untimed ?? (run === undefined ? 'unplaced' : isReady ? 'ready' : 'unready'),
+    isRebooting,
     isCurrent,
     isStuck: pending?.problem !== undefined,
     hasPassed,
@@ -200,8 +203,9 @@ const withPrefix = (prefix: string, problem: Problem | undefined): Problem =>
   problem === undefined ? { text: prefix } : { text: `${prefix}: ${problem.text}`, log: problem.log }
 
 /** Why a member is not available or has not passed, for `waitsFor`: "web@3.service is not ready". */
-export function describeMember({ cluster }: Round, { unit, machine, availability, run }: Member): string {
+export function describeMember({ cluster }: Round, { unit, machine, availability, run, isRebooting }: Member): string {
   const machineName = cluster.machine(machine ?? cluster.home(unit.name) ?? '').name
+  if (isRebooting) return `${unit.name} is on ${machineName}, which reboots`
   const name = unit.requirements.global ? `${unit.name} on ${machineName}` : unit.name
   const phrases: Readonly<Record<Availability, string>> = {
     ready: 'has not passed yet',

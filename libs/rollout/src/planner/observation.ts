@@ -46,7 +46,11 @@ export type ObservedMachine = {
   readonly metadata: Readonly<Record<string, string>>
   /** The part of it that was set through the API. */
   readonly apiMetadata?: Readonly<Record<string, string>> | undefined
-  /** `drain --force`. */
+  /** Why it is `draining`. Default `drain`. */
+  readonly drainCause?: 'drain' | 'reboot' | undefined
+  /** It is cleared for a reboot, so its members may go down at any moment. */
+  readonly isRebooting?: boolean | undefined
+  /** `drain --force`, `reboot --force`. */
   readonly isDrainForced?: boolean | undefined
 }
 

@@ -28,10 +28,14 @@ export function drainCandidates({ cluster }: Round, members: readonly Member[]):
   return members.flatMap((member) => {
     const { unit, machine, settings, step } = member
     if (unit.requirements.global || machine === undefined || settings.maxUnavailable === undefined) return []
-    const { status, name, isDrainForced } = cluster.machine(machine)
+    const { status, name, isDrainForced, drainCause = 'drain' } = cluster.machine(machine)
     if (status !== 'draining' || step?.kind === 'move' || !cluster.canMove(unit.name, {})) return []
     return [
-      { member, step: { kind: 'move', unit: unit.name, machine, cause: `drain of ${name}` }, isForced: isDrainForced },
+      {
+        member,
+        step: { kind: 'move', unit: unit.name, machine, cause: `${drainCause} of ${name}` },
+        isForced: isDrainForced,
+      },
     ]
   })
 }

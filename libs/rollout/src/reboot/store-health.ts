@@ -9,3 +9,34 @@ export type ObservedStoreMember = {
   /** It answers, can commit, and has caught up. */
   readonly isHealthy: boolean
 }
+
+export type StoreQuestion = {
+  readonly machine: string
+  /** The other machines that hold a slot. */
+  readonly holders: readonly string[]
+  /** `--force`: unhealthy members do not count, as long as the others are a majority. */
+  readonly isForced: boolean
+}
+
+/**
+ * Why the store does not allow the machine's reboot now. Its own member need not be healthy. A store of one or two
+ * members allows it, although it loses its quorum: waiting would never help.
+ *
+ * @param members `undefined` if they cannot be read
+ */
+export function storeObjection(
+  members: readonly ObservedStoreMember[] | undefined,
+  { machine, holders, isForced }: StoreQuestion,
+  nameOf: (member: ObservedStoreMember) => string,
+): string | undefined {
+  if (members === undefined) return isForced ? undefined : 'the members of the store cannot be read'
+  const others = members.filter(({ machines }) => !machines.includes(machine))
+  const holdsSlot = ({ machines }: ObservedStoreMember): boolean => machines.some((id) => holders.includes(id))
+  const rebooting = others.length < members.length ? others.find(holdsSlot) : undefined
+  if (rebooting !== undefined) return `the store member ${nameOf(rebooting)} has a slot`
+  const unhealthy = others.find((member) => !member.isHealthy && !holdsSlot(member))
+  if (unhealthy === undefined) return undefined
+  const remaining = others.filter((member) => member.votes && member.isHealthy && !holdsSlot(member))
+  const keepsQuorum = 2 * remaining.length > members.filter(({ votes }) => votes).length
+  return isForced && keepsQuorum ? undefined : `the store member ${nameOf(unhealthy)} is not healthy`
+}

@@ -1,0 +1,214 @@
+/** `fleetctl reboot`: shows the reboot queue, adds machines to it, or takes them out. Not in the original. */
+import { readFile } from 'node:fs/promises'
+import { booleanFlag, exitCodes, type FlagValues, numberFlag, outputFlag, printJson, printTable } from '@cluster/cli'
+import { type FleetReboot, isFleetApiError } from '@cluster/fleet-api'
+import {
+  findMachines,
+  findUpMachine,
+  formatUtcMinute,
+  isMachineUp,
+  joinTruncated,
+  type MachineDetails,
+  type MachinesById,
+  machineArgument,
+  machineLabel,
+  type RebootEvent,
+  readKnownMachines,
+  runOperation,
+  waitForReboots,
+  withMachineLabels,
+} from '@cluster/fleet-ops'
+import type { FleetContext } from '../context.ts'
+import { machineCompletionArgs, noBlockFlag, noLegendFlag, yesFlag } from '../flags.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import {
+  printErrorLines,
+  printHint,
+  printStderr,
+  printUsage,
+  requireSupportedRoute,
+  unwrapOrThrow,
+} from '../print/messages.ts'
+import { printAbortedWait } from '../print/progress.ts'
+
+const rebootFlags = {
+  all: booleanFlag({ help: 'All machines that are up; with --cancel, all that are in the queue' }),
+  cancel: booleanFlag({ help: 'Take the machines out of the queue, and free their slots' }),
+  force: booleanFlag({ help: 'Do not wait for budgets that members which are down have used up; still one at a time' }),
+  noBlock: noBlockFlag,
+  noLegend: noLegendFlag,
+  output: outputFlag,
+  timeout: numberFlag({ placeholder: 'SECONDS', default: 0, min: 0, help: 'Wait at most this long (0 = no limit)' }),
+  yes: yesFlag,
+}
+
+type Call = {
+  readonly context: FleetContext
+  readonly flags: FlagValues<typeof rebootFlags>
+  readonly machines: MachinesById
+}
+
+export const command = defineFleetCommand({
+  usage: '[--yes] [--force] [--no-block] [--cancel] [MACHINE... | --all]',
+  description:
+    'Reboots machines one at a time, the leader last. Each is drained first, within the budgets of its units;\n' +
+    'sticky and global units stay, and are down meanwhile. The next one begins when they are ready again.\n' +
+    'Asks at a terminal. Ctrl-C stops the waiting, not the reboots. Without machines, shows the queue.',
+  examples: [
+    { line: 'fleetctl reboot --all', about: 'After a kernel update' },
+    { line: 'fleetctl reboot', about: 'Which machines want a reboot, and why do they wait?' },
+    { line: 'fleetctl reboot --cancel m2', about: 'Let the others go on, although m2 has not come back' },
+  ],
+  flags: rebootFlags,
+  completionsFrom: machineCompletionArgs,
+  errorPrefix: 'Error with the reboot queue: ',
+  run: async (context, { args, flags }) => {
+    const hasTargets = flags.all || args.length > 0
+    if (flags.all && args.length > 0) return printUsage(context, 'Name machines, or say --all', 'reboot --all')
+    if (!hasTargets && (flags.cancel || flags.force || flags.yes || flags.noBlock))
+      return printUsage(context, 'Name one machine or more, or say --all', 'reboot m1')
+    const [queue, machines] = await Promise.all([
+      requireSupportedRoute('reboot', context.fleet.listReboots(context.signal)),
+      readKnownMachines(context),
+    ])
+    const call = { context, flags, machines }
+    if (!hasTargets) return printQueue(call, queue)
+    const named = unwrapOrThrow(
+      'Nothing done: ',
+      findMachines(args, machines, flags.cancel ? undefined : findUpMachine),
+    )
+    if (flags.cancel)
+      return await cancel(call, queue, flags.all ? queue.map(({ machineId }) => machineId) : named.map(({ id }) => id))
+    if (!flags.all) return await reboot(call, named)
+    const all = [...machines.values()].sort((one, other) =>
+      labelOf(call, one.id).localeCompare(labelOf(call, other.id)),
+    )
+    const down = all.filter((machine) => !isMachineUp(machine)).map(({ id }) => id)
+    if (down.length > 0) printStderr(context, `Down, and so left out: ${labelsOf(call, down)}`)
+    return await reboot(call, all.filter(isMachineUp))
+  },
+})
+
+const labelOf = ({ machines }: Call, id: string): string => machineLabel(id, machines)
+const labelsOf = (call: Call, ids: readonly string[]): string =>
+  joinTruncated(
+    ids.map((id) => labelOf(call, id)),
+    20,
+  )
+const utcMinute = (atMs: number): string => formatUtcMinute(new Date(atMs).toISOString())
+
+const waitText = ({ problem, waitsFor, windowOpensAtMs }: FleetReboot): string | undefined =>
+  problem ?? (windowOpensAtMs === undefined ? waitsFor : `${waitsFor} until ${utcMinute(windowOpensAtMs)}`)
+
+/** The remedy for a reboot that a budget holds up. */
+function forceHint({ machines }: Call, { machineId, waitsFor = '', isForced }: FleetReboot): string | undefined {
+  if (isForced || !waitsFor.includes('MaxUnavailable=')) return undefined
+  return `If that does not change, go beyond the budget: fleetctl reboot --force ${machineArgument(machineId, machines)}`
+}
+
+function printQueue(call: Call, queue: readonly FleetReboot[]): number {
+  const { context, flags } = call
+  printTable(context.io, flags.output, {
+    heading: ['MACHINE', 'STATE', 'SINCE', 'BY', 'WAITS'],
+    rows: queue.map((entry) => [
+      labelOf(call, entry.machineId),
+      entry.state,
+      utcMinute(entry.slotSinceMs ?? entry.requestedAtMs),
+      entry.user ?? entry.source ?? '-',
+      waitText(entry) ?? '-',
+    ]),
+    withoutHeading: flags.noLegend,
+    json: queue,
+  })
+  const [hint] = queue.flatMap((entry) => forceHint(call, entry) ?? [])
+  printHint(context, queue.length === 0 ? 'No machine wants a reboot' : hint)
+  return exitCodes.done
+}
+
+async function cancel(call: Call, queue: readonly FleetReboot[], ids: readonly string[]): Promise<number> {
+  const { context, flags, machines } = call
+  // The end of the queue goes first. Otherwise the leader would give a freed slot to a machine that is to be cancelled.
+  const cancelled = queue.filter(({ machineId }) => ids.includes(machineId)).reverse()
+  for (const { machineId, state, source } of cancelled) {
+    await context.fleet.cancelReboot(machineId, context.signal)
+    const machine = machines.get(machineId)
+    const notes = [
+      state !== 'wanted' && 'its slot is free',
+      state === 'cleared' && machine !== undefined && isMachineUp(machine) && 'it may have begun to reboot',
+      source === 'reboot-required' && (state === 'wanted' || state === 'leaving') && 'it asks again in 24 hours',
+    ].filter((note) => note !== false)
+    if (flags.output !== 'json')
+      context.io.stdout.write(`${[`Cancelled the reboot of ${labelOf(call, machineId)}`, ...notes].join('; ')}\n`)
+  }
+  if (flags.output === 'json') printJson(context.io, { cancelled: cancelled.map(({ machineId }) => machineId) })
+  const others = ids.filter((id) => cancelled.every(({ machineId }) => machineId !== id))
+  if (others.length > 0) printStderr(context, `Not in the reboot queue: ${labelsOf(call, others)}`)
+  if (ids.length === 0) printStderr(context, 'No machine wants a reboot')
+  return exitCodes.done
+}
+
+async function reboot(call: Call, targets: readonly MachineDetails[]): Promise<number> {
+  const { context, flags } = call
+  const { io, fleet, signal, ask } = context
+  const ownBootId = (await readFile('/proc/sys/kernel/random/boot_id', 'utf8').catch(() => '')).replaceAll(/[-\n]/g, '')
+  const own = targets.find(({ bootId }) => bootId === ownBootId)?.id
+  // This machine goes as late as possible, so that the command sees most of the reboots.
+  const ids = targets.map(({ id }) => id).sort((one, other) => Number(one === own) - Number(other === own))
+  const [first = '', second] = ids
+  // An agent's own API may queue only that agent.
+  const request = (options: { readonly isForced: boolean; readonly isDryRun?: boolean }) =>
+    second === undefined
+      ? fleet.requestReboot(first, options, signal)
+      : fleet.requestReboots({ machineIds: ids, ...options }, signal)
+  try {
+    const { warnings } = await request({ isForced: flags.force, isDryRun: true })
+    printStderr(context, ...warnings.map((warning) => `Warning: ${warning}`))
+    if (!flags.yes && io.stderr.isTerminal) {
+      const answer = await ask(`Reboot ${labelsOf(call, ids)}${second === undefined ? '' : ', in turn'}? [y/N] `)
+      if (!/^y(es)?$/i.test(answer.trim())) return printErrorLines(context, 'Nothing done')
+    }
+    await request({ isForced: flags.force })
+  } catch (error) {
+    if (!isFleetApiError(error) || error.answer?.status !== 409) throw error
+    return printErrorLines(context, ...error.answer.message.split('\n').map((line) => `Nothing done: ${line}`))
+  }
+  if (!flags.noBlock) return await watch(call, targets, own)
+  if (flags.output === 'json') printJson(io, { rebooted: [], cancelled: [], pending: ids })
+  else io.stdout.write(`Queued: ${labelsOf(call, ids)}; "fleetctl reboot" shows the progress\n`)
+  return exitCodes.done
+}
+
+async function watch(call: Call, targets: readonly MachineDetails[], own: string | undefined): Promise<number> {
+  const { context, flags, machines } = call
+  const printed = new Set<string | undefined>()
+  const printOnce = (...lines: readonly (string | undefined)[]): void => {
+    printStderr(context, ...lines.filter((line) => !printed.has(line)))
+    for (const line of lines) printed.add(line)
+  }
+  const print = (event: RebootEvent): void => {
+    if (event.kind === 'unavailable') printStderr(context, 'The cluster does not answer; waiting for it')
+    else if (event.kind === 'changed') {
+      const { machineId, state, waitsFor = '' } = event.reboot
+      // It is the normal course that the others wait for the one with the slot.
+      if (state === 'wanted' && /^$|ha(s|ve) the slot/.test(waitsFor)) return
+      const line = [labelOf(call, machineId), state, waitText(event.reboot)].filter(Boolean).join(': ')
+      printOnce(line, state === 'wanted' ? forceHint(call, event.reboot) : undefined)
+    } else if (flags.output !== 'json') context.io.stdout.write(`${labelOf(call, event.machineId)}: ${event.kind}\n`)
+  }
+  const bootIds = new Map(targets.map(({ id, bootId }) => [id, bootId]))
+  const options = { timeoutMs: flags.timeout === 0 ? undefined : flags.timeout * 1000, until: own }
+  try {
+    const { problem, hasReached, ...outcome } = await runOperation(waitForReboots(context, bootIds, options), print)
+    if (flags.output === 'json') printJson(context.io, outcome)
+    const rest = `Still in the queue: ${labelsOf(call, outcome.pending)}; "fleetctl reboot" shows the progress`
+    if (problem !== undefined) {
+      const next = problem.next.replace(problem.about ?? '', (id) => machineArgument(id, machines))
+      return printErrorLines(context, withMachineLabels(problem.message, machines), `  -> ${next}`, rest)
+    }
+    if (hasReached) printStderr(context, 'This machine reboots next, so the command ends here.', rest)
+    else if (outcome.pending.length > 0) return printErrorLines(context, `Not finished after ${flags.timeout} s.`, rest)
+    return outcome.cancelled.length === 0 ? exitCodes.done : exitCodes.failed
+  } catch (error) {
+    return printAbortedWait(context, 'the reboots go on; "fleetctl reboot --cancel --all" ends them', error)
+  }
+}

@@ -1,0 +1,99 @@
+/** Watches queued reboots. The leader does the work, so the wait may end or lose its connection at any time. */
+import { type FleetReboot, isTransientError } from '@cluster/fleet-api/browser'
+import { systemClock } from '@cluster/prelude/system'
+import type { OpsContext } from '../context.ts'
+import type { ClusterProblem } from '../health/problem.ts'
+import { rebootProblem } from '../health/reboot-checks.ts'
+import { poll } from '../wait/poll.ts'
+
+export type RebootEvent =
+  /** A reboot has another state, or waits for something else. */
+  | { readonly kind: 'changed'; readonly reboot: FleetReboot }
+  | { readonly kind: 'rebooted' | 'cancelled'; readonly machineId: string }
+  /** fleetd or the store does not answer, as while it reboots. The wait goes on. */
+  | { readonly kind: 'unavailable' }
+
+export type RebootOutcome = {
+  readonly rebooted: readonly string[]
+  readonly cancelled: readonly string[]
+  /** The machines that are still in the queue, because of the timeout, `until` or `problem`. */
+  readonly pending: readonly string[]
+  /** Whether the machine `until` has its slot. */
+  readonly hasReached: boolean
+  /** A reboot that is stuck, and so holds up the others. */
+  readonly problem?: ClusterProblem | undefined
+}
+
+export type RebootWaitOptions = {
+  readonly timeoutMs?: number | undefined
+  /** Ends the wait when this machine gets its slot: for a caller that runs on it. */
+  readonly until?: string | undefined
+}
+
+/** As long as a machine may take to come back. */
+const outageMsMax = 30 * 60_000
+
+/**
+ * Waits until the machines have left the queue.
+ *
+ * @param bootIds the boot ID that each machine had before its request, by machine ID
+ * @throws FleetApiError
+ */
+export async function* waitForReboots(
+  context: OpsContext,
+  bootIds: ReadonlyMap<string, string | undefined>,
+  { timeoutMs, until }: RebootWaitOptions = {},
+): AsyncGenerator<RebootEvent, RebootOutcome> {
+  const { fleet, signal, clock = systemClock } = context
+  const pending = new Map([...bootIds.keys()].map((id) => [id, '']))
+  const ended = { rebooted: new Array<string>(), cancelled: new Array<string>() }
+  let problem: ClusterProblem | undefined
+  let hasReached = false
+  let isAvailable = true
+
+  async function* look(): AsyncGenerator<RebootEvent, boolean> {
+    const reboots = await fleet.listReboots(signal)
+    const queued = new Set(reboots.map(({ machineId }) => machineId))
+    const left = [...pending.keys()].filter((id) => !queued.has(id))
+    const machines = left.length === 0 ? [] : await fleet.listKnownMachines(signal)
+    for (const machineId of left) {
+      const { bootId = bootIds.get(machineId) } = machines.find(({ id }) => id === machineId) ?? {}
+      const kind = bootId === bootIds.get(machineId) ? 'cancelled' : 'rebooted'
+      pending.delete(machineId)
+      ended[kind].push(machineId)
+      yield { kind, machineId }
+    }
+    for (const reboot of reboots) {
+      const [before, now] = [pending.get(reboot.machineId), `${reboot.state} ${reboot.waitsFor}`]
+      if (before === undefined || before === now) continue
+      pending.set(reboot.machineId, now)
+      yield { kind: 'changed', reboot }
+    }
+    if (pending.size === 0) return true
+    problem = reboots.flatMap((reboot) => rebootProblem(reboot.machineId, reboot, clock.nowMs()) ?? [])[0]
+    hasReached = reboots.some(
+      ({ machineId, state }) => machineId === until && (state === 'leaving' || state === 'cleared'),
+    )
+    return problem !== undefined || hasReached
+  }
+
+  yield* poll<RebootEvent>(context, {
+    async *attempt() {
+      try {
+        const isOver = yield* look()
+        isAvailable = true
+        return isOver
+      } catch (error) {
+        if (isAvailable && isTransientError(error)) yield { kind: 'unavailable' }
+        isAvailable = false
+        throw error
+      }
+    },
+    isRetryable: isTransientError,
+    firstPauseMs: 100,
+    pauseMsMax: 500,
+    outageMsMax,
+    timeoutMs,
+  })
+  return { ...ended, pending: [...pending.keys()], hasReached, problem }
+}

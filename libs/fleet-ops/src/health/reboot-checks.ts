@@ -1,0 +1,67 @@
+/** Tells a reboot that is under way from one that is stuck. Pure. */
+import type { FleetReboot } from '@cluster/fleet-api/browser'
+import { machinesById } from '../cluster/machine-label.ts'
+import { findStoreMembers } from '../cluster/store-members.ts'
+import { pluralize } from '../text.ts'
+import type { ClusterFacts } from './facts.ts'
+import { type ClusterProblem, readFleetdLog } from './problem.ts'
+import type { UnitHealth } from './unit-health.ts'
+
+/** A slot has no TTL. After this time it is reported instead. */
+const overdueMs = 30 * 60_000
+
+/** What is wrong with a machine's reboot; `undefined` while it takes its normal course. */
+export function rebootProblem(
+  id: string,
+  { state, slotSinceMs, waitsFor, problem }: Pick<FleetReboot, 'state' | 'slotSinceMs' | 'waitsFor' | 'problem'>,
+  nowMs: number,
+): ClusterProblem | undefined {
+  const about = { kind: 'reboot', about: id } as const
+  const cancel = `fleetctl reboot --cancel ${id}`
+  if (problem !== undefined) {
+    const message = `${id} is cleared for its reboot, but fleetd cannot reboot it: ${problem}`
+    return { ...about, message, reasons: [readFleetdLog(id)], next: `reboot it by hand, or free its slot: ${cancel}` }
+  }
+  if (slotSinceMs === undefined || nowMs - slotSinceMs < overdueMs) return undefined
+  const minutes = Math.floor((nowMs - slotSinceMs) / 60_000)
+  const repair = state === 'cleared' ? 'start or reboot it' : 'remove that cause'
+  return {
+    ...about,
+    message: `${id} has held a reboot slot for ${minutes} minutes (${state}): ${waitsFor ?? 'the leader does not go on'}`,
+    reasons: ['no other machine gets this slot meanwhile'],
+    next: `${repair}, or free its slot: ${cancel}`,
+  }
+}
+
+/** Reboots that are overdue, or that fleetd could not begin. */
+export const rebootProblems = ({ knownMachines, nowMs }: ClusterFacts): readonly ClusterProblem[] =>
+  knownMachines.flatMap(({ id, reboot }) => (reboot && rebootProblem(id, reboot, nowMs)) ?? [])
+
+/** Separates what the reboots that are under way explain: a machine that is away, its store member, and its units. */
+export function explainByReboots({ knownMachines, store, engine, nowMs }: ClusterFacts) {
+  const holders = knownMachines.flatMap(({ id, reboot }) =>
+    reboot === undefined || reboot.state === 'wanted' || rebootProblem(id, reboot, nowMs) ? [] : { id, ...reboot },
+  )
+  const away = holders.filter(({ state }) => state !== 'leaving')
+  const members = away.flatMap(({ id }) => (store ? findStoreMembers(id, store, machinesById(knownMachines)) : []))
+  const [ids, units] = [new Set(away.map(({ id }) => id)), new Set(away.flatMap(({ units = [] }) => units))]
+  const waiting = knownMachines.flatMap(({ id, reboot }) => (reboot?.state === 'wanted' ? { id, ...reboot } : []))
+  const [next] = waiting.toSorted((one, other) => one.requestedAtMs - other.requestedAtMs)
+  return {
+    inProgress: holders.map(({ id, state }) => `${id}: reboot (${state})`),
+    notes:
+      next === undefined
+        ? []
+        : [`${pluralize(waiting.length, 'reboot')} queued; ${next.id} waits: ${next.waitsFor ?? 'for the leader'}`],
+    /** A unit that has failed is a problem in any case. */
+    explainsUnit: ({ name, machineId, health }: UnitHealth): boolean =>
+      !['unreadable', 'failed', 'restarting'].includes(health) &&
+      (machineId === undefined ? units.has(name) : ids.has(machineId)),
+    explainsProblem({ kind, about = '' }: ClusterProblem): boolean {
+      if (kind === 'store-tolerance') return members.length > 0
+      if (kind === 'store') return members.some(({ id }) => id === about)
+      if (kind === 'engine') return ids.has(engine?.machineId ?? '')
+      return kind === 'waiting' ? units.has(about) : kind === 'away' && ids.has(about)
+    },
+  }
+}

@@ -1,0 +1,156 @@
+/** What a reboot means for the units of a machine: whether their budgets allow it, whether they have left, and are back. */
+import { getOrCreate, groupBy } from '@cluster/prelude'
+import { unavailableLimit } from '../budget.ts'
+import { describeAway, keysOf, openLedger, renderBudget } from '../planner/admission.ts'
+import { describeMember, isDown, keepTimers, type Member, observeMembers } from '../planner/members.ts'
+import type { Round } from '../planner/round.ts'
+import { groupOf } from '../steps.ts'
+import type { RebootSlot } from './reboot.ts'
+
+/** The units of each machine, by name. */
+export type UnitsByMachine = {
+  /** Those that are placed on it, or of which it reports a state. */
+  readonly unitsOn: (machine: string) => readonly string[]
+  /** Those that have last moved away from it. */
+  readonly unitsFrom: (machine: string) => readonly string[]
+}
+
+export type BudgetQuestion = {
+  readonly machine: string
+  /** The slots of other machines. */
+  readonly slots: readonly RebootSlot[]
+  readonly isForced: boolean
+  /** Whether a member stays on the machine. The others leave one at a time, by steps. */
+  readonly stays: (member: Member) => boolean
+}
+
+/** Keeps the stored slots far below the size limit of a value. */
+const awaitedUnitsMax = 200
+
+const invocationOf = ({ run }: Member): string | undefined => run?.invocation?.slice(-8)
+
+/** Creates the checks for one plan. Call `keepTimers` at its end. */
+export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMachine) {
+  const { cluster } = round
+  const groups = new Map<string, ReturnType<typeof observeGroup>>()
+  const steps = [...cluster.allSteps().values()].flatMap((group) => group.steps)
+  const interrupted = new Set(steps.flatMap(keysOf))
+
+  function observeGroup(name: string) {
+    const members = observeMembers(round, name)
+    return {
+      members,
+      byKey: new Map(members.map((member) => [member.key, member])),
+      ledger: openLedger(members, interrupted, 0, cluster.steps(name)?.spares),
+    }
+  }
+  const groupNamed = (name: string) => getOrCreate(groups, name, () => observeGroup(name))
+  /** A scheduled unit wherever it is, or a global unit on this machine. */
+  const memberOf = (unit: string, machine: string): Member | undefined => {
+    const { byKey } = groupNamed(groupOf(unit))
+    return byKey.get(unit) ?? byKey.get(`${unit}/${machine}`)
+  }
+  const membersOf = (units: readonly string[], machine: string): readonly Member[] =>
+    units.flatMap((unit) => memberOf(unit, machine) ?? [])
+  const membersOn = (machine: string) => membersOf(unitsOn(machine), machine).filter((each) => each.machine === machine)
+  const canLeave = ({ unit }: Member): boolean => !unit.requirements.global && cluster.canMove(unit.name, {})
+
+  /** The members of a group that other reboots have taken down. A ledger lacks those of global units on absent machines. */
+  const downByReboots = (group: string, slots: readonly RebootSlot[]): ReadonlyMap<string, string> =>
+    new Map(
+      slots.flatMap(({ machine, units = [] }) =>
+        units.flatMap(({ unit: name }) => {
+          const unit = groupOf(name) === group ? cluster.unit(name) : undefined
+          const key = unit?.requirements.global ? `${name}/${machine}` : unit?.machine === machine ? name : undefined
+          return key === undefined
+            ? []
+            : [[key, `${name} is on ${cluster.machine(machine).name}, which reboots`] as const]
+        }),
+      ),
+    )
+
+  function groupObjection(group: string, serving: readonly Member[], { slots, isForced, stays }: BudgetQuestion) {
+    const [first] = serving
+    if (first?.settings.maxUnavailable === undefined) return undefined
+    const { maxUnavailable, maxSurge } = first.settings
+    const { ledger } = groupNamed(group)
+    const isOther = (key: string): boolean => serving.every((member) => member.key !== key)
+    const rebooting = downByReboots(group, slots)
+    const away = [...new Set([...rebooting.keys(), ...ledger.away])].filter(isOther)
+    const limit = unavailableLimit(maxUnavailable, ledger.size)
+    if (away.length + serving.length <= limit) return undefined
+    if (isForced && rebooting.size === 0 && ![...ledger.inStep].some(isOther)) return undefined
+    // While a member moves, a spare may stand in for it. Only an application has spares.
+    const limitOfMoves = Math.max(limit, cluster.owner(first.unit.name) === undefined ? 0 : maxSurge)
+    const staying = away.length < limitOfMoves ? serving.filter(stays) : serving
+    if (staying.length === 0 || away.length + staying.length <= limit) return undefined
+    const [key] = away
+    const why = key === undefined ? undefined : (rebooting.get(key) ?? describeAway(round, ledger, key))
+    return `${why ?? `the reboot would take ${staying.length} of ${group} down`}, and ${renderBudget(maxUnavailable)}`
+  }
+
+  return {
+    canLeave,
+    keepTimers(): void {
+      round.timers.clear()
+      for (const [name, { members }] of groups) keepTimers(round, name, members)
+    },
+    /** Whether a unit is moving off the machine by a step. */
+    isMovingOff: (machine: string): boolean => steps.some((step) => step.kind === 'move' && step.machine === machine),
+
+    /** Why a budget does not allow the machine's reboot. A member that is down already needs no budget. */
+    budgetObjection(question: BudgetQuestion): string | undefined {
+      const serving = membersOn(question.machine).filter((member) => !isDown(member))
+      for (const [group, members] of groupBy(serving, ({ unit }) => groupOf(unit.name))) {
+        const objection = groupObjection(group, members, question)
+        if (objection !== undefined) return objection
+      }
+      return undefined
+    },
+
+    /** Why the drain of the machine is not over: a unit has yet to leave it, or to run on its next machine. */
+    drainWait(machine: string): string | undefined {
+      const step = steps.find((each) => each.machine === machine && each.kind !== 'restart')
+      if (step !== undefined) return `${step.unit} is ${step.kind === 'move' ? 'moving' : 'being updated'}`
+      const leaving = membersOn(machine).find(canLeave)?.unit.name
+      if (leaving !== undefined) {
+        const why = cluster.steps(groupOf(leaving))?.waitsFor
+        return `${leaving} has yet to move${why === undefined ? '' : `: ${why}`}`
+      }
+      const stopping = membersOf(unitsOn(machine), machine).find((member) => member.machine !== machine)
+      if (stopping !== undefined) return `${stopping.unit.name} has yet to stop`
+      // The store may be away during the reboot, and a unit that has not started by then could not.
+      const starting = membersOf(unitsFrom(machine), machine).find(
+        ({ machine: place, availability, failing, run }) =>
+          place !== machine &&
+          (availability === 'unknown' ||
+            (availability === 'unready' && failing === undefined && run?.status !== 'held')),
+      )
+      if (starting !== undefined) return describeMember(round, starting)
+      return cluster.isAnyMachineMissing() ? 'machines have yet to register again' : undefined
+    },
+
+    /** The units that are ready on the machine, those with a budget first. One that has run to its end is left out. */
+    readyUnits: (machine: string): NonNullable<RebootSlot['units']> =>
+      membersOn(machine)
+        .filter(({ availability, run }) => availability === 'ready' && run?.status === 'ready')
+        .toSorted(
+          (a, b) => Number(a.settings.maxUnavailable === undefined) - Number(b.settings.maxUnavailable === undefined),
+        )
+        .slice(0, awaitedUnitsMax)
+        .map((member) => ({ unit: member.unit.name, invocation: invocationOf(member) })),
+
+    /** Why a unit that was ready before the reboot is not back. */
+    settleWait({ machine, units = [] }: RebootSlot): string | undefined {
+      const waits = units.flatMap(({ unit, invocation }) => {
+        const member = memberOf(unit, machine)
+        if (member === undefined || member.availability === 'stopped') return []
+        // A state from before the reboot may outlive it by some seconds.
+        const isOld = invocation !== undefined && member.run?.status === 'ready' && invocationOf(member) === invocation
+        if (member.hasPassed && !isOld) return []
+        return `${describeMember(round, member)}${member.failing === undefined ? '' : `: ${member.failing.text}`}`
+      })
+      return waits[0]
+    },
+  }
+}
