@@ -85,6 +85,8 @@ export async function planHostChange(
     case 'command-unit': {
       const { command, unit } = step
       const { activeState, hasJob } = await readUnitStatus(run, unit)
+      if (command === 'try-restart' && (!hasChanged || !['active', 'activating'].includes(activeState)))
+        return undefined
       // A queued start job, waiting for another unit, counts as active.
       const isActive = hasJob || ['active', 'activating', 'reloading'].includes(activeState)
       const isAsWanted = command === 'start' ? isActive : command === 'stop' ? !isActive : isActive && !hasChanged

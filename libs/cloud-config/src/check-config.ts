@@ -1,5 +1,6 @@
 /** Validates the values of a document and reports each problem at its line. docs/rules/cloud-config.md §11.2, §13. */
-import { cleanGoPath, goQuote } from '@cluster/go-text'
+import { cleanGoPath, goQuote, parseGoDuration } from '@cluster/go-text'
+import { err, ok, type Result } from '@cluster/prelude'
 import { lintUnit, unitNameParts } from '@cluster/unit-file'
 import { type CloudConfig, cloudConfigSchema, type DropIn, type SectionSchema, type UnitEntry } from './fields.ts'
 import type { FindingReporter } from './finding.ts'
@@ -134,19 +135,40 @@ export const absentUpdateUnits = ({ coreos }: CloudConfig): readonly string[] =>
     (unit) => !coreos?.units?.some(({ name, content }) => name === unit && content !== undefined),
   )
 
+/** The window of `coreos.locksmith` as fleetd's `reboot_window`; `undefined` if the document has none. */
+export function rebootWindowOf({ coreos: { locksmith = {} } = {} }: CloudConfig): Result<string, string> | undefined {
+  const [start, length] = [locksmith['window_start'], locksmith['window_length']]
+  if (start === undefined && length === undefined) return undefined
+  if (start === undefined || length === undefined) return err('set both window-start and window-length')
+  const lengthMs = parseGoDuration(`${length}`) ?? 0
+  if (lengthMs < 60_000 || lengthMs > 168 * 3_600_000) return err('write a window-length from 1m to 168h')
+  // locksmith accepts `4:0` and `004:00`.
+  return ok(`${`${start}`.replace(/\d+/g, (digits) => `${Number(digits)}`.padStart(2, '0'))} ${length}`)
+}
+
+function checkRebootWindow(config: CloudConfig, line: number, report: FindingReporter): void {
+  const window = rebootWindowOf(config)
+  if (window?.ok === false) {
+    report.warning('unsupported', line, 'with this window, the machine does not reboot by itself', window.error)
+  } else if (window !== undefined && config.coreos?.update?.reboot_strategy === undefined) {
+    const remedy = 'add “update: {reboot-strategy: etcd-lock}”, unless fleet.conf turns reboots on'
+    report.warning('unsupported', line, 'without a reboot-strategy, the machine does not reboot by itself', remedy)
+  }
+}
+
 function checkUnsupported(config: CloudConfig, { lineOf }: SourcePositions, report: FindingReporter): void {
   const { coreos = {} } = config
-  const { update = {}, etcd = {}, etcd2, units = [] } = coreos
+  const { update = {}, locksmith = {}, etcd = {}, etcd2, units = [] } = coreos
   const absent = absentUpdateUnits(config)
   const warn = (section: object, key: string, what: string, unit: string): void => {
     if (!absent.includes(unit)) return
-    const remedy = 'remove it; update with apt, and run "fleetctl drain" before a reboot'
+    const remedy = 'remove it; update with apt, and fleetd reboots by reboot-strategy or "fleetctl reboot"'
     report.warning('unsupported', lineOf(section, key), `${what} has no effect: there is no ${unit}`, remedy)
   }
-  if (coreos.locksmith !== undefined) warn(coreos, 'locksmith', 'locksmith', 'locksmithd.service')
-  // `off` asks for what happens anyway.
-  if ((update.reboot_strategy ?? 'off') !== 'off')
-    warn(update, 'reboot_strategy', 'reboot-strategy', 'locksmithd.service')
+  for (const key of Object.keys(locksmith)) {
+    if (!key.startsWith('window_')) warn(locksmith, key, key.replaceAll('_', '-'), 'locksmithd.service')
+  }
+  if (absent.includes('locksmithd.service')) checkRebootWindow(config, lineOf(coreos, 'locksmith'), report)
   for (const key of ['group', 'server'] as const) {
     if (update[key] !== undefined) warn(update, key, key, 'update-engine.service')
   }

@@ -27,7 +27,7 @@ export type FindingKind =
   | 'hosts-replaced'
   /** An enabled etcd or fleet unit would start at the next boot before cloud-init configures it. */
   | 'starts-unconfigured'
-  /** A key for a part of CoreOS that has no counterpart here, such as locksmith. */
+  /** A key for a part of CoreOS that has no counterpart here, such as an update channel. */
   | 'unsupported'
   /** A lint error in the text of a unit. */
   | 'unit'

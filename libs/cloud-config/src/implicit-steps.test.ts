@@ -57,7 +57,25 @@ it.each([
 it('no command goes to the update services of CoreOS', () => {
   const lines =
     'coreos: {update: {reboot-strategy: reboot, group: beta}, units: [{name: locksmithd.service, enable: true}]}'
-  expect(adapt(lines).steps.map(({ kind }) => kind)).toEqual(['write-file', 'unmask-unit'])
+  expect(adapt(lines).steps.filter(({ kind }) => kind === 'command-unit' || kind === 'enable-unit')).toEqual([
+    { kind: 'command-unit', command: 'try-restart', unit: 'fleet.service' },
+  ])
+})
+
+it.each([
+  ['update: {reboot-strategy: etcd-lock}', ['REBOOT=when-required']],
+  ['update: {reboot-strategy: reboot}', ['REBOOT=when-required']],
+  ['update: {reboot-strategy: "off"}', ['REBOOT=manual']],
+  [
+    'update: {reboot-strategy: etcd-lock}, locksmith: {window-start: "Thu 4:0", window-length: 1h30m}',
+    ['REBOOT=when-required', 'REBOOT_WINDOW=Thu 04:00 1h30m'],
+  ],
+  ['update: {reboot-strategy: reboot}, units: [{name: locksmithd.service, content: "[Service]\\nExecStart=/x"}]', []],
+  ['update: {reboot-strategy: etcd-lock}, locksmith: {window-start: "04:00"}', ['REBOOT=manual']],
+  ['update: {group: beta}', []],
+])('fleetd does the work of locksmith for %s', (coreos, settings) => {
+  const texts = adapt(`coreos: {${coreos}}`).steps.map((step) => (step.kind === 'write-file' ? step.text : ''))
+  expect(texts.join('').match(/(?<=FLEET_)[^"]+/g) ?? []).toEqual(settings)
 })
 
 it.each([

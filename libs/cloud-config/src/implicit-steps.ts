@@ -1,10 +1,11 @@
 /**
- * Adapts the steps of a document to a machine that is not CoreOS: adds the user `core` and the platform's metadata, and
- * leaves out the services that do not exist.
+ * Adapts the steps of a document to a machine that is not CoreOS: adds the user `core` and the platform's metadata,
+ * gives the settings of locksmith to fleetd, and leaves out the services that do not exist.
  */
 import { absentUpdateUnits } from './check-config.ts'
 import type { CloudConfig } from './fields.ts'
 import { adaptLegacyEtcd } from './legacy-etcd.ts'
+import { withRebootSettings } from './reboot-settings.ts'
 import type { ProvisioningStep } from './step.ts'
 
 export type ImplicitStepsInput = {
@@ -33,7 +34,7 @@ const coreGroups = ['sudo', 'docker', 'fleet', 'systemd-journal']
 export function withImplicitSteps(input: ImplicitStepsInput): ImplicitSteps {
   const { config, metadata, users, groups, keyLabel } = input
   const absent = absentUpdateUnits(config)
-  const planned = adaptLegacyEtcd(input.steps, config).filter(
+  const planned = withRebootSettings(adaptLegacyEtcd(input.steps, config), config).filter(
     (step) => !((step.kind === 'command-unit' || step.kind === 'enable-unit') && absent.includes(step.unit)),
   )
   const steps = [...joinKeysOfCore(planned, keyLabel, metadata.keys ?? [])]

@@ -228,7 +228,17 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     machine: () => {
       const { publicIp, metadata, hostName, capacity } = machine()
       const abilities = { engineDisabled, isAgent, seesSlice: seesSlice || undefined, agentKeys }
-      return { id, publicIp, metadata, version, hostName, capacity, recipient: age?.machineKey.recipient, ...boot, ...abilities }
+      return {
+        id,
+        publicIp,
+        metadata,
+        version,
+        hostName,
+        capacity,
+        recipient: age?.machineKey.recipient,
+        ...boot,
+        ...abilities,
+      }
     },
     ttlSeconds: config.agentTtlSeconds,
     checkpointer,

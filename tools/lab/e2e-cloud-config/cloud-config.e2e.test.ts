@@ -107,6 +107,7 @@ coreos:
   expect(await sh('m5', 'curl -sf http://127.0.0.1:49153/fleet/v1/machines')).toContain('172.30.0.15')
   await sh('m5', 'systemd-run --wait --property=Requires=etcd.service --property=After=etcd.service etcdctl set /a b')
   expect(await sh('m5', 'journalctl -u fleet.service')).toContain('the API listens')
+  expect(await sh('m5', 'systemctl show -P Environment fleet.service')).toContain('FLEET_REBOOT=when-required')
   expect(await sh('m5', 'journalctl -u etcd.service')).toContain('listening for client requests')
   await sh('m5', 'etcd --version; etcd2 --version; etcd-ca --help; fleetd --version; coreos-cloudinit --version')
   await forget('m5')

@@ -65,7 +65,7 @@ it('reboot --all reboots each machine once, the leader last, and the database st
   printStateOnFailure()
   const machines = [...members, agent]
   const before = await Promise.all(machines.map(bootIdOf))
-  const leader = /node(\d)/.exec(await cluster.sh('m1', 'fleetctl engine'))?.[1]
+  const leader = /node(\d) places units/.exec(await cluster.sh('m1', 'fleetctl status'))?.[1]
   await cluster.sh('m1', 'fleetctl cordon node4')
   // On the leader, the command sees all other reboots.
   const printed = await cluster.sh(`m${leader}`, `{ ${page.get('reboot:all')?.trim()}; } 2>&1`)

@@ -15,6 +15,7 @@ const recordsOf = (id: string): Record<string, string> => ({
   [`/f/job/${id}.service/job-state`]: id,
   [`/f/job/${id}.service/ended`]: encodeCompletionRecord({ machine: id, bootId: 'b', hash, order: '9999999999999' }),
   [`/f/cordon/${id}`]: '{}',
+  [`/f/reboot/wanted/${id}`]: '{}',
   [`/f/log/${id}/q${id}`]: '{}',
   [`/f-answers/q${id}`]: '{}',
   [`/f-slices/${id}/notice`]: '{}',
