@@ -621,6 +621,7 @@ const verdict: Schema<PlacementVerdict> = v.variant('kind', [
   v.object({ kind: v.literal('home'), machine: v.string(), unit: v.string() }),
   v.object({ kind: v.literal('port'), port: v.string(), unit: v.string() }),
   v.object({ kind: v.literal('unsupported'), keys: stringArray }),
+  v.object({ kind: v.literal('secret-only'), missing: stringArray }),
   v.object({
     kind: v.literal('resource'),
     resource: v.string(),

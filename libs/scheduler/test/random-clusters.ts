@@ -28,6 +28,7 @@ const machine = fc
     id: fc.constantFrom(...machineIds),
     metadata,
     isCordoned: fc.integer({ min: 0, max: 7 }).map((dice) => dice === 0),
+    apiMetadata: fc.constantFrom(undefined, { role: 'db' }, { role: 'web' }),
     unsupportedKeys: seldom(fc.constant(['Port'])),
     capacity: amounts(fc.constantFrom(0, 0.3, 2, 4, 6, 9)),
   })
@@ -83,6 +84,7 @@ const constrainedUnit = fc
         spread: seldom(fc.constantFrom('machine', 'az')),
         ports: rarely(fc.constantFrom('80/tcp', '80/udp')),
         publishedPorts: fc.subarray(['80/tcp', '127.0.0.1:80/tcp', '10.0.0.1:80/tcp'], { maxLength: 1 }),
+        secretOnly: seldom(fc.constantFrom(['role=db'], ['role=web'])),
         agentKeys: fc.subarray(['Port']),
       }),
     ),

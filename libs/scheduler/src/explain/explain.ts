@@ -5,7 +5,7 @@ import { compareUtf8 } from '../order.ts'
 import { createPlanner, type Planner } from '../planner.ts'
 import { isConflict } from '../rules/conflict.ts'
 import { isNotDrained, withoutDrainedMachines } from '../rules/drain.ts'
-import { hasMetadata } from '../rules/metadata.ts'
+import { matchesMetadata } from '../rules/api-metadata.ts'
 import { amountOf, freeAmount, hardNeeds, isKnownCapacity } from '../rules/resources.ts'
 import { groupNameOf } from '../rules/spread.ts'
 import { shouldBeScheduled } from '../rules/target-state.ts'
@@ -175,7 +175,7 @@ function globalVerdicts(planner: Planner, unit: Unit): readonly MachineVerdict[]
   const engineVerdicts = planner.ableToRun(unit.name)
   return machines.map((machine, index): MachineVerdict => {
     const verdict = engineVerdicts[index]?.verdict ?? fits
-    if (!hasMetadata(unit.requirements.metadata, machine.metadata)) return { machine: machine.id, verdict }
+    if (!matchesMetadata(unit, machine)) return { machine: machine.id, verdict }
     const others = [...globals, ...(scheduled.get(machine.id) ?? [])]
     if (!others.some((other) => rivals.has(other))) return { machine: machine.id, verdict: fits }
     const { refused } = computeTargetUnits({ machines: [], units: others }, machine, planner.policy)

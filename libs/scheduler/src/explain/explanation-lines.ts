@@ -33,6 +33,8 @@ export function verdictText(verdict: PlacementVerdict): string {
         : `MachineID asks for ${verdict.required}`
     case 'metadata':
       return verdict.missing.map(metadataText).join('; ')
+    case 'secret-only':
+      return `its secrets are only for machines with ${verdict.missing.join(' and ')}, set through the API; a machine's own configuration does not count`
     case 'peer-missing':
       return `${verdict.peer} must be on the same machine, and is not here`
     case 'conflict':

@@ -162,6 +162,15 @@ function ideaFor(unit: Unit, verdict: PlacementVerdict, machine: Machine, { unit
       const change = { kind: 'put-machine', machine: relabelled } as const
       return { kind: 'relabel', machine: machine.id, metadata, size: Object.keys(metadata).length, change }
     }
+    case 'secret-only': {
+      const metadata = metadataOfPairs(verdict.missing)
+      const labels = {
+        metadata: { ...machine.metadata, ...metadata },
+        apiMetadata: { ...machine.apiMetadata, ...metadata },
+      }
+      const change = { kind: 'put-machine', machine: { ...machine, ...labels } } as const
+      return { kind: 'relabel', machine: machine.id, metadata, size: verdict.missing.length, change }
+    }
     case 'peer-missing': {
       const peer = unitByName(verdict.peer)
       if (peer?.targetState === 'inactive') {
@@ -214,6 +223,9 @@ function oneMoreMachine({ requirements, constraints }: Unit, machines: ReadonlyM
   const change = { kind: 'put-machine', machine: { id, metadata } } as const
   return { kind: 'add-machine', machine: machineId, metadata, size: 1, change }
 }
+
+const metadataOfPairs = (pairs: readonly string[]): Machine['metadata'] =>
+  Object.fromEntries(pairs.map((pair) => [pair.slice(0, pair.indexOf('=')), pair.slice(pair.indexOf('=') + 1)]))
 
 /** Metadata that meets requirements, with the first allowed value of each key. */
 const firstAllowed = (required: readonly (readonly [key: string, allowed: readonly string[]])[]): Machine['metadata'] =>

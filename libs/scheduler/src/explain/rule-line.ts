@@ -57,6 +57,8 @@ function ruleOf(unit: string, verdict: PlacementVerdict): Rule | undefined {
       return { unit, isStatedBy: ({ machineId }) => machineId === verdict.required }
     case 'metadata':
       return { unit, isStatedBy: ({ metadata }) => verdict.missing.some(({ key }) => metadata.has(key)) }
+    case 'secret-only':
+      return { unit, isStatedBy: ({ secretOnly = [] }) => secretOnly.some((pair) => verdict.missing.includes(pair)) }
     case 'peer-missing':
       return { unit, isStatedBy: ({ machineOf }) => machineOf.includes(verdict.peer) }
     case 'conflict':

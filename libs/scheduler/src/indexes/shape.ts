@@ -122,11 +122,11 @@ function idsOf(patterns: readonly string[], idOf: (glob: string) => number | und
 const keyOfNames = (machineId: string | undefined, machineOf: readonly string[]): string =>
   `${machineId === undefined ? '' : keyOfText(machineId)},${keyOfTexts(machineOf)}`
 
-/** The home and the keys that need the agent. Like the requirements, they decide which machines fit. */
+/** The home, the keys that need the agent, and `SecretOnly=`. Like the requirements, they decide which machines fit. */
 function keyOfRestrictions({ settings, constraints }: Unit): string {
-  if (constraints?.home === undefined && !settings?.agentKeys.length) return ''
+  if (constraints?.home === undefined && !settings?.agentKeys.length && !settings?.secretOnly) return ''
   const homes = constraints?.home === undefined ? [] : [constraints.home.machine, constraints.move?.to ?? '']
-  return `;${keyOfTexts(homes)};${keyOfTexts(settings?.agentKeys ?? [])}`
+  return `;${keyOfTexts(homes)};${keyOfTexts(settings?.agentKeys ?? [])};${keyOfTexts(settings?.secretOnly ?? [])}`
 }
 
 function keyOfNeeds(needs: readonly Need[]): string {

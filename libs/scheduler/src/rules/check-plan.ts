@@ -9,7 +9,8 @@ import { type CheckedOptions, checkOptions } from '../options.ts'
 import { compareUtf8 } from '../order.ts'
 import type { Policy } from '../policy.ts'
 import { isConflict, isReplacing } from './conflict.ts'
-import { hasMetadata, missingMetadata } from './metadata.ts'
+import { matchesMetadata, missingApiMetadata } from './api-metadata.ts'
+import { missingMetadata } from './metadata.ts'
 import { matchesMachineId } from './placement-rules.ts'
 import {
   amountOf,
@@ -50,6 +51,8 @@ export type PlanViolation = {
     | 'held'
     /** The machine's fleetd does not implement the key `other`. */
     | 'unsupported'
+    /** The machine may not get the unit's secrets. */
+    | 'secret-only'
     | 'machine-id'
     /** The machine lacks required metadata; `other` is the key. */
     | 'metadata'
@@ -279,7 +282,7 @@ function sceneOf({ machines, units }: ClusterState, { policy, filters }: Checked
 function withGlobals(machine: Machine, scheduled: readonly Unit[], globals: readonly Unit[]): readonly Unit[] {
   const present = [...scheduled]
   for (const unit of globals) {
-    if (!hasMetadata(unit.requirements.metadata, machine.metadata)) continue
+    if (!matchesMetadata(unit, machine)) continue
     if (!present.some((other) => isConflict(unit, other))) present.push(unit)
   }
   return present
@@ -321,6 +324,9 @@ function checkUnit(unit: Unit, place: Place, broken: Report): readonly PlanViola
     ...(machineId === undefined || matchesMachineId(machineId, machine.id)
       ? []
       : broken('machine-id', `it requires machine ${machineId}`)),
+    ...missingApiMetadata(unit.settings?.secretOnly ?? [], machine.apiMetadata).flatMap((pair) =>
+      broken('secret-only', `its secrets need ${pair}, set through the API`, pair),
+    ),
     ...missingMetadata(metadata, machine.metadata).flatMap(({ key, allowed }) =>
       broken('metadata', `it requires ${allowed.map((value) => `${key}=${value}`).join(' or ')}`, key),
     ),

@@ -201,3 +201,22 @@ it.each([
   const old = { id: 'old', metadata: {}, unsupportedKeys: ['DrainSec', 'HealthCheck', 'Port', 'StartAfter'] }
   expect(placed([old], [unit('web', lines)])).toEqual({ web: machine })
 })
+
+describe('SecretOnly=', () => {
+  const claiming = { id: 'a', metadata: { role: 'db' } }
+  const labelled = { ...claiming, id: 'b', apiMetadata: { role: 'db' } }
+
+  it('believes only metadata that was set through the API, also for a follower and a global unit', () => {
+    expect(placed([claiming, labelled], [unit('db', 'SecretOnly=role=db', 'a')])).toEqual({ db: 'b' })
+    const follower = unit('db', `SecretSet=${'1'.repeat(64)}; SecretOnly=role=db; MachineOf=net.service`)
+    expect(placed([claiming, labelled], [unit('net', ''), follower])).toEqual({ net: 'b', db: 'b' })
+    const global = stateOf([claiming, labelled], [unit('db', 'SecretOnly=role=db; Global=true')])
+    expect(explain(global, 'db.service').situation).toEqual({ kind: 'global', machines: ['b'] })
+  })
+
+  it('is explained, with the label as its remedy', () => {
+    const state = stateOf([claiming], [unit('db', 'SecretOnly=role=db')])
+    expect(explain(state, 'db.service').lines[1]).toContain('only for machines with role=db, set through the API')
+    expect(findRemedies(createPlanner(state), 'db.service').map(remedyText)).toEqual(['relabel a role=db'])
+  })
+})

@@ -13,6 +13,7 @@ import {
   type UnitEntry,
 } from '../indexes/entries.ts'
 import type { Machine, Unit } from '../model.ts'
+import { mayHaveSecrets, missingApiMetadata } from './api-metadata.ts'
 import { isAnchored, isAwayFromHome } from './constraints.ts'
 import { missingMetadata } from './metadata.ts'
 import { findSharedPort, reservedPorts } from './ports.ts'
@@ -97,6 +98,15 @@ const metadataFilter: PlacementFilter = {
   ],
 }
 
+const secretOnlyFilter: PlacementFilter = {
+  name: 'secret-only',
+  evicts: true,
+  passes: ({ unit, machine }) => mayHaveSecrets(unit.settings, machine),
+  explain: ({ unit, machine }) => [
+    { kind: 'secret-only', missing: missingApiMetadata(unit.settings?.secretOnly ?? [], machine.apiMetadata) },
+  ],
+}
+
 const machineOfFilter: PlacementFilter = {
   name: 'machine-of',
   evicts: true,
@@ -141,6 +151,7 @@ export const withBuiltInFilters = (own: readonly Filter[]): readonly PlacementFi
   cordonFilter,
   machineIdFilter,
   metadataFilter,
+  secretOnlyFilter,
   agentFilter,
   machineOfFilter,
   conflictsFilter,

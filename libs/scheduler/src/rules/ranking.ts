@@ -4,6 +4,7 @@
  */
 import type { ClusterModel, PlacementScore, Preferences, Trial } from '../indexes/cluster-model.ts'
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
+import { mayHaveSecrets } from './api-metadata.ts'
 import { lastResortScores, trialOf, unsupportedKeysOf } from './placement-rules.ts'
 import { collidesWith, declaredPorts } from './ports.ts'
 import { amountOf, freeAmount, hardNeeds, type Need, sumNeeds } from './resources.ts'
@@ -80,7 +81,13 @@ function obstaclesFor(together: readonly UnitEntry[]): Preferences['obstaclesOn'
     units.members.some((other) => hasPorts(other) && !together.includes(other) && expectedPorts(other).some(collides))
   return (host) =>
     2 * Number(!hasRoom(host, needsNow)) +
-    2 * Number(needy.some(({ unit }) => unsupportedKeysOf(unit, host.machine).length > 0) || isPortTaken(host)) +
+    2 *
+      Number(
+        needy.some(
+          ({ unit }) =>
+            unsupportedKeysOf(unit, host.machine).length > 0 || !mayHaveSecrets(unit.settings, host.machine),
+        ) || isPortTaken(host),
+      ) +
     Number(!hasRoom(host, needsLater))
 }
 

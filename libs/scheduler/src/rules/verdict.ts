@@ -8,6 +8,8 @@ export type PlacementVerdict =
   /** MachineID asks for another machine. */
   | { readonly kind: 'machine-id'; readonly required: string }
   | { readonly kind: 'metadata'; readonly missing: readonly MissingMetadata[] }
+  /** The unit's secrets are only for machines that have these `KEY=VALUE` pairs in their `apiMetadata`. */
+  | { readonly kind: 'secret-only'; readonly missing: readonly string[] }
   /** MachineOf names a unit that is not on the machine. */
   | { readonly kind: 'peer-missing'; readonly peer: string }
   /** `declaredBy` tells which of the two units has the matching `Conflicts=`. */
