@@ -69,7 +69,10 @@ export type Command<Context> = CommandDeclaration<Context, Flags>
 /** A command that only has subcommands: `cluster init`, `cluster join`. */
 export type CommandGroup<Context> = Documentation & {
   readonly subcommands: readonly (CommandSummary & Command<Context>)[]
-  /** The subcommand that runs when none is named, or `help`. If absent, naming none is a usage error. */
+  /**
+   * The subcommand that runs when none is named, or `help`. If absent, naming none is a usage error. If it has a `usage`,
+   * a word that names no subcommand is its first operand.
+   */
   readonly defaultSubcommand?: string | undefined
 }
 

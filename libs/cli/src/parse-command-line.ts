@@ -130,10 +130,12 @@ async function resolveCommand<Context>(
   const command = await loadCommand(entry)
   if (!('subcommands' in command)) return { command, rest, isHelp }
 
+  const operands = rest
   const subcommandName = await takeName(async () => flagSetsOf(command))
   if (subcommandName === undefined) return { command, rest, isHelp }
   const subcommand = subcommandOf(command, subcommandName)
   if (subcommand !== undefined) return { command: subcommand, rest, isHelp }
+  if (!isHelp && defaultSubcommandOf(command)?.usage !== undefined) return { command, rest: operands, isHelp }
   const error = unknownCommand(`${line.program} ${command.name}`, command.subcommands, subcommandName)
   return { command, rest, isHelp, error }
 }
