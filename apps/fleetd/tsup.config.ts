@@ -4,11 +4,12 @@ import { gzipSync } from 'node:zlib'
 import { defineConfig } from 'tsup'
 import { appFilesWithTunnel, lazyFiles } from '../../tools/config/tsup.program.config.ts'
 
-/** The supervisor and the two workers are separate entries, because they run in their own process or thread. */
+/** The supervisor, the name server and the workers are separate entries: each has its own process or thread. */
 const bundles = appFilesWithTunnel(
   {
     fleetd: 'src/main.ts',
     'fleetd-supervisor': 'src/supervisor.ts',
+    'fleet-dns': 'src/name-server.ts',
     'fleetd-store-worker': 'src/store-worker.ts',
     'fleetd-udp-worker': 'src/udp-worker.ts',
   },

@@ -182,6 +182,7 @@ module.exports = {
       from: allBut(
         'libs/http',
         'libs/grpc',
+        'libs/dns',
         'libs/supervisor',
         'libs/unit-manager/src/port-allocator',
         'libs/systemd/src/exec-probes',

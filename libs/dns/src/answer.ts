@@ -1,0 +1,135 @@
+/** Answers questions about the cluster's domain from a zone. docs/names.md has the table of names. */
+import { isIPv4 } from 'node:net'
+import { getOrCreate, groupBy, type Random } from '@cluster/prelude'
+import dnsPacket, { type Answer } from 'dns-packet'
+import { nameServerName } from './host.ts'
+import {
+  encodeAnswer,
+  encodeRecord,
+  type Query,
+  recordSpace,
+  responseCodes,
+  type Transport,
+  writeResponse,
+} from './message.ts'
+import { clusterDomain, nameServerAddress, type Zone, type ZoneMember } from './zone.ts'
+
+/** A record of the answer section, and the records that go into the additional section with it. */
+type Entry = { readonly type: string; readonly record: Buffer; readonly additionals?: readonly Buffer[] }
+
+/** The records of a group's names, by the labels before the group's own: '', `2`, `_tcp`, `_http._tcp`. */
+type GroupRecords = ReadonlyMap<string, readonly Entry[]>
+
+const ttl = 1
+/** With more, an answer could be truncated, and many clients do not ask again over TCP. */
+const addressesMax = 12
+const domainLabels = clusterDomain.split('.')
+
+const soa: Answer = {
+  type: 'SOA',
+  name: clusterDomain,
+  ttl,
+  data: {
+    mname: nameServerName,
+    rname: `hostmaster.${clusterDomain}`,
+    serial: 1,
+    refresh: 3600,
+    retry: 600,
+    expire: 86_400,
+    minimum: ttl,
+  },
+}
+const negative = { authorities: [encodeRecord(soa)], flags: dnsPacket.AUTHORITATIVE_ANSWER }
+
+const entryOf = (record: Answer): Entry => ({ type: record.type, record: encodeAnswer(record) })
+const addressRecord = (name: string, data: string): Answer => ({ type: isIPv4(data) ? 'A' : 'AAAA', name, ttl, data })
+
+/** The names that exist without a zone. */
+const fixedNames: ReadonlyMap<string, readonly Entry[]> = new Map([
+  [clusterDomain, [entryOf(soa), entryOf({ type: 'NS', name: clusterDomain, ttl, data: nameServerName })]],
+  [nameServerName, [entryOf(addressRecord(nameServerName, nameServerAddress))]],
+])
+
+/** A group is encoded at the first question about it, so a new zone costs nothing for names that nobody asks for. */
+const encodedGroups = new WeakMap<readonly ZoneMember[], GroupRecords>()
+
+/** Whether the question is about the cluster's domain or a name below it. */
+export const isClusterQuery = ({ labels }: Query): boolean =>
+  domainLabels.every((label, index) => labels.at(index - domainLabels.length) === label)
+
+/**
+ * The response to a question for which `isClusterQuery` holds.
+ *
+ * @param zone undefined if none is known; its names then get SERVFAIL, because NXDOMAIN would be believed
+ */
+export function answerQuery(zone: Zone | undefined, query: Query, transport: Transport, random: Random): Buffer {
+  if (query.class !== 'IN' && query.class !== 'ANY') return writeResponse(query, responseCodes.refused)
+  const entries = findName(zone, query.labels)
+  if (entries === undefined) {
+    return zone === undefined
+      ? writeResponse(query, responseCodes.serverFailure)
+      : writeResponse(query, responseCodes.nameError, negative)
+  }
+  // RFC 8482: one set of records is enough for ANY.
+  const type = query.type === 'ANY' ? entries[0]?.type : query.type
+  const matching = entries.filter((entry) => entry.type === type)
+  if (matching.length === 0) return writeResponse(query, responseCodes.noError, negative)
+  const chosen = sample(matching, type === 'SRV' ? matching.length : addressesMax, random)
+
+  let space = recordSpace(query, transport)
+  const fits = (records: readonly Buffer[]): boolean => {
+    for (const { length } of records) space -= length
+    return space >= 0
+  }
+  const answers = chosen.map(({ record }) => record).filter((record) => fits([record]))
+  // RFC 2181 §9: additional records that do not fit are left out, and that is no truncation.
+  const additionals = [...new Set(chosen.map((entry) => entry.additionals ?? []))].filter(fits).flat()
+  const truncated = answers.length < chosen.length ? dnsPacket.TRUNCATED_RESPONSE : 0
+  const flags = dnsPacket.AUTHORITATIVE_ANSWER | truncated
+  return writeResponse(query, responseCodes.noError, { answers, additionals, flags })
+}
+
+/** The records of a name, or undefined if the name does not exist. */
+function findName(zone: Zone | undefined, labels: readonly string[]): readonly Entry[] | undefined {
+  if (labels.some((label) => label.includes('.'))) return undefined
+  const group = labels.at(-domainLabels.length - 1) ?? ''
+  const members = zone !== undefined && Object.hasOwn(zone, group) ? zone[group] : undefined
+  if (members === undefined) return fixedNames.get(labels.join('.'))
+  const prefix = labels.slice(0, -domainLabels.length - 1).join('.')
+  // Without members, the ports of a group are unknown, and any service may exist.
+  if (members.length === 0 && /^(_[^.]+\.)?_(tcp|udp)$/.test(prefix)) return []
+  const records = encodedGroups.get(members) ?? encodeGroup(group, members)
+  encodedGroups.set(members, records)
+  return records.get(prefix)
+}
+
+function encodeGroup(group: string, members: readonly ZoneMember[]): GroupRecords {
+  const addressesOf = (some: readonly ZoneMember[]) => [...new Set(some.flatMap(({ addresses }) => addresses))]
+  const addressEntries = (some: readonly ZoneMember[]) =>
+    addressesOf(some).map((address) => entryOf(addressRecord('.', address)))
+  const names = new Map([['', addressEntries(members.filter(({ isReady }) => isReady))]])
+  for (const [label, namesakes] of groupBy(members, (member) => member.label.toLowerCase())) {
+    const target = `${label}.${group}.${clusterDomain}`
+    const additionals = addressesOf(namesakes).map((address) => encodeRecord(addressRecord(target, address)))
+    names.set(label, addressEntries(namesakes))
+    for (const { ports, isReady } of namesakes) {
+      for (const { name, protocol, port } of ports) {
+        // An empty non-terminal. NXDOMAIN would deny the names below it (RFC 8020).
+        getOrCreate(names, `_${protocol}`, () => [])
+        const service = getOrCreate(names, `_${name.toLowerCase()}._${protocol}`, () => [])
+        const data = { priority: 0, weight: 1, port, target }
+        if (isReady) service.push({ ...entryOf({ type: 'SRV', name: '.', ttl, data }), additionals })
+      }
+    }
+  }
+  return names
+}
+
+/** Up to `count` of the items, in random order. */
+function sample<Item>(items: readonly Item[], count: number, random: Random): readonly Item[] {
+  const left = [...items]
+  const chosen: Item[] = []
+  while (chosen.length < count && left.length > 0)
+    chosen.push(...left.splice(Math.floor(random.next() * left.length), 1))
+  return chosen
+}

@@ -1,0 +1,365 @@
+import { createSocket } from 'node:dgram'
+import { once } from 'node:events'
+import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { connect } from 'node:net'
+import { endianness, tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { seededRandom, silentLogger } from '@cluster/prelude'
+import { createManualClock } from '@cluster/testing'
+import { expectReadmeExample } from '@cluster/testing/support/readme-example'
+import dnsPacket, { type Packet, type RecordType } from 'dns-packet'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import type { Endpoint } from '../src/exchange.ts'
+import { createForwarder } from '../src/forwarder.ts'
+import { frame, readFrames } from '../src/framing.ts'
+import { chooseUpstreams, resolvConfPath, resolvedUplinkConfPath, statusName, upstreamConfPath } from '../src/host.ts'
+import { findDirectRoute } from '../src/machine.ts'
+import { responseCodeOf, responseCodes, type Transport, writeResponse } from '../src/message.ts'
+import { createResponder, pendingForwardsMax } from '../src/responder.ts'
+import { connectionsMax, idleTimeoutMs, type NameServerOptions, openNameServer } from '../src/server.ts'
+import { followZoneFile, parseZoneFile, type ZoneState } from '../src/zone-file.ts'
+import { longLabel, queryFor, withEdns, zone } from './packets.ts'
+
+const { noError, formatError, serverFailure, nameError, notImplemented, refused } = responseCodes
+const local = '127.0.0.1'
+
+/** What an upstream server does with a query: answers with this code, nothing, or sends it back to us. */
+type Behaviour = number | 'silent' | 'loop'
+
+/** A responder in virtual time, with upstream servers by name. */
+function createWorld(servers: Record<string, Behaviour> = {}, state: ZoneState = { zone }) {
+  const clock = createManualClock()
+  const asked: string[] = []
+  const forwarder = createForwarder({
+    upstreams: () => Object.keys(servers).map((address) => ({ address, port: 53 })),
+    async exchange({ address }, query, transport, signal) {
+      const behaviour = servers[address]
+      if (query.type === 'A') asked.push(address)
+      await clock.sleep(1)
+      if (behaviour === 'loop') return await respond(query.packet, local, transport)
+      return typeof behaviour === 'number' ? writeResponse(query, behaviour) : void (await once(signal, 'abort'))
+    },
+    clock,
+    log: silentLogger,
+  })
+  const mayForward = (client: string) => client.startsWith('127.')
+  const respond = createResponder({
+    zone: () => state,
+    forwarder,
+    mayForward,
+    clock,
+    random: seededRandom(1),
+    log: silentLogger,
+  })
+  /** The code of the response that has come within `ms`, and the servers that were asked for it. */
+  async function forward(ms: number) {
+    asked.length = 0
+    let code: number | undefined
+    void Promise.resolve(respond(queryFor('example.org'), local, 'udp')).then((response) => {
+      code = response && responseCodeOf(response)
+    })
+    await clock.advance(ms)
+    return [code, ...asked]
+  }
+  return { clock, respond, forward }
+}
+
+const read = (response: unknown) => {
+  if (!(response instanceof Buffer)) throw new Error('no response')
+  const { answers = [], authorities = [], additionals = [], ...header } = dnsPacket.decode(response)
+  const data = answers.map((record) => ('data' in record ? record.data : undefined))
+  return { ...header, answers, authorities, additionals, data, code: responseCodeOf(response), size: response.length }
+}
+
+describe('answers', () => {
+  const { respond } = createWorld()
+  const ask = (name: string, type?: RecordType, more?: Packet, transport: Transport = 'udp') =>
+    read(respond(queryFor(`${name}cluster.internal`, type, more), '192.0.2.1', transport))
+
+  it.each<[string, RecordType, readonly string[]]>([
+    ['web.', 'A', ['10.0.0.1']],
+    ['web.', 'AAAA', ['fd00::1']],
+    ['2.web.', 'A', ['10.0.0.2']],
+    ['node1.db.', 'A', ['10.0.0.9']],
+    ['fleet-dns.', 'A', ['169.254.53.53']],
+  ])('%scluster.internal has the %s records %j', (name, type, data) =>
+    expect(ask(name, type)).toMatchObject({
+      id: 7,
+      code: noError,
+      flag_aa: true,
+      flag_ra: true,
+      data,
+      answers: [{ ttl: 1 }],
+    }),
+  )
+
+  it.each<[string, RecordType, number]>([
+    ['2.web.', 'AAAA', noError],
+    ['web.', 'MX', noError],
+    ['db.', 'A', noError],
+    ['_http._tcp.db.', 'SRV', noError],
+    ['_tcp.web.', 'A', noError],
+    ['gone.', 'A', noError],
+    ['_http._tcp.gone.', 'SRV', noError],
+    ['', 'A', noError],
+    ['absent.', 'A', nameError],
+    ['constructor.', 'A', nameError],
+    ['9.web.', 'A', nameError],
+    ['_ftp._tcp.web.', 'SRV', nameError],
+  ])('%scluster.internal has no %s record: code %i, with an SOA of 1 s', (name, type, code) =>
+    expect(ask(name, type)).toMatchObject({
+      code,
+      answers: [],
+      authorities: [{ type: 'SOA', ttl: 1, data: { minimum: 1 } }],
+    }),
+  )
+
+  it('SRV names each ready member, with its addresses', () => {
+    const { data, additionals } = ask('_http._tcp.web.', 'SRV')
+    const records = [1, 3].map((label) => ({
+      priority: 0,
+      weight: 1,
+      port: 8080,
+      target: `${label}.web.cluster.internal`,
+    }))
+    expect(new Set(data)).toEqual(new Set(records))
+    expect(additionals.map(({ name, type }) => `${name[0]} ${type}`).sort()).toEqual(['1 A', '1 AAAA', '3 A'])
+  })
+
+  it('keeps the spelling of the question', () => {
+    const name = 'wEb.cluster.internal'
+    expect(ask('wEb.')).toMatchObject({ questions: [{ name }], answers: [{ name }] })
+  })
+
+  it.each(['A', 'AAAA'] as const)('12 shuffled %s records of the longest name fit into 512 bytes', (type) => {
+    const [first, second] = [ask(`${longLabel}.`, type), ask(`${longLabel}.`, type)]
+    expect([new Set(first.data).size, first.flag_tc, first.size <= 512]).toEqual([12, false, true])
+    expect(second.data).not.toEqual(first.data)
+  })
+
+  it('a long SRV answer is truncated to the size that the client takes, and is whole over TCP', () => {
+    const name = `_http._tcp.${longLabel}.`
+    for (const size of [512, 1232, 8192]) {
+      const response = ask(name, 'SRV', size === 512 ? {} : withEdns(size))
+      expect([response.flag_tc, response.size <= size, response.size > size - 110]).toEqual([true, true, true])
+    }
+    expect(ask(name, 'SRV', {}, 'tcp')).toMatchObject({
+      flag_tc: false,
+      answers: { length: 200 },
+      additionals: { length: 400 },
+    })
+  })
+
+  it('answers an unknown version of EDNS with BADVERS', () =>
+    expect(ask('web.', 'A', withEdns(1232, 1))).toMatchObject({ answers: [], additionals: [{ extendedRcode: 1 }] }))
+
+  it('without a zone, answers SERVFAIL instead of NXDOMAIN', () =>
+    expect(read(createWorld({}, {}).respond(queryFor('web.cluster.internal'), local, 'udp')).code).toBe(serverFailure))
+
+  const header = queryFor('a').subarray(0, 12)
+  it.each([
+    ['a short packet', Buffer.alloc(11), undefined],
+    ['a response', queryFor('web.cluster.internal', 'A', { type: 'response' }), undefined],
+    ['no question', header, formatError],
+    ['a name that points to itself', Buffer.concat([header, Buffer.from([0xc0, 12, 0, 1, 0, 1])]), formatError],
+    ['a cut question', queryFor('web.cluster.internal').subarray(0, -1), formatError],
+    ['an update', queryFor('cluster.internal', 'SOA', { flags: 5 << 11 }), notImplemented],
+    ['a zone transfer', queryFor('cluster.internal', 'AXFR'), refused],
+    ['a foreign name from another machine', queryFor('example.org'), refused],
+    ['the status from another machine', queryFor(statusName, 'TXT'), refused],
+  ])('%s is rejected', (_, packet, code) => {
+    const response = respond(packet, '192.0.2.1', 'udp')
+    expect(response && read(response).code).toBe(code)
+  })
+})
+
+describe('forwarding', () => {
+  it('believes the NXDOMAIN of the first server', async () =>
+    expect(await createWorld({ a: nameError, b: noError }).forward(5000)).toEqual([nameError, 'a']))
+
+  it('asks the next server at once after an error, and passes the last error on', async () => {
+    expect(await createWorld({ a: refused, b: noError }).forward(10)).toEqual([noError, 'a', 'b'])
+    expect(await createWorld({ a: serverFailure, b: refused }).forward(10)).toEqual([refused, 'a', 'b'])
+  })
+
+  it('asks a silent server last, until it answers again', async () => {
+    const servers: Record<string, Behaviour> = { a: 'silent', b: noError }
+    const { forward, clock } = createWorld(servers)
+    expect(await forward(1100)).toEqual([noError, 'a', 'b'])
+    await clock.advance(10_000)
+    servers['a'] = noError
+    expect([await forward(10), await forward(10)]).toEqual([
+      [noError, 'b'],
+      [noError, 'a'],
+    ])
+  })
+
+  it('answers SERVFAIL before the client gives up, and at once without a server', async () => {
+    expect(await createWorld({ a: 'silent' }).forward(4500)).toEqual([serverFailure, 'a'])
+    expect(await createWorld().forward(1)).toEqual([serverFailure])
+  })
+
+  it('stops using a server that sends queries back, reports it, and uses it again when it is repaired', async () => {
+    const servers: Record<string, Behaviour> = { a: 'loop', b: noError }
+    const { forward, respond, clock } = createWorld(servers)
+    expect(await forward(10)).toEqual([noError, 'a', 'b'])
+    expect(await forward(10)).toEqual([noError, 'b'])
+    const status = respond(queryFor(statusName, 'TXT'), local, 'udp')
+    await clock.advance(10_000)
+    expect(
+      String(
+        read(await status)
+          .data.flat()
+          .map(String)
+          .join(''),
+      ),
+    ).toContain('{"address":"a","state":"loop"}')
+    servers['a'] = noError
+    await forward(10)
+    expect(await forward(10)).toEqual([noError, 'a'])
+  })
+
+  it('finds a loop that begins later', async () => {
+    const servers: Record<string, Behaviour> = { a: noError }
+    const { forward } = createWorld(servers)
+    await forward(10_000)
+    servers['a'] = 'loop'
+    await forward(1000)
+    await forward(1000)
+    expect(await forward(10)).toEqual([serverFailure])
+  })
+
+  it('one client that waits for too much holds up neither other clients nor names of the zone', async () => {
+    const { respond } = createWorld({ a: 'silent' })
+    for (let count = 0; count < pendingForwardsMax.perClient; count++) void respond(queryFor('a.org'), local, 'udp')
+    expect(read(respond(queryFor('a.org'), local, 'udp')).code).toBe(serverFailure)
+    expect(respond(queryFor('a.org'), '127.0.0.2', 'udp')).toBeInstanceOf(Promise)
+    expect(read(respond(queryFor('web.cluster.internal'), local, 'udp')).data).toEqual(['10.0.0.1'])
+  })
+
+  const [ours, stub] = ['169.254.53.53', '127.0.0.53']
+  it.each([
+    ['the former servers', [ours], ['10.0.0.1', ours, '::1'], [], ['10.0.0.1', '::1']],
+    ['those of a rewritten resolv.conf', ['10.0.0.2'], ['10.0.0.1'], [], ['10.0.0.2']],
+    ['systemd-resolved, which knows the routes of other domains', [stub], [], ['10.0.0.3'], [stub]],
+    ['not a systemd-resolved that asks us', [stub], [], [ours, '10.0.0.3'], ['10.0.0.3']],
+    ['not a systemd-resolved that will find us in resolv.conf', [ours], [stub], ['10.0.0.3'], ['10.0.0.3']],
+  ])('the upstream servers are %s', (_, current, former, uplinks, expected) => {
+    const files = { [resolvConfPath]: current, [upstreamConfPath]: former, [resolvedUplinkConfPath]: uplinks }
+    const texts = new Map(Object.entries(files).map(([path, all]) => [path, all.map((one) => `nameserver ${one}\n`)]))
+    expect(chooseUpstreams((path) => `#nameserver 10.9.9.9\n${texts.get(path)?.join('')}`)).toEqual(expected)
+  })
+
+  it.skipIf(endianness() !== 'LE')('finds the device on which a client is', () => {
+    const routes = `Iface\tDestination\tGateway\neth0\t00000000\t0100000A\t0003\t0\t0\t0\t00000000
+      \ndocker0\t000011AC\t00000000\t0001\t0\t0\t0\t0000FFFF\neth0\t000511AC\t0100000A\t0003\t0\t0\t0\t00FFFFFF\n`
+    const devices = ['172.17.0.2', '172.17.5.2', '192.0.2.1'].map((address) => findDirectRoute(routes, address))
+    expect(devices).toEqual(['docker0', undefined, undefined])
+  })
+})
+
+describe('the zone file', () => {
+  it('is followed, and the last good one stays while it is damaged or missing', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'zone-'))
+    onTestFinished(() => rmSync(folder, { recursive: true }))
+    const [path, clock] = [join(folder, 'names.json'), createManualClock()]
+    const current = followZoneFile(path, { clock, log: silentLogger })
+    const after = async (text?: string) => {
+      if (text === undefined) rmSync(path)
+      else {
+        writeFileSync(`${path}.new`, text)
+        renameSync(`${path}.new`, path)
+      }
+      await clock.advance(50)
+      return current()
+    }
+    expect(current()).toEqual({ problem: `${path}: ENOENT` })
+    expect(await after('{"names":{"a":[]}}')).toEqual({ zone: { a: [] } })
+    expect(await after('{"names":')).toEqual({ zone: { a: [] }, problem: `${path}: it is not JSON` })
+    expect(await after()).toEqual({ zone: { a: [] }, problem: `${path}: ENOENT` })
+    expect(await after('{"names":{"b":[]}}')).toEqual({ zone: { b: [] } })
+  })
+
+  it('loses only the parts that DNS cannot carry', () => {
+    const bad = { label: '4', addresses: ['host', '10.0.0.4'], ports: [{ name: 'a', protocol: 'tcp', port: 1e6 }] }
+    const parsed = parseZoneFile(JSON.stringify({ names: { 'a.b': [], web: [...zone.web, bad, { label: '' }] } }))
+    const kept = { label: '4', addresses: ['10.0.0.4'], ports: [], isReady: false }
+    expect(parsed).toEqual({ ok: true, value: { web: [...zone.web, kept] } })
+  })
+})
+
+describe('on sockets', () => {
+  async function open(options: Partial<NameServerOptions> = {}) {
+    const clock = createManualClock()
+    const server = await openNameServer({
+      listen: { address: local, port: 0 },
+      zone: () => ({ zone }),
+      clock,
+      ...options,
+    })
+    onTestFinished(server.close)
+    return { ...server, clock }
+  }
+  async function openUdp() {
+    const socket = createSocket('udp4')
+    await once(socket.bind(0, local), 'listening')
+    onTestFinished(() => void socket.close())
+    return socket
+  }
+  const connectTo = ({ port }: Endpoint, localAddress = local) => connect({ host: local, port, localAddress })
+
+  it("runs the README's example", () => expectReadmeExample(import.meta.url))
+
+  it('forwards a query unchanged but for its ID, and ignores responses with another ID or question', async () => {
+    const [client, upstream] = [await openUdp(), await openUdp()]
+    const ids = new Set<number>()
+    const query = queryFor('ExAmple.org', 'A', withEdns(1232))
+    const answerWith = (id: number, name: string, data: string) =>
+      queryFor(name, 'A', { id, type: 'response', answers: [{ type: 'A', name, data }] })
+    upstream.on('message', (packet, { port }) => {
+      if (!packet.subarray(2).equals(query.subarray(2))) return
+      const id = packet.readUInt16BE()
+      ids.add(id)
+      upstream.send(answerWith(id ^ 1, 'example.org', '6.6.6.6'), port, local)
+      upstream.send(answerWith(id, 'example.com', '6.6.6.6'), port, local)
+      upstream.send(answerWith(id, 'example.org', '192.0.2.8'), port, local)
+    })
+    const { port } = await open({ upstreams: () => [upstream.address()] })
+    for (let count = 0; count < 4; count++) {
+      client.send('junk', port, local)
+      client.send(query, port, local)
+      expect((await once(client, 'message'))[0]).toEqual(answerWith(7, 'example.org', '192.0.2.8'))
+    }
+    expect(ids.size).toBeGreaterThan(1)
+  })
+
+  it('answers queries that arrive in pieces over TCP, and forwards them past a closed port', async () => {
+    const upstream = await open({ mayForward: () => false })
+    const socket = connectTo(await open({ upstreams: () => [{ address: '127.0.0.9', port: upstream.port }, upstream] }))
+    const bytes = Buffer.concat([queryFor('web.cluster.internal'), queryFor('example.org')].map(frame))
+    socket.write(bytes.subarray(0, 1), () => socket.end(bytes.subarray(1)))
+    const codes = []
+    for await (const response of readFrames(socket)) codes.push(responseCodeOf(response))
+    expect(codes).toEqual([noError, refused])
+  })
+
+  it('limits the connections of one client, and closes idle ones', async () => {
+    const server = await open()
+    const ask = async (localAddress?: string) => {
+      const socket = connectTo(server, localAddress)
+      socket.write(frame(queryFor('web.cluster.internal')))
+      await once(socket, 'data')
+      return socket
+    }
+    const held = await Promise.all(Array.from({ length: connectionsMax.perClient }, () => ask()))
+    await once(connectTo(server).resume(), 'close')
+    held.push(await ask('127.0.0.2'))
+    await Promise.all([...held.map((socket) => once(socket, 'close')), server.clock.advance(idleTimeoutMs)])
+    ;(await ask()).destroy()
+  })
+
+  it('names the port if it is taken', async () => {
+    const { port } = await open()
+    await expect(open({ listen: { address: local, port } })).rejects.toMatchObject({ code: 'dns/listen' })
+  })
+})
