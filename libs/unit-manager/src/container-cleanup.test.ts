@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
 import { stripLocalUnitEdits, withContainerCleanup } from './container-cleanup.ts'
+import { withContainerDns } from './container-dns.ts'
 
 const label = '--label=fleet.unit=a_x2db.service'
 
@@ -52,3 +53,23 @@ it.each([
 ])('containers: after %j, the container that is removed is %s', (command, name) =>
   expect(/^ExecStopPost=.* rm -fv .*' sh (.*)$/m.exec(guarded(`ExecStart=/usr/bin/${command}`))?.[1]).toBe(name),
 )
+
+it.each([
+  ['/usr/bin/docker run --rm nginx', 1],
+  ['/usr/bin/podman run --cgroups=split --network bridge \\\n  nginx', 1],
+  ['/usr/bin/podman pod create --pod-id-file=%t/a.pod-id --name a', 1],
+  [`/bin/sh -c 'docker run --net=host a; exec docker run -p $PORT:80 b'`, 1],
+  ['/usr/bin/podman run --network back nginx', 0],
+  ['/usr/bin/podman run --pod-id-file %t/a.pod-id nginx', 0],
+  ['/usr/bin/docker run --network container:db nginx', 0],
+  ['/usr/bin/docker run --dns 10.0.0.1 nginx', 0],
+  ['/usr/bin/docker run $OPTIONS nginx', 0],
+  [':/usr/bin/docker run nginx', 0],
+  ['/usr/bin/podman network create back', 0],
+])('%s gets the name server for %i containers, and its text can be restored', (command, count) => {
+  const text = `[Service]\nExecStart=${command}\n`
+  const local = withContainerDns(withContainerCleanup('a.service', text))
+  expect(local.match(/(?:run|create) \$FLEET_DNS /g) ?? []).toHaveLength(count)
+  expect(local.includes('EnvironmentFile=')).toBe(count > 0)
+  expect(Buffer.from(stripLocalUnitEdits(Buffer.from(local))).toString()).toBe(text)
+})

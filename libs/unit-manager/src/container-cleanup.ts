@@ -17,6 +17,9 @@ import { imagePullUnitLines } from './image-pull.ts'
 /** The comment that starts each block of settings that a unit manager appends to its local copy of a unit file. */
 export const appendedBlockMarker = '\n# Added on this machine: '
 const heading = `${appendedBlockMarker}containers end with their unit.\n`
+/** The block and the variable that `withContainerDns` adds. */
+export const dnsHeading = `${appendedBlockMarker}containers ask its name server.\n`
+export const dnsVariable = 'FLEET_DNS'
 
 /**
  * Records the units whose containers have a `--restart` policy. docker restarts those after a reboot, possibly long
@@ -29,16 +32,18 @@ const anyClient = String.raw`(?<![\w./$}]|\w-)((?:/[\w./-]*/)?(?:docker|podman|n
 /** Whitespace between words, including line continuations. */
 const gap = String.raw`[\s\\]+`
 const clientOption = String.raw`${gap}-[^\s\\]+(?:${gap}(?!volume|network|pod|secret|compose)[^\s\\-][^\s\\]*)??`
-/** Matches `docker run` or `podman --log-level=info container create`, up to where the label can be inserted. */
-const makesContainer = new RegExp(
-  `${anyClient}(?:${clientOption})*?(?:${gap}container)?${gap}(?:run|create)(?=${gap})`,
-  'g',
-)
+const makes = (objects: string): RegExp =>
+  new RegExp(`${anyClient}(?:${clientOption})*?(?:${gap}(?:${objects}))?${gap}(?:run|create)(?=${gap})`, 'g')
+/** Matches `docker run` or `podman --log-level=info container create`, up to where an option can be inserted. */
+const makesContainer = makes('container')
+/** Also matches `podman pod create`. */
+export const makesContainerOrPod = makes('container|pod')
 /** Matches `docker start -a web` and captures client and name. Such a container may lack our label. */
 const startsContainer = new RegExp(String.raw`${anyClient} start (?:-\S+ )*([^\s;'"]+)`, 'g')
 /** A container name that needs no quoting in a unit file. */
 const plainName = /^[\w.%${}-]+$/
-const startCommands = /^ExecStart\w*=(?:.*\\\n)*.*/gm
+/** Matches each `ExecStart…=` setting, with its continuation lines. */
+export const startCommands = /^ExecStart\w*=(?:.*\\\n)*.*/gm
 const addedLabel = /(?<=run|create) --label=fleet\.unit=[\w:.@-]+/g
 
 /** Adds commands to a unit file that pull its image and stop its containers. Other units stay unchanged. */
@@ -59,12 +64,15 @@ export function withContainerCleanup(unit: string, text: string): string {
   return `${labelled}${heading}[Service]\n${lines.join('\n')}\n`
 }
 
-/** Restores the original bytes of a unit file by removing the labels and blocks that this machine added. */
+/** Restores the original bytes of a unit file by removing the options and blocks that this machine added. */
 export function stripLocalUnitEdits(file: Uint8Array): Uint8Array {
   const bytes = Buffer.from(file.buffer, file.byteOffset, file.byteLength)
   const at = bytes.indexOf(appendedBlockMarker)
-  if (!bytes.includes(heading)) return at === -1 ? file : file.subarray(0, at)
-  return Buffer.from(bytes.toString('latin1', 0, at).replace(addedLabel, ''), 'latin1')
+  if (at === -1) return file
+  let text = bytes.toString('latin1', 0, at)
+  if (bytes.includes(dnsHeading)) text = text.replaceAll(` $${dnsVariable}`, '')
+  if (bytes.includes(heading)) text = text.replace(addedLabel, '')
+  return Buffer.from(text, 'latin1')
 }
 
 /** A shell script that stops a unit's containers after clearing their restart policy. It fails while docker is down. */

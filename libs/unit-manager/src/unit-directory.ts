@@ -3,7 +3,7 @@
  * which units the agent manages, and is the agent's only state after a restart. Rules: docs/rules/fleet.md §6.2, traps
  * 31 and 49.
  */
-import { constants, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { constants, existsSync, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { chmod, lstat, readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ensureDirectory, isAtomicWriteTempName, writeFileAtomic } from '@cluster/fs'
@@ -17,6 +17,7 @@ import {
   readOptionsOrEmpty,
 } from '@cluster/unit-file'
 import { stripLocalUnitEdits, withContainerCleanup } from './container-cleanup.ts'
+import { withContainerDns } from './container-dns.ts'
 import { withDrain } from './drain.ts'
 import { SystemdError } from './errors.ts'
 import { requireManageableName, unitNameProblem, unitTypeOf } from './manageable-name.ts'
@@ -129,6 +130,8 @@ export async function openUnitDirectory(path: string, log: Logger): Promise<Unit
     const file = pathOf(name)
     let local = withContainerCleanup(name, text)
     if (unitTypeOf(name) === 'service') {
+      // Without systemd-resolved, containers get the name server from the machine's resolv.conf.
+      if (existsSync('/run/systemd/resolve')) local = withContainerDns(local)
       const settings = readFleetSettings(name, readOptionsOrEmpty(text))
       const assigned = await ports.assign(name, settings.ports, describe(name)?.serving?.ports ?? {})
       local = withDrain(withPortVariables(local, assigned), settings.drainMs, drainCancelPath)
