@@ -24,6 +24,7 @@ const rarelyNeeded = [
   'prompt',
   'setup/founding',
   'setup/joining',
+  'setup/name-server',
   'setup/rescue',
   'watched-list',
 ].map((name) => `src/${name}.ts`)

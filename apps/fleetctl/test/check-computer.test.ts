@@ -16,6 +16,8 @@ const well: HostProbe = {
   read: async (path) => files[path],
   run: async (program) => ({ systemctl: 'running\n', timedatectl: 'yes\n' })[program],
   addressesOf: async (name) => (name === 'localhost' ? ['127.0.0.1'] : ['10.0.0.1']),
+  askNameServer: async () => undefined,
+  resolvesInContainer: async () => true,
   freeBytes: async () => 1e10,
   ask: async () => ({ status: 200, aheadMs: -900 }),
   isRoot: true,

@@ -224,6 +224,12 @@ export {
 // Logs, and the checks of `fleetctl doctor`.
 
 export { checkHost } from './doctor/check-host.ts'
+export {
+  checkNameServerStatus,
+  checkResolver,
+  findNameServerPortConflict,
+  isNameServerEnabled,
+} from './doctor/check-name-server.ts'
 export type { HostCheckResult, HostProbe, HostProblemKind } from './doctor/host-probe.ts'
 export { findLogHost, formatJournalShort, journalFormats, type UnitLogLine } from './logs/journal-formats.ts'
 export { type LogLocation, type LogLocations, locateLogs } from './logs/locate-logs.ts'

@@ -31,6 +31,7 @@ const addToHosts = {
   script: "echo '$1' >> /etc/hosts",
   result: 'gone',
 } as const
+const typedByNames = { notTyped: 'it needs the name server; the name-*.e2e.test.ts type it' }
 
 const scenarios: Readonly<Record<HostProblemKind, Scenario | { readonly notTyped: string }>> = {
   'cgroups-v1': { notTyped: 'the machines of the lab share the kernel of the host' },
@@ -40,6 +41,16 @@ const scenarios: Readonly<Record<HostProblemKind, Scenario | { readonly notTyped
   'bridge-outside-subnet': { notTyped: 'it needs docker; e2e-cloud-config/docker-subnet.e2e.test.ts types it' },
   'address-changed': { notTyped: 'it needs other members; members.e2e.test.ts types it' },
   'context-member': { notTyped: 'it repeats the hint of the failed request, which the tests of login check' },
+  'names-not-set-up': typedByNames,
+  'names-port-taken': typedByNames,
+  'name-server-down': typedByNames,
+  'names-unresolved': typedByNames,
+  'resolv-conf-changed': typedByNames,
+  'forwarding-loop': typedByNames,
+  'no-upstream': typedByNames,
+  'no-zone': typedByNames,
+  'container-names': typedByNames,
+  'container-firewall': typedByNames,
   'no-systemd': {
     cause: systemctlSays('offline'),
     prefix: 'PATH=/run/shim:$PATH',

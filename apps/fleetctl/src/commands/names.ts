@@ -1,12 +1,14 @@
-/** `fleetctl names`: lists the DNS names of the cluster. Not in the original. */
-import { exitCodes, outputFlag, printTable } from '@cluster/cli'
+/** `fleetctl names`: lists the DNS names of the cluster, and sets a machine up to resolve them. Not in the original. */
+import { booleanFlag, type CommandGroup, exitCodes, outputFlag, printTable } from '@cluster/cli'
 import type { ClusterName } from '@cluster/fleet-api'
 import { machineLabel, readKnownMachines } from '@cluster/fleet-ops'
+import type { CommandContext } from '../context.ts'
 import { noLegendFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printHint, requireSupportedRoute } from '../print/messages.ts'
+import { defineLocalSubcommand } from '../setup/local-command.ts'
 
-export const command = defineFleetCommand({
+const list = defineFleetCommand({
   usage: '[NAME...]',
   description:
     'Every unit or template with Port= has a name. It resolves to the machines of the ready members, and\n' +
@@ -53,6 +55,34 @@ export const command = defineFleetCommand({
     return unknown.length === 0 ? exitCodes.done : exitCodes.failed
   },
 })
+
+const setup = defineLocalSubcommand('names', {
+  name: 'setup',
+  summary: 'Make this machine and its containers resolve the names',
+  description:
+    'Starts the name server of this machine. With systemd-resolved, routes cluster.internal to it; without, makes it the\n' +
+    'only server in /etc/resolv.conf, and forwards other names to the former ones. Needs root; run it on each machine.',
+  examples: [
+    { line: 'fleetctl names setup', about: 'Once on each machine' },
+    { line: 'fleetctl names setup --undo', about: 'Resolve names as before' },
+  ],
+  flags: {
+    undo: booleanFlag({ help: 'Take the set-up back' }),
+    resolvConf: booleanFlag({ help: "Replace /etc/resolv.conf also with systemd-resolved, for podman's own networks" }),
+  },
+  argsMax: 0,
+  run: async (context, { flags }) => {
+    const { setUpNames, undoNames } = await import('../setup/name-server.ts')
+    return flags.undo ? await undoNames(context) : await setUpNames(context, flags.resolvConf ? 'resolv-conf' : 'auto')
+  },
+})
+
+export const command: CommandGroup<CommandContext> = {
+  description: list.description,
+  examples: [...(list.examples ?? []), { line: 'fleetctl names setup', about: 'Resolve them on this machine' }],
+  defaultSubcommand: 'list',
+  subcommands: [{ name: 'list', summary: 'List the names, with their members', ...list }, setup],
+}
 
 /** A name may be given with or without its domain, or by its group or application. */
 const isMeant = ({ name, groups, application }: ClusterName, word: string): boolean =>

@@ -1,9 +1,11 @@
 /** Gives `fleetctl doctor` read-only access to this machine's files, programs and network. */
 
 import { execFile } from 'node:child_process'
-import { lookup } from 'node:dns/promises'
+import { lookup, Resolver } from 'node:dns/promises'
 import { readFile, statfs } from 'node:fs/promises'
 import { hostname } from 'node:os'
+import { nameServerName, statusName } from '@cluster/dns/host'
+import { nameServerAddress } from '@cluster/dns/zone'
 import type { FleetClient } from '@cluster/fleet-api'
 import type { HostProbe } from '@cluster/fleet-ops'
 import { type ClientTls, createHttpClient, type FetchRequest, getHeader } from '@cluster/http'
@@ -34,6 +36,19 @@ export const createLocalHostProbe = (context: CommandContext): HostProbe => ({
       )
     }),
   addressesOf: async (name) => ((await orUndefined(lookup(name, { all: true }))) ?? []).map(({ address }) => address),
+  askNameServer: () => {
+    // The server takes up to two seconds to test its upstream servers.
+    const resolver = new Resolver({ timeout: 4000, tries: 1 })
+    resolver.setServers([nameServerAddress])
+    return orUndefined(resolver.resolveTxt(statusName).then(([strings = []]) => JSON.parse(strings.join(''))))
+  },
+  resolvesInContainer: (pid, server) =>
+    new Promise((resolve) => {
+      const script = `const resolver = new dns.promises.Resolver({ timeout: 2000, tries: 1 })
+        resolver.setServers([process.argv[1]]); resolver.resolve4('${nameServerName}')`
+      const args = ['--target', pid, '--net', process.execPath, '-e', script, '--', server]
+      execFile('nsenter', args, { timeout: 20_000 }, (error) => resolve(error === null))
+    }),
   freeBytes: async (path) => {
     const found = await orUndefined(statfs(path))
     return found && found.bavail * found.bsize

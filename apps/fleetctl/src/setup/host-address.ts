@@ -3,6 +3,7 @@
 import { lookup } from 'node:dns/promises'
 import { networkInterfaces } from 'node:os'
 import { findPublicIp } from '@cluster/daemon/system'
+import { nameServerAddress } from '@cluster/dns/zone'
 import { type FleetctlError, settingsError } from '../print/messages.ts'
 
 /**
@@ -11,7 +12,9 @@ import { type FleetctlError, settingsError } from '../print/messages.ts'
  */
 export async function chooseHostAddress(given: string | undefined): Promise<string> {
   const own = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])
-  const outer = own.flatMap(({ internal, scopeid, address }) => (internal || scopeid ? [] : [address]))
+  const outer = own.flatMap(({ internal, scopeid, address }) =>
+    internal || scopeid || address === nameServerAddress ? [] : [address],
+  )
   const refusal = (message: string): FleetctlError =>
     settingsError(message, `nothing was changed; name one of its addresses: ${outer.join(', ') || '127.0.0.1'}`)
   const chosen = given || (await findPublicIp()) || (outer.length === 1 ? outer[0] : undefined)

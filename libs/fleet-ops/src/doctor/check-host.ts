@@ -4,6 +4,7 @@ import { defaultConfigFile } from '@cluster/fleet-api/browser'
 import { isClusterError } from '@cluster/prelude'
 import { defaultSubnetFile, findBridgeOutsideSubnet, parseSubnetEnv } from '@cluster/subnet'
 import { pluralize } from '../text.ts'
+import { checkNameServer } from './check-name-server.ts'
 import { checkNetwork, enableNtpCommand } from './check-network.ts'
 import type { HostCheckResult, HostProbe } from './host-probe.ts'
 
@@ -11,7 +12,16 @@ const good = (about: HostCheckResult['about'], message: string): HostCheckResult
 
 /** Checks systemd, cgroups, the clock, name resolution, SELinux, disks, the overlay, ports, the store and fleetd. */
 export async function checkHost(probe: HostProbe): Promise<readonly HostCheckResult[]> {
-  const local = [checkSystemd, checkCgroups, checkClock, checkNames, checkSelinux, checkDisk, checkOverlay]
+  const local = [
+    checkSystemd,
+    checkCgroups,
+    checkClock,
+    checkNames,
+    checkNameServer,
+    checkSelinux,
+    checkDisk,
+    checkOverlay,
+  ]
   return (await Promise.all([...local, checkNetwork, checkFleetd].map((check) => check(probe)))).flat()
 }
 

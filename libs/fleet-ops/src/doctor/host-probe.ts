@@ -1,4 +1,5 @@
 /** The interface through which `fleetctl doctor` inspects a machine, and the results of its checks. */
+import type { NameServerStatus } from '@cluster/dns/host'
 
 /** What can be wrong. tools/lab/e2e-install/doctor.e2e.test.ts types the remedy of each kind. */
 export type HostProblemKind =
@@ -10,6 +11,16 @@ export type HostProblemKind =
   | 'clock-skew'
   | 'no-localhost'
   | 'no-host-address'
+  | 'names-not-set-up'
+  | 'names-port-taken'
+  | 'name-server-down'
+  | 'names-unresolved'
+  | 'resolv-conf-changed'
+  | 'forwarding-loop'
+  | 'no-upstream'
+  | 'no-zone'
+  | 'container-names'
+  | 'container-firewall'
   | 'selinux'
   | 'disk-full'
   | 'bridge-outside-subnet'
@@ -60,6 +71,10 @@ export type HostProbe = {
   readonly run: (program: string, ...args: readonly string[]) => Promise<string | undefined>
   /** Resolves a host name; empty if it has no address. */
   readonly addressesOf: (name: string) => Promise<readonly string[]>
+  /** The status of this machine's name server; undefined if it does not answer. */
+  readonly askNameServer: () => Promise<NameServerStatus | undefined>
+  /** Whether this server knows the cluster's names, when asked from the network namespace of the process. */
+  readonly resolvesInContainer: (pid: string, server: string) => Promise<boolean>
   /** Free space on the file system that holds the path. */
   readonly freeBytes: (path: string) => Promise<number | undefined>
   /** Sends a GET. Returns the HTTP status and how far the server's clock is ahead, or the error. */
