@@ -17,6 +17,9 @@ await runMain(async () => {
   if (['kv', 'agents'].some((name) => args.includes(name)) && !hasProgram('etcd')) {
     throw new Refusal('etcd is missing: apt-get install -y --no-install-recommends etcd-server')
   }
+  if (args.includes('dns') && !hasProgram('dnsmasq')) {
+    throw new Refusal('dnsmasq is missing: apt-get install -y --no-install-recommends dnsmasq-base')
+  }
   if (args.includes('console')) {
     await ensureBrowser()
     if (!hasProgram('chromium'))

@@ -6,6 +6,7 @@ import { parseArgs } from 'node:util'
 import { agentBenchCases, benchAgents } from './agents/agents.ts'
 import { type BenchContext, reportHeading } from './bench.ts'
 import { benchConsole, consoleBenchCases } from './console/console.ts'
+import { benchDns } from './dns/dns.ts'
 import { attackNames } from './hostile/attacks.ts'
 import { benchHostile } from './hostile/hostile.ts'
 import { benchKv, kvBenchCases, kvBenchCasesFor } from './kv/kv.ts'
@@ -63,6 +64,8 @@ console    the console in headless Chromium, through fleetctl console, on a larg
   --changes N     changes in the part "memory" (1800000: an hour at 500 a second)
 overlay    flanneld in network namespaces: throughput, start, routes to new machines; needs root
   --only PART     ${overlayBenchCases.join(', ')}
+  --rounds N, --seconds N   as above
+dns        the name server and dnsmasq in turns, each on one core
   --rounds N, --seconds N   as above
 start      how soon the command lines answer, compared with Node alone
   --rounds N      as above
@@ -161,6 +164,11 @@ const benches: Readonly<Record<string, Bench>> = {
     parts: overlayBenchCases,
     run: (only, { rounds, seconds }, context) =>
       benchOverlay({ parts: chosen(overlayBenchCases, only), rounds, seconds }, context),
+  },
+  dns: {
+    title: 'dns: the name server and dnsmasq',
+    parts: [],
+    run: (_, numbers, context) => benchDns(numbers, context),
   },
   start: {
     title: 'start: how soon command lines answer',
