@@ -10,6 +10,9 @@ export { parseQuestions, type Question, renderQuestions } from '@cluster/fleet-o
 /** The question that tries a remedy of the scheduler. @param nameOf gives a machine's name; default: its ID */
 export function questionOfRemedy(remedy: RemedyAction, nameOf = (machineId: string) => machineId): Question {
   const labels = 'metadata' in remedy ? Object.entries(remedy.metadata).map(([key, value]) => `${key}=${value}`) : []
+  const amounts = Object.entries(('capacity' in remedy && remedy.capacity) || {}).map(
+    ([name, amount]) => `+${name}=${name === 'memory' && amount % 2 ** 20 === 0 ? `${amount / 2 ** 20}M` : amount}`,
+  )
   switch (remedy.kind) {
     case 'uncordon':
     case 'relabel':
@@ -22,9 +25,15 @@ export function questionOfRemedy(remedy: RemedyAction, nameOf = (machineId: stri
       return { kind: 'edit', args: [remedy.unit, `-MachineOf=${remedy.peer}`] }
     case 'drop-machine-id':
       return { kind: 'edit', args: [remedy.unit, `-MachineID=${remedy.required}`] }
+    case 'change-port':
+      return { kind: 'edit', args: [remedy.unit, '-Port'] }
+    case 'lower-needs':
+      return { kind: 'edit', args: [remedy.unit, ...remedy.lines] }
+    case 'add-capacity':
+      return { kind: 'relabel', args: [nameOf(remedy.machine), ...amounts] }
     case 'add-machine':
       return remedy.machine === undefined
-        ? { kind: 'add', args: labels }
+        ? { kind: 'add', args: [...labels, ...amounts] }
         : { kind: 'recover', args: [remedy.machine, ...labels] }
     default:
       return remedy satisfies never

@@ -72,6 +72,7 @@ export {
 export { agentKeys, readPlacementSettings } from './placement-settings.ts'
 export { createPlannerYielding } from './planner.ts'
 export { defaultPolicy, fleetPolicy, type Policy } from './policy.ts'
+export { matchesMetadata, missingApiMetadata } from './rules/api-metadata.ts'
 export {
   applyRescheduleBrake,
   type BrakeDecision,
@@ -98,10 +99,9 @@ export {
   withConstraints,
 } from './rules/constraints.ts'
 export { isNotDrained, machineDrainChanges, withoutDrainedMachines } from './rules/drain.ts'
-export { matchesMetadata, missingApiMetadata } from './rules/api-metadata.ts'
 export { hasMetadata, type MissingMetadata, metadataWarnings } from './rules/metadata.ts'
 export { planMachine } from './rules/plan-machine.ts'
-export type { Shortage } from './rules/resources.ts'
+export { amountTexts, type Shortage } from './rules/resources.ts'
 export { groupNameOf } from './rules/spread.ts'
 export { computeTargetUnits, type LocalMachine, type MachineTargetUnits } from './rules/target-units.ts'
 export { createTriggerAffinity, withTriggerAffinity } from './rules/trigger-affinity.ts'

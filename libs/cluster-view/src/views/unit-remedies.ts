@@ -1,6 +1,13 @@
 /** The dry runs for one unit: what would give it a machine, or where it would go. They follow the quicker `unitWhy`. */
 import { joinTruncated, leaveDataFix, machineArgument, type Question, renderQuestions } from '@cluster/fleet-ops'
-import { type ClusterChange, findRemedies, machineLossChanges, type Planner, type Remedy } from '@cluster/scheduler'
+import {
+  amountTexts,
+  type ClusterChange,
+  findRemedies,
+  machineLossChanges,
+  type Planner,
+  type Remedy,
+} from '@cluster/scheduler'
 import type { Action } from '../actions.ts'
 import { blockedDrainOf } from '../blocked-drain.ts'
 import type { Cluster } from '../cluster.ts'
@@ -62,7 +69,10 @@ function createPlannerWithout(): (cluster: Cluster, machine: string) => Planner 
 function recovery({ units, machines, upMachines }: Cluster, planner: Planner, name: string): readonly Remedy[] {
   const lost = machines.get(units.get(name)?.machineId ?? '')
   if (lost === undefined || upMachines().has(lost.id) || planner.unitByName(name)?.constraints?.home) return []
-  const change = { kind: 'put-machine', machine: { id: lost.id, metadata: lost.metadata } } as const
+  const change = {
+    kind: 'put-machine',
+    machine: { id: lost.id, metadata: lost.metadata, capacity: lost.capacity },
+  } as const
   const outcome = planner.attempt([change])
   if (!outcome.noLongerUnplaced.includes(name)) return []
   return [{ kind: 'add-machine', machine: lost.id, metadata: {}, size: 1, change, outcome }]
@@ -115,9 +125,16 @@ function describe({ label, withLabels }: Cluster, remedy: Remedy): Pick<Trial, '
       return drop(`MachineOf=${remedy.peer}`, remedy.unit)
     case 'drop-machine-id':
       return drop('MachineID=', remedy.unit)
+    case 'change-port':
+      return { title: `Give ${shortUnitName(remedy.unit)} another port than ${remedy.port}`, edit: remedy.unit }
+    case 'lower-needs':
+      return { title: `Set ${remedy.lines.join(' and ')} in ${shortUnitName(remedy.unit)}`, edit: remedy.unit }
+    case 'add-capacity':
+      return { title: `Add ${amountTexts(remedy.added).join(' and ')} to ${label(remedy.machine)}` }
     case 'add-machine': {
+      const features = [labels, ...amountTexts(remedy.capacity)].filter(Boolean).join(' and ')
       const machine = remedy.machine === undefined ? 'Add a machine' : `Bring back ${withLabels(remedy.machine)}`
-      return { title: labels === '' ? machine : `${machine} with ${labels}` }
+      return { title: features === '' ? machine : `${machine} with ${features}` }
     }
     default:
       return remedy satisfies never

@@ -169,8 +169,8 @@ function tryText({ withLabels }: Cluster, unit: string, { kind, args }: Question
   if (kind === 'relabel') return `Try with ${rest.join(' ')} on ${first}`
   if (kind === 'add') return `Try a new machine${args.length === 0 ? '' : ` with ${args.join(' ')}`}`
   if (kind !== 'edit') return `Try with ${shortUnitName(first)} ${participles[kind]}`
-  const lines = rest.map((line) => withLabels(line.slice(1))).join(' ')
-  return `Try ${first === unit ? '' : `${shortUnitName(first)} `}without ${lines}`
+  const lines = rest.map((line) => withLabels(line.replace(/^-/, ''))).join(' ')
+  return `Try ${first === unit ? '' : `${shortUnitName(first)} `}${rest[0]?.startsWith('-') ? 'without' : 'with'} ${lines}`
 }
 
 const participles: Readonly<Record<Question['kind'], string>> = {

@@ -1,13 +1,17 @@
 /** Suggests the smallest changes that would let an unplaced unit run. Each is checked with a dry run first. */
 
-import { getOrCreate, groupBy } from '@cluster/prelude'
+import { groupBy, isClusterError } from '@cluster/prelude'
 import { matchGlob } from '@cluster/unit-file'
 import type { DryRun } from '../dry-run.ts'
-import type { ClusterChange, Machine, Unit } from '../model.ts'
+import type { Amounts, ClusterChange, Machine, Unit } from '../model.ts'
+import { refuseUnknownKeys } from '../options.ts'
 import { compareUtf8 } from '../order.ts'
 import type { Planner } from '../planner.ts'
 import { replacedMachineId } from '../rules/constraints.ts'
+import { amountTexts, freeAmount, isKnownCapacity, missingAmount, type Shortage } from '../rules/resources.ts'
+import { groupNameOf } from '../rules/spread.ts'
 import type { PlacementVerdict } from '../rules/verdict.ts'
+import { amountsBeyond, findLargestFit, findRequiredCapacities, needLine, withWaitingFollowers } from './sizing.ts'
 
 /** A suggested action. `remedyText` renders it. */
 export type RemedyAction =
@@ -25,8 +29,24 @@ export type RemedyAction =
     }
   | { readonly kind: 'drop-peer'; readonly unit: string; readonly peer: string }
   | { readonly kind: 'drop-machine-id'; readonly unit: string; readonly required: string }
-  /** Adds a machine. `machine` is set if the unit's `MachineID=` requires a particular one. */
-  | { readonly kind: 'add-machine'; readonly machine?: string | undefined; readonly metadata: Machine['metadata'] }
+  /** Gives `unit` another port in place of its fixed `port`. */
+  | { readonly kind: 'change-port'; readonly unit: string; readonly port: string }
+  /** Lowers some needs of `unit` to the largest amounts that fit. `lines` say so in `[X-Fleet]`. */
+  | { readonly kind: 'lower-needs'; readonly unit: string; readonly needs: Amounts; readonly lines: readonly string[] }
+  /** Raises some amounts of the machine by `added`, to `capacity`. */
+  | { readonly kind: 'add-capacity'; readonly machine: string; readonly added: Amounts; readonly capacity: Amounts }
+  /**
+   * Adds a machine. `machine` is set if the unit's `MachineID=` or home requires a particular one. With rules of the
+   * caller it is a copy of the machine `like`, because the scheduler cannot make up `data`.
+   */
+  | {
+      readonly kind: 'add-machine'
+      readonly machine?: string | undefined
+      readonly metadata: Machine['metadata']
+      /** What it must have at least. Absent if that is nothing, or if `machine` or `like` says it. */
+      readonly capacity?: Amounts | undefined
+      readonly like?: string | undefined
+    }
 
 /** A suggested action that a dry run has shown to place the unit. */
 export type Remedy = RemedyAction & {
@@ -51,26 +71,48 @@ export type RemedySearchLimits = {
 /**
  * Returns single changes that would place the unit. They are sorted by the number of other units that they leave
  * unplaced, then by kind, `size` and number of moves. The result is empty if the unit is placed, global or inactive, or
- * if only several changes together would help.
+ * if only several changes together would help. One line of a template gives one remedy, and `most` drops the best remedy
+ * of a kind last.
  * @param planner is left unchanged
  */
-export function findRemedies(
-  planner: Planner,
-  unitName: string,
-  { most = 5, tries = 100, triesPerKind = tries }: RemedySearchLimits = {},
-): readonly Remedy[] {
+export function findRemedies(planner: Planner, unitName: string, limits: RemedySearchLimits = {}): readonly Remedy[] {
+  refuseUnknownKeys(limits, ['most', 'tries', 'triesPerKind'], 'the limits')
+  const { most = 5, tries = 100, triesPerKind = tries } = limits
   const unit = planner.unitByName(unitName)
   if (unit === undefined || !planner.isUnplaced(unitName)) return []
-  const found: Remedy[] = []
-  const outcomes = new Map<string, DryRun>()
+  const found = new Map<string, Remedy>()
   const byKind = groupBy(ideasFor(unit, planner), ({ kind }) => kind)
-  for (const idea of [...byKind.values()].flatMap((ideas) => ideas.slice(0, triesPerKind)).slice(0, tries)) {
-    // Dropping a glob costs a step per unit that it matches, and is one change for all these units.
-    const key = remedyText(idea.kind === 'drop-conflict' ? { ...idea, other: '' } : idea)
-    const outcome = getOrCreate(outcomes, key, () => planner.attempt([idea.change]))
-    if (outcome.noLongerUnplaced.includes(unitName)) found.push({ ...idea, outcome })
+  const ideas = [...byKind.values()].flatMap((ofKind) => ofKind.slice(0, triesPerKind))
+  for (const idea of takeOfEveryKind(ideas, tries)) {
+    const cause = causeOf(idea)
+    if (found.has(cause)) continue
+    const outcome = unlessRuleFails(() => planner.attempt([idea.change]))
+    if (outcome?.noLongerUnplaced.includes(unitName)) found.set(cause, { ...idea, outcome })
   }
-  return found.sort(bySize).slice(0, most)
+  return takeOfEveryKind([...found.values()].sort(bySize), most)
+}
+
+/** The first `count` items, in their order, except that the first of each kind has precedence. */
+function takeOfEveryKind<Item extends RemedyAction>(items: readonly Item[], count: number): readonly Item[] {
+  const firsts = [...groupBy(items, ({ kind }) => kind).values()].flatMap((ofKind) => ofKind.slice(0, 1))
+  const taken = new Set([...new Set([...firsts, ...items])].slice(0, count))
+  return items.filter((item) => taken.has(item))
+}
+
+/** Equal for ideas that the user would see as one piece of advice. */
+function causeOf(idea: Idea): string {
+  if (idea.kind === 'drop-conflict') return `${groupNameOf({ name: idea.unit }) ?? idea.unit} ${idea.globs.join(' ')}`
+  return idea.kind === 'add-machine' || idea.kind === 'add-capacity' ? idea.kind : remedyText(idea)
+}
+
+/** A rule of the caller may fail for a machine that the search has made up, which is not the caller's mistake. */
+function unlessRuleFails<Result>(attempt: () => Result): Result | undefined {
+  try {
+    return attempt()
+  } catch (error) {
+    if (isClusterError(error, 'scheduler/rule-failed')) return undefined
+    throw error
+  }
 }
 
 /** Renders a remedy: `relabel m3 disk=ssd`. */
@@ -92,10 +134,18 @@ export function remedyText(repair: RemedyAction): string {
       return `drop MachineOf=${repair.peer} from ${repair.unit}`
     case 'drop-machine-id':
       return `drop MachineID=${repair.required} from ${repair.unit}`
+    case 'change-port':
+      return `give ${repair.unit} another port than ${repair.port}, such as Port=auto`
+    case 'lower-needs':
+      return `lower the needs of ${repair.unit} to ${repair.lines.join(' and ')}`
+    case 'add-capacity':
+      return `add ${amountTexts(repair.added).join(' and ')} to ${repair.machine}`
     case 'add-machine': {
-      const labels = labelsOf(repair.metadata)
+      const room = amountTexts(repair.capacity).join(' and ')
+      const features = [labelsOf(repair.metadata).join(' '), room && `room for ${room}`].filter(Boolean)
+      const like = repair.like === undefined || repair.machine !== undefined ? '' : ` like ${repair.like}`
       const machine = repair.machine === undefined ? 'one more machine' : `bring back machine ${repair.machine}`
-      return labels.length === 0 ? machine : `${machine} with ${labels.join(' ')}`
+      return `${machine}${like}${features.length === 0 ? '' : ` with ${features.join(' and ')}`}`
     }
     default:
       return repair satisfies never
@@ -114,6 +164,9 @@ const order = [
   'drop-conflict',
   'drop-peer',
   'drop-machine-id',
+  'change-port',
+  'lower-needs',
+  'add-capacity',
   'add-machine',
 ] as const satisfies readonly Remedy['kind'][]
 
@@ -131,14 +184,15 @@ function bySize(one: Remedy, other: Remedy): number {
 
 /** The candidate changes without duplicates: by kind, then for the machines that fail the fewest rules, then by size. */
 function ideasFor(unit: Unit, planner: Planner): readonly Idea[] {
-  const machines = new Map(planner.machines().map((machine) => [machine.id, machine]))
+  const trials = planner.machines().map((machine) => ({ machine, failed: planner.failedRules(unit.name, machine.id) }))
   const ideas = new Map<string, { readonly idea: Idea; readonly failures: number }>()
-  for (const { machine: id, verdict } of planner.ableToRun(unit.name)) {
-    const machine = machines.get(id)
-    const idea = machine && ideaFor(unit, verdict, machine, planner)
+  for (const { machine, failed } of trials) {
+    const idea = failed[0] && ideaFor(unit, failed[0], machine, planner)
     if (idea === undefined) continue
-    const [text, failures] = [remedyText(idea), planner.failedRules(unit.name, id).length]
-    if (failures < (ideas.get(text)?.failures ?? Number.POSITIVE_INFINITY)) ideas.set(text, { idea, failures })
+    // Dropping a glob costs a step per unit that it matches, and is one change for all these units.
+    const key = remedyText(idea.kind === 'drop-conflict' ? { ...idea, other: '' } : idea)
+    const failures = failed.length
+    if (failures < (ideas.get(key)?.failures ?? Number.POSITIVE_INFINITY)) ideas.set(key, { idea, failures })
   }
   const sorted = [...ideas.values()].sort(
     (one, other) =>
@@ -146,7 +200,55 @@ function ideasFor(unit: Unit, planner: Planner): readonly Idea[] {
       one.failures - other.failures ||
       one.idea.size - other.idea.size,
   )
-  return [...sorted.map(({ idea }) => idea), oneMoreMachine(unit, machines)]
+  const together = withWaitingFollowers(planner, unit)
+  return [
+    ...sorted.map(({ idea }) => idea),
+    ...ideasForShortage(unit, together, trials, planner),
+    ...ideasForNewMachine(unit, together, trials, planner),
+  ]
+}
+
+/** The rules that keep the unit off a machine. */
+type Objections = { readonly machine: Machine; readonly failed: readonly PlacementVerdict[] }
+
+/** A smaller unit and a larger machine, each for the machine that is short of least and has no other objection. */
+function ideasForShortage(unit: Unit, together: readonly Unit[], all: readonly Objections[], planner: Planner) {
+  const gapOf = (shortages: readonly Shortage[]): number =>
+    shortages.reduce((sum, shortage) => sum + missingAmount(shortage) / shortage.needed, 0)
+  const short = all
+    .flatMap(({ machine, failed }) => {
+      const shortages = failed.flatMap((verdict) => (verdict.kind === 'resource' ? verdict : []))
+      const isKnown = shortages.every(({ resource, capacity }) => isKnownCapacity(resource, capacity))
+      return isKnown && shortages.length > 0 && shortages.length === failed.length ? { machine, shortages } : []
+    })
+    .sort((one, other) => gapOf(one.shortages) - gapOf(other.shortages))
+  const withRoom = short.filter(({ shortages }) =>
+    shortages.every((each) => freeAmount(each.capacity, each.allocated) > 0),
+  )
+  const smaller = withRoom.slice(0, 1).map(({ shortages }): Idea => {
+    const needs = findLargestFit(shortages, together.slice(1))
+    const change = { kind: 'put-unit', unit: { ...unit, needs: { ...unit.needs, ...needs } } } as const
+    return { kind: 'lower-needs', unit: unit.name, needs, lines: Object.entries(needs).map(needLine), size: 1, change }
+  })
+  const larger = short
+    .slice(0, 1)
+    .flatMap(({ machine }) =>
+      enlarge(planner, together, machine).map(
+        (grown): Idea => ({ kind: 'add-capacity', machine: machine.id, ...grown }),
+      ),
+    )
+  return [...smaller, ...larger]
+}
+
+/** The changes that may give a machine room for these units, the smaller one first. */
+function enlarge(planner: Planner, together: readonly Unit[], machine: Machine) {
+  return (unlessRuleFails(() => findRequiredCapacities(planner, together, machine)) ?? []).map((required) => {
+    const added = amountsBeyond(required, machine.capacity)
+    const capacity = Object.fromEntries(Object.entries(required).filter(([resource]) => Object.hasOwn(added, resource)))
+    const grown =
+      Object.keys(added).length === 0 ? machine : { ...machine, capacity: { ...machine.capacity, ...capacity } }
+    return { added, capacity, size: 1, change: { kind: 'put-machine', machine: grown } as const }
+  })
 }
 
 function ideaFor(unit: Unit, verdict: PlacementVerdict, machine: Machine, { unitByName }: Planner): Idea | undefined {
@@ -192,10 +294,16 @@ function ideaFor(unit: Unit, verdict: PlacementVerdict, machine: Machine, { unit
       const { required } = verdict
       return { kind: 'drop-machine-id', unit: unit.name, required, ...edit(unit, { machineId: undefined }) }
     }
+    case 'port': {
+      const { settings } = unit
+      if (settings === undefined || !settings.ports.includes(verdict.port)) return undefined
+      const ports = settings.ports.filter((port) => port !== verdict.port)
+      const change = { kind: 'put-unit', unit: { ...unit, settings: { ...settings, ports } } } as const
+      return { kind: 'change-port', unit: unit.name, port: verdict.port, size: 1, change }
+    }
     case 'resource':
     case 'filter':
     case 'home':
-    case 'port':
     case 'unsupported':
     case 'avoided':
     case 'replace':
@@ -212,16 +320,45 @@ function edit(unit: Unit, requirements: Partial<Unit['requirements']>): Pick<Ide
   return { size: 1, change: { kind: 'put-unit', unit: changed } }
 }
 
-/** A new machine that meets the unit's metadata requirements, with the ID of its lost home or from `MachineID=`. */
-function oneMoreMachine({ requirements, constraints }: Unit, machines: ReadonlyMap<string, Machine>): Idea {
+/** How many machines are tried as the original of a new one. */
+const originalsMax = 10
+
+/** A new machine that meets the unit's requirements, with the ID of its lost home or from `MachineID=`. */
+function ideasForNewMachine(unit: Unit, together: readonly Unit[], all: readonly Objections[], planner: Planner) {
+  const { requirements, constraints } = unit
+  const exists = (id: string): boolean => planner.loadOf(id) !== undefined
   const metadata = firstAllowed([...requirements.metadata])
   const home = constraints?.home?.machine
-  const mayReturn = home !== undefined && !machines.has(home) && !home.endsWith(replacedMachineId(''))
+  const mayReturn = home !== undefined && !exists(home) && !home.endsWith(replacedMachineId(''))
   const machineId = mayReturn ? home : requirements.machineId
+  if (machineId !== undefined && exists(machineId)) return []
   let id = machineId ?? 'one-more-machine'
-  while (machineId === undefined && machines.has(id)) id += '-'
-  const change = { kind: 'put-machine', machine: { id, metadata } } as const
-  return { kind: 'add-machine', machine: machineId, metadata, size: 1, change }
+  while (exists(id)) id += '-'
+  const { filters = [], scores = [] } = planner.options
+  const objections = ({ failed }: Objections): number => failed.filter(({ kind }) => kind === 'filter').length
+  const originals =
+    filters.length + scores.length === 0 || all.length === 0
+      ? [undefined]
+      : all
+          .toSorted((one, other) => objections(one) - objections(other))
+          .slice(0, originalsMax)
+          .map(({ machine }) => machine)
+  return originals.flatMap((like) => {
+    const copy = like && { ...like, isCordoned: undefined, isDrained: undefined, unsupportedKeys: undefined }
+    const machine = { ...copy, id, metadata: { ...like?.metadata, ...metadata } }
+    return enlarge(planner, together, machine).map(({ capacity, size, change }): Idea => {
+      const room = machineId === undefined && Object.keys(capacity).length > 0 && { capacity }
+      return {
+        kind: 'add-machine',
+        machine: machineId,
+        metadata,
+        ...room,
+        ...(like && { like: like.id }),
+        size,
+        change,
+      }
+    })
+  })
 }
 
 const metadataOfPairs = (pairs: readonly string[]): Machine['metadata'] =>

@@ -1,5 +1,5 @@
 /** Clusters to measure with: 40% plain units, 30% Conflicts with globs, 20% metadata, 10% chains of MachineOf. */
-import type { ClusterState, Machine, Unit } from '@cluster/scheduler'
+import { type ClusterState, type Machine, type Unit, unitFromData } from '@cluster/scheduler'
 
 /** Builds a deterministic cluster of the given size, with no unit placed. */
 export function mixedCluster(machineCount: number, unitCount: number): ClusterState {
@@ -32,3 +32,45 @@ const unit = (name: string, requirements: Partial<Unit['requirements']> = {}): U
   targetState: 'launched',
   requirements: { machineOf: [], conflicts: [], replaces: [], metadata: new Map(), global: false, ...requirements },
 })
+
+/** A cluster in which every unit needs memory and has `Spread=`. */
+export type ResourceShape = {
+  readonly title: string
+  /** Instances per template. */
+  readonly groupSize: number
+  readonly spread: 'machine' | 'zone' | 'rack'
+  /** What all units need, as a share of what all machines have. */
+  readonly demand: number
+  /** Machines have one of four sizes, one zone is small, and each template has a size of its own and needs CPU too. */
+  readonly isMixed: boolean
+}
+
+export const resourceShapes: readonly ResourceShape[] = [
+  { title: 'groups of 100, by zone', groupSize: 100, spread: 'zone', demand: 0.5, isMixed: false },
+  { title: 'groups of 3, by machine', groupSize: 3, spread: 'machine', demand: 0.5, isMixed: false },
+  { title: 'groups of 3, by zone, mixed sizes', groupSize: 3, spread: 'zone', demand: 0.5, isMixed: true },
+  { title: 'groups of 100, by rack, mixed sizes', groupSize: 100, spread: 'rack', demand: 0.7, isMixed: true },
+  { title: 'one group, by machine', groupSize: 1e9, spread: 'machine', demand: 0.5, isMixed: false },
+  { title: 'one group, by zone, mixed sizes', groupSize: 1e9, spread: 'zone', demand: 0.9, isMixed: true },
+  { title: 'groups of 10, by zone, mixed sizes, 110% full', groupSize: 10, spread: 'zone', demand: 1.1, isMixed: true },
+]
+
+/** Builds a deterministic cluster of the given size and shape, with no unit placed. */
+export function resourceCluster(machineCount: number, unitCount: number, shape: ResourceShape): ClusterState {
+  const { groupSize, spread, demand, isMixed } = shape
+  const machines = Array.from({ length: machineCount }, (_, index): Machine => {
+    const size = isMixed ? 2 ** (((index * 7) % 11) % 4) : 2
+    const zone = isMixed && index % 10 === 0 ? 3 : index % 3
+    const metadata = { zone: `z${zone}`, rack: `r${Math.floor(index / 20)}` }
+    return { id: `m${String(index).padStart(6, '0')}`, metadata, capacity: { memory: size * 2 ** 33, cpu: size * 400 } }
+  })
+  const memory = machines.reduce((sum, { capacity }) => sum + (capacity?.['memory'] ?? 0), 0)
+  const meanMegabytes = (memory * demand) / unitCount / 2 ** 20
+  const units = Array.from({ length: unitCount }, (_, index) => {
+    const group = Math.floor(index / groupSize)
+    const size = isMixed && groupSize < unitCount ? 0.1 + ((group * 7919) % 1800) / 1000 : 1
+    const needs = { memory: Math.ceil(size * meanMegabytes) * 2 ** 20, ...(isMixed && { cpu: 10 * (1 + (group % 9)) }) }
+    return unitFromData(`app-${group}@${index}.service`, { needs, spread })
+  })
+  return { machines, units }
+}

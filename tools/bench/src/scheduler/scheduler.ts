@@ -12,11 +12,11 @@ import type { BenchContext } from '../bench.ts'
 import { median } from '../statistics.ts'
 import { table } from '../table.ts'
 import { type ChangeKind, changeKinds, nthChange } from './changes.ts'
-import { mixedCluster } from './clusters.ts'
+import { mixedCluster, resourceCluster, resourceShapes } from './clusters.ts'
 import { measureEngineRounds } from './engine-round.ts'
 import { placeNaively } from './naive-planner.ts'
 
-export const schedulerBenchCases = ['placements', 'replan', 'explain', 'lose-two', 'engine'] as const
+export const schedulerBenchCases = ['placements', 'resources', 'replan', 'explain', 'lose-two', 'engine'] as const
 
 export type SchedulerBenchCase = (typeof schedulerBenchCases)[number]
 
@@ -31,6 +31,7 @@ export type SchedulerOptions = {
 export function benchScheduler({ parts, rounds, shrink }: SchedulerOptions, context: BenchContext): string {
   const reports: Readonly<Record<SchedulerBenchCase, () => string>> = {
     placements: () => measurePlacements(rounds, shrink, context),
+    resources: () => measureResources(rounds, shrink, context),
     replan: () => measureReplan(shrink, context),
     explain: () => measureExplain(rounds, shrink, context),
     'lose-two': () => measureLoseTwo(shrink, context),
@@ -64,6 +65,28 @@ function measurePlacements(rounds: number, shrink: number, { say }: BenchContext
   })
   const heads = ['machines × units', 'ours', 'best round', 'straightforward']
   return `Placements per second from empty, model included; in brackets per second of processor time, all threads. Median of ${rounds} after ${warmUpRounds} to warm up.\n\n${table(heads, rows)}`
+}
+
+/** Each round plans the cluster without needs too, so that both see the same load of the machine. */
+function measureResources(rounds: number, shrink: number, { say }: BenchContext): string {
+  const [machines, units] = [1000 / shrink, 10_000 / shrink]
+  const cases = [
+    { title: 'without memory and spread', state: mixedCluster(machines, units) },
+    ...resourceShapes.map((shape) => ({ title: shape.title, state: resourceCluster(machines, units, shape) })),
+  ].map((each) => ({ ...each, timings: new Array<Timing>(), waiting: 0 }))
+  for (let round = -warmUpRounds; round < rounds; round++) {
+    say(`resources: round ${round + 1} of ${rounds}`)
+    for (const each of cases) {
+      const plan = timed(() => planCluster(each.state, defaultPolicy))
+      each.waiting = plan.result.unplaced.length
+      if (round >= 0) each.timings.push(perSecond(plan, units))
+    }
+  }
+  const rows = cases.map(({ title, timings, waiting }) => {
+    const { wall, cpu } = middle(timings)
+    return [title, `${count(wall)} (${count(cpu)})`, count(waiting)]
+  })
+  return `Units per second with memory and spread on every unit, ${count(machines)} machines × ${count(units)} units from empty, model included; in brackets per second of processor time, all threads. Median of ${rounds} after ${warmUpRounds} to warm up.\n\n${table(['cluster', 'units per second', 'left waiting'], rows)}`
 }
 
 function measureReplan(shrink: number, { say }: BenchContext): string {
