@@ -44,6 +44,13 @@ export type {
 } from './model.ts'
 export { type ClusterPlan, planCluster } from './plan-cluster.ts'
 export { createPlanner, type Planner } from './planner.ts'
+export {
+  type MachineLoad,
+  planRebalance,
+  type RebalanceMove,
+  type RebalanceOptions,
+  type RebalancePlan,
+} from './rebalance/plan-rebalance.ts'
 export type { Candidate, Filter, PlannerOptions, Score } from './rules/rule.ts'
 export {
   type UnitFromTextOptions,
@@ -72,6 +79,7 @@ export {
 export { agentKeys, readPlacementSettings } from './placement-settings.ts'
 export { createPlannerYielding } from './planner.ts'
 export { defaultPolicy, fleetPolicy, type Policy } from './policy.ts'
+export { planRebalanceYielding } from './rebalance/plan-rebalance.ts'
 export { matchesMetadata, missingApiMetadata } from './rules/api-metadata.ts'
 export {
   applyRescheduleBrake,

@@ -25,7 +25,7 @@ export function moveRequestedUnits(draft: DraftPlan): boolean {
 }
 
 /** The unit, then its companions on the same machine. */
-function withCompanions({ units }: ClusterModel, entry: UnitEntry): readonly UnitEntry[] {
+export function withCompanions({ units }: ClusterModel, entry: UnitEntry): readonly UnitEntry[] {
   const group = new Set([entry])
   for (const member of group) {
     const peers = member.shape.machineOf.flatMap((name) => units.byName(name) ?? [])
@@ -72,7 +72,7 @@ function destinationOf(model: ClusterModel, group: readonly UnitEntry[], fromId:
 }
 
 /** Whether all the units fit on the machine if each is added after its `MachineOf=` peers. Restores the model. */
-function takesAll(model: ClusterModel, group: readonly UnitEntry[], machine: MachineEntry): boolean {
+export function takesAll(model: ClusterModel, group: readonly UnitEntry[], machine: MachineEntry): boolean {
   const entered = new Set<UnitEntry>()
   for (let before = -1; before < entered.size && entered.size < group.length; ) {
     before = entered.size

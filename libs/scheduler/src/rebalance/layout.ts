@@ -1,0 +1,193 @@
+/**
+ * Where the groups are, and what that costs. The cost is a list of sums of squares, of which an earlier one outweighs
+ * all later ones. They are whole numbers, so that rounding cannot make a circle of moves look like progress.
+ */
+import { getOrCreate } from '@cluster/prelude'
+import type { ClusterModel } from '../indexes/cluster-model.ts'
+import type { Unit } from '../model.ts'
+import { addAmounts, amountOf } from '../rules/resources.ts'
+import { groupNameOf } from '../rules/spread.ts'
+import type { MoveGroup } from './move-groups.ts'
+
+/** The positions in a `Cost`. The last one makes the shorter of two equally good plans win. */
+const tiers = { spreadByKey: 0, spreadByMachine: 1, amounts: 2, units: 3, moves: 4 } as const
+
+/** A difference between the costs of two layouts. */
+export type Cost = Float64Array
+
+export const createCost = (): Cost => new Float64Array(tiers.moves + 1)
+
+/** Negative if `one` is the lower cost. */
+export function compareCosts(one: Cost, other: Cost): number {
+  for (let tier = 0; tier <= tiers.moves; tier++) {
+    const difference = (one[tier] ?? 0) - (other[tier] ?? 0)
+    if (difference !== 0) return difference
+  }
+  return 0
+}
+
+/** One quantity that should be even over cells, which are machines or values of a metadata key. */
+type Dimension = {
+  readonly tier: number
+  readonly cellOfMachine: Int32Array
+  readonly weights: Float64Array
+  readonly values: Float64Array
+}
+
+type Term = { readonly dimension: Dimension; readonly amount: number }
+
+/** The cost of a full machine of average size. */
+const fullCost = 2 ** 40
+
+/** The size of a machine in an amount that no machine declares. Only `cpu` can then be in use. */
+const unknownSize = 400
+
+/**
+ * A move restarts a unit, and costs this share of what the unit would cost alone on its new machine. So two units of
+ * nearly the same size are not swapped, and the result is still within this share of the optimum.
+ */
+const movePrice = 0.01
+
+const squared = (weight: number, value: number): number => Math.round(weight * value * value)
+
+export type Layout = ReturnType<typeof createLayout>
+
+/** The layout with every group at its origin. */
+export function createLayout(model: ClusterModel, groups: readonly MoveGroup[]) {
+  const termsOf = createDimensions(model)
+  const terms = groups.map(({ entries }): readonly Term[] => {
+    const sums = new Map<Dimension, number>()
+    for (const { dimension, amount } of entries.flatMap(({ unit }) => termsOf(unit)))
+      sums.set(dimension, addAmounts(sums.get(dimension) ?? 0, amount))
+    return Array.from(sums, ([dimension, amount]) => ({ dimension, amount }))
+  })
+  const places = groups.map(({ origin }) => origin)
+  let movedUnits = 0
+  const placeOf = (group: MoveGroup): number => places[group.index] ?? group.origin
+
+  /** Adds the cost of a group that arrives at a machine (1) or leaves it (-1). Cells that also hold `peer` do not change. */
+  const addChange = (cost: Cost, group: MoveGroup, machine: number, sign: 1 | -1, peer: number | undefined): void => {
+    const isAway = machine !== group.origin
+    for (const { dimension, amount } of terms[group.index] ?? []) {
+      const { tier, cellOfMachine, weights, values } = dimension
+      const cell = cellOfMachine[machine] ?? 0
+      if (peer !== undefined && cell === cellOfMachine[peer]) continue
+      const weight = weights[cell] ?? 1
+      const value = values[cell] ?? 0
+      const price = isAway && tier === tiers.amounts ? Math.ceil(movePrice * weight * amount * amount) : 0
+      cost[tier] =
+        (cost[tier] ?? 0) + squared(weight, addAmounts(value, sign * amount)) - squared(weight, value) + sign * price
+    }
+    if (isAway) cost[tiers.moves] = (cost[tiers.moves] ?? 0) + sign * group.entries.length
+  }
+
+  return {
+    placeOf,
+    movedUnits: (): number => movedUnits,
+    /** Adds to `cost` what a move of the group from its present machine would change. */
+    addMoveCost(cost: Cost, group: MoveGroup, to: number): void {
+      const from = placeOf(group)
+      addChange(cost, group, from, -1, to)
+      addChange(cost, group, to, 1, from)
+    },
+    /** Returns a function that gives a lower bound for the cost of any move of a group. It is valid until the next move. */
+    lowerBounds(): (group: MoveGroup) => Cost {
+      const lowest = new Map<Dimension, number>()
+      const lowestLoadOf = (dimension: Dimension): number =>
+        getOrCreate(lowest, dimension, () =>
+          dimension.values.reduce(
+            (min, value, cell) => Math.min(min, value * (dimension.weights[cell] ?? 1)),
+            Infinity,
+          ),
+        )
+      return (group) => {
+        const cost = createCost()
+        addChange(cost, group, placeOf(group), -1, undefined)
+        for (const { dimension, amount } of terms[group.index] ?? []) {
+          const { tier } = dimension
+          // Finding the emptiest cell of each spread group would take as long as trying all machines.
+          const linear = tier < tiers.amounts ? 0 : 2 * amount * lowestLoadOf(dimension)
+          cost[tier] = (cost[tier] ?? 0) + Math.floor(linear) + (tier === tiers.amounts ? 0 : amount * amount)
+        }
+        // A move within one value of the key changes nothing in the first tier.
+        cost[tiers.spreadByKey] = Math.min(0, cost[tiers.spreadByKey] ?? 0)
+        return cost
+      }
+    },
+    move(group: MoveGroup, to: number): void {
+      const from = placeOf(group)
+      for (const { dimension, amount } of terms[group.index] ?? []) {
+        addTo(dimension, from, -amount)
+        addTo(dimension, to, amount)
+      }
+      movedUnits += (Number(to !== group.origin) - Number(from !== group.origin)) * group.entries.length
+      places[group.index] = to
+    },
+  }
+}
+
+function addTo({ cellOfMachine, values }: Dimension, machine: number, amount: number): void {
+  const cell = cellOfMachine[machine] ?? 0
+  values[cell] = addAmounts(values[cell] ?? 0, amount)
+}
+
+/** Counts all units of the model, and returns a function that tells what one unit adds to which dimension. */
+function createDimensions(model: ClusterModel): (unit: Unit) => readonly Term[] {
+  const machines = model.machines.inOrder.map(({ machine }) => machine)
+  const ones = new Float64Array(machines.length).fill(1)
+  const eachItsOwn = Int32Array.from(machines.keys())
+  const dimensions = new Map<string, Dimension>()
+  const cellsByKey = new Map<string, { readonly cellOfMachine: Int32Array; readonly size: number }>()
+
+  const perMachine = (tier: number, weights: Float64Array = ones): Dimension => ({
+    tier,
+    cellOfMachine: eachItsOwn,
+    weights,
+    values: new Float64Array(machines.length),
+  })
+  const perValue = (key: string): Dimension => {
+    const { cellOfMachine, size } = getOrCreate(cellsByKey, key, () => {
+      // Machines that lack the key count as one value.
+      const cells = new Map<string | undefined, number>()
+      const cellOfMachine = Int32Array.from(machines, ({ metadata }) =>
+        getOrCreate(cells, Object.hasOwn(metadata, key) ? metadata[key] : undefined, () => cells.size),
+      )
+      return { cellOfMachine, size: cells.size }
+    })
+    return { tier: tiers.spreadByKey, cellOfMachine, weights: ones, values: new Float64Array(size) }
+  }
+  /** The square of a machine's share counts in proportion to its size. Otherwise the optimum would empty small machines. */
+  const perAmount = (name: string): Dimension => {
+    const sizes = machines.map(({ capacity }) => amountOf(capacity, name) ?? 0)
+    const known = sizes.filter((size) => size > 0)
+    const mean = known.length === 0 ? unknownSize : known.reduce((sum, size) => sum + size) / known.length
+    return perMachine(
+      tiers.amounts,
+      Float64Array.from(sizes, (size) => fullCost / ((size || mean) * mean)),
+    )
+  }
+
+  const termsOf = (unit: Unit): readonly Term[] => {
+    const { settings, constraints, requirements, needs = {} } = unit
+    const terms: Term[] = []
+    const add = (id: string, amount: number, create: () => Dimension) =>
+      terms.push({ dimension: getOrCreate(dimensions, id, create), amount })
+    const key = requirements.global || constraints?.isSpare ? undefined : settings?.spread
+    const group = key === undefined ? undefined : groupNameOf(unit)
+    if (key !== undefined && group) {
+      if (key !== 'machine') add(`key ${key} ${group}`, 1, () => perValue(key))
+      add(`group ${group}`, 1, () => perMachine(tiers.spreadByMachine))
+    }
+    for (const [resource, amount] of Object.entries(needs))
+      if (amount > 0) add(`amount ${resource}`, amount, () => perAmount(resource))
+    add('units', 1, () => perMachine(tiers.units))
+    return terms
+  }
+  const known = new Map<Unit, readonly Term[]>()
+  const cachedTermsOf = (unit: Unit) => getOrCreate(known, unit, () => termsOf(unit))
+  for (const [machine, { units }] of model.machines.inOrder.entries()) {
+    for (const { unit } of units.members)
+      for (const { dimension, amount } of cachedTermsOf(unit)) addTo(dimension, machine, amount)
+  }
+  return cachedTermsOf
+}

@@ -1,0 +1,131 @@
+import {
+  type ClusterState,
+  planCluster,
+  planRebalance,
+  type RebalancePlan,
+  type Unit,
+  unitFromData,
+  unitFromText,
+} from '@cluster/scheduler'
+import { sampleSize } from '@cluster/testing/support/sample-size'
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import {
+  brokenRules,
+  costsOf,
+  crowdedClusters,
+  exactCosts,
+  isMovable,
+  moved,
+  type State,
+  shyFilter,
+} from './rebalance-model.ts'
+
+const plan = (state: State, maxMoves: number) => planRebalance(state, { maxMoves, isMovable, filters: [shyFilter] })
+
+/** Makes the moves one by one, and checks every state on the way. */
+function carryOut(start: State, { moves }: RebalancePlan): State {
+  let state = start
+  for (const { unit, from, to, movesWith } of moves) {
+    expect(start.units.find(({ name }) => name === unit)).toSatisfy((each) => each.machine === from && isMovable(each))
+    expect(start.machines.find(({ id }) => id === to)?.isCordoned).toBe(false)
+    if (movesWith !== undefined) continue
+    state = moved(state, [unit, ...moves.filter((each) => each.movesWith === unit).map((each) => each.unit)], to)
+    expect(brokenRules(state)).toEqual([])
+    expect(planCluster(state, { filters: [shyFilter] }).tasks).toEqual([])
+  }
+  return state
+}
+
+describe('a rebalance of a random cluster', () => {
+  it('breaks no rule at any time, keeps its limit, and says exactly when a second run finds something', () => {
+    const property = fc.property(crowdedClusters(10), fc.nat(5), (state, maxMoves) => {
+      const first = plan(state, maxMoves)
+      expect(first.moves.length).toBeLessThanOrEqual(maxMoves)
+      const after = carryOut(state, first)
+      const second = plan(after, maxMoves)
+      expect(second.loads.map(({ before }) => before)).toEqual(first.loads.map((load) => load.after))
+      if (first.isLimited) expect(plan(after, 10).moves).not.toEqual([])
+      else expect(second.moves).toEqual([])
+    })
+    fc.assert(property, { numRuns: sampleSize(600) })
+  })
+
+  it('finds nothing on a second run if the first had moves enough', () => {
+    const property = fc.property(crowdedClusters(7), (state) => {
+      const first = plan(state, Number.POSITIVE_INFINITY)
+      const second = plan(carryOut(state, first), Number.POSITIVE_INFINITY)
+      expect([first.isLimited, second.moves]).toEqual([false, []])
+    })
+    fc.assert(property, { numRuns: sampleSize(400) })
+  })
+
+  it('has the spread of an exact search, and its load within 5 %', () => {
+    const property = fc.property(crowdedClusters(8), fc.integer({ min: 1, max: 5 }), (state, maxMoves) => {
+      const [byZone, byMachine, load] = costsOf(carryOut(state, plan(state, maxMoves)))
+      const exact = exactCosts(state, maxMoves)
+      expect([byZone, byMachine]).toEqual(exact.slice(0, 2))
+      expect(load).toBeLessThanOrEqual(exact[2] * 1.05)
+    })
+    fc.assert(property, { numRuns: sampleSize(300) })
+  })
+})
+
+describe('planRebalance', () => {
+  const machine = (id: string, memory = 100) => ({ id, metadata: {}, capacity: { memory } })
+  const job = (name: string, on: string, memory = 0): Unit => unitFromData(name, { needs: { memory } }, { machine: on })
+  const jobs = (count: number, on: string, memory = 0) =>
+    Array.from({ length: count }, (_, index) => job(`${on}-${index}`, on, memory))
+  const pair = (...units: Unit[]): ClusterState => ({ machines: [machine('a'), machine('b')], units })
+  const movesOf = (state: ClusterState, maxMoves = 5) =>
+    planRebalance(state, { maxMoves }).moves.map(({ unit, to }) => `${unit} ${to}`)
+
+  it('turns 5, 5 and 0 into 3, 4 and 3, and says if it was cut short', () => {
+    const state = { machines: ['a', 'b', 'c'].map((id) => machine(id)), units: [...jobs(5, 'a'), ...jobs(5, 'b')] }
+    const { moves, loads, isLimited } = planRebalance(state, { maxMoves: 5 })
+    expect([moves.length, loads.map(({ after }) => after.units), isLimited]).toEqual([3, [3, 4, 3], false])
+    expect(planRebalance(state, { maxMoves: 2 }).isLimited).toBe(true)
+  })
+
+  it('swaps two units if no single move helps, and makes room first', () => {
+    const state = pair(job('large', 'a', 45), job('x', 'a', 50), job('small', 'b', 30), job('y', 'b', 25))
+    expect(planRebalance(state, { maxMoves: 1 })).toMatchObject({ moves: [], isLimited: true })
+    expect(movesOf(state)).toEqual(['large b', 'y a'])
+  })
+
+  it('restarts no units for a tiny gain', () => {
+    expect(movesOf(pair(job('p', 'a', 30.1), job('q', 'a', 30.1), job('r', 'b', 30), job('s', 'b', 30)))).toEqual([])
+  })
+
+  it('fills machines of different sizes to the same share', () => {
+    const state = { machines: [machine('a', 100), machine('b', 400)], units: jobs(10, 'a', 10) }
+    expect(planRebalance(state, { maxMoves: 10 }).loads.map(({ after }) => after.allocated['memory'])).toEqual([20, 80])
+  })
+
+  it.each([
+    ['[X-Fleet]\nSticky=yes', 0],
+    ['StateDirectory=db', 0],
+    ['StateDirectory=db\n[X-Fleet]\nSticky=no', 1],
+  ])('moves of two units with %j: %i', (lines, count) => {
+    const text = `[Service]\nExecStart=/bin/true\n${lines}\n`
+    const units = ['p.service', 'q.service'].map((name) => unitFromText(name, text, { machine: 'a' }))
+    expect(movesOf(pair(...units))).toHaveLength(count)
+  })
+
+  it('moves no unit to a machine with a lower score', () => {
+    const state = { machines: ['a', 'b', 'c'].map((id) => machine(id)), units: jobs(6, 'a') }
+    const scores = [{ name: 'not-b', score: ({ machine }: { machine: { id: string } }) => Number(machine.id !== 'b') }]
+    expect(planRebalance(state, { maxMoves: 5, scores }).loads.map(({ after }) => after.units)).toEqual([3, 0, 3])
+  })
+
+  it.each<[object, string]>([
+    [{}, 'scheduler/invalid-option'],
+    [{ maxMoves: 1.5 }, 'scheduler/invalid-option'],
+    [{ maxMoves: -1 }, 'scheduler/invalid-option'],
+    [{ maxMoves: 1, moves: 1 }, 'scheduler/invalid-option'],
+    [{ maxMoves: 1, filters: [{ name: 'broken', passes: () => JSON.parse('') }] }, 'scheduler/rule-failed'],
+  ])('refuses %j', (options, code) => {
+    const call = () => planRebalance(pair(...jobs(2, 'a')), options as { maxMoves: number })
+    expect(call).toThrow(expect.objectContaining({ code }))
+  })
+})
