@@ -91,6 +91,7 @@ const commands: readonly CommandEntry<CommandContext>[] = [
     ['cordon', 'Send no new units to machines; running units stay', () => import('./commands/cordon.ts')],
     ['uncordon', 'Send units to machines again; ends a drain', () => import('./commands/uncordon.ts')],
     ['drain', 'Move all units off machines', () => import('./commands/drain.ts')],
+    ['rebalance', 'Even out the load of machines with a few moves', () => import('./commands/rebalance.ts')],
     ['brake', 'Show or release units that wait after many machines were lost', () => import('./commands/brake.ts')],
     ['engine', 'Show which machine places units now', () => import('./commands/engine.ts')],
     ['store', 'Show and change which machines keep the store of the cluster', () => import('./commands/store.ts')],

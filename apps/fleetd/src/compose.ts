@@ -19,6 +19,7 @@ import { openDbusUnitManager, readBootId, readJournal, stopOrphanedContainers } 
 import { fileSetsDirectory, secretSetsDirectory } from '@cluster/unit-file'
 import type { ProbingUnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'
+import { readCapacity } from './capacity.ts'
 import { createClusterInfoReader } from './cluster-info.ts'
 import { type FleetdConfig, rescheduleBrakePolicy, usesLocalStore, watchProbeIntervalMs } from './config.ts'
 import { chooseConsoleSite } from './console-site.ts'
@@ -252,10 +253,13 @@ async function openKv(config: FleetdConfig, options: EmbeddedStoreOptions): Prom
   }
 }
 
-/** The host name, address and metadata that this machine publishes. SIGHUP reloads them. */
-export async function readMachineDetails(config: Pick<FleetdConfig, 'publicIp' | 'hostName' | 'metadata'>) {
+/** The host name, address, metadata and capacity that this machine publishes. SIGHUP reloads them. */
+export async function readMachineDetails(
+  config: Pick<FleetdConfig, 'publicIp' | 'hostName' | 'metadata'> & Parameters<typeof readCapacity>[0],
+) {
   const publicIp = config.publicIp || (await findPublicIp())
-  return { hostName: config.hostName || hostname(), publicIp, metadata: Object.fromEntries(config.metadata) }
+  const [metadata, capacity] = [Object.fromEntries(config.metadata), await readCapacity(config)]
+  return { hostName: config.hostName || hostname(), publicIp, metadata, capacity }
 }
 
 const userBus = (environment: FleetdEnvironment['environment']): string =>

@@ -4,6 +4,7 @@ import { defaultSharedPrefixes, findSharedPrefixProblem } from '@cluster/auth'
 import {
   booleanFlag,
   choiceFlag,
+  defineFlag,
   describeFlagSource,
   durationFlag,
   type FlagValues,
@@ -25,9 +26,11 @@ import { createKeyspace, defaultPrefix, fleetDefaults } from '@cluster/fleet'
 import { defaultConfigFile, defaultStoreEndpoint, defaultSupervisorDirectory } from '@cluster/fleet-api'
 import { isLocalOnly, parseListenAddress } from '@cluster/http'
 import { localStoreSockets } from '@cluster/kv-client'
+import { err, ok } from '@cluster/prelude'
 import { parseRebootWindow } from '@cluster/rollout'
 import { defaultBrakePolicy, metadataWarnings, type RescheduleBrakePolicy } from '@cluster/scheduler'
 import { defaultNetworkPrefix, parseNet4 } from '@cluster/subnet'
+import { parseCapacity, renderAmount, renderAmounts } from '@cluster/unit-file'
 import { defaultUnitsDirectory } from '@cluster/unit-manager'
 import { version } from './version.ts'
 
@@ -104,6 +107,29 @@ const options = {
     help: 'directory with an ID of this machine, used instead of /etc/machine-id; default: none, or /var/lib/fleet if there is no /etc/machine-id',
   }),
   metadata: mapFlag({ help: 'properties that units can require, such as disk=ssd', warnings: metadataWarnings }),
+  reserveMemory: defineFlag<{ readonly percent: number } | { readonly bytes: number }>(
+    { help: 'memory that is kept for the system, and not offered to units with Memory=', default: { percent: 10 } },
+    {
+      placeholder: 'SIZE|PERCENT',
+      parse(text) {
+        if (/^\d{1,2}(?:\.\d+)?%$/.test(text)) return ok({ percent: Number.parseFloat(text) })
+        const size = parseCapacity([`memory=${text}`])
+        return size.ok ? ok({ bytes: size.value['memory'] ?? 0 }) : err('expected a size such as 512M, or 0% to 99%')
+      },
+      render: (value) => ('percent' in value ? `${value.percent}%` : renderAmount('memory', value.bytes)),
+    },
+  ),
+  resources: defineFlag<Readonly<Record<string, number>>>(
+    {
+      help: 'what this machine offers to units, such as gpu=4; memory=2G and cpu=400% replace what is detected',
+      default: {},
+    },
+    {
+      placeholder: 'NAME=AMOUNT,…',
+      parse: (text) => parseCapacity(text.split(',').filter((word) => word.trim() !== '')),
+      render: (amounts) => renderAmounts(amounts).join(','),
+    },
+  ),
   agentTtl: durationFlag({
     help: 'time without a heartbeat after which this machine counts as lost',
     default: fleetDefaults.agentTtlSeconds * 1000,
@@ -338,6 +364,9 @@ export function ineffectiveOptionWarnings(config: FleetdConfig): readonly string
       config.fleetlockListen === '' &&
       'reboot_window: used only with reboot = when-required or fleetlock_listen',
     config.enableGrpc && 'enable_grpc: fleetd has no gRPC',
+    'memory' in config.resources &&
+      config.reserveMemory !== options.reserveMemory.default &&
+      'reserve_memory: not taken from the memory that resources names',
     config.verifyUnits && 'verify_units: signed units no longer exist since fleet 0.11',
     config.authorizedKeysFile !== '' && 'authorized_keys_file: signed units no longer exist since fleet 0.11',
     isProcess && config.systemdUser && 'systemd_user: not used with unit_manager = process',

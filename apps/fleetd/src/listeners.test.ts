@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { readCapacity } from './capacity.ts'
 import { readMachineDetails } from './compose.ts'
 import { advertisedClientUrls, chooseListeners, chooseStoreListener } from './listeners.ts'
 
@@ -66,6 +67,49 @@ it('the embedded store that listens everywhere is published where other machines
 })
 
 it('a configured address is published as it is', async () => {
-  const described = await readMachineDetails({ publicIp: '10.1.2.3', hostName: 'm1', metadata: new Map([['az', 'a']]) })
-  expect(described).toEqual({ publicIp: '10.1.2.3', hostName: 'm1', metadata: { az: 'a' } })
+  const capacity = { memory: 1024, cpu: 100 }
+  const given = { publicIp: '10.1.2.3', hostName: 'm1', metadata: new Map([['az', 'a']]), resources: capacity }
+  const described = await readMachineDetails({ ...given, reserveMemory: { percent: 10 }, unitManager: 'systemd' })
+  expect(described).toEqual({ publicIp: '10.1.2.3', hostName: 'm1', metadata: { az: 'a' }, capacity })
+})
+
+const mebibytes = (count: number): number => count * 2 ** 20
+const service = { '/proc/self/cgroup': '0::/system.slice/fleetd.service\n' }
+const ownLimit = { ...service, '/sys/fs/cgroup/system.slice/fleetd.service/memory.max': `${mebibytes(100)}\n` }
+
+it.each<[string, Record<string, string>, Partial<Parameters<typeof readCapacity>[0]>, Record<string, number>]>([
+  ['is the memory less a tenth, and all cores', {}, {}, { memory: mebibytes(9000), cpu: 800 }],
+  ['keeps a reserve in bytes', {}, { reserveMemory: { bytes: mebibytes(500) } }, { memory: mebibytes(9500) }],
+  ['is never negative', {}, { reserveMemory: { bytes: mebibytes(20_000) } }, { memory: 0 }],
+  ['takes configured amounts as they are', {}, { resources: { memory: 7, gpu: 4 } }, { memory: 7, cpu: 800, gpu: 4 }],
+  [
+    "obeys a container's limits",
+    {
+      ...service,
+      '/sys/fs/cgroup/memory.max': `${mebibytes(1000)}\n`,
+      '/sys/fs/cgroup/system.slice/memory.max': 'max\n',
+      '/sys/fs/cgroup/cpu.max': '150000 100000\n',
+      '/sys/fs/cgroup/system.slice/cpu.max': 'max 100000\n',
+    },
+    {},
+    { memory: mebibytes(900), cpu: 150 },
+  ],
+  [
+    'obeys the limits of cgroup v1',
+    {
+      '/proc/self/cgroup': '4:memory:/box\n3:cpu,cpuacct:/box\n2:cpuset:/box\n',
+      '/sys/fs/cgroup/memory/box/memory.limit_in_bytes': `${mebibytes(2000)}\n`,
+      '/sys/fs/cgroup/cpu/box/cpu.cfs_quota_us': '-1\n',
+      '/sys/fs/cgroup/cpu/box/cpu.cfs_period_us': '100000\n',
+      '/sys/fs/cgroup/cpuset/box/cpuset.cpus': '0-1,5\n',
+    },
+    {},
+    { memory: mebibytes(1800), cpu: 300 },
+  ],
+  ["ignores the limit of fleetd's own service", ownLimit, {}, { memory: mebibytes(9000) }],
+  ['obeys that limit if units are its processes', ownLimit, { unitManager: 'process' }, { memory: mebibytes(90) }],
+])('the capacity %s', async (_, files, config, expected) => {
+  const host = { memoryBytes: mebibytes(10_000), cores: 8, read: async (path: string) => files[path] ?? '' }
+  const defaults = { reserveMemory: { percent: 10 }, resources: {}, unitManager: 'systemd' } as const
+  expect(await readCapacity({ ...defaults, ...config }, host)).toMatchObject(expected)
 })

@@ -46,7 +46,9 @@ async function main(): Promise<void> {
         for (const warning of again.warnings) log.warn('configuration', { warning })
         const { fleet } = await composed
         fleet.reconfigure(await readMachineDetails(again.values))
-        log.info('configuration read again: metadata, public_ip and verbosity apply; others need a restart')
+        log.info(
+          'configuration read again: metadata, public_ip, resources, reserve_memory and verbosity apply; others need a restart',
+        )
       })
       await (await composed).ended
     },

@@ -6,6 +6,7 @@ import * as v from 'valibot'
 import * as applications from './application-schema.ts'
 import { eventList, eventQuery } from './event-log-schema.ts'
 import { nameRoutes } from './name-routes.ts'
+import { rebalanceRoutes } from './rebalance-routes.ts'
 import { rebootRoutes } from './reboot-routes.ts'
 import { route } from './route.ts'
 import * as schema from './schema.ts'
@@ -111,6 +112,7 @@ export const lazyRoutes = {
     body: applications.scaleRequest,
     reply: applications.plan,
   }),
+  ...rebalanceRoutes,
   findMissingBlobs: route('POST', '/fleet/v1/blobs', 'read', {
     summary: 'Which of these blobs the store lacks; changes nothing',
     isIdempotent: true,

@@ -700,11 +700,23 @@ export const whatIfQuestion = v.union(
     v.strictObject({ drain: withOpenApiDescription('IDs of machines', stringArray) }),
     v.strictObject({ lose: withOpenApiDescription('IDs of machines', stringArray) }),
     v.strictObject({ remove: withOpenApiDescription('Names of units', stringArray) }),
+    v.strictObject({
+      add: withOpenApiDescription(
+        'New machines',
+        v.array(
+          v.strictObject({
+            id: machineIdSchema(),
+            metadata: v.optional(stringRecord),
+            capacity: v.optional(v.record(v.string(), v.pipe(v.number(), v.safeInteger(), v.minValue(0)))),
+          }),
+        ),
+      ),
+    }),
   ],
-  'expect an object with a list under one of "drain", "lose" and "remove"',
+  'expect an object with a list under one of "drain", "lose", "remove" and "add"',
 )
 
-/** Extension: the input of a scheduling dry run: drain or lose machines (by full ID), or remove units (by name). */
+/** Extension: the input of a scheduling dry run: drain or lose machines (by full ID), remove units (by name), or add machines. */
 export type WhatIfQuestion = DecodedValue<typeof whatIfQuestion>
 
 export const whatIfResult = wireObject({

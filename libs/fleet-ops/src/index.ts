@@ -9,6 +9,13 @@ export { type CallOptions, createFleetOps, type FleetOps, type FleetOpsEvent, ty
 
 // Operations on units, as events.
 
+export {
+  defaultRebalanceMoves,
+  followRebalance,
+  openRebalanceMoves,
+  type RebalanceEvent,
+  type RebalanceMoveOutcome,
+} from './cluster/rebalance.ts'
 export type { OpsContext } from './context.ts'
 export type {
   MachineStartResult,

@@ -13,6 +13,10 @@ export const applicationStates = [
 
 export type ApplicationState = (typeof applicationStates)[number]
 
+/** Whether the leader is changing an application's units, or will go on doing so after a `promote`. */
+export const isUpdating = (state: ApplicationState | undefined): boolean =>
+  state === 'rolling' || state === 'paused' || state === 'rolling-back' || state === 'destroying'
+
 /** Why an update has failed. */
 export type UpdateFailure = {
   readonly unit: string

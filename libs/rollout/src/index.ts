@@ -7,6 +7,7 @@ export {
   type Application,
   type ApplicationState,
   applicationStates,
+  isUpdating,
   type RevisionRecord,
   type UpdateFailure,
 } from './application.ts'
@@ -44,7 +45,7 @@ export {
   revisionLimits,
 } from './revision.ts'
 export { bindSecrets, revisionSecrets, type SecretVersions, secretSetOf } from './secret-binding.ts'
-export { type GroupSteps, groupOf, type Step, type StepRequest } from './steps.ts'
+export { type GroupSteps, groupOf, rebalanceCause, type Step, type StepRequest } from './steps.ts'
 
 // Coordinated reboots.
 

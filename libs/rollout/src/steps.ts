@@ -61,7 +61,14 @@ export type StepRequest = {
   readonly isForced?: true | undefined
   /** `move --leave-data`: the step may take a sticky unit from its home to `to`. */
   readonly leavesData?: true | undefined
+  /** `move`: it is part of a rebalance. */
+  readonly cause?: typeof rebalanceCause | undefined
+  /** The unit whose move of the same rebalance must be over first. */
+  readonly after?: string | undefined
 }
+
+/** The cause of the requests and steps of `fleetctl rebalance`. */
+export const rebalanceCause = 'rebalance'
 
 /** The name of a unit's group: its template, or the unit itself. */
 export const groupOf = (unit: string): string => (unit.includes('@') && parseFleetName(unit)?.template) || unit

@@ -80,6 +80,8 @@ export type TestMachineOptions = {
   /** Default: the machine publishes none. */
   readonly hostName?: string | undefined
   readonly metadata?: Readonly<Record<string, string>> | undefined
+  /** `memory` in bytes, `cpu` in hundredths of a core, and other amounts. Default: 16 GiB and 4 cores. */
+  readonly capacity?: Readonly<Record<string, number>> | undefined
   readonly config?: FleetConfig | undefined
   /** Default: every health check passes. `failCheck` takes precedence. */
   readonly health?: HealthScript | undefined
@@ -117,6 +119,7 @@ const bootMs = 10_000
 export function createTestMachine(options: TestMachineOptions): TestMachine {
   const { clock, index, metadata = {}, config, ports, systemd = createFakeSystemd({ clock }) } = options
   const { id = testMachineId(index), publicIp = addressOf(index), hostName } = options
+  const { capacity = { memory: 16 * 2 ** 30, cpu: 400 } } = options
   const log: LogLine[] = []
   const files = createMemoryFileSets()
   const age = { cipher: createFakeAgeCipher(`m${index}`), machineKey: fakeAgeKey(`m${index}`) }
@@ -204,7 +207,7 @@ export function createTestMachine(options: TestMachineOptions): TestMachine {
         prober: async (probe) =>
           failingChecks.get(probe.unit) ??
           options.health?.({ ...probe, text: systemd.startedTextOf(probe.unit) ?? '', machine: index }),
-        machine: { id, bootId: `boot-${boot}`, publicIp, hostName, metadata },
+        machine: { id, bootId: `boot-${boot}`, publicIp, hostName, metadata, capacity },
         config: { ...config, ...overrides },
         records,
         fileSetStorage: files,

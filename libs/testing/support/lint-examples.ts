@@ -589,6 +589,10 @@ export const lintExamples: Readonly<Record<LintId, LintExample>> = {
     bad: [file('x.service', `${ofDocker}ExecStart=/usr/bin/docker run --rm nginx:latest\n`)],
     good: [file('x.service', `${ofDocker}ExecStart=/usr/bin/docker run --rm nginx:1.27\n`)],
   },
+  UF139: {
+    bad: [file('x.service', '[Service]\nExecStart=/bin/true\n[X-Fleet]\nMemory=512\n')],
+    good: [file('x.service', '[Service]\nExecStart=/bin/true\nMemoryMax=1G\n[X-Fleet]\nMemory=512M\n')],
+  },
   UF136: {
     bad: [file('x.service', '[Service]\nExecStart=/bin/ls $FLEET_SECRETS\n[X-Fleet]\nSecret=key\n')],
     good: [file('x.service', `[Service]\nExecStart=/bin/ls \${FLEET_SECRETS}/key\n[X-Fleet]\nSecret=key\n`)],

@@ -49,6 +49,7 @@ export { createUnitTree, type UnitTree, type UnitTreeEntry } from './systemd/uni
 
 // ---- For packages of this repository. Users need none of it, and it may change with any version. ----
 
+export { findImpliedNeeds, parseCapacity, renderAmount, renderAmounts } from './fleet/amounts.ts'
 export { type AtMostOneSettings, isStopTimeoutKey, readAtMostOne, readAtMostOneFromText } from './fleet/at-most-one.ts'
 export { findApplyOnlySettings } from './fleet/check-settings.ts'
 export {
@@ -69,7 +70,6 @@ export { expandFleetSpecifiers } from './fleet/fleet-specifiers.ts'
 export { matchGlob } from './fleet/go-glob.ts'
 export { listedUnits } from './fleet/listed-units.ts'
 export { findLocalData, type LocalData } from './fleet/local-data.ts'
-export { readNeeds } from './fleet/needs.ts'
 export { findPublishedPorts } from './fleet/published-ports.ts'
 export { readOptions, readOptionsOrEmpty, type UnitParserDialect } from './fleet/read-options.ts'
 export { checkStandaloneUnit, checkUnitName, checkUnitSize, renderUnitProblem } from './fleet/read-unit.ts'

@@ -311,6 +311,8 @@ function renderConfiguration(
     ...store,
     `public_ip = "${address}"`,
     `metadata = "${metadata}"`,
+    // The machines share one host, so each has a size of its own.
+    'resources = "memory=2G,cpu=200%"',
     'cluster_name = "demo"',
     `host_name = "${name}"`,
     `state_dir = "${folder}/state"`,

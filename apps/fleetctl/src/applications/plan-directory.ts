@@ -1,7 +1,14 @@
 /** The first half of `apply`, and all of `diff`: reads a directory, asks for its plan, and shows it. Writes nothing. */
 import { renderLines, stringFlag } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
-import { type CommitOptions, type RevisionContent, readKnownMachinesOrNone } from '@cluster/fleet-ops'
+import {
+  type CommitOptions,
+  isMachineUp,
+  machineLabel,
+  type RevisionContent,
+  readKnownMachines,
+  readKnownMachinesOrNone,
+} from '@cluster/fleet-ops'
 import { err, escapeControlCharacters, ok, type Result } from '@cluster/prelude'
 import type { SourceProblem } from '@cluster/rollout'
 import type { FleetContext } from '../context.ts'
@@ -26,8 +33,11 @@ export async function planDirectory(
   { name, ...options }: CommitOptions & { readonly name: string },
 ): Promise<Result<PlannedDirectory, readonly SourceProblem[]>> {
   const { io, host, files, fleet, signal } = context
-  const cluster = new Map((await fleet.listUnits(signal)).map((unit) => [unit.name, unit.options]))
-  const read = await host.readApplication(path, name.replace(/\/$/, '') || undefined, cluster)
+  const [units, machines] = await Promise.all([fleet.listUnits(signal), readKnownMachines(context)])
+  const cluster = new Map(units.map((unit) => [unit.name, unit.options]))
+  const outdated = [...machines.values()].find((machine) => isMachineUp(machine) && machine.capacity === undefined)
+  const outdatedMachine = outdated && machineLabel(outdated.id, machines)
+  const read = await host.readApplication(path, name.replace(/\/$/, '') || undefined, cluster, outdatedMachine)
   const lines = (read.ok ? read.value.warnings : read.error).flatMap((problem) => [
     `${problem.path}${problem.path === path ? '' : `:${problem.line}`}: ${problem.severity}: ${problem.message}`,
     `  ${problem.remedy}`,

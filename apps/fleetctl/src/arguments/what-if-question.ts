@@ -4,6 +4,7 @@ import { type Invocation, integerFlag, listFlag, stringFlag } from '@cluster/cli
 import { parseQuestions, type WhatIfQuestion } from '@cluster/fleet-ops'
 import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import { metadataWarnings } from '@cluster/scheduler'
+import { parseCapacity } from '@cluster/unit-file'
 
 /** The flags of `fleetctl what-if` that describe the change to simulate. */
 export const whatIfScenarioFlags = {
@@ -14,6 +15,10 @@ export const whatIfScenarioFlags = {
   }),
   count: integerFlag({ default: 1, help: 'Add N machines' }),
   metadata: listFlag({ placeholder: 'KEY=VALUE', help: 'Metadata of the added machines' }),
+  resources: listFlag({
+    placeholder: 'NAME=AMOUNT',
+    help: 'Their size, such as memory=4G or gpu=1; default: typical memory and CPU',
+  }),
 }
 
 type QuestionInvocation = Invocation<typeof whatIfScenarioFlags>
@@ -77,6 +82,7 @@ const subjectOfFlag = [
   ['any', 'lose'],
   ['by', 'lose'],
   ['metadata', 'add-machine'],
+  ['resources', 'add-machine'],
   ['count', 'add-machine'],
 ] as const
 
@@ -107,5 +113,7 @@ function parseAddMachine(names: readonly string[], { flags }: QuestionInvocation
   }
   const [remark] = metadataWarnings(flags.metadata.join(','))
   if (remark !== undefined) return wrong(`--metadata: ${remark}`, example)
-  return ok({ kind: 'add-machine', count, metadata: Object.fromEntries(metadata) })
+  const capacity = parseCapacity(flags.resources)
+  if (!capacity.ok) return wrong(`--resources: ${capacity.error}`, 'add-machine --resources memory=4G')
+  return ok({ kind: 'add-machine', count, metadata: Object.fromEntries(metadata), capacity: capacity.value })
 }

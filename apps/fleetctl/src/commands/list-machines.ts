@@ -9,6 +9,7 @@ import {
   readInventory,
   shortMachineId,
 } from '@cluster/fleet-ops'
+import { renderAmount } from '@cluster/unit-file'
 import { fullIdsFlag, machineCompletionArgs, noLegendFlag, watchFlag } from '../flags.ts'
 import { cordonNotes, utcSeconds } from '../print/cordon-notes.ts'
 import { describeFailure, printErrorLines } from '../print/messages.ts'
@@ -16,6 +17,10 @@ import { buildListTable, defineListCommand, type ListColumns } from '../shared/l
 
 /** One word, because a machine chooses its name and version, and scripts split columns at blanks. */
 const word = (text: string | undefined): string => text?.replaceAll(/\s/g, '_') || '-'
+
+/** `ALLOCATED/CAPACITY`. */
+const usage = ({ allocated, capacity }: InventoryMachine, name: string): string =>
+  capacity === undefined ? '-' : [allocated, capacity].map((each) => renderAmount(name, each?.[name] ?? 0)).join('/')
 
 const columnsFor = (full: boolean): ListColumns<InventoryMachine> => ({
   name: ({ hostName }) => word(hostName),
@@ -35,6 +40,14 @@ const columnsFor = (full: boolean): ListColumns<InventoryMachine> => ({
       .map((key) => `${key}=${metadata[key]}`)
       .join(',') || '-',
   cordon: ({ cordon }) => cordon ?? '-',
+  memory: (machine) => usage(machine, 'memory'),
+  cpu: (machine) => usage(machine, 'cpu'),
+  resources: (machine) =>
+    Object.keys({ ...machine.capacity, ...machine.allocated })
+      .filter((name) => name !== 'memory' && name !== 'cpu')
+      .sort()
+      .map((name) => `${word(name)}=${usage(machine, name)}`)
+      .join(',') || '-',
 })
 
 const originalFields = ['machine', 'ip', 'metadata']
@@ -45,11 +58,13 @@ export const command = defineListCommand({
   description:
     'STATE is up, cordoned, draining, drained, shutting-down, shut-down or lost.\n' +
     'SINCE is when a machine went down or was cordoned, and BY is who cordoned it.\n' +
+    'MEMORY, CPU and RESOURCES show what the units need, and what the machine offers.\n' +
     'Machines that are down are listed if STATE is shown, in JSON, and with --all.\n' +
     'In a pipe, the first columns are MACHINE, IP and METADATA, and --no-legend or --full shows only these.',
   examples: [
     { line: 'fleetctl list-machines', about: 'All of them' },
     { line: 'fleetctl list-machines --metadata disk=ssd', about: 'Only those with an SSD' },
+    { line: 'fleetctl list-machines --fields name,memory,cpu', about: 'How full they are' },
     { line: 'fleetctl list-machines --output json', about: 'For a script' },
   ],
   flags: {
@@ -114,6 +129,8 @@ function jsonOf(machine: InventoryMachine): unknown {
     version,
     units,
     since: utcSeconds(machine.downSinceMs) ?? null,
+    capacity: machine.capacity ?? null,
+    allocated: machine.allocated ?? {},
   }
   const cordoned = { cordonedAt: utcSeconds(machine.cordonedAtMs) ?? null, cordonedBy: machine.cordonedBy ?? null }
   return { machine: id, ip: primaryIp || null, host: hostName, metadata, cordon, ...details, ...cordoned, mismatches }

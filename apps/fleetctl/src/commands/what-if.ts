@@ -80,7 +80,8 @@ export const command = defineFleetCommand({
     'Shows which units would move, which would find no machine and why, and the load of machines before and after.\n' +
     '"lose --any 2" tries every two machines, "lose --by zone" every zone, and shows the worst case.\n' +
     '"all" takes several changes at once, separated by ";": lose, drain, cordon, uncordon, add, recover, relabel,\n' +
-    'start, stop, remove, edit, move. KEY=VALUE stands for all machines with that metadata.\n' +
+    'start, stop, remove, edit, move. KEY=VALUE stands for all machines with that metadata;\n' +
+    'in add, recover and relabel, +NAME=AMOUNT sets a capacity, such as +memory=4G.\n' +
     'With --fail-on-unplaced, exits with 1 if a unit would find no machine.',
   examples: [
     { line: 'fleetctl what-if drain m1', about: 'Before you switch the machine off' },

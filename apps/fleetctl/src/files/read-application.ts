@@ -27,6 +27,7 @@ export function readApplication(
   path: string,
   name?: string,
   cluster?: RevisionSource['cluster'],
+  outdatedMachine?: RevisionSource['outdatedMachine'],
 ): Result<LocalApplication, readonly SourceProblem[]> {
   let isDirectory: boolean
   try {
@@ -37,7 +38,7 @@ export function readApplication(
   }
   const [directory, only] = isDirectory ? [path, undefined] : [dirname(path), basename(path)]
   const application = name ?? only?.replace(/(?:@.*)?\.[^.]*$/, '') ?? basename(resolve(path))
-  const built = buildRevision({ name: application, files: openSourceTree(directory), only, cluster })
+  const built = buildRevision({ name: application, files: openSourceTree(directory), only, cluster, outdatedMachine })
   const asTyped = (problem: SourceProblem) => ({
     ...problem,
     path: problem.path === '' ? path : join(directory, problem.path),

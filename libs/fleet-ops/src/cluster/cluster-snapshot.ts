@@ -18,7 +18,7 @@ import type { MachineDetails } from './machine-label.ts'
 /** The fields of a machine that are needed to explain the placement of units. */
 export type ListedMachine = Pick<
   MachineDetails,
-  'id' | 'metadata' | 'apiMetadata' | 'cordon' | 'state' | 'unsupportedKeys'
+  'id' | 'metadata' | 'apiMetadata' | 'cordon' | 'state' | 'capacity' | 'unsupportedKeys'
 >
 
 /** The fields of a published unit state that are needed to explain the placement of units. */
@@ -49,11 +49,20 @@ export const toClusterSnapshot = (
   state: { machines: machines.map(plannedMachine), units: toSchedulerUnits(units, homes, spares) },
 })
 
-const plannedMachine = ({ id, metadata, apiMetadata, cordon, state, unsupportedKeys }: ListedMachine): Machine => ({
+const plannedMachine = ({
+  id,
+  metadata,
+  apiMetadata,
+  cordon,
+  state,
+  capacity,
+  unsupportedKeys,
+}: ListedMachine): Machine => ({
   unsupportedKeys,
   id,
   metadata,
   apiMetadata,
+  capacity,
   isCordoned: cordon !== undefined || state === 'draining' || state === 'shutting-down',
   isDrained: cordon === 'draining' || state === 'draining' || state === 'shutting-down',
 })
@@ -95,11 +104,13 @@ export function toPlacementFacts({ homes, dataLocations }: FleetHomes): Placemen
 
 const plannedUnit = ({ name, options, targetState, machineId }: FleetUnit, rules?: UnitParserDialect): Unit => {
   const isKnown = targetState === undefined || isTargetState(targetState)
+  const settings = rules === 'fleet' ? undefined : readPlacementSettings(name, options)
   return {
     name,
     hash: unitHash({ options }),
     requirements: readRequirements(name, options, rules),
-    settings: rules === 'fleet' ? undefined : readPlacementSettings(name, options),
+    settings,
+    needs: settings?.needs,
     targetState: isKnown ? targetState : undefined,
     unknownTargetState: isKnown ? undefined : targetState,
     machine: machineId,

@@ -2,7 +2,7 @@
 import type { FleetUnit } from '@cluster/fleet-api/browser'
 import { err, nearestWords, ok, type Result } from '@cluster/prelude'
 import { type ClusterChange, type Machine, machineLossChanges, type Planner, withConstraints } from '@cluster/scheduler'
-import { readRequirements, type UnitOption, withDefaultServiceSuffix } from '@cluster/unit-file'
+import { parseCapacity, readRequirements, type UnitOption, withDefaultServiceSuffix } from '@cluster/unit-file'
 import { type ClusterSnapshot, toPlacementFacts } from '../cluster/cluster-snapshot.ts'
 import { drainChanges } from '../cluster/drain-progress.ts'
 import { findMachine, findUpMachine } from '../cluster/find-machine.ts'
@@ -12,7 +12,7 @@ import { isTemplate, templateNameOfInstance } from '../files/unit-argument.ts'
 import { storedUnitSource } from '../files/unit-source.ts'
 import type { WhatIfScenario } from './consequences.ts'
 import type { Question } from './questions.ts'
-import { newIds, unitChanges } from './scenario-changes.ts'
+import { newIds, typicalCapacity, unitChanges } from './scenario-changes.ts'
 
 /** A scenario, with the machines and units that its questions name. */
 export type QuestionScenario = WhatIfScenario & {
@@ -176,8 +176,16 @@ function eachUnit(
   return undefined
 }
 
-function label({ machines }: Draft, machine: Machine, args: readonly string[]): string | undefined {
-  const changes = parseLabelChanges(machine.id, args)
+/** A machine that is new or returns has the typical size, unless `+NAME=AMOUNT` says otherwise. */
+function label({ machines, snapshot }: Draft, machine: Machine, args: readonly string[]): string | undefined {
+  const amounts = parseCapacity(args.filter((arg) => arg.startsWith('+')).map((arg) => arg.slice(1)))
+  if (!amounts.ok) return amounts.error
+  const size = machines.has(machine.id) ? machine.capacity : typicalCapacity(snapshot)
+  const capacity = Object.keys(amounts.value).length === 0 ? size : { ...size, ...amounts.value }
+  const changes = parseLabelChanges(
+    machine.id,
+    args.filter((arg) => !arg.startsWith('+')),
+  )
   if (!changes.ok) return changes.error
   const changed = (before: Machine['metadata'] = {}): Machine['metadata'] => {
     const metadata = new Map(Object.entries(before))
@@ -189,6 +197,7 @@ function label({ machines }: Draft, machine: Machine, args: readonly string[]): 
   }
   machines.set(machine.id, {
     ...machine,
+    capacity,
     metadata: changed(machine.metadata),
     apiMetadata: changed(machine.apiMetadata),
   })

@@ -7,7 +7,7 @@ const usages = {
   drain: 'MACHINE...',
   cordon: 'MACHINE...',
   uncordon: 'MACHINE...',
-  /** One new machine with this metadata. */
+  /** One new machine with this metadata. Here, in `recover` and in `relabel`, `+memory=4G` sets an amount of its capacity. */
   add: '[KEY=VALUE...]',
   /** A machine that is down returns. One that the cluster does not know is given by its full ID. */
   recover: 'MACHINE [KEY=VALUE...]',

@@ -1,6 +1,6 @@
 /** Building blocks of what-if scenarios. */
 import type { FleetUnit } from '@cluster/fleet-api/browser'
-import type { ClusterChange, Planner, Unit } from '@cluster/scheduler'
+import type { Amounts, ClusterChange, Planner, Unit } from '@cluster/scheduler'
 import { type ClusterSnapshot, toSchedulerUnits } from '../cluster/cluster-snapshot.ts'
 
 /** Placeholder IDs for added machines. */
@@ -11,6 +11,16 @@ export function newIds(count: number, machines: ReadonlySet<string>): readonly s
     if (!machines.has(id)) ids.push(id)
   }
   return ids
+}
+
+/** The size of a machine that a scenario adds without naming one: the median memory and CPU of the present machines. */
+export function typicalCapacity({ state }: ClusterSnapshot): Amounts | undefined {
+  const medians = ['memory', 'cpu'].flatMap((name) => {
+    const sizes = state.machines.flatMap(({ capacity }) => capacity?.[name] ?? []).sort((one, other) => one - other)
+    const median = sizes[(sizes.length - 1) >> 1]
+    return median === undefined ? [] : [[name, median] as const]
+  })
+  return medians.length === 0 ? undefined : Object.fromEntries(medians)
 }
 
 /** The changes for new, edited and removed units, and for the others whose implicit `MachineOf=` or home they alter. */

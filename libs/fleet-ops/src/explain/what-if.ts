@@ -10,6 +10,7 @@ import {
   machineLossChanges,
   type Planner,
 } from '@cluster/scheduler'
+import { renderAmounts } from '@cluster/unit-file'
 import { match } from 'ts-pattern'
 import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
 import { drainChanges } from '../cluster/drain-progress.ts'
@@ -22,14 +23,15 @@ import { submissionErrorLines } from '../units/submission-text.ts'
 import type { WhatIfScenario } from './consequences.ts'
 import { planQuestions } from './plan-questions.ts'
 import { type Question, renderQuestions } from './questions.ts'
-import { newIds, unitChanges } from './scenario-changes.ts'
+import { newIds, typicalCapacity, unitChanges } from './scenario-changes.ts'
 
 export type WhatIfQuestion =
   /** `machines` holds full IDs. */
   | { readonly kind: 'drain' | 'lose'; readonly machines: readonly string[] }
   /** Simulates the loss of each set of machines separately. */
   | { readonly kind: 'lose-sets'; readonly which: LossScenarioSelector }
-  | { readonly kind: 'add-machine'; readonly count: number; readonly metadata: Machine['metadata'] }
+  /** Memory and CPU that `capacity` does not name are those of a typical machine of the cluster. */
+  | ({ readonly kind: 'add-machine'; readonly count: number } & Pick<Machine, 'metadata' | 'capacity'>)
   | { readonly kind: 'remove'; readonly units: readonly string[] }
   /** Several changes at once. */
   | { readonly kind: 'all'; readonly questions: readonly Question[] }
@@ -71,8 +73,9 @@ export function planWhatIf(
       return planSets(question.which, planner.machines())
     case 'add-machine': {
       const { metadata } = question
+      const capacity = { ...typicalCapacity(snapshot), ...question.capacity }
       const ids = newIds(question.count, new Set(snapshot.state.machines.map(({ id }) => id)))
-      return ok(changesOf(ids.map((id) => ({ kind: 'put-machine', machine: { id, metadata } }))))
+      return ok(changesOf(ids.map((id) => ({ kind: 'put-machine', machine: { id, metadata, capacity } }))))
     }
     case 'remove': {
       const missing = question.units.filter((name) => !snapshot.units.has(name))
@@ -188,8 +191,8 @@ export function renderWhatIfQuestion(
       const { key, value } = which
       return value === undefined ? `all machines of one ${key} are lost` : `all of ${key}=${value} are lost`
     })
-    .with({ kind: 'add-machine' }, ({ count, metadata }) => {
-      const words = Object.entries(metadata).map(([key, value]) => `${key}=${value}`)
+    .with({ kind: 'add-machine' }, ({ count, metadata, capacity = {} }) => {
+      const words = [...Object.entries(metadata).map(([key, value]) => `${key}=${value}`), ...renderAmounts(capacity)]
       return `there were ${pluralize(count, 'more machine')}${words.length === 0 ? '' : ` with ${words.join(' ')}`}`
     })
     .with({ kind: 'all' }, ({ questions }) => `all of this happens: ${renderQuestions(questions)}`)

@@ -6,6 +6,7 @@ import { applicationProblems, updateNotes, withoutPlannedOutages } from './appli
 import { authorityProblems, backupProblems, certificateProblems } from './certificate-checks.ts'
 import { assessData } from './data-checks.ts'
 import type { ClusterFacts, StoreFacts } from './facts.ts'
+import { overcommitProblems, rebalanceNotes } from './load-checks.ts'
 import {
   addressProblems,
   awayProblems,
@@ -84,6 +85,7 @@ const checks: readonly ((facts: ClusterFacts, units: readonly UnitHealth[]) => r
   staleMachineProblems,
   cordonProblems,
   shutdownProblems,
+  overcommitProblems,
   addressProblems,
   hostNameProblems,
   applicationProblems,
@@ -120,7 +122,7 @@ export function assessCluster(facts: ClusterFacts | StoreFacts, derived?: Derive
     certificates: certificates.filter(({ machineId }) => machines.has(machineId)),
     unitsByState: countUnits(units),
     restarts: states.reduce((sum, { report }) => sum + (report?.restarts ?? 0), 0),
-    notes: [...updateNotes(facts), ...reboots.notes, ...data.notes],
+    notes: [...updateNotes(facts), ...reboots.notes, ...rebalanceNotes(facts), ...data.notes],
     inProgress: [...reboots.inProgress, ...inProgress],
     problems: byUrgency([...data.problems, ...others].filter((problem) => !reboots.explainsProblem(problem))),
   }

@@ -1,9 +1,11 @@
 /** The health of a whole cluster: counts, and the problems that need an operator's attention. */
+import { defaultRebalanceMoves } from '../cluster/rebalance.ts'
 import { isAborted, type OpsContext } from '../context.ts'
 import { groupPlacementReasons } from '../explain/machine-reasons.ts'
-import { pluralize } from '../text.ts'
+import { joinTruncated, pluralize } from '../text.ts'
 import { assessCluster, type ClusterStatus } from './assess.ts'
 import { readClusterFacts } from './facts.ts'
+import { findUnderusedMachines } from './load-checks.ts'
 import type { ClusterProblem } from './problem.ts'
 
 /** Ask fleetd why a unit is not scheduled for at most this many units, because each costs a request. */
@@ -11,11 +13,29 @@ export const explainedUnitsMax = 8
 
 /** Reads the store's members, machines, units and certificates, and lists what is wrong. @throws FleetApiError */
 export async function readClusterStatus(context: OpsContext): Promise<ClusterStatus> {
-  const status = assessCluster(await readClusterFacts(context))
+  const facts = await readClusterFacts(context)
+  const status = assessCluster(facts)
   const unscheduled = status.problems.filter(({ kind, reasons }) => kind === 'waiting' && reasons !== undefined)
   const explained = new Set(unscheduled.slice(0, explainedUnitsMax))
   const problems = status.problems.map((problem) => (explained.has(problem) ? explain(context, problem) : problem))
-  return { ...status, problems: await Promise.all(problems) }
+  const [explainedProblems, hints] = await Promise.all([
+    Promise.all(problems),
+    rebalanceHints(context, 'units' in facts ? findUnderusedMachines(facts) : []),
+  ])
+  const notes = status.kind === 'available' ? { notes: [...status.notes, ...hints] } : {}
+  return { ...status, ...notes, problems: explainedProblems }
+}
+
+/** Suggests a rebalance only if it would give these machines a unit. It is only a hint, so a failed request is no error. */
+async function rebalanceHints({ fleet, signal }: OpsContext, underused: readonly string[]): Promise<readonly string[]> {
+  if (underused.length === 0) return []
+  const plan = await fleet.planRebalance({ maxMoves: defaultRebalanceMoves }, signal).catch((error: unknown) => {
+    if (isAborted(error)) throw error
+  })
+  const filled = underused.filter((id) => plan?.moves.some(({ to }) => to === id))
+  if (filled.length === 0) return []
+  const subject = `${joinTruncated(filled, 3)} ${filled.length === 1 ? 'has' : 'have'}`
+  return [`${subject} few units, and units do not move back by themselves; to even out the load: fleetctl rebalance`]
 }
 
 /** Adds the scheduler's reasons. Without them the problem is still reported, so a failed request is no error. */

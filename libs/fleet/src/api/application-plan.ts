@@ -1,4 +1,5 @@
 /** Completes the plan of a proposal with what only the cluster knows: the owners of units, and where members fit. */
+import type { FleetKnownMachine } from '@cluster/fleet-api'
 import { groupBy } from '@cluster/prelude'
 import {
   type GroupPlan,
@@ -14,13 +15,20 @@ import {
   type StoredApplication,
   tiedGroups,
 } from '@cluster/rollout'
-import { createPlannerYielding, explain, type Planner, verdictText } from '@cluster/scheduler'
+import { createPlannerYielding, explain, type Planner, type Unit, verdictText } from '@cluster/scheduler'
+import { findImpliedNeeds, readFleetSettings } from '@cluster/unit-file'
 import { canPlace, planViewYielding } from '../engine/placement-queries.ts'
-import { type ClusterView, toSchedulerState, unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
+import {
+  type ClusterView,
+  type RegistryUnit,
+  toSchedulerState,
+  unitStatesOnLiveMachines,
+} from '../registry/cluster-view.ts'
 import { runOf } from '../rollout/runs.ts'
 import { forEachYielding, runYielding } from '../yielding.ts'
 import { checkRuleLimits } from './check-revision.ts'
 import type { ApiContext } from './context.ts'
+import { knownMachines } from './inventory.ts'
 
 /** The explanation of a refusal can take a step for each unit of the cluster, so a plan stops after this many. */
 const refusedGroupsMax = 10
@@ -94,7 +102,15 @@ export async function planInCluster(
   )
   if (isForced) return { ...plan, groups }
 
-  const planner = await runYielding(createPlannerYielding(toSchedulerState(after), context.policy), signal)
+  // A running member is never evicted for its needs, so only a new placement shows whether greater ones fit.
+  const state = toSchedulerState(after)
+  const isOvercommitted = createOvercommitCheck(after)
+  const units = state.units.map((unit) =>
+    affected.has(unit.name) && hasGrown(view.units.get(unit.name), unit) && isOvercommitted(unit)
+      ? { ...unit, machine: undefined }
+      : unit,
+  )
+  const planner = await runYielding(createPlannerYielding({ ...state, units }, context.policy), signal)
   // A member that waits already, and that the proposal leaves alone, must not block the update of the others.
   const mustFit = (unit: string): boolean =>
     members.has(unit) && (affected.has(unit) || view.machines.has(view.units.get(unit)?.machine ?? ''))
@@ -106,6 +122,24 @@ export async function planInCluster(
   })
   await runYielding(findRefusals, signal)
   return { ...plan, groups, refusals }
+}
+
+/** Whether a unit needs more than before. A need that its old limits implied is not new, but only written down. */
+function hasGrown(before: RegistryUnit | undefined, { name, needs = {} }: Unit): boolean {
+  if (before?.machine === undefined) return false
+  const { Memory: value = '' } = findImpliedNeeds(before.options)
+  const had = readFleetSettings(name, [{ section: 'X-Fleet', name: 'Memory', value }, ...before.options]).needs
+  return Object.entries(needs).some(([resource, amount]) => resource !== 'cpu' && amount > (had[resource] ?? 0))
+}
+
+/** Returns a function that tells whether a unit's machine has too little of something that the unit needs. */
+function createOvercommitCheck(view: ClusterView): (unit: Unit) => boolean {
+  let machines: ReadonlyMap<string, FleetKnownMachine> | undefined
+  return ({ machine = '', needs = {} }) => {
+    machines ??= new Map(knownMachines(view).map((each) => [each.id, each]))
+    const { capacity = {}, allocated = {} } = machines.get(machine) ?? {}
+    return Object.keys(needs).some((name) => name !== 'cpu' && (allocated[name] ?? 0) > (capacity[name] ?? 0))
+  }
 }
 
 /** The refusal for the members of a group that fit on no machine, with the answer of `why` for the first. */

@@ -24,6 +24,7 @@ import { listMachines, patchMachines } from './machines.ts'
 import { listNames } from './names.ts'
 import { postUnitCommand } from './orders.ts'
 import { putMachineText, putUnit, putUnitText } from './put-unit.ts'
+import { cancelRebalance, planRebalance, startRebalance } from './rebalance.ts'
 import { rebootHandlers } from './reboots.ts'
 import { customReply, errorReply } from './reply.ts'
 import { listSecrets } from './secret-list.ts'
@@ -72,6 +73,9 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   requestStep,
   listSteps,
   listHomes,
+  planRebalance,
+  startRebalance,
+  cancelRebalance,
   listNames,
   readLog,
   watch: watchCluster,

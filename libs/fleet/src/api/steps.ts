@@ -25,11 +25,12 @@ export function toSteps(view: ClusterView, nowMs: number): FleetSteps {
       steps: steps.map(({ kind, unit, machine, to, cause }) => ({ kind, unit, machineId: machine, to, cause })),
       waitsFor,
     })),
-    requests: byKey(records.stepRequest).map(([unit, { kind, machine, to }]) => ({
+    requests: byKey(records.stepRequest).map(([unit, { kind, machine, to, cause }]) => ({
       kind,
       unit,
       machineId: machine,
       to,
+      cause,
     })),
   }
 }

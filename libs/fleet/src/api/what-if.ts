@@ -36,6 +36,12 @@ export const whatIf: RouteHandler<'whatIf'> = async ({ readView, policy }, { inp
 
 /** Converts a what-if request to planner changes, and finds the first machine or unit in it that does not exist. */
 function changesOf(question: WhatIfQuestion, view: ClusterView) {
+  if ('add' in question) {
+    const changes = question.add.map(
+      ({ metadata = {}, ...machine }): ClusterChange => ({ kind: 'put-machine', machine: { ...machine, metadata } }),
+    )
+    return { missing: undefined, changes }
+  }
   if ('remove' in question) {
     const { remove } = question
     return { missing: remove.find((name) => !view.units.has(name)), changes: removeUnits(remove, view) }

@@ -6,6 +6,7 @@ import { type ClusterView, toSchedulerState, unitStatesOnLiveMachines } from '..
 import type { UnitState } from '../registry/codec.ts'
 import { activeRescheduleBrake } from './brake.ts'
 import type { RouteHandler } from './context.ts'
+import { rebalanceLines } from './rebalance.ts'
 import { unitNotFoundReply } from './units.ts'
 
 /** Explains a unit's placement, with a verdict for every machine, computed from the current view. */
@@ -19,7 +20,7 @@ export const explainPlacement: RouteHandler<'why'> = async (context, { name, inp
   if (!view.units.has(name)) return unitNotFoundReply()
   const held = activeRescheduleBrake(view)?.lostMachines.filter((id) => !view.machines.has(id)) ?? []
   const told = toApiUnitExplanation(explain(toSchedulerState(view, held), name, { policy: context.policy, ...input }))
-  const remarks = [...brakeLines(view, name), ...atMostOneLines(view, name)]
+  const remarks = [...brakeLines(view, name), ...atMostOneLines(view, name), ...rebalanceLines(view, name)]
   const summary = [...told.summary, ...remarks]
   const lines = [...told.lines, ...remarks, ...stateLines(view, name)]
   return { ...told, summary, lines }

@@ -211,6 +211,7 @@ function isSameMachine(one: Machine | 'away' | undefined, other: Machine): boole
   if (one === undefined || one === 'away') return false
   if (one.isCordoned !== other.isCordoned || !isSameJson(one.unsupportedKeys, other.unsupportedKeys)) return false
   if (!isSameJson(one.apiMetadata, other.apiMetadata)) return false
+  if (!isSameJson(one.capacity, other.capacity)) return false
   const [before, now] = [Object.entries(one.metadata), Object.entries(other.metadata)]
   return before.length === now.length && before.every(([key, value]) => other.metadata[key] === value)
 }

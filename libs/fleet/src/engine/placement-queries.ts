@@ -13,7 +13,7 @@ import {
   type Unit,
 } from '@cluster/scheduler'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { type NamedMove, placementFactsOf } from '../registry/view-constraints.ts'
+import { type NamedMove, placementFactsOf, requestedDestinations } from '../registry/view-constraints.ts'
 import { runSync, type YieldingComputation } from '../yielding.ts'
 import { schedulableClusterState } from './incremental-plan.ts'
 
@@ -63,10 +63,11 @@ export function findMoveDestination(view: ClusterView, policy: Policy, unit: str
 export function canPlace(view: ClusterView, policy: Policy, unit: Unit, companions: readonly Unit[] = []): boolean {
   const planner = plannerOf(view, policy)
   const added = [unit, ...companions]
+  const move = { avoid: requestedDestinations(view) }
   const spare = (machine: string | undefined): readonly ClusterChange[] =>
     added.map((each) => ({
       kind: 'put-unit',
-      unit: { ...each, targetState: 'launched', machine, constraints: { isSpare: true } },
+      unit: { ...each, targetState: 'launched', machine, constraints: { isSpare: true, move } },
     }))
   const machine = planner.attempt(spare(undefined)).moves.find((move) => move.unit === unit.name)?.to
   const place = machine ?? planner.placeOf(unit.name)

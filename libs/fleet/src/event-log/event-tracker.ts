@@ -3,7 +3,7 @@
  * evidence: a missing state causes no event, and a missing machine none until its loss is confirmed. Pure.
  */
 import { getOrCreate } from '@cluster/prelude'
-import { type Application, type GroupSteps, groupOf } from '@cluster/rollout'
+import { type Application, type GroupSteps, groupOf, rebalanceCause } from '@cluster/rollout'
 import { renderBrakeReason } from '@cluster/scheduler'
 import type { RegistryChange } from '../observed-cluster.ts'
 import { type ClusterView, type RegistryUnit, rebootSlotOf } from '../registry/cluster-view.ts'
@@ -55,6 +55,8 @@ export function createEventTracker(record: (subject: EventSubject, event: Stored
   const blockedGroups = new Map<string, number>()
   /** The engine's reasons for taking units off their machines, until they have another. */
   const evictions = new Map<string, string>()
+  /** The destinations of the moves that a rebalance has requested, by unit. */
+  const rebalanced = new Map<string, string>()
   let isBraking = false
   let isBaseline = true
 
@@ -214,6 +216,18 @@ export function createEventTracker(record: (subject: EventSubject, event: Stored
     setOrDelete(steps, group, after)
   }
 
+  /** A request of a rebalance that goes without having become a step was dropped by the leader, or withdrawn. */
+  const observeRequest = (seen: Observation, name: string): void => {
+    const { records, units: listed } = seen.view
+    const [request, to, machineId] = [records.stepRequest.get(name), rebalanced.get(name), listed.get(name)?.machine]
+    setOrDelete(rebalanced, name, request?.cause === rebalanceCause ? request.to : undefined)
+    if (to === undefined || request !== undefined || machineId === undefined || machineId === to) return
+    if (records.steps.get(groupOf(name))?.steps.some(({ unit, cause }) => unit === name && cause === rebalanceCause))
+      return
+    const text = `rebalance: no move to ${to}: it no longer fits there, is busy, or the rebalance was cancelled`
+    emitUnit(seen, name, { kind: 'dropped', text, machineId })
+  }
+
   const observeBrake = ({ view: { brake }, atMs }: Observation): void => {
     if (isBraking === (brake !== undefined)) return
     isBraking = brake !== undefined
@@ -228,6 +242,7 @@ export function createEventTracker(record: (subject: EventSubject, event: Stored
         ...changed,
         applications: keys.flatMap((key) => (key.kind === 'application' ? key.application : [])),
         groups: keys.flatMap((key) => (key.kind === 'steps' ? key.group : [])),
+        requests: keys.flatMap((key) => (key.kind === 'step-request' ? key.unit : [])),
         runs: keys.filter((key) => key.kind === 'unit-state'),
       }
     }
@@ -236,6 +251,7 @@ export function createEventTracker(record: (subject: EventSubject, event: Stored
       units: allKeys(units, view.units),
       applications: allKeys(applications, records.application),
       groups: allKeys(steps, records.steps),
+      requests: allKeys(rebalanced, records.stepRequest),
       runs: [
         ...[...view.states].flatMap(([unit, states]) => Array.from(states.keys(), (machine) => ({ unit, machine }))),
         ...[...runs].flatMap(([machine, known]) => Array.from(known.keys(), (unit) => ({ unit, machine }))),
@@ -254,6 +270,7 @@ export function createEventTracker(record: (subject: EventSubject, event: Stored
       if (!isBaseline) confirmLosses(seen.view, seen.atMs, isLost)
       observeBrake(seen)
       for (const group of names.groups) observeSteps(seen, group)
+      for (const name of names.requests) observeRequest(seen, name)
       yield* forEachYielding(names.units, batchSize, (name) => observeUnit(seen, name))
       yield* forEachYielding(names.runs, batchSize, ({ unit, machine }) => observeRun(seen, unit, machine))
       for (const name of names.applications) observeApplication(seen, name)

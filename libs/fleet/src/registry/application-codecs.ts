@@ -8,6 +8,7 @@ import {
   type FileSet,
   type GroupSteps,
   type Revision,
+  rebalanceCause,
   revisionLimits,
   type StepRequest,
 } from '@cluster/rollout'
@@ -91,6 +92,8 @@ export const stepRequest = jsonCodec<StepRequest>(
     order: optionalText,
     isForced: flag,
     leavesData: flag,
+    cause: v.optional(v.literal(rebalanceCause)),
+    after: optionalText,
   }),
 )
 

@@ -35,7 +35,6 @@ export type RegistryUnit = Unit & {
   /** The unit file as stored, which agents write to disk. */
   readonly text: string
   readonly options: readonly UnitOption[]
-  readonly needs?: Readonly<Record<string, number>> | undefined
   /** ID of the machine that reports having launched the unit. */
   readonly heartbeat?: string | undefined
   /** ID of the unit's previous machine, which has its older logs. */
@@ -137,6 +136,7 @@ export function toSchedulerMachine(machine: RegistryMachine): Machine {
     id,
     metadata: effectiveMetadata,
     apiMetadata: machine.apiMetadata,
+    capacity: machine.capacity,
     isCordoned: cordon !== undefined || shutdown !== undefined || isLeavingForReboot,
     isDrained: cordon?.drain === true || shutdown === 'draining' || isLeavingForReboot,
     unsupportedKeys: unsupportedAgentKeys(machine),

@@ -19,6 +19,11 @@ export type NamedMove = NonNullable<PlacementFacts['moves']>[number]
 export const isRefusedBy = ({ states }: Pick<ClusterView, 'states'>, unit: string, machine: string): boolean =>
   states.get(unit)?.get(machine)?.report?.reason?.kind === 'name-taken'
 
+/** The machines that requested moves lead to. A spare that took one could leave no room for the move, and is then not started. */
+export const requestedDestinations = ({ records }: Pick<ClusterView, 'records'>): readonly string[] => [
+  ...new Set([...records.stepRequest.values()].flatMap(({ to }) => to ?? [])),
+]
+
 /** @param more moves that no step names yet */
 export function placementFactsOf(view: ClusterView, more: readonly NamedMove[] = []): PlacementFacts {
   const { records, units, cordons, machines } = view
@@ -46,11 +51,15 @@ export function placementFactsOf(view: ClusterView, more: readonly NamedMove[] =
     return cordons.get(id)?.drain === true || machine.isLeavingForReboot === true
   }
   const holders = records.rebootSlots.get('')?.slots.map(({ machine }) => machine) ?? []
+  const spares = groups.flatMap(({ spares = [] }) => spares)
+  const avoid = requestedDestinations(view)
+  const ofSpares = spares.flatMap((unit) => (avoid.length === 0 || units.get(unit)?.machine ? [] : { unit, avoid }))
+  const refused = Array.from(records.refusals.keys(), (unit) => ({ unit }))
   return {
     homes: records.home,
     lastDataMachineOf: (unit) => records.dataLocations.get(unit)?.machines.at(-1),
-    moves: [...Array.from(records.refusals.keys(), (unit) => ({ unit })), ...steps, ...more].map(withRefusals),
+    moves: [...refused, ...ofSpares, ...steps, ...more].map(withRefusals),
     draining: new Set([...cordons.keys(), ...holders].filter(isDrainedBySteps)),
-    spares: groups.flatMap(({ spares = [] }) => spares),
+    spares,
   }
 }

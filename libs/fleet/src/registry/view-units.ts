@@ -9,7 +9,6 @@ import {
   checkUnitName,
   hashProcessOptions,
   parseFleetName,
-  readNeeds,
   readOptions,
   readRequirements,
   type UnitOption,
@@ -47,7 +46,7 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
   const unusedTexts = new Set<string>()
   const units = createSnapshotMap<string, RegistryUnit>()
   /** Each unit's explicit scheduling requirements, cached until its unit file changes. */
-  const parsed = new Map<string, Pick<RegistryUnit, 'options' | 'requirements' | 'settings' | 'needs'>>()
+  const parsed = new Map<string, Pick<RegistryUnit, 'options' | 'requirements' | 'settings'>>()
   const affinity = createTriggerAffinity()
   const unreadableUnits = createSnapshotMap<string, UnreadableUnit>()
   let stale = new Set<string>()
@@ -98,15 +97,11 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
     }
     const before = parsed.get(name)
     const { options } = text
-    const { requirements, settings, needs } =
+    const { requirements, settings } =
       before?.options === options
         ? before
-        : {
-            requirements: readRequirements(name, options),
-            settings: readPlacementSettings(name, options),
-            needs: readNeeds(name, options),
-          }
-    parsed.set(name, { options, requirements, settings, needs })
+        : { requirements: readRequirements(name, options), settings: readPlacementSettings(name, options) }
+    parsed.set(name, { options, requirements, settings })
     const [endedEntry, cameFrom] = [job.get('ended'), job.get('came-from')]
     const ended = endedEntry && usable(endedEntry, decodeCompletionRecord)
     return {
@@ -116,7 +111,7 @@ export function createUnitKeyDecoder({ report, usable }: InvalidKeyTracker) {
       options,
       requirements,
       settings,
-      needs,
+      needs: settings?.needs,
       ...readTargetState(isTemplate && targetState !== undefined ? 'inactive' : targetState?.value),
       machine,
       heartbeat: job.get('heartbeat')?.value,

@@ -34,6 +34,7 @@ function readRun(state: UnitState): Run {
     isOutdated:
       isOutdated === true ||
       (job?.result === 'running' && (job.kind === 'restart' || job.kind === 'stop') && isUnitReady(state)),
+    isActivating: state.activeState === 'activating' || undefined,
     invocation,
     restarts,
     order,

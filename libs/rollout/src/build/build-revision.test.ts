@@ -562,3 +562,17 @@ it.each([
   // The YAML belongs to the revision, and is not seeded as data.
   expect(textOf(built, 'a.service')).not.toContain('/var/lib/fleet/files/shop')
 })
+
+it.each([
+  ['a.service', service('', 'MemoryLow=100M\nMemoryMax=1G\nCPUQuota=12.5%'), 'Memory=100M CPU=12.5%'],
+  ['a.service', service('', 'MemoryLow=10%\nMemoryMax=1G'), 'Memory=1G'],
+  ['a.service', service('', 'MemoryMax=1G\nMemoryMax=infinity\nCPUQuota=50%\nCPUQuota='), ''],
+  ['a.service', service('Memory=0', 'MemoryMax=1G'), 'Memory=0'],
+  ['a.container', container('Memory=512mb'), 'Memory=512M'],
+  ['a.container', container('Exec=java --memory 1g'), ''],
+])('the limits of %s %j imply %j, which restarts nothing', (path, text, needs) => {
+  const [built, old] = [build({ [path]: text }), build({ [path]: text }, { outdatedMachine: 'm1' })]
+  expect(linesOf(built, 'Memory|CPU')).toEqual({ 'a.service': needs })
+  const optionsOf = (each: BuiltRevision) => readOptionsOrEmpty(textOf(each, 'a.service'))
+  expect(['none', 'settings']).toContain(classifyUnitChange(optionsOf(old), optionsOf(built)))
+})

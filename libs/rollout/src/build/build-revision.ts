@@ -19,7 +19,7 @@ import {
 } from '@cluster/unit-file'
 import { type Revision, type RevisionGroup, revisionLimits } from '../revision.ts'
 import { groupOf } from '../steps.ts'
-import { withUpdateDefaults } from './defaults.ts'
+import { withNeedDefaults, withUpdateDefaults } from './defaults.ts'
 import { type Draft, hasFleetKey, isFleetKey, isInstantiated, withLines } from './draft.ts'
 import { encodeRevision, sortedBy } from './encoding.ts'
 import { attachFiles, createBlobCollector } from './file-sets.ts'
@@ -40,6 +40,11 @@ export type RevisionSource = {
    * applications, and units that share a machine keep following the same one of them.
    */
   readonly cluster?: ClusterUnits | undefined
+  /**
+   * A machine whose fleetd is too old to publish its capacity. Limits then imply no `Memory=` and `CPU=`: that fleetd would
+   * restart its units for the new lines, and could take over none.
+   */
+  readonly outdatedMachine?: string | undefined
 }
 
 export type BuiltRevision = {
@@ -78,7 +83,8 @@ export function buildRevision(source: RevisionSource): Result<BuiltRevision, rea
   const withFiles = attachFiles(owned, { tree, place: placeOf({ name: usableName }), collector, lineOf, problems })
   problems.push(...read.unusable.filter(({ path }) => !collector.refused.has(path)))
   const placed = placeDrafts(withFiles, { cluster, sources: read.sources, lineOf, problems })
-  const groups = toGroups(withWeakResourceDependencies(placed), only, problems)
+  const sized = withNeeds(placed, source.outdatedMachine, problems)
+  const groups = toGroups(withWeakResourceDependencies(sized), only, problems)
   const refused = new Set(problems.filter(isError).map(({ path }) => path))
   for (const group of groups) if (!refused.has(group.source)) problems.push(...checkStoredTexts(group, lineOf))
 
@@ -93,6 +99,16 @@ export function buildRevision(source: RevisionSource): Result<BuiltRevision, rea
 }
 
 const isError = ({ severity }: SourceProblem): boolean => severity === 'error'
+
+function withNeeds(drafts: readonly PlacedDraft[], outdatedMachine: string | undefined, problems: SourceProblem[]) {
+  return drafts.map((draft): PlacedDraft => {
+    const { options } = withNeedDefaults(draft)
+    if (outdatedMachine === undefined || options.length === draft.options.length) return { ...draft, options }
+    const message = `placement ignores its limits, because the fleetd of ${outdatedMachine} publishes no capacity`
+    problems.push(warningAt({ path: draft.path, line: 1 }, message, 'upgrade that machine, and apply again'))
+    return draft
+  })
+}
 
 function checkName(name: string): readonly SourceProblem[] {
   // podman takes the files below a directory `NAME.d` for drop-ins.

@@ -1,5 +1,5 @@
 /** The defaults of `apply`. They are written into the stored text, so that a unit has one reading. */
-import { readAtMostOne, readFleetSettings, readRequirements } from '@cluster/unit-file'
+import { findImpliedNeeds, readAtMostOne, readFleetSettings, readRequirements } from '@cluster/unit-file'
 import { type Draft, hasFleetKey, withLines } from './draft.ts'
 import type { PlacedDraft } from './placement.ts'
 
@@ -22,6 +22,13 @@ export function withUpdateDefaults(draft: PlacedDraft, replicas: number | undefi
     Recover: isAnchored || global ? 'restart' : 'move',
     Spread: global ? undefined : 'machine',
   }
+  return withMissingKeys(draft, defaults)
+}
+
+/** Adds the `Memory=` and `CPU=` that the unit's limits imply, unless it has them. Neither restarts a process. */
+export const withNeedDefaults = (draft: Draft): Draft => withMissingKeys(draft, findImpliedNeeds(draft.options))
+
+function withMissingKeys(draft: Draft, defaults: Readonly<Record<string, string | undefined>>): Draft {
   const missing = Object.entries(defaults).filter(([key, value]) => value !== undefined && !hasFleetKey(draft, key))
   return withLines(
     draft,

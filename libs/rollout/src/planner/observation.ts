@@ -26,6 +26,8 @@ export type Run = {
   readonly status: 'ready' | 'succeeded' | 'unready' | 'held' | 'failed' | 'stopped' | 'skipped'
   /** A restart or reload is due or queued, so `status` describes the run before it. */
   readonly isOutdated?: boolean | undefined
+  /** systemd calls it `activating`, as it does a oneshot while it runs. */
+  readonly isActivating?: boolean | undefined
   /** The start of the next run waits for other units, also while the old run goes on. */
   readonly isHeld?: boolean | undefined
   readonly invocation?: string | undefined

@@ -56,7 +56,7 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
     if (member.step !== undefined && !isOver(round, member, member.step, goalOf(member))) going.set(member, member.step)
   }
 
-  const requests = planRequests(round, group, all)
+  const requests = planRequests(round, group, all, [...going.values()])
   const asked = onePerMember(
     [...demands.candidates, ...requests.candidates, ...drainCandidates(round, [...members, ...demands.retained])],
     going,

@@ -1,6 +1,7 @@
 /** The steps that operators ask for: by a request to move or restart a unit, and by draining a machine. */
 import { groupBy } from '@cluster/prelude'
-import type { Step, StepRequest } from '../steps.ts'
+import { isUpdating } from '../application.ts'
+import { groupOf, rebalanceCause, type Step, type StepRequest } from '../steps.ts'
 import type { Candidate } from './admission.ts'
 import type { Member } from './members.ts'
 import type { Round, Write } from './round.ts'
@@ -40,8 +41,11 @@ export function drainCandidates({ cluster }: Round, members: readonly Member[]):
   })
 }
 
-/** The steps that a group's requests ask for, and the deletion of each request that is fulfilled or impossible. */
-export function planRequests(round: Round, group: string, members: readonly Member[]) {
+/**
+ * The steps that a group's requests ask for, and the deletion of each request that is fulfilled or impossible.
+ * @param going the group's steps that go on
+ */
+export function planRequests(round: Round, group: string, members: readonly Member[], going: readonly Step[]) {
   const candidates: Candidate[] = []
   const writes: Write[] = []
   let byUnit: ReadonlyMap<string, readonly Member[]> | undefined
@@ -49,6 +53,8 @@ export function planRequests(round: Round, group: string, members: readonly Memb
     const before = round.cluster.request(unit)
     if (before === undefined) continue
     byUnit ??= groupBy(members, (member) => member.unit.name)
+    // Whether a move fits is known only when the moves before it have made room.
+    if (byUnit.has(unit) && isQueued(round, before, group, going)) continue
     const open = (byUnit.get(unit) ?? []).filter((member) => isOpen(round, before, member))
     if (open.length === 0) writes.push({ kind: 'request', unit, before, after: undefined })
     else if (before.kind === 'restart' && before.order === undefined) {
@@ -56,10 +62,10 @@ export function planRequests(round: Round, group: string, members: readonly Memb
       writes.push({ kind: 'request', unit, before, after: { ...before, order: round.cluster.nextOrder(unit) } })
     } else {
       for (const member of open) {
-        const { kind, to, order, isForced } = before
+        const { kind, to, order, isForced, cause = 'move' } = before
         const step: Step =
           kind === 'move'
-            ? { kind, unit, machine: member.machine, to, cause: 'move' }
+            ? { kind, unit, machine: member.machine, to, cause }
             : restartStep(round, member, 'restart', order)
         if (kind === 'restart' || round.cluster.canMove(unit, { to })) candidates.push({ member, step, isForced })
       }
@@ -68,10 +74,29 @@ export function planRequests(round: Round, group: string, members: readonly Memb
   return { candidates, writes }
 }
 
+/** Whether the previous move of a rebalance is still to come, or under way. */
+function isQueued({ cluster }: Round, { after }: StepRequest, group: string, going: readonly Step[]): boolean {
+  if (after === undefined) return false
+  const steps = groupOf(after) === group ? going : (cluster.steps(groupOf(after))?.steps ?? [])
+  return (
+    cluster.request(after)?.cause === rebalanceCause ||
+    steps.some(({ unit, cause }) => unit === after && cause === rebalanceCause)
+  )
+}
+
+/** Whether an update, or the run of a oneshot, has begun since a rebalance was planned. */
+const isBusy = ({ cluster }: Round, unit: string, machine: string): boolean =>
+  [unit, ...cluster.companionsOf(unit)].some((name) => {
+    const owner = cluster.owner(name)
+    const state = owner === undefined ? undefined : cluster.application(owner)?.state
+    return isUpdating(state) || cluster.run(name, machine)?.isActivating === true
+  })
+
 function isOpen(round: Round, request: StepRequest, { unit, machine, step, run }: Member): boolean {
   if (machine === undefined) return false
   if (request.kind === 'move') {
     if (unit.requirements.global || machine !== (request.machine ?? machine) || machine === request.to) return false
+    if (request.cause === rebalanceCause && isBusy(round, unit.name, machine)) return false
     const isWritten = step?.kind === 'move' && (request.machine === undefined || step.machine === machine)
     return !isWritten && !cannotMove(round, { unit: unit.name, to: request.to })
   }

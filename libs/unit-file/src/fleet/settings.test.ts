@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { lintUnit } from '../lint/lint.ts'
+import { parseCapacity } from './amounts.ts'
 import { readOptionsOrEmpty } from './read-options.ts'
 import { checkStandaloneUnit, checkUnit } from './read-unit.ts'
 import { classifyUnitChange, fleetSettingKeys, readFleetSettings } from './settings.ts'
@@ -170,4 +171,16 @@ it.each([
   [`OnFileChange=reload; FileSet=${'a'.repeat(64)}`, `OnFileChange=reload; FileSet=${'b'.repeat(64)}`, 'reload'],
 ])('classifies the change from %j to %j as %s', (before, after, change) => {
   expect(classifyUnitChange(optionsOf(before), optionsOf(after))).toBe(change)
+})
+
+describe('parseCapacity', () => {
+  it('reads memory, CPU and other amounts, also if they are zero', () => {
+    const value = { memory: 1.5 * 2 ** 30, cpu: 0, gpu: 4, tpu: 0 }
+    expect(parseCapacity(['memory=1.5G', 'cpu=0%', ' gpu = 4', 'tpu=0'])).toEqual({ ok: true, value })
+  })
+
+  it.each(['gpu', '=1', 'GPU=1', 'gpu=-1', 'gpu=1 tpu=1', 'cpu=4', 'memory=50%', 'memory=', 'gpu=1,gpu=2'])(
+    'refuses %s',
+    (text) => expect(parseCapacity(text.split(',')).ok).toBe(false),
+  )
 })

@@ -1,12 +1,14 @@
-/** Lint rules for data, files, images and the order of starts: UF131 to UF135. See docs/writing-units.md. */
+/** Lint rules for data, files, images, memory and the order of starts: UF131 to UF135, UF139. See docs/writing-units.md. */
 
 import { findApplyOnlySettings } from '../fleet/check-settings.ts'
 import { findLocalData } from '../fleet/local-data.ts'
+import { serviceValues } from '../fleet/read-options.ts'
 import { readRequirements } from '../fleet/requirements.ts'
 import { filesPlaceholder, readFleetSettings, readSettingValues } from '../fleet/settings.ts'
 import { findStartAfterCycles } from '../fleet/start-order.ts'
 import { templateOf } from '../names/unit-name.ts'
 import { findContainerRunCommands } from '../values/container-run.ts'
+import { parseSize } from '../values/scalars.ts'
 import type { CrossUnitFinding, LintTargetFacts, RuleFinding } from './finding.ts'
 import { submittedOptions, unitXFleetOptions } from './fleet-rules.ts'
 import { effectiveAssignments, type LintedUnit } from './linted-unit.ts'
@@ -65,6 +67,26 @@ function* floatingImages(unit: LintedUnit): Iterable<RuleFinding> {
   }
 }
 
+/** No process runs in less memory than this, so a smaller size has probably lost its suffix. */
+const memoryBytesMin = 64 * 1024
+
+function* implausibleMemory(unit: LintedUnit): Iterable<RuleFinding> {
+  const places = submittedOptions(unit)
+  const options = [...places.keys()]
+  const { option, text, value } = readSettingValues(unit.name, options, 'Memory').at(-1) ?? {}
+  const place = option && places.get(option)
+  if (place === undefined || !value) return
+  const at = { id: 'UF139', ...valueLocation(place) } as const
+  const limit = serviceValues(options, 'MemoryMax').at(-1)?.value ?? ''
+  const limitBytes = parseSize(limit)
+  if (value < memoryBytesMin && String(value) === text) {
+    yield { ...at, message: `Memory=${text} is ${text} bytes`, remedy: `write Memory=${text}M for megabytes` }
+  } else if (limitBytes.ok && value > limitBytes.value) {
+    const message = `Memory=${text} reserves more than the unit may use (MemoryMax=${limit})`
+    yield { ...at, message, remedy: 'lower Memory=, or raise MemoryMax=' }
+  }
+}
+
 function* startOrder({ units, names }: LintedUnitSet, { unitExists }: LintTargetFacts): Iterable<CrossUnitFinding> {
   const all = units.map((unit) => ({ name: unit.name, unit, options: unitXFleetOptions(unit) }))
   const cycles = findStartAfterCycles(all)
@@ -89,4 +111,7 @@ function* startOrder({ units, names }: LintedUnitSet, { unitExists }: LintTarget
 }
 
 /** The lint rules for units that are updated, moved and ordered by the cluster. */
-export const applicationRules: LintRules = { unit: [unprotectedData, filesVariable, floatingImages], set: [startOrder] }
+export const applicationRules: LintRules = {
+  unit: [unprotectedData, filesVariable, floatingImages, implausibleMemory],
+  set: [startOrder],
+}

@@ -149,6 +149,7 @@ export const lintCatalogue = [
   entry('UF136', 'E', 'FLEET_SECRETS without Secret=, or without braces'),
   entry('UF137', 'W', 'secret in the environment of a container'),
   entry('UF138', 'W', 'secret in a command line'),
+  entry('UF139', 'W', 'Memory= is far too small, or more than the unit may use'),
 ] as const
 
 /** The ID of a kind of finding, such as `UF001`. */

@@ -1,0 +1,56 @@
+/** The checks of how full machines are. Pure. */
+import { renderAmount } from '@cluster/unit-file'
+import { openRebalanceMoves } from '../cluster/rebalance.ts'
+import { stepWaitsOf } from '../cluster/step-progress.ts'
+import { pluralize } from '../text.ts'
+import type { ClusterFacts } from './facts.ts'
+import type { ClusterProblem } from './problem.ts'
+
+/** Machines whose units need more than they have. Nothing is evicted for that. CPU only ranks, so it is never too little. */
+export const overcommitProblems = ({ knownMachines }: ClusterFacts): readonly ClusterProblem[] =>
+  knownMachines.flatMap(({ id, capacity, allocated = {} }): readonly ClusterProblem[] => {
+    const shortages = Object.entries(allocated).flatMap(([name, amount]) => {
+      const has = capacity?.[name] ?? 0
+      const [needed, offered, short] = [amount, has, amount - has].map((each) => renderAmount(name, each))
+      return name === 'cpu' || amount <= has ? [] : `${name} ${needed} of ${offered}, ${short} too much`
+    })
+    if (capacity === undefined || shortages.length === 0) return []
+    return [
+      {
+        kind: 'machine',
+        about: id,
+        message: `${id} is overcommitted: its units need ${shortages.join('; ')}`,
+        reasons: ['they keep running; if no other machine has room, add one, or lower Memory= or Resource= of a unit'],
+        next: 'fleetctl rebalance',
+      },
+    ]
+  })
+
+/** A note on the rebalance that is under way, if there is one. */
+export function rebalanceNotes({ steps }: ClusterFacts): readonly string[] {
+  const units = steps === undefined ? [] : openRebalanceMoves(steps).map(({ unit }) => unit)
+  if (steps === undefined || units.length === 0) return []
+  const waits = stepWaitsOf(steps, units).map((wait) => `; waiting for ${wait}`)
+  return [
+    `a rebalance has ${pluralize(units.length, 'move')} left${waits.join('')}; to end it: fleetctl rebalance --cancel`,
+  ]
+}
+
+/**
+ * The machines with at most half as many units as the average one, as after they have joined or returned. Global units do
+ * not count. Empty while steps are under way, because these change the numbers.
+ */
+export function findUnderusedMachines({ knownMachines, units, steps }: ClusterFacts): readonly string[] {
+  if (steps === undefined || steps.requests.length > 0 || steps.groups.some((group) => group.steps.length > 0))
+    return []
+  const counts = new Map(knownMachines.flatMap(({ id, state }) => (state === 'up' ? [[id, 0]] : [])))
+  let [sum, most] = [0, 0]
+  for (const { machineId = '' } of units) {
+    const count = counts.get(machineId)
+    if (count === undefined) continue
+    counts.set(machineId, count + 1)
+    sum++
+    most = Math.max(most, count + 1)
+  }
+  return [...counts].flatMap(([id, count]) => (2 * count * counts.size <= sum && most - count >= 2 ? id : []))
+}
