@@ -15,7 +15,7 @@ import type { StoreDump, StoreMembersApi } from '@cluster/kv-server'
 import { describeError, type Logger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
 import { processFileSetsDirectory, processSecretSetsDirectory, readProcessJournal } from '@cluster/supervisor'
-import { openDbusUnitManager, readBootId, readJournal, stopOrphanedContainers } from '@cluster/systemd'
+import { openDbusUnitManager, readJournal, stopOrphanedContainers } from '@cluster/systemd'
 import { fileSetsDirectory, secretSetsDirectory } from '@cluster/unit-file'
 import type { ProbingUnitManager } from '@cluster/unit-manager'
 import { createAuditLog } from './audit-log.ts'
@@ -30,7 +30,7 @@ import { chooseMachineId, readHostId } from './machine-id.ts'
 import { openMachineKey } from './machine-key.ts'
 import { hasAgentRole } from './machine-role.ts'
 import { openProcessSupervisor } from './process-units.ts'
-import { chooseRebooter, rebootSettings, serveFleetLock } from './reboots.ts'
+import { chooseBootId, chooseRebooter, rebootSettings, serveFleetLock } from './reboots.ts'
 import { createCheckpointFile, createZoneFile } from './record-file.ts'
 import { type StoreUpstream, serveStoreSocket } from './store-socket.ts'
 import { version } from './version.ts'
@@ -56,7 +56,11 @@ export async function composeFleetd(
   const trustModule = given.trustDir === '' ? undefined : await import('./trust.ts')
   const config = trustModule?.withTrustDirTlsDefaults(given) ?? given
   const listeners = chooseListeners(config, process)
-  const [id, bootId, hostId] = await Promise.all([chooseMachineId(config), readBootId(), readHostId(config)])
+  const [id, bootId, hostId] = await Promise.all([
+    chooseMachineId(config),
+    chooseBootId(process.environment),
+    readHostId(config),
+  ])
   const metrics = await createProcessMetrics()
   const auditLog = config.auditLog === '' ? undefined : createAuditLog(config.auditLog, clock, log)
   // Registered first, so that it runs after the listeners have closed.

@@ -2,9 +2,14 @@
 import type { FleetConfig, MachineRebooter } from '@cluster/fleet'
 import { type Handler, parseListenAddress, renderListenAddress, serve } from '@cluster/http'
 import { parseRebootWindow } from '@cluster/rollout'
-import { isRebootRequired, startRebootTarget } from '@cluster/systemd'
+import { isRebootRequired, readBootId, startRebootTarget } from '@cluster/systemd'
 import type { FleetdConfig } from './config.ts'
 import { allowedHostHeaders, type LifecycleAndLoggers } from './listeners.ts'
+
+/** The boot ID that fleetd.service has copied from outside its sandbox, or else the kernel's. */
+export function chooseBootId({ RUNTIME_DIRECTORY }: Readonly<Record<string, string | undefined>>): Promise<string> {
+  return RUNTIME_DIRECTORY ? readBootId(`${RUNTIME_DIRECTORY}/boot-id`).catch(() => readBootId()) : readBootId()
+}
 
 /** Only a fleetd that runs the units of the system's systemd, as root, ever reboots its host. */
 export function chooseRebooter(

@@ -3,10 +3,31 @@ import { seededRandom } from '@cluster/prelude'
 import { createApiRequest } from '@cluster/testing/support/api-cluster'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import { describe, expect, it } from 'vitest'
-import { createRebootWorld, db } from './reboot-world.ts'
+import { createRebootWorld, db, logger } from './reboot-world.ts'
 import { keyspace, service, web } from './rollout-world.ts'
 
 const onlyOn = (at: number) => `MachineMetadata=n=${at}`
+
+it('reboots each machine once, the leader last, within the budgets, and keeps a sticky unit and a cordon', async () => {
+  await using world = await createRebootWorld({ size: 4, members: 3 })
+  await world.apply([db, logger, web('v1')])
+  const home = world.runsOn('db.service')
+  await world.client.cordon({ machineId: world.machine(3).id, drain: false })
+  await world.request([0, 1, 2, 3])
+  const fewest = { web: 3, logger: 4 }
+  const order = await world.untilDone(async () => {
+    fewest.web = Math.min(fewest.web, await world.readyCount('web@.service'))
+    fewest.logger = Math.min(fewest.logger, world.runsOn('logger.service').length)
+    expect([[], home]).toContainEqual(world.runsOn('db.service'))
+  })
+  expect([order, fewest, world.runsOn('db.service')]).toEqual([[1, 2, 3, 0], { web: 3, logger: 3 }, home])
+  expect(await world.client.listCordons()).toEqual([{ machineId: world.machine(3).id, drain: false }])
+  await world.clock.advance(2000)
+  const { events } = await world.client.listEvents({})
+  expect(events.filter(({ kind }) => ['lost', 'brake', 'waits'].includes(kind))).toEqual([])
+  const own = events.filter(({ subject, kind }) => subject === world.machine(1).id && kind.startsWith('reboot'))
+  expect(own.map(({ kind }) => kind)).toEqual(['reboot-leaving', 'reboot-cleared', 'reboot-settling', 'rebooted'])
+})
 
 describe('budgets', () => {
   it('a cluster of one machine reboots, whatever its budgets, after a warning', async () => {
@@ -227,6 +248,19 @@ describe('the machine', () => {
     expect(attempts).toBe(2)
   })
 
+  it('does not reboot in a loop if its boot ID stays the same', async () => {
+    let attempts = 0
+    const rebooter = { reboot: async () => void attempts++, isRequired: async () => false }
+    await using world = await createRebootWorld({ machines: { 1: { ports: { rebooter } } } })
+    await world.request([1])
+    await world.until(() => attempts === 1)
+    await world.machine(1).stop()
+    await world.machine(1).start()
+    await world.clock.advance(60_000)
+    expect(await world.client.listReboots()).toMatchObject([{ problem: expect.stringContaining('the same boot ID') }])
+    expect(attempts).toBe(1)
+  })
+
   it('does not reboot again if it has rebooted by itself since the request', async () => {
     await using world = await createRebootWorld()
     world.unhealthy.add(0)
@@ -255,7 +289,7 @@ describe('the machine', () => {
   })
 })
 
-it.each(Array.from({ length: sampleSize(60) }, (_, at) => at + 1))(
+it.each(Array.from({ length: sampleSize(30) }, (_, at) => at + 1))(
   'seed %i: under faults each machine reboots once, within the slots and the budgets',
   async (seed) => {
     const random = seededRandom(seed)

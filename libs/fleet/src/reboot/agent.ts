@@ -41,15 +41,24 @@ export function runRebootAgent(context: ControllerContext, signal: AbortSignal):
   })
   let hadRequest = false
   let pausedUntilMs = Number.NEGATIVE_INFINITY
-  /** The request for which the reboot was begun, and the time of the next attempt if that has failed. */
+  /** The request that this process has marked as begun, and when it may call the rebooter for it again. */
   let attempt: { readonly requestedAtMs: number; readonly retryAtMs: number } | undefined
 
   async function reboot(cleared: RebootRequest): Promise<void> {
-    if (attempt?.requestedAtMs === cleared.atMs && clock.monotonicMs() < attempt.retryAtMs) return
+    const isOwnAttempt = attempt?.requestedAtMs === cleared.atMs
+    if (isOwnAttempt && clock.monotonicMs() < (attempt?.retryAtMs ?? 0)) return
+    const report = async (request: RebootRequest, problem: string): Promise<void> => {
+      if (request.problem === undefined) await reboots.swapRequest(machine, request, { ...request, problem }, signal)
+    }
+    if (cleared.hasBegun && !isOwnAttempt)
+      return await report(cleared, 'it has begun a reboot before, and still has the same boot ID')
     await clock.sleep(announceMs, signal)
     const { request, slot } = await reboots.read(machine, signal)
     if (request?.atMs !== cleared.atMs || slot?.state !== 'cleared' || slot.bootId !== bootId) return
-    attempt = { requestedAtMs: request.atMs, retryAtMs: Number.POSITIVE_INFINITY }
+    attempt = { requestedAtMs: request.atMs, retryAtMs: 0 }
+    const begun = { ...request, hasBegun: true } as const
+    if (!request.hasBegun && (await reboots.swapRequest(machine, request, begun, signal)) === undefined) return
+    attempt = { ...attempt, retryAtMs: Number.POSITIVE_INFINITY }
     try {
       if (!('reboot' in rebooter)) throw new Error(rebooter.refusal)
       events.rebootBegins({ source: request.source, user: request.user })
@@ -57,8 +66,7 @@ export function runRebootAgent(context: ControllerContext, signal: AbortSignal):
     } catch (error) {
       attempt = { ...attempt, retryAtMs: clock.monotonicMs() + retryMs }
       events.rebootFailed(error)
-      const problem = describeError(error).join(': ').slice(0, 150)
-      if (request.problem === undefined) await reboots.swapRequest(machine, request, { ...request, problem }, signal)
+      await report(begun, describeError(error).join(': ').slice(0, 150))
     }
   }
 

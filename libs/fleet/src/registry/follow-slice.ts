@@ -119,6 +119,13 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
     const keys = [keyspace.unitState(unit, id), ...(id === machine ? [] : [keyspace.machine(id)])]
     return (await Promise.all(keys.map((key) => kv.get(key, signal)))).filter((entry) => entry !== undefined)
   }
+
+  /** The slots matter only to a machine that wants a reboot. */
+  async function readReboot({ revision }: PrefixView): Promise<KvSnapshot> {
+    const request = await kv.get(keyspace.rebootRequest(machine), signal)
+    const entries = [request, request && (await kv.get(keyspace.rebootSlots, signal))]
+    return { revision, entries: entries.filter((entry) => entry !== undefined) }
+  }
   const forget = (): void => {
     units.clear()
     awaited.clear()
@@ -145,14 +152,11 @@ function createSliceReader(kv: Kv, keyspace: Keyspace, { machine, loadedUnits, s
         units.set(name, part)
       }
       if (update.resync || !own.every((part) => isCurrent(part, assignment?.machine))) {
-        own = await Promise.all(
-          [
-            keyspace.machineKeys(machine),
-            keyspace.logQuestions(machine),
-            keyspace.rebootRequest(machine),
-            keyspace.rebootSlots,
-          ].map((prefix) => kv.range(prefix, signal)),
-        )
+        own = await Promise.all([
+          kv.range(keyspace.machineKeys(machine), signal),
+          kv.range(keyspace.logQuestions(machine), signal),
+          readReboot(update),
+        ])
       }
       const states = new Map<string, KvSnapshot>()
       for (const [path, changedAt] of assignment?.states ?? []) {

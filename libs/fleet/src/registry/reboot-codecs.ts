@@ -15,6 +15,7 @@ export const rebootRequest = jsonCodec<RebootRequest>(
     user: v.optional(line),
     isForced: v.optional(v.literal(true)),
     windowOpensAtMs: v.optional(epochMsSchema),
+    hasBegun: v.optional(v.literal(true)),
     problem: v.optional(line),
   }),
 )

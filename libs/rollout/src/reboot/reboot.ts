@@ -18,6 +18,8 @@ export type RebootRequest = {
   readonly isForced?: true | undefined
   /** Present while the machine's `reboot_window` is closed: when it opens, in milliseconds since 1970. */
   readonly windowOpensAtMs?: number | undefined
+  /** The machine stores this before it reboots, so that a boot ID that does not change causes no loop of reboots. */
+  readonly hasBegun?: true | undefined
   /** Why the machine could not begin its reboot, although it is cleared. */
   readonly problem?: string | undefined
 }
