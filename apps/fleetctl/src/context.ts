@@ -17,6 +17,8 @@ type Host = {
   readonly homeFolder: string
   /** Whether stdin and stdout are both a terminal. */
   readonly hasTerminal: () => Promise<boolean>
+  /** All bytes of stdin, or more than `bytesMax` of them; `undefined` if stdin is a terminal. */
+  readonly readPipedInput: (bytesMax: number, signal: AbortSignal) => Promise<Uint8Array | undefined>
   /** Builds the revision of a directory, or of one file. */
   readonly readApplication: (
     ...given: Parameters<typeof readApplication>

@@ -11,6 +11,7 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   rollback: ['undo', 'revert'],
   'list-apps': ['apps', 'list-applications'],
   names: ['dns', 'endpoints', 'list-names'],
+  secret: ['secrets', 'credentials', 'vault'],
   stop: ['down', 'kill', 'disable'],
   restart: ['try-restart', 'reload-or-restart'],
   status: ['describe', 'health', 'is-active', 'info', 'inspect'],
@@ -63,6 +64,7 @@ const commands: readonly CommandEntry<CommandContext>[] = [
     ['rollback', 'Go back to an earlier revision', () => import('./commands/rollback.ts')],
     ['promote', 'Continue an update that is paused for its canary', () => import('./commands/promote.ts')],
     ['scale', 'Set the number of instances of a template', () => import('./commands/scale.ts')],
+    ['secret', 'Set, list and remove secrets; manage their key', () => import('./commands/secret.ts')],
     ['names', 'List the DNS names of units, with their members', () => import('./commands/names.ts')],
   ]),
   ...listed({ section: 'Units' }, [

@@ -43,6 +43,7 @@ const surroundings = (settings: GlobalFlagValues, settingSources: GlobalFlagSour
     machineId: async () => (await computer()).readOwnMachineId(),
     homeFolder: homedir(),
     hasTerminal: async () => (await computer()).hasTerminal(),
+    readPipedInput: async (...given) => (await import('./prompt.ts')).readPipedInput(...given),
     readApplication: async (...given) => (await import('./files/read-application.ts')).readApplication(...given),
     readHostUnits: async (names) => (await import('./machines/host-units.ts')).readHostUnits(names),
     takeOver: async (...given) => (await import('./machines/host-units.ts')).takeOverHostUnit(...given),

@@ -3,16 +3,17 @@
  * kind. A remedy that needs a real machine is typed by a test of the lab, which its entry names.
  */
 import { readFileSync } from 'node:fs'
-import { createKeyspace, removeMachineRecords } from '@cluster/fleet'
+import { createKeyspace, createRegistry, removeMachineRecords } from '@cluster/fleet'
 import type { FleetCertificate } from '@cluster/fleet-api'
 import { type ClusterProblem, type ProblemKind, problemKinds } from '@cluster/fleet-ops'
-import { testMachineId } from '@cluster/testing'
+import { createFakeAgeCipher, testMachineId } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { type FaultyCluster, openFaultyCluster, registryPrefix } from './faulty-cluster.ts'
 import { service } from './running-world.ts'
 
 type Scenario = {
   readonly when: string
+  /** If it gives a text, that is the content of the file in a remedy that ends in `< FILE`. */
   readonly cause: (faulty: FaultyCluster) => Promise<unknown>
   /** What the message of the problem says, as printed. */
   readonly says: RegExp
@@ -96,6 +97,25 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       cause: (faulty) => lose(faulty, 1, 2),
       says: /the store has no quorum: 1 of 3/,
       result: /takes no changes until 1 more member can be reached/,
+    },
+  ],
+  secrets: [
+    {
+      when: 'no machine can open the key',
+      async cause({ cluster }) {
+        const { key } = await cluster.client.createSecretKey({})
+        await cluster.clock.advance(1000)
+        const { secrets } = createRegistry(cluster.store, createKeyspace(registryPrefix))
+        const record = await secrets.readKey()
+        const sealed = await createFakeAgeCipher('old').encrypt(Buffer.from(key), record?.recipients ?? [])
+        for (const machine of cluster.machines) await machine.stopForRestart()
+        if (record !== undefined) await secrets.swapKey(record, { ...record, keepers: [], sealed })
+        for (const machine of cluster.machines) await machine.start()
+        await cluster.clock.advance(15_000)
+        return key
+      },
+      says: /no machine that is up has the key for secrets/,
+      result: 'gone',
     },
   ],
   store: [
@@ -546,10 +566,15 @@ async function readProblems({ fleetctlOn }: FaultyCluster): Promise<readonly Clu
 }
 
 /** Runs a printed remedy, and returns its output. The log of a test machine stands in for its journal. */
-async function type({ fleetctlOn, cluster }: FaultyCluster, remedy: string): Promise<string> {
-  const [program, ...args] = (remedy.split(': ').at(-1) ?? '').split(' ')
+async function type({ fleetctlOn, cluster }: FaultyCluster, remedy: string, file?: unknown): Promise<string> {
+  const [command = '', redirection] = (remedy.split(': ').at(-1) ?? '').split(' < ')
+  const [program, ...args] = command.split(' ')
   if (program === 'fleetctl') {
-    const { stdout, stderr } = await fleetctlOn(0, args, { isTerminal: true, stdin: 'y\n' })
+    const { stdout, stderr } = await fleetctlOn(
+      0,
+      args,
+      redirection ? { stdin: String(file) } : { isTerminal: true, stdin: 'y\n' },
+    )
     return stdout + stderr
   }
   expect([program, ...args].join(' ')).toBe('journalctl -u fleetd -n 50')
@@ -562,7 +587,7 @@ const cases = problemKinds.flatMap((kind) => scenarios[kind].map((scenario) => (
 
 it.each(cases)('status reports $kind when $when, and its remedy helps', async ({ kind, ...scenario }) => {
   await using faulty = await openFaultyCluster()
-  await scenario.cause(faulty)
+  const file = await scenario.cause(faulty)
   await faulty.cluster.clock.advance(2000)
   const { exit, stdout } = await faulty.fleetctlOn(0, ['status'])
   const printed = stdout.split('\n\n').find((paragraph) => scenario.says.test(paragraph))
@@ -572,7 +597,7 @@ it.each(cases)('status reports $kind when $when, and its remedy helps', async ({
     const test = readFileSync(new URL(`../../../tools/lab/${scenario.typedIn}`, import.meta.url), 'utf8')
     return expect(test).toMatch(new RegExp(`typeRemedy\\([^)]*'${kind}'`))
   }
-  const output = await type(faulty, /-> (.*)/.exec(printed ?? '')?.[1] ?? '')
+  const output = await type(faulty, /-> (.*)/.exec(printed ?? '')?.[1] ?? '', file)
   if (scenario.result !== 'gone') return expect(output).toMatch(scenario.result)
   await faulty.cluster.clock.advance(5000)
   const left = await readProblems(faulty)

@@ -138,6 +138,7 @@ export async function fleetctlWith(
       machineId: async () => world.machineId,
       homeFolder: '/home/core',
       hasTerminal: async () => isTerminal,
+      readPipedInput: async () => (isTerminal ? undefined : Buffer.from(stdin, 'latin1')),
       async readApplication(path, name = basename(path), cluster) {
         const inside = [...world.files].flatMap(([file, text]) =>
           file.startsWith(path) && typeof text === 'string' ? [[file.slice(path.length), text]] : [],

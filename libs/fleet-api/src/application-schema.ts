@@ -90,6 +90,7 @@ export const plan = wireObject({
       maxUnavailable: optionalText,
       spare: v.optional(v.picklist(['first', 'no-room'])),
       canary: optionalCount,
+      secrets: v.optional(v.array(v.object({ name: text, before: optionalCount, after: count }))),
       others: optionalTexts,
     }),
   ),

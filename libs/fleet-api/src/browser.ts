@@ -6,9 +6,8 @@ import { createFleetClient, type FleetClient, type FleetClientOptions } from './
 import { FleetApiError } from './errors.ts'
 
 export type { EventQuery, RecordedEvent } from './event-log-schema.ts'
-export type { ClusterName } from './name-routes.ts'
-
 export { canAcknowledge, failureTolerance } from './failure-tolerance.ts'
+export type { ClusterName } from './name-routes.ts'
 
 import { decodeWarningHeader } from './warning.ts'
 
@@ -63,6 +62,7 @@ export type {
   WhatIfQuestion,
   WhatIfResult,
 } from './schema.ts'
+export type { FleetSecrets } from './secret-routes.ts'
 export { storeReasonPrefix } from './warning.ts'
 export type { FleetEvent, WatchCursor, WatchOptions } from './watch.ts'
 

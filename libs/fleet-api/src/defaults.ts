@@ -34,3 +34,6 @@ export const filesBesideStore = (storeDirectory: string, trustDirectory = '') =>
   refusal: `${storeDirectory}.refusal`,
   peers: trustDirectory === '' ? `${storeDirectory}.peers` : `${trustDirectory}/store-peers`,
 })
+
+/** The size limit of a secret's value. */
+export const secretBytesMax = 64 * 1024

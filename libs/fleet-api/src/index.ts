@@ -22,6 +22,7 @@ export {
   filesBesideStore,
   newMachineIdCommand,
   type StoreRequest,
+  secretBytesMax,
 } from './defaults.ts'
 export { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
 export {
@@ -33,8 +34,8 @@ export {
   isTransientError,
 } from './errors.ts'
 export type { EventQuery, RecordedEvent } from './event-log-schema.ts'
-export type { ClusterName } from './name-routes.ts'
 export { canAcknowledge, failureTolerance } from './failure-tolerance.ts'
+export type { ClusterName } from './name-routes.ts'
 export { hasAgentAcceptedOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'
 export { isUnitReady } from './readiness.ts'

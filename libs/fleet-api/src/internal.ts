@@ -12,6 +12,7 @@ export {
   sha256 as sha256Schema,
 } from './application-schema.ts'
 export { createFleetClient } from './client.ts'
+export { secretBytesMax } from './defaults.ts'
 export { createInProcessTransport } from './handler-transport.ts'
 export { openApiDocument } from './openapi.ts'
 export { decodePageToken, encodePageToken } from './page-token.ts'

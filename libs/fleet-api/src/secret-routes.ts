@@ -1,7 +1,8 @@
 /** The routes of secrets. No route returns a value, and no message about a request repeats a value or a key. */
 import * as v from 'valibot'
+import { applicationName, plan } from './application-schema.ts'
 import { route } from './route.ts'
-import { type DecodedValue, wireObject, withOpenApiDescription } from './wire.ts'
+import { type DecodedValue, singleFieldObject, wireObject, withOpenApiDescription } from './wire.ts'
 
 const text = v.string()
 const texts = v.array(text)
@@ -36,7 +37,76 @@ const secretList = wireObject({
 /** Extension: the state of the cluster's key, and the secrets of all applications without their values. */
 export type FleetSecrets = DecodedValue<typeof secretList>
 
+// valibot's own messages would repeat what was sent.
+const invalidSet = 'expect an object with texts under "name" and "base64"'
+const invalidKey = 'expect an object with a text under "key"'
+const invalidName =
+  'the name of a secret has up to 64 letters, digits and signs of ._-, and begins with a letter or digit'
+const invalidOnly = '--only takes up to 16 pairs KEY=VALUE, of letters, digits and signs of ._:/@+-'
+
+const secretName = v.pipe(v.string(invalidName), v.regex(/^[A-Za-z\d][\w.-]{0,63}$/, invalidName))
+const onlyPair = v.pipe(v.string(invalidOnly), v.regex(/^[\w.:@+-]{1,128}=[\w.:/@+-]{1,128}$/, invalidOnly))
+const isForced = v.optional(v.boolean())
+
+const keyReply = wireObject({
+  key: withOpenApiDescription('age identities, one on each line: the key, and then the earlier ones', text),
+  isBackupKey: withOpenApiDescription("It also opens the cluster's backups", v.boolean()),
+})
+
+/** As for the commit of a revision. */
+const timeoutMs = 60_000
+
+/** A refusal has status 409, and a message with the reason and the remedy. */
 export const secretRoutes = {
+  /** Needs `submit` for the application, or for everything. */
+  setSecret: route('PUT', '/fleet/v1/apps/{name}/secrets', 'submit-some', {
+    summary: 'Store a value of at most 64 KiB, and commit a revision if units name the secret',
+    name: applicationName,
+    isIdempotent: true,
+    timeoutMs,
+    body: wireObject(
+      {
+        name: secretName,
+        base64: v.string(invalidSet),
+        only: withOpenApiDescription(
+          'The metadata, set through the API, that a machine must have, as KEY=VALUE. Absent: as before',
+          v.optional(v.pipe(v.array(onlyPair, invalidOnly), v.maxLength(16, invalidOnly))),
+        ),
+        isForced,
+      },
+      invalidSet,
+    ),
+    reply: wireObject({
+      version: v.number(),
+      isChanged: withOpenApiDescription('False if the secret had this value already', v.boolean()),
+      only: texts,
+      plan: withOpenApiDescription('Absent if no unit names the secret', v.optional(plan)),
+    }),
+  }),
+  removeSecret: route('DELETE', '/fleet/v1/apps/{name}/secrets', 'submit-some', {
+    summary: 'Delete a secret that no unit names',
+    name: applicationName,
+    query: wireObject({ secret: secretName }),
+    outcomes: { 404: 'no-such-secret' },
+  }),
+  createSecretKey: route('POST', '/fleet/v1/secrets/key', 'manage', {
+    summary: "Make the cluster's key for secrets",
+    timeoutMs,
+    body: wireObject({ isForced: withOpenApiDescription('Replace a key that no machine can open', isForced) }),
+    reply: keyReply,
+  }),
+  recoverSecretKey: route('PUT', '/fleet/v1/secrets/key', 'manage', {
+    summary: "Encrypt the cluster's key to the machines that may lead now",
+    isIdempotent: true,
+    timeoutMs,
+    body: singleFieldObject('key', v.string(invalidKey), invalidKey),
+  }),
+  rotateSecretKey: route('POST', '/fleet/v1/secrets/key/rotation', 'manage', {
+    summary: "Replace the cluster's key; the leader then encrypts all values to it",
+    // It makes a backup, too.
+    timeoutMs: 600_000,
+    reply: keyReply,
+  }),
   listSecrets: route('GET', '/fleet/v1/secrets', 'read', {
     summary: "List the secrets, without their values, and the state of the cluster's key",
     reply: secretList,

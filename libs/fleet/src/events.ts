@@ -45,6 +45,7 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
   const zoneNames = meter.gauge('fleet_zone_names', "Names in this machine's zone file")
   const zoneFailures = meter.counter('fleet_zone_write_failures_total', 'Failed writes of the zone file')
   const grants = meter.counter('fleet_secret_grant_count_total', 'Grants that the leader wrote', ['type'])
+  const secretTasks = meter.counter('fleet_secrets_task_count_total', 'Tasks of a keeper of secrets', ['type'])
   const beats = meter.counter('fleet_beat_failure_count_total', 'Heartbeats that failed')
 
   /** Rate-limits per-unit log lines, as thousands of units may fail at once. Each unit's state has its own reason. */
@@ -218,6 +219,19 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
     publishFailed: failure('state not published'),
     textRemoved: (fields: { hash: string }): void => log.debug('text of no unit removed', fields),
     blobRemoved: (fields: { sha256: string }): void => log.debug('blob of no revision removed', fields),
+    secretKeyHandedOver(): void {
+      secretTasks.add({ type: 'hand-over' })
+      log.info('the key for secrets is encrypted to the present keepers')
+    },
+    secretDeleted(fields: { application: string; secret: string; version: number }): void {
+      secretTasks.add({ type: 'delete' })
+      log.info('a value of a secret is no longer in use, and was deleted', fields)
+    },
+    secretReencrypted(fields: { application: string; secret: string; version: number }): void {
+      secretTasks.add({ type: 're-encrypt' })
+      log.debug('a value of a secret is encrypted to the new key', fields)
+    },
+    secretsFailed: failure('round of the keeper of secrets failed', () => roundFailures.add({ type: 'secrets' })),
     leftoversRemoved: (fields: { unit: string }): void => log.debug('keys of no unit removed', fields),
     eventNotWritten: (error: unknown): void =>
       log.warn('the event log cannot be updated', {

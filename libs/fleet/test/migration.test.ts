@@ -73,6 +73,17 @@ it('hashes of passwords come along, although they are outside the registry', asy
   expect((await to.range(there.keyspace.passwords)).entries).toHaveLength(1)
 })
 
+it('secrets come along, and the machines open them in the new store', async () => {
+  const { cluster, to, there } = await start()
+  const secret = { name: 'pw', base64: btoa('one') }
+  await cluster.client.createSecretKey({})
+  await cluster.client.setSecret('shop', secret)
+  await during(cluster, switchStore(there))
+  for (const machine of cluster.machines) await restartOn(cluster, machine, to)
+  await finishMigration(there, false)
+  expect(await cluster.client.setSecret('shop', secret)).toMatchObject({ version: 1, isChanged: false })
+})
+
 it('machine by machine: no unit stops or starts, and what was submitted meanwhile runs at the end', async () => {
   const { cluster, to, there } = await start()
   const before = startsAndStops(cluster)

@@ -35,7 +35,7 @@ export type RevisionRecord = {
   /** Milliseconds since 1970. */
   readonly atMs: number
   readonly user: string
-  /** `apply`, `apply --restart`, `rollback to 7`. */
+  /** `apply`, `apply --restart`, `rollback to 7`, `secret db-password`. */
   readonly cause: string
   /** Absent while it is under way. `superseded`: a newer revision took over first. */
   readonly outcome?: 'done' | 'rolled-back' | 'halted' | 'superseded' | undefined

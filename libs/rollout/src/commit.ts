@@ -3,10 +3,17 @@
  * proposal, which `planProposal` describes and `commitProposal` turns into the next stored value.
  */
 import { err, ok, type Result } from '@cluster/prelude'
-import { readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
+import {
+  classifyUnitChange,
+  readFleetSettings,
+  readOptionsOrEmpty,
+  renderOptions,
+  type UnitOption,
+} from '@cluster/unit-file'
 import type { Application, RevisionRecord } from './application.ts'
 import type { Revision, RevisionGroup } from './revision.ts'
-import { tiedGroups, wantedRecord } from './revision-members.ts'
+import { groupMembers, tiedGroups, wantedRecord } from './revision-members.ts'
+import { bindSecrets, revisionSecrets, type SecretVersions } from './secret-binding.ts'
 import { groupOf } from './steps.ts'
 
 /** An application with the content of its revisions, by number. `application` is absent before the first `apply`. */
@@ -25,6 +32,7 @@ export type Refusal = {
     | 'failed-before'
     | 'foreign-unit'
     | 'no-machine'
+    | 'missing-secret'
     | 'needs-prune'
     | 'conflict'
     | 'not-possible'
@@ -114,8 +122,13 @@ export function proposeApply(
   return { proposal: { revision: withGenerations(content, generationOf), scale, cause }, refusals }
 }
 
-/** The proposal of `rollback`: the texts and files of revision `to`, with today's counts. */
-export function proposeRollback(stored: StoredApplication, units: UnitTexts, to?: number): Result<Proposal, Refusal> {
+/** The proposal of `rollback`: the texts and files of revision `to`, with today's counts and secrets. */
+export function proposeRollback(
+  stored: StoredApplication,
+  units: UnitTexts,
+  to?: number,
+  secrets: SecretVersions = new Map(),
+): Result<Proposal, Refusal> {
   const { name, application, revisions } = stored
   const number = to ?? application?.revisions.slice(0, -1).findLast(({ outcome }) => outcome === 'done')?.number
   const old = revisions.get(number ?? 0)
@@ -132,12 +145,59 @@ export function proposeRollback(stored: StoredApplication, units: UnitTexts, to?
   const scalable = new Set(groups.filter(({ replicas }) => replicas !== undefined).map((group) => group.name))
   const scale = keptCounts(application, old, scalable)
   const generations = restartGenerations(stored, units)
-  const revision = withGenerations({ ...old, groups }, (group) => generations.get(group))
+  const revision = withGenerations(bindSecrets({ ...old, groups }, name, secrets), (group) => generations.get(group))
   // A paused revision is not current: its rollback must not wait for `promote`.
   const isThere = application?.state !== 'paused' && isCurrent(stored, revision)
   if (isThere) return ok({ revision: wantedRevision(stored) ?? revision, scale })
   return ok({ revision, scale, cause: `rollback to ${number}`, isRollback: true })
 }
+
+/** The proposal of `secret set`: what the application has, with the secrets that hold now. `undefined` if no unit names `secret`. */
+export function proposeSecretChange(
+  stored: StoredApplication,
+  units: UnitTexts,
+  secret: string,
+  secrets: SecretVersions,
+): Proposal | undefined {
+  const { name, application } = stored
+  const wanted = wantedRevision(stored)
+  if (application === undefined || application.state === 'destroying' || wanted === undefined) return undefined
+  const present = withKeptGroups(stored, wanted, units)
+  const named = revisionSecrets(present).filter((each) => each.name === secret)
+  if (named.length === 0) return undefined
+  const { scale } = application
+  if (named.every(({ version }) => version === secrets.get(secret)?.version)) return { revision: wanted, scale }
+  const generations = restartGenerations(stored, units)
+  const revision = withGenerations(bindSecrets(present, name, secrets), (group) => generations.get(group))
+  return { revision, scale, cause: `secret ${secret}` }
+}
+
+/** A rollback leaves some groups with the failed text, such as a database. A new secret must not downgrade or remove them. */
+function withKeptGroups({ application, revisions }: StoredApplication, wanted: Revision, units: UnitTexts): Revision {
+  const newest = revisions.get(newestNumber(application))
+  if (newest === undefined || newest === wanted) return wanted
+  const kept = newest.groups.filter((group) =>
+    groupMembers(group, application?.scale ?? {}).some(({ name, text }) => {
+      const [found, options] = [units.get(name), readOptionsOrEmpty(text)]
+      const stays = application?.state === 'rolled-back' || !readFleetSettings(name, options).autoRollback
+      return stays && found !== undefined && classifyUnitChange(found.options, options) === 'none'
+    }),
+  )
+  const byName = new Map([...wanted.groups, ...kept].map((group) => [group.name, group]))
+  return { ...wanted, groups: [...byName.values()].sort((one, other) => (one.name < other.name ? -1 : 1)) }
+}
+
+/** Refuses each secret that a revision names and that has no value. */
+export const missingSecretRefusals = (application: string, revision: Revision): readonly Refusal[] =>
+  revisionSecrets(revision)
+    .filter(({ version }) => version === undefined)
+    .map(({ name, group }) => ({
+      kind: 'missing-secret',
+      source: group.source,
+      line: `Secret=${name}`,
+      text: `${group.name} needs the secret ${name}, which ${application} does not have`,
+      hint: `set it first: fleetctl secret set ${application}/${name} < FILE`,
+    }))
 
 /** The proposal of `scale`. It makes no revision, because the count is no part of a member's text. */
 export function proposeScale(stored: StoredApplication, group: string, count: number): Result<Proposal, Refusal> {

@@ -13,8 +13,9 @@ import {
 } from '@cluster/unit-file'
 import { type Proposal, type Refusal, type StoredApplication, wantedRevision } from './commit.ts'
 import { findNameConflict, hasName, nameOfUnit } from './names.ts'
-import type { FileEntry, RevisionGroup } from './revision.ts'
+import type { FileEntry, Revision, RevisionGroup } from './revision.ts'
 import { groupMembers, type RevisionMember, revisionMembers } from './revision-members.ts'
+import { revisionSecrets } from './secret-binding.ts'
 import { groupOf } from './steps.ts'
 
 /** The part of a cluster that a plan depends on. */
@@ -71,9 +72,13 @@ export type GroupPlan = {
   /** Present if members are restarted and `MaxSurge=` asks for a spare. Only the scheduler can tell `no-room`. */
   readonly spare?: 'first' | 'no-room' | undefined
   readonly canary?: number | undefined
+  /** The secrets that get another version. `before` is absent for one that the group did not name. */
+  readonly secrets?: readonly SecretChange[] | undefined
   /** Instances of this template that were started by hand, and that stay as they are. */
   readonly others?: readonly string[] | undefined
 }
+
+type SecretChange = { readonly name: string; readonly before?: number | undefined; readonly after: number }
 
 /** A source file that differs from the wanted revision's, with the SHA-256 of both versions. */
 export type SourceChange = {
@@ -120,6 +125,7 @@ export function planProposal(stored: StoredApplication, proposal: Proposal, clus
       ...describeGroup(group, members),
       members: [...members, ...removedOf(group.name)],
       scaled: count === undefined ? undefined : { count, isReset: proposal.scale[group.name] === undefined },
+      secrets: changedSecrets(group.name, wanted, proposal.revision),
       others: others.length === 0 ? undefined : others,
     }
   })
@@ -143,6 +149,15 @@ export function planProposal(stored: StoredApplication, proposal: Proposal, clus
       ),
     ],
   }
+}
+
+function changedSecrets(group: string, from: Revision | undefined, to: Revision): GroupPlan['secrets'] {
+  const of = (revision: Revision | undefined) => revisionSecrets(revision).filter((each) => each.group.name === group)
+  const changes = of(to).flatMap(({ name, version: after }) => {
+    const before = of(from).find((each) => each.name === name)?.version
+    return after === undefined || after === before ? [] : [{ name, before, after }]
+  })
+  return changes.length === 0 ? undefined : changes
 }
 
 /** Whether committing the plan does anything to this member. */

@@ -81,7 +81,7 @@ function paceOf({ members, isGlobal, maxUnavailable, spare, canary }: Group): st
 }
 
 function notesOf(
-  { members, data, scaled, replicas, others, source }: Group,
+  { members, data, secrets = [], scaled, replicas, others, source }: Group,
   { machines }: TextStyle,
 ): readonly string[] {
   const homes = (list: readonly Member[]) =>
@@ -95,6 +95,9 @@ function notesOf(
   ]
   const sticky = staying === '' ? 'sticky: stays on the machine that gets it' : `sticky on ${staying}`
   return [
+    ...secrets.map(
+      ({ name, before, after }) => `secret ${name}: version ${before === undefined ? '' : `${before} -> `}${after}`,
+    ),
     data && `${sticky} (${data.length === 0 ? 'Sticky=yes' : joinTruncated(data, 3)})`,
     left !== '' && `${source === undefined ? 'its' : 'their'} data stays on ${left}`,
     scaled?.isReset === false && `scaled to ${scaled.count}, which holds (Replicas=${replicas})`,

@@ -17,7 +17,9 @@ export const command = defineAuthorityCommand('backup', {
   ],
   flags: {
     nightly: booleanFlag({ help: "Make the member's nightly backup now" }),
-    new: booleanFlag({ help: 'With key: encrypt later backups for a new key. The earlier keys are printed after it' }),
+    new: booleanFlag({
+      help: 'With key: encrypt later backups, and secrets, for a new key. The earlier keys are printed after it',
+    }),
   },
   completions: ['key'],
   argsMax: 1,

@@ -63,7 +63,7 @@ async function revokeMachines(
   if (members.length > 0)
     printStderr(
       context,
-      `A member has the keys of the CA and of backups. If the disk of ${namesOf(members)} may be in other hands${keep === 'identity' ? ', then after its successor has joined' : ''}:`,
+      `A member has the keys of the CA, of backups and of secrets. If the disk of ${namesOf(members)} may be in other hands${keep === 'identity' ? ', then after its successor has joined' : ''}:`,
       '  fleetctl cluster rotate-ca; fleetctl backup key --new > backup.key',
     )
   return exitCodes.done

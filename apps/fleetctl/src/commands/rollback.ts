@@ -17,7 +17,7 @@ import { detectTextStyle } from '../print/text-style.ts'
 export const command = defineFleetCommand({
   usage: '[--to REVISION] APPLICATION/',
   description:
-    'Makes a new revision with the unit texts and files of an earlier one, and with the numbers of instances that\n' +
+    'Makes a new revision with the unit texts and files of an earlier one, and with the secrets and counts that\n' +
     'hold now. Members are updated as by "apply", without a pause for a canary. Data is not rolled back.',
   examples: [
     { line: 'fleetctl rollback shop/', about: 'To the last revision before the newest that was done' },

@@ -54,6 +54,7 @@ export const problemTraits: Readonly<Record<ProblemKind, readonly [Category, Ton
   authority: ['machine', 'waiting'],
   engine: ['cluster', 'waiting'],
   brake: ['cluster', 'failed'],
+  secrets: ['cluster', 'failed'],
   backup: ['machine', 'waiting'],
   stale: ['machine', 'waiting'],
   machine: ['machine', 'waiting'],

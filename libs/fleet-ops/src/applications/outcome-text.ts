@@ -12,10 +12,15 @@ export function renderUpdateFailure(failure: ApplicationStatus['rollbackFailure'
 }
 
 /** The command that ends a halted update. Without a good revision there is nothing to roll back to. */
-export const haltedRemedy = ({ name, good, rollbackFailure }: ApplicationStatus): string =>
-  good === undefined || rollbackFailure !== undefined
+export const haltedRemedy = ({ name, newest, good, rollbackFailure }: ApplicationStatus): string => {
+  // `rollback` keeps the secrets that hold now, so it cannot undo a new value.
+  const [, secret] = /^secret (.+)/.exec(newest.cause) ?? []
+  if (secret !== undefined)
+    return `set the earlier value again, or a correct one: fleetctl secret set ${name}/${secret} < FILE`
+  return good === undefined || rollbackFailure !== undefined
     ? `correct the cause, then apply it again; if no file changes: fleetctl apply --retry ${name}/`
     : `apply a corrected version, or go back to revision ${good}: fleetctl rollback ${name}/`
+}
 
 /** One sentence, then details and the next command. */
 export function renderApplicationOutcome(name: string, outcome: ApplicationOutcome): readonly [string, ...string[]] {
@@ -47,6 +52,7 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
       return [
         `${revision} failed, and was rolled back to revision ${good}`,
         ...renderUpdateFailure(newest.failure),
+        ...(newest.cause.startsWith('secret ') ? [`the new value of the ${newest.cause} is discarded`] : []),
         ...(kept.length === 0 ? [] : [remedy]),
       ]
     }

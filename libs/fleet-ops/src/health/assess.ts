@@ -20,6 +20,7 @@ import {
 } from './machine-checks.ts'
 import { type ClusterProblem, problemKinds, readFleetdLog } from './problem.ts'
 import { explainByReboots, rebootProblems } from './reboot-checks.ts'
+import { secretProblems } from './secret-checks.ts'
 import { localStoreProblems, storeMemberProblems, storeToleranceProblems } from './store-checks.ts'
 import { separateTransitions } from './transitions.ts'
 import { unitProblems } from './unit-checks.ts'
@@ -80,6 +81,7 @@ const checks: readonly ((facts: ClusterFacts, units: readonly UnitHealth[]) => r
   certificateProblems,
   authorityProblems,
   backupProblems,
+  secretProblems,
   engineProblems,
   brakeProblems,
   staleMachineProblems,

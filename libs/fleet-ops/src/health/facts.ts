@@ -7,6 +7,7 @@ import {
   type FleetEngineLeader,
   type FleetHomes,
   type FleetKnownMachine,
+  type FleetSecrets,
   type FleetSteps,
   type FleetStoreMembership,
   type FleetUnit,
@@ -43,6 +44,7 @@ export type ClusterFacts = StoreFacts & {
   readonly anomalies: FleetAnomalies | undefined
   readonly homes?: FleetHomes | undefined
   readonly steps?: FleetSteps | undefined
+  readonly secrets?: FleetSecrets | undefined
   /** Also of machines that are down. */
   readonly certificates: readonly FleetCertificate[]
   readonly applications: readonly ApplicationStatus[]
@@ -68,20 +70,31 @@ export async function readClusterFacts(context: OpsContext): Promise<ClusterFact
 
   const store = await ask('the members of the store', fleet.store(signal).catch(undefinedIfNotFound))
   if (store !== undefined && store.mayFail < 0) return { store, unanswered }
-  const [lists, knownMachines = [], engine, brake, anomalies, certificates = [], applications = [], homes, steps] =
-    await Promise.all([
-      Promise.all([fleet.listMachines(signal), fleet.listUnits(signal), fleet.listStates({}, signal)]).catch(
-        (error: unknown) => (store === undefined ? Promise.reject(error) : note(listsSubject, error)),
-      ),
-      ask('the machines that are down', fleet.listKnownMachines(signal)),
-      ask("the engine's leader", fleet.engine(signal)),
-      ask('the state of the brake', fleet.brake(signal)),
-      ask('the anomalies of the registry', fleet.anomalies(signal)),
-      ask('the certificates of machines', fleet.certificates(signal)),
-      ask('the applications', fleet.listApplications(signal)),
-      ask('the homes of units', fleet.listHomes(signal)),
-      ask('the steps', fleet.listSteps(signal)),
-    ])
+  const [
+    lists,
+    knownMachines = [],
+    engine,
+    brake,
+    anomalies,
+    certificates = [],
+    applications = [],
+    homes,
+    steps,
+    secrets,
+  ] = await Promise.all([
+    Promise.all([fleet.listMachines(signal), fleet.listUnits(signal), fleet.listStates({}, signal)]).catch(
+      (error: unknown) => (store === undefined ? Promise.reject(error) : note(listsSubject, error)),
+    ),
+    ask('the machines that are down', fleet.listKnownMachines(signal)),
+    ask("the engine's leader", fleet.engine(signal)),
+    ask('the state of the brake', fleet.brake(signal)),
+    ask('the anomalies of the registry', fleet.anomalies(signal)),
+    ask('the certificates of machines', fleet.certificates(signal)),
+    ask('the applications', fleet.listApplications(signal)),
+    ask('the homes of units', fleet.listHomes(signal)),
+    ask('the steps', fleet.listSteps(signal)),
+    ask('the secrets', fleet.listSecrets(signal)),
+  ])
   if (lists === undefined) return { store, unanswered: unanswered.filter(({ subject }) => subject === listsSubject) }
   const [listed, units, states] = lists
   const machines = machinesById(listed)
@@ -100,6 +113,7 @@ export async function readClusterFacts(context: OpsContext): Promise<ClusterFact
     applications,
     homes,
     steps,
+    secrets,
     unanswered,
   }
 }

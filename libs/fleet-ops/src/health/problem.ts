@@ -15,6 +15,7 @@ export const problemKinds = [
   'engine',
   'brake',
   'backup',
+  'secrets',
   'stale',
   'machine',
   'application',

@@ -123,7 +123,12 @@ export function denialReply(caller: Caller, access: FleetAccess, rule: string): 
     const said = caller.kind === 'guest' ? 'a client certificate, a token or a password is needed' : rule
     return errorReply(401, said, [challenge])
   }
-  const what = 'unit' in access ? ` ${access.unit ?? 'any unit'}` : 'logOf' in access ? ' this log' : ''
+  const what =
+    'unit' in access
+      ? ` ${access.unit === '' ? `for ${access.application}/` : (access.unit ?? 'any unit')}`
+      : 'logOf' in access
+        ? ' this log'
+        : ''
   const hint = 'ask for a role with "fleetctl auth grant"'
   return errorReply(403, `user ${caller.name} may not ${access.action}${what}: ${hint}`)
 }

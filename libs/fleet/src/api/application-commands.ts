@@ -6,11 +6,13 @@ import type { ApplicationPlan } from '@cluster/fleet-api'
 import { err, ok, type Result } from '@cluster/prelude'
 import {
   type Application,
+  bindSecrets,
   commitProposal,
   encodeRevision,
   foreignUnitRefusals,
   groupOf,
   isMemberAffected,
+  missingSecretRefusals,
   newestNumber,
   type Plan,
   type Proposal,
@@ -18,8 +20,12 @@ import {
   proposeApply,
   proposeRollback,
   proposeScale,
+  proposeSecretChange,
   type Refusal,
+  type Revision,
   revisionMembers,
+  revisionSecrets,
+  type SecretVersions,
   sha256Hex,
   sharedResourceRefusals,
   tiedGroups,
@@ -28,6 +34,7 @@ import {
 import { forEachLimited } from '../for-each-limited.ts'
 import type { ApplicationEntry } from '../registry/application-store.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
+import { effectiveVersions } from '../secrets/versions.ts'
 import { runYielding } from '../yielding.ts'
 import { planInCluster, readForeignGroups } from './application-plan.ts'
 import { applicationNotFoundReply } from './application-status.ts'
@@ -47,9 +54,15 @@ type Planned = {
 }
 
 type Command = {
-  readonly propose: (stored: ApplicationEntry, view: ClusterView) => Result<Proposed, ErrorReply>
-  /** The right that the caller needs for each unit that is affected. */
-  readonly action: 'run' | 'submit'
+  readonly propose: (
+    stored: ApplicationEntry,
+    view: ClusterView,
+    secrets: SecretVersions,
+  ) => Result<Proposed, ErrorReply>
+  /** The right that the caller needs for each unit that is affected. `secret`: the route has checked its own right. */
+  readonly action: 'run' | 'submit' | 'secret'
+  /** The content that the command brings, besides that of the stored revisions. */
+  readonly content?: Revision
   readonly isForced?: boolean | undefined
   /** The command concerns only this group. */
   readonly group?: string
@@ -81,14 +94,68 @@ export const commitApplication: RouteHandler<'commitApplication'> = async (conte
       { kind: 'needs-prune', text: `this would remove ${plan.pruned.join(', ')}`, hint: 'add --prune to do that' },
     ]
   })
-  return committed.ok ? toReply(committed.value) : committed.error
+  return committed.ok ? await withLateSecrets(context, call, committed.value) : committed.error
 }
 
 export const rollBackApplication: RouteHandler<'rollBackApplication'> = async (context, call) => {
   const { to, isForced } = call.input
-  const propose = ofExisting((stored, { units }) => proposeRollback(stored, units, to))
+  const propose = ofExisting((stored, { units }, secrets) => proposeRollback(stored, units, to, secrets))
   const committed = await commitCommand(context, call, { propose, action: 'submit', isForced })
-  return committed.ok ? toReply(committed.value) : committed.error
+  return committed.ok ? await withLateSecrets(context, call, committed.value) : committed.error
+}
+
+/** The refusal of the revision that this version of a secret would make, if any. Writes nothing. */
+export async function checkSecretChange(
+  context: ApiContext,
+  call: RouteRequest,
+  { name, ...version }: { readonly name: string; readonly version: number; readonly only: readonly string[] },
+  isForced: boolean | undefined,
+): Promise<ErrorReply | undefined> {
+  const command = secretCommand(name, isForced)
+  const propose: Command['propose'] = (stored, view, secrets) =>
+    command.propose(stored, view, new Map([...secrets, [name, version]]))
+  const planned = await planCommand(context, call, { ...command, propose })
+  if (!planned.ok) return planned.error === secretNotNamed ? undefined : planned.error
+  return planned.value.plan.refusals.length > 0 ? refusalReply(planned.value.plan.refusals) : undefined
+}
+
+/** Gives the units that name a secret the version that holds now. The value is `undefined` if no unit names it. */
+export async function commitSecretChange(
+  context: ApiContext,
+  call: RouteRequest,
+  name: string,
+  isForced?: boolean,
+): Promise<Result<ApplicationPlan | undefined, ErrorReply>> {
+  const committed = await commitCommand(context, call, secretCommand(name, isForced))
+  if (committed.ok) return ok(toReply(committed.value))
+  return committed.error === secretNotNamed ? ok(undefined) : committed
+}
+
+const secretNotNamed = errorReply(404, 'no unit names the secret')
+
+const secretCommand = (name: string, isForced: boolean | undefined): Command => ({
+  propose(stored, { units }, secrets) {
+    const proposal = proposeSecretChange(stored, units, name, secrets)
+    return proposal === undefined ? err(secretNotNamed) : ok({ proposal })
+  },
+  action: 'secret',
+  isForced,
+})
+
+/**
+ * The reply to a commit, after catching up on a `secret set` that ran beside it. That command writes the index and then
+ * reads the application; a commit writes the application and then reads the index. So one of the two sees the other.
+ */
+async function withLateSecrets(context: ApiContext, call: RouteRequest, planned: Planned): Promise<ApplicationPlan> {
+  const reply = toReply(planned)
+  const bound = revisionSecrets(planned.proposal.revision)
+  const index = bound.length === 0 ? [] : await context.registry.secrets.readIndex(call.name, call.signal)
+  const late = index.find(({ name, current = 0 }) =>
+    bound.some((each) => each.name === name && current > (each.version ?? 0)),
+  )
+  if (late === undefined) return reply
+  const committed = await commitSecretChange(context, call, late.name)
+  return { ...reply, revision: (committed.ok && committed.value?.revision) || reply.revision }
 }
 
 export const scaleApplication: RouteHandler<'scaleApplication'> = async (context, call) => {
@@ -117,34 +184,40 @@ export const destroyApplication: RouteHandler<'destroyApplication'> = async (con
 }
 
 const applyCommand = ({ revision, ...options }: Parameters<typeof planApplication>[1]['input']): Command => ({
-  propose: (stored, { units }) => ok(proposeApply(stored, units, revision, options)),
+  propose: (stored, { units }, secrets) =>
+    ok(proposeApply(stored, units, bindSecrets(revision, stored.name, secrets), options)),
   action: 'submit',
+  content: revision,
   isForced: options.isForced,
 })
 
 const ofExisting =
-  (propose: (stored: ApplicationEntry, view: ClusterView) => Result<Proposal, Refusal>): Command['propose'] =>
-  (stored, view) => {
+  (propose: (...given: Parameters<Command['propose']>) => Result<Proposal, Refusal>): Command['propose'] =>
+  (stored, view, secrets) => {
     if (stored.application === undefined) return err(applicationNotFoundReply())
-    const proposed = propose(stored, view)
+    const proposed = propose(stored, view, secrets)
     return proposed.ok ? ok({ proposal: proposed.value }) : err(refusalReply([proposed.error]))
   }
 
 async function planCommand(
   context: ApiContext,
   { name, signal }: RouteRequest,
-  { propose, isForced, group }: Command,
+  { propose, content, isForced, group }: Command,
 ): Promise<Result<Planned, ErrorReply>> {
   const stored = await context.registry.applications.read(name, signal)
   const view = await context.readView(1, signal)
-  const proposed = propose(stored, view)
+  // An application without secrets must not depend on their keys.
+  const hasSecrets = [content, ...stored.revisions.values()].some((each) => revisionSecrets(each).length > 0)
+  const index = hasSecrets ? await context.registry.secrets.readIndex(name, signal) : []
+  const proposed = propose(stored, view, effectiveVersions(index, stored))
   if (!proposed.ok) return proposed
   const { proposal, refusals = [] } = proposed.value
   // A count from `scale` outlives revisions, so it can take any command over the limits.
   const tooLarge = checkMemberLimits(proposal.revision, proposal.scale)
   if (tooLarge !== undefined) return err(refusalReply([tooLarge], 400))
+  const missing = proposal.cause === undefined ? [] : missingSecretRefusals(name, proposal.revision)
   const plan = await planInCluster(context, { stored, view, proposal }, { isForced, group, signal })
-  return ok({ stored, view, proposal, plan: { ...plan, refusals: [...refusals, ...plan.refusals] } })
+  return ok({ stored, view, proposal, plan: { ...plan, refusals: [...refusals, ...missing, ...plan.refusals] } })
 }
 
 /** Plans, checks and commits. It plans again if the leader has written the key meanwhile, but not after a new revision. */
@@ -161,8 +234,9 @@ async function commitCommand(
     const { stored, proposal, plan } = planned.value
     const newest = newestNumber(stored.application)
     basedOn ??= newest
-    if (attempt > attemptsMax || (newest !== basedOn && proposal.cause !== undefined))
-      return err(refusalReply([conflict(stored)]))
+    // A new value of a secret belongs in whichever revision is the newest.
+    const isOutdated = newest !== basedOn && proposal.cause !== undefined && command.action !== 'secret'
+    if (attempt > attemptsMax || isOutdated) return err(refusalReply([conflict(stored)]))
     const refusals = [...check(planned.value), ...plan.refusals]
     const objection =
       authorizePlan(call, command, planned.value) ?? (refusals.length > 0 ? refusalReply(refusals) : undefined)
@@ -184,7 +258,7 @@ async function writeProposal(
   const { blobs, applications } = context.registry
   const bytes = encodeRevision(proposal.revision)
   const sha256 = sha256Hex(bytes)
-  const record = { sha256, user, atMs: Math.floor(context.nowMs()), isForced: isForced && action === 'submit' }
+  const record = { sha256, user, atMs: Math.floor(context.nowMs()), isForced: isForced && action !== 'run' }
   const next = commitProposal(stored.application, proposal, {
     ...record,
     stopped: action === 'submit' ? stoppedUnits(plan) : [],
@@ -236,7 +310,7 @@ const commitIfChanged = async (
 async function changeState(
   context: ApiContext,
   call: RouteRequest,
-  action: Command['action'],
+  action: 'run' | 'submit',
   change: (application: Application, view: ClusterView, owned: readonly string[]) => Result<Application, Refusal>,
 ): Promise<Result<Application, ErrorReply>> {
   for (let attempt = 1; ; attempt++) {
@@ -273,6 +347,7 @@ function textsByUnit(
  * affects no unit still changes the history or the state, and needs the right for all.
  */
 function authorizePlan(call: RouteRequest, { action, group }: Command, planned: Planned): ErrorReply | undefined {
+  if (action === 'secret') return undefined
   const { stored, view, proposal, plan } = planned
   const before = textsByUnit(wantedRevision(stored), stored.application?.scale ?? {})
   const after = textsByUnit(proposal.revision, proposal.scale)
@@ -289,7 +364,7 @@ function authorizePlan(call: RouteRequest, { action, group }: Command, planned: 
 /** The pattern `shop/` covers the application's own units and free names, and never a unit that was started by hand. */
 function authorizeUnits(
   { name, guard }: RouteRequest,
-  action: Command['action'],
+  action: 'run' | 'submit',
   view: ClusterView,
   units: readonly string[],
 ) {

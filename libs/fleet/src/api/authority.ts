@@ -70,5 +70,11 @@ export const authorityHandlers = {
   backup: withAuthority<'backup'>(({ authority }) => authority.createBackup()),
   saveBackup: withAuthority<'saveBackup'>(({ authority }) => authority.saveBackup()),
   backupKey: withAuthority<'backupKey'>(({ authority }) => authority.backupKey()),
-  replaceBackupKey: withAuthority<'replaceBackupKey'>(({ authority }) => authority.replaceBackupKey()),
+  replaceBackupKey: withAuthority<'replaceBackupKey'>(async ({ authority, registry, readView }, { signal }) => {
+    const hasSecrets = (await readView(1, signal)).records.secretsChanged.has('')
+    const keys = await authority.replaceBackupKey()
+    // The key of the secrets follows. The caller must get the key even if this fails: the keepers also look by themselves.
+    if (hasSecrets) await registry.secrets.announceChange().catch(() => undefined)
+    return keys
+  }),
 }

@@ -27,6 +27,8 @@ import { putMachineText, putUnit, putUnitText } from './put-unit.ts'
 import { cancelRebalance, planRebalance, startRebalance } from './rebalance.ts'
 import { rebootHandlers } from './reboots.ts'
 import { customReply, errorReply } from './reply.ts'
+import { removeSecret, setSecret } from './secret-commands.ts'
+import { createSecretKey, recoverSecretKey, rotateSecretKey } from './secret-key.ts'
 import { listSecrets } from './secret-list.ts'
 import { createLoginCode, createSession, deleteSession, getClusterInfo } from './sessions.ts'
 import { getUnitState, listStates } from './states.ts'
@@ -60,6 +62,11 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   getBlob,
   putBlob,
   listSecrets,
+  setSecret,
+  removeSecret,
+  createSecretKey,
+  recoverSecretKey,
+  rotateSecretKey,
   health: ({ isServing }) =>
     isServing()
       ? { status: 'ok' }

@@ -2,7 +2,7 @@
 import type { FleetSecrets } from '@cluster/fleet-api'
 import { unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
 import { livingKeepers } from '../secrets/keepers.ts'
-import { effectiveVersions, secretsOfUnits } from '../secrets/versions.ts'
+import { effectiveVersions, isSettled, secretsOfUnits } from '../secrets/versions.ts'
 import type { RouteHandler } from './context.ts'
 
 export const listSecrets: RouteHandler<'listSecrets'> = async ({ registry, readView }, { signal }) => {
@@ -15,8 +15,9 @@ export const listSecrets: RouteHandler<'listSecrets'> = async ({ registry, readV
   const secrets: FleetSecrets['secrets'][number][] = []
   for (const application of await registry.secrets.listApplications(signal)) {
     const index = await registry.secrets.readIndex(application, signal)
-    if (index.every(({ versions }) => versions.length === 0)) continue
+    const numbers = index.every(isSettled) ? { numbers: [] } : {}
     const stored = await registry.applications.withRevisions(application, view.records.application.get(application), {
+      ...numbers,
       signal,
     })
     for (const [name, { version, atMs, user, only, recipient }] of effectiveVersions(index, stored)) {

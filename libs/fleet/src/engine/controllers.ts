@@ -4,6 +4,7 @@ import { createEventRecorder, runEventRetention } from '../event-log/event-recor
 import { createNameWriter } from '../names/name-writer.ts'
 import { createRolloutController } from '../rollout/controller.ts'
 import { runGrantWriter } from '../secrets/grant-writer.ts'
+import { runKeeperLoop } from '../secrets/keeper-loop.ts'
 import { runAssignmentWriter } from './assignments.ts'
 import { runBlobCollector } from './blob-collector.ts'
 import { createEngine } from './engine.ts'
@@ -26,5 +27,6 @@ export const engineControllers: ControllerFactory = (context) => {
     { run: (signal) => runAssignmentWriter(context, signal) },
     { run: (signal) => runGrantWriter(context, signal) },
     { run: (signal) => runBlobCollector(context, signal) },
+    { run: (signal) => runKeeperLoop(context, signal) },
   ]
 }

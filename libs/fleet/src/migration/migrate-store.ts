@@ -192,9 +192,10 @@ async function compare({ from, to, keyspace, prefixes }: StoreMigrationOptions, 
   )
 }
 
-/** Whether the store's user may not read `PREFIX-data`, and no application needs it. */
+/** Whether the store's user may not read `PREFIX-data`, and no application or secret needs it. */
 async function mayLackData(from: Kv, keyspace: Keyspace, signal?: AbortSignal): Promise<boolean> {
   if ((await from.range(keyspace.applications, signal)).entries.length > 0) return false
+  if ((await from.get(keyspace.secretsChanged, signal)) !== undefined) return false
   return await from.range(keyspace.blobIndexes, signal).then(
     () => false,
     (error: unknown) => isClusterError(error, 'kv/refused') || Promise.reject(error),

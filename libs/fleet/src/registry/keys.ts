@@ -377,7 +377,7 @@ export const registryKeys = {
   blobIndex: { kind: 'blob-index', path: '-data/blob-index/{sha256}', codec: plainText, writers: ['api', 'engine'] },
   /** The application that is committing a revision with this new group. It has a TTL. */
   reservation: { kind: 'reservation', path: '-data/reservations/{group}', codec: plainText, writers: ['api'] },
-  /** Written after each change of a key of secrets below, to wake their readers. Absent in a cluster without secrets. */
+  /** Counted up after each change of a key of secrets below, to wake their readers. Absent in a cluster without secrets. */
   secretsChanged: {
     kind: 'secrets-changed',
     path: '/secrets/changed',

@@ -10,6 +10,7 @@ import { decodeCompletionRecord, decodeUnitState } from './codec.ts'
 import { createKeyClient } from './key-client.ts'
 import { agentTtlSecondsMax, claimSecondsMax } from './keys.ts'
 import type { Keyspace } from './keyspace.ts'
+import { createSecretStore } from './secret-store.ts'
 import { isValidKeySegment, registryRangeOptions } from './stored-value.ts'
 
 export type RemoveMachineOptions = {
@@ -28,7 +29,7 @@ const writesAtOnce = 16
 
 /**
  * Removes a machine's presence, unit states, heartbeats, completion records, log requests and replies, assignment, cordon,
- * reboot request and trust report. Without its completion record, a unit that had ended runs again. Claims are never deleted, only shortened to
+ * reboot request and trust report. It is no keeper afterwards, and has no grants. Without its completion record, a unit that had ended runs again. Claims are never deleted, only shortened to
  * the longest time that the machine's fencing can need. Call it when the machine can no longer write; it is idempotent.
  *
  * @throws KvError if the store fails: call it again
@@ -88,6 +89,13 @@ export async function removeMachineRecords(
     report,
   ]) {
     await kv.deletePrefix(key, signal)
+  }
+  // Without secrets, the store's user needs no right to `PREFIX-data`.
+  if ((await kv.get(keyspace.secretsChanged, signal)) !== undefined) {
+    const secrets = createSecretStore(kv, keyspace)
+    await secrets.deleteKeeper(machine)
+    await kv.deletePrefix(keyspace.grants(machine), signal)
+    await secrets.announceChange()
   }
   const fencingTimeoutMs = Math.max(agentTtlSeconds, agentTtlSecondsMax) * 1000
   return { claims: await shortenClaims(kv, keyspace, machine, fencingTimeoutMs, signal) }

@@ -5,12 +5,14 @@
  */
 import type { Key, Kv, KvEntry, Revision } from '@cluster/kv'
 import type { UnitText, Write } from '@cluster/rollout'
+import { deleteAllVersions } from '../secrets/values.ts'
 import { orderTtlSeconds } from './api-writes.ts'
 import type { ClusterView } from './cluster-view.ts'
 import { decodeJobObject, decodeUnitCommand, encodeJobObject, encodeUnitCommand, encodeUnitText } from './codec.ts'
 import { atRevision } from './engine-writes.ts'
 import { type Codec, registryKeys } from './keys.ts'
 import type { Keyspace } from './keyspace.ts'
+import { createSecretStore } from './secret-store.ts'
 
 /**
  * Returns a function that makes the writer for the plans of one view. The writer resolves to the revision of its write,
@@ -105,6 +107,14 @@ export const createRolloutWrites = (kv: Kv, keyspace: Keyspace) => (view: Cluste
   return async (write: Write): Promise<Revision | undefined> => {
     switch (write.kind) {
       case 'application':
+        // The secrets go before the key, so that the next leader knows what is left to delete.
+        if (write.after === undefined && view.records.secretsChanged.has('')) {
+          const stored = registryKeys.application.codec.decode(
+            (await kv.get(keyspace.application(write.name), signal))?.value ?? '',
+          )
+          if (!stored.ok || stored.value.state !== 'destroying') return undefined
+          await deleteAllVersions(createSecretStore(kv, keyspace), write.name)
+        }
         return await swapValue(
           keyspace.application(write.name),
           registryKeys.application.codec,

@@ -46,6 +46,10 @@ export function createSecretStore(kv: Kv, keyspace: Keyspace) {
       (await list(keyspace.keepers, signal)).flatMap(([machine, { value: recipient }]) =>
         /^age1[a-z\d]{58}$/.test(recipient) ? [{ machine, recipient }] : [],
       ),
+    /** The recipient with which a machine has registered. */
+    readKeeper: (machine: string, signal?: AbortSignal): Promise<string | undefined> =>
+      keys.keeper(machine).get(signal),
+    deleteKeeper: async (machine: string): Promise<void> => void (await keys.keeper(machine).delete()),
     writeKeeper: async ({ machine, recipient }: Keeper): Promise<void> =>
       void (await keys.keeper(machine).put(recipient)),
 
@@ -81,6 +85,10 @@ export function createSecretStore(kv: Kv, keyspace: Keyspace) {
     deleteValue: async (id: SecretId): Promise<void> => void (await kv.delete(valueKey(id))),
 
     /** Wakes the loops that deal with secrets, on all machines: they do not watch `PREFIX-data`. */
-    announceChange: async (): Promise<void> => void (await keys.secretsChanged().put('changed')),
+    async announceChange(): Promise<void> {
+      // A counter, because a write of the same value wakes no loop. After a conflict, the other write does the waking.
+      const entry = await kv.get(keyspace.secretsChanged)
+      await keys.secretsChanged().put(`${(Number(entry?.value) || 0) + 1}`, { onlyIf: atRevision(entry?.revision) })
+    },
   }
 }

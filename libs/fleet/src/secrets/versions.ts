@@ -1,5 +1,5 @@
 /** Which version of each secret holds, and which are in use. Pure. */
-import { revisionSecrets, type StoredApplication, wantedRevision } from '@cluster/rollout'
+import { activeRecords, revisionSecrets, type StoredApplication, wantedRevision } from '@cluster/rollout'
 import { readFleetSettings } from '@cluster/unit-file'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { IndexedSecret, SecretVersion } from '../registry/secret-codecs.ts'
@@ -41,4 +41,23 @@ export function secretsOfUnits({ units, unitTexts, records }: ClusterView): Read
   for (const [name, unit] of units) note(name, unit)
   for (const [path, hash] of records.machineText) note(path.slice(0, path.indexOf('/')), unitTexts.get(hash))
   return uses
+}
+
+/** Whether a secret has no version but its current one, so that no revision needs to be read to judge it. */
+export const isSettled = ({ current, versions }: IndexedSecret): boolean =>
+  versions.every(({ version }) => version === current)
+
+/**
+ * What an application's units name, and the revisions that they may still get: the good one, and the newest unless it is
+ * rolled back. `undefined` if such a revision cannot be read.
+ */
+export function secretsInUse(stored: StoredApplication, view: ClusterView): readonly SecretUse[] | undefined {
+  const { name, application, revisions } = stored
+  const records = application === undefined ? [] : activeRecords(application)
+  const contents = records
+    .filter(({ number }) => application?.state !== 'rolled-back' || number === application.good)
+    .map(({ number }) => revisions.get(number))
+  if (contents.includes(undefined)) return undefined
+  const named = contents.flatMap(revisionSecrets).map(({ group, ...secret }) => ({ unit: group.name, ...secret }))
+  return [...named, ...(secretsOfUnits(view).get(name) ?? [])]
 }

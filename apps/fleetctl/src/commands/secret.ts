@@ -1,0 +1,272 @@
+/** `fleetctl secret`: the cluster's key, and the secrets of applications. No command prints a value. Not in the original. */
+import {
+  booleanFlag,
+  type CommandDeclaration,
+  type CommandGroup,
+  type CommandSummary,
+  exitCodes,
+  type Flags,
+  printJson,
+  printTable,
+  repeatedFlag,
+  startProgress,
+} from '@cluster/cli'
+import { type FleetSecrets, secretBytesMax } from '@cluster/fleet-api'
+import { formatUtcMinute, joinTruncated, machineLabel, pluralize, readKnownMachinesOrNone } from '@cluster/fleet-ops'
+import { escapeControlCharacters } from '@cluster/prelude'
+import { applicationNameOf } from '../applications/application-argument.ts'
+import {
+  askAbout,
+  askToChange,
+  followApplication,
+  forceFlag,
+  isOutcomeUnknown,
+  watchFlags,
+} from '../applications/application-command.ts'
+import { renderPlan } from '../applications/plan-text.ts'
+import type { CommandContext, FleetContext } from '../context.ts'
+import { noLegendFlag, outputFlags } from '../flags.ts'
+import { defineFleetCommand } from '../fleet-command.ts'
+import { printErrorLines, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
+import { detectTextStyle } from '../print/text-style.ts'
+
+/** How long `rotate-key` waits for the leader to encrypt one more value anew. */
+const rotationStallMs = 60_000
+
+const define = <F extends Flags>({
+  name,
+  summary,
+  ...declaration
+}: CommandSummary & CommandDeclaration<FleetContext, F>) => ({
+  name,
+  summary,
+  ...defineFleetCommand<F>(declaration),
+})
+
+/** Awaits a request, and gives its refusal as fleetd words it. */
+const ask = <Value>(context: FleetContext, request: Promise<Value>) =>
+  askAbout(context, '', requireSupportedRoute('keep secrets', request))
+
+/** Awaits a request that changes something. If its reply is lost, `advice` is printed before the error. */
+const withAdvice = <Value>(context: FleetContext, request: Promise<Value>, advice: string): Promise<Value> =>
+  request.catch((error: unknown) => {
+    if (isOutcomeUnknown(error)) printStderr(context, advice)
+    throw error
+  })
+
+/** The one argument `APPLICATION/NAME`. No caller repeats other arguments: they may be a value or a key. */
+function parseSecretArgument(args: readonly string[]) {
+  const [, application, name] = /^([^/\s=]+)\/([^/\s=]+)$/.exec(args.length === 1 ? (args[0] ?? '') : '') ?? []
+  return application === undefined || name === undefined ? undefined : { application, name }
+}
+
+/** All of stdin, or one line that is typed without echo. It stops reading above the size limit. */
+async function readInput({ host, askPassword, signal }: FleetContext, question: string): Promise<Uint8Array> {
+  return (await host.readPipedInput(secretBytesMax, signal)) ?? Buffer.from(await askPassword(question))
+}
+
+function printKey(context: FleetContext, { key, isBackupKey }: { key: string; isBackupKey: boolean }): void {
+  context.io.stdout.write(`${key}\n`)
+  printStderr(
+    context,
+    isBackupKey
+      ? 'Keep this key on another computer. It is also the key of the backups: "cluster restore" brings the secrets back with it.'
+      : 'Keep this key on another computer; it is not shown again. After a restore on new machines, "secret recover" needs it.',
+  )
+}
+
+const init = define({
+  name: 'init',
+  summary: "Make the cluster's key for secrets, and print it",
+  usage: '[--force]',
+  description: 'In a cluster made by "cluster init", it is the key of the backups, so there is only one key to keep.',
+  examples: [{ line: '(umask 077 && fleetctl secret init > cluster.key)', about: 'Once for a cluster' }],
+  flags: { force: booleanFlag({ help: 'Replace a key that is lost for good; all secrets must be set again' }) },
+  argsMax: 0,
+  run: async (context, { flags }) => {
+    const request = ask(context, context.fleet.createSecretKey({ isForced: flags.force }, context.signal))
+    printKey(context, await withAdvice(context, request, 'The key may have been made. Run the same command again.'))
+    return exitCodes.done
+  },
+})
+
+const set = define({
+  name: 'set',
+  summary: 'Store a value from stdin, and update the units that name it',
+  usage: '[--only KEY=VALUE] APPLICATION/NAME',
+  description:
+    'Reads up to 64 KiB of any bytes from stdin, a final newline included, or asks at a terminal. The units that name\n' +
+    'the secret are updated as by "apply"; if they fail, they get the earlier value back, and the new one is deleted.\n' +
+    'The same value again changes nothing. It works before the first "apply", too.',
+  examples: [
+    { line: 'fleetctl secret set shop/db-password', about: 'Asks for the value' },
+    { line: 'fleetctl secret set --only role=db shop/tls.key < tls.key', about: 'Only for machines with that label' },
+  ],
+  flags: {
+    anywhere: booleanFlag({ help: 'End the --only of earlier values' }),
+    force: forceFlag,
+    only: repeatedFlag({
+      placeholder: 'KEY=VALUE',
+      help: 'Only for machines that have this from "machine label"; it holds for later values, too',
+    }),
+    ...watchFlags,
+  },
+  run: async (context, { args, flags }) => {
+    const { io, fleet, signal } = context
+    const secret = parseSecretArgument(args)
+    if (secret === undefined)
+      return printUsage(
+        context,
+        'Name one APPLICATION/NAME. The value comes from stdin, never from an argument',
+        'secret set shop/db-password < FILE',
+      )
+    if (flags.anywhere && flags.only.length > 0) return printUsage(context, 'Give either --only or --anywhere')
+    const { application, name } = secret
+    const value = await readInput(context, `Value of ${application}/${name}: `)
+    if (value.length === 0 || value.length > secretBytesMax) {
+      const fault = value.length === 0 ? 'is empty' : `has more than ${secretBytesMax} bytes`
+      return printErrorLines(context, `Nothing done: the value ${fault}`)
+    }
+    const only = flags.anywhere || flags.only.length > 0 ? flags.only.flatMap((pairs) => pairs.split(',')) : undefined
+    const body = { name, base64: Buffer.from(value).toString('base64'), only, isForced: flags.force }
+    const request = requireSupportedRoute('keep secrets', fleet.setSecret(application, body, signal))
+    const advice = 'The value may have been stored. Run the same command again: it does nothing twice.'
+    const { plan, ...result } = await withAdvice(context, askToChange(context, application, request, flags), advice)
+    const isRolling = plan !== undefined && (result.isChanged || plan.revision !== plan.basedOn)
+    if (flags.output === 'text') {
+      const where = result.only.length === 0 ? '' : `, only for machines with ${result.only.join(' and ')}`
+      const state = result.isChanged ? 'is stored' : 'has this value already'
+      const note = result.isChanged && plan === undefined ? '; no unit names it yet' : ''
+      io.stdout.write(`${application}/${name}: version ${result.version} ${state}${where}${note}\n`)
+      if (isRolling) {
+        const style = detectTextStyle(context, 'stdout', await readKnownMachinesOrNone(context))
+        io.stdout.write(`${renderPlan(plan, style)}\n`)
+      }
+    }
+    // An unchanged value may belong to an update that is under way or has failed, so its outcome counts too.
+    if (plan !== undefined && (isRolling || (await isUnsettled(context, application))))
+      return await followApplication(context, application, { kind: 'revision', revision: plan.revision, plan }, flags)
+    if (flags.output === 'json') printJson(io, { application, outcome: 'done', plan: plan ?? null, status: null })
+    return exitCodes.done
+  },
+})
+
+async function isUnsettled({ fleet, signal }: FleetContext, application: string): Promise<boolean> {
+  const status = await fleet.getApplication(application, signal)
+  return status !== 'no-such-application' && ['rolling', 'paused', 'halted'].includes(status.state)
+}
+
+const keyNotes: Readonly<Record<FleetSecrets['key']['state'], string | undefined>> = {
+  none: 'The cluster has no key for secrets yet. To make it: fleetctl secret init',
+  lost: 'No machine that is up has the key for secrets. To give it back: fleetctl secret recover < KEY_FILE',
+  ready: undefined,
+}
+
+const list = define({
+  name: 'list',
+  summary: 'List the secrets, with the units and machines that have them',
+  usage: '[APPLICATION/]',
+  flags: { ...outputFlags, noLegend: noLegendFlag },
+  argsMax: 1,
+  run: async (context, { args: [arg], flags }) => {
+    const [{ key, secrets: all }, machines] = await Promise.all([
+      ask(context, context.fleet.listSecrets(context.signal)),
+      readKnownMachinesOrNone(context),
+    ])
+    const secrets = all.filter(({ application }) => arg === undefined || application === applicationNameOf(arg))
+    const cell = (items: readonly string[]) => joinTruncated(items, 4).replaceAll(', ', ',') || '-'
+    const rows = secrets.map((secret) =>
+      [
+        `${secret.application}/${secret.name}`,
+        `${secret.version}${secret.key === 'unknown' ? ' (unreadable)' : ''}`,
+        formatUtcMinute(new Date(secret.atMs).toISOString()),
+        secret.user,
+        secret.only.join() || '-',
+        cell(secret.units),
+        cell(secret.machines.map((id) => machineLabel(id, machines))),
+      ].map(escapeControlCharacters),
+    )
+    const heading = ['SECRET', 'VERSION', 'SET', 'BY', 'ONLY', 'UNITS', 'MACHINES']
+    printTable(context.io, flags.output, { heading, rows, withoutHeading: flags.noLegend, json: secrets })
+    const note = keyNotes[key.state]
+    if (note !== undefined) printStderr(context, note)
+    return exitCodes.done
+  },
+})
+
+const remove = define({
+  name: 'remove',
+  summary: 'Delete a secret that no unit names',
+  usage: 'APPLICATION/NAME',
+  examples: [{ line: 'fleetctl secret remove shop/old-password', about: 'After the last unit has stopped naming it' }],
+  run: async (context, { args }) => {
+    const secret = parseSecretArgument(args)
+    if (secret === undefined) return printUsage(context, 'Name one APPLICATION/NAME', 'secret remove shop/old-password')
+    const { application, name } = secret
+    const outcome = await ask(context, context.fleet.removeSecret(application, { secret: name }, context.signal))
+    if (outcome === 'no-such-secret')
+      return printErrorLines(context, `There is no secret ${application}/${name}. To see all: fleetctl secret list`)
+    context.io.stdout.write(`${application}/${name} is removed\n`)
+    return exitCodes.done
+  },
+})
+
+const recover = define({
+  name: 'recover',
+  summary: 'Give the cluster its key back, from stdin',
+  usage: '< KEY_FILE',
+  description:
+    'For a cluster in which no machine can open the key, such as an etcd that was restored for new machines.\n' +
+    '"cluster restore" does not need it. In a healthy cluster, it only checks that the key is the right one.',
+  examples: [
+    { line: 'fleetctl secret recover < cluster.key', about: 'With what "secret init" or "rotate-key" printed' },
+  ],
+  run: async (context, { args }) => {
+    if (args.length > 0)
+      return printUsage(context, 'The key comes from stdin, never from an argument', 'secret recover < cluster.key')
+    const key = new TextDecoder().decode(await readInput(context, "The cluster's key: "))
+    await ask(context, context.fleet.recoverSecretKey(key, context.signal))
+    context.io.stdout.write('The cluster has its key. Units that wait for secrets start by themselves.\n')
+    return exitCodes.done
+  },
+})
+
+const rotateKey = define({
+  name: 'rotate-key',
+  summary: 'Encrypt all secrets to a new key, and print it',
+  description:
+    'Prints the new key, and then the earlier ones, which open older backups. No unit restarts. In a cluster made by\n' +
+    '"cluster init", later backups get the new key, too. Values that the old key has given away must be changed as well.',
+  examples: [{ line: '(umask 077 && fleetctl secret rotate-key > new.key)', about: 'After the theft of a member' }],
+  argsMax: 0,
+  run: async (context) => {
+    const { io, fleet, clock, signal } = context
+    const advice = 'The key may have been replaced. Run the same command again, to get a key that you can keep.'
+    printKey(context, await withAdvice(context, ask(context, fleet.rotateSecretKey(signal)), advice))
+    const progress = startProgress(io, clock)
+    try {
+      for (let [fewest, untilMs] = [Infinity, 0]; ; await clock.sleep(250, signal)) {
+        const { secrets } = await fleet.listSecrets(signal)
+        const left = secrets.filter(({ key }) => key === 'earlier').length
+        if (left === 0) return exitCodes.done
+        if (left < fewest) [fewest, untilMs] = [left, clock.monotonicMs() + rotationStallMs]
+        const text = `${pluralize(left, 'secret')} still to be encrypted to the new key`
+        if (clock.monotonicMs() > untilMs) {
+          progress.clear()
+          return printErrorLines(context, `The key is replaced, with ${text}. The leader goes on; see: fleetctl status`)
+        }
+        progress.show(text)
+      }
+    } finally {
+      progress.clear()
+    }
+  },
+})
+
+export const command: CommandGroup<CommandContext> = {
+  examples: [
+    { line: 'fleetctl secret set shop/db-password < FILE', about: 'For units with Secret=db-password in [X-Fleet]' },
+    { line: 'fleetctl secret list', about: 'Which secrets exist, and which machines have them?' },
+  ],
+  subcommands: [init, set, list, remove, recover, rotateKey],
+}

@@ -1,0 +1,510 @@
+/** `fleetctl secret`, as an operator types it, against the real leader and agents. The cipher is the fake one. */
+import { createKeyspace, createRegistry, removeMachineRecords } from '@cluster/fleet'
+import type { FleetSecrets } from '@cluster/fleet-api'
+import type { Kv } from '@cluster/kv'
+import { buildRevision, createSourceTree } from '@cluster/rollout'
+import {
+  createFakeAgeCipher,
+  createTestCluster,
+  createTestMachine,
+  fakeAgeKey,
+  type ModelKv,
+  type TestClusterOptions,
+  type TestMachine,
+  type TestMachineOptions,
+} from '@cluster/testing'
+import { createApiRequest, readApiResponse } from '@cluster/testing/support/api-cluster'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { fleetctlIn, worldAround } from './world.ts'
+
+const keyspace = createKeyspace()
+const cipher = createFakeAgeCipher('test')
+const config = { agentTtlSeconds: 15, engineIntervalMs: 3000 }
+const failoverMs = 45_000
+
+const unit = (program: string, ...fleet: string[]): string =>
+  [
+    '[Service]',
+    `ExecStart=/bin/${program}`,
+    '[X-Fleet]',
+    'Port=auto',
+    'DrainSec=0',
+    'MinReadySec=1',
+    'ReadyTimeoutSec=6',
+    ...fleet,
+    '',
+  ].join('\n')
+const web = (program = 'web'): string => unit(program, 'Replicas=2', 'Secret=pw')
+
+async function open(machines: TestClusterOptions['machines'] = 3) {
+  /** The health check fails for a unit whose text has one of these. */
+  const broken = ['/bin/broken']
+  const health = ({ text }: { text: string }) => (broken.some((part) => text.includes(part)) ? 'denied' : undefined)
+  const cluster = await createTestCluster({ machines, config, health })
+  onTestFinished(async () => await cluster[Symbol.asyncDispose]())
+  const world = worldAround(cluster)
+  const type = (line: string, stdin = '') => fleetctlIn(world, line.split(' '), { stdin })
+  const must = async (line: string, stdin?: string): Promise<string> => {
+    const { exit, stdout, stderr } = await type(line, stdin)
+    expect(exit, stdout + stderr).toBe(0)
+    return stdout
+  }
+  const storedValues = async () => (await cluster.store.range(`${keyspace.data}/secrets`)).entries
+  return {
+    cluster,
+    world,
+    broken,
+    type,
+    must,
+    storedValues,
+    /** Every value in the store, opened with the first line of a key. */
+    async values(key: string) {
+      await cluster.clock.advance(3000)
+      const opened = (await storedValues()).map(async (entry) => {
+        const plain = await cipher.decrypt(entry.value, key.split('\n', 1))
+        return [entry.key.replace(/.*secrets\//, ''), plain && Buffer.from(plain).toString('latin1')]
+      })
+      return Object.fromEntries(await Promise.all(opened))
+    },
+    /** The program and the secrets of each unit that runs. */
+    running: () =>
+      cluster.machines
+        .flatMap(({ systemd }) =>
+          systemd.upNames().map((name) => {
+            const found = systemd.startedTextOf(name)?.match(/(?<=^ExecStart=\/bin\/)\w+|(?<=^Secret=).*/gm)
+            return [name.replace('.service', ''), ...(found ?? [])].join(' ')
+          }),
+        )
+        .sort(),
+    keepers: async () =>
+      (await createRegistry(cluster.store, keyspace).secrets.readKey())?.keepers.map(({ machine }) => machine[0]),
+  }
+}
+
+async function deployed(files: Readonly<Record<string, string>> = {}, machines?: TestClusterOptions['machines']) {
+  const shop = await open(machines)
+  for (const [path, text] of Object.entries({ 'web@.service': web(), ...files }))
+    shop.world.files.set(`shop/${path}`, text)
+  const key = await shop.must('secret init')
+  await shop.must('secret set shop/pw', 'one')
+  await shop.must('apply shop/')
+  return { ...shop, key }
+}
+
+const remedyIn = (output: string): string => [...output.matchAll(/fleetctl (.*?)(?: < \w+)?$/gm)][0]?.[1] ?? ''
+
+function revisionOf(files: Readonly<Record<string, string>>) {
+  const built = buildRevision({ name: 'shop', files: createSourceTree(files), cluster: new Map() })
+  if (!built.ok) throw new Error(JSON.stringify(built.error))
+  return { ...built.value.revision, sources: [] }
+}
+
+/** Restarts the machines with a connection that calls `before` ahead of each write. */
+async function interceptWrites(
+  { cluster }: Awaited<ReturnType<typeof open>>,
+  before: (key: string, machine: TestMachine) => unknown,
+): Promise<void> {
+  for (const machine of cluster.machines) {
+    await machine.stopForRestart()
+    const kv = cluster.store.connect()
+    const writes: Pick<Kv, 'put' | 'delete'> = {
+      put: async (key, ...rest) => Promise.resolve(before(key, machine)).then(() => kv.put(key, ...rest)),
+      delete: async (key, ...rest) => Promise.resolve(before(key, machine)).then(() => kv.delete(key, ...rest)),
+    }
+    const get = (target: ModelKv, name: string | symbol) =>
+      (Reflect.get(writes, name) ?? Reflect.get(target, name)).bind(target)
+    machine.use({ connect: () => new Proxy(kv, { get }) })
+    await machine.start()
+  }
+  await cluster.clock.advance(20_000)
+}
+
+describe('secret set', () => {
+  it('leads from a refused apply to running units, by the remedies alone', async () => {
+    const { world, type, must, running } = await open()
+    world.files.set('shop/web@.service', web())
+    expect((await type('diff shop/')).exit).toBe(2)
+    const refused = await type('apply --force shop/')
+    expect(refused.stderr).toContain('shop/web@.service:9: error: web@.service needs the secret pw')
+    const early = await type(remedyIn(refused.stderr), 'one')
+    expect(early.exit).toBe(1)
+    expect(await must(remedyIn(early.stderr))).toMatch(/^AGE-SECRET-KEY-1\w+\n$/)
+    expect(await must(remedyIn(refused.stderr), 'one')).toBe('shop/pw: version 1 is stored; no unit names it yet\n')
+    expect(await must('apply shop/')).toContain('secret pw: version 1')
+    expect(running()).toEqual(['web@1 web pw@1', 'web@2 web pw@1'])
+    expect(await must('diff shop/')).toContain('has this content already')
+    expect(await must('secret list')).toMatch(/^shop\/pw\s+1\s.*web@1.service,web@2.service\s+\S+,\S+$/m)
+    expect(await type('secret init')).toMatchObject({ exit: 1, stdout: '' })
+  })
+
+  it('rolls a new value through the units that name it, never all at once, and deletes the old one', async () => {
+    const { world, key, must, running, values, cluster } = await deployed({ 'mail.service': unit('mail') })
+    let fewest = 2
+    world.meanwhile = () => {
+      fewest = Math.min(fewest, running().filter((line) => line.startsWith('web')).length)
+    }
+    const output = await must('secret set shop/pw', 'two')
+    expect(output).toMatch(
+      /= mail.service +unchanged\n.*restart, one at a time, a spare first\n +secret pw: version 1 -> 2/,
+    )
+    expect([running(), fewest]).toEqual([['mail mail', 'web@1 web pw@2', 'web@2 web pw@2'], 2])
+    expect(await values(key)).toEqual({ 'shop/pw@2': 'two' })
+    expect(await must('events shop/')).toMatch(/revision 2 by \S+: secret pw/)
+    const before = await cluster.store.range(keyspace.data)
+    expect(await must('secret set shop/pw', 'two')).toBe('shop/pw: version 2 has this value already\n')
+    expect((await cluster.store.range(keyspace.data)).entries).toEqual(before.entries)
+  })
+
+  it('rolls a wrong value back, and neither apply nor rollback brings a discarded value again', async () => {
+    const { world, key, broken, type, must, running, values } = await deployed()
+    await must('secret set shop/pw', 'two')
+    broken.push('pw@3')
+    const failed = await type('secret set shop/pw', 'wrong')
+    expect([failed.exit, failed.stderr]).toEqual([
+      1,
+      expect.stringContaining('new value of the secret pw is discarded'),
+    ])
+    expect(await values(key)).toEqual({ 'shop/pw@2': 'two' })
+    world.files.set('shop/web@.service', web('next'))
+    await must('apply shop/')
+    expect(running()).toEqual(['web@1 next pw@2', 'web@2 next pw@2'])
+    for (const revision of [1, 3]) {
+      await must(`rollback --to ${revision} shop/`)
+      expect(running()).toEqual(['web@1 web pw@2', 'web@2 web pw@2'])
+    }
+    expect(await must('secret set shop/pw', 'four')).toContain('version 4 is stored')
+  })
+
+  it('keeps a value when the first revision that names it fails for another reason', async () => {
+    const { world, key, type, must, values } = await deployed()
+    await must('secret set shop/token', 'kept')
+    world.files.set('shop/web@.service', `${web('broken')}Secret=token\n`)
+    expect((await type('apply shop/')).stderr).toContain('was rolled back')
+    expect(await values(key)).toEqual({ 'shop/pw@1': 'one', 'shop/token@1': 'kept' })
+  })
+
+  it('names a remedy that ends the halt of a unit that is not rolled back', async () => {
+    const { key, broken, type, must, running, values } = await deployed({ 'web@.service': `${web()}AutoRollback=no\n` })
+    broken.push('pw@2')
+    const halted = await type('secret set shop/pw', 'wrong')
+    expect(halted.stderr).toContain('halted')
+    expect((await type('secret set shop/pw', 'wrong')).exit).toBe(1)
+    await must(remedyIn(halted.stderr), 'one')
+    expect([running(), await values(key)]).toEqual([['web@1 web pw@3', 'web@2 web pw@3'], { 'shop/pw@3': 'one' }])
+  })
+
+  it('does not downgrade a database that a rollback has left with the newer text', async () => {
+    const db = (program: string) => unit(program, 'Sticky=yes')
+    const after = 'StartAfter=db.service\n'
+    const { world, type, must, running } = await deployed({ 'db.service': db('db'), 'web@.service': web() + after })
+    world.files.set('shop/db.service', db('newdb')).set('shop/web@.service', web('broken') + after)
+    expect((await type('apply shop/')).stderr).toContain('db.service: not rolled back')
+    await must('secret set shop/pw', 'two')
+    expect(running()).toEqual(['db newdb', 'web@1 web pw@2', 'web@2 web pw@2'])
+  })
+
+  it('takes any bytes up to 64 KiB, and refuses other input without repeating it', async () => {
+    const { type, must, values, world } = await open(1)
+    const key = await must('secret init')
+    const bytes = Array.from({ length: 65_536 }, (_, at) => String.fromCharCode(at % 256)).join('')
+    await must('secret set shop/constructor', bytes)
+    await fleetctlIn(world, ['secret', 'set', 'shop/typed'], { isTerminal: true, stdin: 'grün' })
+    for (const [line, stdin] of [
+      ['secret set shop/a', `${bytes}x`],
+      ['secret set shop/a', ''],
+      ['secret set shop/a canary', 'x'],
+      ['secret set shop/a=canary', 'x'],
+      ['secret set canary', 'x'],
+      ['secret set shop/a@1', 'canary'],
+      ['secret set --only role shop/a', 'canary'],
+      ['secret recover AGE-SECRET-KEY-1canary', ''],
+      ['secret recover', 'AGE-SECRET-KEY-1canary'],
+    ] as const) {
+      const outcome = await type(line, stdin)
+      expect([outcome.exit === 0, outcome.stdout + outcome.stderr], line).toEqual([
+        false,
+        expect.not.stringContaining('canary'),
+      ])
+    }
+    expect(await values(key)).toEqual({
+      'shop/constructor@1': bytes,
+      'shop/typed@1': Buffer.from('grün').toString('latin1'),
+    })
+  })
+
+  it('keeps --only for later values until --anywhere, and writes it into the stored text', async () => {
+    const { cluster, must } = await deployed()
+    for (const { id } of cluster.machines) await must(`machine label ${id} role=db`)
+    expect(await must('secret set --only role=db shop/pw', 'one')).toContain('version 2 is stored, only for')
+    await must('secret set shop/pw', 'three')
+    expect(await must('cat web@1')).toMatch(/Secret=pw@3\nSecretOnly=role=db\n/)
+    await must('secret set --anywhere shop/pw', 'three')
+    expect(await must('cat web@1')).not.toContain('SecretOnly')
+  })
+
+  it.each([
+    ['the first apply', 0],
+    ['an apply', 1],
+  ])('reaches the units when it runs between the plan and the write of %s', async (_, revisions) => {
+    const shop = await open()
+    const { cluster, must, running, values } = shop
+    const key = await must('secret init')
+    await must('secret set shop/pw', 'one')
+    const commit = (program: string, basedOn: number) =>
+      cluster.client.commitApplication('shop', { revision: revisionOf({ 'web@.service': web(program) }), basedOn })
+    if (revisions === 1) await commit('old', 0)
+    let isArmed = false
+    await interceptWrites(shop, async (written) => {
+      if (!isArmed || written !== keyspace.application('shop')) return
+      isArmed = false
+      await cluster.client.setSecret('shop', { name: 'pw', base64: btoa('two') })
+    })
+    isArmed = true
+    const outcome = await commit('web', revisions).then(() => 'committed', String)
+    expect(outcome).toMatch(revisions === 0 ? 'committed' : 'has changed since the plan was made')
+    await cluster.clock.advance(20_000)
+    const program = revisions === 0 ? 'web' : 'old'
+    expect(running()).toEqual([`web@1 ${program} pw@2`, `web@2 ${program} pw@2`])
+    expect(await values(key)).toEqual({ 'shop/pw@2': 'two' })
+  })
+
+  it('applies all of several commands at once', async () => {
+    const { cluster, must, running, values, world, key } = await deployed()
+    await must('secret set shop/token', 'a')
+    world.files.set('shop/web@.service', `${web()}Secret=token\n`)
+    await must('apply shop/')
+    const set = (name: string, value: string) => cluster.client.setSecret('shop', { name, base64: btoa(value) })
+    const [two] = await Promise.all([set('pw', 'two'), set('token', 'b'), set('pw', 'other')])
+    await cluster.clock.advance(20_000)
+    expect(running()).toEqual(['web@1 web pw@3 token@2', 'web@2 web pw@3 token@2'])
+    expect(await values(key)).toEqual({ 'shop/pw@3': two.version === 3 ? 'two' : 'other', 'shop/token@2': 'b' })
+  })
+
+  it('leaves no trace of a value in the store, the logs, the audit log or a reply', async () => {
+    const audited: unknown[] = []
+    const ports = { audit: (entry: unknown) => void audited.push(entry) }
+    const { cluster, must, key } = await deployed({}, [{ ports }, { ports }])
+    const canary = 'canary-canary-canary'
+    const seen = [await must('secret set --output json shop/pw', canary), await must('secret list --output json')]
+    for (const body of [
+      JSON.stringify(canary),
+      { name: 'pw', base64: canary },
+      { name: 'pw', base64: [canary] },
+      `{"base64":"${canary}`,
+    ]) {
+      const reply = await readApiResponse(
+        await cluster
+          .machine(0)
+          .fleet()
+          .api(createApiRequest('PUT', '/fleet/v1/apps/shop/secrets', body)),
+      )
+      expect(reply.status).toBe(400)
+      seen.push(reply.text)
+    }
+    await cluster.clock.advance(5000)
+    const all = JSON.stringify([seen, audited, await cluster.store.range('/'), cluster.machines.map(({ log }) => log)])
+    expect(all).toContain('secret pw: version 2')
+    for (const trace of [canary, btoa(canary), key.trim()]) expect(all).not.toContain(trace)
+  })
+})
+
+it('remove is refused while a unit names the secret; destroy deletes the values, and versions are not reused', async () => {
+  const { world, key, type, must, values, storedValues } = await deployed()
+  await must('secret set blog/pw', 'other')
+  const refused = await type('secret remove shop/pw')
+  expect([refused.exit, refused.stderr]).toEqual([1, expect.stringContaining('web@.service names the secret pw')])
+  world.files.set('shop/web@.service', unit('web', 'Replicas=2'))
+  await must(remedyIn(refused.stderr))
+  await must('secret remove shop/pw')
+  expect(await storedValues()).toHaveLength(1)
+  expect((await type('secret remove shop/pw')).stderr).toContain('There is no secret shop/pw')
+  const rollback = await type('rollback shop/')
+  expect(rollback.exit).toBe(1)
+  expect(await must(remedyIn(rollback.stderr), 'two')).toContain('version 2')
+  await must('rollback shop/')
+  await must('destroy shop/')
+  expect(await storedValues()).toHaveLength(1)
+  await must('secret set shop/pw', 'three')
+  expect(await values(key)).toEqual({ 'blog/pw@1': 'other', 'shop/pw@3': 'three' })
+})
+
+it.each([
+  ['viewer', false, false],
+  ['operator:shop/', false, false],
+  ['deployer:shop*', false, false],
+  ['deployer:web@*', false, false],
+  ['deployer:blog/', false, false],
+  ['deployer:shop/', true, false],
+  ['deployer', true, false],
+  ['admin', true, true],
+])('the role %s may set and remove secrets of shop: %s; manage the key: %s', async (role, maySet, mayManage) => {
+  const { cluster, key } = await deployed({}, 1)
+  await cluster.client.putUser('ann', { roles: [role] })
+  await cluster.client.switchAccess(true)
+  const peer = {
+    kind: 'tcp',
+    address: '10.0.0.9',
+    port: 1,
+    isSecure: true,
+    certificate: { commonName: 'ann', fingerprint256: '' },
+  } as const
+  const ask = async (method: string, path: string, body?: unknown) =>
+    (
+      await cluster
+        .machine(0)
+        .fleet()
+        .api({ ...createApiRequest(method, `/fleet/v1/${path}`, body), peer })
+    ).status
+  expect([
+    await ask('GET', 'secrets'),
+    await ask('PUT', 'apps/shop/secrets', { name: 'pw', base64: btoa('two') }),
+    await ask('PUT', 'apps/shop/secrets', { name: 'spare', base64: btoa('x') }),
+    await ask('DELETE', 'apps/shop/secrets?secret=spare'),
+    await ask('PUT', 'secrets/key', { key }),
+    await ask('POST', 'secrets/key/rotation'),
+  ]).toEqual([200, ...(maySet ? [200, 200, 204] : [403, 403, 403]), ...(mayManage ? [204, 200] : [403, 403])])
+})
+
+describe("the cluster's key", () => {
+  type Shop = Awaited<ReturnType<typeof deployed>>
+  const state = async ({ cluster }: Pick<Shop, 'cluster'>): Promise<FleetSecrets['key']['state']> =>
+    (await cluster.client.listSecrets()).key.state
+
+  /** Another cluster, with new machine keys, on a copy of the lasting keys of the store. */
+  async function restored({ cluster, world }: Shop, ports: TestMachineOptions['ports'] = {}) {
+    const age = (name: string) => ({ cipher: createFakeAgeCipher(name), machineKey: fakeAgeKey(name) })
+    const next = await open(
+      ['n1', 'n2'].map((name) => ({ id: name.padEnd(32, '0').replace('n', 'e'), ports: { ...ports, age: age(name) } })),
+    )
+    for (const machine of next.cluster.machines) await machine.stop()
+    for (const { key, value, ttlSeconds } of (await cluster.store.range('/')).entries)
+      if (ttlSeconds === undefined && !key.endsWith('/target')) await next.cluster.store.put(key, value)
+    for (const machine of next.cluster.machines) await machine.start()
+    for (const [path, text] of world.files) next.world.files.set(path, text)
+    await next.cluster.clock.advance(failoverMs)
+    return next
+  }
+
+  it('is handed to a machine that joins, and never to an agent or a machine that may not lead', async () => {
+    const shop = await deployed({}, [{}, { config: { isAgent: true } }, { config: { engineDisabled: true } }, {}])
+    const { cluster, keepers } = shop
+    expect(await keepers()).toEqual(['1', '4'])
+    const joined = createTestMachine({ clock: cluster.clock, kv: cluster.store.connect(), index: 4, config })
+    onTestFinished(joined.kill)
+    await cluster.powerOff(0)
+    await joined.start()
+    await cluster.clock.advance(2 * failoverMs)
+    expect(await keepers()).toEqual(['1', '4', '5'])
+    await removeMachineRecords(cluster.store, keyspace, cluster.machine(0).id, { keep: 'nothing' })
+    await cluster.machine(3).stop()
+    await cluster.machine(3).start({ engineDisabled: true })
+    await cluster.clock.advance(failoverMs)
+    expect([await keepers(), await state(shop)]).toEqual([['5'], 'ready'])
+    const { sealed = '' } = (await createRegistry(cluster.store, keyspace).secrets.readKey()) ?? {}
+    const opens = async (index: number) =>
+      (await cipher.decrypt(sealed, [fakeAgeKey(`m${index}`).identity])) !== undefined
+    expect(await Promise.all([0, 1, 2, 3, 4].map(opens))).toEqual([false, false, false, false, true])
+  })
+
+  it('makes no write while nothing changes', async () => {
+    const { cluster } = await deployed()
+    await cluster.clock.advance(70_000)
+    const read = async () => [
+      (await cluster.store.range(keyspace.data)).entries,
+      await cluster.store.get(keyspace.secretsChanged),
+    ]
+    const before = await read()
+    await cluster.clock.advance(120_000)
+    expect(await read()).toEqual(before)
+  })
+
+  it('is asked for after a restore on new machines, where units without secrets run meanwhile', async () => {
+    const shop = await deployed({ 'mail.service': unit('mail') })
+    const key = await shop.must('secret rotate-key')
+    const { type, must, running, cluster, keepers } = await restored(shop)
+    expect(running()).toContain('mail mail')
+    expect((await type('status')).stdout).toContain('-> fleetctl secret recover < KEY_FILE')
+    expect((await type('secret init')).stderr).toContain('fleetctl secret recover')
+    const refused = await type('secret set shop/pw', 'two')
+    expect((await type(remedyIn(refused.stderr), shop.key)).stderr).toContain('replaced by a newer one')
+    expect((await type(remedyIn(refused.stderr), fakeAgeKey('other').identity)).stderr).toContain('not the key of this')
+    await must(remedyIn(refused.stderr), `# kept on paper\r\n${key.split('\n')[0]}\r\n`)
+    await cluster.clock.advance(failoverMs)
+    expect(await keepers()).toEqual(['1', '2', '3', 'e', 'e'])
+    expect(running()).toEqual(['mail mail', 'web@1 web pw@1', 'web@2 web pw@1'])
+    expect(await must('secret set shop/pw', 'one')).toContain('has this value already')
+  })
+
+  it('is replaced by init --force, which loses no value if the old key turns up', async () => {
+    const shop = await deployed()
+    await shop.must('secret set shop/token', 'kept')
+    const { type, must, values } = await restored(shop)
+    const key = await must('secret init --force')
+    expect((await type('status')).stdout).toContain('-> fleetctl secret set shop/token < FILE')
+    await must('secret set shop/pw', 'two')
+    await must('secret recover', shop.key)
+    expect(await values(key)).toEqual({ 'shop/pw@2': 'two', 'shop/token@1': 'kept' })
+  })
+
+  it('is the key of the backups in a cluster with a CA, follows it, and comes back with it', async () => {
+    const backupKeys = [fakeAgeKey('backup1').identity]
+    const backupKey = async () => backupKeys.join('\n')
+    const replaceBackupKey = () => {
+      backupKeys.unshift(fakeAgeKey(`backup${backupKeys.length + 1}`).identity)
+      return backupKey()
+    }
+    const ports = { authority: { backupKey, replaceBackupKey } } as TestMachineOptions['ports']
+    const shop = await deployed({}, [{ ports }, { ports }])
+    expect(shop.key).toBe(await shop.must('backup key'))
+    const rotated = await shop.must('secret rotate-key')
+    expect([rotated, await shop.values(rotated)]).toEqual([await shop.must('backup key'), { 'shop/pw@1': 'one' }])
+    expect(await shop.values(await shop.must('backup key --new'))).toEqual({ 'shop/pw@1': 'one' })
+    const next = await restored(shop, ports)
+    expect([await state(next), next.running()]).toEqual(['ready', ['web@1 web pw@1', 'web@2 web pw@1']])
+  })
+
+  it('is rotated without a restart, and the old key opens no value afterwards', async () => {
+    const { cluster, key, must, values } = await deployed()
+    const starts = () => cluster.machines.flatMap(({ systemd }) => systemd.calls().filter((call) => /start/.test(call)))
+    const before = starts()
+    const rotated = await must('secret rotate-key')
+    expect(rotated.split('\n').slice(1).join('\n')).toBe(key)
+    expect([await values(rotated), await values(key)]).toEqual([{ 'shop/pw@1': 'one' }, { 'shop/pw@1': undefined }])
+    expect(starts()).toEqual(before)
+  })
+})
+
+it.each([
+  ['secret set shop/pw', 'two', 8],
+  ['secret rotate-key', 'one', 4],
+])(
+  '%s loses nothing if a machine dies at any write, and can be repeated',
+  async (line, value, writes) => {
+    let fatalWrite = 1
+    for (; ; fatalWrite++) {
+      const shop = await deployed()
+      let left = Number.POSITIVE_INFINITY
+      let dead: TestMachine | undefined
+      await interceptWrites(shop, (key, machine) => {
+        if (!/secret/.test(key) || --left !== 0) return
+        dead = machine
+        shop.cluster.cut(machine)
+      })
+      left = fatalWrite
+      await shop.type(`${line}${value === 'two' ? ' --no-block' : ''}`, value)
+      await shop.cluster.clock.advance(20_000)
+      if (dead === undefined) break
+      await shop.cluster.powerOff(dead)
+      await shop.cluster.clock.advance(failoverMs)
+      const output = await shop.must(line, value)
+      // A value that was being written is deleted after ten minutes.
+      if ((await shop.storedValues()).length > 1) await shop.cluster.clock.advance(11 * 60_000)
+      const values = await shop.values(value === 'two' ? shop.key : output)
+      const [id = ''] = Object.keys(values)
+      expect(Object.values(values), `write ${fatalWrite}`).toEqual([value])
+      expect(shop.running(), `write ${fatalWrite}`).toEqual([1, 2].map((at) => `web@${at} web ${id.slice(5)}`))
+    }
+    expect(fatalWrite).toBeGreaterThanOrEqual(writes)
+  },
+  240_000,
+)
