@@ -9,6 +9,7 @@ import {
   rescheduleBrakePolicy,
   watchProbeIntervalMs,
 } from './config.ts'
+import { chooseRebooter } from './reboots.ts'
 
 const read = async (argv: readonly string[], environment: Record<string, string> = {}): Promise<FleetdConfig> => {
   // A file that is not there, so that the machine's own configuration plays no part.
@@ -142,5 +143,23 @@ describe('the configuration', () => {
     [['--store-dir=/x', '--etcd-username=root'], 'etcd_username'],
   ])('%j has an option without effect: %s', async (argv, name) => {
     expect(ineffectiveOptionWarnings(await read(argv))).toEqual([expect.stringContaining(name)])
+  })
+})
+
+describe('reboots', () => {
+  it.each([
+    [['--unit-manager=process'], 0, 'without systemd'],
+    [['--systemd-user'], 0, "a user's systemd"],
+    [['--reboot=when-required'], 1000, 'root'],
+    [['--reboot=off'], 0, 'reboot = off'],
+  ])('with %j and the user %i, fleetd has no way to reboot its host', async (argv, userId, reason) => {
+    expect(chooseRebooter(await read(argv), userId)).toEqual({ refusal: expect.stringContaining(reason) })
+  })
+
+  it.each([
+    ['--reboot-window=Sun 03:00', /HH:MM LENGTH/],
+    ['--fleetlock-listen=0.0.0.0:3333', /loopback/],
+  ])('%s is refused', async (flag, expected) => {
+    await expect(read([flag])).rejects.toThrow(expected)
   })
 })

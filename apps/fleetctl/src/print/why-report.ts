@@ -69,9 +69,17 @@ export function renderUnitExplanation(
 }
 
 function renderRemedies(
-  remedies: readonly VerifiedPlacementFix[],
-  { paint, all, width }: TextStyle,
+  fixes: readonly VerifiedPlacementFix[],
+  { paint, all, width, machines, full }: TextStyle,
 ): readonly string[] {
+  // To the scheduler, a machine that is drained for a reboot looks cordoned.
+  const rebooting = [...machines.values()].flatMap(({ id, reboot, cordon }) =>
+    reboot && !cordon ? machineLabel(id, machines, { full }) : [],
+  )
+  const remedies = fixes.map((fix) => {
+    const name = rebooting.find((label) => fix.text === `fleetctl uncordon ${label}`)
+    return name === undefined ? fix : { ...fix, text: `wait until ${name} has rebooted` }
+  })
   const shown = all ? remedies : firstOfEachKind(remedies)
   const left = remedies.length - shown.length
   return [
