@@ -100,13 +100,20 @@ export function unitFromData<Data = unknown>(
   }
   const allowed = Object.entries(metadata).map(([key, values]) => [key, [values].flat()] as const)
   const requirements = { machineId, machineOf, metadata: new Map(allowed), conflicts, replaces, global }
-  const settings = { ...noSettings, spread, ports: ports.map((port) => portOf(name, port)) }
+  // One literal: in Node 20, each object that begins with a spread gets a hidden class of its own, which is slow to read.
+  const settings = {
+    hasKeys: true,
+    keepsData: false,
+    hasBudget: false,
+    spread,
+    ports: ports.map((port) => portOf(name, port)),
+    publishedPorts: [],
+    agentKeys: [],
+  }
   const content = { hash: '', requirements, ...((spread !== undefined || ports.length > 0) && { settings }), ...own }
   // `Data` is inferred from `spec.data`, so the unit has data if its type says so.
   return unitOf(name, content, options) as Unit<Data>
 }
-
-const noSettings = { hasKeys: true, keepsData: false, hasBudget: false, publishedPorts: [], agentKeys: [] }
 
 function portOf(unit: string, port: number | string): string {
   const [, number, protocol = 'tcp'] = /^([1-9]\d*)(?:\/(tcp|udp))?$/.exec(String(port)) ?? []

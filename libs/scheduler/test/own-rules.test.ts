@@ -127,9 +127,12 @@ describe('amounts', () => {
 describe('random clusters with amounts and spread', () => {
   const amounts = (max: number) => fc.record({ memory: fc.nat(max), cpu: fc.nat(max), gpu: fc.nat(max >> 2) })
   const anyMachine = fc
-    .tuple(fc.nat(7), amounts(20), fc.constantFrom('a', 'b', 'c'), fc.nat(7))
+    .tuple(fc.nat(15), amounts(20), fc.constantFrom('a', 'b', 'c'), fc.nat(7))
     .map(
-      ([id, capacity, zone, dice]): Machine => ({ ...machine(`m${id}`, capacity, { zone }), isCordoned: dice === 7 }),
+      ([id, capacity, zone, dice]): Machine => ({
+        ...machine(`m${id.toString(16)}`, capacity, { zone }),
+        isCordoned: dice === 7,
+      }),
     )
   const anyUnit = fc
     .tuple(fc.nat(2), fc.nat(9), amounts(6), fc.constantFrom('zone', 'machine', undefined), fc.nat(4))
@@ -137,7 +140,7 @@ describe('random clusters with amounts and spread', () => {
       unitFromData(`g${group}@${instance}`, { needs, spread, metadata: dice === 4 ? { zone: ['a', 'b'] } : {} }),
     )
   const states = fc.record({
-    machines: fc.uniqueArray(anyMachine, { selector: ({ id }) => id, minLength: 2 }),
+    machines: fc.uniqueArray(anyMachine, { selector: ({ id }) => id, minLength: 2, maxLength: 12, size: 'max' }),
     units: fc.uniqueArray(anyUnit, { selector: ({ name }) => name, minLength: 5, maxLength: 25, size: 'max' }),
   })
   const sum = (units: readonly Unit[], name: string) => units.reduce((all, { needs }) => all + (needs?.[name] ?? 0), 0)
@@ -165,7 +168,7 @@ describe('random clusters with amounts and spread', () => {
             ? 1e9
             : Math.max(...shares(host)),
         on(host).length,
-        Number(host.id.slice(1)),
+        Number.parseInt(host.id.slice(1), 16),
       ]
       const [best] = machines
         .filter((host) => !host.isCordoned && (next.requirements.metadata.size === 0 || host.metadata['zone'] !== 'c'))

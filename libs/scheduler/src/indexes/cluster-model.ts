@@ -13,7 +13,7 @@ import type { PlacementVerdict } from '../rules/verdict.ts'
 import { createDirtyUnitTracker, type DirtyUnits } from './dirty-units.ts'
 import type { MachineEntry, UnitEntry } from './entries.ts'
 import { createGlobalUnitIndex } from './global-units.ts'
-import type { SpreadCounts } from './machine-columns.ts'
+import type { MachineColumns } from './machine-columns.ts'
 import { createMachineTable, type MachineTable } from './machine-table.ts'
 import { type BuiltUnitEntries, buildUnitEntries } from './prepare-units.ts'
 import type { InternedRequirements } from './shape.ts'
@@ -27,6 +27,8 @@ export type Trial = Candidate & { readonly model: ClusterModel; readonly entry: 
 export type PlacementFilter = Pick<Filter, 'name' | 'evicts'> & {
   readonly passes: (trial: Trial) => boolean
   readonly explain: (trial: Trial) => readonly PlacementVerdict[]
+  /** It passes every unit that has neither settings, constraints nor needs. */
+  readonly skipsPlainUnits?: true
 }
 
 /** A `Score` that may use what was computed once for the unit. */
@@ -36,9 +38,8 @@ export type PlacementScore = Pick<Score, 'name'> & {
 
 /** What the built-in scores need to know about a unit and its companions. */
 export type Preferences = {
-  readonly spread: SpreadCounts | undefined
-  /** Whether they need memory or CPU. Other units would all go to one machine, because they do not change its share. */
-  readonly ranksByShare: boolean
+  /** Ordered for the unit. */
+  readonly columns: MachineColumns
   /** 0 if all companions can follow to the machine, and no port is taken there. */
   readonly obstaclesOn: ((machine: MachineEntry) => number) | undefined
 }
@@ -47,6 +48,8 @@ export type Preferences = {
 export type Rules = {
   readonly options: CheckedOptions
   readonly filters: readonly PlacementFilter[]
+  /** `filters` without those that skip plain units. */
+  readonly plainFilters: readonly PlacementFilter[]
   readonly scores: readonly PlacementScore[]
 }
 
@@ -76,7 +79,7 @@ export type ClusterModel = Rules & {
  */
 export function createClusterModel(
   state: ClusterState,
-  { options, filters, scores }: Rules,
+  { options, filters, plainFilters, scores }: Rules,
   prepared: BuiltUnitEntries = buildUnitEntries(state.units, options),
 ): ClusterModel {
   const { policy } = options
@@ -209,6 +212,7 @@ export function createClusterModel(
   return {
     options,
     filters,
+    plainFilters,
     scores,
     policy,
     machines,

@@ -1,162 +1,170 @@
 /**
- * The numbers that rank machines, as typed arrays in ID order. A unit with `Spread=` or needs has no order of machines
- * that could be kept sorted, but a scan of these arrays takes a few nanoseconds per machine. The scan only skips
- * machines: the filters and scores decide among those that it finds.
+ * The numbers that rank machines, as typed arrays in ID order. Every group of `Spread=` orders the machines in another
+ * way, so they cannot be kept sorted. Instead they are cut into blocks, each of which remembers its best machine. A
+ * search only skips machines: the filters and scores decide among those that it finds.
  */
-import { getOrCreate } from '@cluster/prelude'
+import { getOrCreate, groupBy } from '@cluster/prelude'
 import { amountOf, freeAmount, type Need } from '../rules/resources.ts'
 import type { MachineEntry, UnitEntry } from './entries.ts'
+import type { InternedRequirements } from './shape.ts'
 
 export type MachineColumns = ReturnType<typeof createMachineColumns>
 
-/** How many members of one group each machine has, and each domain: the machines with one value of `Spread=`. */
-export type SpreadCounts = {
-  readonly on: (machine: MachineEntry) => number
-  readonly inDomainOf: (machine: MachineEntry) => number
-  readonly columns: { readonly domain: Int32Array; readonly inDomain: Int32Array; readonly onMachine: Int32Array }
+/** What ranks the machines for one unit. */
+export type MachineOrder = {
+  /** The units to keep apart, and the key of `Spread=`. */
+  readonly group: ReadonlySet<UnitEntry> | undefined
+  readonly spread: string
+  readonly ranksByShare: boolean
 }
 
-type Query = {
-  readonly needs: readonly Need[]
-  /** By machine rank; `undefined` if the unit requires no metadata. */
-  readonly hasMetadata: Uint8Array | undefined
-  readonly spread: SpreadCounts | undefined
-  /** What decides among machines with the same spread. `unknown`: scores of the caller. */
-  readonly ranksBy: 'share' | 'load' | 'unknown'
+/** Some machines of one domain: the machines with one value of `Spread=`. */
+type Block = {
+  readonly positions: readonly number[]
+  /** The position of its best machine; -1 if that must be found again. */
+  best: number
+  /** The position of its best machine that is eligible for the shape, or -1. It is valid while `best` is. */
+  eligible: { readonly shape: InternedRequirements; readonly best: number } | undefined
+  /** Whether a member of the group has been counted here. */
+  hasMembers: boolean
+}
+
+/** The machines by their value of one key. `domainOf` and `blockOf` are by position. */
+type Partition = {
+  readonly domainOf: Int32Array
+  readonly blocks: readonly Block[]
+  readonly blockOf: readonly Block[]
 }
 
 /** @param machines in ID order. The columns are invalid once a machine joins, leaves or is replaced. */
 export function createMachineColumns(machines: readonly MachineEntry[]) {
   const { length } = machines
-  const [shares, loads, zeros] = [new Float64Array(length), new Int32Array(length), new Int32Array(length)]
-  const noShares = new Float64Array(length)
+  for (const [position, machine] of machines.entries()) machine.position = position
+  const shares = Float64Array.from(machines, dominantShare)
+  const loads = Int32Array.from(machines, ({ load }) => load)
   const free = new Map<string, Float64Array>()
-  const domains = new Map<string, Int32Array>([['machine', zeros]])
-  const domainsOf = (key: string): Int32Array => getOrCreate(domains, key, () => numberDomains(machines, key))
-  const noSpread = { domain: zeros, inDomain: zeros, onMachine: zeros }
-  // Only the counts of the last group are kept: units are placed in name order, so a group's members come in a row.
-  const counts = { domain: domainsOf('machine'), inDomain: new Int32Array(length), onMachine: new Int32Array(length) }
-  let counted: ReadonlySet<UnitEntry> | undefined
-  const spreadCounts: SpreadCounts = {
-    on: ({ position }) => counts.onMachine[position] ?? 0,
-    inDomainOf: ({ position }) => counts.inDomain[counts.domain[position] ?? 0] ?? 0,
-    columns: counts,
-  }
+  const partitions = new Map<string, Partition>()
+  const partitionBy = (key: string): Partition => getOrCreate(partitions, key, () => createPartition(machines, key))
+  // Only the last order is kept: units are placed in name order, so the members of a group come in a row.
+  let order: MachineOrder = { group: undefined, spread: 'machine', ranksByShare: false }
+  let partition = partitionBy(order.spread)
+  const [membersInDomain, membersOn] = [new Int32Array(length), new Int32Array(length)]
 
-  const count = ({ position }: MachineEntry, by: number): void => {
-    const domain = counts.domain[position] ?? 0
-    counts.onMachine[position] = (counts.onMachine[position] ?? 0) + by
-    counts.inDomain[domain] = (counts.inDomain[domain] ?? 0) + by
+  const inDomainAt = (at: number): number => membersInDomain[partition.domainOf[at] ?? 0] ?? 0
+  const compareSpread = (one: number, other: number): number =>
+    inDomainAt(one) - inDomainAt(other) || (membersOn[one] ?? 0) - (membersOn[other] ?? 0)
+  const isAhead = (one: number, other: number): boolean => {
+    if (other < 0) return true
+    const bySpread = compareSpread(one, other)
+    if (bySpread !== 0) return bySpread < 0
+    if (order.ranksByShare && shares[one] !== shares[other]) return (shares[one] ?? 0) < (shares[other] ?? 0)
+    return ((loads[one] ?? 0) - (loads[other] ?? 0) || one - other) < 0
   }
-  const refresh = (machine: MachineEntry): void => {
-    shares[machine.position] = dominantShare(machine)
-    loads[machine.position] = machine.load
-    for (const [resource, column] of free) column[machine.position] = freeOn(machine, resource)
+  const bestOf = (block: Block): number => {
+    if (block.best >= 0) return block.best
+    block.eligible = undefined
+    for (const at of block.positions) if (isAhead(at, block.best)) block.best = at
+    return block.best
+  }
+  /** Notes that a machine has changed, and has so many more members of the group. */
+  const touch = (at: number, members: number): void => {
+    const block = partition.blockOf[at]
+    const domain = partition.domainOf[at] ?? 0
+    if (block === undefined) return
+    block.best = -1
+    block.hasMembers ||= members !== 0
+    membersOn[at] = (membersOn[at] ?? 0) + members
+    membersInDomain[domain] = (membersInDomain[domain] ?? 0) + members
   }
   const freeColumn = (resource: string): Float64Array =>
     getOrCreate(free, resource, () => Float64Array.from(machines, (machine) => freeOn(machine, resource)))
 
-  for (const [position, machine] of machines.entries()) {
-    machine.position = position
-    refresh(machine)
-  }
-
   return {
     /** Takes over a change of the machine's units. `unit` is the scheduled unit that came (1) or went (-1). */
     update(machine: MachineEntry, by: number, unit: UnitEntry | undefined): void {
-      refresh(machine)
-      if (unit !== undefined && counted?.has(unit)) count(machine, by)
+      const { position } = machine
+      shares[position] = dominantShare(machine)
+      loads[position] = machine.load
+      for (const [resource, column] of free) column[position] = freeOn(machine, resource)
+      touch(position, unit !== undefined && order.group?.has(unit) ? by : 0)
     },
-    shareOf: ({ position }: MachineEntry): number => shares[position] ?? 0,
-    /** Counts the members of a group by a key of `Spread=`. The result follows changes, until another one is counted. */
-    countSpread(group: ReadonlySet<UnitEntry>, key: string): SpreadCounts {
-      const domain = domainsOf(key)
-      if (group === counted && domain === counts.domain) return spreadCounts
-      counted = group
-      counts.domain = domain
-      counts.inDomain.fill(0)
-      counts.onMachine.fill(0)
-      for (const { liveMachine } of group) if (liveMachine !== undefined) count(liveMachine, 1)
-      return spreadCounts
+    /** Selects the order that the following answers are about. */
+    orderBy(next: MachineOrder): void {
+      const isAlike = next.spread === order.spread && next.ranksByShare === order.ranksByShare
+      if (isAlike && next.group === order.group) return
+      order = next
+      partition = partitionBy(next.spread)
+      for (const block of partition.blocks) {
+        if (block.hasMembers || !isAlike) block.best = -1
+        block.hasMembers = false
+      }
+      membersInDomain.fill(0)
+      membersOn.fill(0)
+      for (const { liveMachine } of next.group ?? []) if (liveMachine !== undefined) touch(liveMachine.position, 1)
     },
-    /** Searches the machines that have the metadata and room for the needs. */
-    search({ needs, hasMetadata, spread, ranksBy }: Query) {
-      const { domain, inDomain, onMachine } = spread?.columns ?? noSpread
-      const scan: Scan = {
-        domain,
-        inDomain,
-        onMachine,
-        shares: ranksBy === 'share' ? shares : noShares,
-        loads,
-        isOrderKnown: ranksBy !== 'unknown',
-        needs,
-        free: needs.map(({ resource }) => freeColumn(resource)),
-        hasMetadata,
-        machines,
+    membersInDomainOf: ({ position }: MachineEntry): number => inDomainAt(position),
+    membersOn: ({ position }: MachineEntry): number => membersOn[position] ?? 0,
+    shareOf: ({ position }: MachineEntry): number => (order.ranksByShare ? (shares[position] ?? 0) : 0),
+    /** Whether the first machine ranks ahead of the second by spread, share, load and ID. */
+    isAhead: (one: MachineEntry, other: MachineEntry): boolean => isAhead(one.position, other.position),
+    /** Whether the first machine is at least as good for the spread. */
+    spreadsAsWell: (one: MachineEntry, other: MachineEntry): boolean =>
+      compareSpread(one.position, other.position) <= 0,
+    /**
+     * Returns a test for whether the machine at a position has room for the needs, and the metadata.
+     * @param hasMetadata by machine rank; `undefined` if the unit requires none
+     */
+    eligibilityFor(needs: readonly Need[], hasMetadata: Uint8Array | undefined): (position: number) => boolean {
+      const wanted = needs.map(({ resource, amount }) => ({ column: freeColumn(resource), amount }))
+      return (at) => {
+        for (const { column, amount } of wanted) if ((column[at] ?? 0) < amount) return false
+        return hasMetadata === undefined || hasMetadata[machines[at]?.rank ?? 0] === 1
       }
-      return {
-        /** The next machine in ID order that may rank ahead of `bound`, which must not come later than `after`. */
-        next: (after: MachineEntry | undefined, bound: MachineEntry | undefined): MachineEntry | undefined =>
-          machines[findAhead(scan, (after?.position ?? -1) + 1, bound?.position ?? -1)],
-        /** The machine that ranks ahead of all others. */
-        best(): MachineEntry | undefined {
-          let best = -1
-          for (let at = findAhead(scan, 0, -1); at < length; at = findAhead(scan, at + 1, at)) best = at
-          return best < 0 ? undefined : machines[best]
-        },
+    },
+    /** The machine that is ahead of all others that are eligible for the shape. It usually takes O(√n). */
+    findBest(shape: InternedRequirements, isEligible: (position: number) => boolean): MachineEntry | undefined {
+      let best = -1
+      const doubtful: Block[] = []
+      for (const block of partition.blocks) {
+        const at = bestOf(block)
+        if (!isAhead(at, best)) continue
+        if (isEligible(at)) best = at
+        else doubtful.push(block)
       }
+      for (const block of doubtful) {
+        if (!isAhead(block.best, best)) continue
+        if (block.eligible?.shape !== shape) {
+          let found = -1
+          for (const at of block.positions) if (isEligible(at) && isAhead(at, found)) found = at
+          block.eligible = { shape, best: found }
+        }
+        if (block.eligible.best >= 0 && isAhead(block.eligible.best, best)) best = block.eligible.best
+      }
+      return best < 0 ? undefined : machines[best]
     },
   }
 }
 
-type Scan = SpreadCounts['columns'] & {
-  readonly shares: Float64Array
-  readonly loads: Int32Array
-  readonly isOrderKnown: boolean
-  readonly needs: readonly Need[]
-  /** For each of the needs. */
-  readonly free: readonly Float64Array[]
-  readonly hasMetadata: Uint8Array | undefined
-  readonly machines: readonly MachineEntry[]
-}
-
-/** The first position from `from` on that is eligible and may rank ahead of `bound` (-1: none); else the length. */
-function findAhead(scan: Scan, from: number, bound: number): number {
-  const { domain, inDomain, onMachine, shares, loads, isOrderKnown, needs, free, hasMetadata, machines } = scan
-  const { length } = loads
-  const known = Math.max(bound, 0)
-  const inDomainMax = bound < 0 ? 2 ** 30 - 1 : (inDomain[domain[known] ?? 0] ?? 0)
-  const onMachineMax = onMachine[known] ?? 0
-  const shareMax = shares[known] ?? 0
-  const loadMax = loads[known] ?? 0
-  const firstFree = free[0]
-  const firstNeed = needs[0]?.amount ?? 0
-  for (let at = from; at < length; at++) {
-    const members = inDomain[domain[at] ?? 0] ?? 0
-    if (members > inDomainMax) continue
-    if (members === inDomainMax) {
-      const here = onMachine[at] ?? 0
-      if (here > onMachineMax) continue
-      if (here === onMachineMax && isOrderKnown) {
-        const share = shares[at] ?? 0
-        if (share > shareMax || (share === shareMax && (loads[at] ?? 0) >= loadMax)) continue
+/** Machines that lack the key are one domain, and so are all machines for `Spread=machine`. */
+function createPartition(machines: readonly MachineEntry[], key: string): Partition {
+  const domains = groupBy(machines, ({ machine: { metadata = {} } }) =>
+    key !== 'machine' && Object.hasOwn(metadata, key) ? `=${metadata[key]}` : '',
+  )
+  const size = Math.ceil(Math.sqrt(machines.length))
+  const blocks: Block[] = []
+  const [domainOf, blockOf] = [new Int32Array(machines.length), new Array<Block>(machines.length)]
+  for (const [domain, members] of [...domains.values()].entries()) {
+    for (let from = 0; from < members.length; from += size) {
+      const positions = members.slice(from, from + size).map(({ position }) => position)
+      const block = { positions, best: -1, eligible: undefined, hasMembers: false }
+      blocks.push(block)
+      for (const at of positions) {
+        domainOf[at] = domain
+        blockOf[at] = block
       }
     }
-    if (firstFree !== undefined && (firstFree[at] ?? 0) < firstNeed) continue
-    if (hasMetadata !== undefined && hasMetadata[machines[at]?.rank ?? 0] !== 1) continue
-    let met = 1
-    while (met < needs.length && (free[met]?.[at] ?? 0) >= (needs[met]?.amount ?? 0)) met++
-    if (met >= needs.length) return at
   }
-  return length
-}
-
-/** Numbers the values of a metadata key. Machines that lack the key are one domain. */
-function numberDomains(machines: readonly MachineEntry[], key: string): Int32Array {
-  const ids = new Map<string | undefined, number>()
-  return Int32Array.from(machines, ({ machine: { metadata = {} } }) =>
-    getOrCreate(ids, Object.hasOwn(metadata, key) ? metadata[key] : undefined, () => ids.size),
-  )
+  return { domainOf, blocks, blockOf }
 }
 
 const freeOn = ({ machine, units }: MachineEntry, resource: string): number =>
@@ -164,7 +172,7 @@ const freeOn = ({ machine, units }: MachineEntry, resource: string): number =>
 
 /** The larger of the allocated shares of memory and of CPU. A machine that declares neither counts as full. */
 function dominantShare({ machine: { capacity }, units }: MachineEntry): number {
-  const [memory, cpu] = [amountOf(capacity, 'memory'), amountOf(capacity, 'cpu')]
+  const { memory, cpu } = capacity ?? {}
   if (!memory && !cpu) return Number.POSITIVE_INFINITY
   return Math.max(memory ? units.allocatedOf('memory') / memory : 0, cpu ? units.allocatedOf('cpu') / cpu : 0)
 }

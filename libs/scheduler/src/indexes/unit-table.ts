@@ -27,6 +27,7 @@ export function createUnitTable(
   const moving = new Set<UnitEntry>()
   /** Indexed from the first question on, because only `Spread=` asks. */
   let groups: Map<string, Set<UnitEntry>> | undefined
+  let lastGroup: ReadonlySet<UnitEntry> | undefined
   const joinGroup = (entry: UnitEntry, all: Map<string, Set<UnitEntry>>): void => {
     const name = entry.role === 'scheduled' && !entry.unit.constraints?.isSpare ? groupNameOf(entry.unit) : undefined
     if (name !== undefined) getOrCreate(all, name, () => new Set()).add(entry)
@@ -87,14 +88,16 @@ export function createUnitTable(
     /** The units that have `UnitConstraints.move`. */
     moving,
     /** The members of the unit's group that `Spread=` counts: those that should run, and are no spares. */
-    groupOf(unit: Unit): ReadonlySet<UnitEntry> | undefined {
-      const name = groupNameOf(unit)
+    groupOf(entry: UnitEntry): ReadonlySet<UnitEntry> | undefined {
+      if (lastGroup?.has(entry)) return lastGroup
+      const name = groupNameOf(entry.unit)
       if (name === undefined) return undefined
       if (groups === undefined) {
         groups = new Map()
-        for (const entry of byName.values()) joinGroup(entry, groups)
+        for (const each of byName.values()) joinGroup(each, groups)
       }
-      return groups.get(name)
+      lastGroup = groups.get(name)
+      return lastGroup
     },
     /** Iterates over all units in name order. */
     [Symbol.iterator]: (): Iterator<UnitEntry> => inOrder[Symbol.iterator](),

@@ -5,8 +5,8 @@ import { withBuiltInFilters } from './placement-rules.ts'
 import { withBuiltInScores } from './ranking.ts'
 
 /** The filters and scores that plan under these options. */
-export const allRules = (options: CheckedOptions): Rules => ({
-  options,
-  filters: withBuiltInFilters(options.filters),
-  scores: withBuiltInScores(options.scores),
-})
+export function allRules(options: CheckedOptions): Rules {
+  const filters = withBuiltInFilters(options.filters)
+  const plainFilters = filters.filter(({ skipsPlainUnits }) => !skipsPlainUnits)
+  return { options, filters, plainFilters, scores: withBuiltInScores(options.scores) }
+}

@@ -1,13 +1,15 @@
 /** Selects the machine for a pending unit: of those that pass the filters, the one with the best scores. */
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
-import { passesFilters, placementPenalty } from './placement-rules.ts'
+import { isPlain, passesFilters, placementPenalty } from './placement-rules.ts'
 import { preferencesOf, selectRanked } from './ranking.ts'
 
 /** The best machine for the unit; `undefined` if none can run it. */
 export function selectMachine(model: ClusterModel, entry: UnitEntry): MachineEntry | undefined {
   const candidates = candidatesFor(model, entry)
-  const preferences = candidates === 'all' || candidates.length > 1 ? preferencesOf(model, [entry]) : undefined
+  const mayRank = !isPlain(entry) || entry.followers !== undefined || model.options.scores.length > 0
+  const hasChoice = candidates === 'all' || candidates.length > 1
+  const preferences = mayRank && hasChoice ? preferencesOf(model, [entry]) : undefined
   const found =
     preferences === undefined
       ? selectLeastLoaded(model, entry, candidates)

@@ -58,6 +58,7 @@ const cordonFilter: PlacementFilter = {
 
 const homeFilter: PlacementFilter = {
   name: 'home',
+  skipsPlainUnits: true,
   evicts: true,
   passes: ({ unit, machine }) => !isAwayFromHome(unit, machine.id),
   explain: ({ unit }) => [homeVerdict(unit) ?? fits],
@@ -73,6 +74,7 @@ export const unsupportedKeysOf = ({ settings }: Unit, { unsupportedKeys = [] }: 
 
 const agentFilter: PlacementFilter = {
   name: 'agent',
+  skipsPlainUnits: true,
   evicts: true,
   passes: ({ unit, machine }) =>
     unit.settings === undefined ||
@@ -100,6 +102,7 @@ const metadataFilter: PlacementFilter = {
 
 const secretOnlyFilter: PlacementFilter = {
   name: 'secret-only',
+  skipsPlainUnits: true,
   evicts: true,
   passes: ({ unit, machine }) => mayHaveSecrets(unit.settings, machine),
   explain: ({ unit, machine }) => [
@@ -132,6 +135,7 @@ const conflictsFilter: PlacementFilter = {
 /** It does not evict: a unit that runs is not moved because a number has changed. */
 const resourcesFilter: PlacementFilter = {
   name: 'resources',
+  skipsPlainUnits: true,
   passes(trial) {
     const { capacity } = trial.machine
     for (const { resource, amount } of trial.entry.shape.needs) {
@@ -200,9 +204,15 @@ const moveScore: PlacementScore = {
 /** The scores that count most. Each is 0 unless the machine is a last resort, and their sum keeps their order. */
 export const lastResortScores: readonly PlacementScore[] = [moveScore, replacesScore]
 
+/** Whether a unit has only the requirements of fleet 1.0, as most have. */
+export const isPlain = ({ unit }: UnitEntry): boolean =>
+  unit.settings === undefined && unit.constraints === undefined && unit.needs === undefined
+
+const filtersFor = ({ model, entry }: Trial) => (isPlain(entry) ? model.plainFilters : model.filters)
+
 /** Whether a machine passes every filter. */
 export function passesFilters(trial: Trial): boolean {
-  for (const filter of trial.model.filters) if (!filter.passes(trial)) return false
+  for (const filter of filtersFor(trial)) if (!filter.passes(trial)) return false
   return true
 }
 
@@ -210,9 +220,7 @@ export function passesFilters(trial: Trial): boolean {
 export function placementPenalty(model: ClusterModel, entry: UnitEntry, machine: MachineEntry): number {
   const trial = trialOf(model, entry, machine)
   if (!passesFilters(trial)) return Number.POSITIVE_INFINITY
-  let sum = 0
-  for (const { score } of lastResortScores) sum -= score(trial)
-  return sum
+  return 0 - moveScore.score(trial) - replacesScore.score(trial)
 }
 
 /** Whether a machine passes the filters that fleet 1.0's `Replaces=` has no reason to ignore: it does not know them. */
@@ -251,7 +259,7 @@ export const verdictOnCurrentMachine: Rule<PlacementVerdict> = (model, entry, ma
 /** The verdict of the first filter that evicts the unit from the machine; `undefined` if there is none. */
 export const unmetRequirement: Rule<PlacementVerdict | undefined> = (model, entry, machine) => {
   const trial = trialOf(model, entry, machine)
-  for (const filter of model.filters) if (filter.evicts && !filter.passes(trial)) return filter.explain(trial)[0]
+  for (const filter of filtersFor(trial)) if (filter.evicts && !filter.passes(trial)) return filter.explain(trial)[0]
   return undefined
 }
 

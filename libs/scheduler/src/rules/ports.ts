@@ -8,7 +8,7 @@ const none: readonly string[] = []
 
 /** The ports of `Port=`, and all that its containers publish. */
 export const declaredPorts = ({ settings }: Unit): readonly string[] =>
-  settings === undefined ? none : [...settings.ports, ...settings.publishedPorts]
+  settings?.publishedPorts.length ? [...settings.ports, ...settings.publishedPorts] : (settings?.ports ?? none)
 
 /** The ports that no other unit may have on its machine. A stopped container frees its port, as it does in docker. */
 export const reservedPorts = (unit: Unit): readonly string[] =>
@@ -31,6 +31,6 @@ export const portKeysDeclared = (unit: Unit): readonly string[] => reservedPorts
 
 /** The keys that match a unit, without duplicates. They include those that it declares. */
 export const portKeysMatching = (unit: Unit): readonly string[] =>
-  unit.settings === undefined
+  reservedPorts(unit).length === 0
     ? none
     : [...new Set(reservedPorts(unit).flatMap((port) => [`/${port}`, `/${withoutAddress(port)}`]))]

@@ -5,7 +5,7 @@
 import type { ClusterModel, PlacementScore, Preferences, Trial } from '../indexes/cluster-model.ts'
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
 import { mayHaveSecrets } from './api-metadata.ts'
-import { lastResortScores, trialOf, unsupportedKeysOf } from './placement-rules.ts'
+import { isPlain, lastResortScores, trialOf, unsupportedKeysOf } from './placement-rules.ts'
 import { collidesWith, declaredPorts } from './ports.ts'
 import { amountOf, freeAmount, hardNeeds, type Need, sumNeeds } from './resources.ts'
 import type { Score } from './rule.ts'
@@ -13,21 +13,21 @@ import type { Score } from './rule.ts'
 /** Avoids a machine where a port that is expected later is taken, or where a `MachineOf=` dependent cannot follow. */
 const companionsScore: PlacementScore = {
   name: 'companions',
-  score: ({ host }, preferences) => -(preferences?.obstaclesOn?.(host) ?? 0),
+  score: ({ host }, preferences) => 0 - (preferences?.obstaclesOn?.(host) ?? 0),
 }
 
 /** Fewest members of the group on the machines with the same value of `Spread=`, then fewest on the machine. */
 const spreadScores: readonly PlacementScore[] = [
-  { name: 'spread', score: ({ host }, preferences) => -(preferences?.spread?.inDomainOf(host) ?? 0) },
-  { name: 'spread-machine', score: ({ host }, preferences) => -(preferences?.spread?.on(host) ?? 0) },
+  { name: 'spread', score: ({ host }, preferences) => 0 - (preferences?.columns.membersInDomainOf(host) ?? 0) },
+  { name: 'spread-machine', score: ({ host }, preferences) => 0 - (preferences?.columns.membersOn(host) ?? 0) },
 ]
 
 const shareScore: PlacementScore = {
   name: 'share',
-  score: ({ model, host }, preferences) => (preferences?.ranksByShare ? -model.machines.columns().shareOf(host) : 0),
+  score: ({ host }, preferences) => 0 - (preferences?.columns.shareOf(host) ?? 0),
 }
 
-const loadScore: PlacementScore = { name: 'load', score: ({ host }) => -host.load }
+const loadScore: PlacementScore = { name: 'load', score: ({ host }) => 0 - host.load }
 
 /** These are 0 on an ideal machine. The machine columns index all later built-in scores. */
 const leadingScores = [...lastResortScores, companionsScore]
@@ -48,16 +48,16 @@ export const withBuiltInScores = (own: readonly Score[]): readonly PlacementScor
 export function preferencesOf(model: ClusterModel, units: readonly UnitEntry[]): Preferences | undefined {
   const together = units.some(({ followers }) => followers !== undefined) ? withFollowers(units) : units
   const hasOwnScores = model.options.scores.length > 0
-  if (!hasOwnScores && together.every(({ unit }) => unit.settings === undefined && unit.needs === undefined)) {
-    return undefined
-  }
-  const spreading = together.find(({ unit }) => unit.settings?.spread !== undefined && model.units.groupOf(unit))?.unit
+  if (!hasOwnScores && together.every(isPlain)) return undefined
+  const spreading = together.find((member) => member.unit.settings?.spread !== undefined && model.units.groupOf(member))
   const group = spreading && model.units.groupOf(spreading)
-  const spread = group && model.machines.columns().countSpread(group, spreading.settings?.spread ?? '')
-  const ranksByShare = together.some(({ unit: { needs } }) => amountOf(needs, 'memory') || amountOf(needs, 'cpu'))
+  // Other units would all go to one machine, because they do not change its share.
+  const ranksByShare = together.some(({ unit: { needs } }) => needs?.['memory'] || needs?.['cpu'])
   const obstaclesOn = obstaclesFor(together)
-  const isRanked = hasOwnScores || ranksByShare || spread || obstaclesOn || units[0]?.shape.needs.length
-  return isRanked ? { spread, ranksByShare, obstaclesOn } : undefined
+  if (!(hasOwnScores || ranksByShare || group || obstaclesOn || units[0]?.shape.needs.length)) return undefined
+  const columns = model.machines.columns()
+  columns.orderBy({ group, spread: spreading?.unit.settings?.spread ?? 'machine', ranksByShare })
+  return { columns, obstaclesOn }
 }
 
 function withFollowers(units: readonly UnitEntry[]): readonly UnitEntry[] {
@@ -113,40 +113,41 @@ export function selectRanked(
   candidates: 'all' | readonly MachineEntry[],
   accepts: (trial: Trial) => boolean,
 ): MachineEntry | undefined {
-  let best: { readonly host: MachineEntry; readonly scores: readonly number[] } | undefined
+  const { columns } = preferences
+  let best: MachineEntry | undefined
+  const bestScores: number[] = []
   /** The best machine so far if it is ideal: only a machine that is ahead of it in the columns can then beat it. */
   let bound: MachineEntry | undefined
   const consider = (host: MachineEntry): void => {
     const trial = trialOf(model, entry, host)
     if (!accepts(trial)) return
-    const scores = model.scores.map(({ score }) => score(trial, preferences))
-    if (best !== undefined && (compareScores(scores, best.scores) || best.host.rank - host.rank) < 0) return
-    best = { host, scores }
-    bound = leadingScores.every((_, index) => scores[index] === 0) ? host : undefined
+    let isBetter = best === undefined
+    let at = 0
+    for (const { score } of model.scores) {
+      const value = score(trial, preferences)
+      if (!isBetter && value < (bestScores[at] ?? 0)) return
+      isBetter ||= value !== bestScores[at]
+      bestScores[at++] = value
+    }
+    if (!isBetter && host.rank > (best?.rank ?? 0)) return
+    best = host
+    bound = leadingScores.every((_, index) => bestScores[index] === 0) ? host : undefined
   }
   if (candidates !== 'all') {
     for (const host of candidates) consider(host)
-    return best?.host
+    return best
   }
+  const isEligible = columns.eligibilityFor(entry.shape.needs, model.machines.flagsOf(entry.shape.metadata))
   const hasOwnScores = model.options.scores.length > 0
-  const search = model.machines.columns().search({
-    needs: entry.shape.needs,
-    hasMetadata: model.machines.flagsOf(entry.shape.metadata),
-    spread: preferences.spread,
-    ranksBy: hasOwnScores ? 'unknown' : preferences.ranksByShare ? 'share' : 'load',
-  })
   if (!hasOwnScores) {
     // Usually the machine that is ahead of all others is ideal, and the rules are asked about no other.
-    const first = search.best()
+    const first = columns.findBest(entry.shape, isEligible)
     if (first !== undefined) consider(first)
     if (first === bound) return first
   }
-  for (let host = search.next(undefined, bound); host !== undefined; host = search.next(host, bound)) consider(host)
-  return best?.host
-}
-
-/** Positive if the first scores are the better ones. */
-function compareScores(some: readonly number[], others: readonly number[]): number {
-  const at = some.findIndex((value, index) => value !== others[index])
-  return at < 0 ? 0 : (some[at] ?? 0) - (others[at] ?? 0)
+  const mayBeat = hasOwnScores ? columns.spreadsAsWell : columns.isAhead
+  for (const host of model.machines.inOrder) {
+    if ((bound === undefined || mayBeat(host, bound)) && isEligible(host.position)) consider(host)
+  }
+  return best
 }
