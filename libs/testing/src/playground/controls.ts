@@ -2,7 +2,7 @@
 import { err, ok, portableLatin1Codec, type Result } from '@cluster/prelude'
 import * as v from 'valibot'
 
-export const sceneNames = ['shop', 'update', 'lost-zone', 'large', 'empty'] as const
+export const sceneNames = ['shop', 'update', 'lost-zone', 'reboots', 'large', 'empty'] as const
 
 export type SceneName = (typeof sceneNames)[number]
 

@@ -7,7 +7,7 @@ import type { AgentUnitReport } from '@cluster/fleet-api/browser'
 import { agentKeys } from '@cluster/scheduler'
 import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
 import { service } from './shop.ts'
-import { type Host, type HostSpec, machineIdOf, type World } from './world.ts'
+import { capacityOf, type Host, type HostSpec, machineIdOf, type World } from './world.ts'
 
 const [machineCount, templateCount, instanceCount] = [1000, 200, 50]
 const zones = ['ams', 'fra', 'lon', 'par']
@@ -22,7 +22,8 @@ const diskOf = (index: number): string => (Math.floor((index % machineCount) / i
 function specOf(index: number): HostSpec {
   const [zone = '', number] = [zones[index % zones.length], Math.floor(index / zones.length)]
   const metadata = { zone, rack: `${zone[0]}${Math.floor(number / 25) + 1}`, disk: diskOf(index) }
-  return { name: `${zone}-${String(number + 1).padStart(3, '0')}`, metadata, isMember: index === 0 }
+  const capacity = index % 3 === 0 ? capacityOf(32, 16) : capacityOf(16, 8)
+  return { name: `${zone}-${String(number + 1).padStart(3, '0')}`, metadata, capacity, isMember: index === 0 }
 }
 
 /** Sets how many states of units change in each second. */
@@ -41,7 +42,13 @@ export async function buildLarge(world: World): Promise<SetChurn> {
     const text = service(
       `${program} of ${tenant}, instance %i`,
       [`ExecStart=/opt/${tenant}/bin/${program}`],
-      [`Conflicts=${group}*.service`, `MachineMetadata=disk=${diskOf(template * instanceCount)}`],
+      [
+        `Conflicts=${group}*.service`,
+        `MachineMetadata=disk=${diskOf(template * instanceCount)}`,
+        `Memory=${256 * (1 + (template % 7))}M`,
+        `CPU=${25 * (1 + (template % 3))}%`,
+        ...(program === 'auth' ? [`Port=http:${8000 + template}`] : []),
+      ],
     )
     const hash = hashOptions(readOptionsOrEmpty(text))
     await api.createUnit({ name: `${group}.service`, hash, text }, 'inactive')
@@ -133,8 +140,9 @@ function createStubs({ store, clock, hosts, signal }: World) {
     async add(spec: HostSpec, index: number): Promise<void> {
       const id = machineIdOf(spec.name)
       const publicIp = `10.1.${index >> 8}.${index & 255}`
-      const own = { id, publicIp, hostName: spec.name, metadata: spec.metadata }
-      const machine = { ...own, version: '1.0.0', engineDisabled: true, agentKeys }
+      const own = { id, publicIp, hostName: spec.name, metadata: spec.metadata, capacity: spec.capacity }
+      const boot = { bootId: 'boot-1', rebootRefusal: 'in this scene it is only a stub' }
+      const machine = { ...own, ...boot, version: '1.0.0', engineDisabled: true, agentKeys }
       const placed = (): string[] => [...(unitsOn.get(id) ?? [])]
       const host: Host = {
         ...spec,

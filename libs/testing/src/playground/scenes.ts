@@ -3,7 +3,7 @@ import type { FleetConfig } from '@cluster/fleet'
 import type { Control, SceneName } from './controls.ts'
 import { buildLarge, type SetChurn } from './large.ts'
 import { buildShop } from './shop.ts'
-import type { World } from './world.ts'
+import { machineIdOf, type World } from './world.ts'
 
 type Scene = {
   readonly title: string
@@ -35,6 +35,19 @@ export const scenes: Readonly<Record<SceneName, Scene>> = {
     controls: [
       { kind: 'power-off', machines: ['fra-c1', 'fra-c2', 'fra-c3'] },
       { kind: 'wait', ms: 20_000 },
+    ],
+  },
+  reboots: {
+    title: 'Reboots',
+    description: 'The machines of one zone reboot in turn',
+    config: { clusterName: 'shop' },
+    build: buildShop,
+    controls: [
+      {
+        ...{ kind: 'request', method: 'POST', path: '/fleet/v1/reboots' },
+        body: JSON.stringify({ machineIDs: ['fra-c3', 'fra-c2', 'fra-c1'].map(machineIdOf) }),
+      },
+      { kind: 'wait', ms: 2000 },
     ],
   },
   large: { title: 'Large', description: '1,000 machines and 10,000 units; takes a moment', build: buildLarge },

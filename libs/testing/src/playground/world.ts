@@ -15,6 +15,8 @@ import { createProcesses, type Processes } from './processes.ts'
 export type HostSpec = {
   readonly name: string
   readonly metadata: Readonly<Record<string, string>>
+  /** Default: that of a test machine. */
+  readonly capacity?: Readonly<Record<string, number>> | undefined
   /** Whether it is a member of the store. Without a majority of the members, the store is away. */
   readonly isMember?: boolean | undefined
 }
@@ -44,6 +46,12 @@ export type World = ReturnType<typeof createWorld>
 
 /** A machine ID that looks like a real one, and is the same for the same name. */
 export const machineIdOf = (name: string): string => sha256Hex(new TextEncoder().encode(name)).slice(0, 32)
+
+/** What a machine with so many GiB and cores offers: a tenth of its memory is reserved, as by default. */
+export const capacityOf = (gibibytes: number, cores: number) => ({
+  memory: Math.floor(gibibytes * 0.9 * 1024) * 2 ** 20,
+  cpu: cores * 100,
+})
 
 const stepMs = 500
 const certificateLifeMs = 21.5 * 86_400_000
@@ -111,6 +119,8 @@ export function createWorld(startMs: number, config: FleetConfig) {
 
   async function runProcesses(): Promise<void> {
     while (!closing.signal.aborted) {
+      // A reboot stops and starts a machine without a control.
+      if (daemons.some((host) => isReachable(host) === host.link.signal.aborted)) rewire()
       for (const { processes, machine } of daemons) {
         processes.tick()
         // The playground does not show fleetd's log, and may run for days.
@@ -145,14 +155,18 @@ export function createWorld(startMs: number, config: FleetConfig) {
       const machine = createTestMachine({
         ...{ clock, index, systemd, config, kv: store.connect(), health: processes.health },
         ...{ id: machineIdOf(spec.name), hostName: spec.name, publicIp: address, metadata: spec.metadata },
+        capacity: spec.capacity,
         ports: { readLog: processes.readLog, store: membership, certificates },
       })
+      let wasOff = false
       const daemon: Daemon = {
         ...{ ...spec, machine, processes, address, isOff: false, isCut: false, link: new AbortController() },
         running: systemd.upNames,
         crash: processes.crash,
         async update() {
-          if (daemon.isOff === machine.isRunning()) await (daemon.isOff ? machine.powerOff() : machine.start())
+          if (daemon.isOff === wasOff) return
+          wasOff = daemon.isOff
+          await (daemon.isOff ? machine.powerOff() : machine.start())
         },
       }
       hosts.push(daemon)
