@@ -7,7 +7,11 @@ import { editorRoute } from './screens/editor/route.ts'
 import { eventsRoute } from './screens/events/route.ts'
 import { machineRoute } from './screens/machine/route.ts'
 import { machinesRoute } from './screens/machines/route.ts'
+import { namesRoute } from './screens/names/route.ts'
 import { overviewRoute } from './screens/overview/route.ts'
+import { rebalanceRoute } from './screens/rebalance/route.ts'
+import { rebootsRoute } from './screens/reboots/route.ts'
+import { secretsRoute } from './screens/secrets/route.ts'
 import { storeRoute } from './screens/store/route.ts'
 import { unitRoute } from './screens/unit/route.ts'
 import { unitsRoute } from './screens/units/route.ts'
@@ -24,6 +28,10 @@ const routeTree = rootRoute.addChildren([
   editorRoute,
   machinesRoute,
   machineRoute,
+  namesRoute,
+  secretsRoute,
+  rebootsRoute,
+  rebalanceRoute,
   whatIfRoute,
   eventsRoute,
   storeRoute,

@@ -21,6 +21,7 @@ const scenes: readonly (readonly [title: string, script: Script, routes: readonl
   ['the shop', { scene: 'shop' }, [...details, ...missing]],
   ['the shop, for a viewer', { scene: 'shop', user: 'support' }, shopRoutes],
   ['a lost zone', { scene: 'lost-zone' }, [...shopRoutes, '/machines/fra-c1']],
+  ['reboots', { scene: 'reboots' }, ['/', '/reboots', '/machines', '/machines/fra-c3']],
   ['an empty cluster', { scene: 'empty' }, listRoutes],
   [
     'a large cluster',
@@ -58,6 +59,8 @@ describe.skipIf(chromiumPath === undefined)('in Chromium (Debian package chromiu
   it('at 390 px no screen scrolls sideways, and axe finds nothing', async () => {
     const page = await openPlayground({ scene: 'update' }, { viewport: { width: 390, height: 844 } })
     expect(await findingsOn(page, shopRoutes)).toEqual([])
+    const rebooting = await openPlayground({ scene: 'reboots' }, { viewport: { width: 390, height: 844 } })
+    expect(await findingsOn(rebooting, ['/reboots'])).toEqual([])
   })
 
   it('axe finds nothing while the store is away', async () => {
@@ -73,7 +76,7 @@ describe.skipIf(chromiumPath === undefined)('in Chromium (Debian package chromiu
     const press = (name: string) => () => page.getByRole('button', { name }).first().press('Enter')
     await visit(page, '/machines/fra-b1')
     const keys = ['Control+k', '?'].map((key) => () => page.keyboard.press(key))
-    for (const open of [...keys, press('Drain'), press('Scene'), press('Power'), press('Roll out')]) {
+    for (const open of [...keys, press('Drain'), press('Reboot'), press('Scene'), press('Power'), press('Roll out')]) {
       const overlay = page.locator('[role="dialog"], [role="alertdialog"]').first()
       await open()
       await overlay.waitFor()

@@ -44,6 +44,13 @@ const version = (number: number, fleet = ''): readonly Control[] => [
   { kind: 'wait', ms: 30_000 },
 ]
 const withCanary: Script = { scene: 'shop', controls: [...version(1), ...version(2, 'Canary=1\n')] }
+const withNewMachine: Script = {
+  scene: 'shop',
+  controls: [
+    { kind: 'add-machine', name: 'fra-a4', metadata: { zone: 'a', disk: 'ssd' } },
+    { kind: 'wait', ms: 5000 },
+  ],
+}
 
 /** A new kind of action does not compile until it has a flow here. */
 const flows: Readonly<Record<Action['kind'], () => Promise<void>>> = {
@@ -143,6 +150,54 @@ const flows: Readonly<Record<Action['kind'], () => Promise<void>>> = {
     await press(page, 'Remove rack')
     await page.locator('.machine-metadata').getByText('rack=7').waitFor({ state: 'detached' })
     await hasFocus(page.locator('.machine-metadata'))
+  },
+  async reboot() {
+    const page = await open('/machines/fra-a2')
+    await press(page, 'Reboot')
+    await confirm(page, 'Reboot fra-a2')
+    await headline(page, 'fra-a2 is rebooting')
+    await titleBarHasFocus(page)
+    await visit(page, '/reboots')
+    await headline(page, 'No machine wants a reboot')
+    await visit(page, '/machines/fra-a2')
+    await page.locator('.headline .tag').getByText('Up').waitFor()
+  },
+  async 'cancel-reboot'() {
+    const page = await openPlayground({ scene: 'reboots', controls: [{ kind: 'speed', speed: 0 }] })
+    await visit(page, '/reboots')
+    await headline(page, 'fra-c3 is rebooting, and 2 more are queued')
+    await press(page, 'Cancel the reboot of fra-c1')
+    await confirm(page, 'Cancel the reboot of fra-c1')
+    await control(page, { kind: 'wait', ms: 1000 })
+    await headline(page, 'fra-c3 is rebooting, and 1 more is queued')
+    await hasFocus(page.getByRole('list', { name: 'The reboot queue' }))
+  },
+  async rebalance() {
+    const page = await open('/rebalance', withNewMachine)
+    await tabTo(page.getByRole('radio', { name: '5', exact: true }))
+    await page.keyboard.press('ArrowLeft')
+    await page.keyboard.press('Space')
+    await headline(page, '1 move would even out the load')
+    const unit = await page.locator('.moves a').innerText()
+    const to = await page.locator('.moves [data-tone]').innerText()
+    await press(page, 'Rebalance')
+    await confirm(page, 'Rebalance with 1 move')
+    await page.locator('.page-bar :focus').waitFor({ state: 'attached' })
+    await visit(page, `/units/${unit}.service`)
+    await headline(page, `${unit} runs on ${to}`)
+  },
+  async 'cancel-rebalance'() {
+    const page = await open('/rebalance', withNewMachine)
+    await control(page, { kind: 'speed', speed: 0 })
+    await press(page, 'Rebalance')
+    await confirm(page, /Rebalance with \d moves/)
+    await control(page, { kind: 'wait', ms: 500 })
+    await press(page, 'End the rebalance')
+    await confirm(page, 'End the rebalance')
+    await control(page, { kind: 'speed', speed: 5 })
+    await page.getByRole('region', { name: 'Your actions' }).getByText('Not moved:').waitFor()
+    await headline(page, /would even out the load/)
+    await page.locator('.page-bar :focus').waitFor({ state: 'attached' })
   },
   async 'release-brake'() {
     const page = await open('/', { scene: 'lost-zone' })

@@ -34,7 +34,11 @@ async function openConsole() {
 const takeWrites = ({ api }: World): readonly string[] =>
   api.requests
     .splice(0)
-    .filter((request) => /^(PUT|DELETE|ORDER|(UN)?CORDON|changeMeta|requestStep|promote|rollBack|scale)/.test(request))
+    .filter((request) =>
+      /^(PUT|DELETE|ORDER|(UN)?CORDON|changeMeta|requestStep|promote|rollBack|scale|(request|cancel)Reboot|(start|cancel)Rebalance)/.test(
+        request,
+      ),
+    )
     // The editor sends a text, and fleetctl its options.
     .map((request) => request.replace(/^(PUT \S+) \S+/, '$1'))
 
@@ -53,25 +57,38 @@ const actions: { readonly [Kind in Action['kind']]: Action & { readonly kind: Ki
   },
   move: { kind: 'move', unit: 'db.service', leavesData: true },
   label: { kind: 'label', machine: first, set: [['rack', 'a 1']], remove: ['az'] },
+  drain: { kind: 'drain', machines: [second] },
   cordon: { kind: 'cordon', machines: [first, second] },
   uncordon: { kind: 'uncordon', machines: [first, second] },
-  drain: { kind: 'drain', machines: [second] },
+  // The test takes the moves from the view.
+  rebalance: { kind: 'rebalance', moves: [], maxMoves: 1 },
+  'cancel-rebalance': { kind: 'cancel-rebalance' },
   scale: { kind: 'scale', application: 'shop', group: 'web@.service', count: 3 },
   promote: { kind: 'promote', application: 'shop' },
   rollback: { kind: 'rollback', application: 'shop', to: 1 },
   'release-brake': { kind: 'release-brake' },
   destroy: { kind: 'destroy', units: ['db.service'] },
+  reboot: { kind: 'reboot', machines: [second] },
+  'cancel-reboot': { kind: 'cancel-reboot', machines: [second] },
+}
+
+/** What a person would answer at the terminal. */
+const answers: Partial<Record<Action['kind'], readonly string[]>> = {
+  drain: ['--yes'],
+  rebalance: ['--yes', '--no-block'],
+  reboot: ['--yes', '--no-block'],
 }
 
 it('prints for every action a command that makes the same requests', async () => {
   const [{ world, session, read }, twin] = [await openConsole(), (await openConsole()).world]
   twin.files.set('db.service', edited)
-  for (const action of Object.values(actions)) {
+  for (const listed of Object.values(actions)) {
+    const action = listed.kind === 'rebalance' ? ((await read('rebalance', listed)).action ?? listed) : listed
     const { command } = await read('actionPreview', action)
     for (const each of [world, twin]) takeWrites(each)
     await world.cluster.wait(session.act(action))
     for (let second = 0; second < 4; second++) await advance(world)
-    const { exit, stderr } = await fleetctlIn(twin, [...argvOf(command), ...(action.kind === 'drain' ? ['--yes'] : [])])
+    const { exit, stderr } = await fleetctlIn(twin, [...argvOf(command), ...(answers[action.kind] ?? [])])
     expect(exit, `${command}: ${stderr}`).not.toBe(2)
     const writes = takeWrites(world)
     expect(writes, command).not.toEqual([])

@@ -8,15 +8,18 @@ import {
   isActiveOrChanging,
   isGlobalUnit,
   joinTruncated,
+  openRebalanceMoves,
   renderUpdateFailure,
   shellQuoted,
 } from '@cluster/fleet-ops'
 import { getOrCreate } from '@cluster/prelude'
 import { groupOf } from '@cluster/rollout'
 import { hashOptions } from '@cluster/unit-file'
+import type { Action } from './actions.ts'
 import type { Cluster } from './cluster.ts'
+import { rebootText } from './reboot-text.ts'
 import type { Status } from './status.ts'
-import { shortUnitName } from './text.ts'
+import { countOf, shortUnitName } from './text.ts'
 
 /** How far an action has come. The tone `progress` means that it is only asked for. */
 export type Progress = Status & { readonly lines: readonly string[] }
@@ -50,7 +53,7 @@ export function allOf(checks: readonly EffectCheck[]): EffectCheck {
         : asked(`${results.length - open.length} of ${results.length} done`)
     const lines = results.flatMap((result) => result.lines)
     const worst =
-      ['failed', 'waiting'].map((tone) => results.find((result) => result.tone === tone)).find(Boolean) ?? done
+      ['failed', 'waiting', 'idle'].map((tone) => results.find((result) => result.tone === tone)).find(Boolean) ?? done
     return {
       ...worst,
       lines: lines.length > linesMax ? [...lines.slice(0, linesMax), `and ${lines.length - linesMax} more`] : lines,
@@ -164,5 +167,51 @@ export function whileDraining(machineIds: readonly string[], check: EffectCheck)
     ]
     wasSeen ||= isDraining
     return wasSeen && !isDraining && progress.tone === 'progress' ? failed('The drain was called off') : progress
+  }
+}
+
+/** A request that the stream has not shown within this time has come and gone between two of its batches. */
+const unseenMsMax = 10_000
+
+/** The machine has left the reboot queue with another boot ID than it has in `before`. */
+export function rebooted(before: Cluster, id: string): EffectCheck {
+  const bootId = before.machines.get(id)?.bootId
+  let wasSeen = false
+  return (cluster, elapsedMs) => {
+    const machine = cluster.machines.get(id)
+    wasSeen ||= machine?.reboot !== undefined
+    if (machine?.reboot !== undefined) return asked(rebootText(cluster, machine.reboot))
+    if (machine?.bootId !== undefined && machine.bootId !== bootId) return done
+    const cancelled = { tone: 'idle', word: 'Cancelled', lines: [] } as const
+    return wasSeen || elapsedMs > unseenMsMax ? cancelled : asked()
+  }
+}
+
+/** The moves of a rebalance that are under way or still to come. */
+export const openMovesOf = ({ details: { steps } }: Cluster): ReturnType<typeof openRebalanceMoves> =>
+  steps === undefined ? [] : openRebalanceMoves(steps)
+
+/** Why the moves of the rebalance do not go on, one line for each group that waits. */
+export function waitsOfMoves(cluster: Cluster): readonly string[] {
+  const groups = new Set(openMovesOf(cluster).map(({ unit }) => groupOf(unit)))
+  return (cluster.details.steps?.groups ?? []).flatMap(({ group, waitsFor }) =>
+    waitsFor !== undefined && groups.has(group) ? cluster.withLabels(`${shortUnitName(group)} waits: ${waitsFor}`) : [],
+  )
+}
+
+/** No move of the rebalance is left, and each unit runs on its new machine. */
+export function rebalanced(moves: Extract<Action, { kind: 'rebalance' }>['moves']): EffectCheck {
+  const arrived = allOf(moves.map(({ unit, from }) => moved(unit, from)))
+  let wasSeen = false
+  return (cluster, elapsedMs) => {
+    const left = openMovesOf(cluster).length
+    wasSeen ||= left > 0
+    if (left > 0) return asked(`${countOf(left, 'move')} left`, ...waitsOfMoves(cluster).slice(0, 1))
+    const missed = moves.flatMap(({ unit, to }) =>
+      cluster.units.get(unit)?.machineId === to ? [] : shortUnitName(unit),
+    )
+    if (missed.length === 0) return arrived(cluster, elapsedMs)
+    if (!wasSeen && elapsedMs <= unseenMsMax) return asked()
+    return { ...waiting(`Not moved: ${joinTruncated(missed, linesMax)}`, 'See: fleetctl events'), word: 'Incomplete' }
   }
 }

@@ -15,7 +15,7 @@ import type { Cluster } from './cluster.ts'
 import { labelArguments } from './describe-action.ts'
 import { plannerWithBrake } from './loss-effects.ts'
 import { machineName } from './machine-name.ts'
-import { type Prediction, predict } from './prediction.ts'
+import { type Prediction, predict, toPredictedMoves } from './prediction.ts'
 
 /** The what-if questions that assume an action; none if the action cannot be put as questions. */
 export function questionsOfAction(cluster: Cluster, action: Action): readonly Question[] {
@@ -41,6 +41,9 @@ export function questionsOfAction(cluster: Cluster, action: Action): readonly Qu
     case 'uncordon':
     case 'drain':
       return unlessEmpty(action.kind, action.machines.filter((id) => action.kind === 'drain' || isUp(id)).map(argument))
+    case 'reboot':
+      // Several machines reboot in turn, which one stack of questions cannot express.
+      return action.machines.length === 1 ? [{ kind: 'drain', args: action.machines.map(argument) }] : []
     case 'label':
       return isUp(action.machine)
         ? [{ kind: 'relabel', args: [argument(action.machine), ...labelArguments(action)] }]
@@ -68,8 +71,27 @@ export function questionsOfAction(cluster: Cluster, action: Action): readonly Qu
 
 /** `undefined` if the scheduler has nothing to say about the action. The error says why it does not apply. */
 export function predictAction(cluster: Cluster, action: Action): Result<Prediction, string> | undefined {
+  if (action.kind === 'rebalance') return predictRebalance(cluster, action)
   const scenario = scenarioOf(cluster, action)
   return scenario?.ok ? ok(predict(cluster, scenario.value)) : scenario
+}
+
+function predictRebalance(
+  cluster: Cluster,
+  { moves }: Extract<Action, { kind: 'rebalance' }>,
+): Result<Prediction, string> {
+  const gone = moves.find(({ unit, from }) => cluster.units.get(unit)?.machineId !== from)
+  if (gone !== undefined) return err(`${gone.unit} is no longer on ${cluster.label(gone.from)}; look at the new plan`)
+  const none = { count: 0, items: [] }
+  return ok({
+    verdict: moves.length === 1 ? '1 unit moves' : `${moves.length} units move, one after the other`,
+    tone: 'ok',
+    detail: 'The budgets of their groups hold, and a move that no longer fits is dropped.',
+    effects: [],
+    moves: toPredictedMoves(cluster, moves, Number.POSITIVE_INFINITY),
+    unplaced: none,
+    stillWaiting: none,
+  })
 }
 
 function scenarioOf(cluster: Cluster, action: Action): Result<QuestionScenario, string> | undefined {

@@ -1,5 +1,6 @@
 /** The changes that a user interface can ask for. Each is also a `fleetctl` command. */
 import { type FleetAccess, fleetAccessRules } from '@cluster/auth'
+import type { FleetRebalancePlan } from '@cluster/fleet-api/browser'
 import { parseFleetName } from '@cluster/unit-file'
 
 /** `machines` and `machine` hold full IDs. */
@@ -13,7 +14,11 @@ export type Action =
       readonly set: readonly (readonly [key: string, value: string])[]
       readonly remove: readonly string[]
     }
-  | { readonly kind: 'release-brake' }
+  /** `isAll`: these are all machines that are up, or all that are in the queue. */
+  | { readonly kind: 'reboot' | 'cancel-reboot'; readonly machines: readonly string[]; readonly isAll?: boolean }
+  /** The moves of a plan that was made with `maxMoves`. */
+  | { readonly kind: 'rebalance'; readonly moves: FleetRebalancePlan['moves']; readonly maxMoves: number }
+  | { readonly kind: 'release-brake' | 'cancel-rebalance' }
   | { readonly kind: 'promote'; readonly application: string }
   | { readonly kind: 'rollback'; readonly application: string; readonly to?: number | undefined }
   | { readonly kind: 'scale'; readonly application: string; readonly group: string; readonly count: number }
@@ -69,7 +74,12 @@ function accessesOf(action: Action, applications: Identity['applications']): rea
     case 'cordon':
     case 'uncordon':
     case 'drain':
+    case 'cancel-reboot':
       return action.machines.map((machine) => ({ action: 'manage', machine }))
+    case 'reboot':
+      return [{ action: 'manage', ...(action.machines.length === 1 && { machine: action.machines[0] }) }]
+    case 'rebalance':
+    case 'cancel-rebalance':
     case 'move':
     case 'label':
     case 'release-brake':

@@ -18,7 +18,7 @@ export type ActionStatus = Progress & {
 export type Activity = {
   /** Sends an action, unless the data is not live. Never rejects. */
   readonly run: (action: Action, cluster: Cluster | undefined, isLive: boolean) => Promise<ActionResult>
-  /** The latest actions, oldest first. One that has succeeded is listed for a few seconds. */
+  /** The latest actions, oldest first. One that has succeeded or was cancelled is listed for a few seconds. */
   readonly list: (cluster: Cluster) => readonly ActionStatus[]
 }
 
@@ -72,7 +72,7 @@ export function createActivity(context: OpsContext & { readonly clock: Clock }, 
         if (status.tone !== 'progress') entry.endedAtMs = nowMs
       }
       entries = entries.filter(
-        ({ status, endedAtMs = nowMs }) => status.tone !== 'ok' || nowMs - endedAtMs < doneShownMs,
+        ({ status, endedAtMs = nowMs }) => !['ok', 'idle'].includes(status.tone) || nowMs - endedAtMs < doneShownMs,
       )
       return entries.map(({ status }) => status)
     },

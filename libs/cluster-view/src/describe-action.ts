@@ -34,6 +34,20 @@ export function describeAction(cluster: Cluster, action: Action): { readonly tit
       const title = `Relabel ${cluster.label(action.machine)}`
       return described(title, 'machine label', [argument(action.machine), ...labelArguments(action)])
     }
+    case 'reboot':
+    case 'cancel-reboot': {
+      const { machines, isAll } = action
+      const [first = '', second] = machines
+      const whom =
+        second === undefined ? cluster.label(first) : `${isAll ? 'all ' : ''}${countOf(machines.length, 'machine')}`
+      const [title, words] =
+        action.kind === 'reboot' ? [`Reboot ${whom}`, 'reboot'] : [`Cancel the reboot of ${whom}`, 'reboot --cancel']
+      return isAll ? described(title, `${words} --all`) : described(title, words, machines.map(argument))
+    }
+    case 'rebalance':
+      return described(`Rebalance with ${countOf(action.moves.length, 'move')}`, rebalanceCommand(action.maxMoves))
+    case 'cancel-rebalance':
+      return described('End the rebalance', 'rebalance --cancel')
     case 'release-brake':
       return described('Release the brake', 'brake release')
     case 'promote':
@@ -58,6 +72,9 @@ export function describeAction(cluster: Cluster, action: Action): { readonly tit
       return action satisfies never
   }
 }
+
+/** The words after `fleetctl`. */
+export const rebalanceCommand = (maxMoves: number): string => `rebalance --max-moves ${maxMoves}`
 
 /** The command that replaces a unit's text and keeps its target state. */
 export function replaceVerb({ units }: Cluster, unit: string): 'start' | 'load' | 'submit' {

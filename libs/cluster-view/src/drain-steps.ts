@@ -26,7 +26,9 @@ export function findDrainSteps(
   const { units, machines, upMachines, unitStatuses } = cluster
   const placeOf = (unit: string): string => units.get(unit)?.machineId ?? ''
   const isDraining = (id: string): boolean =>
-    !lost.includes(id) && upMachines().has(id) && (drained.includes(id) || machines.get(id)?.cordon === 'draining')
+    !lost.includes(id) &&
+    upMachines().has(id) &&
+    (drained.includes(id) || [machines.get(id)?.cordon, machines.get(id)?.state].includes('draining'))
   const leaving = moves.filter(({ unit }) => isDraining(placeOf(unit)))
   if (leaving.length === 0) return new Map()
 

@@ -25,6 +25,31 @@ export const guides = {
     text: 'A viewer sees everything. An operator also starts and stops units, a deployer also submits them, and an admin may do everything. This command prints a line to paste on a laptop.',
     command: 'fleetctl auth login-line ann --role operator',
   },
+  firstName: {
+    title: 'Give a unit a port',
+    text: 'With Port=8080 in its section [X-Fleet], web@.service gets the name web.cluster.internal. This command lets a machine resolve such names.',
+    command: 'fleetctl names setup',
+  },
+  secretKey: {
+    title: 'Create the key for secrets',
+    text: 'Secrets are encrypted with a key of the cluster. This command prints it once: keep it with your backups.',
+    command: 'fleetctl secret init',
+  },
+  firstSecret: {
+    title: 'Set your first secret',
+    text: 'A unit of the application names it with Secret=db-password, and reads it from $CREDENTIALS_DIRECTORY.',
+    command: 'fleetctl secret set shop/db-password',
+  },
+  lostKey: {
+    title: 'Units that need a secret cannot start or move',
+    text: 'Units that run keep their secrets. Start a machine that has the key, or give the cluster the key that you have kept:',
+    command: 'fleetctl secret recover < key',
+  },
+  noReboots: {
+    title: 'Reboot machines without an outage',
+    text: 'Choose machines in their list, or reboot all. With reboot = when-required in fleet.conf, a machine asks by itself after a kernel update.',
+    command: 'fleetctl reboot --all',
+  },
   noAuthority: {
     title: 'This cluster has no CA of its own',
     text: 'A cluster that is set up with this command renews the certificates of its machines, and each member makes a backup every night.',

@@ -29,8 +29,9 @@ export function storeEffect({ details: { store }, machines }: Cluster, lost: rea
   return { kind: 'store', tone: mayFail === 0 ? 'waiting' : 'ok', text }
 }
 
-/** The loss of a drained machine is no sign of a broken network, so the brake neither counts it nor holds its units. */
-export const isPlannedLoss = ({ machines }: Cluster, id: string): boolean => machines.get(id)?.cordon === 'draining'
+/** The loss of a drained or rebooting machine is no sign of a broken network, so the brake neither counts it nor holds its units. */
+export const isPlannedLoss = ({ machines }: Cluster, id: string): boolean =>
+  machines.get(id)?.cordon === 'draining' || machines.get(id)?.reboot?.state === 'cleared'
 
 /** Whether the brake would keep the units on the lost machines. Moves of the last minute are not known here. */
 export function brakeEffect(

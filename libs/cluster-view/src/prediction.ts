@@ -118,6 +118,19 @@ export function predict(cluster: Cluster, scenario: QuestionScenario): Predictio
   }
 }
 
+/** Moves that are given, in their order, in the form of a prediction. */
+export const toPredictedMoves = (
+  { label }: Cluster,
+  moves: readonly { readonly unit: string; readonly from: string; readonly to: string }[],
+  limit: number,
+): Prediction['moves'] =>
+  bounded(
+    moves.map(({ unit, from, to }) => {
+      return { unit, from, to, fromLabel: label(from), toLabel: label(to), isHeld: false, step: undefined }
+    }),
+    limit,
+  )
+
 /** A prediction with at most `limit` entries in each list. */
 export const limitPrediction = (prediction: Prediction, limit: number): Prediction => ({
   ...prediction,
@@ -188,7 +201,9 @@ function reasonsOf({ withLabels, label }: Cluster, { lines, reasons }: UnplacedU
 }
 
 /** Short forms for rules whose deciding line says the rest. */
-const ruleVerbs = new Map([
+const ruleVerbs = new Map<string, readonly [one: string | undefined, many: string]>([
+  // One machine keeps its own sentence, which has the amount.
+  ['resource', [undefined, 'have too little left']],
   ['cordoned', ['is cordoned', 'are cordoned']],
   ['metadata', ['lacks the metadata', 'lack the metadata']],
   ['conflict', ['has a conflicting unit', 'have a conflicting unit']],

@@ -29,6 +29,8 @@ import {
   failed,
   moved,
   type Progress,
+  rebalanced,
+  rebooted,
   started,
   staying,
   stopped,
@@ -41,6 +43,7 @@ import type { Action, ActionResult } from './actions.ts'
 import type { Cluster } from './cluster.ts'
 import { labelArguments } from './describe-action.ts'
 import { machineName } from './machine-name.ts'
+import { requestReboots } from './request-reboots.ts'
 import { submitUnit } from './submit-unit.ts'
 
 type Sent = { readonly kind: 'accepted'; readonly check: EffectCheck } | Exclude<ActionResult, { kind: 'accepted' }>
@@ -94,6 +97,22 @@ async function send(context: OpsContext, cluster: Cluster, action: Action): Prom
         return set.every(([key, value]) => metadata.get(key) === value) && !remove.some((key) => metadata.has(key))
       }
       return accepted(until(isLabelled), ...effects)
+    }
+    case 'reboot':
+      await requestReboots(context, action.machines)
+      return accepted(...action.machines.map((id) => rebooted(cluster, id)))
+    case 'cancel-reboot':
+      // The end of the queue goes first. Otherwise a freed slot could go to a machine that is to be cancelled.
+      return (
+        (await inTurn(action.machines.toReversed(), (id) => fleet.cancelReboot(id, signal))) ??
+        accepted(until(({ machines }) => action.machines.every((id) => machines.get(id)?.reboot === undefined)))
+      )
+    case 'rebalance':
+      await fleet.startRebalance({ moves: action.moves }, signal)
+      return accepted(rebalanced(action.moves))
+    case 'cancel-rebalance': {
+      const { withdrawn } = await fleet.cancelRebalance(signal)
+      return accepted(until(({ details }) => !details.steps?.requests.some(({ unit }) => withdrawn.includes(unit))))
     }
     case 'release-brake': {
       const effects = predictedEffects(cluster, action)

@@ -59,5 +59,12 @@ const machineStatuses: Readonly<Record<NonNullable<MachineDetails['state']>, Sta
   lost: { tone: 'failed', word: 'Lost' },
 }
 
-/** The status of a machine. */
-export const machineStatus = ({ state, cordon }: MachineDetails): Status => machineStatuses[state ?? cordon ?? 'up']
+/** Whether a machine's reboot has begun, and is not over. */
+export const holdsRebootSlot = ({ reboot }: MachineDetails): boolean =>
+  reboot !== undefined && reboot.state !== 'wanted'
+
+/** The status of a machine. A reboot explains all its other states, but not a loss. */
+export const machineStatus = (machine: MachineDetails): Status =>
+  holdsRebootSlot(machine) && machine.state !== 'lost'
+    ? { tone: 'progress', word: 'Rebooting' }
+    : machineStatuses[machine.state ?? machine.cordon ?? 'up']

@@ -17,3 +17,7 @@ export function toSentence(line: string): string {
   const text = /^(?!(?:fleetd|fleetctl|kvd|etcd|systemd)\b)[a-z]+ /.test(line) ? capitalize(line) : line
   return /[.?!]$|(?:^|: )(?:fleetctl|journalctl) /.test(text) ? text : `${text}.`
 }
+
+/** Names keep their case: a message that begins with a machine's ID is not capitalized. */
+export const sentence = (cluster: { readonly withLabels: (text: string) => string }, message: string): string =>
+  cluster.withLabels(/^[a-z]+ /.test(message) && !/^[\da-f]{32}/.test(message) ? capitalize(message) : message)

@@ -85,6 +85,38 @@ export const polledView = <Query, Value>(
     }
   }
 
+type Poll<Query, Reply> = {
+  /** The least time between two requests. A slow one is followed by ten times its own duration. */
+  readonly intervalMs: number
+  readonly read: (context: ViewContext & { readonly cluster: Cluster }, query: Query) => Promise<Reply>
+  /** A reply serves only while this stays the same. Default: it serves all queries. */
+  readonly keyOf?: (cluster: Cluster, query: Query) => unknown
+}
+
+/**
+ * A view of the cluster together with a reply that the event stream does not carry. A session's subscriptions share the
+ * reply, so that typing a filter sends no requests.
+ */
+export function joinedView<Query, Reply, Value>(
+  { intervalMs, read, keyOf }: Poll<Query, Reply>,
+  compute: (cluster: Cluster, reply: Reply, query: Query) => Value,
+): View<Query, Value> {
+  const replies = new WeakMap<FleetClient, { readonly key: unknown; readonly reply: Reply; readonly dueMs: number }>()
+  return async function* (context, query) {
+    const { fleet, clock, clusters } = context
+    for await (const cluster of clusters()) {
+      const [key, startMs] = [keyOf?.(cluster, query), clock.monotonicMs()]
+      let known = replies.get(fleet)
+      if (known === undefined || known.key !== key || startMs >= known.dueMs) {
+        const reply = await read({ ...context, cluster }, query)
+        known = { key, reply, dueMs: startMs + Math.max(intervalMs, 10 * (clock.monotonicMs() - startMs)) }
+        replies.set(fleet, known)
+      }
+      yield compute(cluster, known.reply, query)
+    }
+  }
+}
+
 /** A view whose code is loaded at its first use, so that the first screen does not wait for it. */
 export const lazyView = <Query, Value>(load: () => Promise<View<Query, Value>>): View<Query, Value> =>
   async function* (context, query) {

@@ -45,6 +45,12 @@ export const views = {
   draftEffects: lazyView(async () => (await import('./views/draft-effects.ts')).draftEffectsView),
   history: lazyView(async () => (await import('./views/history.ts')).historyView),
 
+  // Names, secrets, reboots and rebalancing
+  names: lazyView(async () => (await import('./views/names.ts')).namesView),
+  secrets: lazyView(async () => (await import('./views/secrets.ts')).secretsView),
+  reboots: lazyView(async () => (await import('./views/reboots.ts')).rebootsView),
+  rebalance: lazyView(async () => (await import('./views/rebalance.ts')).rebalanceView),
+
   // Store and access
   store: lazyView(async () => (await import('./views/store.ts')).storeView),
   access: lazyView(async () => (await import('./views/access.ts')).accessView),

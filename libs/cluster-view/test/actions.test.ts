@@ -170,6 +170,8 @@ it('denies exactly what fleetd denies, and names the role that it takes', async 
     { kind: 'uncordon', machines: [test.idOf(1)] },
     { kind: 'label', machine: test.idOf(1), set: [['a', 'b']], remove: [] },
     { kind: 'release-brake' },
+    { kind: 'cancel-reboot', machines: [test.idOf(1)] },
+    { kind: 'cancel-rebalance' },
   ]
   for (const role of ['viewer', 'operator:web@*', 'deployer', 'admin']) {
     await cluster.client.setRoles('ann', [role])

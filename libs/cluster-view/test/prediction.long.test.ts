@@ -16,6 +16,8 @@ const rules = [
   'Conflicts=web@*.service',
   'Spread=zone',
   'Port=8080',
+  'Memory=3G',
+  'Resource=gpu=1',
 ]
 const group = fc
   .tuple(fc.integer({ min: 1, max: 4 }), fc.subarray(rules, { maxLength: 2 }))
@@ -41,6 +43,7 @@ const lines = fc.constantFrom(
   ['MachineMetadata', 'disk=hdd'],
   ['MachineMetadata', 'zone=a'],
   ['Conflicts', 'worker@*.service'],
+  ['Memory', '5G'],
   ['Conflicts', 'postgres@*.service'],
   ['MachineOf', 'prometheus.service'],
 )

@@ -9,6 +9,8 @@ type ActionButtonProps = {
   readonly variant?: 'primary' | undefined
   /** `submit` lets Enter in a field of the surrounding `ActionForm` press the button. */
   readonly type?: 'submit'
+  /** Its full name, for one of many buttons with the same text. */
+  readonly label?: string
   /** For input that is not valid yet. */
   readonly isDisabled?: boolean | undefined
   /** Called when fleetd has answered. */
@@ -20,7 +22,15 @@ type ActionButtonProps = {
  * Asks for a change, and confirms it by a preview where needed. Without the right or without live data it is disabled,
  * stays focusable, and says why.
  */
-export function ActionButton({ action, variant, type, isDisabled = false, onResult, children }: ActionButtonProps) {
+export function ActionButton({
+  action,
+  variant,
+  type,
+  label,
+  isDisabled = false,
+  onResult,
+  children,
+}: ActionButtonProps) {
   const { start, denialOf, isAsked } = useActions()
   const [denial, isPending] = [denialOf(action), isAsked(action)]
   return (
@@ -29,6 +39,7 @@ export function ActionButton({ action, variant, type, isDisabled = false, onResu
         <button
           type={type ?? 'button'}
           className={`button ${variant ?? ''}`}
+          aria-label={isPending ? undefined : label}
           aria-disabled={denial !== undefined || isPending || isDisabled}
           aria-description={denial}
           onClick={() => isPending || isDisabled || start(action, onResult)}

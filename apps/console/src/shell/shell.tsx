@@ -46,6 +46,14 @@ export function Shell() {
                 <Icon name="machine" />
                 Machines<span className="end">{cluster && formatCount(cluster.machines)}</span>
               </Link>
+              <Link to="/names">
+                <Icon name="name" />
+                Names
+              </Link>
+              <Link to="/secrets">
+                <Icon name="secret" />
+                Secrets
+              </Link>
               <Link to="/what-if">
                 <Icon name="what-if" />
                 What if
@@ -55,6 +63,14 @@ export function Shell() {
                 Events
               </Link>
               <p>Cluster</p>
+              <Link to="/reboots">
+                <Icon name="reboot" />
+                Reboots<span className="end">{cluster?.reboots ? formatCount(cluster.reboots) : undefined}</span>
+              </Link>
+              <Link to="/rebalance">
+                <Icon name="balance" />
+                Rebalance
+              </Link>
               <Link to="/store">
                 <Icon name="store" />
                 Store

@@ -12,8 +12,9 @@ import type { Cluster } from '../cluster.ts'
 import { describeAction } from '../describe-action.ts'
 import type { Effect } from '../loss-effects.ts'
 import { limitPrediction, type Prediction } from '../prediction.ts'
+import { findRebootRefusal, remarksOnReboot, remarksOnRebootCancellation } from '../reboot-preview.ts'
 import { capitalize, countOf, shortUnitName } from '../text.ts'
-import { computedView } from '../view.ts'
+import { computedView, type View } from '../view.ts'
 
 type ActionPreview = {
   readonly cluster: string
@@ -39,10 +40,15 @@ const listedMax = 8
 /** In a larger cluster, any change shifts the least loaded machine, so a new destination is not a new answer. */
 const exactUpToMachines = 60
 
-export const actionPreviewView = computedView((cluster, action: Action): ActionPreview => {
+export const actionPreviewView: View<Action, ActionPreview> = async function* (context, action) {
+  const refusal = action.kind === 'reboot' ? await findRebootRefusal(context, action.machines) : undefined
+  yield* computedView((cluster) => previewAction(cluster, action, refusal))(context, action)
+}
+
+function previewAction(cluster: Cluster, action: Action, refusal: string | undefined): ActionPreview {
   const predicted = predictAction(cluster, action)
   const prediction = predicted?.ok ? predicted.value : undefined
-  const problem = predicted?.ok === false ? predicted.error : undefined
+  const problem = refusal ?? (predicted?.ok === false ? predicted.error : undefined)
   const { headline = prediction && capitalize(prediction.verdict), notes } = remarksOn(cluster, action)
   const effects = [...notes, ...(prediction?.effects ?? [])]
   const [moves, unplaced] = [prediction?.moves.items ?? [], prediction?.unplaced.items ?? []]
@@ -71,7 +77,7 @@ export const actionPreviewView = computedView((cluster, action: Action): ActionP
       unplaced.map(({ unit }) => unit),
     ]),
   }
-})
+}
 
 const isHarmlessByItself = (action: Action): boolean =>
   ['start', 'cordon', 'uncordon', 'label'].includes(action.kind) ||
@@ -133,6 +139,15 @@ function remarksOn(
         : `${data.owner} has its data on ${label(data.home)}, so fleetd moves it only with --leave-data.`
       return { notes: [note(text, 'waiting')] }
     }
+    case 'reboot':
+      return remarksOnReboot(cluster, action.machines)
+    case 'cancel-reboot':
+      return remarksOnRebootCancellation(cluster, action.machines)
+    case 'cancel-rebalance':
+      return {
+        headline: 'The moves that have not begun are withdrawn',
+        notes: [note('A move that is under way is finished, and no unit moves back.')],
+      }
     case 'release-brake':
       return { notes: [note('If those machines are only cut off, their units then run twice.', 'waiting')] }
     case 'promote': {

@@ -8,9 +8,10 @@ import { groupBy } from '@cluster/prelude'
 import { parseFleetName } from '@cluster/unit-file'
 import { type Cluster, compareNames } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
+import { rebootText } from '../reboot-text.ts'
 import { progressOf, type RolloutProgress } from '../rollout-progress.ts'
 import type { Tone } from '../status.ts'
-import { capitalize, countOf, formatCount, shortUnitName } from '../text.ts'
+import { countOf, formatCount, sentence, shortUnitName } from '../text.ts'
 import { groupingKeys, metadataValue } from './machine-map.ts'
 
 /** The screen that a row's button opens. */
@@ -19,7 +20,7 @@ export type Destination =
   | { readonly screen: 'application'; readonly name: string }
   | { readonly screen: 'machine'; readonly id: string }
   | { readonly screen: 'units' | 'machines'; readonly filter: string }
-  | { readonly screen: 'store' }
+  | { readonly screen: 'store' | 'reboots' }
 
 export type AttentionRow = {
   readonly key: string
@@ -89,6 +90,7 @@ export function listAttention(cluster: Cluster): readonly (() => AttentionRow)[]
   )
   const work = [
     ...updatesOf(cluster).map((application) => updateRow(cluster, application)),
+    ...rebootRows(cluster),
     ...transitionRows(cluster, status.kind === 'available' ? status.inProgress : []),
   ]
   return [...rows, ...work.map((row) => ({ tone: row.tone, row: () => row }))]
@@ -164,6 +166,8 @@ function problemRow(cluster: Cluster, key: string, problems: Problems): Attentio
   }
   if (category === 'unit') return { ...row, ...unitParts(cluster, problems) }
   if (category === 'store') return { ...row, details: reasons, next: { text: 'Show', to: { screen: 'store' } } }
+  if (first.kind === 'reboot')
+    return { ...row, subject: cluster.label(first.about ?? ''), details: reasons, next: showReboots }
   if (category === 'machine' && first.about !== undefined) return { ...row, ...machineParts(cluster, problems) }
   const application = cluster.details.applications.find(({ name }) => `${name}/` === first.about)
   if (application === undefined) return row
@@ -177,10 +181,6 @@ function problemRow(cluster: Cluster, key: string, problems: Problems): Attentio
     next: { text: 'Review', to: { screen: 'application', name } },
   }
 }
-
-/** Names keep their case: a message that begins with a machine's ID is not capitalized. */
-export const sentence = (cluster: Cluster, message: string): string =>
-  cluster.withLabels(/^[a-z]+ /.test(message) && !/^[\da-f]{32}/.test(message) ? capitalize(message) : message)
 
 function unitParts(cluster: Cluster, problems: Problems): Partial<AttentionRow> {
   const [first] = problems
@@ -294,9 +294,39 @@ function updateRow(cluster: Cluster, application: ApplicationStatus): AttentionR
   }
 }
 
+const rebootHeadlines = {
+  wanted: 'Queued for a reboot',
+  leaving: 'Draining for its reboot',
+  cleared: 'Rebooting',
+  settling: 'Back from its reboot',
+}
+
+const showReboots = { text: 'Show', to: { screen: 'reboots' } } as const
+
+/** One row for the reboot queue, with the reboot that is under way or else the oldest request. */
+function rebootRows(cluster: Cluster): readonly AttentionRow[] {
+  const queue = [...cluster.machines.values()].flatMap(({ id, reboot }) => (reboot ? { id, ...reboot } : []))
+  const [oldest] = queue.sort((one, other) => one.requestedAtMs - other.requestedAtMs)
+  const first = queue.find(({ state }) => state !== 'wanted') ?? oldest
+  if (first === undefined || cluster.status().problems.some(({ kind }) => kind === 'reboot')) return []
+  const others = queue.length > 1 ? `; ${countOf(queue.length, 'machine')} are in the queue` : ''
+  const isQueued = first.state === 'wanted'
+  return [
+    {
+      key: 'reboots',
+      tone: isQueued ? 'idle' : 'progress',
+      subject: cluster.label(first.id),
+      text: `${rebootHeadlines[first.state]}${others}`,
+      details: [rebootText(cluster, first)],
+      age: ageOf(cluster, [first.slotSinceMs ?? first.requestedAtMs]),
+      next: showReboots,
+    },
+  ]
+}
+
 /** One row for the units that are in an orderly move or restart. @param lines `UNIT: CAUSE` */
 function transitionRows(cluster: Cluster, lines: readonly string[]): readonly AttentionRow[] {
-  const entries = lines.map((line) => line.split(/: (.*)/s))
+  const entries = lines.map((line) => line.split(/: (.*)/s)).filter(([name = '']) => !cluster.machines.has(name))
   return [...groupBy(entries, ([, cause = '']) => cause)].map(([cause, found]) => {
     const names = found.map(([name = '']) => name)
     const [name = ''] = names

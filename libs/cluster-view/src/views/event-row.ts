@@ -39,9 +39,15 @@ const tones: ReadonlyMap<string, Tone> = new Map(
   (
     [
       ['failed', ['failed', 'ended', 'lost', 'halted', 'rolling-back']],
-      ['waiting', ['waits', 'not-ready', 'restarted', 'paused', 'rolled-back', 'restored', 'dropped', 'brake']],
-      ['progress', ['step', 'draining', 'rolling', 'destroying']],
-      ['ok', ['ready', 'up', 'done', 'placed', 'moved', 'succeeded', 'brake-ended']],
+      [
+        'waiting',
+        ['waits', 'not-ready', 'restarted', 'paused', 'rolled-back', 'restored', 'dropped', 'brake', 'reboot-waits'],
+      ],
+      [
+        'progress',
+        ['step', 'draining', 'rolling', 'destroying', 'reboot-leaving', 'reboot-cleared', 'reboot-settling'],
+      ],
+      ['ok', ['ready', 'up', 'done', 'placed', 'moved', 'succeeded', 'brake-ended', 'rebooted']],
     ] as const
   ).flatMap(([tone, kinds]) => kinds.map((kind) => [kind, tone] as const)),
 )
@@ -67,7 +73,7 @@ export function toEventRow(event: RecordedEvent, cluster: Cluster): EventRow {
       ? ` begins its ${head}`
       : kind === 'leader'
         ? ` ${head}`
-        : isClause || ['requested', 'restored'].includes(kind) || head.startsWith('its ')
+        : isClause || ['requested', 'restored'].includes(kind) || head.startsWith('its ') || head === 'reboot'
           ? `: ${head}`
           : ` ${verbs.get(kind) ?? ''}${head}`
   const detail = cluster.withLabels(reasons.join(': '))

@@ -11,14 +11,17 @@ import {
   renderQuestions,
   shellQuoted,
 } from '@cluster/fleet-ops'
+import { readFleetSettings } from '@cluster/unit-file'
 import { type Cluster, compareNames } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
+import { amountText, type Gauge, toGauges } from '../gauge.ts'
 import { storeEffect } from '../loss-effects.ts'
+import { rebootText } from '../reboot-text.ts'
 import { splitRemedy } from '../remedy.ts'
-import { machineStatus, type Status, type Tone, type UnitStatus } from '../status.ts'
-import { capitalize, countOf, shortUnitName } from '../text.ts'
+import { holdsRebootSlot, machineStatus, type Status, type Tone, type UnitStatus } from '../status.ts'
+import { capitalize, countOf, sentence, shortUnitName } from '../text.ts'
 import type { View } from '../view.ts'
-import { problemTraits, sentence } from './attention.ts'
+import { problemTraits } from './attention.ts'
 import { isStoreMember } from './machine-map.ts'
 import { actionsFor, type MachineActions, stateAge } from './machines.ts'
 import { describeValidity, type Fact } from './overview.ts'
@@ -28,6 +31,8 @@ export type MachineUnit = Status & {
   readonly text: string
   /** Why it is not healthy, what the drain does with it, or its description. */
   readonly detail: string
+  /** What it reserves: `512M · 0.5 cores`. */
+  readonly needs: string
   readonly age: string | undefined
 }
 
@@ -52,6 +57,7 @@ export type MachineValue =
       /** How many units are not listed. Healthy ones are left out first. */
       readonly omitted: number
       readonly metadata: readonly (readonly [key: string, value: string])[]
+      readonly capacity: { readonly gauges: readonly Gauge[]; readonly note: string }
       readonly facts: readonly Fact[]
       readonly actions: MachineActions
       /** The question of its loss, for the What if screen. */
@@ -112,11 +118,13 @@ function describeMachine(cluster: Cluster, machine: FleetKnownMachine, drain: Dr
     label,
     isUp: isMachineUp(machine),
     headline:
-      machine.state === 'up'
+      machine.state === 'up' && !holdsRebootSlot(machine)
         ? `${label} has ${placed.length === 0 ? 'no scheduled units' : countOf(placed.length, 'unit')}`
         : `${label} is ${status.word.toLowerCase()}`,
     detail: [
-      stateDetail(machine, placed.length),
+      machine.reboot === undefined
+        ? stateDetail(machine, placed.length)
+        : `${holdsRebootSlot(machine) ? '' : 'It is queued for a reboot. '}${rebootText(cluster, machine.reboot)}.`,
       troubled > 0 && isMachineUp(machine) && `${countOf(troubled, 'unit')} ${troubled === 1 ? 'needs' : 'need'} you.`,
     ]
       .filter(Boolean)
@@ -128,12 +136,20 @@ function describeMachine(cluster: Cluster, machine: FleetKnownMachine, drain: Dr
     globals: rows(true),
     omitted: all.length - listed.size,
     metadata: Object.entries(machine.metadata),
+    capacity: { gauges: toGauges(machine), note: capacityNote(machine) },
     facts: factsOf(cluster, machine),
     actions: actionsFor([machine]),
     lossQuestion: renderQuestions([{ kind: 'lose', args: [argument] }]),
     command: `fleetctl list-machines ${shellQuoted(argument)}`,
   }
 }
+
+const capacityNote = (machine: FleetKnownMachine): string =>
+  machine.capacity !== undefined
+    ? 'Reserved by Memory=, CPU= and Resource=; not what is in use.'
+    : isMachineUp(machine)
+      ? 'Its fleetd reports none, so it gets no unit with Memory= or Resource=. Upgrade it.'
+      : 'Unknown while it is down.'
 
 function stateDetail({ state, cordonedBy }: FleetKnownMachine, units: number): string {
   const by = cordonedBy === undefined ? '' : ` Asked for by ${cordonedBy}.`
@@ -170,9 +186,10 @@ const noticesOf = (cluster: Cluster, id: string): readonly Notice[] =>
 
 function toUnit(cluster: Cluster, { name, tone, word, state }: UnitStatus, note: string | undefined): MachineUnit {
   const reason = tone === 'ok' || tone === 'idle' || state === undefined ? undefined : deriveUnitFailureReason(state)
-  const description = cluster.units
-    .get(name)
-    ?.options.findLast((option) => option.section === 'Unit' && option.name === 'Description')
+  const options = cluster.units.get(name)?.options ?? []
+  const needs = Object.entries(readFleetSettings(name, options).needs ?? {})
+  const description = options
+    .findLast((option) => option.section === 'Unit' && option.name === 'Description')
     ?.value.replace(/%i/gi, () => /@(.*)\./.exec(name)?.[1] ?? '')
   return {
     name,
@@ -180,6 +197,7 @@ function toUnit(cluster: Cluster, { name, tone, word, state }: UnitStatus, note:
     tone,
     word,
     detail: note ?? (reason && cluster.withLabels(reason.text)) ?? description ?? '',
+    needs: needs.map(([resource, amount]) => amountText(resource, amount)).join(' · '),
     age: state?.sinceMs === undefined ? undefined : formatAge(cluster.nowMs - state.sinceMs),
   }
 }

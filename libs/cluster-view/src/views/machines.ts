@@ -6,6 +6,7 @@ import type { Action } from '../actions.ts'
 import { type Cluster, compareNames } from '../cluster.ts'
 import { compileFilter } from '../filter.ts'
 import { formatAge } from '../format-age.ts'
+import { type Gauge, shareOf, toGauges } from '../gauge.ts'
 import { listView } from '../list-view.ts'
 import { machineStatus, type StateCount, type Status } from '../status.ts'
 import { capitalize, countOf, formatCount, shortUnitName } from '../text.ts'
@@ -20,6 +21,8 @@ export type MachineRow = {
   readonly units: number
   /** Its units in the worst state, if that is not a healthy one: `2 failed`. */
   readonly trouble: Status | undefined
+  /** None for a machine that is down, or whose fleetd reports no capacity. */
+  readonly gauges: readonly Gauge[]
   readonly metadata: string
   readonly address: string
   readonly role: string
@@ -27,11 +30,13 @@ export type MachineRow = {
 }
 
 /** What can be asked of some machines. An action names only the machines that it would change. */
-export type MachineActions = Readonly<Partial<Record<'cordon' | 'uncordon' | 'drain', Action | undefined>>>
+export type MachineActions = Readonly<
+  Partial<Record<'cordon' | 'uncordon' | 'drain' | 'reboot' | 'cancel-reboot', Action | undefined>>
+>
 
 type MachinesQuery = {
   readonly filter?: string | undefined
-  /** `name`, `state` or `units`, with a leading `-` for the reverse order. */
+  /** `name`, `state`, `units`, `memory` or `cpu`, with a leading `-` for the reverse order. */
   readonly sort?: string | undefined
   /** Full IDs. */
   readonly selected?: readonly string[] | undefined
@@ -65,8 +70,10 @@ export const machinesView = listView((cluster, { filter = '', sort = 'name', sel
     metadata: ({ metadata }) => [metadata],
   })
   const by = sort.replace(/^-/, '')
-  const rankOf = ({ id, state }: FleetKnownMachine): number =>
-    by === 'state' ? stateOrder.indexOf(state) : by === 'units' ? cluster.unsortedUnitsOn(id).length : 0
+  const rankOf = (machine: FleetKnownMachine): number => {
+    if (by === 'state') return stateOrder.indexOf(machine.state)
+    return by === 'units' ? cluster.unsortedUnitsOn(machine.id).length : by === 'name' ? 0 : shareOf(machine, by)
+  }
   const keys = all
     .filter(matches)
     .map((machine) => ({ id: machine.id, name: label(machine.id), rank: rankOf(machine) }))
@@ -87,7 +94,9 @@ export const machinesView = listView((cluster, { filter = '', sort = 'name', sel
       /** The states that occur, worst first. */
       states: stateOrder.flatMap((state): StateCount | [] => {
         const [first, ...others] = states.get(state) ?? []
-        return first === undefined ? [] : { ...machineStatus(first), count: others.length + 1, term: `state:${state}` }
+        return first === undefined
+          ? []
+          : { ...machineStatus({ ...first, reboot: undefined }), count: others.length + 1, term: `state:${state}` }
       }),
       isAlone: all.length === 1,
       /** The IDs of all rows, for "select all". */
@@ -119,6 +128,8 @@ export function actionsFor(machines: readonly FleetKnownMachine[]): MachineActio
     cordon: action('cordon', ({ cordon }) => cordon === undefined),
     uncordon: action('uncordon', ({ cordon }) => cordon !== undefined),
     drain: action('drain', (machine) => isMachineUp(machine) && machine.cordon !== 'draining'),
+    reboot: action('reboot', (machine) => isMachineUp(machine) && machine.reboot === undefined),
+    'cancel-reboot': action('cancel-reboot', ({ reboot }) => reboot !== undefined),
   }
 }
 
@@ -143,6 +154,7 @@ function toRow(cluster: Cluster, machine: FleetKnownMachine, role: string): Mach
     age: stateAge(cluster, machine),
     units: units.length,
     trouble: worst && { tone: worst.tone, word: `${affected} ${worst.word.toLowerCase()}` },
+    gauges: toGauges(machine),
     metadata: Object.entries(metadata)
       .map(([key, value]) => `${key}=${value}`)
       .join(' · '),

@@ -12,4 +12,5 @@ export const navigationView = computedView(({ details, units, machines, label },
   applications: details.applications.length,
   units: [...units.keys()].filter((name) => parseFleetName(name)?.isTemplate !== true).length,
   machines: machines.size,
+  reboots: [...machines.values()].filter(({ reboot }) => reboot !== undefined).length,
 }))

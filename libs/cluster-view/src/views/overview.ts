@@ -5,7 +5,7 @@ import { type Cluster, compareNames } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import { type Guide, guides } from '../guides.ts'
 import { plannerWithBrake } from '../loss-effects.ts'
-import type { Tone } from '../status.ts'
+import { holdsRebootSlot, type Tone } from '../status.ts'
 import { capitalize, countOf, formatCount } from '../text.ts'
 import { slicedView } from '../view.ts'
 import { type AttentionRow, listAttention, plainMachineState, problemTraits, updatesOf } from './attention.ts'
@@ -105,7 +105,9 @@ function headlineOf(cluster: Cluster): string {
     ...clause(count('machine'), 'machine', 'has a problem', 'have problems'),
     ...when('cluster', 'the cluster has a problem'),
   ]
+  const rebooting = [...cluster.machines.values()].filter(holdsRebootSlot).length
   const planned = [
+    ...clause(rebooting, 'machine', 'is rebooting', 'are rebooting'),
     ...clause(count('shutting-down'), 'machine', 'is shutting down', 'are shutting down'),
     ...clause(count('draining'), 'machine', 'is draining', 'are draining'),
     ...clause(count('shut-down'), 'machine', 'is shut down', 'are shut down'),

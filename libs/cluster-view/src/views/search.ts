@@ -141,6 +141,12 @@ const verbs: readonly Verb[] = [
     (cluster, id) => !isCordoned(cluster, id),
     (id) => ({ kind: 'cordon', machines: [id] }),
   ),
+  actionVerb(
+    'machine',
+    'Reboot',
+    ({ upMachines, machines }, id) => upMachines().has(id) && machines.get(id)?.reboot === undefined,
+    (id) => ({ kind: 'reboot', machines: [id] }),
+  ),
   actionVerb('machine', 'Uncordon', isCordoned, (id) => ({ kind: 'uncordon', machines: [id] })),
   actionVerb(
     'application',
@@ -157,7 +163,7 @@ const verbs: readonly Verb[] = [
 ]
 
 /** Offered for the best match without being asked for. */
-const suggested = verbs.filter(({ word }) => word !== 'why' && word !== 'destroy')
+const suggested = verbs.filter(({ word }) => !['why', 'destroy', 'reboot'].includes(word))
 
 function offer(cluster: Cluster, among: readonly Verb[], matches: readonly Match[]): readonly SearchResult[] {
   const results: SearchResult[] = []

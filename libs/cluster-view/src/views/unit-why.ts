@@ -18,6 +18,7 @@ import {
   type PlacementVerdict,
   verdictText,
 } from '@cluster/scheduler'
+import { renderAmount } from '@cluster/unit-file'
 import { blockedDrainOf } from '../blocked-drain.ts'
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
@@ -208,13 +209,23 @@ function objectionsOf(
     case 'secret-only':
       return one(`Its secrets need the label ${verdict.missing.join(' and ')}`, 'fleet.conf does not count')
     case 'resource':
-      return one(`Not enough ${verdict.resource} is free`, verdictText(verdict).split(': ')[0])
+      return one(`Not enough ${verdict.resource} is free`, shortageNote(verdict))
     case 'filter':
     case 'machine-gone':
       return one(verdictText(verdict))
     default:
       return verdict satisfies never
   }
+}
+
+function shortageNote({
+  resource,
+  needed,
+  allocated,
+  capacity,
+}: Extract<PlacementVerdict, { kind: 'resource' }>): string {
+  if (capacity) return `${renderAmount(resource, allocated + needed - capacity)} short`
+  return resource === 'memory' ? 'reports none; its fleetd may be too old' : 'has none'
 }
 
 function cordonNote(cluster: Cluster, machine: FleetKnownMachine | undefined): string | undefined {

@@ -5,6 +5,7 @@ import { useView } from '../../data/hooks.ts'
 import { LatestEvents } from '../../ui/latest-events.tsx'
 import { Empty, Headline, Page, SectionHead } from '../../ui/page.tsx'
 import { Callout, ErrorLines, StatusTag } from '../../ui/status.tsx'
+import { SecretTable } from '../secrets/secret-table.tsx'
 import { Group } from './group.tsx'
 import { History } from './history.tsx'
 
@@ -68,6 +69,7 @@ function Application({ name }: { readonly name: string }) {
             {application.omittedGroups > 0 && (
               <p className="note">{application.omittedGroups} more groups are not shown.</p>
             )}
+            <Secrets application={name} />
             <SectionHead title="History" detail={history.value?.retention} />
             {history.error && <ErrorLines lines={history.error} />}
             {history.value && <History application={name} history={history.value} open={revision} />}
@@ -81,5 +83,20 @@ function Application({ name }: { readonly name: string }) {
           </>
         ))}
     </Page>
+  )
+}
+
+function Secrets({ application }: { readonly application: string }) {
+  const { value, error } = useView('secrets', { application })
+  if (!value?.total && error === undefined) return undefined
+  return (
+    <>
+      <SectionHead title="Secrets" detail={value?.total}>
+        <Link to="/secrets" search={{ q: `app:${application}` }} className="link" aria-label="All secrets">
+          All
+        </Link>
+      </SectionHead>
+      {error ? <ErrorLines lines={error} /> : value && <SecretTable secrets={value.secrets} />}
+    </>
   )
 }

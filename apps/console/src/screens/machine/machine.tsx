@@ -4,6 +4,7 @@ import { Link, useParams } from '@tanstack/react-router'
 import { useView } from '../../data/hooks.ts'
 import { Command } from '../../ui/command.tsx'
 import { Facts } from '../../ui/facts.tsx'
+import { GaugeBar } from '../../ui/gauge.tsx'
 import { LatestEvents } from '../../ui/latest-events.tsx'
 import { Empty, Headline, Page, SectionHead } from '../../ui/page.tsx'
 import { Callout, ErrorLines, StatusTag, ToneIcon } from '../../ui/status.tsx'
@@ -84,7 +85,7 @@ const Units = ({ title, units }: { readonly title: string; readonly units: reado
   <>
     <SectionHead title={title} detail={units.length} />
     <ul className="list machine-units">
-      {units.map(({ name, text, tone, word, detail, age }) => (
+      {units.map(({ name, text, tone, word, detail, needs, age }) => (
         <li key={name}>
           <ToneIcon tone={tone} />
           <Link to="/units/$name" params={{ name }} className="truncate">
@@ -93,6 +94,7 @@ const Units = ({ title, units }: { readonly title: string; readonly units: reado
           <span className="truncate faint" title={detail}>
             {detail}
           </span>
+          <span className="machine-needs">{needs}</span>
           <span data-tone={tone}>{word}</span>
           <time className="faint">{age}</time>
         </li>
@@ -138,8 +140,23 @@ function Loss({ question }: { readonly question: string }) {
   )
 }
 
-const Aside = ({ value: { id, facts, metadata } }: { readonly value: Found }) => (
+const Aside = ({ value: { id, capacity, facts, metadata } }: { readonly value: Found }) => (
   <>
+    <SectionHead title="Capacity" />
+    {capacity.gauges.length > 0 && (
+      <dl className="machine-capacity">
+        {capacity.gauges.map((gauge) => (
+          <div key={gauge.name}>
+            <dt className="faint truncate">{gauge.title}</dt>
+            <dd>
+              <GaugeBar gauge={gauge} />
+            </dd>
+          </div>
+        ))}
+      </dl>
+    )}
+    <p className="note">{capacity.note}</p>
+    <hr className="rule" />
     <SectionHead title="Details" />
     <Facts facts={facts} />
     <p className="machine-id faint">

@@ -4,6 +4,7 @@ import { Link, useNavigate, useSearch } from '@tanstack/react-router'
 import { useState } from 'react'
 import { useView } from '../../data/hooks.ts'
 import { FilterField, StateFilters } from '../../ui/filter-field.tsx'
+import { GaugeBar } from '../../ui/gauge.tsx'
 import { Icon } from '../../ui/icon.tsx'
 import { Empty, Headline, Page } from '../../ui/page.tsx'
 import { SelectionBar, useSelection } from '../../ui/selection.tsx'
@@ -13,10 +14,14 @@ import { MachineActionButtons } from './machine-actions.tsx'
 
 const faint = (text: string) => <span className="truncate faint">{text}</span>
 
+const gaugeOf =
+  (name: string) =>
+  ({ gauges }: MachineRow) => <GaugeBar gauge={gauges.find((gauge) => gauge.name === name)} />
+
 const columns: readonly Column<MachineRow>[] = [
   {
     title: 'Machine',
-    width: 'minmax(110px, 1.2fr)',
+    width: 'minmax(96px, 0.8fr)',
     narrowWidth: 'minmax(0, 1fr)',
     sortKey: 'name',
     cell: ({ id, label }) => (
@@ -27,8 +32,8 @@ const columns: readonly Column<MachineRow>[] = [
   },
   {
     title: 'State',
-    width: '170px',
-    narrowWidth: '112px',
+    width: 'minmax(110px, 146px)',
+    narrowWidth: '100px',
     sortKey: 'state',
     cell: ({ status: { tone, word }, age }) => (
       <span className="machines-state" data-tone={tone}>
@@ -40,8 +45,8 @@ const columns: readonly Column<MachineRow>[] = [
   },
   {
     title: 'Units',
-    width: '150px',
-    narrowWidth: '76px',
+    width: 'minmax(60px, 124px)',
+    narrowWidth: '52px',
     sortKey: 'units',
     cell: ({ units, trouble }) => (
       <>
@@ -55,14 +60,16 @@ const columns: readonly Column<MachineRow>[] = [
       </>
     ),
   },
+  { title: 'Memory', width: 'minmax(70px, 152px)', narrowWidth: '64px', sortKey: 'memory', cell: gaugeOf('memory') },
+  { title: 'CPU', width: 'minmax(70px, 164px)', sortKey: 'cpu', cell: gaugeOf('cpu') },
   {
     title: 'Metadata',
     width: 'minmax(0, 2fr)',
     cell: ({ metadata }) => <span className="truncate soft">{metadata}</span>,
   },
-  { title: 'Address', width: 'minmax(0, 130px)', cell: ({ address }) => faint(address) },
-  { title: 'Role', width: 'minmax(0, 80px)', cell: ({ role }) => faint(role) },
-  { title: 'Version', width: 'minmax(0, 80px)', cell: ({ version }) => faint(version) },
+  { title: 'Address', width: 'minmax(0, 104px)', cell: ({ address }) => faint(address) },
+  { title: 'Role', width: 'minmax(0, 68px)', cell: ({ role }) => faint(role) },
+  { title: 'Version', width: 'minmax(0, 68px)', cell: ({ version }) => faint(version) },
 ]
 
 export function MachinesScreen() {
@@ -81,7 +88,7 @@ export function MachinesScreen() {
     <Page title="Machines" command="fleetctl list-machines" error={error}>
       {value && (
         <>
-          <Headline detail="Open a machine to see what runs on it, or select machines to cordon or drain them.">
+          <Headline detail="Open a machine to see what runs on it, or select machines to cordon, drain or reboot them.">
             {value.headline}
           </Headline>
           <div className="list-tools">

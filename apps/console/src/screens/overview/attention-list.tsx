@@ -69,6 +69,8 @@ function linkTo(to: Destination) {
       return linkOptions({ to: '/machines', search: { q: to.filter } })
     case 'store':
       return linkOptions({ to: '/store' })
+    case 'reboots':
+      return linkOptions({ to: '/reboots' })
     default:
       return to satisfies never
   }

@@ -1,0 +1,90 @@
+import './names.css'
+import { formatCount, guides, type ValueOf } from '@cluster/cluster-view'
+import { Link, useNavigate, useSearch } from '@tanstack/react-router'
+import { useView } from '../../data/hooks.ts'
+import { FilterField } from '../../ui/filter-field.tsx'
+import { Empty, Headline, Page } from '../../ui/page.tsx'
+import { MachineLink, UnitLink } from '../../ui/row-links.tsx'
+import { Callout, StatusTag, ToneIcon } from '../../ui/status.tsx'
+
+export function NamesScreen() {
+  const { q } = useSearch({ from: '/names' })
+  const navigate = useNavigate({ from: '/names' })
+  const { value, error } = useView('names', { q })
+  return (
+    <Page title="Names" command={value?.command} error={error}>
+      {value && (
+        <>
+          <Headline detail={value.detail}>{value.headline}</Headline>
+          {value.total === 0 ? (
+            <Empty {...guides.firstName} />
+          ) : (
+            <div className="list-tools">
+              <FilterField
+                label="Filter the names"
+                placeholder="Filter: web app:shop machine:fra-a1"
+                value={q}
+                onChange={(next) => navigate({ search: { q: next }, replace: true })}
+              />
+            </div>
+          )}
+          {value.total > 0 && value.names.length === 0 && <Empty title="No name matches the filter" />}
+          {value.names.map((name) => (
+            <Name key={name.name} {...name} />
+          ))}
+          {value.omitted > 0 && (
+            <p className="note">{formatCount(value.omitted)} more names are not shown. Narrow the filter.</p>
+          )}
+        </>
+      )}
+    </Page>
+  )
+}
+
+const Name = ({
+  name,
+  application,
+  status,
+  services,
+  conflicts,
+  members,
+  omitted,
+}: ValueOf<'names'>['names'][number]) => (
+  <div className="name">
+    <div className="head">
+      <h2>{name}</h2>
+      <StatusTag {...status} />
+      <div className="row end faint">
+        {services.length > 0 && <code className="truncate">SRV {services.join(' ')}</code>}
+        {application && (
+          <Link to="/applications/$name" params={{ name: application }} className="link">
+            {application}
+          </Link>
+        )}
+      </div>
+    </div>
+    {conflicts.map((text) => (
+      <Callout key={text} tone="waiting">
+        <p>{text}</p>
+      </Callout>
+    ))}
+    {members.length > 0 && (
+      <ul className="list name-members" aria-label={`Members of ${name}`}>
+        {members.map(({ key, unit, text, machineId, machine, endpoints, status: { tone, word } }) => (
+          <li key={key}>
+            <ToneIcon tone={tone} />
+            <UnitLink name={unit} className="truncate">
+              {text}
+            </UnitLink>
+            <MachineLink id={machineId} className="truncate soft">
+              {machine}
+            </MachineLink>
+            <code className="soft">{endpoints}</code>
+            <span data-tone={tone}>{word}</span>
+          </li>
+        ))}
+      </ul>
+    )}
+    {omitted > 0 && <p className="note">and {formatCount(omitted)} more</p>}
+  </div>
+)

@@ -1,0 +1,162 @@
+/** The views of capacity, names, secrets, reboots and rebalancing, on the playground's shop. */
+import { type Control, createPlayground, type Script } from '@cluster/testing/playground'
+import { expect, it, onTestFinished } from 'vitest'
+import type { Action } from '../src/actions.ts'
+import { openSession } from '../src/session.ts'
+import type { QueryOf, ValueOf, ViewName } from '../src/views.ts'
+
+async function open(script: Script = { scene: 'shop' }) {
+  const playground = await createPlayground(script)
+  const session = openSession({ fleet: playground.fleet, clock: playground.clock })
+  onTestFinished(async () => {
+    await Promise.all([session[Symbol.asyncDispose](), playground[Symbol.asyncDispose]()])
+  })
+  const control = async (each: Control) => expect(await playground.control(each)).toMatchObject({ isDone: true })
+  /** Follows a view. The result gives its latest value after some virtual time. */
+  function follow<Name extends ViewName>(name: Name, query: QueryOf<Name>) {
+    let latest: { readonly value: ValueOf<Name> } | { readonly error: readonly string[] } | undefined
+    const stop = session.subscribe(name, query, (update) => {
+      latest = update
+    })
+    const after = async (ms: number): Promise<ValueOf<Name>> => {
+      do await control({ kind: 'wait', ms })
+      while (latest === undefined)
+      if ('error' in latest) throw new Error(latest.error.join('\n'))
+      return latest.value
+    }
+    return Object.assign(after, { stop })
+  }
+  function read<Name extends ViewName>(name: Name, query: QueryOf<Name>, ms = 1000): Promise<ValueOf<Name>> {
+    const after = follow(name, query)
+    return after(ms).finally(after.stop)
+  }
+  const machine = async (name: string) => {
+    const value = await read('machine', { machine: name })
+    return value.kind === 'found' ? value : expect.unreachable(value.message)
+  }
+  async function act(action: Action | undefined): Promise<void> {
+    expect(action && (await session.act(action))).toEqual({ kind: 'accepted' })
+  }
+  return { playground, control, follow, read, machine, act }
+}
+
+it('shows what the units of a machine reserve, and how much each machine is short for a unit', async () => {
+  const { playground, read, machine } = await open()
+  const { capacity, units } = await machine('fra-a1')
+  expect(units.find(({ name }) => name.startsWith('postgres@'))?.needs).toBe('8G · 4 cores')
+  expect(capacity.gauges.map(({ text }) => text)).toEqual([
+    expect.stringMatching(/G of 14.4G$/),
+    expect.stringMatching(/ of 8 cores$/),
+  ])
+  const { list } = await read('machines', { sort: '-memory', window: { start: 0, end: 9, isHeld: false } })
+  const shares = list.rows.map(({ row }) => row?.gauges[0]?.share ?? 0)
+  expect(shares).toEqual(shares.toSorted((one, other) => other - one))
+
+  const text = '[Service]\nExecStart=/bin/true\n[X-Fleet]\nMemory=7G\n'
+  await playground.fleet.putUnit('big.service', { text, targetState: 'launched' })
+  const [group] = (await read('unitWhy', { name: 'big.service' }, 3000)).groups
+  expect(group).toMatchObject({ count: 9, line: { text: 'Memory=7G' } })
+  expect(group?.machines[0]?.note).toMatch(/^[\d.]+[MG] short$/)
+})
+
+it('lists names with their members, puts one without a ready member first, and says when it cannot read them', async () => {
+  const { playground, control, follow, read } = await open()
+  const names = follow('names', {})
+  expect(await names(1000)).toMatchObject({ headline: 'All 3 names resolve' })
+  const [api] = (await read('names', { q: 'app:shop -web' })).names
+  expect(api).toMatchObject({
+    name: 'api.cluster.internal',
+    status: { word: '4 of 4 ready' },
+    services: ['_http._tcp'],
+  })
+  expect(api?.members[0]).toMatchObject({ text: 'api@1', endpoints: expect.stringMatching(/^10\.0\.0\.\d+:8080$/) })
+
+  await playground.fleet.setTargetState('prometheus.service', 'loaded')
+  const after = await names(15_000)
+  expect(after.headline).toBe('prometheus.cluster.internal has no ready member')
+  expect(after.names[0]).toMatchObject({ name: 'prometheus.cluster.internal', status: { tone: 'failed' } })
+  await control({ kind: 'stop-store' })
+  await expect(names(60_000)).rejects.toThrow('This cannot be read while the store is away.')
+})
+
+it('lists secrets with their units and machines for a viewer, and never a value', async () => {
+  const { playground, read } = await open({ scene: 'shop', user: 'support' })
+  const all = await read('secrets', {})
+  expect(all.secrets.map(({ name }) => name)).toEqual(['admin-password', 'db-password', 'payment-token', 'session-key'])
+  expect(JSON.stringify(all)).not.toMatch(/value of|dmFsdWUgb2Yg/)
+  const [secret, ...others] = (await read('secrets', { application: 'monitoring' })).secrets
+  expect(others).toEqual([])
+  expect(secret).toMatchObject({
+    version: 1,
+    change: expect.stringMatching(/ago by ann$/),
+    units: { items: [{ text: 'grafana' }] },
+    machines: { items: [{ text: playground.running().get('grafana.service')?.[0] }] },
+  })
+  expect((await (await open({ scene: 'empty' })).read('secrets', {})).guide?.command).toBe('fleetctl secret init')
+})
+
+it('previews a reboot, follows it through its stages, and calls it done only after the new boot', async () => {
+  const { read, follow, machine, act } = await open()
+  const { actions, units } = await machine('fra-b1')
+  const preview = await read('actionPreview', actions.reboot ?? expect.unreachable())
+  expect(preview).toMatchObject({ command: 'fleetctl reboot fra-b1', needsConfirmation: true })
+  const down = units.filter(({ name }) => /^(pgbouncer|postgres)@/.test(name)).map(({ text }) => text)
+  expect(preview.effects.map(({ text }) => text)).toContain(`Down while it reboots: ${down.join(', ')}.`)
+
+  const [reboots, overview, activity] = [
+    follow('reboots', undefined),
+    follow('overview', { limit: 30 }),
+    follow('activity', undefined),
+  ]
+  await act(actions.reboot)
+  const stages = new Set<string | undefined>()
+  while ((await activity(500)).at(-1)?.word === 'Asked') {
+    const [row] = (await reboots(0)).rows
+    stages.add(row?.status.word)
+    if (row?.status.word !== 'Rebooting') continue
+    const rows = (await overview(200)).rows.filter(({ subject }) => /fra-b1|[\da-f]{32}/.test(subject))
+    expect(rows).toMatchObject([{ tone: 'progress', next: { to: { screen: 'reboots' } } }])
+  }
+  expect([...stages]).toEqual(expect.arrayContaining(['Rebooting', 'Settling']))
+  expect((await activity(0)).at(-1)).toMatchObject({ title: 'Reboot fra-b1', word: 'Done' })
+  expect((await reboots(1000)).headline).toBe('No machine wants a reboot')
+})
+
+it('reports a machine that does not return from its reboot, and a cancellation frees the slot', async () => {
+  const { control, follow, read, act } = await open({ scene: 'reboots' })
+  const reboots = follow('reboots', undefined)
+  while ((await reboots(1000)).rows[0]?.status.word !== 'Rebooting');
+  await control({ kind: 'power-off', machines: ['fra-c3'] })
+  for (let minute = 0; minute < 30; minute++) await reboots(60_000)
+  const { headline, problems, rows } = await reboots(60_000)
+  expect(headline).toBe('The reboot of fra-c3 is stuck')
+  expect(problems).toMatchObject([{ command: 'fleetctl reboot --cancel fra-c3' }])
+  expect(rows[1]).toMatchObject({ label: 'fra-c2', text: 'Waits: fra-c3 has the slot' })
+  const cancel = rows[0]?.cancel ?? expect.unreachable()
+  expect((await read('actionPreview', cancel)).effects).toMatchObject([{ tone: 'waiting' }])
+  await act(cancel)
+  expect((await reboots(3000)).rows.map(({ label }) => label)).toEqual(['fra-c2', 'fra-c1'])
+  const again = await read('actionPreview', { kind: 'reboot', machines: [rows[0]?.machineId ?? ''] })
+  expect(again.problem).toBe('fra-c3 is down: start it')
+})
+
+it('previews a rebalance with the loads that the machines have after it', async () => {
+  const { control, read, follow, act } = await open()
+  await control({ kind: 'add-machine', name: 'fra-a4', metadata: { zone: 'a', disk: 'ssd' } })
+  const [rebalance, activity] = [follow('rebalance', { maxMoves: 3 }), follow('activity', undefined)]
+  const plan = await rebalance(8000)
+  expect(plan.moves.items.map(({ toLabel }) => toLabel)).toContain('fra-a4')
+  await act(plan.action)
+  expect(await rebalance(500)).toMatchObject({
+    headline: expect.stringMatching(/under way/),
+    action: { kind: 'cancel-rebalance' },
+  })
+  while ((await activity(2000)).at(-1)?.word === 'Asked');
+  expect((await activity(0)).at(-1)).toMatchObject({ word: 'Done' })
+  await control({ kind: 'wait', ms: 30_000 })
+  const { list } = await read('machines', { window: { start: 0, end: 10, isHeld: false } })
+  expect(list.rows.map(({ row }) => row?.gauges.map(({ text }) => text))).toEqual(
+    plan.machines.map(({ gauges }) => gauges.map(({ text }) => text.replace(/.* → /, ''))),
+  )
+  expect((await read('actionPreview', plan.action ?? expect.unreachable())).problem).toMatch(/is no longer on/)
+})
