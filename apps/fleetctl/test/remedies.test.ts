@@ -156,7 +156,7 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
         const { value = '' } = (await cluster.store.get(key)) ?? {}
         await cluster.store.put(key, value.replace(/"sinceMs":\d+/, `"sinceMs":${cluster.clock.nowMs() - 31 * 60_000}`))
       },
-      says: /m4 has held a reboot slot for 31 minutes \(cleared\): it has yet to come back/,
+      says: /m4 has held a reboot slot for over 30 minutes \(cleared\): it has yet to come back/,
       result: /Cancelled the reboot of m4; its slot is free/,
     },
   ],

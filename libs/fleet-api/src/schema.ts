@@ -264,6 +264,7 @@ export const rebootFields = {
   isForced: withWireName('force', v.optional(v.boolean())),
   requestedAtMs: v.number(),
   slotSinceMs: withOpenApiDescription('When it got its slot, in milliseconds since 1970', v.optional(v.number())),
+  isOverdue: withWireName('overdue', v.optional(v.boolean()), 'It has held its slot for 30 minutes'),
   windowOpensAtMs: withOpenApiDescription('Present while its reboot_window is closed', v.optional(v.number())),
   waitsFor: withOpenApiDescription('Why the next state has not begun', optionalString),
   problem: withOpenApiDescription('Why its fleetd could not reboot it', optionalString),

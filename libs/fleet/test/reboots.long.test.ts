@@ -109,6 +109,18 @@ describe('budgets', () => {
     expect(await world.outcome()).toBe('done')
   })
 
+  it('a member that the shutdown has stopped still uses the budget up', async () => {
+    await using world = await createRebootWorld()
+    const agent = (version: string) => service('agent.service', version, ['Global=true'])
+    await world.apply([agent('v1')])
+    expect(await world.fleetLock(1, 'pre-reboot')).toBe(200)
+    await world.machine(1).systemd.open().stop('agent.service')
+    await world.clock.advance(2000)
+    await world.commit([agent('v2')])
+    await world.clock.advance(20_000)
+    expect(world.running().filter((unit) => unit === 'agent=v1')).toHaveLength(2)
+  })
+
   it('a unit that does not come back stops the other reboots', async () => {
     await using world = await createRebootWorld()
     await world.apply([service('db.service', 'v1', ['Sticky=yes', 'Port=9', onlyOn(1)])])

@@ -80,7 +80,7 @@ it('reboot --all reboots each machine once, the leader last, and the database st
   const home = boots.findIndex((text) => text !== undefined)
   expect(boots.filter(Boolean)).toEqual([`${before[home]}${after[home]}`])
   expect(await cluster.sh('m1', 'fleetctl list-machines --no-legend --fields name,state')).toMatch(/node4\s+cordoned/)
-  expect(await cluster.sh('m1', 'fleetctl events')).not.toMatch(/lost|brake/)
+  expect(await cluster.sh('m1', 'fleetctl events')).not.toMatch(/lost|brake|by somebody/)
   await cluster.sh('m1', 'fleetctl uncordon node4; fleetctl status')
 }, 600_000)
 

@@ -72,16 +72,18 @@ function summaryLines(status: ClusterStatus): readonly (string | undefined)[] {
     .flatMap(({ backup }) => backup?.at ?? [])
     .sort()
     .at(-1)
+  const all = machinesById([...machines.values(), ...status.knownMachines])
+  const labelled = (text: string): string => withMachineLabels(text, all)
   return [
     `${pluralize(machines.size, 'machine')}${engine === undefined ? '' : `; ${machineLabel(engine, machines)} places units`}`,
     store && storeLine(store),
     expiry && `${pluralize(certificates.length, 'certificate')}: good until ${expiry} or longer`,
     backupAt && `last backup: ${formatUtcMinute(backupAt)}`,
     unitsLine(status.unitsByState),
-    status.inProgress.length > 0 ? `in progress: ${joinTruncated(status.inProgress, shownPerKindMax)}` : undefined,
-    ...status.notes.map((note) =>
-      withMachineLabels(note, machinesById([...machines.values(), ...status.knownMachines])),
-    ),
+    status.inProgress.length > 0
+      ? labelled(`in progress: ${joinTruncated(status.inProgress, shownPerKindMax)}`)
+      : undefined,
+    ...status.notes.map(labelled),
   ]
 }
 

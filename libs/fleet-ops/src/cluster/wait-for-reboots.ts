@@ -1,6 +1,5 @@
 /** Watches queued reboots. The leader does the work, so the wait may end or lose its connection at any time. */
 import { type FleetReboot, isTransientError } from '@cluster/fleet-api/browser'
-import { systemClock } from '@cluster/prelude/system'
 import type { OpsContext } from '../context.ts'
 import type { ClusterProblem } from '../health/problem.ts'
 import { rebootProblem } from '../health/reboot-checks.ts'
@@ -44,7 +43,7 @@ export async function* waitForReboots(
   bootIds: ReadonlyMap<string, string | undefined>,
   { timeoutMs, until }: RebootWaitOptions = {},
 ): AsyncGenerator<RebootEvent, RebootOutcome> {
-  const { fleet, signal, clock = systemClock } = context
+  const { fleet, signal } = context
   const pending = new Map([...bootIds.keys()].map((id) => [id, '']))
   const ended = { rebooted: new Array<string>(), cancelled: new Array<string>() }
   let problem: ClusterProblem | undefined
@@ -70,7 +69,7 @@ export async function* waitForReboots(
       yield { kind: 'changed', reboot }
     }
     if (pending.size === 0) return true
-    problem = reboots.flatMap((reboot) => rebootProblem(reboot.machineId, reboot, clock.nowMs()) ?? [])[0]
+    problem = reboots.flatMap((reboot) => rebootProblem(reboot.machineId, reboot) ?? [])[0]
     hasReached = reboots.some(
       ({ machineId, state }) => machineId === until && (state === 'leaving' || state === 'cleared'),
     )

@@ -7,14 +7,10 @@ import type { ClusterFacts } from './facts.ts'
 import { type ClusterProblem, readFleetdLog } from './problem.ts'
 import type { UnitHealth } from './unit-health.ts'
 
-/** A slot has no TTL. After this time it is reported instead. */
-const overdueMs = 30 * 60_000
-
 /** What is wrong with a machine's reboot; `undefined` while it takes its normal course. */
 export function rebootProblem(
   id: string,
-  { state, slotSinceMs, waitsFor, problem }: Pick<FleetReboot, 'state' | 'slotSinceMs' | 'waitsFor' | 'problem'>,
-  nowMs: number,
+  { state, isOverdue, waitsFor, problem }: Pick<FleetReboot, 'state' | 'isOverdue' | 'waitsFor' | 'problem'>,
 ): ClusterProblem | undefined {
   const about = { kind: 'reboot', about: id } as const
   const cancel = `fleetctl reboot --cancel ${id}`
@@ -22,25 +18,24 @@ export function rebootProblem(
     const message = `${id} is cleared for its reboot, but fleetd cannot reboot it: ${problem}`
     return { ...about, message, reasons: [readFleetdLog(id)], next: `reboot it by hand, or free its slot: ${cancel}` }
   }
-  if (slotSinceMs === undefined || nowMs - slotSinceMs < overdueMs) return undefined
-  const minutes = Math.floor((nowMs - slotSinceMs) / 60_000)
+  if (!isOverdue) return undefined
   const repair = state === 'cleared' ? 'start or reboot it' : 'remove that cause'
   return {
     ...about,
-    message: `${id} has held a reboot slot for ${minutes} minutes (${state}): ${waitsFor ?? 'the leader does not go on'}`,
+    message: `${id} has held a reboot slot for over 30 minutes (${state}): ${waitsFor ?? 'the leader does not go on'}`,
     reasons: ['no other machine gets this slot meanwhile'],
     next: `${repair}, or free its slot: ${cancel}`,
   }
 }
 
 /** Reboots that are overdue, or that fleetd could not begin. */
-export const rebootProblems = ({ knownMachines, nowMs }: ClusterFacts): readonly ClusterProblem[] =>
-  knownMachines.flatMap(({ id, reboot }) => (reboot && rebootProblem(id, reboot, nowMs)) ?? [])
+export const rebootProblems = ({ knownMachines }: ClusterFacts): readonly ClusterProblem[] =>
+  knownMachines.flatMap(({ id, reboot }) => (reboot && rebootProblem(id, reboot)) ?? [])
 
 /** Separates what the reboots that are under way explain: a machine that is away, its store member, and its units. */
-export function explainByReboots({ knownMachines, store, engine, nowMs }: ClusterFacts) {
+export function explainByReboots({ knownMachines, store, engine }: ClusterFacts) {
   const holders = knownMachines.flatMap(({ id, reboot }) =>
-    reboot === undefined || reboot.state === 'wanted' || rebootProblem(id, reboot, nowMs) ? [] : { id, ...reboot },
+    reboot === undefined || reboot.state === 'wanted' || rebootProblem(id, reboot) ? [] : { id, ...reboot },
   )
   const away = holders.filter(({ state }) => state !== 'leaving')
   const members = away.flatMap(({ id }) => (store ? findStoreMembers(id, store, machinesById(knownMachines)) : []))

@@ -26,6 +26,7 @@ export function toReboots(view: ClusterView): readonly FleetReboot[] {
       state: slot.state,
       requestedAtMs: slot.requestedAtMs,
       slotSinceMs: slot.sinceMs,
+      isOverdue: slot.isOverdue,
       waitsFor: slot.waitsFor,
       units: slot.units?.map(({ unit }) => unit),
       problem: isSlotOf(slot, request) ? request?.problem : undefined,

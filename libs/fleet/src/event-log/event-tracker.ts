@@ -191,7 +191,10 @@ export function createEventTracker(record: (subject: EventSubject, event: Stored
     const ofMachine = getOrCreate(runs, machineId, () => new Map<string, RunMemory>())
     const before = ofMachine.get(name)
     if (before?.state === state) return
-    const { events, memory } = deriveRunEvents(before, state, machines.get(machineId)?.isShuttingDown)
+    // In a reboot, systemd may stop a unit before the machine has announced its shutdown.
+    const isGoingDown =
+      machines.get(machineId)?.isShuttingDown || rebootSlotOf(seen.view, machineId)?.state === 'cleared'
+    const { events, memory } = deriveRunEvents(before, state, isGoingDown)
     ofMachine.set(name, memory)
     const mayBeOld = before === undefined && units.get(name)?.isInherited && machines.get(machineId)?.isInherited
     if (unit !== undefined && !mayBeOld) for (const event of events) emitUnit(seen, name, { ...event, machineId })

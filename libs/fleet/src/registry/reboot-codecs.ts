@@ -30,6 +30,7 @@ export const rebootSlots = jsonCodec<RebootSlots>(
         requestedAtMs: epochMsSchema,
         sinceMs: epochMsSchema,
         units: v.optional(v.array(v.object({ unit: line, invocation: v.optional(v.string()) }))),
+        isOverdue: v.optional(v.literal(true)),
         waitsFor: v.optional(line),
       }),
     ),

@@ -104,7 +104,7 @@ function observeMember(
   const isCurrent =
     run?.hash === hash && run.isOutdated !== true && (step === undefined || isResultOf(step, unit, machine, hash, run))
   const pending = run?.pending?.hash === hash ? run.pending : undefined
-  const untimed = untimedAvailability(unit, status, run)
+  const untimed = untimedAvailability(unit, status, run, isRebooting)
   const timer =
     untimed === undefined
       ? nextMemberTimer(round.timers.get(group)?.get(key), {
@@ -160,7 +160,10 @@ function untimedAvailability(
   unit: StoredUnit,
   status: ObservedMachine['status'] | undefined,
   run: Run | undefined,
+  isRebooting: boolean,
 ): Availability | undefined {
+  // A shutdown stops a unit as an operator does, but that must not free its share of the budget.
+  if (isRebooting && unit.targetState === 'launched' && run?.status === 'stopped') return 'unknown'
   if (unit.targetState !== 'launched' || run?.status === 'stopped' || run?.status === 'skipped') return 'stopped'
   if (status === 'lost') return 'lost'
   const hasMachine = unit.requirements.global || unit.machine !== undefined

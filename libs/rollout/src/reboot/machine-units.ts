@@ -144,10 +144,11 @@ export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMa
     settleWait({ machine, units = [] }: RebootSlot): string | undefined {
       const waits = units.flatMap(({ unit, invocation }) => {
         const member = memberOf(unit, machine)
-        if (member === undefined || member.availability === 'stopped') return []
-        // A state from before the reboot may outlive it by some seconds.
-        const isOld = invocation !== undefined && member.run?.status === 'ready' && invocationOf(member) === invocation
-        if (member.hasPassed && !isOld) return []
+        if (member?.unit.targetState !== 'launched') return []
+        // A state from before the reboot, ready or stopped, may outlive it by some seconds.
+        if (invocation !== undefined && invocationOf(member) === invocation && member.run?.status !== 'succeeded')
+          return `${unit} has not reported its state`
+        if (member.hasPassed || member.availability === 'stopped') return []
         return `${describeMember(round, member)}${member.failing === undefined ? '' : `: ${member.failing.text}`}`
       })
       return waits[0]

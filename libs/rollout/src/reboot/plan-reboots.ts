@@ -36,7 +36,7 @@ export type RebootObservation = RebootQueueInput &
 /** An entry for the event log of a machine. */
 export type RebootEvent = {
   readonly machine: string
-  readonly kind: `reboot-${RebootSlot['state'] | 'waits' | 'deferred' | 'cancelled'}` | 'rebooted'
+  readonly kind: `reboot-${RebootSlot['state'] | 'waits' | 'overdue' | 'deferred' | 'cancelled'}` | 'rebooted'
   readonly text: string
 }
 
@@ -60,6 +60,8 @@ const leaderDelayMs = 3000
 const overtakeAfterMs = 120_000
 /** A machine whose units cannot leave gives its slot to the next one after this time. */
 const deferAfterMs = 300_000
+/** A slot has no TTL. After this time it is reported instead. */
+const overdueAfterMs = 30 * 60_000
 /** Limit on the stored reasons. */
 const waitsMax = 32
 
@@ -116,7 +118,12 @@ function advance(context: Context, slot: RebootSlot): RebootSlot | readonly Rebo
       { ...stored, slots: (stored?.slots ?? []).flatMap((each) => (each === slot ? (next ?? []) : each)) },
       events.map((event) => ({ ...event, machine })),
     )
-  const waiting = (reason: string): RebootSlot => ({ ...slot, waitsFor: storedText(reason) })
+  const waiting = (reason: string): RebootSlot | readonly RebootWrite[] => {
+    const next = { ...slot, waitsFor: storedText(reason) }
+    if (slot.isOverdue || context.round.wallMs - slot.sinceMs < overdueAfterMs) return next
+    const text = `reboot: it has held its slot for 30 minutes: ${reason}`
+    return replace({ ...next, isOverdue: true }, { kind: 'reboot-overdue', text })
+  }
 
   // A request for the next boot does not cancel this one.
   if (request === undefined || (request.bootId === slot.bootId && !isSlotOf(slot, request)))
@@ -272,4 +279,4 @@ const storedText = (text: string): string => text.replaceAll(/[^ -~]/g, '?').sli
 
 /** The fields that can change, in a fixed order. */
 const summaryOf = (value: RebootSlots | undefined): string =>
-  JSON.stringify(value ?? null, ['slots', 'machine', 'state', 'sinceMs', 'waitsFor', 'waits', 'deferred'])
+  JSON.stringify(value ?? null, ['slots', 'machine', 'state', 'sinceMs', 'isOverdue', 'waitsFor', 'waits', 'deferred'])

@@ -37,6 +37,8 @@ export type RebootSlot = {
   readonly sinceMs: number
   /** The units that were ready on the machine when it was cleared, each with the start of its invocation ID. */
   readonly units?: readonly { readonly unit: string; readonly invocation?: string | undefined }[] | undefined
+  /** It has been held for 30 minutes. The leader decides that, so that the clock of a client plays no part. */
+  readonly isOverdue?: true | undefined
   /** Why the next state has not begun. */
   readonly waitsFor?: string | undefined
 }
