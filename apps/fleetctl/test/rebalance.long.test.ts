@@ -39,7 +39,17 @@ it('status hints at a rebalance, which keeps every instance available and finds 
   expect(status).toMatchObject({ exit: 0, stdout: expect.stringContaining('m2, m3 have few units') })
   const preview = await typeRemedy(world, status.stdout)
   expect(preview).toMatchObject({ exit: 0, stderr: 'Nothing done; add --yes to make these moves.\n' })
-  expect(preview.stdout).toMatchInlineSnapshot()
+  expect(preview.stdout).toMatchInlineSnapshot(`
+    "UNIT		FROM	TO
+    web@1.service	m1	m2
+    web@2.service	m1	m3
+
+    MACHINE	UNITS	MEMORY
+    m1	4 → 2	3G → 1G of 16G
+    m2	0 → 1	0 → 1G of 16G
+    m3	0 → 1	0 → 1G of 16G
+    "
+  `)
   const counts = new Set<number>()
   world.meanwhile = () =>
     counts.add(
@@ -95,13 +105,13 @@ it('a spare leaves the destination free, so a single instance with a fixed port 
     'shop/web@.service': service('', 'Replicas=1', 'Port=80', 'DrainSec=0'),
     'shop/db.service': service('StateDirectory=db'),
   })
-  const counts = new Set<number>()
-  world.meanwhile = () => counts.add(running(world).flat().length)
+  const layouts: (readonly (readonly string[])[])[] = []
+  world.meanwhile = () => layouts.push(running(world))
   expect(await type(world, 'rebalance --yes')).toMatchObject({
     exit: 0,
     stdout: expect.stringContaining('moved to m2'),
   })
-  expect([Math.min(...counts), Math.max(...counts)]).toEqual([2, 3])
+  expect(layouts).toContainEqual([['db.service', 'web@1.service'], [], ['web@2.service']])
 })
 
 it('companions move together, and a oneshot that runs stays', async () => {

@@ -139,11 +139,12 @@ export async function fleetctlWith(
       homeFolder: '/home/core',
       hasTerminal: async () => isTerminal,
       readPipedInput: async () => (isTerminal ? undefined : Buffer.from(stdin, 'latin1')),
-      async readApplication(path, name = basename(path), cluster) {
+      async readApplication(path, name = basename(path), cluster, outdatedMachine) {
         const inside = [...world.files].flatMap(([file, text]) =>
           file.startsWith(path) && typeof text === 'string' ? [[file.slice(path.length), text]] : [],
         )
-        const built = buildRevision({ name, files: createSourceTree(Object.fromEntries(inside)), cluster })
+        const files = createSourceTree(Object.fromEntries(inside))
+        const built = buildRevision({ name, files, cluster, outdatedMachine })
         const asTyped = (problem: SourceProblem) => ({ ...problem, path: `${path}${problem.path}` })
         return built.ok
           ? ok({ ...built.value, name, warnings: built.value.warnings.map(asTyped) })
