@@ -110,7 +110,6 @@ export { isNotDrained, machineDrainChanges, withoutDrainedMachines } from './rul
 export { hasMetadata, type MissingMetadata, metadataWarnings } from './rules/metadata.ts'
 export { planMachine } from './rules/plan-machine.ts'
 export { amountTexts, type Shortage } from './rules/resources.ts'
-export { groupNameOf } from './rules/spread.ts'
 export { computeTargetUnits, type LocalMachine, type MachineTargetUnits } from './rules/target-units.ts'
 export { createTriggerAffinity, withTriggerAffinity } from './rules/trigger-affinity.ts'
 export type { MachineVerdict, PlacementVerdict } from './rules/verdict.ts'

@@ -92,6 +92,12 @@ export function unitFromData<Data = unknown>(
   refuseUnknownKeys(options, registryKeys, `the options of ${name}`)
   const { machineId, machineOf = [], metadata = {}, conflicts = [], replaces = [], global = false, ...rest } = spec
   const { ports = [], spread, ...own } = rest
+  for (const [key, list] of Object.entries({ machineOf, conflicts, replaces, ports })) {
+    if (Array.isArray(list)) continue
+    throw new SchedulerError('scheduler/invalid-option', `${key} of ${name} is not an array`, {
+      hint: `write ${key}: […]`,
+    })
+  }
   checkAmounts(own.needs, 'needs', name)
   if (spread !== undefined && groupNameOf({ name, group: own.group }) === undefined) {
     throw new SchedulerError('scheduler/invalid-option', `${name} has spread, but belongs to no group`, {

@@ -60,6 +60,8 @@ describe('amounts', () => {
       'add 210 MB of memory to m1',
       'one more machine with room for 612 MB of memory',
     ])
+    const placeOf = (line: string) => placementOf({ machines, units: [...full, unit('web', line)] })['web.service']
+    expect([placeOf('Memory=302M'), placeOf('Memory=303M')]).toEqual(['m1', undefined])
   })
 
   it('sizes a remedy for the followers, and for the waiting units that come first', () => {
@@ -126,14 +128,12 @@ describe('amounts', () => {
 
 describe('random clusters with amounts and spread', () => {
   const amounts = (max: number) => fc.record({ memory: fc.nat(max), cpu: fc.nat(max), gpu: fc.nat(max >> 2) })
-  const anyMachine = fc
-    .tuple(fc.nat(15), amounts(20), fc.constantFrom('a', 'b', 'c'), fc.nat(7))
-    .map(
-      ([id, capacity, zone, dice]): Machine => ({
-        ...machine(`m${id.toString(16)}`, capacity, { zone }),
-        isCordoned: dice === 7,
-      }),
-    )
+  const anyMachine = fc.tuple(fc.nat(15), amounts(20), fc.constantFrom('a', 'b', 'c'), fc.nat(7)).map(
+    ([id, capacity, zone, dice]): Machine => ({
+      ...machine(`m${id.toString(16)}`, capacity, { zone }),
+      isCordoned: dice === 7,
+    }),
+  )
   const anyUnit = fc
     .tuple(fc.nat(2), fc.nat(9), amounts(6), fc.constantFrom('zone', 'machine', undefined), fc.nat(4))
     .map(([group, instance, needs, spread, dice]) =>
@@ -358,5 +358,6 @@ describe('rules of the caller', () => {
   it('and unknown keys are refused by explain and unitFromData', () => {
     expect(() => explain(createPlanner({ machines, units: [] }), 'a', { scores: [] })).toThrow('unknown key “scores”')
     expect(() => unitFromData('a', { resources: {} } as never)).toThrow('unknown key “resources” in the data of a')
+    expect(() => unitFromData('a', { conflicts: 'b*' } as never)).toThrow('conflicts of a is not an array')
   })
 })
