@@ -70,7 +70,10 @@ export async function openFaultyCluster() {
 
   /** Runs fleetctl on a laptop, against the fleetd of one machine. */
   const fleetctlOn = (index: number, argv: readonly string[], options?: FleetctlOptions) => {
-    const client = createFleetClient('a test', createInProcessTransport(cluster.machine(index).fleet().api))
+    const client = createFleetClient(
+      'a test',
+      createInProcessTransport((request) => cluster.machine(index).fleet().api(request)),
+    )
     return fleetctlIn({ ...worldAround(cluster, client), files, machineId: undefined }, argv, options)
   }
 

@@ -49,10 +49,15 @@ it('status and why call a member that reboots, and its units, no problem', async
     const { exit, stdout } = await faulty.fleetctlOn(0, ['status'])
     expect(exit, stdout).toBe(0)
     answers += stdout
-    if (!faulty.cluster.machine(2).isRunning()) answers += (await faulty.fleetctlOn(0, ['why', 'db.service'])).stdout
+    if (!faulty.cluster.machine(2).isRunning())
+      for (const verb of ['why', 'status']) {
+        const said = await faulty.fleetctlOn(0, [verb, 'db.service'])
+        answers += said.stdout + said.stderr
+      }
     await faulty.cluster.clock.advance(1000)
   }
   expect(answers).toContain('m3: reboot (cleared)')
+  expect(answers).toContain('m3 reboots, and starts the unit again')
   expect(answers).toContain('its data is on m3, which reboots')
 })
 

@@ -52,7 +52,7 @@ export async function createRebootWorld({ size = 3, members = size, config, mach
       ),
     /** Waits until the store has no key of a reboot, and returns the machines in the order in which they have rebooted. */
     async untilDone(each?: () => unknown): Promise<readonly number[]> {
-      const [before, order] = [rebootCounts(), new Array<number>()]
+      const [before, order] = [rebootCounts(), [] as number[]]
       const isEmpty = async () => (await world.store.range('/_coreos.com/fleet/reboot')).entries.length === 0
       await world.until(isEmpty, async () => {
         for (const [at, count] of rebootCounts().entries()) if (count !== before[at]) order.push(at)

@@ -50,7 +50,7 @@ export function renderUnitExplanation(
   const cordoned = reasons.filter(({ rule }) => rule === 'cordoned').map((reason) => reason.machineId)
   return [
     `${paint.bold(wrapText(head, { width, hanging: '  ' }).trimEnd())}\n`,
-    ...more.map((line) => wrapText(line, { width, hanging: '  ' })),
+    ...[...more, ...rebootNotes(answer.unit, style)].map((line) => wrapText(line, { width, hanging: '  ' })),
     ...states.flatMap((state) => {
       const line = wrapText(`${cell(state.machineId)}: ${stateText(state)}`, { width, hanging: '  ' })
       const reason = state.report?.reason ?? state.report?.restartLoop
@@ -67,6 +67,15 @@ export function renderUnitExplanation(
     ...(remedies === undefined ? [] : renderRemedies(remedies, style)),
   ].join('')
 }
+
+/** A machine that reboots in turn is not lost, whatever the scheduler calls it. */
+const rebootNotes = (unit: string, { machines, full }: TextStyle): readonly string[] =>
+  [...machines.values()]
+    .filter(({ reboot }) => reboot?.state === 'cleared' && reboot.units?.includes(unit))
+    .map(
+      ({ id }) =>
+        `${machineLabel(id, machines, { full })} reboots, and starts the unit again when it is back; see "fleetctl reboot"`,
+    )
 
 function renderRemedies(
   fixes: readonly VerifiedPlacementFix[],

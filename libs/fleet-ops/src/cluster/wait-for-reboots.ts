@@ -45,7 +45,7 @@ export async function* waitForReboots(
 ): AsyncGenerator<RebootEvent, RebootOutcome> {
   const { fleet, signal } = context
   const pending = new Map([...bootIds.keys()].map((id) => [id, '']))
-  const ended = { rebooted: new Array<string>(), cancelled: new Array<string>() }
+  const ended = { rebooted: [] as string[], cancelled: [] as string[] }
   let problem: ClusterProblem | undefined
   let hasReached = false
   let isAvailable = true
