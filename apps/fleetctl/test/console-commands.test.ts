@@ -39,8 +39,8 @@ const takeWrites = ({ api }: World): readonly string[] =>
         request,
       ),
     )
-    // The editor sends a text, and fleetctl its options.
-    .map((request) => request.replace(/^(PUT \S+) \S+/, '$1'))
+    // The editor sends a text and leaves the target state alone; fleetctl sends options and the state that the unit has.
+    .map((request) => request.replace(/^(PUT \S+) \S+/, '$1').replace(/^(PUT \S+) -$/, '$1 launched'))
 
 const edited = service('Nice=1')
 

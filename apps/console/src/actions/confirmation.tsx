@@ -92,7 +92,7 @@ export function Confirmation({ action, denial, onResult, onClose }: Confirmation
                   </Link>
                 )}
                 <button type="button" className="button end" onClick={onClose}>
-                  Cancel
+                  {action.kind === 'cancel-reboot' ? 'Go back' : 'Cancel'}
                 </button>
                 {preview && (
                   <button

@@ -102,6 +102,13 @@ function describeMachine(cluster: Cluster, machine: FleetKnownMachine, drain: Dr
   const others = [...cluster.units.values()]
     .filter(({ name, machineId }) => !machineId || (machineId !== id && cluster.states.get(name)?.some(isHere)))
     .flatMap(({ name }) => cluster.unitStatuses(name).filter(isHere))
+    // A unit that stops here after its move needs nobody.
+    .map(
+      (unit): UnitStatus =>
+        unit.health === 'stray' && unit.state?.activeState === 'deactivating'
+          ? { ...unit, tone: 'progress', word: 'Stopping' }
+          : unit,
+    )
     .sort((one, other) => compareNames(one.name, other.name))
   const all = [...placed, ...others]
   const isHealthy = ({ tone }: Status): boolean => tone === 'ok' || tone === 'idle'

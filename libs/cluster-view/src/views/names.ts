@@ -54,7 +54,13 @@ function describeName(cluster: Cluster, entry: ClusterName, limit: number) {
   const { name, groups, application, conflicts = [], members } = entry
   const ready = members.filter(({ status }) => status === 'ready').length
   const status: Status = {
-    tone: !isServed(entry) ? 'failed' : members.some(({ status }) => status === 'unready') ? 'waiting' : 'ok',
+    tone: !isServed(entry)
+      ? 'failed'
+      : members.some(({ status }) => status === 'unready')
+        ? 'waiting'
+        : ready === 0
+          ? 'progress'
+          : 'ok',
     word: members.length === 0 ? 'No members' : `${formatCount(ready)} of ${formatCount(members.length)} ready`,
   }
   const kept = members.toSorted((one, other) => Number(one.status === 'ready') - Number(other.status === 'ready'))

@@ -99,7 +99,7 @@ function Editor({ unit }: { readonly unit: string | undefined }) {
       {conflict && (
         <div className="editor-conflict">
           <Callout tone="waiting">
-            <p>Your draft is kept. It cannot be saved until you decide what becomes of their change.</p>
+            <p>It cannot be saved until you decide what becomes of their change.</p>
           </Callout>
           {conflict.theirs && <TextDiff title="Their change" diff={conflict.theirs} />}
           <div className="row">
