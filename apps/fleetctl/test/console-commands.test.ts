@@ -84,8 +84,8 @@ it('prints for every action a command that makes the same requests', async () =>
   twin.files.set('db.service', edited)
   for (const listed of Object.values(actions)) {
     const action = listed.kind === 'rebalance' ? ((await read('rebalance', listed)).action ?? listed) : listed
-    const { command } = await read('actionPreview', action)
     for (const each of [world, twin]) takeWrites(each)
+    const { command } = await read('actionPreview', action)
     await world.cluster.wait(session.act(action))
     for (let second = 0; second < 4; second++) await advance(world)
     const { exit, stderr } = await fleetctlIn(twin, [...argvOf(command), ...(answers[action.kind] ?? [])])

@@ -46,7 +46,7 @@ export const guides = {
     command: 'fleetctl secret recover < key',
   },
   noReboots: {
-    title: 'Reboot machines without an outage',
+    title: 'Reboot machines in turn',
     text: 'Choose machines in their list, or reboot all. With reboot = when-required in fleet.conf, a machine asks by itself after a kernel update.',
     command: 'fleetctl reboot --all',
   },

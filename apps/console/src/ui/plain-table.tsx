@@ -7,16 +7,18 @@ import { SectionHead } from './page.tsx'
 type PlainTableProps = {
   readonly label: string
   readonly columns: readonly string[]
+  /** Of the first columns. The others share the rest. */
+  readonly widths?: readonly string[]
   readonly rows: readonly { readonly key: string; readonly cells: readonly ReactNode[] }[]
 }
 
 /** On a phone each row becomes a block, with the column's title before each cell. */
-export const PlainTable = ({ label, columns, rows }: PlainTableProps) => (
+export const PlainTable = ({ label, columns, widths, rows }: PlainTableProps) => (
   <table className="plain-table" aria-label={label}>
     <thead>
       <tr>
-        {columns.map((title) => (
-          <th key={title} scope="col">
+        {columns.map((title, index) => (
+          <th key={title} scope="col" style={{ width: widths?.[index] }}>
             {title}
           </th>
         ))}

@@ -32,6 +32,7 @@ export function AccessScreen() {
           {value.users.length > 0 && (
             <PlainTable
               label="Users"
+              widths={['24%', '22%', '10%', '15%', '17%']}
               columns={['User', 'Roles', ...value.actions]}
               rows={value.users.map(({ name, credentials, roles, isEnforced, rights }) => ({
                 key: name,

@@ -12,7 +12,7 @@ type Row = NonNullable<ValueOf<'applications'>['list']['rows'][number]['row']>
 const columns: readonly Column<Row>[] = [
   {
     title: 'Application',
-    width: 'minmax(120px, 1fr)',
+    width: 'minmax(120px, 2fr)',
     narrowWidth: 'minmax(0, 1fr)',
     cell: ({ name }) => (
       <Link to="/applications/$name" params={{ name }} className="truncate" tabIndex={-1}>

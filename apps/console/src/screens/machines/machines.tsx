@@ -60,8 +60,8 @@ const columns: readonly Column<MachineRow>[] = [
       </>
     ),
   },
-  { title: 'Memory', width: 'minmax(70px, 152px)', narrowWidth: '64px', sortKey: 'memory', cell: gaugeOf('memory') },
-  { title: 'CPU', width: 'minmax(70px, 164px)', sortKey: 'cpu', cell: gaugeOf('cpu') },
+  { title: 'Memory', width: 'minmax(70px, 164px)', narrowWidth: '64px', sortKey: 'memory', cell: gaugeOf('memory') },
+  { title: 'CPU', width: 'minmax(70px, 168px)', sortKey: 'cpu', cell: gaugeOf('cpu') },
   {
     title: 'Metadata',
     width: 'minmax(0, 2fr)',

@@ -75,6 +75,7 @@ function Loads({ machines, omitted, action }: ValueOf<'rebalance'>) {
       <SectionHead title="Loads" detail={action?.kind === 'rebalance' ? 'before → after' : 'now'} />
       <PlainTable
         label="Loads"
+        widths={['16%', '92px']}
         columns={['Machine', 'Units', ...titles.values()]}
         rows={machines.map(({ id, label, isTouched, units, gauges }) => ({
           key: id,

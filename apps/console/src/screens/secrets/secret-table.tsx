@@ -10,6 +10,7 @@ type Secrets = ValueOf<'secrets'>['secrets']
 export const SecretTable = ({ secrets }: { readonly secrets: Secrets }) => (
   <PlainTable
     label="Secrets"
+    widths={['30%', '20%', '15%']}
     columns={['Secret', 'Version', 'Units', 'Machines']}
     rows={secrets.map(({ application, name, version, change, only, problem, units, machines }) => ({
       key: `${application}/${name}`,
