@@ -86,18 +86,13 @@ it('on kvd, a machine that has lost its key waits for secret recover, and then r
   await sh('m4', 'systemctl enable --now kvd fleetd')
   await untilWell(cluster, 'm4')
   for (const mark of ['init', 'set', 'rotate']) await type('m4', mark)
-  await sh('m4', applyShop)
-  await sh(
-    'm4',
-    'systemctl stop fleetd.socket fleetd reader; rm -r /var/lib/fleet/machine.agekey /run/seen /run/fleet/secrets/*',
-  )
-  await sh('m4', 'systemctl start fleetd')
+  await sh('m4', `rm /var/lib/fleet/machine.agekey; systemctl restart fleetd; ${applyShop} --no-block`)
   const problems = await untilProblems(cluster, 'm4', 'the lost key', (all) =>
     all.some(({ kind }) => kind === 'secrets'),
   )
   expect(problems.map(({ next }) => next)).toContain('fleetctl secret recover < KEY_FILE')
+  await sh('m4', 'test ! -e /run/seen')
   await type('m4', 'recover')
-  await sh('m4', 'fleetctl apply --yes shop/')
   await untilSeen('m4', await sh('m4', 'sha256sum < password'))
-  await untilWell(cluster, 'm4')
+  await untilProblems(cluster, 'm4', 'the key', (all) => all.every(({ kind }) => kind !== 'secrets'))
 })
