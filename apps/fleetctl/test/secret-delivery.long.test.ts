@@ -1,0 +1,275 @@
+/** Secrets from `secret set` to the memory of the machines that run their units, and out of it again. */
+import { createKeyspace } from '@cluster/fleet'
+import { createTestCluster, fakeAgeKey, createFakeAgeCipher, type TestClusterOptions } from '@cluster/testing'
+import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { advance, fleetctlIn, machines, type World, worldAround } from './world.ts'
+
+const keyspace = createKeyspace()
+const ids = machines.map(({ id }) => id)
+const unit = (fleet: string): string =>
+  `[Service]\nExecStart=/bin/serve\nRestart=always\n[X-Fleet]\nMinReadySec=1\nReadyTimeoutSec=20\n${fleet}\n`
+type MachineOptions = Exclude<TestClusterOptions['machines'], number | undefined>[number]
+
+/** Three machines, of which the first leads, with the secret `shop/pw`. */
+async function openShop(more: readonly Partial<MachineOptions>[] = []) {
+  const cluster = await createTestCluster({ machines: machines.map((machine, at) => ({ ...machine, ...more[at] })) })
+  onTestFinished(() => cluster[Symbol.asyncDispose]())
+  const world = worldAround(cluster)
+  const run = async (line: string, stdin = '') => {
+    const { exit, stdout, stderr } = await fleetctlIn(world, line.split(' '), { stdin })
+    return { exit, output: stdout + stderr }
+  }
+  const succeed = async (line: string, stdin?: string): Promise<string> => {
+    const { exit, output } = await run(line, stdin)
+    expect(exit, output).toBe(0)
+    return output
+  }
+  const key = await succeed('secret init')
+  await succeed('secret set shop/pw', 'first-value')
+  return {
+    world,
+    cluster,
+    key,
+    run,
+    succeed,
+    async apply(files: Readonly<Record<string, string>>, flags = ''): Promise<void> {
+      for (const [name, lines] of Object.entries(files)) world.files.set(`shop/${name}`, unit(lines))
+      await succeed(`apply${flags} shop/`)
+    },
+    /** The values in the memory of each machine. */
+    values: (): readonly string[] =>
+      cluster.machines.map(({ secrets }) =>
+        [...secrets.sets.values()]
+          .flatMap((set) => [...set.values()].map((value) => Buffer.from(value).toString()))
+          .join(),
+      ),
+    /** The indexes of the machines that have a grant. */
+    granted: async (): Promise<readonly number[]> =>
+      (await cluster.store.range(keyspace.allGrants)).entries
+        .map(({ key }) => ids.findIndex((id) => key.includes(id)))
+        .sort(),
+  }
+}
+
+async function until(world: World, isReached: () => unknown, stepMs = 500): Promise<number> {
+  for (let step = 0; step < 600; step++) {
+    if (await isReached()) return step * stepMs
+    await advance(world, stepMs)
+  }
+  throw new Error(`not reached: ${isReached}`)
+}
+
+const onlyOn = (index: number, value: string) => ids.map((_, at) => (at === index ? value : ''))
+const slice = { config: { agentView: 'slice', isAgent: true } } as const
+
+describe.each([
+  ['the whole cluster', []],
+  ['their slice', [{}, slice, slice]],
+])('on machines that see %s', (_, more) => {
+  it('a secret is only where its unit is, follows a failover at once, and goes with the unit', async () => {
+    const { world, cluster, apply, succeed, values, granted } = await openShop(more)
+    await apply({ 'db.service': 'Secret=pw\nMachineMetadata=az=us-west-1b' })
+    const [from = -1] = cluster.runsOn('db.service')
+    const to = 3 - from
+    expect([values(), await granted()]).toEqual([onlyOn(from, 'first-value'), [from]])
+
+    await cluster.powerOff(from)
+    const isPlaced = async () => (await cluster.store.get(keyspace.target('db.service')))?.value === ids[to]
+    await until(world, isPlaced, 50)
+    expect(await until(world, () => cluster.runsOn('db.service').length > 0, 50)).toBeLessThanOrEqual(300)
+    expect([values(), await granted()]).toEqual([onlyOn(to, 'first-value'), [to]])
+
+    await succeed('destroy shop/')
+    await advance(world, 6000)
+    expect([values(), await granted()]).toEqual([['', '', ''], []])
+  })
+
+  it('a global unit gets each value on the machines that match, and keeps its grants through an outage', async () => {
+    const { world, cluster, apply, succeed, values, granted } = await openShop(more)
+    await apply({ 'edge.service': 'Secret=pw\nGlobal=true\nMachineMetadata=disk=ssd' })
+    await succeed('secret set shop/pw', 'second-value')
+    await advance(world, 6000)
+    expect([values(), await granted()]).toEqual([
+      ['second-value', 'second-value', ''],
+      [0, 1],
+    ])
+
+    const before = await cluster.store.range(keyspace.allGrants)
+    for (const machine of cluster.machines) cluster.cut(machine)
+    await advance(world, 120_000)
+    expect(values()).toEqual(['second-value', 'second-value', ''])
+    for (const machine of cluster.machines) cluster.heal(machine)
+    await cluster.settle()
+    expect((await cluster.store.range(keyspace.allGrants)).entries).toEqual(before.entries)
+  })
+})
+
+it('the old process keeps its value until it has stopped, and serves on if the next one cannot be kept', async () => {
+  const { world, cluster, apply, run, succeed, values } = await openShop()
+  await apply({ 'db.service': `Secret=pw\nMachineID=${ids[1]}` })
+  const { systemd, secrets } = cluster.machine(1)
+  const invocation = systemd.runtimeOf('db.service')?.invocationId
+  secrets.isOnDisk = true
+  expect(await run('secret set shop/pw', 'second-value')).toEqual({
+    exit: 1,
+    output: expect.stringContaining('the secret pw cannot be kept in memory: /run/fleet/secrets is not on ramfs'),
+  })
+  expect(systemd.runtimeOf('db.service')?.invocationId).toBe(invocation)
+
+  secrets.isOnDisk = false
+  systemd.slowStop('db.service')
+  await succeed('secret set --no-block shop/pw', 'third-value')
+  await until(world, () => systemd.runtimeOf('db.service')?.activeState === 'deactivating')
+  await advance(world, 12_000)
+  expect(values()).toEqual(onlyOn(1, 'first-value,third-value'))
+  systemd.finishStop('db.service')
+  await until(world, () => values()[1] === 'third-value')
+
+  systemd.slowStop('db.service')
+  await succeed('destroy --no-block shop/')
+  await advance(world, 12_000)
+  expect(values()).toEqual(onlyOn(1, 'third-value'))
+  systemd.finishStop('db.service')
+  await until(world, () => values()[1] === '')
+})
+
+it('a machine gets its secrets again after a reboot, a new machine key, and their loss', async () => {
+  const age = { cipher: createFakeAgeCipher('m1'), machineKey: fakeAgeKey('old') }
+  const { world, cluster, apply, succeed, values } = await openShop([{}, { ports: { age } }])
+  await apply({ 'db.service': `Secret=pw\nMachineID=${ids[1]}` })
+  for (const name of ['old', 'new']) {
+    await cluster.powerOff(1)
+    age.machineKey = fakeAgeKey(name)
+    await cluster.powerOn(1)
+    await until(world, () => cluster.runsOn('db.service').length > 0)
+    expect(values()).toEqual(onlyOn(1, 'first-value'))
+  }
+  await succeed('stop db')
+  cluster.machine(1).secrets.sets.clear()
+  await succeed('start db')
+  expect(values()).toEqual(onlyOn(1, 'first-value'))
+})
+
+it('without the key only the unit with a secret waits, and starts after the remedy that why and status print', async () => {
+  const ages = [0, 1, 2].map((at) => ({ cipher: createFakeAgeCipher(`m${at}`), machineKey: fakeAgeKey(`old${at}`) }))
+  const { world, cluster, key, apply, run, succeed } = await openShop(ages.map((age) => ({ ports: { age } })))
+  await apply({ 'db.service': 'Secret=pw', 'plain.service': '' })
+  for (const machine of cluster.machines) await cluster.powerOff(machine)
+  for (const [at, age] of ages.entries()) age.machineKey = fakeAgeKey(`new${at}`)
+  for (const machine of cluster.machines) await cluster.powerOn(machine)
+  await advance(world, 15_000)
+  await until(world, async () => (await run('why db')).output.includes('secret recover'))
+  const placement = await cluster.store.get(keyspace.target('db.service'))
+  await advance(world, 120_000)
+  expect(await cluster.store.get(keyspace.target('db.service'))).toEqual(placement)
+  expect([cluster.runsOn('db.service').length, cluster.runsOn('plain.service').length]).toEqual([0, 1])
+  for (const line of ['why db', 'status', 'status db']) {
+    expect((await run(line)).output, line).toMatch(
+      /waits for the secret shop\/pw: no running machine has the cluster's key[^]*fleetctl secret recover </,
+    )
+  }
+  await succeed('secret recover', key)
+  await until(world, () => cluster.runsOn('db.service').length > 0)
+})
+
+it('--only ignores what a machine claims, names the label that helps, and ends with that label', async () => {
+  const { world, cluster, apply, run, succeed, values, granted } = await openShop()
+  await succeed('secret set --only disk=ssd shop/pw', 'first-value')
+  await apply({ 'db.service': 'Secret=pw', 'edge.service': 'Secret=pw\nGlobal=true' }, ' --force --no-block')
+  await advance(world, 5000)
+  expect([values(), await granted()]).toEqual([['', '', ''], []])
+  const { output } = await run('why db')
+  expect(output).toContain('its secrets are only for machines with disk=ssd, set through the API')
+  await succeed(/fleetctl (machine label \S+ disk=ssd)/.exec(output)?.[1] ?? output)
+  await until(world, async () => (await run('status')).exit === 0)
+  const [on = -1] = cluster.runsOn('db.service')
+  expect([values(), await granted(), cluster.runsOn('edge.service')]).toEqual([onlyOn(on, 'first-value'), [on], [on]])
+
+  await succeed(`machine label ${ids[on]} disk=hdd`)
+  await advance(world, 10_000)
+  expect([values(), await granted()]).toEqual([['', '', ''], []])
+})
+
+it("a text that names another application's set gets no grant", async () => {
+  const { world, cluster, apply, granted } = await openShop()
+  await apply({ 'db.service': `Secret=pw\nMachineID=${ids[1]}` })
+  const text =
+    cluster
+      .machine(1)
+      .systemd.textOf('db.service')
+      ?.replace(ids[1] ?? '', ids[2] ?? '') ?? ''
+  const hash = hashOptions(readOptionsOrEmpty(text))
+  await cluster.store.put(keyspace.unitText(hash), JSON.stringify({ Raw: text }))
+  const object = JSON.parse((await cluster.store.get(keyspace.jobObject('db.service')))?.value ?? '')
+  await cluster.store.put(keyspace.targetState('thief.service'), 'launched')
+  await cluster.store.put(keyspace.owner('thief.service'), 'other')
+  const stolen = { ...object, Name: 'thief.service', UnitHash: [...Buffer.from(hash, 'hex')] }
+  await cluster.store.put(keyspace.jobObject('thief.service'), JSON.stringify(stolen))
+  await advance(world, 1000)
+  expect((await cluster.store.get(keyspace.target('thief.service')))?.value).toBe(ids[2])
+  expect([await granted(), cluster.runsOn('thief.service')]).toEqual([[1], []])
+})
+
+it('no value reaches the store through a log tail, a health check or the journal, also after a restart of fleetd', async () => {
+  const readLog = async function* () {
+    yield { timeMs: 1, message: 'login with first-value' }
+  }
+  const { world, cluster, apply, run } = await openShop([{ ports: { readLog } }, { ports: { readLog } }])
+  await apply({ 'db.service': `Secret=pw\nMachineID=${ids[1]}\nHealthCheck=exec /bin/check\nHealthIntervalSec=1` })
+  const { systemd, failCheck, stopForRestart, start } = cluster.machine(1)
+  await stopForRestart()
+  await start()
+  const written: string[] = []
+  const stop = new AbortController()
+  onTestFinished(() => stop.abort())
+  void (async () => {
+    for await (const batch of cluster.store.watch('/_coreos.com', cluster.store.revision(), stop.signal))
+      written.push(JSON.stringify(batch))
+  })().catch(() => undefined)
+
+  failCheck('db.service', 'denied: first-value')
+  await until(world, async () => (await run('status db')).output.includes('denied: [secret]'))
+  for (let crash = 0; crash < 4; crash++) {
+    systemd.slowStart('db.service')
+    systemd.say('db.service', 'bad password first-value')
+    systemd.crash('db.service')
+    await advance(world, 300)
+  }
+  expect((await run('journal db')).output).toContain('login with [secret]')
+  await advance(world, 5000)
+  expect(written.join()).toContain('bad password [secret]')
+  expect(JSON.stringify([written, cluster.machines.map(({ log }) => log)])).not.toContain('first-value')
+})
+
+it('a failover does not wait behind the grants of a global unit on a thousand machines, nor for an invalid key', async () => {
+  const cipher = createFakeAgeCipher('m0')
+  const invalid = fakeAgeKey('invalid').recipient
+  let sleep = async (): Promise<unknown> => undefined
+  const encrypt: typeof cipher.encrypt = async (plain, recipients) => {
+    await sleep()
+    return recipients.includes(invalid) ? Promise.reject(new Error('invalid key')) : cipher.encrypt(plain, recipients)
+  }
+  const age = { cipher: { ...cipher, encrypt }, machineKey: fakeAgeKey('m0') }
+  const { world, cluster, apply, succeed, granted } = await openShop([{ ports: { age } }])
+  await apply({
+    'db.service': 'Secret=pw\nMachineMetadata=az=us-west-1b',
+    'edge.service': 'Secret=pw\nGlobal=true\nMachineMetadata=edge=true',
+  })
+  const [from = -1] = cluster.runsOn('db.service')
+  const model = JSON.parse((await cluster.store.get(keyspace.machine(ids[1] ?? '')))?.value ?? '')
+  // Eight at once: ten milliseconds for each.
+  sleep = () => cluster.clock.sleep(80)
+  for (let at = 0; at < 1000; at++) {
+    const [ID, Recipient] = [`${at}`.padStart(32, '0'), at === 0 ? invalid : fakeAgeKey(`n${at}`).recipient]
+    await cluster.store.put(
+      keyspace.machine(ID),
+      JSON.stringify({ ...model, ID, Recipient, Metadata: { edge: 'true' } }),
+    )
+  }
+  await advance(world, 500)
+  await succeed(`machine label ${ids[from]} az=none`)
+  await until(world, () => cluster.runsOn('db.service').includes(3 - from), 100)
+  expect((await granted()).length).toBeLessThan(500)
+  await until(world, async () => (await granted()).length === 1001)
+})
