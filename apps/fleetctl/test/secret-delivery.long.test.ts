@@ -216,7 +216,9 @@ it('no value reaches the store through a log tail, a health check or the journal
     yield { timeMs: 1, message: 'login with first-value' }
   }
   const { world, cluster, apply, run } = await openShop([{ ports: { readLog } }, { ports: { readLog } }])
-  await apply({ 'db.service': `Secret=pw\nMachineID=${ids[1]}\nHealthCheck=exec /bin/check\nHealthIntervalSec=1` })
+  await apply({
+    'db.service': `Secret=pw\nMachineID=${ids[1]}\nHealthCheck=exec /bin/check\nHealthIntervalSec=1\n[Service]\nRestart=no`,
+  })
   const { systemd, failCheck, stopForRestart, start } = cluster.machine(1)
   await stopForRestart()
   await start()
@@ -230,12 +232,8 @@ it('no value reaches the store through a log tail, a health check or the journal
 
   failCheck('db.service', 'denied: first-value')
   await until(world, async () => (await run('status db')).output.includes('denied: [secret]'))
-  for (let crash = 0; crash < 4; crash++) {
-    systemd.slowStart('db.service')
-    systemd.say('db.service', 'bad password first-value')
-    systemd.crash('db.service')
-    await advance(world, 300)
-  }
+  systemd.say('db.service', 'bad password first-value')
+  systemd.crash('db.service')
   expect((await run('journal db')).output).toContain('login with [secret]')
   await advance(world, 5000)
   expect(written.join()).toContain('bad password [secret]')
@@ -251,7 +249,7 @@ it('a failover does not wait behind the grants of a global unit on a thousand ma
     return recipients.includes(invalid) ? Promise.reject(new Error('invalid key')) : cipher.encrypt(plain, recipients)
   }
   const age = { cipher: { ...cipher, encrypt }, machineKey: fakeAgeKey('m0') }
-  const { world, cluster, apply, succeed, granted } = await openShop([{ ports: { age } }])
+  const { world, cluster, apply, succeed, granted } = await openShop([{ ports: { age }, metadata: { edge: 'true' } }])
   await apply({
     'db.service': 'Secret=pw\nMachineMetadata=az=us-west-1b',
     'edge.service': 'Secret=pw\nGlobal=true\nMachineMetadata=edge=true',
@@ -271,5 +269,5 @@ it('a failover does not wait behind the grants of a global unit on a thousand ma
   await succeed(`machine label ${ids[from]} az=none`)
   await until(world, () => cluster.runsOn('db.service').includes(3 - from), 100)
   expect((await granted()).length).toBeLessThan(500)
-  await until(world, async () => (await granted()).length === 1001)
+  await until(world, async () => (await granted()).length === 1002)
 })

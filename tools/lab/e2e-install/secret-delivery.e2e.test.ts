@@ -10,6 +10,7 @@ import { until } from '../src/until.ts'
 import { type GuideLab, openPackagedCluster } from './guide.ts'
 
 const image = 'docker.io/library/busybox'
+const prefix = '/_coreos.com/fleet'
 const guide = readMarkedBlocks('secrets.md')
 
 const newCanary = (): string => `canary${randomBytes(15).toString('hex')}`
@@ -53,7 +54,8 @@ describe.each(['docker', 'podman'] as const)('with %s', (engine) => {
   }, 900_000)
   afterAll(() => cluster?.[Symbol.asyncDispose]())
 
-  const fleet = (secrets: string): string => `[X-Fleet]\nSecret=${secrets}\nMinReadySec=1\nMachineID=${idOf('m2')}`
+  const fleet = (secrets: string): string =>
+    `[X-Fleet]\nSecret=${secrets}\nMinReadySec=1\nReadyTimeoutSec=60\nMachineID=${idOf('m2')}`
   const needsDocker = '[Unit]\nRequires=docker.service\nAfter=docker.service\n'
   const serve = 'sh -c "trap exit TERM; sleep 9999 & wait"'
   const container = (lines: { readonly docker: string; readonly podman: string }, name: string, secret: string) =>
@@ -62,7 +64,7 @@ describe.each(['docker', 'podman'] as const)('with %s', (engine) => {
           [`${name}.container`]: `[Container]\nImage=${image}\nContainerName=${name}\nUser=1000\nExec=${serve}\n${lines.podman}\n${fleet(secret)}`,
         }
       : {
-          [`${name}.service`]: `${needsDocker}[Service]\nExecStart=/usr/bin/docker run --rm --name ${name} --user 1000 ${lines.docker} ${image} ${serve}\nExecStop=/usr/bin/docker stop ${name}\n${fleet(secret)}`,
+          [`${name}.service`]: `${needsDocker}[Service]\nExecStartPre=-/usr/bin/docker rm -f ${name}\nExecStart=/usr/bin/docker run --rm --name ${name} --user 1000 ${lines.docker} ${image} ${serve}\nExecStop=/usr/bin/docker stop ${name}\n${fleet(secret)}`,
         }
   /** The hashes of what the service and the container see. */
   const seen = `journalctl -o cat -u web | grep -E '^[0-9a-f]{64}' | tail -2; ${engine} exec db sha256sum /run/secrets/db-password`
@@ -79,7 +81,7 @@ describe.each(['docker', 'podman'] as const)('with %s', (engine) => {
     await setSecret('shop/db-password', first)
     await setSecret('shop/web.env', `TOKEN=${token}\n`)
     const script =
-      'sha256sum < $$CREDENTIALS_DIRECTORY/db-password; printenv TOKEN | head -c -1 | sha256sum; exec sleep 9999'
+      'echo "$$(sha256sum < $$CREDENTIALS_DIRECTORY/db-password)"; echo "$$(printenv TOKEN | head -c -1 | sha256sum)"; exec sleep 9999'
     await apply('shop', {
       'web.service': `[Service]\nDynamicUser=yes\nRestart=always\nEnvironmentFile=\${FLEET_SECRETS}/web.env\nExecStart=/bin/sh -c '${script}'\n${fleet('db-password web.env')}\nHealthCheck=exec test -s "$CREDENTIALS_DIRECTORY/db-password"`,
       ...container(
@@ -103,10 +105,7 @@ describe.each(['docker', 'podman'] as const)('with %s', (engine) => {
     const opened = gunzipSync((await ageCipher.decrypt(backup, identitiesIn(key))) ?? '').toString('latin1')
     const texts = [
       opened,
-      await all(
-        'm1',
-        'kvctl -o json ls --recursive /_coreos.com/fleet-data; kvctl -o json ls --recursive /_coreos.com/fleet',
-      ),
+      await all('m1', `for top in ${prefix}{,-data}; do kvctl ls --recursive $top; done | xargs -n1 kvctl get`),
       await all('m1', 'fleetctl events; fleetctl history shop/; fleetctl cat web; fleetctl secret list --output json'),
     ]
     expect(texts).toEqual(
@@ -115,6 +114,7 @@ describe.each(['docker', 'podman'] as const)('with %s', (engine) => {
     for (const machine of ['m1', 'm2']) {
       const inspect = `${engine} ps -aq | xargs -r ${engine} inspect`
       texts.push(await all(machine, `journalctl -o export; systemctl show '*.service'; ps axww; ${inspect}`))
+      expect(filesWith(machine, ['# public key: age1'])).toContain('machine.agekey')
       expect(filesWith(machine, canaries)).toBe('')
       const grep = ['sh', '-c', 'grep -rlaF -D skip -f - /run /tmp /dev/shm 2>/dev/null']
       const { stdout } = await cluster.lab.exec(machine, grep, { input: canaries.flatMap(tracesOf).join('\n') })
@@ -134,7 +134,11 @@ describe.each(['docker', 'podman'] as const)('with %s', (engine) => {
 
   it('Restart= works while fleetd is away, and the secrets come back after a reboot', async () => {
     await sh('m2', 'systemctl stop fleetd.socket fleetd; systemctl kill -s KILL web')
-    await awaitOutput('m2', 'systemctl show -p NRestarts -p SubState web', /NRestarts=1\nSubState=running/)
+    await awaitOutput(
+      'm2',
+      'systemctl show -p NRestarts web; systemctl show -p SubState web',
+      /NRestarts=1\nSubState=running/,
+    )
     await cluster.lab.reboot('m2')
     await awaitOutput('m2', seen, hashesOf(second))
   })
@@ -174,7 +178,7 @@ describe.each(['docker', 'podman'] as const)('with %s', (engine) => {
     const before = await sh('m2', 'ls /run/fleet/secrets')
     expect(before).not.toBe('')
     expect(await sh('m2', 'dpkg -i download/*.deb >&2; ls /run/fleet/secrets')).toBe(before)
-    expect(await all('m2', 'dpkg -r cluster >/dev/null; grep /run/fleet /proc/mounts; ls /run/fleet')).toMatch(
+    expect(await all('m2', 'dpkg -r cluster &>/dev/null; grep /run/fleet /proc/mounts; ls /run/fleet')).toMatch(
       /^ls: .*No such file.*\n$/,
     )
   })
@@ -199,7 +203,6 @@ it("a stolen agent's certificate and key open only the secrets of its own units"
     'everywhere.service': unit('Secret=bound\nGlobal=true'),
   })
 
-  const prefix = '/_coreos.com/fleet'
   const curl = 'curl -sS -k --cert /var/lib/fleet/trust/machine.crt --key /var/lib/fleet/trust/machine.key'
   const url = (await sh('m3', `grep -oP '^etcd_servers.*?\\Khttps://[^",]+' /etc/fleet/fleet.conf`)).trim()
   const put = async (path: string, value: string): Promise<boolean> => {

@@ -1,4 +1,5 @@
 /** The life of an application on each of the four stores, with three real fleetd and units as plain processes. */
+import { spawnSync } from 'node:child_process'
 import { createHash, randomBytes } from 'node:crypto'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -54,11 +55,13 @@ async function startCluster(storeUrl: string | undefined) {
   const cluster = await bringUpLocal(folder, { ...programs, storeUrl }, silentProgress, new AbortController().signal)
   const [first] = cluster.machines
   if (first === undefined) throw new Error('no machine')
-  const fleetctl = (...words: readonly string[]): Promise<string> =>
+  const pipeTo = (input: string, ...words: readonly string[]): Promise<string> =>
     runOrThrow(process.execPath, [programs.fleetctl, ...words], {
       env: fleetctlEnvironment(cluster, first),
       cwd: folder,
+      input,
     })
+  const fleetctl = (...words: readonly string[]): Promise<string> => pipeTo('', ...words)
   const unit = `[Service]
 ExecStartPre=/bin/sh -c 'sha256sum < \${FLEET_FILES}/data.bin > ${folder}/received'
 ExecStart=/bin/sleep infinity
@@ -79,7 +82,7 @@ MinReadySec=1
     expect(received()).toBe(hash)
     return hash
   }
-  return { cluster, fleetctl, received, applyNewFile }
+  return { cluster, folder, fleetctl, pipeTo, received, applyNewFile }
 }
 
 const switchStore = ({ folder }: LocalCluster, machine: LocalMachine, url: string) =>
@@ -151,3 +154,27 @@ describe.skipIf(reason !== undefined)('an application with a binary file of 1 Mi
     expect(shop.received()).toBe(first)
   })
 })
+
+it.skipIf(reason !== undefined).each([
+  ['the store inside fleetd', async () => undefined],
+  ['etcd v3', startEtcdV3],
+])(
+  'a unit without systemd gets four secrets of 64 KiB as credentials, and no file has them, on %s',
+  async (_, startStore) => {
+    const { folder, fleetctl, pipeTo, received } = await startCluster(await startStore())
+    const values = ['a', 'b', 'c', 'd'].map((name) => ({ name, value: randomBytes(32 * 1024).toString('hex') }))
+    await fleetctl('secret', 'init')
+    for (const { name, value } of values) await pipeTo(value, 'secret', 'set', `shop/${name}`)
+    const check = `ExecStartPre=/bin/sh -c 'cd $$CREDENTIALS_DIRECTORY; cat a b c d | sha256sum > ${folder}/received'`
+    const unit = `[Service]\n${check}\nExecStart=/bin/sleep infinity\n[X-Fleet]\nSecret=a b c d\nMinReadySec=1\n`
+    writeFileSync(join(folder, 'shop/web.service'), unit)
+    await fleetctl('apply', '--yes', 'shop/')
+    expect(received()).toBe(
+      createHash('sha256')
+        .update(values.map(({ value }) => value).join(''))
+        .digest('hex'),
+    )
+    const patterns = values.flatMap(({ value }) => ['-e', value.slice(0, 40)])
+    expect(spawnSync('grep', ['-rlaF', '-D', 'skip', ...patterns, folder], { encoding: 'utf8' }).stdout).toBe('')
+  },
+)

@@ -42,7 +42,11 @@ export function deriveRunEvents(before: RunMemory | undefined, state: UnitState,
   const isReported = reported !== undefined && reported.invocation === invocation
   // While a unit starts again, its state still has the reason of the run before.
   const isOwnReason = isDown || (isUp && job !== undefined && !['done', 'running'].includes(job.result))
-  if (reason !== undefined && hasEnded(activeState) && job?.result === 'running') {
+  if (
+    reason !== undefined &&
+    hasEnded(activeState) &&
+    (job?.result === 'running' || reason.kind === 'secret-withheld')
+  ) {
     // The agent postpones the start. Every move has the two short waits that are left out.
     const isNews = reason.text !== earlier.reason?.text && !['still-elsewhere', 'comes-along'].includes(reason.kind)
     if (isNews) events.push({ kind: 'waits', text: reason.text })
