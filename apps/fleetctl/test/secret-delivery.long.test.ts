@@ -271,3 +271,14 @@ it('a failover does not wait behind the grants of a global unit on a thousand ma
   expect((await granted()).length).toBeLessThan(500)
   await until(world, async () => (await granted()).length === 1002)
 })
+
+it('a unit whose secrets are too large together says so, in its events too', async () => {
+  const { world, run, succeed } = await openShop()
+  const names = [...'abcdefghijklm']
+  for (const name of names) await succeed(`secret set shop/${name}`, name.repeat(65_536))
+  world.files.set('shop/db.service', unit(`Secret=${names.join(' ')}`))
+  const text = 'waits for its secrets: their grant cannot be stored: it has more than 1 MiB'
+  expect(await run('apply shop/')).toEqual({ exit: 1, output: expect.stringContaining(text) })
+  await advance(world, 2000)
+  expect((await run('events db')).output).toMatch(new RegExp(`(?<!failed: )${text}`))
+})

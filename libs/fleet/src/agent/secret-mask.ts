@@ -64,6 +64,7 @@ export function createSecretMask(secretTexts: Iterable<string>): (text: string) 
       const after = lengthOfRemains(text.length - cut - 1, (length) => text.slice(cut + 1, cut + 1 + length))
       isMasked.fill(1, cut - before, cut).fill(1, cut + 1, cut + 1 + after)
     }
+    if (!isMasked.includes(1)) return text
     let masked = ''
     for (let at = 0; at < text.length; at++) masked += !isMasked[at] ? text[at] : isMasked[at - 1] ? '' : maskText
     return masked

@@ -48,8 +48,8 @@ export type SecretSets = ReturnType<typeof createSecretSets>
 const grantTimeoutMs = 10_000
 /** The leader writes a grant right after the placement, so the first reads are close together. */
 const pollMs = { min: 25, max: 1000 }
-/** The journal keeps the lines of a unit that has left, so the values of so many sets stay masked. */
-const maskedSetsMax = 1000
+/** The journal keeps the lines of a unit that has left, so its values stay masked, up to so many characters in all. */
+const maskedLengthMax = 4_000_000
 
 export function createSecretSets({ storage, openGrant, events, clock }: SecretSetsOptions) {
   const inTurn = createTurns()
@@ -61,8 +61,10 @@ export function createSecretSets({ storage, openGrant, events, clock }: SecretSe
   function addToMask(sha256: string, values: Values): void {
     maskedTexts.delete(sha256)
     maskedTexts.set(sha256, [...values.values()].flatMap(findSecretTexts))
-    for (const old of maskedTexts.keys()) {
-      if (maskedTexts.size > maskedSetsMax && !present.has(old)) maskedTexts.delete(old)
+    let length = 0
+    for (const [set, texts] of [...maskedTexts].reverse()) {
+      for (const text of texts) length += text.length
+      if (length > maskedLengthMax && !present.has(set)) maskedTexts.delete(set)
     }
     mask = undefined
   }

@@ -7,7 +7,7 @@ import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { StoredGrant } from '../registry/grant-store.ts'
 import { keyWakesWatcher } from '../registry/keys.ts'
-import type { Grant, GrantRefusal } from '../registry/secret-codecs.ts'
+import { type Grant, type GrantRefusal, grant as grantCodec } from '../registry/secret-codecs.ts'
 import { grantId, type SecretSet, type WantedGrant, wantedGrants } from './grant-plan.ts'
 import { livingKeepers } from './keepers.ts'
 import type { OpenedSecret, SecretProblem } from './vault.ts'
@@ -72,7 +72,8 @@ export function runGrantWriter(context: ControllerContext, signal: AbortSignal):
       if (sealed === undefined) return refuse(invalidRecipient)
       values.push({ name, sealed })
     }
-    return { recipient, values }
+    const grant = { recipient, values }
+    return grantCodec.decode(grantCodec.encode(grant)).ok ? grant : refuse(notStored('it has more than 1 MiB'))
   }
 
   async function round(): Promise<number> {
@@ -169,6 +170,6 @@ const invalidRecipient: GrantRefusal = {
 }
 
 const notStored = (why: string): GrantRefusal => ({
-  text: `waits for its secrets: the store refuses their grant: ${why}`,
+  text: `waits for its secrets: their grant cannot be stored: ${why}`,
   hint: 'give the unit fewer or smaller secrets, or free space in the store',
 })
