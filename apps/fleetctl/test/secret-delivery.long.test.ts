@@ -1,6 +1,6 @@
 /** Secrets from `secret set` to the memory of the machines that run their units, and out of it again. */
 import { createKeyspace } from '@cluster/fleet'
-import { createTestCluster, fakeAgeKey, createFakeAgeCipher, type TestClusterOptions } from '@cluster/testing'
+import { createFakeAgeCipher, createTestCluster, fakeAgeKey, type TestClusterOptions } from '@cluster/testing'
 import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { advance, fleetctlIn, machines, type World, worldAround } from './world.ts'
@@ -166,7 +166,7 @@ it('without the key only the unit with a secret waits, and starts after the reme
   expect([cluster.runsOn('db.service').length, cluster.runsOn('plain.service').length]).toEqual([0, 1])
   for (const line of ['why db', 'status', 'status db']) {
     expect((await run(line)).output, line).toMatch(
-      /waits for the secret shop\/pw: no running machine has the cluster's key[^]*fleetctl secret recover </,
+      /waits for the secret shop\/pw: no running machine has the cluster's key.*fleetctl secret recover </s,
     )
   }
   await succeed('secret recover', key)
@@ -213,7 +213,7 @@ it("a text that names another application's set gets no grant", async () => {
 
 it('no value reaches the store through a log tail, a health check or the journal, also after a restart of fleetd', async () => {
   const readLog = async function* () {
-    yield { timeMs: 1, message: 'login with first-value' }
+    yield { unit: 'db.service', timeMs: 1, message: 'login with first-value' }
   }
   const { world, cluster, apply, run } = await openShop([{ ports: { readLog } }, { ports: { readLog } }])
   await apply({

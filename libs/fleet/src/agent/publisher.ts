@@ -10,8 +10,8 @@ import { runReconcileLoop } from '../reconcile-loop.ts'
 import { encodeCompletionRecord, type UnitCompletionRecord } from '../registry/codec.ts'
 import type { ReadUnitHealth } from './health-monitor.ts'
 import { createLogTails } from './log-tails.ts'
-import { withMaskedLines } from './masked-ports.ts'
 import type { UnitSummary } from './managed-units.ts'
+import { withMaskedLines } from './masked-ports.ts'
 import {
   isSameState,
   type LastPublishedState,

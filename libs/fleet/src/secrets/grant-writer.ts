@@ -72,7 +72,7 @@ export function runGrantWriter(context: ControllerContext, signal: AbortSignal):
       if (sealed === undefined) return refuse(invalidRecipient)
       values.push({ name, sealed })
     }
-    const grant = { recipient, values }
+    const grant: Grant = { recipient, values }
     return grantCodec.decode(grantCodec.encode(grant)).ok ? grant : refuse(notStored('it has more than 1 MiB'))
   }
 

@@ -8,8 +8,8 @@ import type { Amounts, ClusterState, EngineTask, Machine, Unit } from '../model.
 import { type CheckedOptions, checkOptions } from '../options.ts'
 import { compareUtf8 } from '../order.ts'
 import type { Policy } from '../policy.ts'
-import { isConflict, isReplacing } from './conflict.ts'
 import { matchesMetadata, missingApiMetadata } from './api-metadata.ts'
+import { isConflict, isReplacing } from './conflict.ts'
 import { missingMetadata } from './metadata.ts'
 import { matchesMachineId } from './placement-rules.ts'
 import {
