@@ -101,7 +101,7 @@ const backup = service(
   ['MachineMetadata=disk=hdd'],
 )
 
-const singles = { redis: needs('1G', '25%'), invoices: [], thumbnails: [...needs('512M', '50%'), 'Resource=gpu=1'] }
+const singles = { redis: [], invoices: needs('1G', '25%'), thumbnails: [...needs('512M', '50%'), 'Resource=gpu=1'] }
 const secrets = { shop: ['db-password', 'payment-token', 'session-key'], monitoring: ['admin-password'] }
 
 const users = { ann: ['admin'], jonas: ['admin'], deploy: ['deployer'], mia: ['operator:web@*'], support: ['viewer'] }
