@@ -16,4 +16,5 @@ export {
   type ProcessUnitManager,
   type ProcessUnitManagerOptions,
 } from './process-unit-manager.ts'
+export { removeSecrets as removeProcessSecrets } from './saved-state.ts'
 export { processSecretSetsDirectory } from './secret-sets.ts'

@@ -5,9 +5,20 @@
  */
 import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
+import { removeProcessSecrets } from '@cluster/supervisor'
 import { freePort, threeFreePorts } from '@cluster/testing/support/free-port'
 import { runOrThrow } from './command.ts'
 import { LabError } from './errors.ts'
@@ -171,12 +182,15 @@ export function restartMachine(
     throw new LabError('lab/already-up', `${machine.name} is up`, { hint: 'lose it first' })
   }
   rmSync(machine.processFolder, { recursive: true, force: true })
+  removeProcessSecrets(machine.processFolder)
   return startMachine(cluster, machine, programs, variables)
 }
 
 /** Ends every process of a cluster and removes its folder. */
 export async function takeDownLocal(folder: string): Promise<void> {
   await killMarked(clusterMark(folder))
+  // A supervisor that is killed leaves the secrets of its units in shared memory.
+  for (const name of existsSync(folder) ? readdirSync(folder) : []) removeProcessSecrets(join(folder, name, 'process'))
   rmSync(folder, { recursive: true, force: true })
 }
 
