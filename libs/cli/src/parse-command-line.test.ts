@@ -66,6 +66,14 @@ const run = async (argv: readonly string[], env: Readonly<Record<string, string>
 }
 
 describe('the command', () => {
+  it('is the default subcommand, if that has a usage and the word names no other', async () => {
+    const subcommands = ['list', 'setup'].map((name) => ({ name, summary: name, usage: '[NAME]', run: succeed }))
+    const names = { name: 'names', summary: 'Names', load: async () => ({ defaultSubcommand: 'list', subcommands }) }
+    const parse = (word: string) => parseCommandLine({ ...line, commands: [names] }, ['names', word])
+    expect(await parse('web')).toMatchObject({ command: { name: 'names list' }, invocation: { args: ['web'] } })
+    expect(await parse('setup')).toMatchObject({ command: { name: 'names setup' }, invocation: { args: [] } })
+  })
+
   it.each([
     [['start', 'a'], 'start', ['a']],
     [['sta'], undefined, []],

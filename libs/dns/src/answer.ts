@@ -15,7 +15,7 @@ import {
 import { clusterDomain, nameServerAddress, type Zone, type ZoneMember } from './zone.ts'
 
 /** A record of the answer section, and the records that go into the additional section with it. */
-type Entry = { readonly type: string; readonly record: Buffer; readonly additionals?: readonly Buffer[] }
+type Entry = { readonly type: string; readonly record: Buffer; readonly additionals: readonly Buffer[] }
 
 /** The records of a group's names, by the labels before the group's own: '', `2`, `_tcp`, `_http._tcp`. */
 type GroupRecords = ReadonlyMap<string, readonly Entry[]>
@@ -41,7 +41,11 @@ const soa: Answer = {
 }
 const negative = { authorities: [encodeRecord(soa)], flags: dnsPacket.AUTHORITATIVE_ANSWER }
 
-const entryOf = (record: Answer): Entry => ({ type: record.type, record: encodeAnswer(record) })
+const entryOf = (record: Answer, additionals: readonly Buffer[] = []): Entry => ({
+  type: record.type,
+  record: encodeAnswer(record),
+  additionals,
+})
 const addressRecord = (name: string, data: string): Answer => ({ type: isIPv4(data) ? 'A' : 'AAAA', name, ttl, data })
 
 /** The names that exist without a zone. */
@@ -83,7 +87,8 @@ export function answerQuery(zone: Zone | undefined, query: Query, transport: Tra
   }
   const answers = chosen.map(({ record }) => record).filter((record) => fits([record]))
   // RFC 2181 §9: additional records that do not fit are left out, and that is no truncation.
-  const additionals = [...new Set(chosen.map((entry) => entry.additionals ?? []))].filter(fits).flat()
+  const additionals: Buffer[] = []
+  for (const { additionals: records } of chosen) if (fits(records)) additionals.push(...records)
   const truncated = answers.length < chosen.length ? dnsPacket.TRUNCATED_RESPONSE : 0
   const flags = dnsPacket.AUTHORITATIVE_ANSWER | truncated
   return writeResponse(query, responseCodes.noError, { answers, additionals, flags })
@@ -118,7 +123,7 @@ function encodeGroup(group: string, members: readonly ZoneMember[]): GroupRecord
         getOrCreate(names, `_${protocol}`, () => [])
         const service = getOrCreate(names, `_${name.toLowerCase()}._${protocol}`, () => [])
         const data = { priority: 0, weight: 1, port, target }
-        if (isReady) service.push({ ...entryOf({ type: 'SRV', name: '.', ttl, data }), additionals })
+        if (isReady) service.push(entryOf({ type: 'SRV', name: '.', ttl, data }, additionals))
       }
     }
   }

@@ -29,7 +29,9 @@ export type ForwarderOptions = {
 
 type Upstream = Endpoint & {
   state: UpstreamStatus['state']
-  /** When the next query causes a probe. */
+  /** It is new, or has failed a query since its last probe. A loop shows as a timeout, or as our own SERVFAIL. */
+  needsProbe: boolean
+  /** The earliest time at which a query causes a probe. */
   probeAtMs: number
   probe?: { readonly label: string; readonly done: Promise<void>; hasReturned: boolean } | undefined
 }
@@ -59,7 +61,11 @@ export function createForwarder({ upstreams, exchange, clock, log }: ForwarderOp
     known = new Map()
     for (const endpoint of upstreams()) {
       const key = `${endpoint.address} ${endpoint.port}`
-      getOrCreate(known, key, (): Upstream => before.get(key) ?? { ...endpoint, state: 'good', probeAtMs: -Infinity })
+      getOrCreate(
+        known,
+        key,
+        (): Upstream => before.get(key) ?? { ...endpoint, state: 'good', needsProbe: true, probeAtMs: -Infinity },
+      )
     }
     return [...known.values()]
   }
@@ -95,19 +101,16 @@ export function createForwarder({ upstreams, exchange, clock, log }: ForwarderOp
       setState(upstream, upstream.probe?.hasReturned ? 'loop' : response === undefined ? 'silent' : 'good')
       upstream.probe = undefined
       upstream.probeAtMs = clock.monotonicMs() + probeIntervalMs
-      suspects.delete(upstream)
+      upstream.needsProbe = false
     })
     upstream.probe = { label, done, hasReturned: false }
     return done
   }
 
-  /** Servers that have failed a query since their last probe. A loop shows as a timeout, or as our own SERVFAIL. */
-  const suspects = new WeakSet<Upstream>()
-
   function forward(query: Query, transport: Transport): Promise<Buffer | undefined> {
     const all = current()
     for (const upstream of all) {
-      const isInDoubt = upstream.state !== 'good' || upstream.probeAtMs === -Infinity || suspects.has(upstream)
+      const isInDoubt = upstream.state !== 'good' || upstream.needsProbe
       if (isInDoubt && clock.monotonicMs() >= upstream.probeAtMs) void probe(upstream)
     }
     // The order of resolv.conf holds among the servers that answer: the first may know names that the others do not.
@@ -132,7 +135,7 @@ export function createForwarder({ upstreams, exchange, clock, log }: ForwarderOp
         void ask(upstream, query, transport, exchangeTimeoutMs).then((response) => {
           unanswered -= 1
           if (response === undefined || retriedCodes.includes(responseCodeOf(response))) {
-            suspects.add(upstream)
+            upstream.needsProbe = true
             failure = response ?? failure
           } else {
             waiting.length = 0
