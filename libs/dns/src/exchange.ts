@@ -3,9 +3,8 @@ import { randomInt } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import { connect } from 'node:net'
 import { frame, readFrames } from './framing.ts'
+import type { Endpoint } from './host.ts'
 import { isResponseTo, type Query, type Transport } from './message.ts'
-
-export type Endpoint = { readonly address: string; readonly port: number }
 
 /** Gives the response with the query's own ID; undefined if the server cannot be reached, or once the signal fires. */
 export type Exchange = (

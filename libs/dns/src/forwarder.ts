@@ -5,8 +5,8 @@
 import { randomBytes } from 'node:crypto'
 import { assert, type Clock, getOrCreate, type Logger } from '@cluster/prelude'
 import dnsPacket from 'dns-packet'
-import type { Endpoint, Exchange } from './exchange.ts'
-import type { UpstreamStatus } from './host.ts'
+import type { Exchange } from './exchange.ts'
+import type { Endpoint, UpstreamStatus } from './host.ts'
 import { type Query, readQuery, responseCodeOf, responseCodes, type Transport } from './message.ts'
 
 export type Forwarder = {

@@ -15,6 +15,9 @@ export const nameServerName = `fleet-dns.${clusterDomain}`
 /** A TXT query for this name tests the upstream servers, and gives a `NameServerStatus` as JSON. */
 export const statusName = `_status.${clusterDomain}`
 
+/** An IP address and a port. */
+export type Endpoint = { readonly address: string; readonly port: number }
+
 /** `loop`: the server sends our queries back to us, and is not used. `silent`: it did not answer. */
 export type UpstreamStatus = { readonly address: string; readonly state: 'good' | 'silent' | 'loop' }
 

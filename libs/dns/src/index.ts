@@ -3,7 +3,7 @@
  * other names. The entries `@cluster/dns/zone` and `@cluster/dns/host` have the types and constants, and do no I/O.
  * @packageDocumentation
  */
-export type { Endpoint } from './exchange.ts'
+export type { Endpoint } from './host.ts'
 export { followLocalClients, followUpstreams } from './machine.ts'
 export { type InheritedSockets, type NameServer, type NameServerOptions, openNameServer } from './server.ts'
 export { clusterDomain, nameServerAddress, type Zone, type ZoneMember, zoneFilePath } from './zone.ts'

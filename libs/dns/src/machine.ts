@@ -4,8 +4,7 @@ import { isIP } from 'node:net'
 import { endianness, networkInterfaces } from 'node:os'
 import type { Clock } from '@cluster/prelude'
 import { cachedFor } from './cached.ts'
-import type { Endpoint } from './exchange.ts'
-import { chooseUpstreams } from './host.ts'
+import { chooseUpstreams, type Endpoint } from './host.ts'
 import { nameServerAddress } from './zone.ts'
 
 function orUndefined<Value>(read: () => Value): Value | undefined {

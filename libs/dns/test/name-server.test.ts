@@ -9,10 +9,16 @@ import { createManualClock } from '@cluster/testing'
 import { expectReadmeExample } from '@cluster/testing/support/readme-example'
 import dnsPacket, { type Packet, type RecordType } from 'dns-packet'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import type { Endpoint } from '../src/exchange.ts'
 import { createForwarder } from '../src/forwarder.ts'
 import { frame, readFrames } from '../src/framing.ts'
-import { chooseUpstreams, resolvConfPath, resolvedUplinkConfPath, statusName, upstreamConfPath } from '../src/host.ts'
+import {
+  chooseUpstreams,
+  type Endpoint,
+  resolvConfPath,
+  resolvedUplinkConfPath,
+  statusName,
+  upstreamConfPath,
+} from '../src/host.ts'
 import { findDirectRoute } from '../src/machine.ts'
 import { responseCodeOf, responseCodes, type Transport, writeResponse } from '../src/message.ts'
 import { createResponder, pendingForwardsMax } from '../src/responder.ts'
