@@ -57,7 +57,8 @@ export function indexGlobs(globs: Iterable<string> = []) {
         length.prefix = name.slice(0, length.size)
         length.globs = byPrefix.get(length.prefix)
       }
-      for (const { id, matches } of length.globs ?? []) if (matches(name)) found.push(id)
+      if (length.globs === undefined) continue
+      for (const { id, matches } of length.globs) if (matches(name)) found.push(id)
     }
     return found.length > 1 ? found.sort((one, other) => one - other) : found
   }

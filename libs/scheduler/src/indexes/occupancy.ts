@@ -36,7 +36,7 @@ export class MachineOccupancy implements UnitsOnMachine {
 
   has(entry: UnitEntry): boolean {
     if (entry.isGlobal) return this.#globals?.has(entry) === true
-    return this.#scheduled[entry.slot] === entry
+    return entry.slot < this.#scheduled.length && this.#scheduled[entry.slot] === entry
   }
 
   add(entry: UnitEntry): void {

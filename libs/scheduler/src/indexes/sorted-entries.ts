@@ -87,8 +87,7 @@ export function createSortedUnitSet(sorted: readonly UnitEntry[] = []) {
         }
       }
     },
-    *[Symbol.iterator](): Iterator<UnitEntry> {
-      for (const chunk of chunks) yield* chunk
-    },
+    /** Iterates over a copy, which is several times faster than a generator. */
+    [Symbol.iterator]: (): Iterator<UnitEntry> => new Array<UnitEntry>().concat(...chunks).values(),
   }
 }
