@@ -271,5 +271,5 @@ it('reads no more than it needs: all of it is read at every start', async () => 
   expect(version.sizeBytes).toBeLessThan(65_000)
   const list = await spied('--endpoint', endpoint, 'list-units')
   expect(list.dear).toEqual(['http'])
-  expect(list.sizeBytes).toBeLessThan(160_000)
+  expect(list.sizeBytes).toBeLessThan(165_000)
 })

@@ -95,7 +95,7 @@ const withoutOthers = ({ unit, machine }: Candidate): Candidate => ({
 
 function valueText(value: unknown): string {
   if (typeof value === 'string') return `“${value}”`
-  if (value instanceof Promise) return 'a promise'
+  if (isObject(value) && 'then' in value) return 'a promise'
   if (typeof value === 'function') return 'a function'
   return isObject(value) ? (Array.isArray(value) ? 'an array' : 'an object') : String(value)
 }
