@@ -174,7 +174,13 @@ it('the first apply after an upgrade adds needs and restarts nothing, even on an
   await resize(world, third, 16)
   expect(await type(world, 'apply shop/')).toMatchObject({ exit: 0 })
   expect(await invocations()).toEqual(before)
-  expect((await type(world, 'list-machines --fields name,memory,cpu,resources')).stdout).toMatchInlineSnapshot()
+  expect((await type(world, 'list-machines --fields name,memory,cpu,resources')).stdout).toMatchInlineSnapshot(`
+    "NAME		MEMORY	CPU		RESOURCES
+    m1.example.org	24G/16G	100%/400%	-
+    m2.example.org	12G/16G	50%/400%	-
+    m3.example.org	12G/16G	50%/400%	-
+    "
+  `)
   const status = await type(world, 'status')
   expect(status).toMatchObject({
     exit: 1,

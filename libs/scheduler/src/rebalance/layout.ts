@@ -7,15 +7,21 @@ import type { ClusterModel } from '../indexes/cluster-model.ts'
 import type { Unit } from '../model.ts'
 import { addAmounts, amountOf } from '../rules/resources.ts'
 import { groupNameOf } from '../rules/spread.ts'
-import type { MoveGroup } from './move-groups.ts'
+import { type MoveGroup, unitsPerYield, type Yielding } from './move-groups.ts'
 
 /** The positions in a `Cost`. The last one makes the shorter of two equally good plans win. */
 const tiers = { spreadByKey: 0, spreadByMachine: 1, amounts: 2, units: 3, moves: 4 } as const
 
 /** A difference between the costs of two layouts. */
-export type Cost = Float64Array
+export type Cost = number[]
 
-export const createCost = (): Cost => new Float64Array(tiers.moves + 1)
+export const createCost = (): Cost => [0, 0, 0, 0, 0]
+
+/** Overwrites `cost` with `source`, and returns it. */
+export function setCost(cost: Cost, source: Cost): Cost {
+  for (let tier = 0; tier <= tiers.moves; tier++) cost[tier] = source[tier] ?? 0
+  return cost
+}
 
 /** Negative if `one` is the lower cost. */
 export function compareCosts(one: Cost, other: Cost): number {
@@ -50,17 +56,23 @@ const movePrice = 0.01
 
 const squared = (weight: number, value: number): number => Math.round(weight * value * value)
 
-export type Layout = ReturnType<typeof createLayout>
+export type Layout = ReturnType<typeof layoutOf>
 
 /** The layout with every group at its origin. */
-export function createLayout(model: ClusterModel, groups: readonly MoveGroup[]) {
-  const termsOf = createDimensions(model)
-  const terms = groups.map(({ entries }): readonly Term[] => {
+export function* createLayout(model: ClusterModel, groups: readonly MoveGroup[]): Yielding<Layout> {
+  const termsOf = yield* createDimensions(model)
+  const terms: (readonly Term[])[] = []
+  for (const { index, entries } of groups) {
+    if (index % unitsPerYield === 0) yield
     const sums = new Map<Dimension, number>()
     for (const { dimension, amount } of entries.flatMap(({ unit }) => termsOf(unit)))
       sums.set(dimension, addAmounts(sums.get(dimension) ?? 0, amount))
-    return Array.from(sums, ([dimension, amount]) => ({ dimension, amount }))
-  })
+    terms.push(Array.from(sums, ([dimension, amount]) => ({ dimension, amount })))
+  }
+  return layoutOf(groups, terms)
+}
+
+function layoutOf(groups: readonly MoveGroup[], terms: readonly (readonly Term[])[]) {
   const places = groups.map(({ origin }) => origin)
   let movedUnits = 0
   const placeOf = (group: MoveGroup): number => places[group.index] ?? group.origin
@@ -132,7 +144,7 @@ function addTo({ cellOfMachine, values }: Dimension, machine: number, amount: nu
 }
 
 /** Counts all units of the model, and returns a function that tells what one unit adds to which dimension. */
-function createDimensions(model: ClusterModel): (unit: Unit) => readonly Term[] {
+function* createDimensions(model: ClusterModel): Yielding<(unit: Unit) => readonly Term[]> {
   const machines = model.machines.inOrder.map(({ machine }) => machine)
   const ones = new Float64Array(machines.length).fill(1)
   const eachItsOwn = Int32Array.from(machines.keys())
@@ -185,9 +197,12 @@ function createDimensions(model: ClusterModel): (unit: Unit) => readonly Term[] 
   }
   const known = new Map<Unit, readonly Term[]>()
   const cachedTermsOf = (unit: Unit) => getOrCreate(known, unit, () => termsOf(unit))
+  let counted = 0
   for (const [machine, { units }] of model.machines.inOrder.entries()) {
-    for (const { unit } of units.members)
+    for (const { unit } of units.members) {
+      if (++counted % unitsPerYield === 0) yield
       for (const { dimension, amount } of cachedTermsOf(unit)) addTo(dimension, machine, amount)
+    }
   }
   return cachedTermsOf
 }

@@ -17,12 +17,23 @@ export type MoveGroup = {
 /** A group leaves its origin for the machine `to`. */
 export type GroupMove = { readonly group: MoveGroup; readonly to: number }
 
+/** A computation that yields every few milliseconds. */
+export type Yielding<Result> = Generator<undefined, Result, undefined>
+
+/** A loop over all units yields after so many. */
+export const unitsPerYield = 500
+
 /** The groups of which every unit may move, in name order. */
-export function findMoveGroups(model: ClusterModel, isMovable: (unit: Unit) => boolean): readonly MoveGroup[] {
+export function* findMoveGroups(
+  model: ClusterModel,
+  isMovable: (unit: Unit) => boolean,
+): Yielding<readonly MoveGroup[]> {
   const indexOf = new Map(model.machines.inOrder.map((machine, index) => [machine, index]))
   const seen = new Set<UnitEntry>()
   const groups: MoveGroup[] = []
-  for (const entry of model.machines.inOrder.flatMap(({ units }) => units.scheduled).sort(compareByName)) {
+  const placed = model.machines.inOrder.flatMap(({ units }) => units.scheduled).sort(compareByName)
+  for (const [index, entry] of placed.entries()) {
+    if (index % unitsPerYield === 0) yield
     if (seen.has(entry)) continue
     const entries = withCompanions(model, entry).toSorted(
       (one, other) => Math.sign(one.shape.machineOf.length) - Math.sign(other.shape.machineOf.length),

@@ -86,7 +86,9 @@ export function* planRebalanceYielding<UnitData = unknown, MachineData = unknown
   const units = state.units.map((unit) =>
     destinations.has(unit.name) ? { ...unit, machine: destinations.get(unit.name) } : unit,
   )
+  yield
   const loads = loadsOf(before.model, destinations)
+  yield
   // The limit may also be too low for a swap, or for a unit with its companions.
   const probeMoves = before.groups.reduce((max, { entries }) => Math.max(max, entries.length), Math.max(2, maxMoves))
   if (moves.length === 0 && probeMoves === maxMoves) return { moves, loads, isLimited: false }
@@ -96,14 +98,13 @@ export function* planRebalanceYielding<UnitData = unknown, MachineData = unknown
 
 function* prepareSearch(state: ClusterState, rules: Rules, isMovable: (unit: Unit) => boolean) {
   const prepared = yield* buildUnitEntriesYielding(state.units, rules.options)
+  yield
   const model = createClusterModel(withoutDrainedMachines(state), rules, prepared)
   yield
   yield* planTasksYielding(model)
   rules.options.throwIfRuleFailed()
-  yield
-  const groups = findMoveGroups(model, isMovable)
-  yield
-  return { model, groups, layout: createLayout(model, groups), order: createMoveOrder(model) }
+  const groups = yield* findMoveGroups(model, isMovable)
+  return { model, groups, layout: yield* createLayout(model, groups), order: createMoveOrder(model) }
 }
 
 function loadsOf({ machines }: ClusterModel, destinations: ReadonlyMap<string, string>): RebalancePlan['loads'] {

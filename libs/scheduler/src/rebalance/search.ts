@@ -4,8 +4,8 @@
  * count steps and not time, so the same cluster always gives the same plan.
  */
 import type { ClusterModel } from '../indexes/cluster-model.ts'
-import { type Cost, compareCosts, createCost, type Layout } from './layout.ts'
-import { type GroupMove, type MoveGroup, mayHost } from './move-groups.ts'
+import { type Cost, compareCosts, createCost, type Layout, setCost } from './layout.ts'
+import { type GroupMove, type MoveGroup, mayHost, unitsPerYield, type Yielding } from './move-groups.ts'
 import type { MoveOrder } from './move-order.ts'
 
 /** One search tries at most this many layouts: all within five moves for 13 units on 5 machines, or 25 on 3. */
@@ -19,7 +19,6 @@ const groupsPerMove = 32
 /** Above so many pairs of a group and a machine, only single moves are tried. */
 const pairsMax = 100_000
 
-type Yielding<Result> = Generator<undefined, Result, undefined>
 type Improvement = { readonly cost: Cost; readonly plan: readonly GroupMove[] }
 
 export type SearchInput = {
@@ -84,12 +83,13 @@ function createSearch({ model, groups, layout, order, maxMoves }: SearchInput) {
 
   function* bestMove(stuck: Set<MoveGroup>): Yielding<Improvement | undefined> {
     const boundOf = layout.lowerBounds()
-    const promising = groups
-      .filter((group) => !stuck.has(group) && mayMove(group))
-      .map((group) => ({ group, bound: boundOf(group) }))
-      .filter(({ bound }) => beats(bound, undefined))
+    const promising: { readonly group: MoveGroup; readonly bound: Cost }[] = []
+    for (const group of groups) {
+      if ((group.index + 1) % unitsPerYield === 0) yield
+      const bound = stuck.has(group) || !mayMove(group) ? noChange : boundOf(group)
+      if (beats(bound, undefined)) promising.push({ group, bound })
+    }
     steps += groups.length
-    if (isYieldDue()) yield
     promising.sort((one, other) => compareCosts(one.bound, other.bound))
     const cost = createCost()
     let best: Improvement | undefined
@@ -98,7 +98,7 @@ function createSearch({ model, groups, layout, order, maxMoves }: SearchInput) {
       if (!beats(bound, best) || (best !== undefined && ++tried >= groupsPerMove)) break
       for (let to = 0; to < machines.length; to++) {
         if (to === layout.placeOf(group)) continue
-        layout.addMoveCost(cost.fill(0), group, to)
+        layout.addMoveCost(setCost(cost, noChange), group, to)
         if (beats(cost, best) && isTarget(group, to)) best = better(best, cost, [{ group, to }])
       }
       if (best === undefined) stuck.add(group)
@@ -125,7 +125,7 @@ function createSearch({ model, groups, layout, order, maxMoves }: SearchInput) {
         for (const to of targets?.[group.index] ?? []) {
           if (to === from) continue
           steps++
-          cost.set(before)
+          setCost(cost, before)
           layout.addMoveCost(cost, group, to)
           if (beats(cost, best)) best = better(best, cost, [...changes, { group, to }])
           if (changes.length + 1 === depth || at + 1 === sorted.length) continue
