@@ -200,6 +200,11 @@ it('apply refuses a member that is too large, whether it is new or has grown', a
   expect(await type(world, 'apply shop/')).toMatchObject({ exit: 0 })
   world.files.set('shop/a.service', large)
   expect(await type(world, 'apply shop/')).toMatchObject(refusal)
+  world.files.set('all/b.service', service('MemoryMax=20G', 'Global=true'))
+  expect(await type(world, 'apply all/')).toMatchObject({
+    exit: 1,
+    stderr: expect.stringContaining('machines has 16G'),
+  })
 })
 
 it('why gives the missing amount, what-if tries a machine of a size, and a reload places the unit', async () => {

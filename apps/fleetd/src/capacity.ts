@@ -5,7 +5,7 @@ import { posix } from 'node:path'
 import type { FleetdConfig } from './config.ts'
 
 /** What is read of the host. */
-export type HostResources = {
+type HostResources = {
   readonly memoryBytes: number
   readonly cores: number
   /** The text of a file; `''` if it cannot be read. */

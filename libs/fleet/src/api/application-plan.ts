@@ -15,8 +15,8 @@ import {
   type StoredApplication,
   tiedGroups,
 } from '@cluster/rollout'
-import { createPlannerYielding, explain, type Planner, type Unit, verdictText } from '@cluster/scheduler'
-import { findImpliedNeeds, readFleetSettings } from '@cluster/unit-file'
+import { createPlannerYielding, explain, hasMetadata, type Planner, type Unit, verdictText } from '@cluster/scheduler'
+import { findImpliedNeeds, readFleetSettings, renderAmount } from '@cluster/unit-file'
 import { canPlace, planViewYielding } from '../engine/placement-queries.ts'
 import {
   type ClusterView,
@@ -105,10 +105,9 @@ export async function planInCluster(
   // A running member is never evicted for its needs, so only a new placement shows whether greater ones fit.
   const state = toSchedulerState(after)
   const isOvercommitted = createOvercommitCheck(after)
+  const needsMore = (unit: Unit): boolean => affected.has(unit.name) && hasGrown(view.units.get(unit.name), unit)
   const units = state.units.map((unit) =>
-    affected.has(unit.name) && hasGrown(view.units.get(unit.name), unit) && isOvercommitted(unit)
-      ? { ...unit, machine: undefined }
-      : unit,
+    unit.machine !== undefined && needsMore(unit) && isOvercommitted(unit) ? { ...unit, machine: undefined } : unit,
   )
   const planner = await runYielding(createPlannerYielding({ ...state, units }, context.policy), signal)
   // A member that waits already, and that the proposal leaves alone, must not block the update of the others.
@@ -117,7 +116,9 @@ export async function planInCluster(
   const textOf = (unit: string) => after.units.get(unit)?.text
   const refusals: Refusal[] = []
   const findRefusals = forEachYielding(groups, 16, (group) => {
-    const refusal = refusals.length < refusedGroupsMax ? noMachineRefusal(group, planner, mustFit, textOf) : undefined
+    if (refusals.length >= refusedGroupsMax) return
+    const refusal =
+      noMachineRefusal(group, planner, mustFit, textOf) ?? oversizedGlobalRefusal(group, planner, needsMore)
     if (refusal !== undefined) refusals.push(refusal)
   })
   await runYielding(findRefusals, signal)
@@ -126,9 +127,9 @@ export async function planInCluster(
 
 /** Whether a unit needs more than before. A need that its old limits implied is not new, but only written down. */
 function hasGrown(before: RegistryUnit | undefined, { name, needs = {} }: Unit): boolean {
-  if (before?.machine === undefined) return false
-  const { Memory: value = '' } = findImpliedNeeds(before.options)
-  const had = readFleetSettings(name, [{ section: 'X-Fleet', name: 'Memory', value }, ...before.options]).needs
+  const options = before?.options ?? []
+  const { Memory: value = '' } = findImpliedNeeds(options)
+  const had = readFleetSettings(name, [{ section: 'X-Fleet', name: 'Memory', value }, ...options]).needs
   return Object.entries(needs).some(([resource, amount]) => resource !== 'cpu' && amount > (had[resource] ?? 0))
 }
 
@@ -140,6 +141,30 @@ function createOvercommitCheck(view: ClusterView): (unit: Unit) => boolean {
     const { capacity = {}, allocated = {} } = machines.get(machine) ?? {}
     return Object.keys(needs).some((name) => name !== 'cpu' && (allocated[name] ?? 0) > (capacity[name] ?? 0))
   }
+}
+
+/** A global unit is not scheduled, so no rule keeps it off a machine. It is refused if all its machines are too small. */
+function oversizedGlobalRefusal(
+  { members, isGlobal, source }: GroupPlan,
+  planner: Planner,
+  needsMore: (unit: Unit) => boolean,
+): Refusal | undefined {
+  const unit = isGlobal ? planner.unitByName(members[0]?.unit ?? '') : undefined
+  if (unit === undefined || !needsMore(unit)) return undefined
+  const hosts = planner.machines().filter(({ metadata }) => hasMetadata(unit.requirements.metadata, metadata))
+  for (const [resource, amount] of Object.entries(unit.needs ?? {})) {
+    const most = hosts.reduce((max, { capacity }) => Math.max(max, capacity?.[resource] ?? 0), 0)
+    if (resource === 'cpu' || amount <= most) continue
+    const [needed, offered] = [amount, most].map((each) => renderAmount(resource, each))
+    return {
+      kind: 'no-machine',
+      text: `${unit.name} would fit on no machine`,
+      source,
+      reasons: [`it needs ${resource}=${needed}, and the largest of its machines has ${offered}`],
+      hint: 'change the unit or the machines, or add --force: it then runs on overcommitted machines',
+    }
+  }
+  return undefined
 }
 
 /** The refusal for the members of a group that fit on no machine, with the answer of `why` for the first. */
