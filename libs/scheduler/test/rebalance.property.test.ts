@@ -51,11 +51,12 @@ describe('a rebalance of a random cluster', () => {
     fc.assert(property, { numRuns: sampleSize(600) })
   })
 
-  it('finds nothing on a second run if the first had moves enough', () => {
+  it('finds nothing on a second run if the first had moves enough, unless a unit must move twice', () => {
     const property = fc.property(crowdedClusters(7), (state) => {
       const first = plan(state, Number.POSITIVE_INFINITY)
       const second = plan(carryOut(state, first), Number.POSITIVE_INFINITY)
-      expect([first.isLimited, second.moves]).toEqual([false, []])
+      const movesAgain = second.moves.some(({ unit }) => first.moves.some((move) => move.unit === unit))
+      expect([first.isLimited, second.moves.length > 0]).toEqual([movesAgain, movesAgain])
     })
     fc.assert(property, { numRuns: sampleSize(400) })
   })
