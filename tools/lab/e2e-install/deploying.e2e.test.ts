@@ -1,18 +1,18 @@
-/** docs/deploying.md on packaged machines: updates under load, bad versions, and a database that keeps its data. */
+/**
+ * docs/deploying.md on packaged machines: updates under load, bad versions, and a database that keeps its data.
+ * stack.e2e.test.ts types the blocks for Caddy, the password's change, the rebalance and the reboots.
+ */
 import { cpSync } from 'node:fs'
-import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import { programs } from '../src/repository.ts'
 import { machinesRunning } from '../src/unit-on-machine.ts'
 import { until } from '../src/until.ts'
 import { type GuideLab, openPackagedCluster } from './guide.ts'
 import { untilProblems } from './remedy.ts'
+import { askDatabase, block, hostName, prepareShop } from './shop.ts'
 import { runningWebUnits, untilWell } from './units.ts'
 
-const blocks = readMarkedBlocks('deploying.md')
-const block = (mark: string): string => blocks.get(mark) ?? 'false'
 const machines = ['m1', 'm2', 'm3']
-const hostName = (machine: string): string => machine.replace('m', 'node')
 
 let cluster: GuideLab
 // The lab's machines keep /home through a power cut, but not /root.
@@ -41,7 +41,7 @@ async function homeOfDatabase(): Promise<string> {
 
 const incrementCounter = async (): Promise<number> =>
   Number(
-    await until(async () => sh('redis-cli incr visits', await homeOfDatabase()), {
+    await until(async () => askDatabase(cluster, await homeOfDatabase(), 'incr visits'), {
       what: 'the counter',
       is: (text) => /^\d+$/m.test(text),
     }),
@@ -50,9 +50,7 @@ const incrementCounter = async (): Promise<number> =>
 beforeAll(async () => {
   cluster = await openPackagedCluster({ members: 3, rootfs: 'shop' })
   cpSync(programs.examples, `${cluster.downloads}/examples`, { recursive: true })
-  for (const [mark, text] of blocks) {
-    if (mark.startsWith('file:')) await sh(`mkdir -p shop/site; cat > ${mark.slice(5)} <<'END'\n${text}END`)
-  }
+  await prepareShop(cluster)
 }, 900_000)
 afterAll(() => cluster?.[Symbol.asyncDispose]())
 beforeEach(({ onTestFailed }) =>
@@ -95,7 +93,7 @@ it.each([
 })
 
 it('a rollback brings back the old page', async () => {
-  await sh("sed -i 's|/usr/bin/timeout 3 ||' shop/web@.service")
+  await sh("sed -i 's|/usr/bin/timeout 3 ||' shop/web@.service; mv shop/site/index.html shop/site/index.htm")
   const { code, stdout } = await underLoad(block('deploy:rollback'))
   expect([code, stdout]).toEqual([0, expect.stringMatching(/"Shop 2", \d+ × "Shop 1"/)])
   await untilWell(cluster, 'm1')
@@ -153,6 +151,7 @@ it('the database keeps its counter through a reboot, a power cut, and destroy an
   expect(await sh('fleetctl list-unit-files --no-legend')).toBe('')
   // Without its home, the database would now go to a machine with fewer units.
   await sh(`printf '[Service]\\nExecStart=/bin/sleep infinity\\n[X-Fleet]\\nMachineID=%s\\n' ${await sh('cat /etc/machine-id | tr -d "\\n"', home)} > busy.service
+    ${block('deploy:password')}
     fleetctl start busy; fleetctl apply --yes shop/`)
   expect(await incrementCounter()).toBe(5)
   expect(await sh(block('deploy:events'))).toMatch(/db.*ready/)
