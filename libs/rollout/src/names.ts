@@ -111,21 +111,25 @@ export function planName(
   stored: NameRecord | undefined,
   machineOf: (id: string) => NameMachine,
 ): NameRecord | undefined {
-  const isHolder = ({ name }: NamedUnit): boolean => stored?.groups.includes(groupOf(name)) === true
-  const sorted = units
-    .filter((unit) => unit.kind !== 'unreadable' || isHolder(unit))
-    .sort((one, other) => compareNames(one.name, other.name))
-  const first = sorted.find(isHolder) ?? sorted[0]
+  const byGroup = groupBy(units, ({ name }) => groupOf(name))
+  const isHolder = (group: string): boolean => stored?.groups.includes(group) === true
+  const claimants = [...byGroup]
+    .filter(([group, members]) => isHolder(group) || members.some(({ kind }) => kind !== 'unreadable'))
+    .map(([group, members]) => ({ group, members, application: members.find((unit) => unit.application)?.application }))
+    .sort((one, other) => compareNames(one.group, other.group))
+  const first = claimants.find(({ group }) => isHolder(group)) ?? claimants[0]
   if (first === undefined) return undefined
   const { application } = first
-  const belongs = (unit: NamedUnit): boolean =>
-    groupOf(unit.name) === groupOf(first.name) || (application !== undefined && unit.application === application)
-  const groupsOf = (some: readonly NamedUnit[]) => [...new Set(some.map(({ name }) => groupOf(name)))]
-  const [own, conflicts] = [sorted.filter(belongs), groupsOf(sorted.filter((unit) => !belongs(unit)))]
+  const own = claimants.filter(
+    (each) => each === first || (application !== undefined && each.application === application),
+  )
+  const conflicts = claimants.filter((each) => !own.includes(each)).map(({ group }) => group)
   const before = groupBy(stored?.members ?? [], ({ unit }) => unit)
-  const candidates = own.flatMap((unit) => candidatesOf(unit, before.get(unit.name) ?? [], machineOf))
+  const candidates = own
+    .flatMap(({ members }) => members.toSorted((one, other) => compareNames(one.name, other.name)))
+    .flatMap((unit) => candidatesOf(unit, before.get(unit.name) ?? [], machineOf))
   return {
-    groups: groupsOf(own),
+    groups: own.map(({ group }) => group),
     application,
     conflicts: conflicts.length === 0 ? undefined : conflicts,
     members: assignLabels(candidates),

@@ -19,6 +19,8 @@ const recheckMs = 250
 const stallMs = 1000
 /** The pause after a round with writes, in which further changes gather: every machine reads each write. */
 const gatherMs = 50
+/** Planning a name with thousands of members takes long. The loop then pauses for as long, up to this limit. */
+const pauseMsMax = 500
 const namesAtOnce = 8
 
 export function createNameWriter(
@@ -81,6 +83,7 @@ export function createNameWriter(
     const current = term
     const input = { view, nowMs: clock.monotonicMs(), storedOf: mirror.table.get, isLost: engine.isLost }
     const plans = await runYielding(current.plan(input))
+    const planMs = clock.monotonicMs() - input.nowMs
     let hasFailed = false
     await forEachLimited([...plans], namesAtOnce, async ([name, record]) => {
       const isStored = await store(name, record, signal).catch((error: unknown) => {
@@ -95,7 +98,8 @@ export function createNameWriter(
       await clock.sleep(stallMs, signal)
       return 0
     }
-    if (lastWrite !== undefined) await clock.sleep(gatherMs, signal)
+    if (lastWrite !== undefined || planMs > gatherMs)
+      await clock.sleep(Math.min(pauseMsMax, Math.max(gatherMs, planMs)), signal)
     // The confirmation of a loss changes no key.
     if (lastWrite !== undefined || current.awaitsLoss()) return recheckMs
     return Math.min(idleMs, current.nextWakeAtMs() - clock.monotonicMs())
