@@ -124,6 +124,26 @@ it('a new site in the Caddyfile loses no request, and restarts nothing', async (
   expect([await sh('curl --silent localhost:81'), await caddyRun()]).toEqual(['Blog', before])
 })
 
+it('a Caddyfile that Caddy refuses is rolled back, and loses no request', async () => {
+  await underLoad(`cp -r edge good; echo 'no such { thing' >> edge/Caddyfile
+    if fleetctl apply --yes edge/; then exit 1; fi
+    fleetctl list-apps | grep 'edge/.*rolled'
+    rm -r edge; mv good edge; fleetctl apply --yes edge/`)
+})
+
+it('Caddy takes its certificate from secrets, also in a reload', async () => {
+  const tls = /`(tls .*?)`/.exec(readFileSync(`${programs.examples}/../docs/traffic.md`, 'utf8'))?.[1]
+  await sh(`export CACTL_PASSPHRASE=passphrase
+    cactl init; cactl new-cert --domain localhost shop; cactl sign shop; cactl chain > ca.crt
+    cactl export --insecure shop | tar xf -; mv shop.key.insecure shop.key
+    for file in shop.crt shop.key; do fleetctl secret set edge/$file < $file; done
+    echo 'Secret=shop.crt shop.key' >> edge/edge.service
+    printf ':443 {\\n%s\\nrespond One\\n}\\n' '${tls}' >> edge/Caddyfile
+    fleetctl apply --yes edge/
+    sed -i s/One/Two/ edge/Caddyfile; fleetctl apply --yes edge/`)
+  expect(await sh('curl --silent --cacert ca.crt https://localhost')).toBe('Two')
+})
+
 it.each(webMachines)('fleetctl reboot of the web machine %s loses no request', async (machine) => {
   await moveLeaderOffEdge()
   await occupy(machine)
