@@ -105,5 +105,10 @@ export function createNameWriter(
     return Math.min(idleMs, current.nextWakeAtMs() - clock.monotonicMs())
   }
 
-  return { run: (signal) => runReconcileLoop({ trigger, round, onFailure: events.namesFailed, random }, signal) }
+  const onFailure = (error: unknown): void => {
+    // The failed plan has taken the changes that the term had noted.
+    term = undefined
+    events.namesFailed(error)
+  }
+  return { run: (signal) => runReconcileLoop({ trigger, round, onFailure, random }, signal) }
 }
