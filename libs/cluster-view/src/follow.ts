@@ -121,5 +121,9 @@ function failureOf(error: unknown): Failure {
   if (code === 'fleet-api/unsupported') return withoutWatch
   if (isStoreAway(error)) return storeAway(answer?.reasons)
   const isRefused = code === 'fleet-api/session-ended' || answer?.status === 401 || answer?.status === 403
-  return { kind: isRefused ? 'refused' : 'disconnected', lines: describeError(error) }
+  const [first = '', ...others] = describeError(error)
+  // A refusal's own message says what to do; the method, path and status would only hide that.
+  return isRefused
+    ? { kind: 'refused', lines: [answer?.message || first, ...others] }
+    : { kind: 'disconnected', lines: [first, ...others] }
 }

@@ -1,8 +1,15 @@
 import type { Action, ActionResult } from '@cluster/cluster-view'
-import type { ReactNode } from 'react'
-import { Focusable, Tooltip, TooltipTrigger } from 'react-aria-components'
+import { lazy, type ReactNode, Suspense, useRef, useState } from 'react'
 import { Icon } from '../ui/icon.tsx'
 import { useActions } from './actions.tsx'
+
+/** If its file cannot be loaded, as without a connection, the button still has its description. */
+const Denial = lazy(() =>
+  import('./denial.tsx').then(
+    ({ Denial }) => ({ default: Denial }),
+    () => ({ default: () => undefined }),
+  ),
+)
 
 type ActionButtonProps = {
   readonly action: Action
@@ -33,31 +40,35 @@ export function ActionButton({
 }: ActionButtonProps) {
   const { start, denialOf, isAsked } = useActions()
   const [denial, isPending] = [denialOf(action), isAsked(action)]
+  const button = useRef<HTMLButtonElement>(null)
+  const [isPointedAt, setIsPointedAt] = useState(false)
   return (
-    <TooltipTrigger isDisabled={denial === undefined} delay={200}>
-      <Focusable>
-        <button
-          type={type ?? 'button'}
-          className={`button ${variant ?? ''}`}
-          aria-label={isPending ? undefined : label}
-          aria-disabled={denial !== undefined || isPending || isDisabled}
-          aria-description={denial}
-          onClick={() => isPending || isDisabled || start(action, onResult)}
-        >
-          {isPending ? (
-            <>
-              <Icon name="progress" />
-              Asked
-            </>
-          ) : (
-            children
-          )}
-        </button>
-      </Focusable>
-      <Tooltip className="denial" offset={6}>
-        {denial}
-      </Tooltip>
-    </TooltipTrigger>
+    <>
+      <button
+        ref={button}
+        onPointerEnter={() => setIsPointedAt(true)}
+        onPointerLeave={() => setIsPointedAt(false)}
+        onFocus={({ target }) => target.matches(':focus-visible') && setIsPointedAt(true)}
+        onBlur={() => setIsPointedAt(false)}
+        onKeyDown={({ key }) => key === 'Escape' && setIsPointedAt(false)}
+        type={type ?? 'button'}
+        className={`button ${variant ?? ''}`}
+        aria-label={isPending ? undefined : label}
+        aria-disabled={denial !== undefined || isPending || isDisabled}
+        aria-description={denial}
+        onClick={() => isPending || isDisabled || start(action, onResult)}
+      >
+        {isPending ? (
+          <>
+            <Icon name="progress" />
+            Asked
+          </>
+        ) : (
+          children
+        )}
+      </button>
+      <Suspense>{isPointedAt && denial !== undefined && <Denial button={button} text={denial} />}</Suspense>
+    </>
   )
 }
 
