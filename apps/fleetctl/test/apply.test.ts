@@ -451,6 +451,28 @@ it('apply starts a member that is launched, but was stopped on its machine', asy
   expect([(await type(world, 'apply shop/')).exit, running(world)]).toEqual([0, ['mail mail']])
 })
 
+it('apply starts a member that was stopped on its machine while fleetd was away', async () => {
+  const world = await deployed({ 'shop/mail.service': mail })
+  const machine = world.cluster.machine(world.cluster.runsOn('mail.service')[0] ?? -1)
+  await machine.stopForRestart()
+  const units = machine.systemd.open()
+  await units.stop('mail.service')
+  // systemd garbage-collects an inactive unit, and a new fleetd knows of no job.
+  const forgotten = { job: undefined, invocationId: undefined, exit: undefined, wasStopped: undefined }
+  const list = async () =>
+    new Map(
+      [...(await units.list())].map(([name, unit]) => [
+        name,
+        unit.job?.kind === 'stop' ? { ...unit, ...forgotten } : unit,
+      ]),
+    )
+  Object.assign(machine.systemd, { open: () => ({ ...units, list }) })
+  await machine.start()
+  await advance(world, 5000)
+  expect(await type(world, 'diff shop/')).toMatchObject({ exit: 1, stdout: expect.stringContaining('stopped by hand') })
+  expect([(await type(world, 'apply shop/')).exit, running(world)]).toEqual([0, ['mail mail']])
+})
+
 it('a refused command prints its result as JSON, and its reason on stderr', async () => {
   const world = await deployed({ 'shop/web@.service': web(), 'shop/mail.service': mail })
   world.files.set(

@@ -18,7 +18,7 @@ import type { LogTails } from './log-tails.ts'
 import type { UnitSummary } from './managed-units.ts'
 import type { StatePublishInput } from './publication-plan.ts'
 import { nextRestartHistory, type RestartHistory, restartLoopReason } from './restart-loops.ts'
-import { checkStartOutcome, type StartOutcomeCheck } from './start-check.ts'
+import { checkStartOutcome, type StartOutcomeCheck, type StartOutcomeInput } from './start-check.ts'
 import { isScheduledHereOrGlobal } from './target.ts'
 
 /** Everything that this machine has to publish about its units at one moment. */
@@ -165,7 +165,10 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
         readyTimeoutMs: runtime?.healthCheck?.readyTimeoutMs,
       })
       if (check !== undefined) checks.set(unit, check)
-      states.set(unit, check === undefined ? state : withStart(state, check.start))
+      if (check !== undefined) states.set(unit, withStart(state, check.start))
+      else if (stored?.ended === undefined && wasStoppedUnobserved(unit, startInput))
+        states.set(unit, { ...state, report: { ...state.report, reason: unobservedStopReason } })
+      else states.set(unit, state)
     }
     startChecks = checks
     restartHistories = histories
@@ -186,6 +189,26 @@ function isOutdated(runtime: UnitRuntimeState | undefined, summary: UnitSummary 
   const isUpdatedRun = invocationId !== undefined && invocationId === summary.updatedInvocation
   const isReloadDue = summary.reload !== undefined && summary.reload.hash !== summary.launchedHash
   return summary.launchedHash !== hash || isReloadDue || (isRestartQueued && isUpdatedRun)
+}
+
+/**
+ * Whether a service that an earlier fleetd process has started is inactive. systemd forgets the run of an inactive unit
+ * while fleetd is away, so it cannot tell why. A oneshot, or a unit with a condition, may be inactive without a stop.
+ */
+function wasStoppedUnobserved(unit: string, input: StartOutcomeInput): boolean {
+  const { state, options, isTargetLaunched, launchedHash, startId } = input
+  const isAdopted = isTargetLaunched && launchedHash === state.hash && startId === undefined
+  const isUnexplained = state.report?.job === undefined && state.report?.reason === undefined
+  if (!isAdopted || !isUnexplained || state.activeState !== 'inactive' || !unit.endsWith('.service')) return false
+  return !options.some(
+    ({ name, value }) => /^(?:Exec)?Condition/.test(name) || (name === 'Type' && value === 'oneshot'),
+  )
+}
+
+const unobservedStopReason: UnitFailureReason = {
+  kind: 'stopped',
+  text: 'it was stopped on the machine, or has ended, before fleetd was restarted',
+  hint: 'start it again',
 }
 
 /** A timer that has not elapsed since its start reports its last run before that, also one on another machine. */
