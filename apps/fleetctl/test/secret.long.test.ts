@@ -183,6 +183,13 @@ describe('secret set', () => {
     expect(await values(key)).toEqual({ 'shop/pw@1': 'one', 'shop/token@1': 'kept' })
   })
 
+  it('rolls a value that is set after a damaged index was deleted', async () => {
+    const { cluster, must, running } = await deployed()
+    await cluster.store.delete(keyspace.secretIndex('shop'))
+    await must('secret set shop/pw', 'two')
+    expect(running()).toEqual(['web@1 web pw@2', 'web@2 web pw@2'])
+  })
+
   it('names a remedy that ends the halt of a unit that is not rolled back', async () => {
     const { key, broken, type, must, running, values } = await deployed({ 'web@.service': `${web()}AutoRollback=no\n` })
     broken.push('pw@2')
@@ -461,6 +468,18 @@ describe("the cluster's key", () => {
     expect(await shop.values(await shop.must('backup key --new'))).toEqual({ 'shop/pw@1': 'one' })
     const next = await restored(shop, ports)
     expect([await state(next), next.running()]).toEqual(['ready', ['web@1 web pw@1', 'web@2 web pw@1']])
+  })
+
+  it('is not rotated to a keeper that is down, which gets it when it returns', async () => {
+    const { cluster, must, keepers } = await deployed()
+    await cluster.powerOff(2)
+    await cluster.clock.advance(failoverMs)
+    await must('secret rotate-key')
+    const { sealed = '' } = (await createRegistry(cluster.store, keyspace).secrets.readKey()) ?? {}
+    expect(await cipher.decrypt(sealed, [fakeAgeKey('m2').identity])).toBeUndefined()
+    await cluster.powerOn(2)
+    await cluster.clock.advance(failoverMs)
+    expect(await keepers()).toEqual(['1', '2', '3'])
   })
 
   it('is rotated without a restart, and the old key opens no value afterwards', async () => {

@@ -1,6 +1,7 @@
 /** The routes that set and remove secrets, an extension of fleet's API. Nothing here may put a value into a message. */
 
 import { secretBytesMax } from '@cluster/fleet-api/internal'
+import { revisionSecrets } from '@cluster/rollout'
 import { blob as base64 } from '../registry/application-codecs.ts'
 import { addVersion, deleteVersions, listVersions } from '../secrets/values.ts'
 import { effectiveVersions, secretsInUse } from '../secrets/versions.ts'
@@ -51,13 +52,16 @@ export const setSecret: RouteHandler<'setSecret'> = async (context, call) => {
 
   let version = isSame ? before?.version : undefined
   if (version === undefined) {
-    const next = (index.find((each) => each.name === name)?.lastVersion ?? 0) + 1
+    // A damaged index may have been deleted. Machines would keep their old value for a version that is used again.
+    const named = [...stored.revisions.values()].flatMap(revisionSecrets).filter((each) => each.name === name)
+    const lastVersion = index.find((each) => each.name === name)?.lastVersion ?? 0
+    const next = named.reduce((highest, each) => Math.max(highest, each.version ?? 0), lastVersion) + 1
     const refusal = await checkSecretChange(context, call, { name, version: next, only }, isForced)
     if (refusal !== undefined) return refusal
     const [recipient] = record.recipients
     const sealed = await vault.cipher.encrypt(value.value, [recipient])
     const facts = { atMs: Math.floor(context.nowMs()), user, only, recipient }
-    version = await addVersion(registry.secrets, { application, name }, sealed, facts)
+    version = await addVersion(registry.secrets, { application, name, versionMin: next }, sealed, facts)
     await registry.secrets.announceChange()
     call.noteRequest('application', application, `secret set ${name} (version ${version})`)
   }

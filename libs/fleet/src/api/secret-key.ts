@@ -5,7 +5,7 @@
 import { err, ok, type Result } from '@cluster/prelude'
 import { clusterSubject } from '../registry/event-codec.ts'
 import type { SecretKeyEntry } from '../registry/secret-store.ts'
-import { livingKeepers, registerKeeper, sealKey, withNewestKey } from '../secrets/keepers.ts'
+import { livingKeepers, registerKeeper, removeAbsentKeepers, sealKey, withNewestKey } from '../secrets/keepers.ts'
 import { listVersions } from '../secrets/values.ts'
 import { parseIdentities, type Vault } from '../secrets/vault.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
@@ -73,6 +73,7 @@ export const createSecretKey: RouteHandler<'createSecretKey'> = async (context, 
     // First, because the loops of all machines rest until there is an announcement.
     await registry.secrets.announceChange()
     await registerKeeper(keeping, signal)
+    if (record !== undefined) await removeAbsentKeepers(keeping, await context.readView(1, signal), signal)
     if ((await sealKey(keeping, record, keys.slice(0, 1), signal)) === 'conflict') continue
     noteKeyRequest(call, record === undefined ? 'init' : 'init --force')
     return { key: keys.join('\n'), isBackupKey: backupKeys.length > 0 }
@@ -87,10 +88,12 @@ export const rotateSecretKey: RouteHandler<'rotateSecretKey'> = async (context, 
     const opened = await openClusterKey(context, call.signal)
     if (!opened.ok) return opened.error
     const { vault, record } = opened.value
+    const keeping = { store: registry.secrets, vault }
+    await removeAbsentKeepers(keeping, await context.readView(1, call.signal), call.signal)
     backupKeys ??= parseIdentities((await authority?.replaceBackupKey()) ?? '')
     const newest = backupKeys[0] ?? (await vault.cipher.generateKey()).identity
     const identities = withNewestKey(opened.value.identities, newest)
-    if ((await sealKey({ store: registry.secrets, vault }, record, identities)) === 'conflict') continue
+    if ((await sealKey(keeping, record, identities)) === 'conflict') continue
     noteKeyRequest(call, 'rotate-key')
     return { key: [...new Set([...backupKeys, ...identities])].join('\n'), isBackupKey: backupKeys.length > 0 }
   }

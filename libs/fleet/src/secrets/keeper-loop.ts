@@ -10,7 +10,7 @@ import type { ClusterView } from '../registry/cluster-view.ts'
 import { engineVersion } from '../registry/codec.ts'
 import type { IndexedSecret } from '../registry/secret-codecs.ts'
 import type { SecretKeyEntry } from '../registry/secret-store.ts'
-import { livingKeepers, registerKeeper, sealKey, withNewestKey } from './keepers.ts'
+import { livingKeepers, registerKeeper, removeAbsentKeepers, sealKey, withNewestKey } from './keepers.ts'
 import { deleteVersions, listVersions, withSecret } from './values.ts'
 import type { Vault } from './vault.ts'
 import { effectiveVersions, isSettled, secretsInUse } from './versions.ts'
@@ -73,12 +73,9 @@ async function handOver(context: KeeperContext, record: SecretKeyEntry, view: Cl
   for (const { machine } of record.keepers)
     if (view.machines.get(machine)?.engineDisabled) await registry.secrets.deleteKeeper(machine)
   const [backupKey] = await vault.readBackupKeys()
-  const outcome = await sealKey(
-    { store: registry.secrets, vault },
-    record,
-    withNewestKey(identities, backupKey),
-    signal,
-  )
+  const [keeping, next] = [{ store: registry.secrets, vault }, withNewestKey(identities, backupKey)]
+  if (next !== identities) await removeAbsentKeepers(keeping, view, signal)
+  const outcome = await sealKey(keeping, record, next, signal)
   if (outcome === 'written') events.secretKeyHandedOver()
   return outcome !== 'unchanged'
 }

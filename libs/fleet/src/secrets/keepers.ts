@@ -8,7 +8,10 @@ import type { Vault } from './vault.ts'
 type Keeping = { readonly store: SecretStore; readonly vault: Vault }
 
 /** The IDs of the machines that are up, may lead, and still have the machine key to which the record is encrypted. */
-export const livingKeepers = ({ keepers }: SecretKeyRecord, { machines }: Pick<ClusterView, 'machines'>) =>
+export const livingKeepers = (
+  { keepers }: Pick<SecretKeyRecord, 'keepers'>,
+  { machines }: Pick<ClusterView, 'machines'>,
+) =>
   keepers
     .filter(({ machine, recipient }) => {
       const listed = machines.get(machine)
@@ -21,6 +24,20 @@ export async function registerKeeper({ store, vault: { self } }: Keeping, signal
   if ((await store.readKeeper(self.machine, signal)) === self.recipient) return
   await store.writeKeeper(self)
   await store.announceChange()
+}
+
+/**
+ * Call it before the key is replaced: a machine that is down may have been stolen or discarded, so its machine key must not
+ * open the new key. One that returns registers again.
+ */
+export async function removeAbsentKeepers(
+  { store, vault: { self } }: Keeping,
+  view: Pick<ClusterView, 'machines'>,
+  signal?: AbortSignal,
+): Promise<void> {
+  const keepers = await store.readKeepers(signal)
+  const present = new Set([self.machine, ...livingKeepers({ keepers }, view)])
+  for (const { machine } of keepers) if (!present.has(machine)) await store.deleteKeeper(machine)
 }
 
 const isSame = (one: readonly Keeper[], other: readonly Keeper[]): boolean =>

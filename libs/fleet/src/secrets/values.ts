@@ -14,20 +14,22 @@ export function withSecret(
   return [...others, change(before)].sort((one, other) => (one.name < other.name ? -1 : 1))
 }
 
-/** Stores a value as the secret's next version, and makes it the current one. Returns that version. */
+/** Stores a value as the secret's next version, at least `versionMin`, and makes it the current one. Returns that version. */
 export async function addVersion(
   store: SecretStore,
-  { application, name }: { readonly application: string; readonly name: string },
+  {
+    application,
+    name,
+    versionMin,
+  }: { readonly application: string; readonly name: string; readonly versionMin: number },
   sealed: string,
   facts: Omit<SecretVersion, 'version' | 'isPending'>,
 ): Promise<number> {
   const reserved = await store.changeIndex(application, (secrets) =>
-    withSecret(secrets, name, ({ lastVersion, versions, current }) => ({
-      name,
-      current,
-      lastVersion: lastVersion + 1,
-      versions: [...versions, { ...facts, version: lastVersion + 1, isPending: true }],
-    })),
+    withSecret(secrets, name, ({ lastVersion, versions, current }) => {
+      const next = Math.max(lastVersion + 1, versionMin)
+      return { name, current, lastVersion: next, versions: [...versions, { ...facts, version: next, isPending: true }] }
+    }),
   )
   const version = reserved.find((each) => each.name === name)?.lastVersion
   assert(version !== undefined, 'the index has the secret')
