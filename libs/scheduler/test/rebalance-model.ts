@@ -1,5 +1,13 @@
 /** Small random clusters, and a naive model of a rebalance that shares no code with the planner. */
-import { type ClusterState, type Filter, type Machine, planCluster, type Unit, unitFromData } from '@cluster/scheduler'
+import {
+  type ClusterState,
+  type Filter,
+  type Machine,
+  planCluster,
+  type RebalanceMove,
+  type Unit,
+  unitFromData,
+} from '@cluster/scheduler'
 import fc from 'fast-check'
 
 type Data = { readonly tenant: string; readonly isShy: boolean }
@@ -161,4 +169,14 @@ export function exactCosts(start: State, maxMoves: number): ReturnType<typeof co
     maxMoves,
   )
   return best
+}
+
+/** The moves as steps: each with the units that move at once. */
+export function stepsOf(moves: readonly RebalanceMove[]) {
+  const steps: { readonly units: string[]; readonly from: string; readonly to: string }[] = []
+  for (const { unit, from, to, movesWith } of moves) {
+    if (movesWith === undefined) steps.push({ units: [unit], from, to })
+    else steps.at(-1)?.units.push(unit)
+  }
+  return steps
 }

@@ -10,7 +10,7 @@ import {
 } from '@cluster/scheduler'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { brokenRules, crowdedClusters, isMovable, moved, shyFilter } from './rebalance-model.ts'
+import { brokenRules, crowdedClusters, isMovable, moved, shyFilter, stepsOf } from './rebalance-model.ts'
 
 it('a medium cluster breaks no rule, and a second run finds something only if the first has said so', () => {
   const property = fc.property(crowdedClusters(40, 10), fc.constantFrom(3, 8, 50), (start, maxMoves) => {
@@ -18,8 +18,8 @@ it('a medium cluster breaks no rule, and a second run finds something only if th
     const { moves, isLimited } = planRebalance(start, options)
     expect(moves.length).toBeLessThanOrEqual(maxMoves)
     let state = start
-    for (const { unit, to } of moves.filter(({ movesWith }) => movesWith === undefined)) {
-      state = moved(state, [unit, ...moves.filter(({ movesWith }) => movesWith === unit).map((each) => each.unit)], to)
+    for (const { units, to } of stepsOf(moves)) {
+      state = moved(state, units, to)
       expect(brokenRules(state)).toEqual([])
     }
     if (!isLimited) expect(planRebalance(state, options).moves).toEqual([])

@@ -19,6 +19,7 @@ import {
   moved,
   type State,
   shyFilter,
+  stepsOf,
 } from './rebalance-model.ts'
 
 const plan = (state: State, maxMoves: number) => planRebalance(state, { maxMoves, isMovable, filters: [shyFilter] })
@@ -26,11 +27,11 @@ const plan = (state: State, maxMoves: number) => planRebalance(state, { maxMoves
 /** Makes the moves one by one, and checks every state on the way. */
 function carryOut(start: State, { moves }: RebalancePlan): State {
   let state = start
-  for (const { unit, from, to, movesWith } of moves) {
-    expect(start.units.find(({ name }) => name === unit)).toSatisfy((each) => each.machine === from && isMovable(each))
+  for (const { units, from, to } of stepsOf(moves)) {
+    const leaving = state.units.filter((unit) => units.includes(unit.name) && unit.machine === from && isMovable(unit))
+    expect(leaving).toHaveLength(units.length)
     expect(start.machines.find(({ id }) => id === to)?.isCordoned).toBe(false)
-    if (movesWith !== undefined) continue
-    state = moved(state, [unit, ...moves.filter((each) => each.movesWith === unit).map((each) => each.unit)], to)
+    state = moved(state, units, to)
     expect(brokenRules(state)).toEqual([])
     expect(planCluster(state, { filters: [shyFilter] }).tasks).toEqual([])
   }
@@ -51,12 +52,11 @@ describe('a rebalance of a random cluster', () => {
     fc.assert(property, { numRuns: sampleSize(600) })
   })
 
-  it('finds nothing on a second run if the first had moves enough, unless a unit must move twice', () => {
+  it('finds nothing on a second run if the first had moves enough', () => {
     const property = fc.property(crowdedClusters(7), (state) => {
       const first = plan(state, Number.POSITIVE_INFINITY)
       const second = plan(carryOut(state, first), Number.POSITIVE_INFINITY)
-      const movesAgain = second.moves.some(({ unit }) => first.moves.some((move) => move.unit === unit))
-      expect([first.isLimited, second.moves.length > 0]).toEqual([movesAgain, movesAgain])
+      expect([first.isLimited, second.moves]).toEqual([false, []])
     })
     fc.assert(property, { numRuns: sampleSize(400) })
   })
@@ -65,8 +65,7 @@ describe('a rebalance of a random cluster', () => {
     const property = fc.property(crowdedClusters(8), fc.integer({ min: 1, max: 5 }), (state, maxMoves) => {
       const [byZone, byMachine, load] = costsOf(carryOut(state, plan(state, maxMoves)))
       const exact = exactCosts(state, maxMoves)
-      expect([byZone, byMachine]).toEqual(exact.slice(0, 2))
-      expect(load).toBeLessThanOrEqual(exact[2] * 1.05)
+      expect(byZone - exact[0] || byMachine - exact[1] || load - exact[2] * 1.05).toBeLessThanOrEqual(0)
     })
     fc.assert(property, { numRuns: sampleSize(300) })
   })
@@ -92,6 +91,20 @@ describe('planRebalance', () => {
     const state = pair(job('large', 'a', 45), job('x', 'a', 50), job('small', 'b', 30), job('y', 'b', 25))
     expect(planRebalance(state, { maxMoves: 1 })).toMatchObject({ moves: [], isLimited: true })
     expect(movesOf(state)).toEqual(['large b', 'y a'])
+  })
+
+  it('swaps by way of a third machine, unless each unit may move only once', () => {
+    const lone = (name: string, on: string, memory: number) =>
+      unitFromData(name, { needs: { memory }, conflicts: ['*'] }, { machine: on })
+    const state = {
+      machines: [machine('a', 10), machine('b', 100), machine('c', 9)],
+      units: [lone('large', 'a', 10), lone('small', 'b', 1)],
+    }
+    expect(movesOf(state)).toEqual(['small c', 'large b', 'small a'])
+    expect(planRebalance(state, { maxMoves: 5, movesOnce: true })).toMatchObject({
+      moves: { length: 2 },
+      isLimited: true,
+    })
   })
 
   it('restarts no units for a tiny gain', () => {

@@ -24,6 +24,8 @@ export const planRebalance: RouteHandler<'planRebalance'> = async ({ readView, p
     planRebalanceYielding(schedulableClusterState(view, new Set(absent)), {
       policy,
       maxMoves: input.maxMoves,
+      // A unit has at most one request.
+      movesOnce: true,
       isMovable: ({ name }) => objectionTo(name) === undefined,
     }),
     signal,

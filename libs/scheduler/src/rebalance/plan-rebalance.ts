@@ -21,6 +21,8 @@ export type RebalanceOptions<UnitData = unknown, MachineData = unknown> = Planne
   readonly maxMoves: number
   /** Whether a unit may move. Its companions stay with one that may not. Units with data on their machine never move. */
   readonly isMovable?: ((unit: Unit<UnitData>) => boolean) | undefined
+  /** No unit moves twice. Without it, a unit may do so to make room for a swap. */
+  readonly movesOnce?: boolean | undefined
 }
 
 /** One unit changes its machine. */
@@ -37,7 +39,7 @@ export type MachineLoad = { readonly units: number; readonly allocated: Amounts 
 
 /** The result of `planRebalance`. */
 export type RebalancePlan = {
-  /** In an order in which no move breaks a rule. Each unit moves at most once. */
+  /** In an order in which no move breaks a rule. */
   readonly moves: readonly RebalanceMove[]
   /** All machines that are not drained, in ID order. */
   readonly loads: readonly { readonly machine: string; readonly before: MachineLoad; readonly after: MachineLoad }[]
@@ -62,8 +64,8 @@ export function* planRebalanceYielding<UnitData = unknown, MachineData = unknown
   state: ClusterState<UnitData, MachineData>,
   options: RebalanceOptions<UnitData, MachineData>,
 ): Generator<undefined, RebalancePlan, undefined> {
-  refuseUnknownKeys(options, ['maxMoves', 'isMovable', ...plannerOptionKeys], 'the options')
-  const { maxMoves, isMovable = () => true, ...planning } = options
+  refuseUnknownKeys(options, ['maxMoves', 'isMovable', 'movesOnce', ...plannerOptionKeys], 'the options')
+  const { maxMoves, isMovable = () => true, movesOnce = false, ...planning } = options
   const refuse = (message: string) =>
     new SchedulerError('scheduler/invalid-option', message, {
       hint: 'write { maxMoves: 5, isMovable: (unit) => true }',
@@ -74,26 +76,38 @@ export function* planRebalanceYielding<UnitData = unknown, MachineData = unknown
   const rules = allRules(checkOptions(planning))
   // The model hands back only units that it was given.
   const mayMove = (unit: Unit): boolean => isMovable(unit as Unit<UnitData>)
-  const before = yield* prepareSearch(state, rules, mayMove)
-  const idOf = (machine: number): string => before.model.machines.inOrder[machine]?.machine.id ?? ''
-  const moves = (yield* findBestMoves({ ...before, maxMoves })).flatMap(({ group: { entries, origin }, to }) =>
-    entries.map(({ unit }, index): RebalanceMove => {
-      const move = { unit: unit.name, from: idOf(origin), to: idOf(to) }
-      return index === 0 ? move : { ...move, movesWith: entries[0]?.unit.name ?? '' }
-    }),
-  )
-  const destinations = new Map(moves.map(({ unit, to }) => [unit, to]))
-  const units = state.units.map((unit) =>
-    destinations.has(unit.name) ? { ...unit, machine: destinations.get(unit.name) } : unit,
-  )
-  yield
-  const loads = loadsOf(before.model, destinations)
+  const first = yield* prepareSearch(state, rules, mayMove)
+  const idOf = (machine: number): string => first.model.machines.inOrder[machine]?.machine.id ?? ''
+  const moves: RebalanceMove[] = []
+  const destinations = new Map<string, string>()
+  let search = first
+  // A search moves each unit once. The next one may move it again, as a swap by way of a third machine needs.
+  do {
+    const found = yield* findBestMoves({ ...search, maxMoves: maxMoves - moves.length })
+    if (found.length === 0) break
+    for (const { group, to } of found) {
+      const [lead = '', ...companions] = group.entries.map(({ unit }) => unit.name)
+      const way = { from: idOf(group.origin), to: idOf(to) }
+      moves.push({ unit: lead, ...way }, ...companions.map((unit) => ({ unit, ...way, movesWith: lead })))
+      for (const unit of [lead, ...companions]) destinations.set(unit, way.to)
+    }
+    const units = state.units.map((unit) =>
+      destinations.has(unit.name) ? { ...unit, machine: destinations.get(unit.name) } : unit,
+    )
+    search = yield* prepareSearch({ ...state, units }, rules, mayMove)
+    // Pending units may land elsewhere in each search, so the cost would not be sure to fall.
+  } while (!movesOnce && moves.length < maxMoves && first.isSettled && search.isSettled)
+  const loads = loadsOf(first.model, destinations)
   yield
   // The limit may also be too low for a swap, or for a unit with its companions.
-  const probeMoves = before.groups.reduce((max, { entries }) => Math.max(max, entries.length), Math.max(2, maxMoves))
+  const probeMoves = first.groups.reduce((max, { entries }) => Math.max(max, entries.length), Math.max(2, maxMoves))
   if (moves.length === 0 && probeMoves === maxMoves) return { moves, loads, isLimited: false }
-  const after = moves.length === 0 ? before : yield* prepareSearch({ ...state, units }, rules, mayMove)
-  return { moves, loads, isLimited: yield* canImprove({ ...after, maxMoves: probeMoves }) }
+  // A search leaves its result in the layout, but `search` has either found nothing or not run yet.
+  return {
+    moves,
+    loads,
+    isLimited: yield* canImprove({ ...search, order: createMoveOrder(search.model), maxMoves: probeMoves }),
+  }
 }
 
 function* prepareSearch(state: ClusterState, rules: Rules, isMovable: (unit: Unit) => boolean) {
@@ -101,10 +115,10 @@ function* prepareSearch(state: ClusterState, rules: Rules, isMovable: (unit: Uni
   yield
   const model = createClusterModel(withoutDrainedMachines(state), rules, prepared)
   yield
-  yield* planTasksYielding(model)
+  const isSettled = (yield* planTasksYielding(model)).length === 0
   rules.options.throwIfRuleFailed()
   const groups = yield* findMoveGroups(model, isMovable)
-  return { model, groups, layout: yield* createLayout(model, groups), order: createMoveOrder(model) }
+  return { model, isSettled, groups, layout: yield* createLayout(model, groups), order: createMoveOrder(model) }
 }
 
 function loadsOf({ machines }: ClusterModel, destinations: ReadonlyMap<string, string>): RebalancePlan['loads'] {
