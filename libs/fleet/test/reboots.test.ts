@@ -1,5 +1,8 @@
 /** Reboots in turn on the real engine and agents: the two traps. More is in reboots.long.test.ts. */
+import { storeMember } from '@cluster/testing/support/api-cluster'
 import { expect, it } from 'vitest'
+import { locateStoreMembers } from '../src/reboot/store-members.ts'
+import type { ClusterView } from '../src/registry/cluster-view.ts'
 import { createRebootWorld } from './reboot-world.ts'
 
 it('a machine that does not come back keeps the slot until it is forgotten', async () => {
@@ -24,4 +27,11 @@ it('FleetLock says yes again to the holder of the slot, and leaves the reboot to
   expect([await world.fleetLock(1, 'steady-state'), await world.fleetLock(2, 'steady-state')]).toEqual([200, 200])
   expect(await world.untilDone()).toEqual([])
   expect(world.rebootCounts()).toEqual([0, 0, 0])
+})
+
+it('a member of the store whose machine is shutting down does not count as healthy', () => {
+  const machines = new Map(Object.entries({ m0: {}, m1: { shutdown: 'announced' } }))
+  const view = { machines, records: { machineRecord: new Map() } } as unknown as ClusterView
+  const members = [...machines.keys()].map((name) => storeMember(name, { name, behind: 0 }))
+  expect(locateStoreMembers(view, members).map(({ isHealthy }) => isHealthy)).toEqual([true, false])
 })

@@ -58,3 +58,15 @@ it('no reboot, forced or not, takes the quorum from a store of three or more tha
     }),
   )
 })
+
+it('members of the store that cannot be told apart do not all count as the own member of a machine', () => {
+  const objection = (unhealthy: string, holders: readonly string[], isForced = false) => {
+    const machines = ['m0', 'm1', 'm2']
+    const members = ['a', 'b', 'c'].map((name) => ({ name, machines, votes: true, isHealthy: name !== unhealthy }))
+    return storeObjection(members, { machine: 'm0', holders, isForced }, ({ name }) => name)
+  }
+  expect(objection('', [])).toBeUndefined()
+  expect(objection('', ['m1'])).toBe('the store member a has a slot')
+  expect(objection('b', [])).toBe('the store member b is not healthy')
+  expect(objection('b', [], true)).toBe('the store member b is not healthy')
+})

@@ -23,11 +23,13 @@ export function locateStoreMembers(
     ]
     // Machines from one image may share a host name; their addresses then tell them apart.
     const there = matches.find(({ length }) => length === 1) ?? matches.find(({ length }) => length > 0) ?? []
+    // A member still answers while its machine shuts down, as after a reboot by hand or a late cancellation.
+    const isShuttingDown = there.some(([machine]) => machines.get(machine)?.shutdown !== undefined)
     return {
       name: name || (peerUrls[0] ?? id),
       machines: there.map(([machine]) => machine),
       votes,
-      isHealthy: canAcknowledge(member) && behind <= behindMax,
+      isHealthy: canAcknowledge(member) && behind <= behindMax && !isShuttingDown,
     }
   })
 }

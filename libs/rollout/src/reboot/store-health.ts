@@ -6,7 +6,7 @@ export type ObservedStoreMember = {
   /** The machines that it may run on: none if it is outside the cluster, several if its address is ambiguous. */
   readonly machines: readonly string[]
   readonly votes: boolean
-  /** It answers, can commit, and has caught up. */
+  /** It answers, can commit, has caught up, and its machine is not shutting down. */
   readonly isHealthy: boolean
 }
 
@@ -30,13 +30,16 @@ export function storeObjection(
   nameOf: (member: ObservedStoreMember) => string,
 ): string | undefined {
   if (members === undefined) return isForced ? undefined : 'the members of the store cannot be read'
-  const others = members.filter(({ machines }) => !machines.includes(machine))
+  const own = members.filter(({ machines }) => machines.includes(machine))
+  // If several members may be its own, each of them may also be another machine's.
+  const isAmbiguous = own.length > 1 && own.some(({ machines }) => machines.length > 1)
+  const others = isAmbiguous ? members : members.filter((member) => !own.includes(member))
   const holdsSlot = ({ machines }: ObservedStoreMember): boolean => machines.some((id) => holders.includes(id))
-  const rebooting = others.length < members.length ? others.find(holdsSlot) : undefined
+  const rebooting = own.length > 0 ? others.find(holdsSlot) : undefined
   if (rebooting !== undefined) return `the store member ${nameOf(rebooting)} has a slot`
   const unhealthy = others.find((member) => !member.isHealthy && !holdsSlot(member))
   if (unhealthy === undefined) return undefined
   const remaining = others.filter((member) => member.votes && member.isHealthy && !holdsSlot(member))
-  const keepsQuorum = 2 * remaining.length > members.filter(({ votes }) => votes).length
+  const keepsQuorum = 2 * (remaining.length - Number(isAmbiguous)) > members.filter(({ votes }) => votes).length
   return isForced && keepsQuorum ? undefined : `the store member ${nameOf(unhealthy)} is not healthy`
 }
