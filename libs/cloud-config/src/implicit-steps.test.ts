@@ -72,6 +72,7 @@ it.each([
   ],
   ['update: {reboot-strategy: reboot}, units: [{name: locksmithd.service, content: "[Service]\\nExecStart=/x"}]', []],
   ['update: {reboot-strategy: etcd-lock}, locksmith: {window-start: "04:00"}', ['REBOOT=manual']],
+  ['update: {reboot-strategy: etcd-lock}, units: [{name: locksmithd.service, mask: true}]', ['REBOOT=manual']],
   ['update: {group: beta}', []],
 ])('fleetd does the work of locksmith for %s', (coreos, settings) => {
   const texts = adapt(`coreos: {${coreos}}`).steps.map((step) => (step.kind === 'write-file' ? step.text : ''))

@@ -10,8 +10,9 @@ export function withRebootSettings(
   config: CloudConfig,
 ): readonly ProvisioningStep[] {
   const [strategy, window] = [config.coreos?.update?.reboot_strategy, rebootWindowOf(config)]
+  const isMasked = config.coreos?.units?.some(({ name, mask }) => name === 'locksmithd.service' && mask === true)
   // `reboot` takes no lock on CoreOS. Here it waits for its turn too, because machines get an update at the same time.
-  const isAutomatic = strategy !== 'off' && window?.ok !== false
+  const isAutomatic = strategy !== 'off' && !isMasked && window?.ok !== false
   const variables = [
     ...(strategy === undefined ? [] : [`FLEET_REBOOT=${isAutomatic ? 'when-required' : 'manual'}`]),
     ...(window?.ok ? [`FLEET_REBOOT_WINDOW=${window.value}`] : []),
