@@ -101,8 +101,8 @@ function findName(zone: Zone | undefined, labels: readonly string[]): readonly E
   const members = zone !== undefined && Object.hasOwn(zone, group) ? zone[group] : undefined
   if (members === undefined) return fixedNames.get(labels.join('.'))
   const prefix = labels.slice(0, -domainLabels.length - 1).join('.')
-  // Without members, the ports of a group are unknown, and any service may exist.
-  if (members.length === 0 && /^(_[^.]+\.)?_(tcp|udp)$/.test(prefix)) return []
+  // Until a member has reported its ports, they are unknown, and any service may exist.
+  if (/^(_[^.]+\.)?_(tcp|udp)$/.test(prefix) && members.every(({ ports }) => ports.length === 0)) return []
   const records = encodedGroups.get(members) ?? encodeGroup(group, members)
   encodedGroups.set(members, records)
   return records.get(prefix)

@@ -120,6 +120,16 @@ describe('answers', () => {
     }),
   )
 
+  it('a service is no unknown name while its members wait for their automatic ports', () => {
+    const starting = { web: [{ label: '1', addresses: ['10.0.0.1'], ports: [], isReady: false }] }
+    const response = createWorld({}, { zone: starting }).respond(
+      queryFor('_http._tcp.web.cluster.internal', 'SRV'),
+      local,
+      'udp',
+    )
+    expect(Buffer.isBuffer(response) && responseCodeOf(response)).toBe(noError)
+  })
+
   it('SRV names each ready member, with its addresses', () => {
     const { data, additionals } = ask('_http._tcp.web.', 'SRV')
     const records = [1, 3].map((label) => ({
