@@ -95,7 +95,7 @@ export async function checkResolver({ read, addressesOf }: HostProbe): Promise<H
   if ((await addressesOf(nameServerName)).includes(nameServerAddress))
     return good(`this machine resolves ${clusterDomain}`)
   if (others.length > 0 && (await read(upstreamConfPath)) !== undefined) {
-    const hint = `keep that program from writing it (NetworkManager: rc-manager=unmanaged), then: ${setUp}`
+    const hint = `keep that program from writing it (NetworkManager: rc-manager=unmanaged; dhcpcd: nohook resolv.conf), then: ${setUp}`
     return error(
       'resolv-conf-changed',
       `another program has rewritten ${resolvConfPath}: it names ${others.join(', ')}`,
