@@ -11,12 +11,16 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 const [urls, program, ...args] = process.argv.slice(2)
 const everyMs = 100
+/** On a starved host, an unbounded backlog would make requests last longer than any drain. */
+const inFlightMax = 4
+let inFlight = 0
 /** The load goes on after the command, while the last member drains and stops. */
 const afterMs = 7000
 const result = { answered: 0, lost: [], retried: [], slow: [] }
 
 async function post(url) {
   const sentAt = new Date()
+  inFlight++
   try {
     const sending = request(url, { method: 'POST', agent: false, signal: AbortSignal.timeout(30_000) })
     const [response] = await once(sending.end(`${randomUUID()}\n`), 'response')
@@ -28,11 +32,12 @@ async function post(url) {
   } catch (error) {
     result.lost.push(`${sentAt.toISOString()} ${url}: ${error.message}`)
   }
+  inFlight--
   if (Date.now() - sentAt > 2000) result.slow.push(`${sentAt.toISOString()} ${Date.now() - sentAt} ms`)
 }
 
 const posts = []
-const timer = setInterval(() => posts.push(...urls.split(',').map(post)), everyMs)
+const timer = setInterval(() => inFlight < inFlightMax && posts.push(...urls.split(',').map(post)), everyMs)
 const [code] = await once(spawn(program, args, { stdio: 'inherit' }), 'exit')
 await sleep(afterMs)
 clearInterval(timer)

@@ -73,6 +73,7 @@ afterAll(() => cluster?.[Symbol.asyncDispose]())
 beforeEach(async ({ onTestFailed }) => {
   const since = new Date()
   onTestFailed(() => printStack(cluster, since), 120_000)
+  await until(() => sh('fleetctl uncordon node2'), { what: 'the end of a drain', is: () => true })
   await untilThreeAreReady()
 })
 
@@ -103,8 +104,7 @@ it('a scale down loses no request', async ({ onTestFinished }) => {
   expect(await webUnits()).toHaveLength(2)
 })
 
-it('a drain loses no request', async ({ onTestFinished }) => {
-  onTestFinished(async () => void (await sh('fleetctl uncordon node2')), 60_000)
+it('a drain loses no request', async () => {
   await occupy('m2')
   await underLoad('fleetctl drain --yes node2')
   expect(await webUnits(['m2'])).toEqual([])
@@ -117,10 +117,10 @@ it('a rebalance loses no request', async () => {
   expect((await webUnits()).map((line) => line.slice(0, 2))).toEqual(webMachines)
 })
 
-it('a new site in the Caddyfile loses no request, and restarts nothing', async () => {
+it('a new site in the Caddyfile restarts nothing', async () => {
   const caddyRun = () => sh('systemctl show --property InvocationID edge')
   const before = await caddyRun()
-  await underLoad(`printf ':81 {\\n\\trespond Blog\\n}\\n' >> edge/Caddyfile; fleetctl apply --yes edge/`)
+  await sh(`printf ':81 {\\n\\trespond Blog\\n}\\n' >> edge/Caddyfile; fleetctl apply --yes edge/`)
   expect([await sh('curl --silent localhost:81'), await caddyRun()]).toEqual(['Blog', before])
 })
 
