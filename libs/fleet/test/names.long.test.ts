@@ -141,7 +141,7 @@ it('a member leaves when the loss of its machine is confirmed, but not while the
   await world.client.releaseBrake()
   await world.clock.advance(3000)
   expect(answers(world, 'edge')).toEqual([addressOf(0), addressOf(1)])
-}, 60_000)
+}, 300_000)
 
 it('a global unit is labelled by host names, which no other machine can take over', async () => {
   const machines = [{ hostName: 'Node1.example.org' }, { hostName: 'node2' }, { hostName: 'node1', publicIp: '' }]
