@@ -68,7 +68,7 @@ const deviations: Readonly<Record<string, Deviation>> = {
       'unknown command "list" for "fleetctl"',
       'Did you mean list-apps, list-units or list-unit-files? See "fleetctl --help"',
     ],
-    10: ['unknown command "s" for "fleetctl"', 'Did you mean scale, start or stop? See "fleetctl --help"'],
+    10: ['unknown command "s" for "fleetctl"', 'Did you mean scale, secret or start? See "fleetctl --help"'],
     12: ['--block-attempts is "x": expected a whole number', 'See "fleetctl start --help"'],
     13: ['--ssh-timeout is "abc": expected a number', 'See "fleetctl list-units --help"'],
   }),

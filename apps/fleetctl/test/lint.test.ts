@@ -157,7 +157,9 @@ describe('lint and submit give one answer', () => {
     for (const { id, path, text } of texts) {
       for (const unit of await unitsIn(world)) await world.cluster.client.deleteUnit(unit)
       world.files.set(path, text)
-      if ((await fleetctlIn(world, ['submit', path])).exit === 0) continue
+      const submitted = await fleetctlIn(world, ['submit', path])
+      // Lint does not know whether a file is meant for `submit` or for `apply`.
+      if (submitted.exit === 0 || submitted.stderr.includes('works only in an application')) continue
       refused.push(id)
       const { exit, stdout } = await lint(put(path, encodeText(text)))
       if (exit !== 1 || !/:\d+:\d+: error UF/.test(stdout)) passed.push(`${id} ${path}`)

@@ -12,7 +12,7 @@ const examples = [...readMarkedBlocks('writing-units.md')].flatMap(([mark, text]
 
 it.each([...knownFleetKeys])('describes %s=', (key) => {
   expect(page).toContain(`\`${key}=\``)
-  if (/^X-|^FileSet$|^CompanionPorts$|^RestartGeneration$/.test(key)) return
+  if (/^X-|^FileSet$|^SecretSet$|^SecretOnly$|^CompanionPorts$|^RestartGeneration$/.test(key)) return
   const { isApplyOnly, isLive } = fleetSettingKeys[key] ?? {}
   expect(page).toContain(`\n| ${`\`${key}=\` ${isApplyOnly ? '†' : ''}${isLive ? '\\*' : ''}`.trim()} |`)
   expect(examples.map(({ text }) => text).join('')).toContain(`\n${key}=`)

@@ -75,7 +75,7 @@ it('refuses a link that leaves the directory, also if no unit names it', () => {
 it('accepts a private file after the remedy', () => {
   write('conf/x', 'a', 0o600)
   const refused = readApplication(at(''))
-  execFileSync('sh', ['-c', /"(.*)"/.exec(refused.ok ? '' : (refused.error[0]?.remedy ?? ''))?.[1] ?? 'false'], {
+  execFileSync('sh', ['-c', /"(.*?)"/.exec(refused.ok ? '' : (refused.error[0]?.remedy ?? ''))?.[1] ?? 'false'], {
     cwd: at(''),
   })
   expect(readApplication(at('')).ok).toBe(true)

@@ -54,7 +54,8 @@ const byReason: ByReason = {
         exit: 2,
       },
       'unknown-command-and-flags 11': {
-        stderr: 'Error: unknown command "s" for "fleetctl"\nDid you mean scale, start or stop? See "fleetctl --help"\n',
+        stderr:
+          'Error: unknown command "s" for "fleetctl"\nDid you mean scale, secret or start? See "fleetctl --help"\n',
         exit: 2,
       },
       'unknown-command-and-flags 13': {
