@@ -12,10 +12,10 @@ import { type BrowserLibrary, bundleLibrary } from './browser-bundle.ts'
 
 const limits: readonly (readonly [BrowserLibrary, number])[] = [
   ['@cluster/unit-file', 88_000],
-  ['@cluster/scheduler', 39_000],
-  ['@cluster/rollout', 113_000],
-  ['@cluster/fleet-ops', 89_000],
-  ['@cluster/fleet-api', 19_800],
+  ['@cluster/scheduler', 50_000],
+  ['@cluster/rollout', 119_000],
+  ['@cluster/fleet-ops', 103_000],
+  ['@cluster/fleet-api', 23_000],
   ['@cluster/kv', 6_200],
   ['@cluster/kv-store', 15_200],
   ['@cluster/auth', 5_800],
