@@ -49,7 +49,6 @@ export function projectsOf(root: string, mode = 'test'): TestProjectInlineConfig
       name: isolate ? `${name} isolated` : name,
       include: include.map((file) => `${name}/${file}`),
       isolate,
-      execArgv: ['--max-semi-space-size=64', '--min-semi-space-size=32', '--single-threaded-gc'],
       experimental,
       env: name === 'tools/gates' ? {} : offline,
       setupFiles: [`${repository}/libs/testing/support/property-seed.ts`],

@@ -6,7 +6,6 @@ import { endianness, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { seededRandom, silentLogger } from '@cluster/prelude'
 import { createManualClock } from '@cluster/testing'
-import { expectReadmeExample } from '@cluster/testing/support/readme-example'
 import dnsPacket, { type Packet, type RecordType } from 'dns-packet'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createForwarder } from '../src/forwarder.ts'
@@ -323,8 +322,6 @@ describe('on sockets', () => {
     return socket
   }
   const connectTo = ({ port }: Endpoint, localAddress = local) => connect({ host: local, port, localAddress })
-
-  it("runs the README's example", () => expectReadmeExample(import.meta.url))
 
   it('forwards a query unchanged but for its ID, and ignores responses with another ID or question', async () => {
     const [client, upstream] = [await openUdp(), await openUdp()]

@@ -2,6 +2,7 @@
 import { seededRandom } from '@cluster/prelude'
 import { nets4Overlap, parseNet4 } from '@cluster/subnet'
 import { createModelKernel } from '@cluster/testing/model-kernel'
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import { expect, it } from 'vitest'
 import { createMemorySubnetFile } from '../src/index.ts'
 import { bareMachine, createTestNetwork, overlayRoutes, prefix, type TestMachine } from './test-overlay.ts'
@@ -97,5 +98,5 @@ async function simulate(seed: number): Promise<void> {
 }
 
 it('no two machines own overlapping subnets, and all reach each other in the end', async () => {
-  for (let seed = 1; seed <= 25; seed++) await simulate(seed)
+  for (let seed = 1; seed <= sampleSize(25); seed++) await simulate(seed)
 })

@@ -8,6 +8,7 @@ import {
   sleepServiceText,
   startCluster,
 } from '@cluster/testing/support/api-cluster'
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { afterAll, describe, expect, it } from 'vitest'
 
@@ -141,7 +142,7 @@ it('any roles allow what the naive model allows, under both names of the API', a
     )
     await cluster.ask('DELETE', `/fleet/v1/units/${unit}`)
   })
-  await fc.assert(agrees, { numRuns: 300 })
+  await fc.assert(agrees, { numRuns: sampleSize(300) })
 })
 
 it.each([

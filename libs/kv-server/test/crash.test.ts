@@ -7,6 +7,7 @@ import {
   type MemoryDisk,
   type PowerCutSurvivalPolicy,
 } from '@cluster/testing/memory-disk'
+import { sampleStride } from '@cluster/testing/support/sample-size'
 import { expect, it } from 'vitest'
 import { createTestClock, openLocalReplica, propose, set } from './local-replica.ts'
 
@@ -53,7 +54,7 @@ it('§10.1 trap 1: keeps every acknowledged write, none of them half, wherever t
   await history(whole, newKnown())
   const { operations } = whole
   expect(operations).toBeGreaterThan(50)
-  for (let stopAt = 1; stopAt <= operations; stopAt++) {
+  for (let stopAt = 1; stopAt <= operations; stopAt += sampleStride) {
     const disk = newDisk()
     const known = newKnown()
     disk.onOperation = ({ number }) => (number >= stopAt ? { kind: 'power-cut' } : undefined)

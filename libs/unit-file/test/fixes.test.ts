@@ -1,6 +1,7 @@
 /** Checks lint's fixes by evaluating each unit before and after. */
 
 import { lintExamples } from '@cluster/testing/support/lint-examples'
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
@@ -150,7 +151,7 @@ describe('any unit', () => {
         const once = fixUnits(files)
         expect(fixedTexts(fixUnits(once.files))).toEqual(fixedTexts(once))
       }),
-      { numRuns: 200 },
+      { numRuns: sampleSize(200) },
     )
   })
 
@@ -172,7 +173,7 @@ describe('any unit', () => {
         const { files: after } = fixUnits(files, {}, ({ id }) => !opening.has(id))
         expect(idsOf(after).filter((id) => !before.has(id))).toEqual([])
       }),
-      { numRuns: 200 },
+      { numRuns: sampleSize(200) },
     )
   })
 })

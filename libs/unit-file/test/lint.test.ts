@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { lintExamples } from '@cluster/testing/support/lint-examples'
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { fixUnits, lintCatalogue, lintUnit, lintUnits, parseUnitFile, renderUnitFile } from '../src/index.ts'
@@ -175,7 +176,7 @@ describe('any text', () => {
           }
         },
       ),
-      { numRuns: 300 },
+      { numRuns: sampleSize(300) },
     )
   })
 
@@ -186,7 +187,7 @@ describe('any text', () => {
         if (fixed.length === 0) expect(files[0]?.text).toBe(text)
         else expect(renderUnitFile(parseUnitFile(files[0]?.text ?? ''))).toBeTypeOf('string')
       }),
-      { numRuns: 200 },
+      { numRuns: sampleSize(200) },
     )
   })
 })

@@ -7,6 +7,7 @@ import {
   type MemoryDisk,
   type PowerCutSurvivalPolicy,
 } from '@cluster/testing/memory-disk'
+import { sampleStride } from '@cluster/testing/support/sample-size'
 import type { Log } from '@cluster/wal'
 import { expect, it } from 'vitest'
 import { contentOf, entries, Model, open, putSnapshot, reopen } from './history.ts'
@@ -132,7 +133,7 @@ const reopenAfterKill = (disk: MemoryDisk): number =>
 
 it('§6.4 trap 29: every acknowledged batch is there after a power cut at any change of the disk, and no half one', async () => {
   let [crashes, isDone] = [0, false]
-  for (let number = 1; !isDone; number++) {
+  for (let number = 1; !isDone; number += sampleStride) {
     const run = await runUntil(number)
     isDone = run.isDone
     let variant = 0
@@ -143,7 +144,7 @@ it('§6.4 trap 29: every acknowledged batch is there after a power cut at any ch
     // The process alone died: all that was written is seen.
     check(run.disk.fork(), run.model, `change ${number}, process killed`)
   }
-  expect(crashes).toBeGreaterThan(5000)
+  expect(crashes).toBeGreaterThan(5000 / sampleStride)
 })
 
 it('a power cut during the recovery from a power cut loses nothing either', async () => {

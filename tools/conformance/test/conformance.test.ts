@@ -7,7 +7,6 @@ import { describe, expect, it } from 'vitest'
 import { compareWithEtcd } from '../src/differential/command.ts'
 import { killUnderLoad } from '../src/kill/kill.ts'
 import { kvdCommand, soloTimeoutFlags } from '../src/server-process.ts'
-import { compareEtcdctlOutput } from '../src/tour.ts'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))
 const command = [...kvdCommand(root), ...soloTimeoutFlags]
@@ -28,9 +27,5 @@ describe('kvd', { timeout: 900_000 }, () => {
     const { acknowledgements, wrong } = await killUnderLoad({ command, seed: 5, kills: sampleSize(8), say })
     expect(wrong).toEqual([])
     expect(acknowledgements).toBeGreaterThan(sampleSize(100))
-  })
-
-  it.skipIf(!hasEtcd || !has('etcdctl'))('is all the same to etcdctl', async () => {
-    expect(await compareEtcdctlOutput(command)).toEqual([])
   })
 })

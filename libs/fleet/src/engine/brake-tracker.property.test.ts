@@ -1,6 +1,7 @@
 /** The brake's tracker under random losses, departures, returns and changes of the leader. */
 import { toRevision } from '@cluster/kv'
 import { defaultBrakePolicy, type EngineTask } from '@cluster/scheduler'
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { encodeCordon, encodeMachine, encodeMachineRecord, encodeRescheduleBrake } from '../registry/codec.ts'
@@ -113,7 +114,7 @@ it('counts and holds only machines that are lost now, and engages only if severa
         wasHeld = state.kind === 'held'
       }
     }),
-    { numRuns: 300 },
+    { numRuns: sampleSize(300) },
   )
 })
 
@@ -129,7 +130,7 @@ it('lets the units of the last lost machine move within one window, whatever hap
       model.round(0, isNewLeader)
       expect(model.round(windowMs)).toMatchObject({ withheld: new Set(), state: { kind: 'idle' } })
     }),
-    { numRuns: 300 },
+    { numRuns: sampleSize(300) },
   )
 })
 
@@ -152,6 +153,6 @@ it('holds for good when several machines with more than a third of the units van
       ] as const)
         expect(model.round(afterMs, isNewLeader).withheld).toEqual(expected)
     }),
-    { numRuns: 300 },
+    { numRuns: sampleSize(300) },
   )
 })

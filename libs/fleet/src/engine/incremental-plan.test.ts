@@ -1,5 +1,6 @@
 import { type Key, type KvEntry, toRevision } from '@cluster/kv'
 import { defaultPolicy, type EngineTask, fleetPolicy, planCluster } from '@cluster/scheduler'
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import { hashOptions, readOptions } from '@cluster/unit-file'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
@@ -106,7 +107,7 @@ describe.each([
           }
         }
       }),
-      { numRuns: 400 },
+      { numRuns: sampleSize(400) },
     )
   })
 })

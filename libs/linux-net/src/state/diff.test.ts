@@ -1,3 +1,4 @@
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { commandText } from './command.ts'
@@ -306,7 +307,7 @@ describe('any two states', () => {
         const after = applied(desired, observed)
         expect(diffNetworkState(desired, after, ownership).commands).toEqual([])
       }),
-      { numRuns: 2000, ...cases },
+      { numRuns: sampleSize(2000), ...cases },
     )
   })
   it('every desired object that is not refused exists afterwards', () => {

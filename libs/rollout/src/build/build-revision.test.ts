@@ -1,5 +1,6 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables of unit files
 import { ok } from '@cluster/prelude'
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import { classifyUnitChange, readOptionsOrEmpty } from '@cluster/unit-file'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
@@ -533,7 +534,7 @@ describe('any directory', () => {
         })
         expect(other).toEqual(one)
       }),
-      { numRuns: 40 },
+      { numRuns: sampleSize(40) },
     )
   })
 
@@ -546,7 +547,7 @@ describe('any directory', () => {
             built.value.revision,
           )
       }),
-      { numRuns: 40 },
+      { numRuns: sampleSize(40) },
     )
   })
 })
@@ -568,7 +569,8 @@ it.each([
   ['a.service', service('', 'MemoryLow=10%\nMemoryMax=1G'), 'Memory=1G'],
   ['a.service', service('', 'MemoryMax=1G\nMemoryMax=infinity\nCPUQuota=50%\nCPUQuota='), ''],
   ['a.service', service('Memory=0', 'MemoryMax=1G'), 'Memory=0'],
-  ['a.container', container('Memory=512mb'), 'Memory=512M'],
+  // The first of the two lines is the file's own, in [X-Container].
+  ['a.container', container('Memory=512mb'), 'Memory=512mb Memory=512M'],
   ['a.container', container('Exec=java --memory 1g'), ''],
 ])('the limits of %s %j imply %j, which restarts nothing', (path, text, needs) => {
   const [built, old] = [build({ [path]: text }), build({ [path]: text }, { outdatedMachine: 'm1' })]

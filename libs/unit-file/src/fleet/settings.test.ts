@@ -121,7 +121,8 @@ describe('checkUnit and lint', () => {
 
   it('never accept a value of Sticky= or HealthCheck= that has no effect', () => {
     const words = fc.constantFrom('http', 'tcp', 'exec', 'main', 'a', '/', 'yes', 'on', '"', '#', '%i', '80')
-    const values = fc.array(fc.oneof(words, fc.stringMatching(/^[!-[]{1,3}$/)), { minLength: 1, maxLength: 3 })
+    // Without semicolons, at which `check` begins a new line.
+    const values = fc.array(fc.oneof(words, fc.stringMatching(/^[!-:<-[]{1,3}$/)), { minLength: 1, maxLength: 3 })
     fc.assert(
       fc.property(fc.constantFrom('Sticky', 'HealthCheck'), values, fc.boolean(), (key, value, hasPort) => {
         const checked = check(web, `${hasPort ? 'Port=80; ' : ''}${key}=${value.join(' ')}`)
