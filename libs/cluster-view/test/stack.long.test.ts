@@ -155,7 +155,8 @@ it('previews a rebalance with the loads that the machines have after it', async 
   expect((await activity(0)).at(-1)).toMatchObject({ word: 'Done' })
   await control({ kind: 'wait', ms: 30_000 })
   const { list } = await read('machines', { window: { start: 0, end: 10, isHeld: false } })
-  expect(list.rows.map(({ row }) => row?.gauges.map(({ text }) => text))).toEqual(
+  // The preview leaves out the GPUs, which no move affects.
+  expect(list.rows.map(({ row }) => row?.gauges.slice(0, 2).map(({ text }) => text))).toEqual(
     plan.machines.map(({ gauges }) => gauges.map(({ text }) => text.replace(/.* → /, ''))),
   )
   expect((await read('actionPreview', plan.action ?? expect.unreachable())).problem).toMatch(/is no longer on/)
