@@ -1,6 +1,7 @@
 /**
  * Watchers. A change is queued for each watcher of its key. A watcher whose queue is full, or that starts in the past, is
- * slow: it holds only a revision, and reads the history from there until it has caught up.
+ * slow: it holds only a revision, and reads the history from there until it has caught up. Changes do not look at slow
+ * watchers, so one revision costs a bounded time for each watcher, however many keys it changes.
  */
 import type { ByteString } from '@cluster/prelude'
 import { SetMultimap } from '@cluster/prelude/internal'
@@ -20,12 +21,16 @@ type Watch = {
   isSlow: boolean
   queue: WatchEvent[]
   queuedBytes: number
+  /** How many changes of `missedRevision` were offered to it, and did not match. */
+  misses: number
+  missedRevision: number
 }
 
 const batchBytesMax = 2 ** 20
 
 export class WatcherHub {
   readonly #all = new Set<Watch>()
+  readonly #slow = new Set<Watch>()
   readonly #byKey = new SetMultimap<ByteString, Watch>()
   /** The watchers of ranges, by a prefix that all their keys have. A change looks up one prefix of each length in use. */
   readonly #byPrefix = new SetMultimap<ByteString, Watch>()
@@ -38,9 +43,7 @@ export class WatcherHub {
   }
 
   get counts(): { readonly watchers: number; readonly slowWatchers: number } {
-    let slowWatchers = 0
-    for (const watch of this.#all) slowWatchers += Number(watch.isSlow)
-    return { watchers: this.#all.size, slowWatchers }
+    return { watchers: this.#all.size, slowWatchers: this.#slow.size }
   }
 
   watch(request: WatchRequest, wake: () => void): MvccWatcher {
@@ -55,8 +58,12 @@ export class WatcherHub {
       isSlow: nextRevision <= revision,
       queue: [],
       queuedBytes: 0,
+      misses: 0,
+      missedRevision: 0,
     }
-    this.#open(watch)
+    this.#all.add(watch)
+    if (watch.isSlow) this.#slow.add(watch)
+    else this.#subscribe(watch)
     return {
       get isSynced() {
         return isSynced(watch)
@@ -71,16 +78,29 @@ export class WatcherHub {
     const nextRevision = this.#state.revision + 1
     this.#state = state
     state.onChange = this.#onChange
-    for (const watch of this.#all) if (!watch.isSlow) fallBehind(watch, Math.max(watch.nextRevision, nextRevision))
+    for (const watch of this.#all)
+      if (!watch.isSlow) this.#fallBehind(watch, Math.max(watch.nextRevision, nextRevision))
   }
 
   /** Drops the queues that have events before a revision, because those keep compacted memory from being freed. */
   dropQueuesBefore(revision: number): void {
-    for (const watch of this.#all) if ((watch.queue[0]?.revision ?? revision) < revision) fallBehind(watch, revision)
+    for (const watch of this.#all)
+      if ((watch.queue[0]?.revision ?? revision) < revision) this.#fallBehind(watch, revision)
   }
 
-  #open(watch: Watch): void {
-    this.#all.add(watch)
+  /** Makes a watcher read from the history: from its first queued event, or else from `revision`. */
+  #fallBehind(watch: Watch, revision: number): void {
+    const wasSynced = isSynced(watch)
+    watch.nextRevision = watch.queue[0]?.revision ?? revision
+    watch.isSlow = true
+    watch.queue = []
+    watch.queuedBytes = 0
+    this.#unsubscribe(watch)
+    this.#slow.add(watch)
+    if (wasSynced) watch.wake()
+  }
+
+  #subscribe(watch: Watch): void {
     if (!watch.request.rangeEnd) this.#byKey.add(watch.request.key, watch)
     else {
       const prefix = prefixOf(watch)
@@ -92,6 +112,10 @@ export class WatcherHub {
   #close(watch: Watch): void {
     if (!this.#all.delete(watch)) return
     watch.queue = []
+    if (!this.#slow.delete(watch)) this.#unsubscribe(watch)
+  }
+
+  #unsubscribe(watch: Watch): void {
     if (!watch.request.rangeEnd) this.#byKey.delete(watch.request.key, watch)
     else {
       const prefix = prefixOf(watch)
@@ -109,9 +133,14 @@ export class WatcherHub {
     // Made at most once without the previous value, and once with it.
     const events: (WatchEvent | undefined)[] = [undefined, undefined]
     const offer = (watch: Watch): void => {
-      if (watch.isSlow || revision < watch.nextRevision || !matches(watch, key, isDeletion)) return
+      if (revision < watch.nextRevision || !matches(watch, key, isDeletion)) {
+        watch.misses = watch.missedRevision === revision ? watch.misses + 1 : 1
+        watch.missedRevision = revision
+        if (watch.misses > options.sliceChangesMax) this.#fallBehind(watch, Math.max(watch.nextRevision, revision))
+        return
+      }
       if (watch.queue.length >= options.sliceChangesMax || watch.queuedBytes >= batchBytesMax) {
-        fallBehind(watch, revision)
+        this.#fallBehind(watch, revision)
         return
       }
       const variant = watch.request.prevKv ? 1 : 0
@@ -159,6 +188,7 @@ export class WatcherHub {
       bytes += sizeOf(event)
     }
     watch.isSlow = false
+    if (this.#slow.delete(watch)) this.#subscribe(watch)
     return { kind: 'events', events, revision: state.revision }
   }
 
@@ -184,16 +214,6 @@ const matches = ({ request, end }: Watch, key: ByteString, isDeletion: boolean):
   !(isDeletion ? request.noDelete : request.noPut) && request.key <= key && key < end
 
 const sizeOf = ({ kv, prevKv }: WatchEvent): number => kv.length + (prevKv?.length ?? 0)
-
-/** Makes a watcher read from the history: from its first queued event, or else from `revision`. */
-function fallBehind(watch: Watch, revision: number): void {
-  const wasSynced = isSynced(watch)
-  watch.nextRevision = watch.queue[0]?.revision ?? revision
-  watch.isSlow = true
-  watch.queue = []
-  watch.queuedBytes = 0
-  if (wasSynced) watch.wake()
-}
 
 /** Limited in length, so that watchers cannot make a change look up thousands of prefixes. */
 function prefixOf({ request: { key, rangeEnd }, end }: Watch): ByteString {
