@@ -1,6 +1,6 @@
 /** etcd's `mvccpb.KeyValue`, which the store keeps in its protobuf encoding. */
 import type { ByteString, Latin1Codec } from '@cluster/prelude'
-import { portableLatin1Codec } from '@cluster/prelude/internal'
+import { getOrCreate, portableLatin1Codec } from '@cluster/prelude/internal'
 import { ByteReader, type ByteWriter } from '../varint.ts'
 
 /** A protobuf `mvccpb.KeyValue`: a view of the store's memory that stays valid and never changes. Do not write to it. */
@@ -69,6 +69,16 @@ export function withoutValue(encoded: EncodedKeyValue): EncodedKeyValue {
   joined.set(head)
   joined.set(encoded.subarray(reader.at), head.length)
   return joined
+}
+
+/** Returns a `withoutValue` that copies a long KeyValue only once, however often a transaction reads it. */
+export function memoizeWithoutValue(): typeof withoutValue {
+  const copies = new Map<ArrayBufferLike, Map<number, EncodedKeyValue>>()
+  return (encoded) => {
+    if (encoded.length <= 128) return withoutValue(encoded)
+    const byOffset = getOrCreate(copies, encoded.buffer, () => new Map<number, EncodedKeyValue>())
+    return getOrCreate(byOffset, encoded.byteOffset, () => withoutValue(encoded))
+  }
 }
 
 function takeTag(reader: ByteReader, expected: number): boolean {

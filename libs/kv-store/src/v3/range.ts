@@ -6,7 +6,7 @@ import type { State } from './state.ts'
 type SortTarget = NonNullable<RangeRequest['sortTarget']>
 
 /** The caller has checked the request's revision. */
-export function readRange(state: State, request: RangeRequest): RangeResult {
+export function readRange(state: State, request: RangeRequest, dropValue = withoutValue): RangeResult {
   const { limit = 0, revision: asked = 0 } = request
   const revision = asked > 0 ? asked : state.revision
   const readsMax = readsMaxOf(request)
@@ -17,7 +17,7 @@ export function readRange(state: State, request: RangeRequest): RangeResult {
   kvs = sort(kvs, request)
   const more = limit > 0 && kvs.length > limit
   if (more) kvs.length = limit
-  return { kind: 'range', revision: state.revision, kvs: request.keysOnly ? kvs.map(withoutValue) : kvs, more, count }
+  return { kind: 'range', revision: state.revision, kvs: request.keysOnly ? kvs.map(dropValue) : kvs, more, count }
 }
 
 /** How many keys must be read. With a sort target but no order, etcd sorts only the first `limit + 1` keys. */

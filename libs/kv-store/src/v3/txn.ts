@@ -13,10 +13,10 @@ import {
   refuse,
   type TxnRequest,
 } from './command.ts'
-import { compareBytes, type KeyValueFields } from './key-value.ts'
+import { compareBytes, type KeyValueFields, memoizeWithoutValue, withoutValue } from './key-value.ts'
 import { readRange, readsMaxOf } from './range.ts'
 import type { State } from './state.ts'
-import { flatten } from './validate.ts'
+import { flatten, growthBytesOf } from './validate.ts'
 
 type Single = Exclude<Operation, TxnRequest>
 /** An operation whose comparisons are decided. */
@@ -26,13 +26,16 @@ type Step = Single | { readonly kind: 'txn'; readonly succeeded: boolean; readon
 const txnReadsMax = 1_000_000
 /** Low enough that a transaction of 128 ranges may read at any revision. */
 const ageChargeMax = 5000
+/** Comparing this many bytes of values takes about as long as reading a key. */
+const bytesPerRead = 256
 
 export function runOperation(state: State, operation: Operation): OperationResult | MvccRefusal {
   if (operation.kind === 'txn' && readsTooMuch(state, operation)) return refuse('too-many-operations')
   const chosen: Single[] = []
   const step = decide(state, operation, chosen)
   const code = operation.kind === 'txn' ? checkChosen(state, chosen) : checkAlone(state, operation)
-  return code === undefined ? run(state, step, state.revision + 1) : refuse(code)
+  if (code !== undefined) return refuse(code)
+  return run(state, step, state.revision + 1, chosen.length > 1 ? memoizeWithoutValue() : withoutValue)
 }
 
 /** Whether a revision can be read. */
@@ -42,9 +45,13 @@ export const checkRevision = (state: State, revision: number): MvccErrorCode | u
 function readsTooMuch(state: State, txn: TxnRequest): boolean {
   const parts = flatten(txn)
   let left = Math.max(txnReadsMax, 2 * state.index.size)
+  let putBytes: number | undefined
   for (const part of parts) {
     if (part.kind === 'txn') {
-      for (const compare of part.compare) if (compare.rangeEnd) left -= state.count(compare, state.revision)
+      for (const compare of part.compare) {
+        const readsPerKey = compare.target === 'value' ? Math.ceil((compare.operand.length + 1) / bytesPerRead) : 1
+        if (compare.rangeEnd) left -= state.count(compare, state.revision) * readsPerKey
+      }
     } else if (part.kind === 'range' && part.rangeEnd) {
       const revision = part.revision && !checkRevision(state, part.revision) ? part.revision : state.revision
       const count = state.count(part, revision)
@@ -53,6 +60,15 @@ function readsTooMuch(state: State, txn: TxnRequest): boolean {
       // Counting at an older revision visits the keys that have come or gone since, whatever the limit.
       const age = Math.min(state.revision - revision, ageChargeMax)
       if (age > 0) left -= count + state.count(part, state.revision) + age
+      if (part.sortTarget === 'value' && !part.countOnly) {
+        // A sort may compare every byte. Deletes and puts of the transaction can bring any key within the limit.
+        putBytes ??= growthBytesOf(txn)
+        left -= putBytes / bytesPerRead
+        state.walk(part, revision, (_, version) => {
+          left -= 1 + state.table.encodedOf(version).length / bytesPerRead
+          return left >= 0
+        })
+      }
     }
     if (left < 0) return true
   }
@@ -122,16 +138,16 @@ const checkExists = (state: State, put: PutRequest): MvccErrorCode | undefined =
   (put.ignoreValue || put.ignoreLease) && state.get(put.key) === 0 ? 'key-not-found' : undefined
 
 /** @param revision that of the changes */
-function run(state: State, step: Step, revision: number): OperationResult {
+function run(state: State, step: Step, revision: number, dropValue: typeof withoutValue): OperationResult {
   switch (step.kind) {
     case 'range':
-      return readRange(state, step)
+      return readRange(state, step, dropValue)
     case 'put':
       return put(state, step, revision)
     case 'delete-range':
       return deleteRange(state, step, revision)
     case 'txn': {
-      const responses = step.steps.map((inner) => run(state, inner, revision))
+      const responses = step.steps.map((inner) => run(state, inner, revision, dropValue))
       return { kind: 'txn', revision: state.revision, succeeded: step.succeeded, responses }
     }
     default:

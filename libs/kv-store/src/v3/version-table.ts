@@ -25,9 +25,13 @@ type Chunk = {
   usedBytes: number
 }
 
-/** `previous` also links the free rows. `revisionHigh` has the deletion flag in its lowest bit. */
-const column = { revisionLow: 0, revisionHigh: 1, previous: 2, chunk: 3, start: 4, end: 5 } as const
-const columns = 6
+/**
+ * `previous` also links the free rows. `jump` is the version of the same key 2^(level + 1) − 1 steps back, which makes a
+ * read at an old revision logarithmic (Myers, "An applicative random-access stack"). `revisionHigh` has the deletion flag
+ * in its lowest bit, and the level in the next six.
+ */
+const column = { revisionLow: 0, revisionHigh: 1, previous: 2, chunk: 3, start: 4, end: 5, jump: 6 } as const
+const columns = 7
 const chunkBytesMin = 4096
 const chunkBytesMax = 2 ** 20
 /** A larger KeyValue gets a chunk of its own. */
@@ -65,8 +69,13 @@ export class VersionTable {
     const version = this.#freeRow || ++this.#lastRow
     this.#freeRow = this.previousOf(this.#freeRow)
     this.#count++
+    // Two jumps of the same length are joined. This row has no chunk yet, so a stale jump to it is ignored.
+    const middle = this.#jumpOf(previous)
+    const joined = this.#levelOf(previous) === this.#levelOf(middle) ? this.#jumpOf(middle) : 0
+    const flags = (joined === 0 ? 0 : this.#levelOf(previous) + 1) * 2 + Number(fields.version === 0)
+    this.#set(version, column.jump, joined || previous)
     this.#set(version, column.revisionLow, fields.modRevision % 2 ** 32)
-    this.#set(version, column.revisionHigh, Math.floor(fields.modRevision / 2 ** 32) * 2 + Number(fields.version === 0))
+    this.#set(version, column.revisionHigh, Math.floor(fields.modRevision / 2 ** 32) * 128 + flags)
     this.#set(version, column.previous, previous)
     const chunk = this.#chunkFor(key.length + fields.value.length + keyValueOverheadBytesMax)
     const start = chunk.writer.at
@@ -76,7 +85,7 @@ export class VersionTable {
   }
 
   revisionOf(version: Version): number {
-    return (this.#get(version, column.revisionHigh) >>> 1) * 2 ** 32 + this.#get(version, column.revisionLow)
+    return (this.#get(version, column.revisionHigh) >>> 7) * 2 ** 32 + this.#get(version, column.revisionLow)
   }
 
   isDeletion(version: Version): boolean {
@@ -91,7 +100,10 @@ export class VersionTable {
   /** The version that a key had at a revision, given its newest one; 0 if it did not exist then. */
   visibleAt(newest: Version, revision: number): Version {
     let version = newest
-    while (version !== 0 && this.revisionOf(version) > revision) version = this.previousOf(version)
+    while (version !== 0 && this.revisionOf(version) > revision) {
+      const jump = this.#jumpOf(version)
+      version = jump !== 0 && this.revisionOf(jump) > revision ? jump : this.previousOf(version)
+    }
     return this.isDeletion(version) ? 0 : version
   }
 
@@ -129,6 +141,16 @@ export class VersionTable {
       this.#place(version, chunk, start)
     }
     return true
+  }
+
+  /** 0 if the target was freed. Its row then has no chunk, or has been reused by a later revision. */
+  #jumpOf(version: Version): Version {
+    const jump = this.#get(version, column.jump)
+    return this.#get(jump, column.chunk) !== 0 && this.revisionOf(jump) <= this.revisionOf(version) ? jump : 0
+  }
+
+  #levelOf(version: Version): number {
+    return (this.#get(version, column.revisionHigh) >>> 1) & 63
   }
 
   #chunkFor(sizeBytes: number): Chunk {

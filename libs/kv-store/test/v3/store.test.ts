@@ -1,12 +1,15 @@
 import { describe, expect, it, vi } from 'vitest'
+import { KeyIndex } from '../../src/v3/key-index.ts'
 import { VersionTable } from '../../src/v3/version-table.ts'
 import {
   createMvccStore,
   decodeCommand,
+  decodeKeyValue,
   type MvccCommand,
   type MvccStore,
   type Operation,
   prefixRange,
+  type RangeRequest,
   type TxnRequest,
   validateCommand,
 } from '../../src/v3.ts'
@@ -22,7 +25,9 @@ const txn = (success: Operation[], failure: Operation[] = []): TxnRequest => ({
   success,
   failure,
 })
-const gets = (length: number, range = { key: 'a' }): Operation[] => Array(length).fill({ kind: 'range', ...range })
+const gets = (length: number, range: Partial<RangeRequest> = { key: 'a' }): Operation[] =>
+  Array(length).fill({ kind: 'range', ...range })
+const tooCostly = { kind: 'refused', code: 'too-many-operations' }
 const keyOf = (number: number): string => `k${String(number).padStart(6, '0')}`
 
 function storeAfter(...commands: MvccCommand[]): MvccStore {
@@ -76,6 +81,29 @@ describe('validation', () => {
     const greedy = txn([put('a'), ...Array(30).fill(txn(gets(60, all)))])
     expect([store.apply(greedy, at), store.revision]).toEqual([{ kind: 'refused', code: 'too-many-operations' }, 1001])
   })
+
+  it('refuses thousands of counts at an old revision, and stops counting at the limit', () => {
+    const store = filled(3000)
+    const countsAt = (revision: number) => txn(Array(40).fill(txn(gets(60, { ...all, countOnly: true, revision }))))
+    expect(store.apply(countsAt(store.revision), at).kind).toBe('txn')
+    const counts = vi.spyOn(KeyIndex.prototype, 'count')
+    expect(store.apply(countsAt(2), at)).toEqual(tooCostly)
+    expect(counts.mock.calls.length).toBeLessThan(400)
+    counts.mockRestore()
+    expect(store.apply(txn(gets(128, { ...all, countOnly: true, revision: 2 })), at).kind).toBe('txn')
+  })
+
+  it('refuses a transaction that would compare long values many times over', () => {
+    const value = new Uint8Array(100_000)
+    const store = filled(30, value)
+    const sorts = (length: number) => gets(length, { ...all, limit: 1, sortTarget: 'value', sortOrder: 'ascend' })
+    const compare = Array(128).fill({ ...all, target: 'value', result: 'equal', operand: value })
+    expect(store.apply(txn(sorts(1)), at).kind).toBe('txn')
+    expect(store.apply(txn(sorts(128)), at)).toEqual(tooCostly)
+    expect(store.apply({ ...txn([]), compare }, at)).toEqual(tooCostly)
+    const puts = Array.from({ length: 10 }, (_, number) => put(keyOf(number), { value }))
+    expect(createMvccStore().apply(txn([...puts, ...Array(10).fill(txn(sorts(60)))]), at)).toEqual(tooCostly)
+  })
 })
 
 describe('a large store', () => {
@@ -89,6 +117,32 @@ describe('a large store', () => {
     expect(counts).toMatchObject([{ count: 20_003 }, { count: 20_000 }])
     expect(looks.mock.calls.length).toBeLessThan(400)
     looks.mockRestore()
+  })
+
+  it('finds an old version without walking all newer ones, also when compacted rows are reused', () => {
+    const store = createMvccStore()
+    for (let number = 0; number < 12_000; number++) {
+      store.apply(number % 7 === 6 ? del('a') : put('a'), at)
+      if (number % 3000 !== 2999) continue
+      store.apply({ kind: 'compact', revision: Math.floor(number / 2) }, at)
+      reclaimAll(store)
+    }
+    const steps = vi.spyOn(VersionTable.prototype, 'previousOf')
+    for (let revision = store.compactRevision; revision <= store.revision; revision += 101) {
+      const result = store.read({ kind: 'range', key: 'a', revision })
+      const found = result.kind === 'range' && result.kvs.map((kv) => decodeKeyValue(kv).modRevision)
+      expect(found).toEqual((revision - 2) % 7 === 6 ? [] : [revision])
+      expect(steps.mock.calls.length).toBeLessThan(40)
+      steps.mockClear()
+    }
+    steps.mockRestore()
+  })
+
+  it('copies a long key once, however often a transaction reads it without its value', () => {
+    const store = storeAfter({ kind: 'lease-grant', id: 1n, ttlSeconds: 5 }, put('k'.repeat(10_000), { lease: 1n }))
+    const result = store.apply(txn(gets(128, { ...all, keysOnly: true })), at)
+    const kvs = result.kind === 'txn' ? result.responses.flatMap((one) => (one.kind === 'range' ? one.kvs : [])) : []
+    expect([kvs.length, new Set(kvs.map(({ buffer }) => buffer)).size]).toEqual([128, 1])
   })
 
   it('frees compacted memory in slices, and leaves results that were returned intact', () => {
@@ -179,6 +233,29 @@ describe('watchers', () => {
     expect(store.stats).toMatchObject({ watchers: 1, slowWatchers: 1 })
     store.apply({ kind: 'compact', revision: 3 }, at)
     expect([watcher.take(), store.stats.watchers]).toEqual([{ kind: 'compacted', compactRevision: 3 }, 0])
+  })
+
+  it.each([
+    ['all', all, 500],
+    ['few', { key: '\0', rangeEnd: keyOf(2) }, 2],
+  ])('that match %s of a large revision are offered only its start, and lose nothing', (_, range, count) => {
+    const store = createMvccStore({ sliceChangesMax: 10 })
+    for (let number = 0; number < 500; number++) store.apply(put(keyOf(number)), at)
+    let looks = 0
+    const watcher = store.watch(
+      {
+        ...range,
+        get noDelete() {
+          return looks++ < 0
+        },
+      },
+      () => undefined,
+    )
+    store.apply(del('k', 'l'), at)
+    expect(looks).toBeLessThan(20)
+    expect(watcher.take()).toMatchObject({ events: { length: count } })
+    store.apply(put('a'), at)
+    expect([watcher.take(), store.stats.slowWatchers]).toMatchObject([{ events: { length: 1 } }, 0])
   })
 
   it('of other prefixes are not looked at', () => {
