@@ -4,9 +4,10 @@
  */
 
 export { urlHostname } from './address.ts'
-export { fileDescriptorsMax } from './capacity.ts'
+export { fileDescriptorsMax, processConnectionLimiter } from './capacity.ts'
 export { createTlsConnector, type TlsConnector } from './connection-tls.ts'
 export { systemErrorCode, toHttpError } from './errors.ts'
+export { FairQueue } from './fair-queue.ts'
 export {
   type FrameClientOptions,
   type FrameHeaders,
@@ -20,6 +21,7 @@ export { bodyTooLarge } from './handler.ts'
 export { probeHttpServer, probeTcpServer, type ServerProbe } from './health-probes.ts'
 export { isIpAddress } from './ip-address.ts'
 export { defaultExchangeLimits, defaultServeLimits, handshakeLimits, processWideListenerLimits } from './limits.ts'
+export { MemoryBudget, type MemoryBudgetConsumer } from './memory-budget.ts'
 export { createRefusedConnectionLog, type RefusedConnectionLog } from './refusal-log.ts'
 export { verifyServerOwner } from './server-owner.ts'
 export { statusText } from './status-text.ts'

@@ -11,10 +11,11 @@ import {
   type Method,
   type MethodHandler,
   renderJson,
+  type ServerStream,
   statusOf,
 } from '@cluster/grpc'
 import type { Exchange, ResponseStream } from '@cluster/http'
-import { statusText } from '@cluster/http/internal'
+import { type MemoryBudget, processConnectionLimiter, statusText } from '@cluster/http/internal'
 import { describeError, type Logger } from '@cluster/prelude'
 import type { RouteHandler } from '../http/api-ports.ts'
 import { respondMethodNotAllowed, respondPlainError } from '../http/plain-answers.ts'
@@ -25,6 +26,8 @@ export type GatewayOptions = {
   /** The size limit of an encoded request. */
   readonly messageSizeBytesMax: number
   readonly log: Logger
+  /** Counts the responses that are not sent yet. Default: the process's budget, which gRPC's responses share. */
+  readonly budget?: MemoryBudget
 }
 
 /** The paths of each method, below `/v3/` or `/v3beta/`. */
@@ -85,6 +88,9 @@ const httpStatuses = [200, 408, 500, 400, 504, 404, 409, 403, 429, 412, 409, 400
 /** The most requests in the body of a stream. All are parsed in one turn of the event loop. */
 const requestsMax = 10_000
 
+/** As for gRPC, a call counts as at most this much, so that a response larger than the budget can still be sent. */
+const countedBytesMax = 64 * 2 ** 20
+
 const jsonHead = 'Content-Type: application/json\r\n'
 
 type AnyMethod = Method<never, unknown>
@@ -97,18 +103,19 @@ const overBytes = ({ request, response, ...method }: AnyMethod): Method<Buffer, 
 })
 
 /** Serves the paths below `/v3/` and `/v3beta/`. */
-export function createGateway({ findHandler, messageSizeBytesMax, log }: GatewayOptions): RouteHandler {
+export function createGateway(options: GatewayOptions): RouteHandler {
+  const { findHandler, messageSizeBytesMax, log, budget = processConnectionLimiter().outgoingStreams } = options
   const routes = new Map<string, AnyMethod>()
   for (const [name, list] of Object.entries(paths))
     for (const path of list.split(' ')) routes.set(path, etcdMethods[name as EtcdMethodName]) // A key of `paths`.
 
   const serve = async (exchange: Exchange, method: AnyMethod): Promise<void> => {
-    const output = new JsonOutput(exchange)
+    const output = new JsonOutput(exchange, budget)
     try {
       const requests = readRequests(exchange, method, messageSizeBytesMax)
       const metadata = (name: string): string | undefined =>
         exchange.header(`grpc-metadata-${name}`) ?? (name === 'authorization' ? exchange.header(name) : undefined)
-      const channel = createLocalChannel(findHandler, exchange.peer, metadata)
+      const channel = createLocalChannel((path) => counted(findHandler(path), output), exchange.peer, metadata)
       const call = await channel.open(overBytes(method), { signal: output.signal })
       for (const request of requests) call.send(request)
       call.end()
@@ -118,6 +125,7 @@ export function createGateway({ findHandler, messageSizeBytesMax, log }: Gateway
         const pieces = renderJson(method.response, response)
         if (method.isStreaming) await output.writeLine(pieces)
         else await output.writeBody(pieces)
+        output.hold(-response.length)
       }
       output.end()
     } catch (error) {
@@ -133,6 +141,22 @@ export function createGateway({ findHandler, messageSizeBytesMax, log }: Gateway
     else if (exchange.method !== 'POST') respondMethodNotAllowed(exchange, 'POST')
     else void serve(exchange, method)
   }
+}
+
+/** Counts each response from the moment that the handler gives it, because it may wait behind an unread one. */
+function counted(handler: MethodHandler | undefined, output: JsonOutput): MethodHandler | undefined {
+  if (handler === undefined) return undefined
+  const count = (response: Uint8Array): Uint8Array => {
+    output.hold(response.length)
+    return response
+  }
+  return handler.kind === 'unary'
+    ? { ...handler, handle: async (request, call) => count(await handler.handle(request, call)) }
+    : {
+        ...handler,
+        handle: (stream: ServerStream) =>
+          handler.handle({ ...stream, send: (response) => stream.send(count(response)) }),
+      }
 }
 
 /** etcd answers a malformed body of a bidirectional method with this status, in the format of a unary error. */
@@ -168,6 +192,8 @@ function readRequests({ body, isBodyCut }: Exchange, method: AnyMethod, sizeByte
 /** The response of one call. Its head is sent with the first message, so that an earlier error has its HTTP status. */
 class JsonOutput {
   readonly #exchange: Exchange
+  readonly #budget: MemoryBudget
+  #heldBytes = 0
   readonly #gone = new AbortController()
   #stream: ResponseStream | undefined
   /** The last piece of a unary response. If it is the only one, it is sent with a Content-Length. */
@@ -175,12 +201,29 @@ class JsonOutput {
   #isOver = false
   #wake = (): void => undefined
 
-  constructor(exchange: Exchange) {
+  constructor(exchange: Exchange, budget: MemoryBudget) {
     this.#exchange = exchange
-    exchange.onGone(() => {
-      this.#gone.abort()
-      this.#wake()
-    })
+    this.#budget = budget
+    exchange.onGone(() => this.#cancel())
+  }
+
+  #cancel(): void {
+    this.#budget.leave(this)
+    this.#gone.abort()
+    this.#wake()
+  }
+
+  /** Adds to the size of the encoded responses that are not completely written. */
+  hold(bytes: number): void {
+    this.#heldBytes += bytes
+    if (this.#heldBytes === 0 || this.#isOver || this.signal.aborted) this.#budget.leave(this)
+    else this.#budget.hold(this, Math.min(this.#heldBytes, countedBytesMax))
+  }
+
+  /** Disconnects a client that reads too slowly. */
+  evict(): void {
+    this.#stream?.abort()
+    this.#cancel()
   }
 
   get signal(): AbortSignal {
@@ -211,15 +254,21 @@ class JsonOutput {
     if (this.signal.aborted) throw new GrpcError('grpc/cancelled', 'context canceled')
     const stream = this.#stream ?? this.#exchange.stream(200, jsonHead)
     this.#stream = stream
-    if (stream.write(Buffer.from(text))) return setImmediate()
-    await new Promise<void>((resolve) => {
-      this.#wake = resolve
-      stream.onDrain(resolve)
-    })
+    if (stream.write(Buffer.from(text))) await setImmediate()
+    else {
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve
+        stream.onDrain(resolve)
+      })
+    }
+    // The client is reading, so this call becomes the last to be evicted.
+    this.#budget.leave(this)
+    this.hold(0)
   }
 
   end(): void {
     this.#isOver = true
+    this.#budget.leave(this)
     if (this.#stream === undefined) this.#exchange.respond(200, jsonHead, Buffer.from(this.#rest))
     else this.#stream.end(Buffer.from(this.#rest))
   }
@@ -227,6 +276,7 @@ class JsonOutput {
   /** Sends an error in the formats of etcd 3.4, which have the `error` field that Patroni reads. */
   fail(error: unknown, isStream: boolean): void {
     this.#isOver = true
+    this.#budget.leave(this)
     const { status: code, message } = statusOf(error)
     const status = httpStatuses[code] ?? 500
     const text = isStream

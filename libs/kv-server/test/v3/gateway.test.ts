@@ -2,9 +2,11 @@
 import { etcdError, etcdMethods } from '@cluster/etcd-api'
 import { streamHandler, unaryHandler } from '@cluster/grpc'
 import { serveExchanges } from '@cluster/http'
+import { MemoryBudget } from '@cluster/http/internal'
 import { silentLogger } from '@cluster/prelude'
 import { expect, it, onTestFinished } from 'vitest'
 import { createGateway } from '../../src/v3/gateway.ts'
+import { FakeExchange } from '../fake-exchange.ts'
 
 async function start() {
   const watch = { isOver: false }
@@ -38,6 +40,36 @@ it('sends a large response in chunks', async () => {
   expect(response.headers.get('transfer-encoding')).toBe('chunked')
   expect(await response.json()).toMatchObject({ kvs: { length: 5 }, count: '5' })
 })
+
+it.each(['kv/range', 'watch'])(
+  'counts the unread responses of %s, and disconnects the slowest reader',
+  async (path) => {
+    const kv = { value: Buffer.alloc(400_000) }
+    const handlers = [
+      unaryHandler(etcdMethods.range, () => ({ kvs: [kv, kv] })),
+      streamHandler(etcdMethods.watch, async (stream) => {
+        stream.send({ created: true })
+        stream.send({ events: [{ kv }, { kv }] })
+      }),
+    ]
+    const budget = new MemoryBudget(2_000_000)
+    const findHandler = (path: string) => handlers.find((handler) => handler.path === path)
+    const gateway = createGateway({ findHandler, messageSizeBytesMax: 1000, log: silentLogger, budget })
+    const stall = async () => {
+      const exchange = new FakeExchange({ method: 'POST', target: `/v3/${path}`, body: '{}' })
+      exchange.isStalled = true
+      gateway(exchange, exchange.target, '')
+      await expect.poll(() => exchange.chunks.length, { interval: 1 }).toBe(1)
+      return exchange
+    }
+    const [first, second, third] = [await stall(), await stall(), await stall()]
+    expect([first, second, third].map(({ isAborted }) => isAborted)).toEqual([true, false, false])
+    second.leave()
+    third.drain()
+    await expect.poll(() => third.isEnded, { interval: 1 }).toBe(true)
+    expect(budget.sizeBytes).toBe(0)
+  },
+)
 
 it('refuses a body of countless values before it parses it', async () => {
   expect((await (await start()).post('kv/range', '['.repeat(300_000))).status).toBe(429)
