@@ -13,10 +13,14 @@ export const serverLimits = {
   /** A client that stops reading a large response is disconnected after this long; sooner if other reads wait. */
   largeReadStallMs: 30_000,
   largeReadStallInLineMs: 5000,
-  /** Responses of the v3 API with many keys or bytes that are built at once. Others wait for their turn. */
-  largeResponsesMax: 2,
+  /** The costly calls of a v3 service that run at once, such as reads of many keys or bytes. Others wait for their turn. */
+  costlyCallsMax: 2,
   /** The size limit of a v3 response, which is that of etcd. */
   responseBytesMax: 2 ** 31 - 1,
+  /** A transaction may return this much, or twice the store. Without a limit, it could repeat a value a thousand times. */
+  txnResponseBytesMax: 256 * 2 ** 20,
+  /** A waiting put with `ignore_value` counts as at least this much, because an earlier write may enlarge the value. */
+  copiedValueBytesMin: 1.5 * 2 ** 20,
   /** Concurrent snapshot streams. Each one keeps compacted revisions in memory. */
   snapshotStreamsMax: 4,
   /** The v3 watchers of one connection, and of all. Each counts as 1 KiB plus its keys. */

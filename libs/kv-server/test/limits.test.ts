@@ -39,7 +39,9 @@ const rows: readonly (readonly [table: string, limits: Readonly<Record<string, s
       'size of a TLS handshake': size(handshakeLimits.clientBytesMax),
       'incomplete requests': size(processWideListenerLimits.incomingBytesMax),
       'unread answers': size(processWideListenerLimits.outgoingBytesMax),
-      'unread gRPC responses': size(processWideListenerLimits.outgoingStreamBytesMax),
+      'unread responses of gRPC and the JSON gateway; a call counts as at most 64 MiB': size(
+        processWideListenerLimits.outgoingStreamBytesMax,
+      ),
     },
   ],
   [
@@ -59,7 +61,10 @@ const rows: readonly (readonly [table: string, limits: Readonly<Record<string, s
       'operations of a transaction': '128 (`--max-txn-ops`)',
       'watchers, each counted as 1 KiB plus its keys': `${size(serverLimits.connectionWatcherBytesMax)} for a connection; ${size(serverLimits.watcherBytesMax)} for all, but always 64 KiB for each connection`,
       'unread events of a watcher': 'none are lost',
-      'responses with more than 2,000 keys, or beyond 16 MiB at a time': `${serverLimits.largeResponsesMax} are built at once; ${Math.round(serverLimits.responseBytesMax / 2 ** 30)} GiB each`,
+      'costly reads: of more than 2,000 keys, of a range at an older revision or by value, or beyond 16 MiB at a time': `${serverLimits.costlyCallsMax} run at once; ${size(serverLimits.waitingBytesMax)} of large requests may wait`,
+      'hashes; lists of more than 500 leases or keys of a lease': `${serverLimits.costlyCallsMax} of each run at once`,
+      'a response': `${Math.round(serverLimits.responseBytesMax / 2 ** 30)} GiB; for a transaction ${size(serverLimits.txnResponseBytesMax)}, or twice the store`,
+      'waiting puts with `ignore_value`': `what is left of the quota; each counts as at least ${size(serverLimits.copiedValueBytesMin)}`,
       'snapshot streams': `${serverLimits.snapshotStreamsMax}; a client must read within ${time(serverLimits.largeReadStallMs)}`,
     },
   ],

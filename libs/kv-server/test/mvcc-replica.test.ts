@@ -72,6 +72,17 @@ it('a write beyond the quota raises the alarm; delete, compact and disarm let wr
   await replica.close(20)
 })
 
+it('puts that copy a value count it against the quota, also while they wait together', async () => {
+  const replica = await openLocalReplica({ disk: createMemoryDisk(['/data']), origin: 1, quotaBytes: 17_500 })
+  await submit(replica, put('a', { value: new Uint8Array(5000) }))
+  const copy = put('a', { value: new Uint8Array(), ignoreValue: true })
+  const outcomes = await Promise.all(Array.from({ length: 20 }, () => submit(replica, copy)))
+  expect(outcomes).toMatchObject([{ kind: 'put' }, ...Array(19).fill({ failure: 'too-many' })])
+  expect(await submit(replica, copy)).toMatchObject({ kind: 'put' })
+  expect(await submit(replica, copy)).toMatchObject({ code: 'no-space' })
+  await replica.close(20)
+})
+
 it('no v3 entry is written while a member runs a release that cannot read it', async () => {
   const replica = createMemoryReplica()
   replica.propose(setCommand('/0/members/b2/attributes', '{"name":"old"}'), () => undefined)

@@ -37,6 +37,7 @@ export {
 } from './v3/command-codec.ts'
 export { prefixRange } from './v3/key-range.ts'
 export { decodeKeyValue, type EncodedKeyValue, type KeyValue, type KeyValueFields } from './v3/key-value.ts'
+export { readsMaxOf } from './v3/range.ts'
 export { isMvccSnapshotPart } from './v3/snapshot.ts'
 export { createMvccStore, type MvccStoreOptions } from './v3/store.ts'
 export type {
@@ -50,4 +51,4 @@ export type {
   WatchEvent,
   WatchRequest,
 } from './v3/store-port.ts'
-export { growthBytesOf, isReadOnly, isSerializable, mvccLimits, validateCommand } from './v3/validate.ts'
+export { flatten, growthBytesOf, isReadOnly, isSerializable, mvccLimits, validateCommand } from './v3/validate.ts'

@@ -1,6 +1,7 @@
 /** Runs v3 requests on the replicated MVCC store: reads by ReadIndex, writes through the log. */
 import {
   encodedSizeMax,
+  flatten,
   growthBytesOf,
   isReadOnly,
   isSerializable,
@@ -11,6 +12,7 @@ import {
   validateCommand,
 } from '@cluster/kv-store/v3'
 import type { ProposalCancellation, ProposalFailure, ReplicaPort, Timers } from '@cluster/replica/internal/parts'
+import { serverLimits } from '../limits.ts'
 import { canAllMembersReadV3 } from '../membership.ts'
 import type { Reclaimer } from './reclaimer.ts'
 import type { LoggedCommand, LoggedOutcome, Stores } from './store-machine.ts'
@@ -60,6 +62,8 @@ export function createMvccReplica(
   { timers, reclaim, quotaBytes = 2 * 2 ** 30, txnOperationsMax }: MvccReplicaOptions,
 ): MvccReplica {
   let isCapable = false
+  /** What the waiting puts with `ignoreValue` may copy. Their entries are tiny, so the limits of the log do not bound it. */
+  let reservedBytes = 0
   const renewals: Renewal[] = []
 
   const propose: MvccReplica['submit'] = (command, settle, caller) => {
@@ -84,10 +88,33 @@ export function createMvccReplica(
       if (isSerializable(command)) return read()
       return replica.readIndex((failure) => (failure === undefined ? read() : settle({ kind: 'failed', failure })))
     }
-    const growthBytes = growthBytesOf(command)
-    if (growthBytes === 0 || store.sizeInUseBytes + growthBytes <= quotaBytes) return propose(command, settle, caller)
-    const alarm = { memberId: replica.status.memberId, type: 'no-space' } as const
-    propose({ kind: 'alarm', action: 'activate', alarm }, () => settle({ kind: 'refused', code: 'no-space' }))
+    const copies = copiedSizesOf(request)
+    const growthBytes = copies.reduce((sum, bytes) => sum + bytes, growthBytesOf(command))
+    const freeBytes = quotaBytes - store.sizeInUseBytes
+    if (growthBytes > 0 && growthBytes > freeBytes) {
+      const alarm = { memberId: replica.status.memberId, type: 'no-space' } as const
+      return propose({ kind: 'alarm', action: 'activate', alarm }, () => settle({ kind: 'refused', code: 'no-space' }))
+    }
+    if (copies.length === 0) return propose(command, settle, caller)
+    const bytes = copies.reduce((sum, one) => sum + Math.max(one, serverLimits.copiedValueBytesMin), 0)
+    if (reservedBytes > 0 && reservedBytes + bytes > freeBytes) return settle({ kind: 'failed', failure: 'too-many' })
+    reservedBytes += bytes
+    const release: typeof settle = (settled) => {
+      reservedBytes -= bytes
+      settle(settled)
+    }
+    propose(command, release, caller)
+  }
+
+  /** The current size of each KeyValue that a command would copy for `ignoreValue`. */
+  const copiedSizesOf = (command: MvccCommand): number[] => {
+    const sizes: number[] = []
+    for (const one of command.kind === 'txn' ? flatten(command) : [command]) {
+      if (one.kind !== 'put' || !one.ignoreValue) continue
+      const current = store.read({ kind: 'range', key: one.key })
+      sizes.push(current.kind === 'range' ? (current.kvs[0]?.length ?? 0) : 0)
+    }
+    return sizes
   }
 
   const proposeRenewals = (): void => {

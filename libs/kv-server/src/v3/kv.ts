@@ -14,17 +14,19 @@ export function createKvService(context: V3Context): Service {
     if (requestBytes > settings.requestBytesMax) throw etcdError('requestTooLarge')
   }
 
-  /** Runs an operation. One that returns many keys or bytes waits for its turn, so that few of them take memory. */
+  /** Runs an operation. One that reads many keys or bytes waits for its turn, so that few of them take memory. */
   async function run<Request extends Operation>(
     request: Request,
     call: ServerCall,
     encode: (result: Extract<OperationResult, { readonly kind: Request['kind'] }>) => Uint8Array | Promise<Uint8Array>,
   ): Promise<Uint8Array> {
     context.authorize(call, request)
-    if (large.returnsManyKeys(request))
-      return large.enqueue(call, async () => encode(large.checked(await submit(request, call))))
+    if (large.readsManyKeys(request))
+      return large.enqueue(call, request, async () => encode(large.checked(await submit(request, call))))
     const result = await submit(request, call)
-    return large.fitsThisTurn(result) ? encode(result) : large.enqueue(call, async () => encode(large.checked(result)))
+    return large.fitsThisTurn(result)
+      ? encode(result)
+      : large.enqueue(call, request, async () => encode(large.checked(result)))
   }
 
   return {

@@ -1,20 +1,24 @@
 /** Keeps large responses of the KV service from holding the event loop, and from taking memory all at once. */
 import { etcdMethods, keyValue } from '@cluster/etcd-api'
 import { GrpcError, type ServerCall } from '@cluster/grpc'
-import type {
-  EncodedKeyValue,
-  KeyRange,
-  Operation,
-  OperationResult,
-  RangeRequest,
-  RangeResult,
+import {
+  type EncodedKeyValue,
+  encodedSizeMax,
+  type KeyRange,
+  type Operation,
+  type OperationResult,
+  type RangeRequest,
+  type RangeResult,
+  readsMaxOf,
 } from '@cluster/kv-store/v3'
 import { serverLimits } from '../limits.ts'
+import { createCallQueue } from './call-queue.ts'
 import type { V3Context } from './context.ts'
 import { toByteString } from './kv-codec.ts'
 
-/** A response with more keys than this is large. It is also the size of a page. */
+/** An operation that reads more keys than this is costly. It is also the size of a page. */
 const pageKeys = 2000
+const manyKeys = pageKeys + 1
 /** The size of the responses that one turn of the event loop builds without queueing. Small ones are not counted. */
 const turnBytesMax = 16 * 2 ** 20
 const smallBytes = 16 * 1024
@@ -22,8 +26,9 @@ const smallBytes = 16 * 1024
 export function createLargeResponses({ store, submit, authorize, header, timers }: V3Context) {
   const { encode } = etcdMethods.range.response
   const nextTurn = (): Promise<void> => new Promise((resolve) => timers.nextTurn(resolve))
-  const waiting: (() => void)[] = []
-  let running = 0
+  const queue = createCallQueue(timers)
+  const enqueue = (call: ServerCall, request: Operation, build: () => Promise<Uint8Array>): Promise<Uint8Array> =>
+    queue(call, build, encodedSizeMax(request))
   let turnBytes = 0
 
   /** Whether a result may be encoded at once. Thousands of reads can finish in one turn, with one ReadIndex round. */
@@ -38,28 +43,10 @@ export function createLargeResponses({ store, submit, authorize, header, timers 
     return turnBytes <= turnBytesMax
   }
 
-  /** Runs `build` when fewer than the limit are running, unless the client has gone by then. */
-  async function enqueue(call: ServerCall, build: () => Promise<Uint8Array>): Promise<Uint8Array> {
-    if (running < serverLimits.largeResponsesMax) running += 1
-    else await new Promise<void>((resolve) => waiting.push(resolve))
-    try {
-      await nextTurn()
-      call.signal.throwIfAborted()
-      return await build()
-    } finally {
-      const next = waiting.shift()
-      if (next === undefined) running -= 1
-      else next()
-    }
-  }
-
-  const countIn = ({ key, rangeEnd }: KeyRange, revision?: number): number => {
-    if (!rangeEnd || !key) return 1
-    const counted = store.read({ kind: 'range', key, rangeEnd, revision, countOnly: true })
-    return counted.kind === 'range' ? Math.max(1, counted.count) : 1
-  }
-
-  /** Estimates how many keys an operation returns, by this member's state. It stops counting above `pageKeys`. */
+  /**
+   * Estimates how many keys an operation reads or returns, by this member's state. It stops counting above `pageKeys`.
+   * Counting at an older revision can take as long as reading, so it is not tried.
+   */
   function keysOf(operation: Operation): number {
     switch (operation.kind) {
       case 'put':
@@ -67,22 +54,35 @@ export function createLargeResponses({ store, submit, authorize, header, timers 
       case 'delete-range':
         return operation.prevKv === true ? countIn(operation) : 1
       case 'range': {
-        const { limit = 0, countOnly, revision } = operation
-        if (countOnly === true) return 1
-        return limit > 0 && limit <= pageKeys ? limit : countIn(operation, revision)
+        const { rangeEnd, revision = 0, sortTarget } = operation
+        if (!rangeEnd) return 1
+        if (sortTarget === 'value' || (revision > 0 && revision < store.revision)) return manyKeys
+        const readsMax = readsMaxOf(operation)
+        return readsMax <= manyKeys ? Math.max(1, readsMax - 1) : countIn(operation)
       }
       case 'txn': {
         let sum = 0
-        for (const inner of [...operation.success, ...operation.failure]) {
-          // Counting at an older revision can be slow, and a transaction may ask for thousands of counts.
-          sum += inner.kind === 'range' && inner.rangeEnd && inner.revision ? pageKeys + 1 : keysOf(inner)
-          if (sum > pageKeys) break
-        }
+        for (const compare of operation.compare)
+          sum += compare.target === 'value' && compare.rangeEnd ? manyKeys : countIn(compare)
+        for (const inner of [...operation.success, ...operation.failure]) if (sum <= pageKeys) sum += keysOf(inner)
         return sum
       }
       default:
         return operation satisfies never
     }
+  }
+
+  function countIn({ key, rangeEnd }: KeyRange): number {
+    if (!rangeEnd || !key) return 1
+    const counted = store.read({ kind: 'range', key, rangeEnd, countOnly: true })
+    return counted.kind === 'range' ? Math.max(1, counted.count) : 1
+  }
+
+  /** @throws GrpcError `grpc/resource-exhausted` if the result is too large to send */
+  function checked<Result extends OperationResult>(result: Result): Result {
+    const bytes = checkSize(sizeOf(result))
+    if (result.kind === 'txn') checkSize(bytes, Math.max(serverLimits.txnResponseBytesMax, 2 * store.sizeInUseBytes))
+    return result
   }
 
   /** Reads and encodes one page in each turn of the event loop. Concatenated protobuf messages decode as one. */
@@ -118,29 +118,24 @@ export function createLargeResponses({ store, submit, authorize, header, timers 
     enqueue,
     checked,
     fitsThisTurn,
-    returnsManyKeys: (operation: Operation): boolean => keysOf(operation) > pageKeys,
-    /** Whether a range has several pages, and returns them in key order without a filter. */
+    readsManyKeys: (operation: Operation): boolean => keysOf(operation) > pageKeys,
+    /** Whether a range may have several pages, and returns them in key order without a filter. */
     isPageable: (range: RangeRequest): boolean =>
       range.sortTarget === 'key' &&
+      !range.countOnly &&
       range.sortOrder !== 'descend' &&
       !(range.minModRevision || range.maxModRevision || range.minCreateRevision || range.maxCreateRevision) &&
       keysOf(range) > pageKeys,
     readInPages: (range: RangeRequest, call: ServerCall): Promise<Uint8Array> => {
       authorize(call, range)
-      return enqueue(call, () => encodePages(range, call))
+      return enqueue(call, range, () => encodePages(range, call))
     },
   }
 }
 
-/** @throws GrpcError `grpc/resource-exhausted` if the result is too large to send */
-function checked<Result extends OperationResult>(result: Result): Result {
-  checkSize(sizeOf(result))
-  return result
-}
-
-function checkSize(bytes: number): number {
-  if (bytes <= serverLimits.responseBytesMax) return bytes
-  const message = `grpc: trying to send message larger than max (${bytes} vs. ${serverLimits.responseBytesMax})`
+function checkSize(bytes: number, bytesMax: number = serverLimits.responseBytesMax): number {
+  if (bytes <= bytesMax) return bytes
+  const message = `grpc: trying to send message larger than max (${bytes} vs. ${bytesMax})`
   throw new GrpcError('grpc/resource-exhausted', `${message}: read the range in pages, with a limit`)
 }
 

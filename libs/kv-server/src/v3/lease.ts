@@ -3,11 +3,14 @@ import { randomBytes } from 'node:crypto'
 import type { EtcdResponseInit } from '@cluster/etcd-api'
 import type { ServerCall } from '@cluster/grpc'
 import type { LeaseId } from '@cluster/kv-store/v3'
+import { createCallQueue } from './call-queue.ts'
 import type { Service, V3Context } from './context.ts'
 import { toGrpcError } from './errors.ts'
 
 /** A keep-alive stream is not read while this many of its renewals wait for the log. */
 const pendingRenewalsMax = 1024
+/** A longer list of leases or keys waits for its turn to be sorted and encoded. */
+const shortListMax = 500
 
 /** A random positive ID. Small ones would do harm: some releases of CoreDNS take the lower 32 bits for a TTL. */
 export const randomLeaseId = (): LeaseId => randomBytes(8).readBigUInt64BE() >> 1n || 1n
@@ -16,6 +19,19 @@ export function createLeaseService(context: V3Context): Service {
   const { submit, authorize, linearize, header, store, mvcc, replica } = context
   // A shorter lease could expire during one election.
   const ttlSecondsMin = Math.ceil((1.5 * context.electionMs) / 1000)
+
+  const queue = createCallQueue(context.timers)
+  const list = <Reply>(length: number, call: ServerCall, build: () => Reply): Reply | Promise<Reply> =>
+    length > shortListMax ? queue(call, build) : build()
+
+  const describe = (id: LeaseId, withKeys: boolean, call: ServerCall): EtcdResponseInit<'leaseTimeToLive'> => {
+    authorize(call, { kind: 'lease-time-to-live', id, withKeys })
+    const lease = store.leases.get(id)
+    if (lease === undefined) return { header: header(), id, ttl: -1 }
+    const ttl = Math.max(0, Math.floor((lease.deadlineMs - replica.nowMs()) / 1000))
+    const keys = withKeys ? [...lease.keys].sort().map((key) => Buffer.from(key, 'latin1')) : []
+    return { header: header(), id, ttl: Math.min(ttl, lease.ttlSeconds), grantedTtl: lease.ttlSeconds, keys }
+  }
 
   const renew = (id: LeaseId, call: ServerCall): Promise<EtcdResponseInit<'leaseKeepAlive'>> =>
     new Promise((resolve, reject) => {
@@ -61,17 +77,14 @@ export function createLeaseService(context: V3Context): Service {
       }),
     leaseTimeToLive: async ({ id, keys: withKeys }, call) => {
       await linearize()
-      authorize(call, { kind: 'lease-time-to-live', id, withKeys })
-      const lease = store.leases.get(id)
-      if (lease === undefined) return { header: header(), id, ttl: -1 }
-      const ttl = Math.max(0, Math.floor((lease.deadlineMs - replica.nowMs()) / 1000))
-      const keys = withKeys ? [...lease.keys].sort().map((key) => Buffer.from(key, 'latin1')) : []
-      return { header: header(), id, ttl: Math.min(ttl, lease.ttlSeconds), grantedTtl: lease.ttlSeconds, keys }
+      return list(withKeys ? (store.leases.get(id)?.keys.size ?? 0) : 0, call, () => describe(id, withKeys, call))
     },
-    leaseLeases: async () => {
+    leaseLeases: async (_, call) => {
       await linearize()
-      const leases = [...store.leases.values()].sort((left, right) => left.deadlineMs - right.deadlineMs)
-      return { header: header(), leases: leases.map(({ id }) => ({ id })) }
+      return list(store.leases.size, call, () => {
+        const leases = [...store.leases.values()].sort((left, right) => left.deadlineMs - right.deadlineMs)
+        return { header: header(), leases: leases.map(({ id }) => ({ id })) }
+      })
     },
   }
 }

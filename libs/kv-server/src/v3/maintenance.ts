@@ -4,6 +4,7 @@ import type { ServerCall } from '@cluster/grpc'
 import type { Alarm } from '@cluster/kv-store/v3'
 import { etcdVersion } from '../defaults.ts'
 import { alarmNames } from './alarms.ts'
+import { createCallQueue } from './call-queue.ts'
 import { type Service, toWireId, type V3Context } from './context.ts'
 import { requireKnown, toGrpcError } from './errors.ts'
 import { createSnapshotHandler } from './snapshot.ts'
@@ -13,6 +14,7 @@ const leaderPollMs = 20
 
 export function createMaintenanceService(context: V3Context): Service {
   const { replica, mvcc, store, header, submit, linearize, timers, monotonicMs, electionMs } = context
+  const queue = createCallQueue(timers)
 
   /** Hashes the history in slices, between which other clients are served. */
   async function hashUpTo(revision: number, call: ServerCall) {
@@ -72,8 +74,8 @@ export function createMaintenanceService(context: V3Context): Service {
       await mvcc.reclaimed()
       return {}
     },
-    hash: (_, call) => hashUpTo(0, call),
-    hashKv: ({ revision }, call) => hashUpTo(revision, call),
+    hash: (_, call) => queue(call, () => hashUpTo(0, call)),
+    hashKv: ({ revision }, call) => queue(call, () => hashUpTo(revision, call)),
     snapshot: createSnapshotHandler(context),
     moveLeader: async ({ targetId }, call) => {
       const target = targetId.toString(16)

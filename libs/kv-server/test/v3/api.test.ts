@@ -3,7 +3,7 @@ import { createEtcdApi, type EtcdApi, type EtcdRequestInit, etcdMethods } from '
 import { createLocalChannel } from '@cluster/grpc'
 import type { HttpPeer } from '@cluster/http'
 import { silentLogger, silentMeter } from '@cluster/prelude'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createBlockingHasher } from '../../src/auth/bcrypt-hasher.ts'
 import { createV3AuthReader } from '../../src/auth/v3-state.ts'
 import { decodeSnapshotFile } from '../../src/snapshot-file.ts'
@@ -121,6 +121,46 @@ describe('KV', () => {
       store.apply({ kind: 'compact', revision: store.revision }, { term: 1, timeMs: 0 })
     }
     expect((await overtaken).kvs).toHaveLength(4500)
+  })
+
+  it.each<[string, (api: EtcdApi) => Promise<unknown>]>([
+    ['whole ranges', (api) => api.range({ ...all, keysOnly: true })],
+    ['sorted ranges with a limit', (api) => api.range({ ...all, limit: 1, sortOrder: 'DESCEND' })],
+    ['counts at an older revision', (api) => api.range({ ...all, countOnly: true, revision: 2 })],
+    ['comparisons of ranges', (api) => api.txn({ compare: [{ ...all, target: 'VERSION', version: 1 }] })],
+    ['hashes', (api) => api.hashKv({})],
+    ['lists of leases', (api) => api.leaseLeases({})],
+  ])("runs a client's %s a few in each turn, and another client's in between", async (_, ask) => {
+    const { apiOf, put, store } = open()
+    for (let index = 0; index < 2100; index += 1) put(`k${index}`)
+    for (let id = 1n; id < 600n; id += 1n)
+      store.apply({ kind: 'lease-grant', id, ttlSeconds: 9 }, { term: 1, timeMs: 0 })
+    const greedy = apiOf({ kind: 'unix' })
+    let doneCount = 0
+    const flood = Array.from({ length: 12 }, () => ask(greedy).then(() => doneCount++))
+    await nextTurn()
+    await ask(apiOf({ kind: 'unix' }))
+    expect(doneCount).toBeLessThan(8)
+    await Promise.all(flood)
+  })
+
+  it('counts nothing at an older revision before a transaction has its turn', async () => {
+    const { api, put, store } = open()
+    for (const key of 'abc') put(key)
+    const reads = vi.spyOn(store, 'read')
+    const { responses } = await api.txn({ success: Array(100).fill({ requestRange: { ...all, revision: 2 } }) })
+    expect([responses.length, reads.mock.calls.map(([{ kind }]) => kind)]).toEqual([100, ['txn']])
+  })
+
+  it('refuses a transaction that would return one value hundreds of times', async () => {
+    const { api, put } = open()
+    put('a', 1_500_000)
+    const gets = { requestTxn: { success: Array(60).fill({ requestRange: { key: bytes('a') } }) } }
+    const outcome = await api.txn({ success: Array(4).fill(gets) }).then(
+      () => 'sent',
+      (error) => error.code,
+    )
+    expect(outcome).toBe('grpc/resource-exhausted')
   })
 
   it('fails at once without a leader if the client asks for that', async () => {
