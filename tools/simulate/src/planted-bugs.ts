@@ -815,8 +815,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'v3-restore-loses-lease',
     about: 'a snapshot restores a lease under another ID',
     file: 'libs/kv-store/src/v3/snapshot.ts',
-    find: 'state.leases.add(id, ttlSeconds, deadlineMs)',
-    replace: 'state.leases.add(-id, ttlSeconds, deadlineMs)',
+    find: 'state.leases.add(id, ttlSeconds, deadlineMs, owner)',
+    replace: 'state.leases.add(-id, ttlSeconds, deadlineMs, owner)',
   },
   {
     name: 'v3-renewal-ignored',

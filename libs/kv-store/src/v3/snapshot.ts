@@ -11,8 +11,8 @@ import type { State } from './state.ts'
 import { mvccLimits } from './validate.ts'
 
 const formatVersion = 1
-const recordTag = { header: 1, alarm: 2, lease: 3, keyValue: 4, end: 5 } as const
-/** No record is longer, apart from its KeyValue. */
+const recordTag = { header: 1, alarm: 2, lease: 3, keyValue: 4, end: 5, ownedLease: 6 } as const
+/** No record is longer, apart from its KeyValue or its owner. */
 const recordBytesMax = 64
 
 /** Whether a part of a member's snapshot belongs to the MVCC store. */
@@ -42,10 +42,11 @@ export function* writeSnapshot(state: State): Generator<Uint8Array, void> {
       if (isFull(0)) yield* nextPart(0)
       writeAlarm(writer.byte(recordTag.alarm), alarm)
     }
-    for (const [at, { id, ttlSeconds }] of held.entries()) {
-      if (isFull(0)) yield* nextPart(0)
-      writer.byte(recordTag.lease).int64(id)
+    for (const [at, { id, ttlSeconds, owner }] of held.entries()) {
+      if (isFull(owner?.length ?? 0)) yield* nextPart(owner?.length ?? 0)
+      writer.byte(owner === undefined ? recordTag.lease : recordTag.ownedLease).int64(id)
       writer.varint(ttlSeconds).varint(deadlinesMs[at] ?? 0)
+      if (owner !== undefined) writer.byteString(owner, options.codec)
     }
     for (const slice of keptVersions(state, compactRevision, revision)) {
       for (const encoded of slice) {
@@ -129,11 +130,12 @@ export class SnapshotReader {
     }
     check(reader.varint() === this.#sequence++, 'its parts are out of order')
     while (reader.left > 0) {
-      const tag = reader.byte()
+      const written = reader.byte()
+      const tag = written === recordTag.ownedLease ? recordTag.lease : written
       const isInOrder = this.#tag === 0 ? tag === recordTag.header : tag > recordTag.header && tag >= this.#tag
       check(isInOrder && tag <= recordTag.end && this.#tag !== recordTag.end, 'a record is unknown or out of order')
       this.#tag = tag
-      this.#readRecord(tag, reader)
+      this.#readRecord(written, reader)
       check(!reader.isBroken, 'a record is cut off')
     }
   }
@@ -152,13 +154,14 @@ export class SnapshotReader {
       state.leases.term = reader.varint()
       check(state.compactRevision <= this.#revision, 'it is compacted beyond its revision')
     } else if (tag === recordTag.alarm) state.alarms = [...state.alarms, readAlarm(reader)]
-    else if (tag === recordTag.lease) {
+    else if (tag === recordTag.lease || tag === recordTag.ownedLease) {
       const [id, ttlSeconds, deadlineMs] = [reader.int64(), reader.varint(), reader.varint()]
       check(
         id !== 0n && !state.leases.byId.has(id) && ttlSeconds <= mvccLimits.leaseTtlSecondsMax,
         'a lease is invalid',
       )
-      state.leases.add(id, ttlSeconds, deadlineMs)
+      const owner = tag === recordTag.ownedLease ? reader.byteString(state.options.codec) : undefined
+      state.leases.add(id, ttlSeconds, deadlineMs, owner)
     } else if (tag === recordTag.keyValue) this.#addVersion(reader.lengthPrefixed())
   }
 

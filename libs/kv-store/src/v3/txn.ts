@@ -131,8 +131,11 @@ function checkChosen(state: State, chosen: readonly Single[]): MvccErrorCode | u
   return code
 }
 
-const checkLease = (state: State, { lease }: PutRequest): MvccErrorCode | undefined =>
-  lease && !state.leases.byId.has(lease) ? 'lease-not-found' : undefined
+function checkLease(state: State, { lease, leaseTtlSeconds }: PutRequest): MvccErrorCode | undefined {
+  if (!lease) return undefined
+  const found = state.leases.byId.get(lease)
+  return found && found.ttlSeconds === (leaseTtlSeconds ?? found.ttlSeconds) ? undefined : 'lease-not-found'
+}
 
 const checkExists = (state: State, put: PutRequest): MvccErrorCode | undefined =>
   (put.ignoreValue || put.ignoreLease) && state.get(put.key) === 0 ? 'key-not-found' : undefined
