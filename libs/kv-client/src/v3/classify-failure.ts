@@ -50,6 +50,10 @@ const codes: readonly (readonly [words: string, code: GrpcErrorCode])[] = [
 const codeByMessage = (details: string): GrpcErrorCode =>
   codes.find(([words]) => details.includes(words))?.[1] ?? 'grpc/unknown'
 
+/** Whether the store has refused a request because the client lacks a right. */
+export const isPermissionDenied = (error: unknown): boolean =>
+  isClusterError(error, 'kv/refused') && error.message.includes('permission denied')
+
 /** Classifies the failure of a call to `endpoint`. */
 export function classifyFailure(failure: GrpcError, endpoint: string): ClassifiedFailure {
   const { details, cause, hint } = failure

@@ -19,6 +19,7 @@ import { err, isClusterError, ok, type Result } from '@cluster/prelude'
 import type { EtcdClientState } from '../connect-options.ts'
 import { ancestorIsValueError } from '../errors.ts'
 import { unlessAborted } from '../unless-aborted.ts'
+import { isPermissionDenied } from './classify-failure.ts'
 import type { ClusterClient } from './cluster-client.ts'
 import { keyAbsentCompare, keyPresentCompare, preconditionToCompares } from './comparisons.ts'
 import { createLeaseManager, type LeaseId, type TtlByLease } from './leases.ts'
@@ -65,10 +66,12 @@ export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState):
 
   const write = async (key: Key, compare: readonly Compare[], operation: TxnRequestOp, signal?: AbortSignal) => {
     const above = mayReadAncestors ? ancestorKeys(key).slice(-directoriesMax).map(onWire) : []
+    const compares = [...above.map(keyAbsentCompare), ...compare]
     const request = {
-      compare: [...above.map(keyAbsentCompare), ...compare],
+      compare: compares,
       success: [operation],
-      failure: [onWire(key), ...above].map((key) => ({ range: { key } })),
+      // A write that cannot fail reads nothing, so it needs no right to read the key.
+      failure: compares.length === 0 ? [] : [onWire(key), ...above].map((key) => ({ range: { key } })),
     }
     const { succeeded, header, responses } = await members.call(txnRpc, request, { isIdempotent: false, signal })
     if (succeeded) return ok(toRevision(header?.revision ?? 0))
@@ -119,13 +122,15 @@ export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState):
     async put(key, value, options) {
       const given = parsePutOptions(key, value, options)
       const text = toWellFormed(value)
+      // Read before the attempt, because a concurrent put may clear it.
+      const checksAncestors = mayReadAncestors
       try {
         return await putOnce(key, text, given)
       } catch (error) {
         if (!isClusterError(error, 'kv/refused')) throw error
         // Retry once if the lease expired before the put, or if the ancestor check was denied. Neither wrote anything.
         const isLeaseLost = error.message.includes('lease not found')
-        const isAboveForbidden = mayReadAncestors && error.message.includes('permission denied')
+        const isAboveForbidden = checksAncestors && isPermissionDenied(error)
         if (!isLeaseLost && !isAboveForbidden) throw error
         if (isAboveForbidden) mayReadAncestors = false
         return putOnce(key, text, given)

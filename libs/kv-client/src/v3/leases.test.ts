@@ -7,7 +7,7 @@ import type { ClusterClient } from './cluster-client.ts'
 import { createLeaseManager } from './leases.ts'
 
 /** Leases that never end and keys that stay as they were written; tells what it was asked. */
-function start({ taken = 0, lostDeletes = 0 } = {}) {
+function start({ taken = 0, lostDeletes = 0, isDeleteDenied = false } = {}) {
   const asked: string[] = []
   const clock = createManualClock()
   let takenIds = taken
@@ -19,6 +19,7 @@ function start({ taken = 0, lostDeletes = 0 } = {}) {
       const text = JSON.stringify(request, (_, value) => (typeof value === 'bigint' ? String(value) : value))
       asked.push(text.includes('"delete"') ? 'Delete' : name)
       if (text.includes('"delete"') && deletesToLose-- > 0) throw new KvError('kv/timeout', 'no answer')
+      if (text.includes('"delete"') && isDeleteDenied) throw new KvError('kv/refused', 'etcdserver: permission denied')
       if (name === 'LeaseGrant' && takenIds-- > 0) throw new KvError('kv/refused', 'etcdserver: lease already exists')
       const { id = '7' } = JSON.parse(text)
       if (name === 'LeaseGrant') granted = id
@@ -50,15 +51,18 @@ it('a key that is not refreshed in its time is removed with the next renewal', a
   expect(asked.filter((name) => name === 'Delete')).toHaveLength(1)
 })
 
-it('a removal that fails is tried again, and keeps no other key from its refresh', async () => {
-  const { asked, clock, leases, write } = start({ lostDeletes: 1 })
+it.each([
+  ['fails is tried again', { lostDeletes: 1 }, 2],
+  ['is denied is not tried again', { isDeleteDenied: true }, 1],
+])('a removal that %s, and keeps no other key from its refresh', async (_, faults, deletes) => {
+  const { asked, clock, leases, write } = start(faults)
   await write('/kept')
   await write('/left')
   for (let seconds = 0; seconds < 18; seconds += 6) {
     await clock.advance(6000)
     expect(await leases.refresh('/kept', 'x', 10)).toBe(3)
   }
-  expect(asked.filter((name) => name === 'Delete')).toHaveLength(2)
+  expect(asked.filter((name) => name === 'Delete')).toHaveLength(deletes)
 })
 
 it.each([

@@ -4,6 +4,7 @@
  */
 import { type Key, type Revision, toRevision } from '@cluster/kv'
 import { type Clock, isClusterError, type Random } from '@cluster/prelude'
+import { isPermissionDenied } from './classify-failure.ts'
 import type { ClusterClient } from './cluster-client.ts'
 import { modRevisionCompare } from './comparisons.ts'
 import { leaseGrantRpc, leaseKeepAliveRpc, leaseTimeToLiveRpc, rangeRpc, txnRpc } from './messages.ts'
@@ -69,14 +70,18 @@ export function createLeaseManager(members: Pick<ClusterClient, 'call'>, clock: 
     const nowMs = clock.monotonicMs()
     if (group.lease !== undefined) {
       const options = { isIdempotent: true, endsAfterAnswer: true }
-      const { ttl } = await members.call(leaseKeepAliveRpc, { id: group.lease }, options)
+      const { ttl } = await members.call(leaseKeepAliveRpc, { id: group.lease }, options).catch((error: unknown) => {
+        // The lease has a key that this client may not refresh. That key must expire, and the others need a new lease.
+        if (isPermissionDenied(error)) return { ttl: 0 }
+        throw error
+      })
       if (ttl > 0) {
         await removeOverdue(group, nowMs)
         await adoptUnconfirmed(group, nowMs)
         group.renewedMs = nowMs
         return group.lease
       }
-      // The lease has expired, and etcd has deleted its keys.
+      // The lease has expired or is left to expire, with its keys.
       group.members.clear()
       group.unconfirmed.clear()
     }
@@ -127,9 +132,9 @@ export function createLeaseManager(members: Pick<ClusterClient, 'call'>, clock: 
       const request = { compare: [modRevisionCompare(key, member.revision)], success: [{ delete: { key } }] }
       try {
         await members.call(txnRpc, request, { isIdempotent: true })
-      } catch {
+      } catch (error) {
         // Retry at the next renewal, without failing the refresh of the other keys.
-        if (!keys.has(key)) keys.set(key, member)
+        if (!keys.has(key) && !isPermissionDenied(error)) keys.set(key, member)
       }
     }
     await Promise.all(overdue.map(remove))
