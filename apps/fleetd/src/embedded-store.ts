@@ -31,6 +31,9 @@ export type EmbeddedStoreOptions = LifecycleAndLoggers & {
   readonly metrics: Metrics
 }
 
+/** Agents may write through v3 but may not compact, so the store does. Kubernetes keeps its history as long. */
+const v3RetentionMs = 300_000
+
 /**
  * Opens the store. While it is unhealthy, `kv` uses the other members. `failed` rejects when the store has failed and
  * there are no others; the daemon must then exit.
@@ -75,6 +78,7 @@ export async function openEmbeddedStore(config: FleetdConfig, options: EmbeddedS
       tls,
       access: allowedHostHeaders(config),
       gate: agents.gate,
+      v3: { autoCompaction: { mode: 'periodic', retentionMs: v3RetentionMs } },
       member: { ...member, ...(clientUrls && { clientUrls }), isForcedNewCluster },
       peerPort,
       signal,

@@ -1,6 +1,7 @@
 /** Authorizes the store requests of clients that have an agent certificate, with the rules and the quota of `@cluster/auth`. */
 import {
   type AgentAuthContext,
+  type AgentStorageQuota,
   type AgentStorePermission,
   authorizeAgentRequest,
   createAgentStorageQuota,
@@ -30,15 +31,41 @@ type StoreReader = {
   readonly valueAt: (key: ByteString) => ByteString | undefined
   readonly childrenAt: (key: ByteString) => readonly ByteString[] | undefined
   readonly memberUrls: () => readonly string[]
-}
+} & (
+  | { readonly api: 'v2' }
+  | {
+      readonly api: 'v3'
+      readonly follow: (
+        directory: ByteString,
+        observe: (key: ByteString, value: ByteString | undefined) => void,
+      ) => void
+    }
+)
 
 /** Returns the rule that denies a request, another value to store, or undefined to allow the request as it is. */
 type Authorize = (request: StoreRequest, store: StoreReader) => string | { readonly value: ByteString } | undefined
 
 /** Creates the store's authorization hook, which restricts only agents. */
 export function createAgentAuthorizer({ rights, fleetPrefix, overlayPrefix, clock, audit }: AgentAuthorizerOptions) {
-  const quota = createAgentStorageQuota(rights, { fleet: fleetPrefix, overlay: overlayPrefix, readLeaseOwner })
+  const createQuota = () =>
+    createAgentStorageQuota(rights, { fleet: fleetPrefix, overlay: overlayPrefix, readLeaseOwner })
+  const quota = createQuota()
+  let v3Quota: AgentStorageQuota | undefined
   const [fleet, overlay] = [byteStringOf(fleetPrefix), byteStringOf(overlayPrefix)]
+
+  /** The APIs have separate keys, and so separate quotas. Most clusters never use v3, so its keys are counted on demand. */
+  function quotaOf(store: StoreReader): AgentStorageQuota {
+    if (store.api === 'v2') return quota
+    if (v3Quota !== undefined) return v3Quota
+    v3Quota = createQuota()
+    const { directories, observe } = v3Quota
+    for (const directory of directories) {
+      store.follow(byteStringOf(directory), (key, value) =>
+        observe(decodeUtf8ByteString(key), value && decodeUtf8ByteString(value)),
+      )
+    }
+    return v3Quota
+  }
 
   function gate({ peer, method }: { readonly peer: HttpPeer; readonly method: string }): Authorize | undefined {
     if (peer.kind !== 'tcp' || peer.certificate?.role?.role !== 'agent') return undefined
@@ -46,7 +73,7 @@ export function createAgentAuthorizer({ rights, fleetPrefix, overlayPrefix, cloc
     const machine = role.holder
     return (request, store) => {
       const refuse = (rule: string): string => {
-        const path = decodeUtf8ByteString(request.kind === 'route' ? request.path : `/v2/keys${request.key}`)
+        const path = decodeUtf8ByteString(request.kind === 'route' ? request.path : `/${store.api}/keys${request.key}`)
         audit?.({ user: `fleetd on ${machine}`, address: peer.address, method, path, status: 401, rule })
         return rule
       }
@@ -63,7 +90,13 @@ export function createAgentAuthorizer({ rights, fleetPrefix, overlayPrefix, cloc
       // The store records the owner of a lease, so that a machine cannot name another one, and flanneld need not know.
       const lease = isLease ? parseLease(request.value) : undefined
       const value = lease === undefined ? decodeUtf8ByteString(request.value) : encodeOwnedLease(lease, machine)
-      const room = quota.admit(machine, decodeUtf8ByteString(request.key), value, clock.monotonicMs(), store.childrenAt)
+      const room = quotaOf(store).admit(
+        machine,
+        decodeUtf8ByteString(request.key),
+        value,
+        clock.monotonicMs(),
+        store.childrenAt,
+      )
       if (room.kind === 'deny') return refuse(room.rule)
       return lease && { value: byteStringOf(value) }
     }
@@ -72,7 +105,7 @@ export function createAgentAuthorizer({ rights, fleetPrefix, overlayPrefix, cloc
   return {
     /** The `gate` option of `@cluster/kv-server`. */
     gate,
-    /** Keeps the quota up to date with the store's content, until the signal aborts. Run it beside the store. */
+    /** Keeps the quota up to date with the store's v2 keys, until the signal aborts. Run it beside the store. */
     async trackUsage(kv: Kv, signal: AbortSignal): Promise<void> {
       allowManyListeners(signal)
       const track = async (directory: string): Promise<void> => {

@@ -3,7 +3,7 @@ import { type EtcdMethodName, etcdError } from '@cluster/etcd-api'
 import { GrpcError, type ServerCall } from '@cluster/grpc'
 import type { KeyRange } from '@cluster/kv-store/v3'
 import { getOrCreate } from '@cluster/prelude/internal'
-import { type ClientAccessFilter, createStoreReader } from '../auth/gate.ts'
+import type { ClientAccessFilter, StoreReader } from '../auth/gate.ts'
 import { isRoot, type V3AuthState } from '../auth/v3-state.ts'
 import type { Replica } from '../replica/replica.ts'
 import type { AccessRequest } from './access-request.ts'
@@ -28,6 +28,7 @@ export interface AccessControl {
 export type AccessControlOptions = {
   readonly replica: Replica
   readonly gate: ClientAccessFilter | undefined
+  readonly reader: StoreReader
   readonly v2Auth: { readonly isEnabled: boolean }
   readonly readState: () => V3AuthState
   readonly tokens: Tokens
@@ -56,9 +57,18 @@ const onlyV2AuthError = (): GrpcError => {
   return new GrpcError('grpc/permission-denied', details, { details })
 }
 
-/** Checks the gate's limits, and then the user's roles. Calls within the process may do everything. */
-export function createAccessControl({ replica, gate, v2Auth, readState, tokens }: AccessControlOptions): AccessControl {
-  const reader = createStoreReader(replica.store)
+/**
+ * Checks the gate's limits, and then the user's roles. Calls within the process may do everything. The gate's decision on
+ * a write needs more than the request, and is made in `limited-writes.ts`.
+ */
+export function createAccessControl({
+  replica,
+  gate,
+  reader,
+  v2Auth,
+  readState,
+  tokens,
+}: AccessControlOptions): AccessControl {
   const identified = new WeakSet<ServerCall>()
   const rightsByState = new WeakMap<V3AuthState, Map<string, Rights>>()
 

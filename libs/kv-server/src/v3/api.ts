@@ -25,13 +25,18 @@ import { createGateway } from './gateway.ts'
 import { healthService } from './health.ts'
 import { createKvService } from './kv.ts'
 import { createLeaseService } from './lease.ts'
+import { withLimitedWrites } from './limited-writes.ts'
 import { createMaintenanceService } from './maintenance.ts'
 import { createOpenStreams, requiresLeader } from './open-streams.ts'
 import { messageBytesMaxOf } from './settings.ts'
+import { createV3StoreReader } from './store-reader.ts'
 import { createTokens } from './tokens.ts'
 import { createWatchService } from './watch.ts'
 
-export type V3ApiOptions = Omit<V3Dependencies & AccessControlOptions & AuthServiceOptions, 'access' | 'tokens'>
+export type V3ApiOptions = Omit<
+  V3Dependencies & AccessControlOptions & AuthServiceOptions,
+  'access' | 'tokens' | 'reader'
+>
 
 export type V3Api = {
   /** The handler of a gRPC path, such as `/etcdserverpb.KV/Range`. */
@@ -49,7 +54,9 @@ export type V3Api = {
 /** Creates the handlers of all services. Open streams end when `closed` aborts. */
 export function createV3Api(options: V3ApiOptions): V3Api {
   const tokens = createTokens(() => options.replica.nowMs(), options.settings.tokenTtlMs)
-  const context = createV3Context({ ...options, access: createAccessControl({ ...options, tokens }) })
+  const reader = createV3StoreReader(options.replica, options.timers)
+  const unlimited = createV3Context({ ...options, access: createAccessControl({ ...options, tokens, reader }) })
+  const context = options.gate === undefined ? unlimited : withLimitedWrites(unlimited, options.gate, reader)
   const findHandler: V3Api['findHandler'] = (path) => handlers.get(path)
   const services: Service = {
     ...createKvService(context),

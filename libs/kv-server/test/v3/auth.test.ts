@@ -152,15 +152,24 @@ describe('a client that the gate limits', () => {
     expect(toGateRequests({ kind: 'range', key, rangeEnd })).toEqual([{ kind: 'read', key: directory }])
   })
 
-  it('cannot write, also as root or in a nested transaction, and has no other method', async () => {
+  it('keeps its limits as root, and has only the methods for keys and leases', async () => {
     const { logIn } = await open({ gate: () => (request) => (request.kind === 'read' ? undefined : 'no') })
     const client = await logIn('root')
     await client.txn({ success: [{ requestRange: { key: bytes('/a') } }] })
+    await expect(client.put({ key: bytes('/a') })).rejects.toMatchObject(denied)
     const nested = { failure: [{ requestTxn: { success: [{ requestPut: { key: bytes('/a') } }] } }] }
     await expect(client.txn(nested)).rejects.toMatchObject(denied)
     const unrestricted = Object.keys(etcdMethods).filter(
       (name) => toGateRequests({ kind: 'method', name } as never).length === 0,
     )
-    expect(unrestricted).toEqual(['range', 'txn', 'watch', 'leaseTimeToLive'])
+    expect(unrestricted.sort().join(' ')).toBe(
+      'deleteRange leaseGrant leaseKeepAlive leaseRevoke leaseTimeToLive put range txn watch',
+    )
+  })
+
+  it('also needs the rights of its user', async () => {
+    const { local, clientOf } = await open({ gate: () => () => undefined })
+    const client = clientOf(peer, (await local.authenticate({ name: 'u', password: 'secret' })).token)
+    await expect(client.put({ key: bytes('/a') })).rejects.toMatchObject(denied)
   })
 })
