@@ -20,7 +20,7 @@ export type Lease = {
   readonly id: LeaseId
   readonly ttlSeconds: number
   /** The client that the grant named, if any. */
-  readonly owner: ByteString | undefined
+  readonly owner?: ByteString | undefined
   /** In cluster time. The lease ends with the first `lease-expire` after it. */
   readonly deadlineMs: number
   readonly keys: ReadonlySet<ByteString>
