@@ -27,6 +27,8 @@ type Watch = {
 }
 
 const batchBytesMax = 2 ** 20
+/** The events in all queues together. With thousands of watchers, each queue is shorter. */
+const queuedEventsMax = 4_000_000
 
 export class WatcherHub {
   readonly #all = new Set<Watch>()
@@ -130,16 +132,17 @@ export class WatcherHub {
     if (this.#all.size === 0) return
     const { table, revision, options } = this.#state
     const isDeletion = table.isDeletion(version)
+    const changesMax = Math.min(options.sliceChangesMax, queuedEventsMax / this.#all.size)
     // Made at most once without the previous value, and once with it.
     const events: (WatchEvent | undefined)[] = [undefined, undefined]
     const offer = (watch: Watch): void => {
       if (revision < watch.nextRevision || !matches(watch, key, isDeletion)) {
         watch.misses = watch.missedRevision === revision ? watch.misses + 1 : 1
         watch.missedRevision = revision
-        if (watch.misses > options.sliceChangesMax) this.#fallBehind(watch, Math.max(watch.nextRevision, revision))
+        if (watch.misses > changesMax) this.#fallBehind(watch, Math.max(watch.nextRevision, revision))
         return
       }
-      if (watch.queue.length >= options.sliceChangesMax || watch.queuedBytes >= batchBytesMax) {
+      if (watch.queue.length >= changesMax || watch.queuedBytes >= batchBytesMax) {
         this.#fallBehind(watch, revision)
         return
       }

@@ -273,6 +273,14 @@ describe('watchers', () => {
     expect([watcher.take(), store.stats.slowWatchers]).toMatchObject([{ events: { length: 1 } }, 0])
   })
 
+  it('queue fewer events each when there are tens of thousands, so that unread ones cannot fill the heap', () => {
+    const store = createMvccStore()
+    for (let number = 0; number < 40_000; number++) store.watch({ key: 'other' }, () => undefined)
+    const watcher = store.watch({ key: 'a' }, () => undefined)
+    for (let number = 0; number < 150; number++) store.apply(put('a'), at)
+    expect([store.stats.slowWatchers, watcher.take()]).toMatchObject([1, { events: { length: 150 } }])
+  })
+
   it('of other prefixes are not looked at', () => {
     const store = createMvccStore()
     let looks = 0
