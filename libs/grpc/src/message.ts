@@ -1,10 +1,11 @@
 /**
  * Protocol buffers without generated code. A message is declared as a table of fields, which gives its TypeScript type
- * and its protobufjs `Type`. protobufjs reads and writes the bytes; this file converts its values to ours.
+ * and its protobufjs `Type`. protobufjs reads and writes the bytes; `converters.ts` converts its values to ours.
  *
  * @see docs/decisions/030-protobuf-and-grpc.md
  */
 import protobuf from 'protobufjs/light.js'
+import { generateConverters } from './converters.ts'
 import { GrpcError } from './errors.ts'
 
 /** protobufjs's descriptors of one message type and all types nested in it, keyed by their field declarations. */
@@ -76,9 +77,6 @@ export type ProtobufMessageType<Value, Input> = {
   readonly nested: Pick<ProtobufField<unknown>, 'toWire' | 'fromWire'> & { readonly describe: Describe }
 }
 
-/** A message in protobufjs's representation. Values are typed `never`, so that any field's converter accepts them. */
-type WireMessage = Readonly<Record<string, never>> & { readonly $unknowns?: readonly Uint8Array[] }
-
 /** Enough for a transaction of 20,000 operations. */
 const fieldsMax = 131_072
 
@@ -109,43 +107,16 @@ export function message<const Table extends Fields>(
   }
 
   // Compiled at first use, so that declaring a message costs no start-up time.
-  let compiled: protobuf.Type | undefined
-  const type = (): protobuf.Type => {
-    compiled ??= compile(describe)
-    return compiled
-  }
-
-  const toWire = (input: WireMessage): object => {
-    const wire: Record<string, unknown> = {}
-    for (const [fieldName, { isRepeated, isOptional, defaultValue, toWire }] of fields) {
-      const value = input[fieldName]
-      if (value === undefined) continue
-      if (isRepeated) wire[fieldName] = Array.from<never, unknown>(value, toWire)
-      else if (isOptional || !(value === defaultValue || isEmptyBytes(value))) wire[fieldName] = toWire(value)
-    }
-    return wire
-  }
-
-  const fromWire = (wire: WireMessage): DecodedMessage<Table> => {
-    // protobufjs skips a declared field with the wrong wire type as unknown. Throw instead of returning its default.
-    for (const unknown of wire.$unknowns ?? []) {
-      const fieldNumber = protobuf.Reader.create(unknown).uint32() >>> 3
-      const declared = fields.find(([, { number }]) => number === fieldNumber)
-      if (declared !== undefined) throw new Error(`field ${declared[0]} has the wrong wire type`)
-    }
-    const value: Record<string, unknown> = {}
-    for (const [fieldName, { isRepeated, defaultValue, fromWire }] of fields) {
-      const decoded = Object.hasOwn(wire, fieldName) ? wire[fieldName] : undefined
-      if (decoded === undefined) value[fieldName] = defaultValue
-      else value[fieldName] = isRepeated ? Array.from<never, unknown>(decoded, fromWire) : fromWire(decoded)
-    }
-    return value as DecodedMessage<Table> // The cast is safe: the loop above has set every declared field of the message.
-  }
+  const type = once(() => compile(describe))
+  const converters = once(() => generateConverters(table))
+  const toWire = (input: object): object => converters().toWire(input)
+  // The cast is safe: the converter sets every declared field of the message.
+  const fromWire = (wire: object) => converters().fromWire(wire) as DecodedMessage<Table>
 
   const read = (reader: protobuf.Reader): DecodedMessage<Table> => {
     try {
       reader.discardUnknown = false
-      return fromWire(type().decode(reader) as object as WireMessage)
+      return fromWire(type().decode(reader))
     } catch (error) {
       if (error instanceof GrpcError) throw error
       const reason = error instanceof Error ? error.message : String(error)
@@ -154,10 +125,7 @@ export function message<const Table extends Fields>(
   }
 
   return {
-    encode: (input) => {
-      const wire = toWire(input as WireMessage)
-      return asBuffer(type().encode(wire).finish())
-    },
+    encode: (input) => asBuffer(type().encode(toWire(input)).finish(true)),
     decode: (bytes) => read(protobuf.Reader.create(asBuffer(bytes))),
     decodeLimited: (bytes) => read(limitFields(protobuf.Reader.create(asBuffer(bytes)))),
     table,
@@ -187,8 +155,6 @@ function compile(describe: Describe): protobuf.Type {
 /** A `Buffer` on the same memory. */
 export const asBuffer = (bytes: Uint8Array): Buffer =>
   Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
-
-const isEmptyBytes = (value: unknown): boolean => value instanceof Uint8Array && value.length === 0
 
 const identity = (value: unknown): unknown => value
 
