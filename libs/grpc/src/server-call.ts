@@ -25,6 +25,8 @@ export type CallContext = Http2Handover & {
 export const streamWindowBytes = 1024 * 1024
 /** Above this size of unread requests the stream is paused, and above this size of unsent responses `send` is false. */
 const highWaterBytes = 64 * 1024
+/** A unary response of this size is not counted in the memory budget: it is smaller than the call, which `callsMax` bounds. */
+const smallBytes = 2048
 /** A longer message is not copied, and is written in pieces, so that a slow reader can be told from a stalled one. */
 const pieceBytes = 256 * 1024
 /** One response counts as at most this much, so that a response larger than the memory budget can still be sent. */
@@ -34,7 +36,8 @@ const bytesPerCall = 4096
 const timerMsMax = 2 ** 31 - 1
 
 const okTrailers = { 'grpc-status': '0' }
-const withTrailers = { waitForTrailers: true, sendDate: false }
+// Node sets `endStream` on its copy of the options, which is much faster if the property exists.
+const withTrailers = { waitForTrailers: true, sendDate: false, endStream: false }
 const withoutBody = { endStream: true, sendDate: false }
 
 export class Http2Call implements ServerStream {
@@ -131,7 +134,14 @@ export class Http2Call implements ServerStream {
 
   async #runUnary(handler: MethodHandler & { kind: 'unary' }, request: Buffer): Promise<void> {
     try {
-      this.#queue(await handler.handle(request, this))
+      const response = await handler.handle(request, this)
+      if (response.length <= smallBytes && this.#respond()) {
+        this.#trailers = okTrailers
+        clearTimeout(this.#deadline)
+        this.#stream.end(encodeFrame(response))
+        return
+      }
+      this.#queue(response)
       this.#finish(okTrailers)
     } catch (error) {
       this.#fail(error)
@@ -198,13 +208,19 @@ export class Http2Call implements ServerStream {
     })
   }
 
-  #queue(message: Uint8Array): void {
+  /** Sends the response headers, unless they are sent. Returns false if the call has ended. */
+  #respond(): boolean {
     const stream = this.#stream
-    if (this.#trailers !== undefined || stream.closed || stream.destroyed) return
+    if (this.#trailers !== undefined || stream.closed || stream.destroyed) return false
     if (!stream.headersSent) {
       stream.respond({ ':status': 200, 'content-type': this.#headers['content-type'] }, withTrailers)
       stream.on('wantTrailers', () => stream.sendTrailers(this.#trailers ?? okTrailers))
     }
+    return true
+  }
+
+  #queue(message: Uint8Array): void {
+    if (!this.#respond()) return
     if (message.length <= highWaterBytes) this.#unwritten.push(encodeFrame(message))
     else {
       this.#unwritten.push(encodeFrameHead(message.length))

@@ -77,24 +77,33 @@ export function createV3Api(options: V3ApiOptions): V3Api {
     const { path, request, response } = method
     const check = admit(name)
     const counts = metrics.of(name)
-    const counted = async <Result>(call: ServerCall, run: () => Result | Promise<Result>): Promise<Result> => {
-      counts.start()
-      try {
-        check(call)
-        const result = await run()
-        counts.succeed()
-        return result
-      } catch (error) {
-        counts.fail(error)
-        throw error
-      }
-    }
-    if (method.isStreaming) return streamHandler(method, (stream) => counted(stream, () => streams.run(stream, handle)))
-    const encode = (reply: unknown): Uint8Array => (reply instanceof Uint8Array ? reply : response.encode(reply))
+    if (method.isStreaming)
+      return streamHandler(method, async (stream) => {
+        counts.start()
+        try {
+          check(stream)
+          await streams.run(stream, handle)
+          counts.succeed()
+        } catch (error) {
+          counts.fail(error)
+          throw error
+        }
+      })
     return {
       path,
       kind: 'unary',
-      handle: (bytes, call) => counted(call, () => handle(request.decode(bytes), call, bytes.length)).then(encode),
+      handle: async (bytes, call) => {
+        counts.start()
+        try {
+          check(call)
+          const reply = await handle(request.decode(bytes), call, bytes.length)
+          counts.succeed()
+          return reply instanceof Uint8Array ? reply : response.encode(reply)
+        } catch (error) {
+          counts.fail(error)
+          throw error
+        }
+      },
     }
   }
   // The cast is safe: `Service` pairs each name with a handler of that method's kind and messages.
