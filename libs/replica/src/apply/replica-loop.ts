@@ -31,6 +31,8 @@ import type { ReplicaOptions, RunningReplica } from './replica-options.ts'
 
 /** After this long the loop yields to the application's other work. */
 const sliceMs = 4
+/** A turn with more proposals publishes them in batches, so that the log is flushed while further requests are read. */
+const proposalsPerPublish = 64
 const housekeepingMs = 1000
 /** A clock sync at start is accepted if its round trip is within this or half an election timeout, if longer. */
 const clockRoundTripMsMax = 500
@@ -63,6 +65,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   /** The index that `onApplied` was last called with. */
   #announcedIndex = 0
   #isTurnScheduled = false
+  #turnProposals = 0
   #isWaitingForWork = false
   /** While a snapshot is restored, no record is read from the consensus thread. */
   #isRestoring = false
@@ -228,10 +231,12 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
       return
     }
     this.#parts.proposals.add(command, settle, caller)
+    this.#turnProposals += 1
+    if (this.#turnProposals % proposalsPerPublish === 0) this.#parts.proposals.publish()
     this.#scheduleTurn()
   }
 
-  /** All proposals and reads of one event loop turn are published together, which wakes the consensus thread only once. */
+  /** The proposals and reads of one event loop turn are published together, so that the consensus thread wakes less often. */
   #scheduleTurn(): void {
     if (this.#isTurnScheduled) return
     this.#isTurnScheduled = true
@@ -240,6 +245,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
 
   readonly #turn = (): void => {
     this.#isTurnScheduled = false
+    this.#turnProposals = 0
     if (this.#hasEnded) return
     this.#parts.reads.flush()
     this.#parts.proposals.publish()
