@@ -18,6 +18,11 @@ const everything = message('Everything', {
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 
+it('refuses a string as bytes, instead of reading it as base64', () => {
+  // @ts-expect-error: plain JavaScript has no such check
+  expect(() => everything.encode({ bytes: 'text' })).toThrow('Buffer.from')
+})
+
 describe('the wire', () => {
   const known = message('Known', {
     a: field.int64(1),

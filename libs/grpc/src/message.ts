@@ -178,6 +178,12 @@ const fromBigInt = (value: bigint): Pick<protobuf.Long, 'low' | 'high'> => ({
   high: Number(BigInt.asIntN(32, value >> 32n)),
 })
 
+/** protobufjs reads a string as base64, so a caller in plain JavaScript would silently send other bytes. */
+function refuseString(value: unknown): unknown {
+  if (typeof value === 'string') throw new TypeError('a bytes field takes no string: pass Buffer.from(text)')
+  return value
+}
+
 const scalar =
   <Value>(
     type: string,
@@ -219,7 +225,7 @@ export const field = {
   id: scalar('int64', 0n, { isBigInt: true, toWire: fromBigInt, fromWire: toBigInt }),
   /** UTF-8. Also for `bytes` fields that are known to hold text. */
   text: scalar('string', ''),
-  bytes: scalar<Uint8Array>('bytes', Buffer.alloc(0)),
+  bytes: scalar<Uint8Array>('bytes', Buffer.alloc(0), { toWire: refuseString }),
   /** A nested message; `undefined` when absent. `inner` is called once, at first use, so a message can contain itself. */
   message: <Value, Input>(
     number: number,
