@@ -1,6 +1,8 @@
 /** A replica without a log: commands are applied in the turn in which they are proposed, in the order of their entries. */
+
 import { createStore, type Store } from '@cluster/kv-store/v2'
 import { createMvccStore } from '@cluster/kv-store/v3'
+import { silentLogger } from '@cluster/prelude'
 import {
   checkMembershipChange,
   type ProposalFailure,
@@ -122,6 +124,7 @@ export function createMemoryReplica({
     },
   }
   const v3 = createMvccReplica(stores, replica, {
+    log: silentLogger,
     timers: systemTimers,
     reclaim: createReclaimer(stores.mvcc, systemTimers),
   })

@@ -11,6 +11,7 @@ import {
   type MvccStore,
   validateCommand,
 } from '@cluster/kv-store/v3'
+import type { Logger } from '@cluster/prelude'
 import type { ProposalCancellation, ProposalFailure, ReplicaPort, Timers } from '@cluster/replica/internal/parts'
 import { serverLimits } from '../limits.ts'
 import { canAllMembersReadV3 } from '../membership.ts'
@@ -45,6 +46,7 @@ export interface MvccReplica {
 
 export type MvccReplicaOptions = {
   readonly timers: Pick<Timers, 'nextTurn'>
+  readonly log: Logger
   readonly reclaim: Reclaimer
   readonly quotaBytes?: number | undefined
   readonly txnOperationsMax?: number | undefined
@@ -59,11 +61,12 @@ const renewalsPerEntryMax = 10_000
 export function createMvccReplica(
   { store: tree, mvcc: store }: Stores,
   replica: Pick<ReplicaPort<LoggedCommand, LoggedOutcome>, 'propose' | 'readIndex' | 'status'>,
-  { timers, reclaim, quotaBytes = 2 * 2 ** 30, txnOperationsMax }: MvccReplicaOptions,
+  { timers, log, reclaim, quotaBytes = 2 * 2 ** 30, txnOperationsMax }: MvccReplicaOptions,
 ): MvccReplica {
   let isCapable = false
   /** What the waiting puts with `ignoreValue` may copy. Their entries are tiny, so the limits of the log do not bound it. */
   let reservedBytes = 0
+  let isRaisingAlarm = false
   const renewals: Renewal[] = []
 
   const propose: MvccReplica['submit'] = (command, settle, caller) => {
@@ -91,10 +94,8 @@ export function createMvccReplica(
     const copies = copiedSizesOf(request)
     const growthBytes = copies.reduce((sum, bytes) => sum + bytes, growthBytesOf(command))
     const freeBytes = quotaBytes - store.sizeInUseBytes
-    if (growthBytes > 0 && growthBytes > freeBytes) {
-      const alarm = { memberId: replica.status.memberId, type: 'no-space' } as const
-      return propose({ kind: 'alarm', action: 'activate', alarm }, () => settle({ kind: 'refused', code: 'no-space' }))
-    }
+    if (growthBytes > 0 && growthBytes > freeBytes)
+      return raiseAlarm(() => settle({ kind: 'refused', code: 'no-space' }))
     if (copies.length === 0) return propose(command, settle, caller)
     const bytes = copies.reduce((sum, one) => sum + Math.max(one, serverLimits.copiedValueBytesMin), 0)
     if (reservedBytes > 0 && reservedBytes + bytes > freeBytes) return settle({ kind: 'failed', failure: 'too-many' })
@@ -104,6 +105,19 @@ export function createMvccReplica(
       settle(settled)
     }
     propose(command, release, caller)
+  }
+
+  const raiseAlarm = (done: () => void): void => {
+    if (!isRaisingAlarm && store.alarms.length === 0) {
+      const hint = 'delete keys or raise the quota, then run "kvctl v3 compact REVISION" and "kvctl v3 alarm disarm"'
+      log.warn('the v3 quota is exceeded, so the NOSPACE alarm is raised', { quotaBytes, hint })
+    }
+    isRaisingAlarm = true
+    const alarm = { memberId: replica.status.memberId, type: 'no-space' } as const
+    propose({ kind: 'alarm', action: 'activate', alarm }, () => {
+      isRaisingAlarm = false
+      done()
+    })
   }
 
   /** The current size of each KeyValue that a command would copy for `ignoreValue`. */

@@ -56,6 +56,7 @@ export async function startStoreReplica(given: StoreReplicaOptions): Promise<Run
   })
   const v3 = createMvccReplica({ store, mvcc }, replica, {
     timers: options.timers,
+    log: options.log,
     reclaim,
     quotaBytes,
     txnOperationsMax,
