@@ -1,9 +1,14 @@
 /** Validates the flags and builds the configuration. Rules and messages: docs/rules/etcd-v2.md §5.1, §6. Pure. */
 import { flagName } from '@cluster/cli'
 import type { InitialClusterSource, MemberOrProxyOptions, ProxySettings } from '@cluster/kv-server'
+import {
+  findInitialClusterProblem,
+  findUrlProblem,
+  type InitialPeer,
+  parseInitialCluster,
+  peerUrlsByMember,
+} from '@cluster/kv-server/internal'
 import { err, ok } from '@cluster/prelude'
-import { groupBy } from '@cluster/prelude/internal'
-import { findUrlProblem } from './flag-types.ts'
 import type { KvdFlagValues } from './flags.ts'
 import { parseV3Flags } from './v3-config.ts'
 
@@ -12,9 +17,6 @@ export const logFormats = ['etcd', 'text', 'json', 'journal'] as const
 const logLevels = ['debug', 'info', 'warn', 'error', 'panic', 'fatal']
 
 export type KvdConfig = Extract<ReturnType<typeof parseKvdConfig>, { ok: true }>['value']
-
-/** One `NAME=URL` of `-initial-cluster`. */
-type InitialPeer = readonly [name: string, url: string]
 
 /**
  * Builds the configuration. An error is the REASON in `error verifying flags, REASON. See 'kvd --help'.`
@@ -50,10 +52,12 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
   if (values.walDir !== '') {
     return err('-wal-dir cannot be used: the log is part of the data directory; leave the flag out, or move -data-dir')
   }
-  const initial = initialCluster(values.initialCluster, isGiven('initialCluster') ? undefined : name, peerUrls)
+  const initial = isGiven('initialCluster')
+    ? parseInitialCluster(values.initialCluster)
+    : peerUrls.map((url) => [name, url] as const)
   const source = sourceOf(values, initial)
   const mustBeListed = source.kind === 'list' && intent !== 'proxy' && !hasLog(dataDirectory)
-  const disagreement = mustBeListed ? clusterProblem(initial, name, peerUrls) : undefined
+  const disagreement = mustBeListed ? findInitialClusterProblem(initial, name, peerUrls) : undefined
   if (disagreement !== undefined) return err(disagreement)
   const badUrl = findUrlProblem(initial.map(([, url]) => url))
   if (badUrl !== undefined) return err(`-initial-cluster: ${badUrl}`)
@@ -164,7 +168,7 @@ export function parseKvdConfig(flags: KvdFlagValues, hasLog: (directory: string)
     hostWhitelist: values.hostWhitelist,
     tls: { certFile, keyFile, trustedCaFile, isClientCertRequired, crlFile, isAuto },
     v3: v3.value,
-    servesV2: values.enableV2 || !isGiven('enableV2'),
+    servesV2: values.enableV2,
     listenMetricsUrls: values.listenMetricsUrls,
     isDebug: values.debug || values.logLevel === 'debug',
     logFormat,
@@ -258,43 +262,7 @@ function sourceOf(
     const webProxyUrl = discoveryProxy === '' ? undefined : withScheme(discoveryProxy)
     return { kind: 'token', url: discovery, webProxyUrl, whenFull: discoveryFallback === 'exit' ? 'exit' : 'proxy' }
   }
-  const byName = groupBy(initial, ([name]) => name)
-  return { kind: 'list', members: [...byName.values()].map((peers) => peers.map(([, url]) => url)) }
-}
-
-/** Parses the initial members and their URLs. Without `-initial-cluster`, the default list uses this member's name. */
-function initialCluster(
-  text: string,
-  ownName: string | undefined,
-  peerUrls: readonly string[],
-): readonly InitialPeer[] {
-  if (ownName !== undefined) return peerUrls.map((url) => [ownName, url] as const)
-  return text
-    .split(',')
-    .map((one) => one.trim())
-    .filter((one) => one !== '')
-    .map((one) => {
-      const equals = one.indexOf('=')
-      return equals === -1 ? (['', one] as const) : ([one.slice(0, equals), one.slice(equals + 1)] as const)
-    })
-}
-
-function clusterProblem(
-  members: readonly InitialPeer[],
-  name: string,
-  peerUrls: readonly string[],
-): string | undefined {
-  const own = members.filter(([member]) => member === name).map(([, url]) => url)
-  if (own.length === 0) return `couldn't find local name "${name}" in the initial cluster configuration`
-  const urls = members.map(([, url]) => url)
-  if (new Set(urls).size < urls.length) {
-    return `initial cluster ${members.map((pair) => pair.join('=')).join(',')} has duplicate url`
-  }
-  if ([...own].sort().join() !== peerUrls.join()) {
-    const wanted = peerUrls.map((url) => `${name}=${url}`).join(',')
-    return `--initial-cluster must include ${wanted} given --initial-advertise-peer-urls=${peerUrls.join(',')}`
-  }
-  return undefined
+  return { kind: 'list', members: peerUrlsByMember(initial) }
 }
 
 const unlessEmpty = (text: string): string | undefined => (text === '' ? undefined : text)

@@ -70,7 +70,7 @@ const v3 = {
   ),
   experimentalWatchProgressNotifyInterval: durationFlag(0, "etcd 3.5's name for watch-progress-notify-interval"),
   authTokenTtl: countFlag(defaultV3Settings.tokenTtlMs / 1000, 'seconds after which an unused auth token expires'),
-  enableV2: toggleFlag('serve the v2 API too; it is served unless this is set to false'),
+  enableV2: toggleFlag('serve the v2 API too; --enable-v2=false turns it off', true),
 }
 
 const clustering = {
@@ -191,6 +191,7 @@ export const ignoredFlags: ReadonlyMap<string, Flag> = new Map<string, Flag>([
     'snapshot',
     'v',
     'vv',
+    'enable-grpc-gateway',
     'experimental-v3demo',
     'experimental-compact-hash-check-enabled',
     'experimental-initial-corrupt-check',

@@ -1,14 +1,16 @@
 /** Flag types whose error messages match etcd's. */
+
 import { defineFlag, type Flag, stringFlag } from '@cluster/cli'
 import { parseGoBoolean, parseGoDuration, renderGoDuration } from '@cluster/go-text'
 import { parseListenAddress } from '@cluster/http'
+import { findUrlProblem } from '@cluster/kv-server/internal'
 import { err, ok, type Result } from '@cluster/prelude'
 
 export const textFlag = (initial: string, help: string): Flag<string> => stringFlag({ default: initial, help })
 
-export const toggleFlag = (help: string): Flag<boolean> =>
+export const toggleFlag = (help: string, initial = false): Flag<boolean> =>
   defineFlag(
-    { default: false, help },
+    { default: initial, help },
     {
       placeholder: 'BOOLEAN',
       parse: (given) => orParseError(parseGoBoolean(given)),
@@ -73,21 +75,6 @@ function socketsProblem(sockets: readonly string[]): string | undefined {
   for (const url of sockets) {
     const address = parseListenAddress(url)
     if (!address.ok) return `${address.error.reason}: ${url}`
-  }
-  return undefined
-}
-
-/** Returns the first problem in the URLs. Each needs the scheme http or https, a host and a port, and no path. */
-export function findUrlProblem(all: readonly string[]): string | undefined {
-  for (const url of all) {
-    const [, scheme, rest] = /^([a-z][a-z0-9+.-]*):\/\/(.*)$/i.exec(url) ?? []
-    if (scheme === undefined || rest === undefined) return `parse "${url}": missing protocol scheme`
-    if (scheme !== 'http' && scheme !== 'https') return `URL scheme must be http or https: ${url}`
-    const [, , port, path] = /^(\[[^\]]+\]|[^:/?#[\]]*):(\d*)(.*)$/.exec(rest) ?? []
-    if (port === undefined || port === '' || Number(port) > 65_535) {
-      return `URL address does not have the form "host:port": ${url}`
-    }
-    if (path !== undefined && path !== '') return `URL must not contain a path: ${url}`
   }
   return undefined
 }

@@ -15,6 +15,13 @@ export {
   type StoreWithFallback,
   type StoreWithFallbackOptions,
 } from './fallback/store-with-fallback.ts'
+export {
+  findInitialClusterProblem,
+  findUrlProblem,
+  type InitialPeer,
+  parseInitialCluster,
+  peerUrlsByMember,
+} from './initial-cluster.ts'
 export { fetchClusterToJoin, type JoinOptions } from './join-cluster.ts'
 export { type MemberState, readMemberStates } from './member-states.ts'
 export { type LocalProxyOptions, openLocalProxy } from './proxy/local-proxy.ts'

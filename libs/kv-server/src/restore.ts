@@ -1,35 +1,57 @@
 /**
  * Writes a data directory from the content of another store: keys with their indexes and TTLs, users, roles, the auth
- * flag and all of v3. The membership is not copied, so the directory starts a new cluster of one member.
+ * flag and all of v3. The membership is not copied, so the directory starts a new cluster.
  * @packageDocumentation
  */
 import { randomBytes } from 'node:crypto'
 import { type Store, snapshotVersion } from '@cluster/kv-store/v2'
 import { createMvccStore, type MvccStore } from '@cluster/kv-store/v3'
-import { encodeSnapshotMetadata, randomLogIncarnationId } from '@cluster/replica/internal/formats'
+import {
+  encodeInitialMembers,
+  encodeSnapshotMetadata,
+  initialConfiguration,
+  randomLogIncarnationId,
+} from '@cluster/replica/internal/formats'
 import { type Log, openLog, openSnapshots } from '@cluster/wal'
+import { deriveInitialMembers, deriveMemberAndClusterId, type MemberSettings } from './bootstrap.ts'
 import type { StoreDump } from './dump.ts'
+import { deriveClusterId } from './membership.ts'
+import { createMembershipStore } from './replica/membership-store.ts'
 import { createStoresRestorer, snapshotParts } from './replica/store-machine.ts'
 
+export { defaultMember } from './defaults.ts'
+export { findInitialClusterProblem, findUrlProblem, parseInitialCluster, peerUrlsByMember } from './initial-cluster.ts'
 export { decodeSnapshotFile } from './snapshot-file.ts'
 
 /** The newest `version` of a dump that `restoreStoreDirectory` reads. */
 export const dumpVersionMax: number = snapshotVersion
+
+/** One of the members that restore the same snapshot, each into its own directory. */
+export type RestoredMember = Pick<MemberSettings, 'peerUrls' | 'clusterToken' | 'founders'> & {
+  /**
+   * Identifies the snapshot, in at most 16 hex digits. It is part of the cluster ID, so that a member of the old cluster,
+   * or one that has restored another snapshot, is refused.
+   */
+  readonly snapshotId: string
+}
 
 /** Writes what `dump` of an open store has given. See {@link writeStoreDirectory}. */
 export async function restoreStoreDirectory(
   directory: string,
   { index, term, parts }: StoreDump,
   nowMs: number,
+  member?: RestoredMember,
 ): Promise<void> {
   const restorer = createStoresRestorer()
   for (const part of parts) restorer.add(part)
-  await writeStoreDirectory(directory, { ...restorer.finish(), index, term }, nowMs)
+  await writeStoreDirectory(directory, { ...restorer.finish(), index, term }, nowMs, member)
 }
 
 /**
- * Writes a store's tree, and its v3 keys if given, into a new directory, and flushes it. A failure leaves a part of it, so give it a temporary name.
+ * Writes a store's tree, and its v3 keys if given, into a new directory, and flushes it. A failure leaves a part of it,
+ * so give it a temporary name.
  *
+ * @param member if absent, the directory has random IDs, and its only member registers itself at its first start
  * @throws WalError
  */
 export async function writeStoreDirectory(
@@ -41,22 +63,35 @@ export async function writeStoreDirectory(
     term,
   }: { readonly store: Store; readonly mvcc?: MvccStore; readonly index: number; readonly term: number },
   nowMs: number,
+  member?: RestoredMember,
 ): Promise<void> {
   for (const name of store.childrenOf('/0') ?? []) {
     const path = `/0/${name}`
-    store.apply({ kind: 'delete', path, isDirectory: true, isRecursive: true }, { index, timeMs: nowMs })
+    // Not this machine's time: all members must get the same state.
+    store.apply({ kind: 'delete', path, isDirectory: true, isRecursive: true }, { index, timeMs: 0 })
   }
-  const { log } = openLog({ directory, identity: { ...randomClusterAndMemberIds(), extra: randomLogIncarnationId() } })
+  const founders = member === undefined ? [] : deriveInitialMembers(member)
+  createMembershipStore(store).found(founders)
+  const ids = member === undefined ? randomClusterAndMemberIds() : restoredIds(member)
+  const configuration = member && initialConfiguration(encodeInitialMembers(founders), ids.memberId)
+  const { log } = openLog({ directory, identity: { ...ids, extra: randomLogIncarnationId() } })
   await runThenCloseWal(log, async () => {
     const at = { index, term }
     const writer = await openSnapshots({ directory }).create(at)
-    await writer.write(encodeSnapshotMetadata({ formatVersion: 1, ...at, timeMs: nowMs, incarnation: null }))
+    await writer.write(
+      encodeSnapshotMetadata({ formatVersion: 1, ...at, timeMs: nowMs, configuration, incarnation: null }),
+    )
     for (const part of snapshotParts({ store, mvcc })) await writer.write(part)
     await writer.commit()
     log.release(at, index)
     log.append({ entries: [], hardState: { term, votedFor: undefined, commit: index } })
     log.sync()
   })
+}
+
+function restoredIds(member: RestoredMember) {
+  const { memberId, clusterId } = deriveMemberAndClusterId(member)
+  return { memberId, clusterId: deriveClusterId([clusterId, member.snapshotId]) }
 }
 
 /** Generates random, non-zero cluster and member IDs, as hex without leading zeros. */

@@ -10,6 +10,6 @@ export {
   readProposalTimeMs,
   type SnapshotMetadata,
 } from './entry.ts'
-export { decodeInitialMembers } from './founding.ts'
+export { decodeInitialMembers, encodeInitialMembers, initialConfiguration } from './founding.ts'
 export { randomLogIncarnationId } from './incarnation.ts'
 export { decodeMembershipChange } from './member-changes.ts'

@@ -3,12 +3,22 @@ import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { open, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { type CommandGroup, stringFlag } from '@cluster/cli'
-import { decodeSnapshotFile, dumpVersionMax, restoreStoreDirectory } from '@cluster/kv-server/internal/restore'
+import { type CommandGroup, type FlagValues, listFlag, stringFlag } from '@cluster/cli'
+import {
+  decodeSnapshotFile,
+  defaultMember,
+  dumpVersionMax,
+  findInitialClusterProblem,
+  findUrlProblem,
+  parseInitialCluster,
+  peerUrlsByMember,
+  type RestoredMember,
+  restoreStoreDirectory,
+} from '@cluster/kv-server/internal/restore'
 import { isClusterError } from '@cluster/prelude'
 import { createDataDirectory } from '../create-data-directory.ts'
 import { describeFileError } from '../file-errors.ts'
-import { badArguments, defineV3Command, failure, operands, type V3Context } from './command.ts'
+import { defineV3Command, failure, operands, type V3Context, v3Exit } from './command.ts'
 import { connect, endpointsOf } from './connection.ts'
 import { Struct } from './go-json.ts'
 import { print, printLines, renderSize } from './output.ts'
@@ -22,7 +32,10 @@ const save = defineV3Command({
     const [path] = operands(args, 1, 'snapshot save expects one argument')
     const endpoints = endpointsOf(context)
     if (endpoints.length > 1)
-      throw badArguments(`snapshot must be requested to one selected node, not multiple [${endpoints.join(' ')}]`)
+      throw failure(
+        `snapshot must be requested to one selected node, not multiple [${endpoints.join(' ')}]`,
+        v3Exit.canceled,
+      )
     await using api = await connect(context)
     const stream = await api.snapshot()
     stream.send({})
@@ -35,7 +48,7 @@ const save = defineV3Command({
       await parent.sync().finally(() => parent.close())
     } catch (error) {
       await rm(partial, { force: true }).catch(() => undefined)
-      throw isClusterError(error) ? error : failure(describeFileError('write', path, error))
+      throw isClusterError(error) ? error : failure(describeFileError('write', path, error), v3Exit.canceled)
     }
     printLines(context, [`Snapshot saved at ${path}`])
   },
@@ -54,7 +67,7 @@ async function writeVerified(path: string, stream: AsyncIterable<{ readonly blob
       await file.appendFile(blob)
     }
     if (!hash.digest().equals(last))
-      throw failure('the snapshot does not match its checksum', undefined, 'save it again')
+      throw failure('the snapshot does not match its checksum', v3Exit.canceled, 'save it again')
     await file.sync()
   } finally {
     await file.close()
@@ -84,39 +97,56 @@ const status = defineV3Command({
   },
 })
 
-const ignored = stringFlag({ help: 'Ignored: kvd takes it when it starts', hidden: true })
+const restoreFlags = {
+  dataDir: stringFlag({ placeholder: 'DIR', help: 'The new data directory (default: NAME.etcd)' }),
+  name: stringFlag({ placeholder: 'NAME', default: 'default', help: 'The name of the member' }),
+  initialCluster: stringFlag({ placeholder: 'NAME=URL,...', help: 'All members, with their peer URLs' }),
+  initialAdvertisePeerUrls: listFlag({
+    placeholder: 'URL,...',
+    help: 'The peer URLs of this member (default: as in --initial-cluster)',
+  }),
+  initialClusterToken: stringFlag({
+    placeholder: 'TEXT',
+    default: defaultMember.clusterToken,
+    help: 'Distinguishes clusters with the same URLs',
+  }),
+}
+
+/** The member that the flags describe. Undefined if they name no URL: kvd then takes its own at its first start. */
+function parseMember(flags: FlagValues<typeof restoreFlags>): Omit<RestoredMember, 'snapshotId'> | undefined {
+  const { name, initialCluster, initialAdvertisePeerUrls: advertised, initialClusterToken: clusterToken } = flags
+  if (initialCluster === '' && advertised.length === 0) return undefined
+  const peers =
+    initialCluster === '' ? advertised.map((url) => [name, url] as const) : parseInitialCluster(initialCluster)
+  const listed = peers.filter(([member]) => member === name).map(([, url]) => url)
+  const peerUrls = (advertised.length > 0 ? advertised : listed).toSorted()
+  const problem = findInitialClusterProblem(peers, name, peerUrls) ?? findUrlProblem(peers.map(([, url]) => url))
+  if (problem !== undefined) throw failure(problem)
+  return { peerUrls, clusterToken, founders: peerUrlsByMember(peers) }
+}
 
 const restore = defineV3Command({
   usage: 'FILE --data-dir DIR',
   description: [
-    'Writes the data directory of a new cluster of one member. Start kvd on it once with --force-new-cluster, and',
-    'then add the other members.',
+    'Writes the data directory of one member of a new cluster. For several members, restore the same FILE on each,',
+    'with the same --initial-cluster. Without that flag, the cluster has one member.',
   ].join('\n'),
-  flags: {
-    dataDir: stringFlag({ placeholder: 'DIR', help: 'The new data directory (default: NAME.etcd)' }),
-    name: stringFlag({ placeholder: 'NAME', default: 'default', help: 'The name of the member' }),
-    initialCluster: stringFlag({ help: 'Refused if it names several members', hidden: true }),
-    initialClusterToken: ignored,
-    initialAdvertisePeerUrls: ignored,
-  },
+  flags: restoreFlags,
   async run({ clock, io }, { flags, args }) {
     const [path] = operands(args, 1, 'snapshot restore requires exactly one argument')
-    if (new Set(flags.initialCluster.split(',').map((entry) => entry.split('=')[0])).size > 1)
-      throw failure(
-        'a snapshot is restored on one member',
-        undefined,
-        'leave out --initial-cluster, start that member, and add the others with "member add"',
-      )
+    const member = parseMember(flags)
     const directory = flags.dataDir || `${flags.name}.etcd`
     if (existsSync(directory) && (await readdir(directory).catch(() => [''])).length > 0)
       throw failure(`data-dir ${JSON.stringify(directory)} exists`)
-    const snapshot = decodeSnapshotFile(await read(path, 'open'))
+    const file = await read(path, 'open')
+    const snapshot = decodeSnapshotFile(file)
+    const snapshotId = file.toString('hex', file.length - 8)
     if (snapshot.version > dumpVersionMax)
       throw failure(`${path} was saved by a newer kvd`, undefined, 'restore it with the kvctl of that version')
-    await createDataDirectory(directory, (aside) => restoreStoreDirectory(aside, snapshot, clock.nowMs()))
-    io.stderr.write(
-      `Restored revision ${snapshot.revision} in ${directory}. Start kvd once with --force-new-cluster.\n`,
+    await createDataDirectory(directory, (aside) =>
+      restoreStoreDirectory(aside, snapshot, clock.nowMs(), member && { ...member, snapshotId }),
     )
+    io.stderr.write(`Restored revision ${snapshot.revision} in ${directory}. Start kvd with this --data-dir.\n`)
   },
 })
 
