@@ -116,8 +116,10 @@ const kvctlOnly = [
 ]
 
 /** Whether the arguments are a command of the v3 API. Our own commands ignore `ETCDCTL_API`, which a shell may export. */
-export const isV3 = ([first = '']: readonly string[], env: KvctlContext['io']['env']): boolean =>
-  first === 'v3' || (env['ETCDCTL_API'] === '3' && ![...kvctlOnly, 'backup', 'import'].includes(first))
+export const isV3 = ([first = '', second]: readonly string[], env: KvctlContext['io']['env']): boolean => {
+  const isOurs = [...kvctlOnly, 'backup', 'import'].includes(first) && !(first === 'check' && second === 'perf')
+  return first === 'v3' || (env['ETCDCTL_API'] === '3' && !isOurs)
+}
 
 /** The commands that exist under the name `etcdctl`. */
 export const etcdctlCommands = commands.filter(({ name }) => !kvctlOnly.includes(name))

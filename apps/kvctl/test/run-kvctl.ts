@@ -18,6 +18,7 @@ export type RunOptions = {
   readonly signal?: AbortSignal
   /** Wall time; absent: that of this machine. */
   readonly nowMs?: number
+  readonly clock?: SystemAdapters['clock']
   readonly start?: (argv: readonly string[], env: Readonly<Record<string, string>>) => Promise<SpawnResult>
   readonly resolveService?: SystemAdapters['resolveService']
 }
@@ -27,12 +28,12 @@ export const timeoutFlags = ['--timeout', '60s', '--total-timeout', '120s']
 
 /** Runs it with these words; as etcdctl unless asked otherwise. */
 export async function run(argv: readonly string[], options: RunOptions = {}): Promise<Ran> {
-  const { program = 'etcdctl', url, env = {}, stdin = '', password } = options
+  const { program = 'etcdctl', url, env = {}, stdin = '', password, clock = systemClock } = options
   const io = memoryIo({ stdin, env: { ...(url === undefined ? {} : { ETCDCTL_ENDPOINTS: url }), ...env } })
   const exit = await runKvctl(url === undefined ? argv : [...timeoutFlags, ...argv], {
     program,
     io,
-    clock: options.nowMs === undefined ? systemClock : { ...systemClock, nowMs: () => options.nowMs ?? 0 },
+    clock: options.nowMs === undefined ? clock : { ...clock, nowMs: () => options.nowMs ?? 0 },
     random: seededRandom(1),
     signal: options.signal ?? new AbortController().signal,
     readPassword: async (prompt) => {

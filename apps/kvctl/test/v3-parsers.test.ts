@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest'
+import { isV3 } from '../src/commands.ts'
+import { judgePerformance } from '../src/v3/check.ts'
 import { renderJson, Struct } from '../src/v3/go-json.ts'
 import { splitWords } from '../src/v3/input.ts'
 import { parseCompare, parseOperation } from '../src/v3/txn.ts'
@@ -47,4 +49,25 @@ it('runs its own commands although ETCDCTL_API=3 is set', async () => {
   const options = { program: 'kvctl', env: { ETCDCTL_API: '3' } } as const
   expect((await run(['version'], options)).stdout).toContain('API version: 3.5')
   expect((await run(['recover', '--help'], options)).stdout).toContain('kvctl recover')
+})
+
+describe('check perf', () => {
+  const steady = { seconds: 1, latenciesSeconds: Array.from({ length: 100 }, () => 0.01), errors: new Map() }
+
+  it.each([
+    [steady, 'PASS: Throughput is 100 writes/s', true],
+    [{ ...steady, seconds: 2 }, 'FAIL: Throughput too low: 50 writes/s', false],
+    [
+      { ...steady, latenciesSeconds: [...steady.latenciesSeconds, 0.6] },
+      'FAIL: Slowest request took too long: 0.600000s',
+      false,
+    ],
+    [{ ...steady, seconds: 0.02, latenciesSeconds: [0, 0.4] }, 'FAIL: Stddev too high: 0.200000s', false],
+    [{ ...steady, errors: new Map([['no leader', 2]]) }, 'FAIL: ERROR(no leader) -> 2', false],
+  ])('judges measurement %#', (measurement, line, hasPassed) =>
+    expect(judgePerformance(measurement, 100)).toEqual({ lines: expect.arrayContaining([line]), hasPassed }),
+  )
+
+  it('is the only check that ETCDCTL_API=3 takes for v3', () =>
+    expect(['perf', '/backup'].map((word) => isV3(['check', word], { ETCDCTL_API: '3' }))).toEqual([true, false]))
 })

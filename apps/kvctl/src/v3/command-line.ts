@@ -29,6 +29,7 @@ const rows: readonly (readonly [name: string, summary: string, load: CommandEntr
   ['defrag', 'Release the space of compacted versions', async () => (await import('./maintenance.ts')).defrag],
   ['snapshot', 'Save, verify and restore snapshots', async () => (await import('./snapshot.ts')).snapshot],
   ['make-mirror', 'Copy keys to another store', async () => (await import('./make-mirror.ts')).makeMirror],
+  ['check', 'Measure the performance of the cluster', async () => (await import('./check.ts')).check],
   ['auth', 'Enable or disable authentication', async () => (await import('./auth.ts')).auth],
   ['user', 'Manage users, their passwords and roles', async () => (await import('./auth.ts')).user],
   ['role', 'Manage roles and their permissions', async () => (await import('./auth.ts')).role],
@@ -46,7 +47,7 @@ export const v3CommandLine: CommandLine<V3Context, typeof v3Flags> = {
   ],
   flags: v3Flags,
   environmentPrefix: 'ETCDCTL_',
-  dialect: { ...gnuSyntax, abbreviations: false, helpCommands: ['help'] },
+  dialect: { ...gnuSyntax, abbreviations: true, helpCommands: ['help'] },
   usageExitCode: 1,
   commands: rows.map(([name, summary, load]) => ({ name, summary, load })),
 }

@@ -30,6 +30,12 @@ export const badArguments = (message: string): KvctlError => failure(message, v3
 export const reasonOf = (error: unknown): string =>
   error instanceof GrpcError ? error.details || error.message : error instanceof Error ? error.message : String(error)
 
+/** A server's own error gets no hint, as in etcdctl. A TLS server that refuses a client just closes the connection. */
+const hintForCall = ({ code, details }: GrpcError): string | undefined =>
+  code === 'grpc/unavailable' && !details
+    ? 'the member may have stopped; if it uses TLS, check for https://, --cacert, --cert and --key'
+    : undefined
+
 type V3Declaration<F extends Flags> = Omit<CommandDeclaration<V3Context, F>, 'run'> & {
   readonly run: (...args: Parameters<CommandDeclaration<V3Context, F>['run']>) => Promise<void>
 }
@@ -47,7 +53,8 @@ export const defineV3Command = <F extends Flags = Record<never, never>>(
       } catch (error) {
         if (context.signal.aborted) return exitCode.interrupted
         if (!isClusterError(error)) throw error
-        const hint = error instanceof GrpcError || error.hint === undefined ? '' : `${error.hint}\n`
+        const advice = error instanceof GrpcError ? hintForCall(error) : error.hint
+        const hint = advice === undefined ? '' : `${advice}\n`
         context.io.stderr.write(`${error.code === 'kvctl/program-failed' ? '' : 'Error: '}${reasonOf(error)}\n${hint}`)
         return error instanceof KvctlError ? error.exit : v3Exit.error
       }

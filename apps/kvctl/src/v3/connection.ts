@@ -103,19 +103,40 @@ async function logIn(api: EtcdApi, login: { username: string; password: string }
   }
 }
 
-async function createClients({ globals }: V3Context, endpoints: readonly string[], username: string | undefined) {
+async function createClients({ globals, io }: V3Context, endpoints: readonly string[], username: string | undefined) {
   const [caFile, certFile, keyFile] = [globals.cacert, globals.cert, globals.key].map((file) => file || undefined)
   const options = {
-    tls: await readTlsFiles({ caFile, certFile, keyFile, crlFile: defaultCrlFileForCa(caFile) }),
+    tls: {
+      ...(await readTlsFiles({ caFile, certFile, keyFile, crlFile: defaultCrlFileForCa(caFile) })),
+      insecureSkipVerify: globals.insecureSkipTlsVerify,
+    },
     serverOwners: chooseServerOwnerPolicy({ usesLocalStore: globals.endpoints.length === 0, username }),
     connectTimeoutMs: globals.dialTimeout,
     keepAliveMs: globals.keepaliveTime,
     keepAliveTimeoutMs: globals.keepaliveTimeout,
     messageSizeBytesMax: 2 ** 31 - 1,
   }
+  const scheme = (caFile ?? certFile) || !globals.insecureTransport ? 'https' : 'http'
   return endpoints.map((word) => {
-    const url = parseEndpoint(word.includes('://') ? word : `${(caFile ?? certFile) ? 'https' : 'http'}://${word}`)
+    const url = parseEndpoint(word.includes('://') ? word : `${scheme}://${word}`)
     if (!url.ok) throw failure(url.error.message.replace(/^Error: +/, ''), v3Exit.badArguments)
-    return createGrpcClient({ ...options, ...resolveEndpoint(url.value.replace(/\/$/, '')) })
+    const client = createGrpcClient({ ...options, ...resolveEndpoint(url.value.replace(/\/$/, '')) })
+    return globals.debug ? withTrace(client, (text) => io.stderr.write(`${url.value} ${text}\n`)) : client
   })
+}
+
+/** Reports each call and each failure. It leaves out the messages, because they hold passwords and values. */
+function withTrace(client: GrpcClient, report: (text: string) => void): GrpcClient {
+  const trace = <Value>(path: string, result: Promise<Value>): Promise<Value> => {
+    report(path)
+    return result.catch((error: unknown) => {
+      report(`${path} failed: ${reasonOf(error)}`)
+      throw error
+    })
+  }
+  return {
+    ...client,
+    call: (method, request, options) => trace(method.path, client.call(method, request, options)),
+    open: (method, options) => trace(method.path, client.open(method, options)),
+  }
 }

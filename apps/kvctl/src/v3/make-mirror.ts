@@ -21,6 +21,7 @@ export const makeMirror = defineV3Command({
     destCacert: v3Flags.cacert,
     destCert: v3Flags.cert,
     destKey: v3Flags.key,
+    destInsecureTransport: v3Flags.insecureTransport,
     destUser: v3Flags.user,
     destPassword: stringFlag({ placeholder: 'TEXT', help: 'The password of --dest-user' }),
   },
@@ -34,7 +35,8 @@ export const makeMirror = defineV3Command({
     ]
     const renamed = (key: Uint8Array): Buffer => Buffer.concat([to, key.subarray(from.length)])
     const { destCacert: cacert, destCert: cert, destKey: key, destUser: user, destPassword: password } = flags
-    const globals = { ...context.globals, endpoints: [address], cacert, cert, key, user, password }
+    const security = { insecureTransport: flags.destInsecureTransport, insecureSkipTlsVerify: false }
+    const globals = { ...context.globals, ...security, endpoints: [address], cacert, cert, key, user, password }
     await using source = await connect(context)
     await using destination = await connect({ ...context, globals })
 

@@ -15,13 +15,19 @@ function checkUrls(urls: readonly string[]): readonly string[] {
   return urls
 }
 
+/** JSON tools round 64-bit numbers, so `--hex` makes the IDs text. */
+const withHexIds = ({ header, members }: EtcdResponse<'memberList'>) => ({
+  header: header && { ...header, clusterId: header.clusterId.toString(16), memberId: header.memberId.toString(16) },
+  members: members.map((one) => ({ ...one, id: one.id.toString(16) })),
+})
+
 const list = defineV3Command({
   async run(context) {
     await using api = await connect(context)
     const response = await api.memberList({})
     const { members } = response
     print(context, {
-      json: response,
+      json: context.globals.hex ? withHexIds(response) : response,
       table: [
         ['ID', 'STATUS', 'NAME', 'PEER ADDRS', 'CLIENT ADDRS', 'IS LEARNER'],
         ...members.map(({ id, name, peerUrls, clientUrls, isLearner }) =>

@@ -39,8 +39,10 @@ type Watch = { readonly request: WatchRequest; readonly program: readonly string
 
 export const watch = defineV3Command({
   usage: 'KEY [END] [-- PROGRAM [ARGUMENT...]]',
-  description:
+  description: [
     'PROGRAM runs for each event, with ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE.',
+    'Without KEY, the variables ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END apply.',
+  ].join('\n'),
   flags: {
     ...watchFlags,
     interactive: booleanFlag({ short: 'i', help: 'Read "watch KEY" and "progress" commands from stdin' }),
@@ -48,7 +50,9 @@ export const watch = defineV3Command({
   keepsTerminator: true,
   async run(context, { flags, args }) {
     checkFormat(context)
-    const [keys, program] = splitAtProgram(args)
+    const [given, program] = splitAtProgram(args)
+    const { ETCDCTL_WATCH_KEY: key, ETCDCTL_WATCH_RANGE_END: end } = context.io.env
+    const keys = given.length > 0 || !key ? given : [key, ...(end ? [end] : [])]
     const single = flags.interactive ? undefined : { request: requestOf(flags, toBytes(keys)), program }
     await using api = await connect(context)
     await runUntilStdoutCloses(context.io, context.signal, (signal) =>

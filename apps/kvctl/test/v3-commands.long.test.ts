@@ -1,0 +1,198 @@
+/** `kvctl v3` against a store in this process, for what the recorded command lines cannot show. */
+import { once } from 'node:events'
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { connect, createServer, type Socket } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createEtcdApi, prefixRangeEnd } from '@cluster/etcd-api'
+import { createGrpcClient } from '@cluster/grpc'
+import { type OpenStoreOptions, openStore } from '@cluster/kv-server'
+import { systemClock } from '@cluster/prelude/system'
+import { freePort } from '@cluster/testing/support/free-port'
+import { selfSigned } from '@cluster/testing/support/self-signed'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { inspectDataDirectory } from '../src/data-directory.ts'
+import { type RunOptions, run } from './run-kvctl.ts'
+
+async function startStore(options: Partial<OpenStoreOptions> = {}) {
+  const folder = mkdtempSync(join(tmpdir(), 'kvctl-v3-'))
+  const serve = { kind: 'tcp', host: '127.0.0.1', port: 0 } as const
+  const store = await openStore({ dir: join(folder, 'data'), serve, threads: 'none', ...options })
+  onTestFinished(async () => {
+    await store.close(0)
+    rmSync(folder, { recursive: true })
+  })
+  const [url, api] = [store.url ?? '', await store.v3()]
+  const env = { ETCDCTL_ENDPOINTS: url, ETCDCTL_COMMAND_TIMEOUT: '60s', ETCDCTL_DIAL_TIMEOUT: '60s' }
+  const kvctl = (words: readonly string[], more: RunOptions = {}) =>
+    run(['v3', ...words], { ...more, program: 'kvctl', env: { ...env, ...more.env } })
+  const keysBelow = async (prefix: string): Promise<readonly string[]> => {
+    const key = Buffer.from(prefix)
+    const { kvs } = await api.range({ key, rangeEnd: prefixRangeEnd(key), sortTarget: 'CREATE' })
+    return kvs.map((kv) => Buffer.from(kv.key).toString())
+  }
+  return { folder, url, api, kvctl, keysBelow }
+}
+
+/** Forwards connections to `url`, and can cut them. */
+async function startRelay(url: string) {
+  const sockets: Socket[] = []
+  const server = createServer((client) => {
+    const upstream = connect(Number(new URL(url).port), '127.0.0.1')
+    for (const socket of [client, upstream]) sockets.push(socket.on('error', () => undefined))
+    client.pipe(upstream).pipe(client)
+  })
+  const port = await freePort()
+  await once(server.listen(port, '127.0.0.1'), 'listening')
+  onTestFinished(() => void server.close())
+  const cut = (): void => {
+    for (const socket of sockets.splice(0)) socket.destroy()
+  }
+  return { url: `http://127.0.0.1:${port}`, cut }
+}
+
+describe('lock', () => {
+  const holder = { name: Buffer.from('job'), lease: 1n }
+
+  it('waits again with a new lease when its connection breaks', async () => {
+    const { folder, url, api, kvctl, keysBelow } = await startStore()
+    const relay = await startRelay(url)
+    await api.leaseGrant({ id: holder.lease, ttl: 3600 })
+    const held = await api.lock(holder)
+    const file = join(folder, 'key')
+    const program = ['/bin/sh', '-c', 'printf %s "$ETCD_LOCK_KEY" > "$0"', file]
+    const waiting = kvctl(['--endpoints', relay.url, 'lock', '--ttl', '3600', 'job', '--', ...program])
+    await expect.poll(() => keysBelow('job/')).toHaveLength(2)
+    const [own, first] = await keysBelow('job/')
+
+    relay.cut()
+    await expect.poll(() => keysBelow('job/')).toEqual([own, expect.not.stringContaining(first ?? '')])
+    const [, second] = await keysBelow('job/')
+    expect(existsSync(file)).toBe(false)
+    await api.unlock(held)
+    expect(await waiting).toMatchObject({ exit: 0, stderr: '' })
+    expect(readFileSync(file, 'utf8')).toBe(second)
+    expect((await api.leaseLeases({})).leases).toEqual([{ id: holder.lease }])
+  })
+
+  it('gets the lock after a wait that is longer than the TTL of its token', async () => {
+    let skippedMs = 0
+    const clock = {
+      ...systemClock,
+      nowMs: () => systemClock.nowMs() + skippedMs,
+      monotonicMs: () => systemClock.monotonicMs() + skippedMs,
+    }
+    const { url, api, kvctl, keysBelow } = await startStore({ clock })
+    const root = { name: 'root', password: 'secret' }
+    await api.userAdd(root)
+    await api.userGrantRole({ user: 'root', role: 'root' })
+    await api.authEnable({})
+    await api.leaseGrant({ id: holder.lease, ttl: 3600 })
+    const held = await api.lock(holder)
+    const env = { ETCDCTL_USER: 'root:secret' }
+    const waiting = kvctl(['lock', '--ttl', '3600', 'job', '--', '/bin/sh', '-c', 'exit 7'], { env })
+    await expect.poll(() => keysBelow('job/')).toHaveLength(2)
+
+    await using client = createGrpcClient({ url })
+    const remote = createEtcdApi(client)
+    const { token } = await remote.authenticate(root)
+    skippedMs = 600_000
+    await expect(remote.range({ key: held.key }, { metadata: { token } })).rejects.toThrow('invalid auth token')
+    await api.unlock(held)
+    expect(await waiting).toMatchObject({ exit: 7 })
+    expect(await keysBelow('job/')).toEqual([])
+  })
+})
+
+describe('global flags', () => {
+  it('accept an unknown certificate only with --insecure-skip-tls-verify', async () => {
+    const { url, kvctl } = await startStore({ tls: selfSigned('localhost') })
+    const put = ['put', 'a', '1', '--endpoints', new URL(url).host, '--insecure-transport=false']
+    expect(await kvctl([...put, '--command-timeout', '1s'])).toMatchObject({ exit: 1, stdout: '' })
+    expect(await kvctl([...put, '--insecure-skip-tls-verify'])).toEqual({ exit: 0, stdout: 'OK\n', stderr: '' })
+  })
+
+  it('with --debug, name each call but no password or value', async () => {
+    const { url, kvctl } = await startStore()
+    const { stderr } = await kvctl(['--debug', '--user', 'root:secret', 'put', 'key', 'value'])
+    expect(stderr.replaceAll(`${url} /etcdserverpb.`, '').split('\n')).toEqual([
+      'Auth/Authenticate',
+      'Auth/Authenticate failed: etcdserver: authentication is not enabled',
+      'KV/Put',
+      '',
+    ])
+  })
+
+  it('with --hex, print the IDs of members as text in JSON', async () => {
+    const { api, kvctl } = await startStore()
+    const id = (await api.status({})).leader.toString(16)
+    const { stdout } = await kvctl(['member', 'list', '--hex', '-w', 'json'])
+    expect(JSON.parse(stdout)).toMatchObject({ header: { member_id: id }, members: [{ ID: id }] })
+  })
+})
+
+it('watch takes its key from ETCDCTL_WATCH_KEY', async () => {
+  const { kvctl } = await startStore()
+  await kvctl(['put', 'b', '1'])
+  const env = { ETCDCTL_WATCH_KEY: 'a', ETCDCTL_WATCH_RANGE_END: 'c' }
+  // The failing program ends the watch.
+  expect((await kvctl(['watch', '--rev', '1', '--', '/bin/sh', '-c', 'exit 1'], { env })).stdout).toBe('PUT\nb\n1\n')
+})
+
+describe('snapshot restore', () => {
+  const cluster = 'a=http://10.0.0.1:2380,b=http://10.0.0.2:2380'
+
+  it('gives two members the same cluster ID only if they restore the same snapshot', async () => {
+    const { folder, kvctl } = await startStore()
+    const [older, newer] = [join(folder, 'older'), join(folder, 'newer')]
+    for (const words of [
+      ['snapshot', 'save', older],
+      ['put', 'a', '1'],
+      ['snapshot', 'save', newer],
+    ])
+      await kvctl(words)
+    const restore = async (file: string, name: string) => {
+      const directory = `${file}.${name}`
+      await kvctl(['snapshot', 'restore', file, '--data-dir', directory, '--name', name, '--initial-cluster', cluster])
+      return inspectDataDirectory(directory).identity?.clusterId
+    }
+    const id = await restore(older, 'a')
+    expect(await restore(older, 'b')).toBe(id)
+    expect(await restore(newer, 'b')).not.toBe(id)
+  })
+
+  it.each([
+    [['--initial-cluster', cluster], `couldn't find local name "default"`],
+    [
+      ['--initial-cluster', cluster, '--name', 'a', '--initial-advertise-peer-urls', 'http://x:1'],
+      'must include a=http://x:1',
+    ],
+    [['--initial-cluster', 'default=10.0.0.1'], 'missing protocol scheme'],
+  ])('refuses %j', async (flags, reason) => {
+    const ran = await run(['v3', 'snapshot', 'restore', 'file', ...flags])
+    expect(ran).toMatchObject({ exit: 1, stderr: expect.stringContaining(reason) })
+  })
+})
+
+describe('check perf', () => {
+  it('writes below its prefix, reports, and deletes its keys', async () => {
+    const { api, kvctl, keysBelow } = await startStore()
+    // A minute passes in 600 ms.
+    const clock = {
+      ...systemClock,
+      monotonicMs: () => 100 * systemClock.monotonicMs(),
+      sleep: (ms: number, signal?: AbortSignal) => systemClock.sleep(ms / 100, signal),
+    }
+    const { stdout } = await kvctl(['check', 'perf', '--prefix', 'perf/'], { clock })
+    expect(stdout).toMatch(/Throughput .* writes\/s\n.*Slowest .*\n.*Stddev .*\n(PASS|FAIL)\n$/)
+    expect((await api.status({})).header?.revision).toBeGreaterThan(2)
+    expect(await keysBelow('perf/')).toEqual([])
+  })
+
+  it('leaves a prefix alone that has keys', async () => {
+    const { kvctl, keysBelow } = await startStore()
+    await kvctl(['put', 'perf/mine', '1'])
+    expect(await kvctl(['check', 'perf', '--prefix', 'perf/'])).toMatchObject({ exit: 3 })
+    expect(await keysBelow('perf/')).toEqual(['perf/mine'])
+  })
+})
