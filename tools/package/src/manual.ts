@@ -8,6 +8,7 @@ import { flagGroups as flanneldFlags } from '@cluster/flanneld/flags'
 import { fleetctl } from '@cluster/fleetctl/command-line'
 import { configDeclaration as fleetd } from '@cluster/fleetd/config'
 import { kvctlCommandLine } from '@cluster/kvctl/command-line'
+import { v3CommandLine } from '@cluster/kvctl/v3-command-line'
 import { flagGroups as kvdFlags } from '@cluster/kvd/flags'
 import { commandLinePage, type ManPage, settingsBlock } from './man-page.ts'
 
@@ -45,7 +46,7 @@ const fleetdPage: ManPage = {
 const kvdPage: ManPage = {
   name: 'kvd',
   section: 8,
-  summary: 'A durable store with the etcd v2 API.',
+  summary: 'A durable store with the etcd v2 and v3 APIs.',
   synopsis: ['kvd [FLAGS]'],
   sections: Object.entries(kvdFlags).map(([title, group]) => [
     `${title} flags`,
@@ -75,9 +76,28 @@ const flanneldPage: ManPage = {
   ],
 }
 
+const kvctlV2 = await commandLinePage(kvctlCommandLine, 'ETCDCTL_')
+const kvctlV3 = await commandLinePage(v3CommandLine)
+
+/** `kvctl v3` has commands and global flags of its own, which follow those of v2. */
+const kvctlPage: ManPage = {
+  ...kvctlV2,
+  synopsis: [...kvctlV2.synopsis, ...kvctlV3.synopsis],
+  sections: [
+    ...kvctlV2.sections,
+    ...kvctlV3.sections.map(
+      ([title, blocks]) =>
+        [
+          `${title} of v3`,
+          blocks.map((block) => (block.kind === 'command' ? { ...block, name: `v3 ${block.name}` } : block)),
+        ] as const,
+    ),
+  ],
+}
+
 export const manPages: readonly ManPage[] = [
   await commandLinePage(fleetctl),
-  await commandLinePage(kvctlCommandLine, 'ETCDCTL_'),
+  kvctlPage,
   await commandLinePage(cactl),
   fleetdPage,
   kvdPage,

@@ -41,6 +41,14 @@ describe('manual pages', () => {
     )
   })
 
+  it("kvctl's has the commands and flags of v3", () => {
+    const [text] = manPages
+      .filter(({ name }) => name === 'kvctl')
+      .map((page) => renderManPage(page, { version: '1.0', day: '2026-01-01' }))
+    expect(text).toContain('.SS v3 snapshot restore FILE')
+    expect(text).toContain(escapeTroff('--write-out'))
+  })
+
   it('text cannot become a command of troff', () => {
     expect(escapeTroff(".so /etc/passwd\n'x \\fB --flag")).toBe("\\&.so /etc/passwd\n\\&'x \\efB \\-\\-flag")
   })
