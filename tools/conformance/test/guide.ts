@@ -95,7 +95,10 @@ export async function createHost(flags: readonly string[] = []): Promise<Host> {
   symlinkSync(kvdDist, join(folder, 'programs'))
   symlinkSync(join(kvdDist, 'kvd.cjs'), join(bin, 'kvd'))
   // On a busy machine an answer takes longer than the second that kvctl waits by itself.
-  const kvctl = `#!/bin/sh\nexec '${join(root, 'apps/kvctl/dist/kvctl.cjs')}' --timeout 60s --total-timeout 120s "$@"\n`
+  const kvctl = `#!/bin/sh
+[ "$1" = v3 ] || set -- --timeout 60s --total-timeout 120s "$@"
+ETCDCTL_COMMAND_TIMEOUT=60s exec '${join(root, 'apps/kvctl/dist/kvctl.cjs')}' "$@"
+`
   writeFileSync(join(bin, 'kvctl'), kvctl, { mode: 0o755 })
   symlinkSync(join(root, 'apps/cactl/dist/cactl.cjs'), join(bin, 'cactl'))
   writeFileSync(join(bin, 'systemctl'), systemctl, { mode: 0o755 })

@@ -141,6 +141,38 @@ it('the backup of one member restores the cluster, which then survives a power c
   await expectCluster(a, b)
 })
 
+it('a saved snapshot restores three members, or one, with the keys of both APIs', async () => {
+  const machines = await Promise.all([newMachine('x'), newMachine('y'), newMachine('z')])
+  const [x, y, z] = machines
+  const members = machines.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join()
+  const variables = {
+    SNAPSHOT: join(x.folder, 'saved.db'),
+    MEMBERS: members,
+    CLUSTER: `ETCD_INITIAL_CLUSTER=${members}`,
+  }
+  const onAll = (script: string) => Promise.all(machines.map((machine) => on(machine, script, variables)))
+  await onAll(step('start'))
+  await on(y, `kvctl v3 put key saved\nkvctl set /old saved\n${step('snapshot-save')}kvctl v3 put key later`, variables)
+
+  await onAll('systemctl stop kvd')
+  await onAll(`exec 2> /dev/null\n${step('snapshot-restore')}`)
+  const read = 'kvctl v3 get key --print-value-only\nkvctl get --quorum /old'
+  expect(await onAll(read)).toEqual(machines.map(() => 'saved\nsaved\n'))
+  expect((await on(z, 'kvctl v3 member list')).match(/ started, /g)).toHaveLength(3)
+  const status = async () => JSON.parse(await ask(`${z.url}/status`))
+  await expect.poll(async () => (await status()).comparedIndex).toBeGreaterThan(0)
+  await on(x, kill)
+  await on(y, 'until kvctl v3 put key new 2> /dev/null; do :; done')
+  await on(x, 'systemctl start kvd')
+  expect(await onAll(read)).toEqual(machines.map(() => 'new\nsaved\n'))
+  await onAll('systemctl stop kvd')
+
+  const alone = await newMachine('alone')
+  const restore = 'kvctl v3 snapshot restore "$SNAPSHOT" --data-dir "$DATA" 2> /dev/null\nsystemctl start kvd\n'
+  expect(await on(alone, restore + read, variables)).toBe('saved\nsaved\n')
+  expect(await on(alone, 'kvctl v3 member list')).toContain(`, started, alone, ${alone.peerUrl}, `)
+})
+
 it('the guide has no other procedure for members', () =>
   expect([...guideBlocks().keys()].filter((mark) => mark.startsWith('procedure:member-') && !used.has(mark))).toEqual(
     [],

@@ -55,12 +55,12 @@ describe('the guide', () => {
   })
 })
 
-const hasEtcdctl = spawnSync('etcdctl', ['version']).status === 0
 describe('the quota of v3', () => {
-  it.skipIf(!hasEtcdctl)('takes writes again after the procedure (needs etcdctl)', { timeout: 300_000 }, async () => {
-    const put = 'head -c 1000000 /dev/zero | etcdctl --command-timeout 60s put key'
+  it('is reported in the log, and the store takes writes again after the procedure', { timeout: 300_000 }, async () => {
+    const put = 'head -c 1000000 /dev/zero | kvctl v3 put key'
     const fill = `echo ETCD_QUOTA_BACKEND_BYTES=4000000 >> "$ENVIRONMENT_FILE"\n${start}for i in 1 2 3 4 5; do ${put}; done`
     expect((await host.run(fill)).stderr).toContain('mvcc: database space exceeded')
+    expect(host.journal().match(/NOSPACE alarm is raised.*alarm disarm/g)).toHaveLength(1)
     expect(await done(`${procedure('v3-no-space')}${put}`)).toMatch(/alarm:NOSPACE \nOK\n$/)
   })
 })
