@@ -5,6 +5,7 @@
 import { type EtcdRequest, type EtcdResponseInit, etcdError } from '@cluster/etcd-api'
 import { GrpcError, type ServerStream } from '@cluster/grpc'
 import type { MvccWatcher, WatchBatch, WatchEvent } from '@cluster/kv-store/v3'
+import { serverLimits } from '../limits.ts'
 import type { V3Context } from './context.ts'
 import { grpcCodeName } from './errors.ts'
 import { toKeyRange } from './kv-codec.ts'
@@ -153,6 +154,14 @@ export class WatchStream {
       return
     }
     const { events, revision } = batch
+    if (bytesOf(events) > serverLimits.responseBytesMax) {
+      const error = new GrpcError(
+        'grpc/resource-exhausted',
+        'etcdserver: the events of a revision exceed 2 GiB; list the keys, and watch from there',
+      )
+      this.#cancelFromServer(watcher, { header: header(), cancelReason: describeAsGo(error) })
+      return
+    }
     const { encoder } = this.#ports
     if (events.length > 0) {
       watcher.progress = 'active'

@@ -218,6 +218,22 @@ describe('Watch', () => {
     expect(revisions).toEqual(revisions.map((_, index) => index + 2))
   })
 
+  it('cancels a watcher whose revision is larger than any message, and serves the others', async () => {
+    const { api, store, put } = open()
+    const kv = new Uint8Array(2 ** 20)
+    const events = Array(2500).fill({ type: 'delete', revision: 2, kv, prevKv: kv })
+    let wake = (): void => undefined
+    vi.spyOn(store, 'watch').mockImplementationOnce((_, onEvents) => {
+      wake = onEvents
+      return { isSynced: true, take: () => ({ kind: 'events', events, revision: 2 }), close: () => undefined }
+    })
+    const [huge, other] = [await watch(api, all), await watch(api, all)]
+    wake()
+    put('a')
+    expect(await huge.next()).toMatchObject({ canceled: true, cancelReason: expect.stringContaining('exceed 2 GiB') })
+    expect((await other.next()).events).toHaveLength(1)
+  })
+
   it('refuses watchers beyond the budget of a connection, until one is cancelled, and serves other connections', async () => {
     const { apiOf } = open()
     const api = apiOf({ kind: 'unix' })
