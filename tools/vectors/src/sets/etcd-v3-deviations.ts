@@ -20,7 +20,6 @@ const header = { revision: 5 }
 /** The steps that call Alarm, by script. */
 const alarmSteps = {
   'auth-all-keys': [23],
-  'auth-no-token': [46],
   'flag-quota': [2],
   'maintenance-alarm': [1, 2, 3, 4, 5, 6, 8, 9, 10, 11, 12, 13],
   'maintenance-corrupt': [2, 13],
