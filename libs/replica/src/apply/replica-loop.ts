@@ -90,8 +90,11 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     this.#expiry =
       deadlines &&
       createExpiryScheduler({
-        // Only the leader decides what has expired. Followers learn it from the log.
-        nextDeadlineMs: () => (this.#isLeader ? deadlines.nextMs(this.appliedTerm) : undefined),
+        // Only the leader decides what has expired, once it has applied all entries of earlier terms.
+        nextDeadlineMs: () =>
+          this.#isLeader && this.#leadership.role?.term === this.appliedTerm
+            ? deadlines.nextMs(this.appliedTerm)
+            : undefined,
         nowMs: () => this.nowMs(),
         propose: (timeMs, settled) => this.#submit(deadlines.commandAt(timeMs, this.appliedTerm), settled),
         timers: options.timers,
