@@ -66,7 +66,12 @@ async function withServers(
   try {
     await using ours = await startServer({ command: ourCommand, folder: join(folder, 'ours') })
     await using theirs = await startServer({ command: theirCommand, folder: join(folder, 'theirs') })
-    return await run(ours, theirs)
+    return await run(ours, theirs).catch((cause: unknown) => {
+      const logs = Object.entries({ ours, theirs }).map(
+        ([name, { clientUrl, log }]) => `${name} (${clientUrl}):\n${log().slice(-3000)}`,
+      )
+      throw new Error(`the comparison has stopped. The logs end with:\n${logs.join('\n')}`, { cause })
+    })
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
