@@ -161,6 +161,22 @@ describe('snapshot restore', () => {
     expect(await restore(newer, 'b')).not.toBe(id)
   })
 
+  it('starts at a bumped revision, before which the history is compacted', async () => {
+    const { folder, kvctl } = await startStore()
+    const [file, dir] = [join(folder, 'saved'), join(folder, 'restored')]
+    await kvctl(['put', 'a', '1'])
+    await kvctl(['snapshot', 'save', file])
+    await kvctl(['snapshot', 'restore', file, '--data-dir', dir, '--bump-revision', '1000', '--mark-compacted'])
+    const restored = await startStore({ dir })
+    expect(await restored.api.range({ key: Buffer.from('a') })).toMatchObject({ header: { revision: 1002 }, count: 1 })
+    expect((await restored.kvctl(['get', 'a', '--rev', '2'])).stderr).toContain('has been compacted')
+  })
+
+  it.each([[['--bump-revision', '5']], [['--mark-compacted']]])('refuses %j alone', async (flags) => {
+    const ran = await run(['v3', 'snapshot', 'restore', 'file', ...flags])
+    expect(ran).toMatchObject({ exit: 128, stderr: expect.stringContaining('must be given together') })
+  })
+
   it.each([
     [['--initial-cluster', cluster], `couldn't find local name "default"`],
     [

@@ -35,16 +35,22 @@ export type RestoredMember = Pick<MemberSettings, 'peerUrls' | 'clusterToken' | 
   readonly snapshotId: string
 }
 
-/** Writes what `dump` of an open store has given. See {@link writeStoreDirectory}. */
+/**
+ * Writes what `dump` of an open store has given. See {@link writeStoreDirectory}.
+ *
+ * @param options `bumpRevision` is added to the v3 revision, and the history before the sum is compacted
+ */
 export async function restoreStoreDirectory(
   directory: string,
   { index, term, parts }: StoreDump,
   nowMs: number,
-  member?: RestoredMember,
+  { member, bumpRevision = 0 }: { readonly member?: RestoredMember | undefined; readonly bumpRevision?: number } = {},
 ): Promise<void> {
   const restorer = createStoresRestorer()
   for (const part of parts) restorer.add(part)
-  await writeStoreDirectory(directory, { ...restorer.finish(), index, term }, nowMs, member)
+  const stores = restorer.finish()
+  if (bumpRevision > 0) stores.mvcc.bumpRevision(bumpRevision)
+  await writeStoreDirectory(directory, { ...stores, index, term }, nowMs, member)
 }
 
 /**

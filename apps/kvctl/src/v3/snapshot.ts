@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { open, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { type CommandGroup, type FlagValues, listFlag, stringFlag } from '@cluster/cli'
+import { booleanFlag, type CommandGroup, type FlagValues, integerFlag, listFlag, stringFlag } from '@cluster/cli'
 import {
   decodeSnapshotFile,
   defaultMember,
@@ -110,6 +110,12 @@ const restoreFlags = {
     default: defaultMember.clusterToken,
     help: 'Distinguishes clusters with the same URLs',
   }),
+  bumpRevision: integerFlag({
+    min: 0,
+    max: 2 ** 48,
+    help: 'Add N to the revision, so that clients with a cache read all keys again; needs --mark-compacted',
+  }),
+  markCompacted: booleanFlag({ help: 'Compact the history before the new revision; needs --bump-revision' }),
 }
 
 /** The member that the flags describe. Undefined if they name no URL: kvd then takes its own at its first start. */
@@ -134,19 +140,29 @@ const restore = defineV3Command({
   flags: restoreFlags,
   async run({ clock, io }, { flags, args }) {
     const [path] = operands(args, 1, 'snapshot restore requires exactly one argument')
+    const { bumpRevision, markCompacted } = flags
+    if (markCompacted !== bumpRevision > 0)
+      throw failure('--bump-revision and --mark-compacted must be given together', v3Exit.badArguments)
     const member = parseMember(flags)
     const directory = flags.dataDir || `${flags.name}.etcd`
     if (existsSync(directory) && (await readdir(directory).catch(() => [''])).length > 0)
       throw failure(`data-dir ${JSON.stringify(directory)} exists`)
     const file = await read(path, 'open')
     const snapshot = decodeSnapshotFile(file)
-    const snapshotId = file.toString('hex', file.length - 8)
+    // Members that bump by different numbers have different states, so they must not share a cluster ID.
+    const snapshotId = (file.readBigUInt64BE(file.length - 8) ^ BigInt(bumpRevision)).toString(16)
     if (snapshot.version > dumpVersionMax)
       throw failure(`${path} was saved by a newer kvd`, undefined, 'restore it with the kvctl of that version')
     await createDataDirectory(directory, (aside) =>
-      restoreStoreDirectory(aside, snapshot, clock.nowMs(), member && { ...member, snapshotId }),
+      restoreStoreDirectory(aside, snapshot, clock.nowMs(), {
+        member: member && { ...member, snapshotId },
+        bumpRevision,
+      }),
     )
-    io.stderr.write(`Restored revision ${snapshot.revision} in ${directory}. Start kvd with this --data-dir.\n`)
+    const bumped = markCompacted ? ` as revision ${snapshot.revision + bumpRevision}` : ''
+    io.stderr.write(
+      `Restored revision ${snapshot.revision}${bumped} in ${directory}. Start kvd with this --data-dir.\n`,
+    )
   },
 })
 

@@ -142,6 +142,8 @@ export class SnapshotReader {
 
   finish(): State {
     check(this.#sequence === 0 || this.#tag === recordTag.end, 'its end is missing')
+    // A bumped revision has no change.
+    if (this.#state.compactRevision === this.#revision) this.#state.revision = this.#revision
     check(this.#state.revision === this.#revision, 'its last change is missing')
     return this.#state
   }

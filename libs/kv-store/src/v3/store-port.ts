@@ -121,6 +121,11 @@ export interface MvccStore {
    * same commands give the same bytes. A store that no command has changed has no parts. Format: docs/formats/mvcc.md.
    */
   snapshot(): Generator<Uint8Array, void>
+  /**
+   * Raises the revision without a change, and compacts there. It is for a store that was restored from a backup and has no
+   * watchers yet: clients that have seen later revisions then read all keys again.
+   */
+  bumpRevision(by: number): void
   /** Begins to replace the state with that of a snapshot. */
   restore(): MvccRestorer
 }

@@ -83,6 +83,10 @@ export function createMvccStore({
     *snapshot() {
       yield* writeSnapshot(state)
     },
+    bumpRevision: (by) => {
+      state.revision += by
+      state.compactRevision = state.revision
+    },
     restore: () => {
       const reader = new SnapshotReader(new State(options))
       return {

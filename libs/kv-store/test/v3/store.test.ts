@@ -317,6 +317,18 @@ describe('snapshots and hashes', () => {
     expect(store.revision).toBe(2)
   })
 
+  it('a bumped revision survives a snapshot, keeps the keys, and ends watches from before it', () => {
+    const bumped = storeAfter(put('a'), put('b'), del('b'))
+    bumped.bumpRevision(2 ** 40)
+    const store = restore(createMvccStore(), partsOf(bumped))
+    const revision = 2 ** 40 + 4
+    expect(store.read({ kind: 'range', ...all })).toMatchObject({ revision, count: 1 })
+    const watcher = store.watch({ ...all, startRevision: 100 }, () => undefined)
+    expect(watcher.take()).toEqual({ kind: 'compacted', compactRevision: revision })
+    expect(store.apply(put('c'), at)).toMatchObject({ revision: revision + 1 })
+    expect(partsOf(restore(createMvccStore(), partsOf(store)))).toEqual(partsOf(store))
+  })
+
   it('a hash covers the history up to its revision', () => {
     const [one, other] = [storeAfter(put('a'), put('b')), storeAfter(put('a'), put('c'))]
     expect(finish(one.hash(2))).toEqual(finish(other.hash(2)))
