@@ -51,6 +51,15 @@ it('encodes a KeyValue as protobuf, without defaults', () => {
   ])
 })
 
+it('creates an empty key for a put that keeps a value which its transaction has deleted', () => {
+  const command = txn([del('a', '\0'), put('b', { value: new Uint8Array(), ignoreValue: true })])
+  expect(validateCommand(command)).toBeUndefined()
+  const found = storeAfter(put('b'), command).read({ kind: 'range', key: 'b' })
+  expect(found.kind === 'range' && found.kvs.map((kv) => decodeKeyValue(kv))).toMatchObject([
+    { createRevision: 3, version: 1, value: new Uint8Array() },
+  ])
+})
+
 describe('validation', () => {
   let endless = txn([])
   for (let depth = 0; depth < 20_000; depth++) endless = txn([endless])

@@ -117,12 +117,16 @@ function comparison(generator: V3Generator): CompareInit {
   }
 }
 
-function txn(generator: V3Generator, depth: number): TxnRequestInit {
+/** No put after a delete keeps its value or lease: etcd panics if the delete has removed its key. */
+function txn(generator: V3Generator, depth: number, seen = { hasDelete: false }): TxnRequestInit {
   const operation = (): RequestOpInit => {
     if (chance(generator, 0.002)) return {}
-    if (depth > 0 && chance(generator, 0.2)) return { requestTxn: txn(generator, depth - 1) }
+    if (depth > 0 && chance(generator, 0.2)) return { requestTxn: txn(generator, depth - 1, seen) }
     if (chance(generator, 0.4)) return { requestRange: range(generator) }
-    return chance(generator, 0.7) ? { requestPut: put(generator) } : { requestDeleteRange: deleteRange(generator) }
+    if (chance(generator, 0.7))
+      return { requestPut: { ...put(generator), ...(seen.hasDelete && { ignoreValue: false, ignoreLease: false }) } }
+    seen.hasDelete = true
+    return { requestDeleteRange: deleteRange(generator) }
   }
   return {
     compare: listOf(below(generator, 3), () => comparison(generator)),
