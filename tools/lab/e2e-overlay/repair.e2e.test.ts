@@ -63,7 +63,8 @@ describeOverlay('flanneld and a kernel changed by hand', () => {
     const before = await rules()
     expect(before).toContain('masquerade')
     await one.network.run(['nft', 'flush', 'ruleset'])
-    expect(await until(rules, { what: 'the rules are back', is: (now) => now !== '' })).toBe(before)
+    // A listing during the repair can show the table without its chains.
+    await until(rules, { what: 'the rules are back', is: (now) => now === before })
   })
 
   it('leaves foreign routes, devices and rules alone', async () => {
