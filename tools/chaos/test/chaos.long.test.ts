@@ -25,7 +25,7 @@ describe.skipIf(missingForOverlay().length > 0)('three kvd in network namespaces
   it('fail the check if their v3 watchers lose events', { timeout: 300_000 }, async () => {
     const failure = await runUnderLoad({ ...options, restMs: 20 }, async ({ cluster, clients }) => {
       const build = createPatchedBuild(cluster.folder, (bundle) =>
-        bundle.replace(/\.isSlow \|\| (revision\d*) </, '.isSlow || $1 % 5 === 0 || $1 <'),
+        bundle.replace(/\((revision\d*) < (watch\d*\.nextRevision)/, '($1 % 5 === 0 || $1 < $2'),
       )
       for (const member of cluster.members) await member.restart({ build })
       await cluster.whole()
