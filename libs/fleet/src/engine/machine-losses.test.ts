@@ -33,6 +33,12 @@ describe('the loss of a machine', () => {
     expect(machines.wasWatched('m', 20_000)).toBe(false)
   })
 
+  it('by a deleted key leaves that moment also just before a TTL has passed since an outage', () => {
+    const machines = losses()
+    machines.vanished('m', { how: 'deleted', atMs: 5990, healthySinceMs: 0 })
+    expect(machines.confirmedAtMs('m', 0)).toBe(7990)
+  })
+
   it('that was not observed is confirmed after one TTL with a healthy store', () => {
     const machines = losses()
     expect(machines.confirmedAtMs('m', 1000)).toBe(7000)

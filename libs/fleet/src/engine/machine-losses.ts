@@ -25,6 +25,11 @@ export function createMachineLossDetector({ ttlMs, deletedGraceMs }: { ttlMs: nu
     if (loss?.healthySinceMs === undefined || loss.atMs - loss.healthySinceMs < ttlMs) return undefined
     return loss.how === 'expired' ? loss.atMs : loss.atMs + deletedGraceMs
   }
+  /** A deleted key has its grace period even if a whole TTL since an outage ends sooner. */
+  const afterOutageMs = (machine: string, healthySinceMs: number): number => {
+    const loss = losses.get(machine)
+    return Math.max(healthySinceMs + ttlMs, loss?.how === 'deleted' ? loss.atMs + deletedGraceMs : 0)
+  }
   return {
     vanished: (machine: string, loss: MachineLoss): void => void losses.set(machine, loss),
     returned: (machine: string): void => void losses.delete(machine),
@@ -36,7 +41,7 @@ export function createMachineLossDetector({ ttlMs, deletedGraceMs }: { ttlMs: nu
      */
     confirmedAtMs: (machine: string, healthySinceMs: number | undefined): number | undefined =>
       // A later outage of the store does not undo a loss that was already observed.
-      certainFromMs(machine) ?? (healthySinceMs === undefined ? undefined : healthySinceMs + ttlMs),
+      certainFromMs(machine) ?? (healthySinceMs === undefined ? undefined : afterOutageMs(machine, healthySinceMs)),
     /** Whether this process saw the machine's key vanish, and the loss is confirmed at `nowMs`. */
     wasWatched: (machine: string, nowMs: number): boolean =>
       (certainFromMs(machine) ?? Number.POSITIVE_INFINITY) <= nowMs,
