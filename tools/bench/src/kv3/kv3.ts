@@ -46,13 +46,15 @@ export async function benchKv3(options: Kv3BenchOptions, context: BenchContext):
   const version = /\d+\.\d+\.\d+/.exec(execFileSync('etcd', ['--version'], { encoding: 'utf8' }))?.[0] ?? ''
   if (!version.startsWith('3.5.')) throw new Error(`the etcd in PATH is ${version}, not 3.5: use npm run bench -- kv3`)
   const commands = [etcdCommand, kvdCommand(context.root)]
-  const inTurn = async (measure: (peer: Peer) => Promise<number>): Promise<readonly number[]> => {
-    const found: number[] = []
-    for (const command of commands) {
-      await using peer = await startPeer(command, context.folder)
-      found.push(await measure(peer))
+  const inTurn = async (measure: (peer: Peer) => Promise<number>, rounds = 1): Promise<readonly number[]> => {
+    const servers = commands.map((command) => ({ command, found: [] as number[] }))
+    for (let round = 1; round <= rounds; round += 1) {
+      for (const { command, found } of servers) {
+        await using peer = await startPeer(command, context.folder)
+        found.push(await measure(peer))
+      }
     }
-    return found
+    return servers.map(({ found }) => median(found))
   }
   const sections: string[] = []
   const rates = ratesOf(options).filter(({ part }) => parts.includes(part))
@@ -80,7 +82,7 @@ export async function benchKv3(options: Kv3BenchOptions, context: BenchContext):
     addCost(
       `Kubernetes workload with ${objects} config maps, s`,
       1.2,
-      await inTurn((peer) => timeKubernetes(peer, objects)),
+      await inTurn((peer) => timeKubernetes(peer, objects), options.rounds),
     )
   if (costs.length > 0) sections.push(table(['', 'etcd', 'kvd', 'ratio', 'target', 'met'], costs))
   if (skipReason !== undefined) sections.push(`Kubernetes was left out: ${skipReason}.`)
