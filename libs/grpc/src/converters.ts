@@ -3,7 +3,12 @@
  * generated for each message: one loop for all messages makes every property access megamorphic, and took three times as long.
  */
 import protobuf from 'protobufjs/light.js'
-import type { Fields } from './message.ts'
+
+/** The part of a field's declaration that the converters need. */
+type ConvertedField = Readonly<
+  Record<'type' | 'defaultValue' | 'toWire' | 'fromWire', unknown> & Record<'isRepeated' | 'isOptional', boolean>
+> & { readonly number: number }
+type Fields = Readonly<Record<string, ConvertedField>>
 
 export type Converters = Readonly<Record<'toWire' | 'fromWire', (message: object) => object>>
 
