@@ -180,8 +180,10 @@ export const toolFiles = (entry: Entries): Options => ({
 export const commandsStayOutside: Plugin = {
   name: 'commands-stay-outside',
   setup: ({ onResolve }) =>
-    onResolve({ filter: /^\./ }, ({ kind, path, resolveDir }) =>
-      kind === 'dynamic-import' && !join(resolveDir, path).includes('/commands/')
+    onResolve({ filter: /^\./ }, ({ kind, path, resolveDir, importer }) =>
+      kind === 'dynamic-import' &&
+      !join(resolveDir, path).includes('/commands/') &&
+      !importer.endsWith('/v3/command-line.ts')
         ? { path, external: true }
         : undefined,
     ),
