@@ -1,5 +1,5 @@
 /**
- * Protocol buffers without generated code. A message is declared as a table of fields, which gives its TypeScript type
+ * Protocol buffers without a build step. A message is declared as a table of fields, which gives its TypeScript type
  * and its protobufjs `Type`. protobufjs reads and writes the bytes; `converters.ts` converts its values to ours.
  *
  * @see docs/decisions/030-protobuf-and-grpc.md

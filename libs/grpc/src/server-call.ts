@@ -4,6 +4,7 @@
  */
 import { constants, type IncomingHttpHeaders, type OutgoingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
 import type { Http2Handover, HttpPeer } from '@cluster/http'
+import { countedBytesMax } from '@cluster/http/internal'
 import { describeError, type Logger } from '@cluster/prelude'
 import { GrpcError, statusOf } from './errors.ts'
 import { createFrameReader, encodeFrame, encodeFrameHead, type FrameReader } from './frame.ts'
@@ -29,8 +30,6 @@ const highWaterBytes = 64 * 1024
 const smallBytes = 2048
 /** A longer message is not copied, and is written in pieces, so that a slow reader can be told from a stalled one. */
 const pieceBytes = 256 * 1024
-/** One response counts as at most this much, so that a response larger than the memory budget can still be sent. */
-const countedBytesMax = 64 * 1024 * 1024
 /** Decoding this much can take as long as a small call. */
 const bytesPerCall = 4096
 const timerMsMax = 2 ** 31 - 1

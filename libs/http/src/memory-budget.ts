@@ -6,6 +6,9 @@ export type MemoryBudgetConsumer = {
   evict(): void
 }
 
+/** A call counts as at most this much, so that a response larger than the budget can still be sent. */
+export const countedBytesMax = 64 * 2 ** 20
+
 type Held = { readonly ownBytes: number; readonly shared: ArrayBufferLike | undefined }
 
 /**

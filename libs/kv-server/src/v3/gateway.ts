@@ -15,7 +15,7 @@ import {
   statusOf,
 } from '@cluster/grpc'
 import type { Exchange, ResponseStream } from '@cluster/http'
-import { type MemoryBudget, processConnectionLimiter, statusText } from '@cluster/http/internal'
+import { countedBytesMax, type MemoryBudget, processConnectionLimiter, statusText } from '@cluster/http/internal'
 import { describeError, type Logger } from '@cluster/prelude'
 import type { RouteHandler } from '../http/api-ports.ts'
 import { respondMethodNotAllowed, respondPlainError } from '../http/plain-answers.ts'
@@ -87,9 +87,6 @@ const httpStatuses = [200, 408, 500, 400, 504, 404, 409, 403, 429, 412, 409, 400
 
 /** The most requests in the body of a stream. All are parsed in one turn of the event loop. */
 const requestsMax = 10_000
-
-/** As for gRPC, a call counts as at most this much, so that a response larger than the budget can still be sent. */
-const countedBytesMax = 64 * 2 ** 20
 
 const jsonHead = 'Content-Type: application/json\r\n'
 

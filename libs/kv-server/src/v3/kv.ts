@@ -14,13 +14,12 @@ export function createKvService(context: V3Context): Service {
     if (requestBytes > settings.requestBytesMax) throw etcdError('requestTooLarge')
   }
 
-  /** Runs an operation. One that reads many keys or bytes waits for its turn, so that few of them take memory. */
+  /** Runs an authorized operation. One that reads many keys or bytes waits for its turn, so that few of them take memory. */
   async function run<Request extends Operation>(
     request: Request,
     call: ServerCall,
     encode: (result: Extract<OperationResult, { readonly kind: Request['kind'] }>) => Uint8Array | Promise<Uint8Array>,
   ): Promise<Uint8Array> {
-    context.authorize(call, request)
     if (large.readsManyKeys(request))
       return large.enqueue(call, request, async () => encode(large.checked(await submit(request, call))))
     const result = await submit(request, call)
@@ -45,13 +44,16 @@ export function createKvService(context: V3Context): Service {
     },
     deleteRange: (request, call, requestBytes) => {
       checkSize(requestBytes)
-      return run(toDeleteRange(request), call, ({ revision, deleted, prevKvs }) =>
+      const deleteRange = toDeleteRange(request)
+      context.authorize(call, deleteRange)
+      return run(deleteRange, call, ({ revision, deleted, prevKvs }) =>
         etcdMethods.deleteRange.response.encode({ header: header(revision), deleted, prevKvs }),
       )
     },
     txn: (request, call, requestBytes) => {
       const txn = toTxn(request)
       if (!isReadOnly(txn)) checkSize(requestBytes)
+      context.authorize(call, txn)
       return run(txn, call, (result) =>
         etcdMethods.txn.response.encode({ header: header(result.revision), ...toTxnResponse(result) }),
       )

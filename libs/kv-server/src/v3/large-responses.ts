@@ -23,7 +23,7 @@ const manyKeys = pageKeys + 1
 const turnBytesMax = 16 * 2 ** 20
 const smallBytes = 16 * 1024
 
-export function createLargeResponses({ store, submit, authorize, header, timers }: V3Context) {
+export function createLargeResponses({ store, submit, header, timers }: V3Context) {
   const { encode } = etcdMethods.range.response
   const nextTurn = (): Promise<void> => new Promise((resolve) => timers.nextTurn(resolve))
   const queue = createCallQueue(timers)
@@ -126,10 +126,8 @@ export function createLargeResponses({ store, submit, authorize, header, timers 
       range.sortOrder !== 'descend' &&
       !(range.minModRevision || range.maxModRevision || range.minCreateRevision || range.maxCreateRevision) &&
       keysOf(range) > pageKeys,
-    readInPages: (range: RangeRequest, call: ServerCall): Promise<Uint8Array> => {
-      authorize(call, range)
-      return enqueue(call, range, () => encodePages(range, call))
-    },
+    readInPages: (range: RangeRequest, call: ServerCall): Promise<Uint8Array> =>
+      enqueue(call, range, () => encodePages(range, call)),
   }
 }
 
