@@ -53,6 +53,8 @@ export async function benchKv3(options: Kv3BenchOptions, context: BenchContext):
         await using peer = await startPeer(command, context.folder)
         found.push(await measure(peer))
       }
+      const [etcd, kvd] = servers.map(({ found }) => found.at(-1)?.toFixed(1))
+      context.say(`round ${round}: etcd ${etcd}, kvd ${kvd}`)
     }
     return servers.map(({ found }) => median(found))
   }
