@@ -690,6 +690,33 @@ describe('three members', () => {
     await settle(Promise.all(members.map((member) => member.close(20))))
   })
 
+  it('§4.5 a member that was alone and is cut off answers no quorum read with old data', async () => {
+    const { network, pass, settle, start } = createCluster()
+    const founders = await settle(Promise.all(ids.map((id) => start(id))))
+    await settle(Promise.all(founders.map((member) => member.close(20))))
+    const first = await settle(start('a1', true))
+    await settle(propose(first, set('key', 'old')))
+    await settle(quorumRead(first, '/1/key'))
+    const readAtOnce = vi.fn()
+    first.readIndex(readAtOnce)
+    expect(readAtOnce.mock.calls).toEqual([[undefined]])
+
+    const join = async (id: string): Promise<RunningReplica> => {
+      await settle(first.changeMembers({ kind: 'add', id, peerUrls: [`http://${id}:2380`] }))
+      const joined = await settle(start(id))
+      await pass(3000)
+      return joined
+    }
+    const [second, third] = [await join('d4'), await join('e5')]
+    network.passes = ({ from, to }) => from !== 'a1' && to !== 'a1'
+    await settle(propose(second, set('key', 'new')))
+    const read = quorumRead(first, '/1/key')
+    await pass(500)
+    network.passes = () => true
+    expect(await settle(read)).toMatchObject({ outcome: { node: { value: 'new' } } })
+    await settle(Promise.all([first, second, third].map((member) => member.close(20))))
+  })
+
   it('§11.8 keep their leader when all of them stood still for a minute', async () => {
     const { pass, settle, standStill, start, until } = createCluster()
     const members = await settle(Promise.all(ids.map((id) => start(id))))

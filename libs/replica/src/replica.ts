@@ -91,8 +91,9 @@ export interface ReplicaPort<Command, Outcome> {
   /** Calls back exactly once, after the command was applied here (in the same turn as the state changed) or has failed. */
   propose(command: Command, settle: (settled: SettledProposal<Outcome>) => void, caller?: ProposalCancellation): void
   /**
-   * Calls back exactly once, when this member has applied every command that was committed before the call. A read of the
-   * state is then linearizable. It costs one round of heartbeats, shared by concurrent calls, and no disk write.
+   * Calls back exactly once, when this member has applied every command that was acknowledged before the call. A read of
+   * the state is then linearizable. It costs one round of heartbeats, shared by concurrent calls, and no disk write.
+   * The only member of a cluster may call back before the call returns.
    */
   readIndex(settle: ReadIndexCallback): void
   /**

@@ -423,6 +423,13 @@ export const plantedBugs: readonly PlantedBug[] = [
     replace: 'void (this.#current ?? this.#next).push({ startMs: monotonicMs(), settle })',
   },
   {
+    name: 'alone-forever',
+    about: 'a member that was alone goes on answering reads without ReadIndex when others have joined',
+    file: 'libs/replica/src/consensus/consensus-part.ts',
+    find: 'Atomics.store(control, sharedCounterIndex.soleMemberEpoch, isAlone ? configurationCount : 0)',
+    replace: 'if (isAlone) Atomics.store(control, sharedCounterIndex.soleMemberEpoch, configurationCount)',
+  },
+  {
     name: 'members-not-restored',
     about: 'a member keeps its old list of members when it installs a snapshot',
     file: replica,

@@ -45,6 +45,7 @@ export function createApplyThreadComponents<Command, Outcome>(
   })
   const reads = new LinearizableReadQueue({
     link,
+    soleMemberEpoch: pipeline.soleMemberEpoch,
     timers,
     monotonicMs: () => clock.monotonicMs(),
     log,

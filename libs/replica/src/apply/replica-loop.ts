@@ -187,6 +187,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   readIndex(settle: ReadIndexCallback): void {
     if (this.#state !== 'serving') settle('stopped')
     else if (this.#parts.health.problems.has('refounded')) settle('refounded')
+    else if (this.#parts.reads.isConfirmed) settle(undefined)
     else {
       this.#parts.reads.add(settle)
       this.#scheduleTurn()

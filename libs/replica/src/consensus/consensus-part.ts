@@ -60,6 +60,12 @@ export function createConsensusStage(
   const recovery = new LogRecovery({ fromLog, toApply, log, founding, recentMax })
   const isStopped = (): boolean => Atomics.load(control, sharedCounterIndex.stop) === 1
   let driver: RaftDriver | undefined
+  let configurationCount = 0
+
+  const onConfiguration = (isAlone: boolean): void => {
+    configurationCount += 1
+    Atomics.store(control, sharedCounterIndex.soleMemberEpoch, isAlone ? configurationCount : 0)
+  }
 
   /** Raft needs the configuration, which the apply thread sends when it has applied the recovered entries. */
   const startRaft = (): boolean => {
@@ -79,7 +85,7 @@ export function createConsensusStage(
     const applied = start.snapshot ?? { index: 0, term: 0 }
     const withdrawn = new CancelledProposalFlags(memory.withdrawn)
     const failedBefore = (): number => Atomics.load(control, sharedCounterIndex.failedBefore)
-    const links = { fromApply, toApply, log, peers, withdrawn, failedBefore }
+    const links = { fromApply, toApply, log, peers, withdrawn, failedBefore, onConfiguration }
     driver = new RaftDriver({ raft, applied, view, origin, timing, recentMax, monotonicMs, ...links })
     return true
   }

@@ -32,6 +32,8 @@ export type RaftDriverOptions = Pick<ProposalForwarderOptions, 'origin' | 'faile
   readonly timing: ElectionTiming
   readonly recentMax: number
   readonly monotonicMs: () => number
+  /** Called for each Raft configuration, before any message from a member that it adds is handled. */
+  readonly onConfiguration: (isAlone: boolean) => void
 }
 
 const recordsPerStep = 1024
@@ -374,7 +376,8 @@ export class RaftDriver {
 
   #onConfigurationChange(): void {
     this.#membership.refresh()
-    const { others } = this.#membership
+    const { others, isAlone } = this.#membership
+    this.#options.onConfiguration(isAlone)
     this.#commits.noteMemberCount(others.length + 1)
     this.#snapshotSender.retainOnly(others)
     // Announce this member to its peers now, or after a start or join it could count as down for another second.

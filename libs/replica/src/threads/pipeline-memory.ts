@@ -30,6 +30,8 @@ export const sharedCounterIndex = {
   flushCount: 48,
   /** Local proposals before this sequence number have been answered or have failed, so they are not sent again. */
   failedBefore: 64,
+  /** 0 while the cluster has other members; else a number that differs for each Raft configuration. See reads.ts. */
+  soleMemberEpoch: 80,
 } as const
 
 /** The number of flush measurements that are buffered for the apply thread. */

@@ -45,6 +45,8 @@ export function connectPipeline(
     get hasRoom() {
       return Atomics.load(control, sharedCounterIndex.hasRoom) === 1
     },
+    /** 0 while the cluster has other members; else it identifies Raft's current configuration. */
+    soleMemberEpoch: (): number => Atomics.load(control, sharedCounterIndex.soleMemberEpoch),
     /** Cancels the proposals before this sequence number: they are no longer sent to a leader. Takes effect at once. */
     withdrawBefore: (number: number): void => void Atomics.store(control, sharedCounterIndex.failedBefore, number),
     /** Shared flags that cancel single proposals. Like `withdrawBefore`, they take effect at once. */
