@@ -114,8 +114,8 @@ export type LoadedCommand<Context> = CommandSummary & (Command<Context> | Comman
 
 /** The flags that every program has in addition to its own. */
 export const builtInFlags = {
-  help: booleanFlag({ short: 'h', help: 'Print this page' }),
-  version: booleanFlag({ help: 'Print the version' }),
+  help: /* @__PURE__ */ booleanFlag({ short: 'h', help: 'Print this page' }),
+  version: /* @__PURE__ */ booleanFlag({ help: 'Print the version' }),
 }
 
 /** Declares a command. `run` receives the values of `flags` with their types. */
