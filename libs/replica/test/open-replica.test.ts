@@ -62,6 +62,17 @@ describe.each(['workers', 'one thread'])('with %s', (threads) => {
   const open = (id: string, members: Record<string, string>, options?: Options) =>
     openJournal(id, members, { workerFile: threads === 'workers' ? built.file('worker') : undefined, ...options })
 
+  it('lets timers fire while the only member is asked to catch up in a loop', async () => {
+    const only = await open('a', { a: await freeUrl() })
+    await only.catchUp()
+    let hasFired = false
+    setTimeout(() => {
+      hasFired = true
+    })
+    for (let count = 0; count < 1_000_000 && !hasFired; count += 1) await only.catchUp()
+    expect(hasFired).toBe(true)
+  })
+
   it('tells listeners of applied entries and of a new leader', async () => {
     const members = { a: await freeUrl(), b: await freeUrl(), c: await freeUrl() }
     const applied = new Map<string, number>()
