@@ -109,6 +109,8 @@ export function createGateway(options: GatewayOptions): RouteHandler {
   const serve = async (exchange: Exchange, method: AnyMethod): Promise<void> => {
     const output = new JsonOutput(exchange, budget)
     try {
+      // A connection's pipelined requests would otherwise all run in one turn, if they wait for nothing.
+      await setImmediate()
       const requests = readRequests(exchange, method, messageSizeBytesMax)
       const metadata = (name: string): string | undefined =>
         exchange.header(`grpc-metadata-${name}`) ?? (name === 'authorization' ? exchange.header(name) : undefined)

@@ -20,9 +20,10 @@ export function createKvService(context: V3Context): Service {
     call: ServerCall,
     encode: (result: Extract<OperationResult, { readonly kind: Request['kind'] }>) => Uint8Array | Promise<Uint8Array>,
   ): Promise<Uint8Array> {
-    if (large.readsManyKeys(request))
+    const submitted = large.submitIfCheap(request, call)
+    if (submitted === undefined)
       return large.enqueue(call, request, async () => encode(large.checked(await submit(request, call))))
-    const result = await submit(request, call)
+    const result = await submitted
     return large.fitsThisTurn(result)
       ? encode(result)
       : large.enqueue(call, request, async () => encode(large.checked(result)))

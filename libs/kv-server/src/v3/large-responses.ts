@@ -4,6 +4,7 @@ import { GrpcError, type ServerCall } from '@cluster/grpc'
 import {
   type EncodedKeyValue,
   encodedSizeMax,
+  isReadOnly,
   type KeyRange,
   type Operation,
   type OperationResult,
@@ -19,6 +20,9 @@ import { toByteString } from './kv-codec.ts'
 /** An operation that reads more keys than this is costly. It is also the size of a page. */
 const pageKeys = 2000
 const manyKeys = pageKeys + 1
+/** The keys that reads below that size may read together without queueing. Reads of few keys are not counted. */
+const unqueuedKeysMax = 10_000
+const fewKeys = 32
 /** The size of the responses that one turn of the event loop builds without queueing. Small ones are not counted. */
 const turnBytesMax = 16 * 2 ** 20
 const smallBytes = 16 * 1024
@@ -30,6 +34,25 @@ export function createLargeResponses({ store, submit, header, timers }: V3Contex
   const enqueue = (call: ServerCall, request: Operation, build: () => Promise<Uint8Array>): Promise<Uint8Array> =>
     queue(call, build, encodedSizeMax(request))
   let turnBytes = 0
+  let unqueuedKeys = 0
+
+  /**
+   * Runs an authorized operation now, unless it or the reads in progress together read many keys. Then it returns
+   * undefined. A read counts until the turn after it has ended, because one ReadIndex round ends many at once.
+   */
+  function submitIfCheap<Request extends Operation>(request: Request, call: ServerCall) {
+    const isRead: boolean = isReadOnly(request)
+    const keys = keysOf(request)
+    if (keys > pageKeys) return undefined
+    if (keys <= fewKeys || !isRead) return submit(request, call)
+    if (unqueuedKeys + keys > unqueuedKeysMax) return undefined
+    unqueuedKeys += keys
+    return submit(request, call).finally(() =>
+      timers.nextTurn(() => {
+        unqueuedKeys -= keys
+      }),
+    )
+  }
 
   /** Whether a result may be encoded at once. Thousands of reads can finish in one turn, with one ReadIndex round. */
   function fitsThisTurn(result: OperationResult): boolean {
@@ -118,7 +141,7 @@ export function createLargeResponses({ store, submit, header, timers }: V3Contex
     enqueue,
     checked,
     fitsThisTurn,
-    readsManyKeys: (operation: Operation): boolean => keysOf(operation) > pageKeys,
+    submitIfCheap,
     /** Whether a range may have several pages, and returns them in key order without a filter. */
     isPageable: (range: RangeRequest): boolean =>
       range.sortTarget === 'key' &&

@@ -144,6 +144,22 @@ describe('KV', () => {
     await Promise.all(flood)
   })
 
+  it('reads a bounded number of keys in one turn, also for many ranges that are each not costly', async () => {
+    const { api, put } = open()
+    for (let index = 0; index < 1000; index += 1) put(`k${index}`)
+    let doneCount = 0
+    const ask = () => api.range({ ...all, limit: 1, sortOrder: 'DESCEND', serializable: true })
+    const flood = Array.from({ length: 40 }, () => ask().then(() => doneCount++))
+    await nextTurn()
+    expect(doneCount).toBe(10)
+    await Promise.all(flood)
+    doneCount = 0
+    await nextTurn()
+    void ask().then(() => doneCount++)
+    await nextTurn()
+    expect(doneCount).toBe(1)
+  })
+
   it('counts nothing at an older revision before a transaction has its turn', async () => {
     const { api, put, store } = open()
     for (const key of 'abc') put(key)

@@ -1,4 +1,5 @@
 /** What the vector set `etcd-v3-gateway` does not cover. */
+import { connect } from 'node:net'
 import { etcdError, etcdMethods } from '@cluster/etcd-api'
 import { streamHandler, unaryHandler } from '@cluster/grpc'
 import { serveExchanges } from '@cluster/http'
@@ -33,6 +34,28 @@ async function start() {
 it('keeps all digits of an ID that is sent as a number', async () => {
   const response = await (await start()).post('lease/grant', '{"note":"\\\\\\"}","ID":9223372036854775807}')
   expect(await response.json()).toEqual({ ID: '9223372036854775807' })
+})
+
+it('answers the pipelined requests of a connection in separate turns of the event loop', async () => {
+  let isSameTurn = false
+  const shared: boolean[] = []
+  const handler = unaryHandler(etcdMethods.range, () => {
+    shared.push(isSameTurn)
+    isSameTurn = true
+    setImmediate(() => {
+      isSameTurn = false
+    })
+    return {}
+  })
+  const gateway = createGateway({ findHandler: () => handler, messageSizeBytesMax: 2 ** 21, log: silentLogger })
+  const listener = await serveExchanges((exchange) => gateway(exchange, exchange.target, ''), {
+    listen: { kind: 'tcp', host: '127.0.0.1', port: 0 },
+  })
+  onTestFinished(() => listener.close(0))
+  const socket = connect(Number(new URL(listener.url).port), '127.0.0.1').resume()
+  onTestFinished(() => void socket.destroy())
+  socket.write('POST /v3/kv/range HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 2\r\n\r\n{}'.repeat(3))
+  await expect.poll(() => shared, { timeout: 10_000 }).toEqual([false, false, false])
 })
 
 it('sends a large response in chunks', async () => {
