@@ -7,9 +7,10 @@ import { rm } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { createProcessMetrics, createSystemdNotifier, type DaemonLifecycle } from '@cluster/daemon'
 import { createFlannel, type FlannelOptions } from '@cluster/flannel'
-import { runNetworks } from '@cluster/flannel/internal'
+import { createOtherApiGuard, runNetworks } from '@cluster/flannel/internal'
 import { ensureDirectory } from '@cluster/fs'
-import { isClusterError, type Logger } from '@cluster/prelude'
+import { splitApiPrefix, withApiPrefix } from '@cluster/kv-client/internal'
+import { isClusterError, type Logger, silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import type { FlanneldConfig, NetworkSubnetFile } from './config.ts'
 import { connectStore } from './connect-store.ts'
@@ -18,7 +19,6 @@ import { FlanneldError } from './errors.ts'
 import { createInterfaceFinder } from './external.ts'
 import { upstreamLogMessages } from './flannel-messages.ts'
 import { openHostKernelAdapter } from './machine-kernel.ts'
-import { guardNewLeases, monitorOtherApi } from './other-api.ts'
 import { refuseSecondDaemon } from './refuse-second-daemon.ts'
 import { controlSocketPath } from './socket-path.ts'
 import { createDiskSubnetFile, createEtcdApiVersionFile, readPreviousSubnet } from './subnet-file.ts'
@@ -57,9 +57,19 @@ export async function runFlanneld(
   )
   log.info(`Created subnet manager: Etcd Local Manager with Previous Subnet: ${await readPreviousSubnet(networks)}`)
   log.info('Installing signal handlers')
-  void monitorOtherApi(kv, store, { clock: systemClock, log, signal })
+  const guard = createOtherApiGuard({
+    kv,
+    api: kv.api,
+    isApiNamed: splitApiPrefix(store.endpoints).api !== undefined,
+    connect: (api) => connectStore({ ...store, endpoints: withApiPrefix(api, store.endpoints) }, silentLogger),
+    prefix: store.prefix,
+    endpointsOption: '-etcd-endpoints',
+    clock: systemClock,
+    log,
+  })
+  void guard.monitor(signal)
   const shared = {
-    kv: guardNewLeases(kv, store),
+    kv: guard.kv,
     prefix: store.prefix,
     openUdpTunnel: lazyUdpTunnel(process.programFolder),
     findExternal: createInterfaceFinder(config, log),

@@ -28,7 +28,7 @@ const list = (initial: readonly string[], help: string): Flag<readonly string[]>
 const storeFlags = {
   etcdEndpoints: list(
     ['http://127.0.0.1:4001', 'http://127.0.0.1:2379'],
-    'addresses of the store, comma separated, tried in turn; if not set, the socket of the local store comes first',
+    'addresses of the store, comma separated, tried in turn; v2+ or v3+ before one chooses the API; if not set, the socket of the local store comes first',
   ),
   etcdPrefix: text(defaultNetworkPrefix, 'prefix of the keys of the network in the store'),
   etcdKeyfile: text('', 'key of the client certificate'),

@@ -12,6 +12,7 @@ import { readReloadableTlsFiles, withGzip } from '@cluster/http'
 import { defaultCrlFileForCa } from '@cluster/http/internal'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd } from '@cluster/kv-client'
+import { splitApiPrefix, withApiPrefix } from '@cluster/kv-client/internal'
 import type { StoreDump, StoreMembersApi } from '@cluster/kv-server'
 import { describeError, type Logger } from '@cluster/prelude'
 import { systemClock, systemRandom } from '@cluster/prelude/system'
@@ -32,6 +33,7 @@ import { chooseListeners, serveApi } from './listeners.ts'
 import { chooseMachineId, readHostId } from './machine-id.ts'
 import { openMachineKey } from './machine-key.ts'
 import { hasAgentRole } from './machine-role.ts'
+import type { OverlayOptions } from './overlay.ts'
 import { openProcessSupervisor } from './process-units.ts'
 import { chooseBootId, chooseRebooter, rebootSettings, serveFleetLock } from './reboots.ts'
 import { createCheckpointFile, createZoneFile } from './record-file.ts'
@@ -80,6 +82,10 @@ export async function composeFleetd(
   const opening = openKv(config, { ...wiring, machine: id, programFolder, metrics })
   const [store] = await Promise.all([opening, trust?.renewUntil(opening)])
   const { kv, failed } = store
+  if (isAgent && splitApiPrefix(config.etcdServers).api === 'v3')
+    log.warn('this agent uses the v3 API, but a fleetd with store_dir keeps its cluster in the v2 keys', {
+      hint: 'to join such a cluster, remove v3+ from etcd_servers',
+    })
   const certified = await trust?.attach(store)
   await serveStoreSocket(config, store.upstream, wiring)
 
@@ -151,7 +157,16 @@ export async function composeFleetd(
   await serveApi(api, listeners, { ...config, clientAuth }, wiring)
   trust?.serveApi(api)
   await serveFleetLock(fleet.fleetLock, config, wiring)
-  const overlayOptions = { kv, isAgent, storeAddresses: store.addresses, programFolder, log, meter: metrics.meter }
+  const external = isAgent ? undefined : store.external
+  const overlayOptions = {
+    kv,
+    isAgent,
+    external,
+    storeAddresses: store.addresses,
+    programFolder,
+    log,
+    meter: metrics.meter,
+  }
   const overlay =
     config.overlay !== 'none' &&
     import('./overlay.ts').then(({ runOverlay }) => runOverlay(config, overlayOptions, signal))
@@ -203,6 +218,7 @@ type OpenedKv = {
   readonly kv: Kv
   /** The current addresses of the store's members. Empty for the embedded store. */
   readonly addresses: () => readonly string[]
+  readonly external?: OverlayOptions['external']
   readonly upstream: StoreUpstream
   /** Rejects when the embedded store has failed permanently. It never settles for an external store. */
   readonly failed: Promise<never>
@@ -236,11 +252,8 @@ async function openKv(config: FleetdConfig, options: EmbeddedStoreOptions): Prom
   // `etcd_servers` lists the members at the time this machine joined. All of them may have been replaced since, so the
   // current list is saved.
   const known = config.trustDir === '' ? undefined : createCheckpointFile(join(config.trustDir, 'store-members'))
-  const kv = connectEtcd({
-    endpoints: config.etcdServers,
+  const access = {
     usesLocalStore: usesLocalStore(config),
-    members: known && { before: await known.read(), keep: known.write },
-    memory: { path: apiPath, ...createCheckpointFile(apiPath) },
     username: config.etcdUsername || undefined,
     password: config.etcdPassword.reveal(),
     tls,
@@ -248,12 +261,23 @@ async function openKv(config: FleetdConfig, options: EmbeddedStoreOptions): Prom
     probeMs: watchProbeIntervalMs(config),
     clock: systemClock,
     random: systemRandom,
+  }
+  const kv = connectEtcd({
+    ...access,
+    endpoints: config.etcdServers,
+    members: known && { before: await known.read(), keep: known.write },
+    memory: { path: apiPath, ...createCheckpointFile(apiPath) },
     log,
   })
   onClose('store', async () => kv[Symbol.asyncDispose]())
   return {
     kv,
     addresses: kv.addresses,
+    external: {
+      api: kv.api,
+      isApiNamed: splitApiPrefix(config.etcdServers).api !== undefined,
+      connect: async (api) => connectEtcd({ ...access, endpoints: withApiPrefix(api, config.etcdServers) }),
+    },
     remoteMembers: { list: kv.memberStates },
     upstream: { endpoints: kv.endpoints, tls },
     failed: new Promise(() => undefined),

@@ -46,7 +46,7 @@ const overlays = ['none', 'vxlan', 'host-gw', 'udp'] as const
 const options = {
   verbosity: numberFlag({ help: 'above 0: debug messages', default: 0 }),
   etcdServers: quotedListFlag({
-    help: 'addresses of the store, tried in turn; if not set, the socket of the local store comes first',
+    help: 'addresses of the store, tried in turn; v2+ or v3+ before one chooses the API; if not set, the socket of the local store comes first',
     default: [defaultStoreEndpoint, 'http://127.0.0.1:4001'],
     validate: (servers) => (servers.length === 0 ? 'expected at least one endpoint' : undefined),
   }),
@@ -60,7 +60,7 @@ const options = {
     help: 'run the store inside fleetd and keep its data in this directory, instead of using etcd_servers',
   }),
   storeListen: stringFlag({
-    help: 'HOST:PORT or https://HOST:PORT where the store in store_dir serves the etcd v2 API; default: off',
+    help: 'HOST:PORT or https://HOST:PORT where the store in store_dir serves the etcd API; default: off',
   }),
   agentSharedPrefixes: quotedListFlag({
     help: 'keys below which all agents may read and write; the same list on each member, and "" for none',

@@ -3,6 +3,7 @@
 import { readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { createFlannel, type ExternalInterfaceFinder, type SubnetFile } from '@cluster/flannel'
+import { createOtherApiGuard, type OtherApiOptions } from '@cluster/flannel/internal'
 import { ensureDirectory, writeFileAtomic } from '@cluster/fs'
 import type { Kv } from '@cluster/kv'
 import { findExternalInterface, LinuxNetError, openIprouteAdapter, openUdpTunnel } from '@cluster/linux-net'
@@ -18,6 +19,8 @@ export type OverlayOptions = {
   readonly isAgent?: boolean
   /** The current addresses of an external store. A network range that contains one of them is refused. */
   readonly storeAddresses: () => readonly string[]
+  /** The API of a store that other programs may use too. Absent for the store inside fleetd. */
+  readonly external?: Pick<OtherApiOptions, 'api' | 'isApiNamed' | 'connect'> | undefined
   /** The directory that contains the bundled worker file of the udp tunnel. */
   readonly programFolder: string
   readonly log: Logger
@@ -37,11 +40,15 @@ const retry = { initialMs: 500, maxMs: 10_000 }
  * process.
  */
 export async function runOverlay(config: OverlayConfig, options: OverlayOptions, signal: AbortSignal): Promise<void> {
-  const { log } = options
+  const { kv, external, log } = options
+  const guard =
+    external &&
+    createOtherApiGuard({ ...external, kv, prefix, endpointsOption: 'etcd_servers', clock: systemClock, log })
+  void guard?.monitor(signal)
   for (let failures = 0; !signal.aborted; failures++) {
     const delayMs = backoffMs(retry, failures)
     try {
-      await runOnce(config, options, signal)
+      await runOnce(config, options, guard?.kv ?? kv, signal)
     } catch (error) {
       if (signal.aborted) return
       const known = isClusterError(error) ? error : undefined
@@ -53,18 +60,25 @@ export async function runOverlay(config: OverlayConfig, options: OverlayOptions,
   }
 }
 
-async function runOnce(config: OverlayConfig, options: OverlayOptions, signal: AbortSignal): Promise<void> {
+/** @param guarded the store for leases. The configuration is not guarded, so that a restart keeps a running network. */
+async function runOnce(
+  config: OverlayConfig,
+  options: OverlayOptions,
+  guarded: Kv,
+  signal: AbortSignal,
+): Promise<void> {
   const { kv, storeAddresses, programFolder, log, meter } = options
   if (!options.isAgent) await seedFlannelConfig(config, kv, log, signal)
   await using kernel = await openIprouteAdapter({ clock: systemClock })
   const flannel = createFlannel({
-    kv,
+    kv: guarded,
     prefix,
     kernel,
     subnetFile,
     findExternal: findExternalFor(config),
     openUdpTunnel: (tunnel) => openUdpTunnel({ ...tunnel, workerFile: join(programFolder, 'fleetd-udp-worker.cjs') }),
     storeAddresses,
+    storeApi: options.external?.api ?? (() => 'v2'),
     // If another machine has taken the lease, allocate a new subnet. flanneld would exit instead, but fleetd must keep
     // running.
     config: { masquerade: config.overlayIpMasq, onLeaseTaken: 'reallocate' },

@@ -9,6 +9,7 @@ import { filesBesideStore } from '@cluster/fleet-api/internal'
 import { type Handler, jsonResponse, readTlsFiles, serve } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd2 } from '@cluster/kv-client'
+import { splitApiPrefix } from '@cluster/kv-client/internal'
 import type { StoreMembersApi } from '@cluster/kv-server'
 import { describeError } from '@cluster/prelude'
 import { systemClock as clock, systemRandom as random } from '@cluster/prelude/system'
@@ -147,7 +148,7 @@ async function knownMemberUrls(config: FleetdConfig): Promise<readonly string[]>
   const { storeDir, trustDir, etcdServers, peers, peerAddress } = config
   const path = storeDir === '' ? join(trustDir, 'store-members') : filesBesideStore(storeDir, trustDir).peers
   const saved = (await readFile(path, 'utf8').catch(() => '')).split(/\s+/)
-  const urls = [...saved, ...(storeDir === '' ? etcdServers : peers)].filter(
+  const urls = [...saved, ...(storeDir === '' ? splitApiPrefix(etcdServers).endpoints : peers)].filter(
     (url) => url.startsWith('https://') && url !== peerAddress,
   )
   // A member's port for clients is the one before its peer port.

@@ -66,6 +66,11 @@ export function connectEtcd({ memory, ...given }: ConnectEtcdOptions): EtcdStore
       return store
     }
     const [oldApi, newApi] = [`v2 ${endpoints}`, `v3 ${endpoints}`]
+    if (api !== undefined && before === (api === 'v2' ? newApi : oldApi)) {
+      options.log?.warn(`${endpoints} was used by its other API before, and the ${api} API has separate keys`, {
+        hint: `unless "kvctl migrate" has copied the keys, replace ${api}+ with ${before.slice(0, 2)}+ before the address`,
+      })
+    }
     if (api === 'v2' || (api === undefined && before !== newApi && (await hasApi(v2)))) return use(v2, oldApi)
     if (api === undefined && before === oldApi) {
       throw new KvError('kv/invalid-answer', `${endpoints} has lost its v2 API, and with it the keys of this cluster`, {

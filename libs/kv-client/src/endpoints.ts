@@ -89,6 +89,10 @@ export function splitApiPrefix(texts: readonly string[]) {
   return { api, endpoints: texts.map((text) => text.replace(/^v[23]\+/, '')) }
 }
 
+/** The same endpoints, for one of etcd's APIs. */
+export const withApiPrefix = (api: 'v2' | 'v3', texts: readonly string[]): readonly string[] =>
+  splitApiPrefix(texts).endpoints.map((text) => `${api}+${text}`)
+
 const invalidEndpoint = (message: string, hint = invalidEndpointHint): KvClientError =>
   new KvClientError('kv-client/invalid-endpoint', message, { hint })
 

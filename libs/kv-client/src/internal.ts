@@ -2,7 +2,7 @@
  * For the other packages of this repository. These names may change in any release.
  * @packageDocumentation
  */
-export { resolveEndpoint } from './endpoints.ts'
+export { resolveEndpoint, splitApiPrefix, withApiPrefix } from './endpoints.ts'
 export { responseSizeBytesMax } from './limits.ts'
 export {
   chooseServerOwnerPolicy,

@@ -1,11 +1,11 @@
 import { setImmediate } from 'node:timers/promises'
 import { type HttpResponse, jsonResponse, serve, textResponse } from '@cluster/http'
 import { toRevision } from '@cluster/kv'
-import { seededRandom } from '@cluster/prelude'
+import { seededRandom, silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { etcdSkipReason, startEtcd } from '@cluster/testing/support/etcd'
 import { startEtcd3 } from '@cluster/testing/support/etcd3'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { connectEtcd, connectEtcd2 } from '../src/index.ts'
 import { connectEtcd3 } from '../src/v3.ts'
 
@@ -57,6 +57,18 @@ it.skipIf(reason !== undefined)('an etcd that has lost the v2 API is not taken f
   await using moved = connectEtcd({ ...options, memory })
   expect((await moved.range('/')).entries).toEqual([])
   expect(memory.kept()).toBe(`v3 ${etcd.urls[0]}`)
+})
+
+it('warns once if the named API is not the one that was used before', async () => {
+  await using server = await serve(() => textResponse(500, ''), { listen: { kind: 'tcp', host: '127.0.0.1', port: 0 } })
+  const memory = memoryOf(`v3 ${server.url}`)
+  const log = { ...silentLogger, warn: vi.fn() }
+  for (let start = 0; start < 2; start += 1) {
+    await using kv = connectEtcd({ endpoints: [`v2+${server.url}`], ...ports, memory, log })
+    await kv.check(server.url).catch(() => undefined)
+  }
+  const warnings = log.warn.mock.calls.filter(([message]) => message.includes('other API'))
+  expect(warnings).toMatchObject([[expect.any(String), { hint: expect.stringContaining('replace v2+ with v3+') }]])
 })
 
 it.skipIf(reason !== undefined)('an etcd that was used by the v3 API stays so when it gets the v2 API', async () => {
