@@ -55,6 +55,17 @@ it('advances time until a promise settles, and gives up on one that never does',
   await expect(cluster.wait(new Promise(() => undefined))).rejects.toThrow('30 minutes of virtual time')
 })
 
+it('keeps its clock still while fleetd reads a large registry, so that `advance` alone ends an outage', async () => {
+  await using cluster = await createTestCluster({ machines: 1 })
+  cluster.cut(0)
+  await cluster.clock.advance(10_000)
+  // fleetd yields to the event loop after every 128 keys.
+  for (let at = 0; at < 300; at++) await cluster.store.put(`/_coreos.com/fleet/filler/${at}`, '')
+  cluster.heal(0)
+  await cluster.clock.advance(10_000)
+  expect(await cluster.store.get('/_coreos.com/fleet/lease/engine-leader')).toBeDefined()
+})
+
 it('names the valid indexes when a machine does not exist', async () => {
   await using cluster = await createTestCluster({ machines: 2 })
   expect(() => cluster.cut(2)).toThrow('no machine 2; use an ID or an index from 0 to 1')

@@ -2,6 +2,7 @@
 import type { FleetConfig } from '@cluster/fleet'
 import type { FleetClient } from '@cluster/fleet-api'
 import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
+import { waitForPendingYields } from '@cluster/prelude/system'
 import { createModelKv, type ModelKv } from './fakes/model-kv.ts'
 import { createTestMachine, type HealthScript, type TestMachine, type TestMachineOptions } from './machine.ts'
 import { createManualClock, type ManualClock } from './manual-clock.ts'
@@ -62,7 +63,8 @@ export async function createTestCluster({
   config,
   health,
 }: TestClusterOptions = {}): Promise<TestCluster> {
-  const clock = createManualClock()
+  // fleetd yields to the event loop during long work. A loop of `advance` calls alone would never let it continue.
+  const clock = createManualClock(undefined, waitForPendingYields)
   const store = createModelKv({ clock })
   const settings = typeof wanted === 'number' ? Array.from({ length: wanted }, () => ({ config })) : wanted
   const machines = settings.map((own, index) =>
