@@ -48,6 +48,44 @@ describe('an update', () => {
     expect(cluster.waitsFor('web@')).toBe('the step would take 1 of web@.service down, and MaxUnavailable=0')
   })
 
+  it('keeps no spare of a superseded revision, however many follow each other', () => {
+    const cluster = clusterWith(web('v1', 'MaxSurge=1'))
+    const spares: unknown[] = []
+    for (const version of ['v2', 'v3', 'v4', 'v5']) {
+      cluster.commit([web(version, 'MaxSurge=1')])
+      cluster.pass(10, () => expect(cluster.readyCount('web')).toBeGreaterThanOrEqual(3))
+      spares.push(cluster.steps.get('web@.service')?.spares?.length)
+    }
+    expect([spares, cluster.application().state]).toEqual([[1, 1, 1, 1], 'rolling'])
+  })
+
+  it('with MaxUnavailable=0 gives the only room for a spare to the newest revision, after the step under way', () => {
+    const strict = (version: string) => web(version, 'MaxSurge=1', 'MaxUnavailable=0')
+    const cluster = clusterWith(strict('v1'))
+    const eachSecond = () => {
+      cluster.state.hasRoom = (cluster.steps.get('web@.service')?.spares ?? []).length === 0
+      expect(cluster.readyCount('web')).toBeGreaterThanOrEqual(3)
+    }
+    cluster.commit([strict('v2')])
+    expect(cluster.pass(8, eachSecond)).toEqual(starts('v2', 4, 1))
+    cluster.commit([strict('v3')])
+    // web@1 is not ready yet, so it needs no spare.
+    const log = cluster.pass(60, eachSecond)
+    expect(log).toEqual([...starts('v3', 1), 'stop web@4', ...starts('v3', 4, 2, 3), 'stop web@4'])
+    expect(cluster.application().state).toBe('done')
+  })
+
+  it('keeps the spare of a superseded revision while a member is not ready', () => {
+    const cluster = clusterWith(web('v1', 'MaxSurge=1'))
+    cluster.commit([web('v2', 'MaxSurge=1')])
+    cluster.pass(8)
+    cluster.sick.add('web@1.service')
+    cluster.commit([web('v3', 'MaxSurge=1')])
+    expect(cluster.pass(30)).not.toContain('stop web@4')
+    cluster.sick.clear()
+    expect(cluster.pass(10)).toContain('stop web@4')
+  })
+
   it('gives changed settings to all members at once, and restarts nothing', () => {
     const cluster = clusterWith(web('v1', 'MaxSurge=1'), group('edge', 'v1', 'Global=true'))
     cluster.commit([web('v1', 'MaxSurge=1', 'MinReadySec=1'), group('edge', 'v1', 'Global=true', 'MinReadySec=1')])

@@ -71,6 +71,7 @@ export function planSteps(round: Round, group: string, demands: GroupDemands): D
     areStepsUnderWay: [...going.keys(), ...asked.map(({ member }) => member)].some(
       (member) => !surplus.includes(member),
     ),
+    isMemberInStep: [...going.keys()].some((member) => !surplus.includes(member)),
   })
   const busy = new Set([...going.keys(), ...asked.filter(({ member }) => isDown(member)).map(({ member }) => member)])
   const eligible = [...members, ...spares].filter(

@@ -26,8 +26,13 @@ type SparesInput = {
   readonly retained: readonly Member[]
 }
 
-/** `doStepsWait`: a member that serves waits for a step. */
-export type SpareNeed = { readonly doStepsWait: boolean; readonly areStepsUnderWay: boolean }
+export type SpareNeed = {
+  /** A member that serves waits for a step. */
+  readonly doStepsWait: boolean
+  /** A member is in a step, or waits for one. */
+  readonly areStepsUnderWay: boolean
+  readonly isMemberInStep: boolean
+}
 
 export type SparesPlan = {
   readonly spares: readonly Member[]
@@ -53,7 +58,8 @@ export const createUnit = (
 ]
 
 /** Chooses the spares among the instances above the count, creates the missing ones, and removes what is not needed. */
-export function planSpares(round: Round, input: SparesInput, { doStepsWait, areStepsUnderWay }: SpareNeed): SparesPlan {
+export function planSpares(round: Round, input: SparesInput, need: SpareNeed): SparesPlan {
+  const { doStepsWait, areStepsUnderWay, isMemberInStep } = need
   const { cluster } = round
   const { members, surplus, text } = input
   const count = text !== undefined && (doStepsWait || areStepsUnderWay) ? settingsOf(text).maxSurge : 0
@@ -77,12 +83,19 @@ export function planSpares(round: Round, input: SparesInput, { doStepsWait, areS
     return { spares: [], writes: [destroy(yielding)], spareWait: `${yielding.unit.name} gives up its machine` }
 
   const needed = members.find(({ availability, hasPassed }) => availability !== 'stopped' && !hasPassed)
-  const isComplete = needed === undefined && !areStepsUnderWay && [...input.memberNames].every(cluster.unit)
+  const doAllServe = needed === undefined && !isMemberInStep && [...input.memberNames].every(cluster.unit)
+  const isComplete = doAllServe && !areStepsUnderWay
   const unwanted = surplus.filter((instance) => !spares.includes(instance) && !input.retained.includes(instance))
   const removed = unwanted.filter((instance) => isComplete || isDown(instance) || instance.availability === 'lost')
+  // An instance with another text cannot become a spare, and may take the only room for one. It goes between two steps.
+  // The new spare does not wait for that, because `heldCompanions` may keep the instance.
+  const superseded =
+    doAllServe && text !== undefined
+      ? unwanted.filter((each) => each.hash !== text.hash && !removed.includes(each))
+      : []
   const removalWait = needed && removed.length < unwanted.length ? describeMember(round, needed) : undefined
   const completions = spares.flatMap(({ unit }) => createCompanions(round, input, unit.name))
-  const plan = { spares, writes: [...removed.map(destroy), ...completions], removalWait }
+  const plan = { spares, writes: [...[...removed, ...superseded].map(destroy), ...completions], removalWait }
 
   // A failing spare fails an update. Other steps go on without it.
   const pending = spares.find(({ hasPassed, failing }) => !hasPassed && failing === undefined)
@@ -96,7 +109,11 @@ export function planSpares(round: Round, input: SparesInput, { doStepsWait, areS
     return { ...plan, spareWait: spareWait ?? (isSure ? undefined : 'machines have not registered again yet') }
   return {
     ...plan,
-    writes: [...createCompanions(round, input, name), ...createUnit(round, input.application, name, text, 'launched')],
+    writes: [
+      ...superseded.map(destroy),
+      ...createCompanions(round, input, name),
+      ...createUnit(round, input.application, name, text, 'launched'),
+    ],
     spareWait: `the spare ${name} is being started`,
   }
 }
