@@ -16,6 +16,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 import {
   belowInfinity,
   belowNegativeKey,
+  http2Alone,
   knock,
   oldProtocols,
   ours,
@@ -79,7 +80,7 @@ describe.each([
     expect(await knock(listener.url, ours.client)).toBe('in')
   })
 
-  it.each(oldProtocols)('refuses %s', async (_what, reason, old) => {
+  it.each([...oldProtocols, http2Alone])('refuses %s', async (_what, reason, old) => {
     const lines: LogFields[] = []
     const listener = await start({ ...ours.server, ...trusted }, logTo(lines))
     toStop.push(() => listener.close(0))

@@ -276,7 +276,14 @@ export const oldProtocols: readonly [string, string, NodeTls][] = [
     'only ciphers that are not safe',
     { maxVersion: 'TLSv1.2', ciphers: 'AES128-SHA@SECLEVEL=0' },
   ],
-  ['HTTP/2 alone', 'only protocols other than HTTP/1.1', { ALPNProtocols: ['h2'] }],
+  ['HTTP/3 alone', 'only protocols other than HTTP/1.1', { ALPNProtocols: ['h3'] }],
+]
+
+/** Refused by a listener without gRPC. */
+export const http2Alone: (typeof oldProtocols)[number] = [
+  'HTTP/2 alone',
+  'only protocols other than HTTP/1.1',
+  { ALPNProtocols: ['h2'] },
 ]
 
 /** Takes keys that a decent program refuses to load. */

@@ -5,6 +5,7 @@ import { readCertificate } from '@cluster/pki'
 import { freePort, threeFreePorts } from '@cluster/testing/support/free-port'
 import { afterAll, beforeAll, describe, expect, it, onTestFailed, vi } from 'vitest'
 import {
+  http2Alone,
   knock,
   oldProtocols,
   ours,
@@ -78,7 +79,17 @@ describe('listeners', () => {
       ['P-224', 'client certificate with a weak key', withP224('client')] as const,
       ...refusedByAll.map(([what, reason, , make]) => [what, reason, pair(make('client'))] as const),
     ]
-    const protocols = oldProtocols.map(([what, reason, old]) => [what, reason, { ...ours.peer, ...old }] as const)
+    // The client port of a store has HTTP/2, for gRPC. It must check certificates there as well.
+    const hasHttp2 = name === 'kvd: clients' || name === 'fleetd: store'
+    const [, , http2] = http2Alone
+    const protocols = (hasHttp2 ? oldProtocols : [...oldProtocols, http2Alone]).map(
+      ([what, reason, old]) => [what, reason, { ...ours.peer, ...old }] as const,
+    )
+    if (hasHttp2) {
+      expect(await knock(urlOf(port), { ...ours.peer, ...http2 })).not.toBe('refused')
+      for (const [what, , tls] of certificates)
+        expect([what, await knock(urlOf(port), { ...tls, ...http2 })]).toEqual([what, 'refused'])
+    }
     const log = (): string => String(program.said().match(new RegExp(`.*clients refused.*:${port}\\b.*`, 'g')))
     // A machine that joins has no certificate yet, so none is asked for.
     for (const [what, reason, tls] of name === 'fleetd: joining' ? protocols : [...certificates, ...protocols]) {
