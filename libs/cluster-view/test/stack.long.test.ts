@@ -1,6 +1,6 @@
 /** The views of capacity, names, secrets, reboots and rebalancing, on the playground's shop. */
 import { type Control, createPlayground, type Script } from '@cluster/testing/internal/playground'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import type { Action } from '../src/actions.ts'
 import { openSession } from '../src/session.ts'
 import type { QueryOf, ValueOf, ViewName } from '../src/views.ts'
@@ -18,7 +18,10 @@ async function open(script: Script = { scene: 'shop' }) {
     const stop = session.subscribe(name, query, (update) => {
       latest = update
     })
+    // A view's code is loaded in real time. Virtual time stands still meanwhile, or the disk would decide what a test sees.
+    const loaded = vi.dynamicImportSettled()
     const after = async (ms: number): Promise<ValueOf<Name>> => {
+      await loaded
       do await control({ kind: 'wait', ms })
       while (latest === undefined)
       if ('error' in latest) throw new Error(latest.error.join('\n'))
@@ -103,10 +106,14 @@ it('previews a reboot, follows it through its stages, and calls it done only aft
   const down = units.filter(({ name }) => /^(pgbouncer|postgres)@/.test(name)).map(({ text }) => text)
   expect(preview.effects.map(({ text }) => text)).toContain(`Down while it reboots: ${down.join(', ')}.`)
 
-  const [reboots, overview, activity] = [
+  // All views are followed from the start, so that their values are of one moment. The machine is back within seconds.
+  const name = units.find((each) => each.name.startsWith('postgres@'))?.name ?? ''
+  const [reboots, overview, activity, unitWhy, unitRemedies] = [
     follow('reboots', undefined),
     follow('overview', { limit: 30 }),
     follow('activity', undefined),
+    follow('unitWhy', { name }),
+    follow('unitRemedies', { name }),
   ]
   await act(actions.reboot)
   const stages = new Set<string | undefined>()
@@ -114,11 +121,10 @@ it('previews a reboot, follows it through its stages, and calls it done only aft
     const [row] = (await reboots(0)).rows
     stages.add(row?.status.word)
     if (row?.status.word !== 'Rebooting') continue
-    const name = units.find((each) => each.name.startsWith('postgres@'))?.name ?? ''
-    const why = JSON.stringify([await read('unitWhy', { name }), await read('unitRemedies', { name })])
+    const why = JSON.stringify([await unitWhy(0), await unitRemedies(0)])
     expect(why).toContain('The machine is rebooting')
     expect(why).not.toMatch(/Uncordon fra-b1|is gone|is down|Bring back/)
-    const rows = (await overview(200)).rows.filter(({ subject }) => /fra-b1|[\da-f]{32}/.test(subject))
+    const rows = (await overview(0)).rows.filter(({ subject }) => /fra-b1|[\da-f]{32}/.test(subject))
     expect(rows).toMatchObject([{ tone: 'progress', next: { to: { screen: 'reboots' } } }])
   }
   expect([...stages]).toEqual(expect.arrayContaining(['Rebooting', 'Settling']))
