@@ -21,3 +21,10 @@ it('the brake does not hold the units of a lost machine that was being drained',
   await checkPrediction(playground, { kind: 'drain', machines: ['fra-a3'] })
   expect(await checkPrediction(playground, { kind: 'lose', machines: ['fra-a3'] })).toBe('nothing')
 })
+
+it('a new machine takes a waiting unit that is too large for the median machine, as predicted', async () => {
+  await using playground = await createPlayground({ scene: 'shop' })
+  await checkPrediction(playground, { kind: 'lose', machines: ['fra-c1'] })
+  await checkPrediction(playground, { kind: 'add', name: 'fra-c4', metadata: { zone: 'c', disk: 'ssd', role: 'db' } })
+  expect(playground.running().get('postgres@3.service')).toEqual(['fra-c4'])
+})

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { groupOf } from '@cluster/rollout/internal'
 import type { Playground } from '@cluster/testing/internal/playground'
+import { renderAmount } from '@cluster/unit-file/internal'
 import { expect } from 'vitest'
 import { openSession } from '../src/session.ts'
 // Loaded here, because virtual time would pass during the session's lazy import.
@@ -15,6 +16,9 @@ export type Change =
   | { readonly kind: 'relabel'; readonly machine: string; readonly key: string; readonly value: string }
   /** Adds a line to [X-Fleet] of a unit that belongs to no application. */
   | { readonly kind: 'edit'; readonly unit: string; readonly key: string; readonly value: string }
+
+/** The size of a machine that the playground adds. A question without a size assumes the cluster's median instead. */
+const addedCapacity = { memory: 16 * 2 ** 30, cpu: 400 }
 
 /**
  * Leaves the playground at rest, so that another change can follow.
@@ -32,6 +36,10 @@ export async function checkPrediction(
   const { moves, unplaced, effects, lost } = await predict(playground, questionOf(change))
   await carryOut(playground, change)
   await wait(playground, change.kind === 'lose' ? 15 : 1)
+  if (change.kind === 'add') {
+    const added = (await fleet.listKnownMachines()).find(({ hostName }) => hostName === change.name)
+    expect(added?.capacity).toEqual(addedCapacity)
+  }
 
   if (effects.some(({ kind, tone }) => kind === 'store' && tone === 'failed')) {
     await expect(waitFor(playground, fleet.listUnits())).rejects.toThrow()
@@ -134,8 +142,10 @@ async function predict(playground: Playground, q: string) {
 function questionOf(change: Change): string {
   if (change.kind === 'relabel') return `relabel ${change.machine} ${change.key}=${change.value}`
   if (change.kind === 'edit') return `edit ${change.unit} ${change.key}=${change.value}`
-  const args = change.kind === 'add' ? Object.entries(change.metadata).map((pair) => pair.join('=')) : change.machines
-  return [change.kind, ...args].join(' ')
+  if (change.kind !== 'add') return [change.kind, ...change.machines].join(' ')
+  const labels = Object.entries(change.metadata).map((pair) => pair.join('='))
+  const amounts = Object.entries(addedCapacity).map(([name, amount]) => `+${name}=${renderAmount(name, amount)}`)
+  return ['add', ...labels, ...amounts].join(' ')
 }
 
 async function carryOut({ fleet, control }: Playground, change: Change): Promise<void> {
