@@ -84,6 +84,7 @@ function predictRebalance(
     moves: toPredictedMoves(cluster, moves, Number.POSITIVE_INFINITY),
     unplaced: none,
     stillWaiting: none,
+    removed: none,
   })
 }
 

@@ -33,6 +33,18 @@ export function storeEffect({ details: { store }, machines }: Cluster, lost: rea
 export const isPlannedLoss = ({ machines }: Cluster, id: string): boolean =>
   machines.get(id)?.cordon === 'draining' || machines.get(id)?.reboot?.state === 'cleared'
 
+/**
+ * The instances above their group's count on these machines, without the spares of steps that are under way. The leader
+ * keeps such an instance while a member is unavailable, but removes it once its machine is lost, whatever the brake does.
+ * Applications in an update are left out, because a rollback may need their instances.
+ */
+export const findLostSurplus = ({ details, units }: Cluster, lost: readonly string[]): readonly string[] =>
+  details.applications
+    .filter(({ state }) => state !== 'rolling' && state !== 'paused')
+    .flatMap(({ groups }) => groups)
+    .flatMap(({ members = [] }) => members)
+    .flatMap(({ unit, role }) => (role === 'leaving' && lost.includes(units.get(unit)?.machineId ?? '') ? unit : []))
+
 /** Whether the brake would keep the units on the lost machines. Moves of the last minute are not known here. */
 export function brakeEffect(
   cluster: Cluster,

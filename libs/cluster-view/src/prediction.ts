@@ -13,6 +13,7 @@ import { type DrainStep, findDrainSteps } from './drain-steps.ts'
 import {
   brakeEffect,
   type Effect,
+  findLostSurplus,
   isPlannedLoss,
   leaderEffect,
   plannerWithBrake,
@@ -60,6 +61,8 @@ export type Prediction = {
   readonly unplaced: Bounded<PredictedWait>
   /** Units that have no machine now, and would have none. */
   readonly stillWaiting: Bounded<string>
+  /** Instances above their group's count, which the leader would remove with their lost machine. */
+  readonly removed: Bounded<string>
 }
 
 const explainedMax = 6
@@ -74,9 +77,11 @@ export function predict(cluster: Cluster, scenario: QuestionScenario): Predictio
   const { units, label } = cluster
   const { lost, drained } = scenario
   const planner = plannerWithBrake(cluster)
-  const impact = predictPlacementImpact(planner, { ...scenario, explainedMax }, cluster.snapshot())
   const store = storeEffect(cluster, lost)
   const hasQuorum = store?.tone !== 'failed'
+  const removed = (hasQuorum ? findLostSurplus(cluster, lost) : []).filter((unit) => !scenario.stopped.includes(unit))
+  const changes = [...scenario.changes, ...removed.map((unit) => ({ kind: 'remove-unit', unit }) as const)]
+  const impact = predictPlacementImpact(planner, { ...scenario, changes, explainedMax }, cluster.snapshot())
   const brake = hasQuorum ? brakeEffect(cluster, lost, impact.tasks) : undefined
   const braked = new Set(brake === undefined ? [] : lost.filter((id) => !isPlannedLoss(cluster, id)))
   const held = new Set([...braked].flatMap((id) => cluster.unitsOn(id).map(({ name }) => name)))
@@ -93,7 +98,7 @@ export function predict(cluster: Cluster, scenario: QuestionScenario): Predictio
     })
     .sort((one, other) => compareNames(one.unit, other.unit))
   const unplaced = listUnplaced(cluster, planner, impact.unplaced, drained)
-  const counts = countClauses(moves, unplaced, scenario.stopped.length)
+  const counts = countClauses(moves, unplaced, scenario.stopped.length + removed.length)
   const [first = { tone: 'ok', text: 'no unit moves' }, ...others] = hasQuorum
     ? counts
     : [{ tone: 'failed', text: 'the store has no quorum, and nothing moves' } as const]
@@ -106,6 +111,7 @@ export function predict(cluster: Cluster, scenario: QuestionScenario): Predictio
       brake ?? (hasQuorum ? recentLossEffect(cluster, lost) : undefined),
       ...(hasQuorum ? stepEffects(moves) : []),
       hasQuorum && lost.length > 1 && moves.length > 0 ? staggeredLossEffect : undefined,
+      removalEffect(removed),
       ...dataEffects(cluster, impact),
       ...unitEffects(cluster, scenario, impact),
       hasQuorum ? leaderEffect(cluster, lost) : undefined,
@@ -114,6 +120,7 @@ export function predict(cluster: Cluster, scenario: QuestionScenario): Predictio
     moves: bounded(moves, Infinity),
     unplaced: bounded(unplaced, Infinity),
     stillWaiting: bounded(impact.stillUnplaced.toSorted(compareNames), Infinity),
+    removed: bounded(removed, Infinity),
   }
 }
 
@@ -136,6 +143,7 @@ export const limitPrediction = (prediction: Prediction, limit: number): Predicti
   moves: bounded(prediction.moves.items, limit),
   unplaced: bounded(prediction.unplaced.items, limit),
   stillWaiting: bounded(prediction.stillWaiting.items, limit),
+  removed: bounded(prediction.removed.items, limit),
 })
 
 /** `1 unit moves`, `2 units move`. */
@@ -228,6 +236,12 @@ function stepEffects(moves: readonly PredictedMove[]): readonly Effect[] {
   const free = moves.filter(({ step, isHeld }) => step !== undefined && !isHeld).map(({ unit }) => shortUnitName(unit))
   const text = `${joinTruncated(free, namedMax)} may get another machine than shown: a unit with a budget is placed when its turn comes.`
   return [...blocked.slice(0, namedMax), ...(free.length === 0 ? [] : [{ kind: 'units', tone: 'idle', text } as const])]
+}
+
+function removalEffect(removed: readonly string[]): Effect | undefined {
+  const names = joinTruncated(removed.map(shortUnitName), namedMax)
+  const text = `Above the count of their group, and removed instead of moved: ${names}.`
+  return removed.length === 0 ? undefined : { kind: 'units', tone: 'idle', text }
 }
 
 function dataEffects({ label }: Cluster, { leftBehind }: PlacementImpact): readonly Effect[] {

@@ -33,7 +33,7 @@ export async function checkPrediction(
   const wasHeld = (await fleet.brake()).kind === 'held'
   const expected = await placesOf(playground)
   const runningBefore = playground.running()
-  const { moves, unplaced, effects, lost } = await predict(playground, questionOf(change))
+  const { moves, unplaced, removed, effects, lost } = await predict(playground, questionOf(change))
   await carryOut(playground, change)
   await wait(playground, change.kind === 'lose' ? 15 : 1)
   if (change.kind === 'add') {
@@ -72,6 +72,7 @@ export async function checkPrediction(
   const waiting = unplaced.items.filter(({ stays }) => !stays)
   // A unit without another place stays assigned to its lost machine.
   for (const { unit, machine = '' } of waiting) if (!lost.includes(machine)) expected.set(unit, undefined)
+  for (const unit of removed.items) expected.delete(unit)
   move(false)
   await expectPlaces()
   for (const { unit } of waiting) expect(playground.running().get(unit), unit).toBeUndefined()

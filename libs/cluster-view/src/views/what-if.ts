@@ -127,14 +127,14 @@ function examplesOf(cluster: Cluster): readonly Suggestion[] {
 
 const overlayOf = (
   { lost, drained, machines, stopped }: QuestionScenario,
-  { moves, unplaced }: Prediction,
+  { moves, unplaced, removed }: Prediction,
 ): MapOverlay => ({
   lost,
   drained,
   machines,
   moves: moves.items.filter(({ isHeld }) => !isHeld),
   unplaced: [...unplaced.items, ...moves.items.filter(({ isHeld }) => isHeld)].map(({ unit }) => unit),
-  removed: stopped,
+  removed: [...stopped, ...removed.items],
 })
 
 function* remediesFor(
