@@ -423,11 +423,11 @@ export const plantedBugs: readonly PlantedBug[] = [
     replace: 'void (this.#current ?? this.#next).push({ startMs: monotonicMs(), settle })',
   },
   {
-    name: 'alone-forever',
-    about: 'a member that was alone goes on answering reads without ReadIndex when others have joined',
-    file: 'libs/replica/src/consensus/consensus-part.ts',
-    find: 'Atomics.store(control, sharedCounterIndex.soleMemberEpoch, isAlone ? configurationCount : 0)',
-    replace: 'if (isAlone) Atomics.store(control, sharedCounterIndex.soleMemberEpoch, configurationCount)',
+    name: 'leader-reads-locally',
+    about: 'a leader with followers reads at its commit index without a round, as an only member may',
+    file: driver,
+    find: "if (!this.#membership.isAlone || kind !== 'leader' ||",
+    replace: "if (kind !== 'leader' ||",
   },
   {
     name: 'members-not-restored',

@@ -45,7 +45,6 @@ export function createApplyThreadComponents<Command, Outcome>(
   })
   const reads = new LinearizableReadQueue({
     link,
-    soleMemberEpoch: pipeline.soleMemberEpoch,
     timers,
     monotonicMs: () => clock.monotonicMs(),
     log,

@@ -3,11 +3,10 @@ import { expect, it } from 'vitest'
 import { LinearizableReadQueue } from './reads.ts'
 
 function open() {
-  const state = { rounds: 0, nowMs: 0, epoch: 0, timer: (): void => undefined }
+  const state = { rounds: 0, nowMs: 0, timer: (): void => undefined }
   const answers: string[] = []
   const reads = new LinearizableReadQueue({
     link: { send: () => void state.rounds++ },
-    soleMemberEpoch: () => state.epoch,
     timers: {
       after: (_, callback) => {
         state.timer = callback
@@ -50,37 +49,4 @@ it('reads fail beyond the limit, and when the replica stops', () => {
   for (const name of ['a', 'b', 'c', 'd']) read(name)
   reads.stop()
   expect(answers).toEqual(['d too-many', 'a stopped', 'b stopped', 'c stopped'])
-})
-
-it('one round confirms the reads of an only member, until the configuration changes', () => {
-  const { state, reads, read } = open()
-  state.epoch = 1
-  read('a')
-  expect(reads.isConfirmed).toBe(false)
-  reads.onReady()
-  expect(reads.isConfirmed).toBe(true)
-  state.epoch = 0
-  expect(reads.isConfirmed).toBe(false)
-  // The member is alone again, but may not have applied what the other one has acknowledged.
-  state.epoch = 3
-  expect(reads.isConfirmed).toBe(false)
-})
-
-it.each([0, 1])('a round that began in epoch %i does not confirm a later one', (epoch) => {
-  const { state, reads, read } = open()
-  state.epoch = epoch
-  read('a')
-  state.epoch = 3
-  read('b')
-  reads.onReady()
-  expect(reads.isConfirmed).toBe(false)
-  reads.onReady()
-  expect(reads.isConfirmed).toBe(true)
-})
-
-it('no round confirms later reads in a cluster with other members', () => {
-  const { reads, read } = open()
-  read('a')
-  reads.onReady()
-  expect(reads.isConfirmed).toBe(false)
 })

@@ -1,20 +1,14 @@
 /**
  * Linearizable reads by ReadIndex (Raft dissertation §6.4), which write nothing to the log. One round is in flight at a
  * time. Reads that arrive meanwhile share the next round, because the current one may have started before they did.
- *
- * The only member of a cluster needs one round for each configuration. After it, every write is acknowledged by this
- * thread, and so is applied before any later read. The consensus thread ends the epoch before another member can
- * acknowledge a write, even if this thread has not yet applied that member's addition.
  */
 import { describeError, type Logger } from '@cluster/prelude'
 import type { ProposalFailure, ReadIndexCallback } from '../replica.ts'
-import type { WritePipeline } from '../threads/pipeline.ts'
 import type { Timers } from '../timers.ts'
 import type { ConsensusThreadSender } from './consensus-link.ts'
 
 export type LinearizableReadOptions = {
   readonly link: Pick<ConsensusThreadSender, 'send'>
-  readonly soleMemberEpoch: WritePipeline['soleMemberEpoch']
   readonly timers: Pick<Timers, 'after'>
   readonly monotonicMs: () => number
   readonly log: Logger
@@ -32,9 +26,6 @@ export class LinearizableReadQueue {
   /** The reads of the round in flight. Undefined if there is no round; empty if all its reads have timed out. */
   #current: Read[] | undefined
   #next: Read[] = []
-  /** The `soleMemberEpoch` in which the round in flight began, and that of the last completed round. */
-  #currentEpoch = 0
-  #confirmedEpoch = 0
   #cancelSweep: (() => void) | undefined
 
   constructor(options: LinearizableReadOptions) {
@@ -43,11 +34,6 @@ export class LinearizableReadQueue {
 
   get count(): number {
     return (this.#current?.length ?? 0) + this.#next.length
-  }
-
-  /** Whether a read of the local state is linearizable without a round. */
-  get isConfirmed(): boolean {
-    return this.#confirmedEpoch !== 0 && this.#confirmedEpoch === this.#options.soleMemberEpoch()
   }
 
   add(settle: ReadIndexCallback): void {
@@ -65,7 +51,6 @@ export class LinearizableReadQueue {
     if (this.#current !== undefined || this.#next.length === 0) return
     this.#current = this.#next
     this.#next = []
-    this.#currentEpoch = this.#options.soleMemberEpoch()
     this.#options.link.send({ type: 'read-index' })
   }
 
@@ -73,7 +58,6 @@ export class LinearizableReadQueue {
   onReady(): void {
     const reads = this.#current ?? []
     this.#current = undefined
-    this.#confirmedEpoch = this.#currentEpoch
     // Start the next ReadIndex round first, so that it runs while these reads are answered.
     this.flush()
     this.#settle(reads, undefined)

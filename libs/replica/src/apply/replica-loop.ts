@@ -189,7 +189,7 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   readIndex(settle: ReadIndexCallback): void {
     if (this.#state !== 'serving') settle('stopped')
     else if (this.#parts.health.problems.has('refounded')) settle('refounded')
-    else if (this.#parts.reads.isConfirmed && this.#hasTimeToRead()) settle(undefined)
+    else if (this.#options.pipeline.isSoleReadIndex(this.appliedIndex) && this.#hasTimeToRead()) settle(undefined)
     else {
       this.#parts.reads.add(settle)
       this.#scheduleTurn()

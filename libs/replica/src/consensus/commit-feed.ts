@@ -25,6 +25,7 @@ export class CommittedEntryFeed {
   readonly #options: CommittedEntryFeedOptions
   readonly #recent: RecentEntryWindow
   #appliedIndex: number
+  #appliedTerm = 0
   #installedIndex = 0
 
   constructor(context: ConsensusThreadDeps, options: CommittedEntryFeedOptions) {
@@ -37,6 +38,11 @@ export class CommittedEntryFeed {
   /** The last entry queued for the apply thread. A message that is queued now is handled after that entry is applied. */
   get appliedIndex(): number {
     return this.#appliedIndex
+  }
+
+  /** The term of the last entry that `deliver` has queued; 0 before the first. */
+  get appliedTerm(): number {
+    return this.#appliedTerm
   }
 
   /** The index of the latest snapshot from a leader. Local snapshots before it are obsolete. */
@@ -58,6 +64,7 @@ export class CommittedEntryFeed {
     for (const entry of entries) {
       const { index, term, kind, data } = entry
       this.#appliedIndex = index
+      this.#appliedTerm = term
       compactTo = this.#recent.add(index, data.length) ?? compactTo
       retained.noteApplied(data.length)
       forwarding.noteCommittedTerm(term)

@@ -16,7 +16,7 @@ import type {
 } from '../threads/messages.ts'
 import { RingOutbox } from '../threads/outbox.ts'
 import type { PipelineStage } from '../threads/part.ts'
-import { type PipelineMemory, sharedCounterIndex } from '../threads/pipeline-memory.ts'
+import { encodeReadIndex, type PipelineMemory, sharedCounterIndex } from '../threads/pipeline-memory.ts'
 import { MessageReceiver } from '../threads/records.ts'
 import { RingReader, RingWriter } from '../threads/ring.ts'
 import type { ThreadWaker } from '../threads/wake.ts'
@@ -60,12 +60,6 @@ export function createConsensusStage(
   const recovery = new LogRecovery({ fromLog, toApply, log, founding, recentMax })
   const isStopped = (): boolean => Atomics.load(control, sharedCounterIndex.stop) === 1
   let driver: RaftDriver | undefined
-  let configurationCount = 0
-
-  const onConfiguration = (isAlone: boolean): void => {
-    configurationCount += 1
-    Atomics.store(control, sharedCounterIndex.soleMemberEpoch, isAlone ? configurationCount : 0)
-  }
 
   /** Raft needs the configuration, which the apply thread sends when it has applied the recovered entries. */
   const startRaft = (): boolean => {
@@ -85,7 +79,9 @@ export function createConsensusStage(
     const applied = start.snapshot ?? { index: 0, term: 0 }
     const withdrawn = new CancelledProposalFlags(memory.withdrawn)
     const failedBefore = (): number => Atomics.load(control, sharedCounterIndex.failedBefore)
-    const links = { fromApply, toApply, log, peers, withdrawn, failedBefore, onConfiguration }
+    const shareReadIndex = (index: number | undefined): void =>
+      void Atomics.store(control, sharedCounterIndex.soleReadIndex, encodeReadIndex(index))
+    const links = { fromApply, toApply, log, peers, withdrawn, failedBefore, shareReadIndex }
     driver = new RaftDriver({ raft, applied, view, origin, timing, recentMax, monotonicMs, ...links })
     return true
   }

@@ -32,8 +32,8 @@ export type RaftDriverOptions = Pick<ProposalForwarderOptions, 'origin' | 'faile
   readonly timing: ElectionTiming
   readonly recentMax: number
   readonly monotonicMs: () => number
-  /** Called for each Raft configuration, before any message from a member that it adds is handled. */
-  readonly onConfiguration: (isAlone: boolean) => void
+  /** Tells the apply thread at which index it may read without a ReadIndex round, if at any. */
+  readonly shareReadIndex: (index: number | undefined) => void
 }
 
 const recordsPerStep = 1024
@@ -331,7 +331,18 @@ export class RaftDriver {
     let ready = this.#raft.ready()
     if (ready === undefined) return false
     for (; ready !== undefined; ready = this.#raft.ready()) this.#handleReady(ready)
+    this.#options.shareReadIndex(this.#soleReadIndex)
     return true
+  }
+
+  /**
+   * The only member's commit index is its read index, once it has committed an entry of its term (docs/rules/raft.md
+   * §4.5). It is withdrawn before any message from a new member is handled, and so before that can acknowledge a write.
+   */
+  get #soleReadIndex(): number | undefined {
+    const { kind, term } = this.#raft.role
+    if (!this.#membership.isAlone || kind !== 'leader' || this.#commits.appliedTerm !== term) return undefined
+    return this.#raft.status.commit
   }
 
   #handleReady({ role, number, sendNow, sendAfterSync, persist, committed, reads }: Ready): void {
@@ -376,8 +387,7 @@ export class RaftDriver {
 
   #onConfigurationChange(): void {
     this.#membership.refresh()
-    const { others, isAlone } = this.#membership
-    this.#options.onConfiguration(isAlone)
+    const { others } = this.#membership
     this.#commits.noteMemberCount(others.length + 1)
     this.#snapshotSender.retainOnly(others)
     // Announce this member to its peers now, or after a start or join it could count as down for another second.

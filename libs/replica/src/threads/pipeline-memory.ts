@@ -30,9 +30,12 @@ export const sharedCounterIndex = {
   flushCount: 48,
   /** Local proposals before this sequence number have been answered or have failed, so they are not sent again. */
   failedBefore: 64,
-  /** 0 while the cluster has other members; else a number that differs for each Raft configuration. See reads.ts. */
-  soleMemberEpoch: 80,
+  /** The read index of a cluster's only member, by `encodeReadIndex`. */
+  soleReadIndex: 80,
 } as const
+
+/** A log index as a shared word; 0 for none. The apply thread never lags far enough for the word to wrap around. */
+export const encodeReadIndex = (index: number | undefined): number => (index === undefined ? 0 : 1 + (index % 2 ** 30))
 
 /** The number of flush measurements that are buffered for the apply thread. */
 export const flushSamplesMax = 4096

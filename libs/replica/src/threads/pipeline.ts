@@ -1,7 +1,7 @@
 /** The apply thread's interface to Raft and the write-ahead log, whether they run in worker threads or in this one. */
 
 import type { ApplyToConsensusMessage, ConsensusToApplyMessage } from './messages.ts'
-import { createFlushSampleReader, type PipelineMemory, sharedCounterIndex } from './pipeline-memory.ts'
+import { createFlushSampleReader, encodeReadIndex, type PipelineMemory, sharedCounterIndex } from './pipeline-memory.ts'
 import { MessageReceiver, MessageSender } from './records.ts'
 import { RingReader, RingWriter } from './ring.ts'
 import type { ThreadWaker } from './wake.ts'
@@ -45,8 +45,9 @@ export function connectPipeline(
     get hasRoom() {
       return Atomics.load(control, sharedCounterIndex.hasRoom) === 1
     },
-    /** 0 while the cluster has other members; else it identifies Raft's current configuration. */
-    soleMemberEpoch: (): number => Atomics.load(control, sharedCounterIndex.soleMemberEpoch),
+    /** Whether this is the only member, and `index` is its commit index. A read at that index is linearizable. */
+    isSoleReadIndex: (index: number): boolean =>
+      Atomics.load(control, sharedCounterIndex.soleReadIndex) === encodeReadIndex(index),
     /** Cancels the proposals before this sequence number: they are no longer sent to a leader. Takes effect at once. */
     withdrawBefore: (number: number): void => void Atomics.store(control, sharedCounterIndex.failedBefore, number),
     /** Shared flags that cancel single proposals. Like `withdrawBefore`, they take effect at once. */
