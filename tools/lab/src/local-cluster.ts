@@ -57,7 +57,7 @@ export type LocalCluster = {
   readonly machines: readonly LocalMachine[]
 }
 
-const clusterMark = (folder: string): EnvMarker => ['CLUSTER_DEMO', folder]
+export const clusterMark = (folder: string): EnvMarker => ['CLUSTER_DEMO', folder]
 const machineMark = ({ folder }: LocalMachine): EnvMarker => ['CLUSTER_DEMO_MACHINE', folder]
 
 /** With a longer path, the sockets below it would exceed the kernel's limit of 107 bytes. */

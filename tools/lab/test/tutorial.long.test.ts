@@ -1,11 +1,12 @@
 /** docs/tutorial.md on the cluster of `npm start`, and the converted examples of docs/coming-from. */
 import { spawn } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { expect, it, onTestFinished } from 'vitest'
 import { runOrThrow } from '../src/command.ts'
+import { clusterMark } from '../src/local-cluster.ts'
 import { killMarked } from '../src/marked-processes.ts'
 import { programs } from '../src/repository.ts'
 import { until } from '../src/until.ts'
@@ -15,6 +16,8 @@ function createTestDirectory(): string {
   const directory = mkdtempSync(join(tmpdir(), 'tutorial-'))
   onTestFinished(async () => {
     await killMarked(['TMPDIR', directory])
+    // Units do not inherit TMPDIR.
+    for (const name of readdirSync(directory)) await killMarked(clusterMark(join(directory, name)))
     rmSync(directory, { recursive: true })
   })
   return directory
