@@ -697,9 +697,6 @@ describe('three members', () => {
     const first = await settle(start('a1', true))
     await settle(propose(first, set('key', 'old')))
     await settle(quorumRead(first, '/1/key'))
-    const readAtOnce = vi.fn()
-    first.readIndex(readAtOnce)
-    expect(readAtOnce.mock.calls).toEqual([[undefined]])
 
     const join = async (id: string): Promise<RunningReplica> => {
       await settle(first.changeMembers({ kind: 'add', id, peerUrls: [`http://${id}:2380`] }))

@@ -93,7 +93,6 @@ export interface ReplicaPort<Command, Outcome> {
   /**
    * Calls back exactly once, when this member has applied every command that was acknowledged before the call. A read of
    * the state is then linearizable. It costs one round of heartbeats, shared by concurrent calls, and no disk write.
-   * The only member of a cluster may call back before the call returns.
    */
   readIndex(settle: ReadIndexCallback): void
   /**

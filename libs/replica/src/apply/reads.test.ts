@@ -50,3 +50,12 @@ it('reads fail beyond the limit, and when the replica stops', () => {
   reads.stop()
   expect(answers).toEqual(['d too-many', 'a stopped', 'b stopped', 'c stopped'])
 })
+
+it('queued reads can be answered without a round, and those of a round still wait for it', () => {
+  const { state, answers, reads, read } = open()
+  for (const name of ['a', 'b']) read(name)
+  reads.answerQueued()
+  expect(answers).toEqual(['b ready'])
+  reads.onReady()
+  expect([answers, state.rounds]).toEqual([['b ready', 'a ready'], 1])
+})

@@ -54,6 +54,11 @@ export class LinearizableReadQueue {
     this.#options.link.send({ type: 'read-index' })
   }
 
+  /** Answers the queued reads without a round. Call it only if the state machine is at the current read index. */
+  answerQueued(): void {
+    this.#settle(this.#next.splice(0), undefined)
+  }
+
   /** Answers the reads of the current ReadIndex round. Call it once the state machine has applied the read index. */
   onReady(): void {
     const reads = this.#current ?? []

@@ -66,8 +66,6 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   #announcedIndex = 0
   #isTurnScheduled = false
   #turnProposals = 0
-  /** The end of this turn's slice for reads that need no round. */
-  #readsUntilMs: number | undefined
   #isWaitingForWork = false
   /** While a snapshot is restored, no record is read from the consensus thread. */
   #isRestoring = false
@@ -189,7 +187,6 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   readIndex(settle: ReadIndexCallback): void {
     if (this.#state !== 'serving') settle('stopped')
     else if (this.#parts.health.problems.has('refounded')) settle('refounded')
-    else if (this.#options.pipeline.isSoleReadIndex(this.appliedIndex) && this.#hasTimeToRead()) settle(undefined)
     else {
       this.#parts.reads.add(settle)
       this.#scheduleTurn()
@@ -242,14 +239,6 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
     this.#scheduleTurn()
   }
 
-  /** After one slice, reads wait for a round again. Otherwise a loop of reads would never yield to the event loop. */
-  #hasTimeToRead(): boolean {
-    const nowMs = this.#options.clock.monotonicMs()
-    this.#readsUntilMs ??= nowMs + sliceMs
-    this.#scheduleTurn()
-    return nowMs <= this.#readsUntilMs
-  }
-
   /** The proposals and reads of one event loop turn are published together, so that the consensus thread wakes less often. */
   #scheduleTurn(): void {
     if (this.#isTurnScheduled) return
@@ -260,9 +249,9 @@ class ReplicaLoop<Command, Outcome> implements RunningReplica<Command, Outcome> 
   readonly #turn = (): void => {
     this.#isTurnScheduled = false
     this.#turnProposals = 0
-    this.#readsUntilMs = undefined
     if (this.#hasEnded) return
-    this.#parts.reads.flush()
+    if (this.#options.pipeline.isSoleReadIndex(this.appliedIndex)) this.#parts.reads.answerQueued()
+    else this.#parts.reads.flush()
     this.#parts.proposals.publish()
     if (this.#options.pipeline.committed.reader.hasNext() && !this.#isRestoring) this.#drain()
     this.#waitForWork()
