@@ -14,6 +14,7 @@ import { type Logger, silentLogger } from '@cluster/prelude'
 import type { MethodHandler } from './handler.ts'
 import { ReadPacer } from './read-pacer.ts'
 import { type CallContext, Http2Call, streamWindowBytes } from './server-call.ts'
+import { createTableRenewal } from './stream-tables.ts'
 
 /** The options of `createGrpcServer`. */
 export type GrpcServerOptions = {
@@ -64,6 +65,7 @@ export function createGrpcServer(options: GrpcServerOptions): (handover: Http2Ha
     let openCalls = 0
     let hasBeenUsed = true
     let session: ServerHttp2Session | undefined
+    let renewTables = ignore
     const context: CallContext = {
       ...handover,
       findHandler,
@@ -81,6 +83,7 @@ export function createGrpcServer(options: GrpcServerOptions): (handover: Http2Ha
     const onStream = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void => {
       hasBeenUsed = true
       reader.charge(1)
+      renewTables()
       stream.on('error', ignore)
       if (allCalls >= callsMax) {
         refusals.add('too many calls at once', address)
@@ -93,6 +96,7 @@ export function createGrpcServer(options: GrpcServerOptions): (handover: Http2Ha
     }
     server.once('session', (opened) => {
       session = opened
+      renewTables = createTableRenewal(opened)
       // Node's own listener would repeat each stream on the server.
       opened.removeAllListeners('stream').on('stream', onStream)
       opened.once('close', () => socket.destroy())
