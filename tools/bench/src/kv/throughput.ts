@@ -62,8 +62,9 @@ export async function measureThroughput(options: ThroughputOptions): Promise<rea
       await runLoad({ target, connections, make: requestsOf[operation](target, space), seconds: 2 })
   }
   const found: RoundResult[] = []
-  for (let round = 1; round <= rounds; round += 1) {
-    for (const operation of operations) {
+  // A round of writes leaves a snapshot and writeback to the next. In this order, both servers inherit them equally.
+  for (const operation of operations) {
+    for (let round = 1; round <= rounds; round += 1) {
       for (const peer of peers) {
         const make = prebuildRequests(requestsOf[operation](peer.target, space), space)
         const one = await measureRound(peer, operation, make, connections, seconds)
