@@ -78,7 +78,7 @@ async function runOnce(
     findExternal: findExternalFor(config),
     openUdpTunnel: (tunnel) => openUdpTunnel({ ...tunnel, workerFile: join(programFolder, 'fleetd-udp-worker.cjs') }),
     storeAddresses,
-    storeApi: options.external?.api ?? (() => 'v2'),
+    storeApi: options.external?.api,
     // If another machine has taken the lease, allocate a new subnet. flanneld would exit instead, but fleetd must keep
     // running.
     config: { masquerade: config.overlayIpMasq, onLeaseTaken: 'reallocate' },

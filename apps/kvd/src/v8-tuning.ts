@@ -5,8 +5,8 @@ import { setFlagsFromString } from 'node:v8'
  * only once per write, in three threads that each compile it anew, and unoptimized it takes three times the CPU time. Later
  * versions of V8 do not have this flag, and have a mid-tier compiler (Maglev) for the same purpose.
  *
- * A lower budget costs more than it gains: V8 then optimizes before it has seen all shapes of a request, and must do it
- * again. With 3,000, the Kubernetes workload took about 6 % more CPU time.
+ * With a lower budget, V8 optimizes before it has seen all shapes of a request, and must do it again. With 3,000, the
+ * Kubernetes workload took about 6 % more CPU time, and the rates of puts and ranges differed by a few percent either way.
  *
  * Call it after the start: code that runs only then is not worth optimizing, and a changed flag invalidates the code cache.
  */

@@ -133,7 +133,10 @@ export function createFlannelEvents(log: Logger, meter: Meter, network: string, 
   }
 }
 
-type Wording = { readonly storeApi?: () => 'v2' | 'v3'; readonly messages?: LogMessageOverrides | undefined }
+type Wording = {
+  readonly storeApi?: (() => 'v2' | 'v3') | undefined
+  readonly messages?: LogMessageOverrides | undefined
+}
 
 /** The events of this machine's interfaces, routes, filter rules and files. They need no rate limit. */
 function createKernelEvents(log: Logger, metrics: ReturnType<typeof createMetrics>, labels: Labels) {

@@ -52,7 +52,7 @@ export type FlannelOptions = {
    */
   readonly storeAddresses?: () => readonly string[]
   /** The etcd API version in use, so that hints in the log show the right `etcdctl` command. Default: v2. */
-  readonly storeApi?: () => 'v2' | 'v3'
+  readonly storeApi?: (() => 'v2' | 'v3') | undefined
   readonly messages?: LogMessageOverrides | undefined
   readonly config?: FlannelConfig
   /** The time source. By default, `clock` and `random` are those of the system. */

@@ -41,10 +41,10 @@ export function createLargeResponses({ store, submit, header, timers }: V3Contex
    * undefined. A read counts until the turn after it has ended, because one ReadIndex round ends many at once.
    */
   function submitIfCheap<Request extends Operation>(request: Request, call: ServerCall) {
-    const isRead: boolean = isReadOnly(request)
     const keys = keysOf(request)
     if (keys > pageKeys) return undefined
-    if (keys <= fewKeys || !isRead) return submit(request, call)
+    const isCounted: boolean = keys > fewKeys && isReadOnly(request)
+    if (!isCounted) return submit(request, call)
     if (unqueuedKeys + keys > unqueuedKeysMax) return undefined
     unqueuedKeys += keys
     return submit(request, call).finally(() =>
