@@ -23,7 +23,7 @@ const squatter = `
       if (!data.includes('PRI * HTTP/2') || data.length > 100) socket.destroy()
     })
   })
-  server.listen(0, process.argv[2], () => console.log(server.address().port))
+  server.listen(0, process.argv[2], () => console.log(String(server.address().port)))
   process.stdin.resume().on('end', () => process.exit())`
 
 /** Makes a request to a server of the user `uid`. Returns the client's error, and all that the server has received. */
