@@ -9,6 +9,9 @@ export const upstreamConfPath = '/etc/resolv.conf.upstream'
 /** Lists the servers that systemd-resolved asks. */
 export const resolvedUplinkConfPath = '/run/systemd/resolve/resolv.conf'
 
+/** The name server follows a change of these files within this time. */
+export const upstreamsCacheMs = 100
+
 /** The name server's own name. It resolves without a zone, so it tests a machine's set-up. */
 export const nameServerName = `fleet-dns.${clusterDomain}`
 

@@ -4,7 +4,7 @@ import { isIP } from 'node:net'
 import { endianness, networkInterfaces } from 'node:os'
 import type { Clock } from '@cluster/prelude'
 import { cachedFor } from './cached.ts'
-import { chooseUpstreams, type Endpoint } from './host.ts'
+import { chooseUpstreams, type Endpoint, upstreamsCacheMs } from './host.ts'
 import { nameServerAddress } from './zone.ts'
 
 function orUndefined<Value>(read: () => Value): Value | undefined {
@@ -19,7 +19,7 @@ const readText = (path: string): string | undefined => orUndefined(() => readFil
 
 /** Gives a function that returns the servers of `chooseUpstreams`. It follows changes of the files. */
 export const followUpstreams = (clock: Clock): (() => readonly Endpoint[]) =>
-  cachedFor(100, clock, () =>
+  cachedFor(upstreamsCacheMs, clock, () =>
     chooseUpstreams(readText).flatMap((address) => (isIP(address) === 0 ? [] : [{ address, port: 53 }])),
   )
 

@@ -4,7 +4,13 @@
  */
 import { existsSync } from 'node:fs'
 import { exitCodes } from '@cluster/cli'
-import { isResolvedStub, parseNameServers, resolvConfPath, upstreamConfPath } from '@cluster/dns/internal/host'
+import {
+  isResolvedStub,
+  parseNameServers,
+  resolvConfPath,
+  upstreamConfPath,
+  upstreamsCacheMs,
+} from '@cluster/dns/internal/host'
 import { clusterDomain, nameServerAddress } from '@cluster/dns/internal/zone'
 import {
   checkNameServerStatus,
@@ -82,6 +88,9 @@ async function connect(context: CommandContext, probe: HostProbe, step: 'switch'
   }
   if (status === undefined) throw settingsError(`the name server at ${nameServerAddress} does not answer`, seeLog)
   await run(context, script, step)
+  // The server caches its upstreams. If systemd-resolved is still among them, the check would report a loop.
+  await context.clock.sleep(upstreamsCacheMs, context.signal)
+  context.signal.throwIfAborted()
   const results = [await checkResolver(probe), ...(await checkNameServerStatus(probe))]
   const failure = results.find(({ state }) => state === 'error')
   if (failure !== undefined) throw settingsError(failure.message, failure.hint)
