@@ -46,8 +46,9 @@ OnFileChange=reload`,
   await sh('cd edge; chmod +x load; echo one > conf; mkdir -p data/empty; head -c 1M /dev/urandom > data/binary')
   await sh('fleetctl apply --yes edge/')
   expect(await agent('sha256sum < /run/edge/binary')).toBe(await sh('sha256sum < edge/data/binary'))
-  const readable =
-    'runuser -u nobody -- find /var/lib/fleet -type f -size +0 -readable ! -path "*/files/*" 2>/dev/null || true'
+  // The zone file is public: the name server reads it without any rights, and tells it to all who ask.
+  const readable = `runuser -u nobody -- find /var/lib/fleet -type f -size +0 -readable ! -path "*/files/*" \\
+    ! -path /var/lib/fleet/names.json 2>/dev/null || true`
   expect([await sh(readable), await agent(readable)]).toEqual(['', ''])
   const invocation = await invocationOf('edge')
 

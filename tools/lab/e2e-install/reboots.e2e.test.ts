@@ -81,7 +81,13 @@ it('reboot --all reboots each machine once, the leader last, and the database st
   expect(boots.filter(Boolean)).toEqual([`${before[home]}${after[home]}`])
   expect(await cluster.sh('m1', 'fleetctl list-machines --no-legend --fields name,state')).toMatch(/node4\s+cordoned/)
   expect(await cluster.sh('m1', 'fleetctl events')).not.toMatch(/lost|brake|by somebody/)
-  await cluster.sh('m1', 'fleetctl uncordon node4; fleetctl status')
+  await cluster.sh('m1', 'fleetctl uncordon node4')
+  // Members report an unreachable peer for some seconds after its return.
+  await until(() => cluster.sh('m1', 'fleetctl status || true'), {
+    what: 'a healthy status',
+    timeoutMs: 30_000,
+    is: (text) => text.includes('Everything is well.'),
+  })
 }, 600_000)
 
 it('a machine with /run/reboot-required waits for its window', async () => {
