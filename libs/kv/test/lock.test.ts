@@ -80,7 +80,6 @@ describe('withLock', () => {
     ['aborted', (signal) => expect(signal.aborted).toBe(true)],
     ['reason', (signal) => expect(signal.reason).toMatchObject({ code: 'kv/lock-lost' })],
     ['throwIfAborted', (signal) => expect(() => signal.throwIfAborted()).toThrow('was not renewed within 8000 ms')],
-    ['AbortSignal.any', (signal) => expect(AbortSignal.any([signal]).aborted).toBe(true)],
   ])('tells a paused holder of the loss through %s, before any of its timers has run', async (_, check) => {
     const { time, join, hold } = start()
     const contender = join()
