@@ -2,7 +2,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { relative, resolve } from 'node:path'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
-import { skippedTests } from './slow-tests.ts'
 import { reporters } from './suite-reporter.ts'
 
 /** Tests run from source: the condition `@cluster/source` resolves every workspace package to its `src/`. */
@@ -42,8 +41,7 @@ export function projectsOf(root: string, mode = 'test'): TestProjectInlineConfig
     .flatMap((folder) =>
       readdirSync(`${root}/${folder}`, { recursive: true, encoding: 'utf8' }).map((file) => `${folder}/${file}`),
     )
-    .filter((file) => file.endsWith('.test.ts') && file.endsWith('.long.test.ts') === (mode === 'long'))
-    .filter((file) => !skippedTests.includes(`${name}/${file}`))
+    .filter((file) => file.endsWith('.test.ts') && file.endsWith('.system.test.ts') === (mode === 'system'))
   return [false, true].flatMap((isolate) => {
     const include = files.filter((file) => changesWorker.test(readFileSync(`${root}/${file}`, 'utf8')) === isolate)
     const test = {

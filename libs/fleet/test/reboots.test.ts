@@ -1,4 +1,4 @@
-/** Reboots in turn on the real engine and agents: the two traps. More is in reboots.long.test.ts. */
+/** Reboots in turn on the real engine and agents: the two traps. More is in reboot-faults.test.ts. */
 import { storeMember } from '@cluster/testing/support/api-cluster'
 import { expect, it } from 'vitest'
 import { locateStoreMembers } from '../src/reboot/store-members.ts'

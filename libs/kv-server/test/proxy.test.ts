@@ -1,4 +1,4 @@
-/** A proxy in front of members that do what a test tells them. With real ones: tools/conformance/test/discovery.long.test.ts. */
+/** A proxy in front of members that do what a test tells them. With real ones: tools/conformance/test/discovery.system.test.ts. */
 
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'

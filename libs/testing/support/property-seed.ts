@@ -7,7 +7,7 @@ const usesFastCheck = (path: string): boolean =>
   path.includes('.property.') || readFileSync(path, 'utf8').includes("from 'fast-check'")
 
 // Set the seed only for test files that use fast-check; loading it for all would add half a minute to a run.
-if (process.env['CI'] && testPath !== undefined && usesFastCheck(testPath)) {
+if (testPath !== undefined && usesFastCheck(testPath)) {
   const { configureGlobal } = await import('fast-check')
   configureGlobal({ seed: 1 })
 }

@@ -1,6 +1,6 @@
 /**
  * Handshakes that must be refused, and the careless client and server that try them. The table of all that can be wrong with a
- * certificate is in libs/pki/test/hostile-certificates.long.test.ts; these are the cases that come over the wire.
+ * certificate is in libs/pki/test/hostile-certificates.test.ts; these are the cases that come over the wire.
  */
 import { generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto'
 import { once } from 'node:events'

@@ -1,5 +1,5 @@
 /**
- * One contender of locks.long.test.ts. It holds the lock until its signal fires or it reads `release`, and prints each
+ * One contender of locks.test.ts. It holds the lock until its signal fires or it reads `release`, and prints each
  * moment at which it saw its signal unfired. Arguments: `v2` or `v3`, `lock` or `election`, the TTL, the endpoints.
  */
 import { writeSync } from 'node:fs'

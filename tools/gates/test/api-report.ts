@@ -1,9 +1,9 @@
 /** Renders the API report of a library from its built types, with API Extractor. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { projectRoot } from '@cluster/testing/support/workspace-copy'
 import { CompilerState, Extractor, ExtractorConfig, type ExtractorMessage } from '@microsoft/api-extractor'
 import { type Library, publicEntries, publishedLibraries } from './libraries.ts'
-import { projectRoot } from './workspace-copy.ts'
 
 /** Returns the function that renders a report. All reports share one compiler, which takes most of the time. */
 export function createApiReporter(temporaryFolder: string): (library: Library) => string {

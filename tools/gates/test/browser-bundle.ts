@@ -1,7 +1,7 @@
 /** The libraries that promise to run in a browser, bundled for one. */
 import { join } from 'node:path'
+import { projectRoot } from '@cluster/testing/support/workspace-copy'
 import { build } from 'esbuild'
-import { projectRoot } from './workspace-copy.ts'
 
 /** Every import of each; what a package of ours needs comes from its sources. */
 export const browserLibraries = {

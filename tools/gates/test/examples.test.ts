@@ -1,9 +1,9 @@
 /** What READMEs and guides show to be copied runs as it stands, on the oldest Node that the packages take. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { projectRoot } from '@cluster/testing/support/workspace-copy'
 import { parse } from 'acorn'
 import { expect, it } from 'vitest'
-import { projectRoot } from './workspace-copy.ts'
 
 /** The language of Node 20: no `using`, which a `.mjs` file would stumble over, and no types. */
 const oldestLanguage = 2024

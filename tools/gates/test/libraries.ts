@@ -1,7 +1,7 @@
 /** The libraries of this repository, and their public entry points. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { projectRoot } from './workspace-copy.ts'
+import { projectRoot } from '@cluster/testing/support/workspace-copy'
 
 type Target = { readonly '@cluster/source'?: string; readonly types?: string }
 

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { projectRoot } from '@cluster/testing/support/workspace-copy'
 import { expect, it } from 'vitest'
-import { projectRoot } from './workspace-copy.ts'
 
 /** The packages whose code is in a program: the bundler names each file above what it takes from it. */
 function packagesIn(folder: string): readonly string[] {

@@ -1,10 +1,10 @@
 /** What the published libraries document, and what they install. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { projectRoot } from '@cluster/testing/support/workspace-copy'
 import { describe, expect, it } from 'vitest'
 import { createDocstringCheck } from './docstrings.ts'
 import { libraries, publicEntries, publishedLibraries } from './libraries.ts'
-import { projectRoot } from './workspace-copy.ts'
 
 const read = (path: string): string => readFileSync(join(projectRoot, path), 'utf8')
 const findGaps = createDocstringCheck(read)

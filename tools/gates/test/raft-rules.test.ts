@@ -2,8 +2,8 @@
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { projectRoot } from '@cluster/testing/support/workspace-copy'
 import { expect, it } from 'vitest'
-import { projectRoot } from './workspace-copy.ts'
 
 const page = 'docs/rules/raft.md'
 const read = (path: string): string => readFileSync(join(projectRoot, path), 'utf8')

@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { projectRoot } from '@cluster/testing/support/workspace-copy'
 import { expect, it } from 'vitest'
 import {
   deadCitations,
@@ -11,7 +12,6 @@ import {
   targetsOf,
   unmatchedFootnotes,
 } from './references.ts'
-import { projectRoot } from './workspace-copy.ts'
 
 const files = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard'], {
   cwd: projectRoot,

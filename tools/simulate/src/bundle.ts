@@ -1,19 +1,11 @@
 /** The simulation as one file for a worker, with a bug in it if one is to be planted. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { type Mutation, plant } from '@cluster/mutation'
 import { build } from 'esbuild'
-import type { PlantedBug } from './planted-bugs.ts'
-
-export function plant(source: string, { name, file, find, replace }: PlantedBug): string {
-  const [before, after, ...more] = source.split(find)
-  if (before === undefined || after === undefined || more.length > 0) {
-    throw new Error(`${name} does not fit ${file} any more: it replaces a text that is there once`)
-  }
-  return `${before}${replace}${after}`
-}
 
 /** @param root of the repository: the sources are built as they are now */
-export async function bundleSimulation(root: string, bug: PlantedBug | undefined): Promise<string> {
+export async function bundleSimulation(root: string, bug: Mutation | undefined): Promise<string> {
   const { outputFiles } = await build({
     entryPoints: [join(root, 'tools/simulate/src/seed-worker.ts')],
     bundle: true,

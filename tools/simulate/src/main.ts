@@ -2,10 +2,9 @@
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
+import { type Mutation, replicationBugs, rolloutBugs } from '@cluster/mutation'
 import { nearestWord } from '@cluster/prelude/internal'
 import { bundleSimulation } from './bundle.ts'
-import { type PlantedBug, plantedBugs as storeBugs } from './planted-bugs.ts'
-import { rolloutBugs } from './rollout/planted-bugs.ts'
 import { runSeeds, type SeedsRun } from './run-seeds.ts'
 import type { RangeResult } from './seed-worker.ts'
 
@@ -41,7 +40,7 @@ const numbers = [
   values.seed ?? values.from,
   values.workers,
 ].map(Number)
-const plantedBugs = values.rollouts ? rolloutBugs : storeBugs
+const plantedBugs = values.rollouts ? rolloutBugs : replicationBugs
 const names = plantedBugs.map(({ name }) => name)
 const wanted = values.plant === 'all' ? names : (values.plant?.split(',') ?? [])
 const unknown = wanted.find((name) => !names.includes(name))
@@ -62,7 +61,7 @@ function refuse(why: string): void {
   process.exitCode = 2
 }
 
-async function run(planted: PlantedBug | undefined): Promise<SeedsRun & { readonly seconds: number }> {
+async function run(planted: Mutation | undefined): Promise<SeedsRun & { readonly seconds: number }> {
   // Both src/main.ts and dist/simulate.js are three folders below the root.
   const root = fileURLToPath(new URL('../../../', import.meta.url))
   const simulation = await bundleSimulation(root, planted)

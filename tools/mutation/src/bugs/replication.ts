@@ -2,17 +2,7 @@
  * Known bugs, as changes to the source text. Many were found in real systems: docs/rules/raft.md §14. The simulation must
  * find each within 500 seeds. One that it misses points to a missing invariant or fault.
  */
-
-export type PlantedBug = {
-  readonly name: string
-  /** The mistake. */
-  readonly about: string
-  /** From the root of the repository. */
-  readonly file: string
-  /** It occurs once. */
-  readonly find: string
-  readonly replace: string
-}
+import type { Mutation } from '../planted-bug.ts'
 
 const raft = 'libs/raft/src/raft.ts'
 const leadership = 'libs/raft/src/leadership.ts'
@@ -27,7 +17,7 @@ const driver = 'libs/replica/src/consensus/raft-driver.ts'
 const force = 'libs/replica/src/apply/force-new-cluster.ts'
 const replica = 'libs/replica/src/apply/replica-loop.ts'
 
-export const plantedBugs: readonly PlantedBug[] = [
+export const replicationBugs: readonly Mutation[] = [
   {
     name: 'no-flush',
     about: 'votes and acknowledgements leave before they are durable',

@@ -1,9 +1,9 @@
 /** Mistakes in rolling updates. The simulation must find each within 500 seeds. */
-import type { PlantedBug } from '../planted-bugs.ts'
+import type { Mutation } from '../planted-bug.ts'
 
 const planner = (file: string): string => `libs/rollout/src/planner/${file}.ts`
 
-export const rolloutBugs: readonly PlantedBug[] = [
+export const rolloutBugs: readonly Mutation[] = [
   {
     name: 'step-not-counted',
     about: 'a member does not count as unavailable in the round in which its step is admitted',

@@ -1,9 +1,20 @@
-/** A copy of the workspace's sources in a temporary folder, with the installed packages beside it, to plant faults in. */
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+/** A copy of the workspace and its builds in a temporary folder, with the installed packages beside it, to plant faults in. */
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
+/** This file and the built tools that bundle it are both three folders below the root. */
 export const projectRoot = join(dirname(fileURLToPath(import.meta.url)), '../../..')
 
 export type WorkspaceCopy = Disposable & {
@@ -13,18 +24,18 @@ export type WorkspaceCopy = Disposable & {
   readonly remove: (path: string) => void
 }
 
-const leftOut = new Set(['node_modules', 'dist', '.nx', '.git', 'coverage'])
-const recordings = join(projectRoot, 'tools/vectors/sets')
+const folders = ['libs', 'apps', 'tools', 'docs', 'examples']
 
 export function copyWorkspace(): WorkspaceCopy {
-  const root = mkdtempSync(join(tmpdir(), 'cluster-gates-'))
-  for (const name of ['libs', 'apps', 'tools'])
+  const root = mkdtempSync(join(tmpdir(), 'cluster-workspace-'))
+  // Some tests start programs as another user.
+  chmodSync(root, 0o755)
+  const files = readdirSync(projectRoot, { withFileTypes: true }).filter((entry) => entry.isFile())
+  for (const name of [...folders, ...files.map((file) => file.name)])
     cpSync(join(projectRoot, name), join(root, name), {
       recursive: true,
-      filter: (source) => !leftOut.has(basename(source)) && source !== recordings,
+      filter: (source) => basename(source) !== 'node_modules',
     })
-  for (const name of ['biome.json', 'package.json', 'tsconfig.base.json', '.gitignore'])
-    cpSync(join(projectRoot, name), join(root, name))
   linkPackages(root)
   return {
     root,

@@ -2,10 +2,10 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { projectRoot } from '@cluster/testing/support/workspace-copy'
 import { afterAll, expect, it } from 'vitest'
 import { createApiReporter } from './api-report.ts'
 import { publishedLibraries } from './libraries.ts'
-import { projectRoot } from './workspace-copy.ts'
 
 const temporaryFolder = mkdtempSync(join(tmpdir(), 'cluster-api-'))
 afterAll(() => rmSync(temporaryFolder, { recursive: true, force: true }))

@@ -85,7 +85,7 @@ it.skipIf(reason !== undefined)(
   },
 )
 
-it('the guide has no block that is not run here, or in etcd-v3-move.long.test.ts', () => {
+it('the guide has no block that is not run here, or in etcd-v3-move.system.test.ts', () => {
   const marks = ['copy', 'switch', 'machine', 'finish', 'delete-v2'].map((name) => `procedure:${name}`)
   expect([...readMarkedBlocks('choosing-a-store.md').keys()]).toEqual(marks)
 })

@@ -21,12 +21,12 @@ import {
   type Tarball,
 } from '@cluster/release'
 import { threeFreePorts } from '@cluster/testing/support/free-port'
+import { projectRoot } from '@cluster/testing/support/workspace-copy'
 import { transformSync } from 'esbuild'
 import { publint } from 'publint'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { deadLinks, targetsOf } from './references.ts'
 import { run, runToEnd } from './run-program.ts'
-import { projectRoot } from './workspace-copy.ts'
 
 type Manifest = {
   readonly name: string

@@ -2,8 +2,8 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
+import { copyWorkspace, projectRoot, type WorkspaceCopy } from '@cluster/testing/support/workspace-copy'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { copyWorkspace, projectRoot, type WorkspaceCopy } from './workspace-copy.ts'
 
 let copy: WorkspaceCopy
 

@@ -1,4 +1,4 @@
-/** The table of handshakes.long.test.ts once more, against the built programs: no port and no connection of theirs is left out. */
+/** The table of handshakes.test.ts once more, against the built programs: no port and no connection of theirs is left out. */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readCertificate } from '@cluster/pki'

@@ -1,0 +1,8 @@
+/** `npm run plant`: shows that the tests catch a planted bug for each promise. */
+import { build, ensurePackages, handOver, runMain } from './prepare.mjs'
+
+await runMain(async () => {
+  await ensurePackages()
+  await build()
+  return handOver('tools/mutation/dist/plant.js', process.argv.slice(2))
+})

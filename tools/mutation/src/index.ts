@@ -1,0 +1,4 @@
+/** The planted bugs that the simulator must find. */
+export { replicationBugs } from './bugs/replication.ts'
+export { rolloutBugs } from './bugs/rollout.ts'
+export { type Mutation, plant } from './planted-bug.ts'

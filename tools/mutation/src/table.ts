@@ -1,0 +1,28 @@
+/** All planted bugs, by topic. */
+import { accessBugs } from './bugs/access.ts'
+import { guideBugs } from './bugs/guides.ts'
+import { hostBugs } from './bugs/hosts.ts'
+import { invariantBugs } from './bugs/invariants.ts'
+import { replicationBugs } from './bugs/replication.ts'
+import { rolloutBugs } from './bugs/rollout.ts'
+import { secretBugs } from './bugs/secrets.ts'
+import { stolenMachineBugs } from './bugs/stolen-machine.ts'
+import type { Mutation, PlantedBug } from './planted-bug.ts'
+
+const simulated = (mutations: readonly Mutation[], section: string, title: string): readonly PlantedBug[] =>
+  mutations.map((mutation) => ({
+    ...mutation,
+    promise: ['tools/simulate/README.md', section],
+    test: ['tools/simulate/test/seeds.test.ts', title],
+  }))
+
+export const plantedBugs = Object.entries({
+  invariants: invariantBugs,
+  guides: guideBugs,
+  secrets: secretBugs,
+  access: accessBugs,
+  'stolen-machine': stolenMachineBugs,
+  hosts: hostBugs,
+  rollout: simulated(rolloutBugs, '## Rollouts', 'rollouts violate no invariant'),
+  replication: simulated(replicationBugs, '## Invariants', 'clusters violate no invariant'),
+}).flatMap(([topic, bugs]) => bugs.map((bug) => ({ ...bug, topic })))
