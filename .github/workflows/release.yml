@@ -12,7 +12,7 @@ concurrency: release
 
 jobs:
   test:
-    uses: ./.github/workflows/test.yml
+    uses: ./.github/workflows/nightly.yml
 
   publish:
     needs: test

@@ -5,6 +5,11 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
+    inputs:
+      commands:
+        description: The commands to run, one job for each, as a JSON array
+        type: string
+        required: true
 
 permissions:
   contents: read
@@ -13,11 +18,11 @@ jobs:
   test:
     name: ${{ matrix.command }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
-        command: [npm test, npm test -- packages]
+        command: ${{ fromJSON(inputs.commands || '[".ci/run"]') }}
     # The lab boots systemd machines, so it needs root on Debian, with the right to create namespaces.
     container:
       image: node:20-bookworm
@@ -25,10 +30,15 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
+          fetch-depth: 0 # the number of commits chooses the shard
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/cache@v4
         with:
           path: ~/.npm
           key: npm-${{ hashFiles('package-lock.json') }}
+      # Kubernetes, Traefik and actionlint come from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - run: ${{ matrix.command }}

@@ -4,7 +4,7 @@ import { build, ensurePackages, packages, runMain, step } from './prepare.mjs'
 await runMain(async () => {
   await ensurePackages()
   await build(packages.filter((folder) => folder.startsWith('libs/')).map((folder) => `@cluster/${folder.slice(5)}`))
-  const vitest = ['vitest', 'run', '--config', '../config/vitest.config.ts', '--mode', 'long', 'api-report']
+  const vitest = ['vitest', 'run', '--config', '../config/vitest.config.ts', 'api-report']
   await step('Writing the API reports', 'npm', ['exec', '--workspace', 'tools/gates', '--', ...vitest], {
     env: { ...process.env, CLUSTER_WRITE_API: '1' },
   })

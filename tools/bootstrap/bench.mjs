@@ -1,8 +1,8 @@
 /** `npm run bench -- NAME`: measures a claim beside the real program, in the same run. */
+import { requireNeed } from './needs.mjs'
 import {
   asksForEtcd,
   build,
-  ensureBrowser,
   ensurePackages,
   handOver,
   hasProgram,
@@ -21,11 +21,7 @@ await runMain(async () => {
   if (args.includes('dns') && !hasProgram('dnsmasq')) {
     throw new Refusal('dnsmasq is missing: apt-get install -y --no-install-recommends dnsmasq-base')
   }
-  if (args.includes('console')) {
-    await ensureBrowser()
-    if (!hasProgram('chromium'))
-      throw new Refusal('Chromium is missing: apt-get install -y --no-install-recommends chromium')
-  }
+  if (args.includes('console')) await requireNeed('chromium')
   if (args.includes('reaction')) await prepareLab({ withEtcd: asksForEtcd(args) })
   await build([
     '@cluster/bench',

@@ -5,11 +5,10 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { delimiter } from 'node:path'
-import { hasProgram, Refusal, repository, runMain, step } from './prepare.mjs'
+import { hasProgram, programCache, Refusal, runMain, step } from './prepare.mjs'
 
 const suite = 'trixie'
-const cache = `${repository}/node_modules/.cache`
-const unpacked = `${cache}/etcd-${suite}`
+const unpacked = `${programCache}/etcd-${suite}`
 
 await runMain(async () => {
   const [program, ...args] = process.argv.slice(2)
@@ -25,7 +24,7 @@ await runMain(async () => {
 async function download() {
   if (!hasProgram('apt-get')) throw new Refusal('etcd 3.5 comes from Debian, and this host has no apt-get')
   const mirror = process.env.CLUSTER_LAB_MIRROR || hostMirror()
-  mkdirSync(cache, { recursive: true })
+  mkdirSync(programCache, { recursive: true })
   const work = mkdtempSync(`${unpacked}-`)
   try {
     mkdirSync(`${work}/lists/partial`, { recursive: true })

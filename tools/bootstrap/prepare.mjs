@@ -9,6 +9,9 @@ import { fileURLToPath } from 'node:url'
 
 export const repository = dirname(dirname(dirname(fileURLToPath(import.meta.url))))
 
+/** Other people's programs that are unpacked for the tests, not installed. */
+export const programCache = `${repository}/node_modules/.cache`
+
 /** The folders of all packages, from the repository's root: `libs/prelude`. */
 export const packages = ['libs', 'apps', 'tools'].flatMap((group) =>
   readdirSync(`${repository}/${group}`)
@@ -33,6 +36,8 @@ const labPrograms = {
 
 /** What runs beside our own store, to be compared with it or to stand in for it. */
 const peerPrograms = { etcd: 'etcd-server', etcdctl: 'etcd-client' }
+
+export const print = (line) => void process.stdout.write(`${line}\n`)
 
 /** A reason to stop that a person can act on; printed without a stack. */
 export class Refusal extends Error {
@@ -158,14 +163,6 @@ export async function ensureLabPrograms({ withEtcd = false } = {}) {
   await installPackages(missingLabPackages(withEtcd))
 }
 
-/** The browser that the pure libraries are tried in, from Debian when this is root; without it that test skips itself. */
-export async function ensureBrowser() {
-  if (hasProgram('chromium') || !hasProgram('apt-get') || process.geteuid() !== 0) return
-  await installPackages(['chromium']).catch((error) => {
-    process.stderr.write(`${error.message}\n  continuing without a browser\n`)
-  })
-}
-
 /**
  * Puts promtool, which checks the alert rules, into node_modules/.bin. It is unpacked from Debian's package, because an
  * installation would start a Prometheus server. Without it those tests skip themselves. Call it after `ensurePackages`.
@@ -184,7 +181,8 @@ export async function ensurePromtool() {
   })
 }
 
-async function installPackages(missing) {
+/** Installs Debian packages; it needs root. */
+export async function installPackages(missing) {
   if (missing.length === 0) return
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' }
   const install = ['install', '-y', '--no-install-recommends', ...missing]
@@ -238,8 +236,8 @@ export async function prepareLab({ withEtcd = false } = {}) {
 }
 
 /** Hands over to a built program, signals and terminal included; gives its exit code. */
-export function handOver(file, args) {
-  const child = spawn(process.execPath, [`${repository}/${file}`, ...args], { stdio: 'inherit' })
+export function handOver(file, args, node = process.execPath) {
+  const child = spawn(node, [`${repository}/${file}`, ...args], { stdio: 'inherit' })
   // On a terminal the program gets Ctrl-C itself; a signal to this process alone is passed on.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
     process.on(signal, () => {

@@ -1,7 +1,8 @@
 /** Takes the pictures of docs/console.md from the playground: `node tools/bootstrap/screenshots.mjs [FOLDER]`. */
 import { mkdirSync, writeFileSync } from 'node:fs'
+import { requireNeed } from './needs.mjs'
 import { servePlayground } from './playground.mjs'
-import { ensureBrowser, findProgram, Refusal, repository, runMain } from './prepare.mjs'
+import { findProgram, repository, runMain } from './prepare.mjs'
 
 /** Each is taken when its screen shows `text`. */
 const pictures = [
@@ -13,9 +14,8 @@ const [width, height] = [1440, 860]
 
 await runMain(async () => {
   const folder = process.argv[2] ?? `${repository}/docs/console`
-  await ensureBrowser()
+  await requireNeed('chromium')
   const executablePath = findProgram('chromium')
-  if (executablePath === undefined) throw new Refusal('Chromium is missing: apt-get install -y chromium')
   const { server, url } = await servePlayground()
   const { chromium } = await import('playwright-core')
   // Root may not use the sandbox; the page holds our own code and reaches no network.

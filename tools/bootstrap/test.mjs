@@ -1,138 +1,151 @@
 /**
- * `npm test [-- PART]`: installs what the tests need, lets nx run them, and closes with the line "N passed, N failed".
- * Each part is a target of the root project (`nx` in package.json), which lists its suites; CONTRIBUTING.md describes them.
+ * `npm test [-- TIER]`: installs what the tests need, lets nx run them, and closes with the line "N passed, N failed".
+ * CONTRIBUTING.md describes the tiers; tools/config/nx-targets.mjs declares their targets.
  */
-import { spawn } from 'node:child_process'
-import { existsSync, readFileSync, rmSync } from 'node:fs'
-import { createInterface } from 'node:readline'
-import { parseArgs, stripVTControlCharacters } from 'node:util'
-import {
-  ensureBrowser,
-  ensureLabPrograms,
-  ensurePackages,
-  ensurePromtool,
-  labObstacles,
-  Refusal,
-  repository,
-  runMain,
-} from './prepare.mjs'
+import { randomInt } from 'node:crypto'
+import { basename } from 'node:path'
+import { parseArgs } from 'node:util'
+import { lintCommands } from '../config/nx-targets.mjs'
+import { packagedCluster, systemSuites } from '../config/system-suites.mjs'
+import { installNeeds, obstaclesTo } from './needs.mjs'
+import { renderTable, runNx } from './nx-tasks.mjs'
+import { build, ensurePackages, ensurePromtool, packages, print, Refusal, runMain } from './prepare.mjs'
+import { estimateSeconds, longestFirst, packShards, parallelSuites, recordSeconds } from './shards.mjs'
+import { runSoak, soakMinutes, soakParts } from './soak.mjs'
 
-const labParts = ['e2e', 'containers', 'install', 'debian13', 'trust']
-const parts = ['unit', 'all', 'changed', 'bundled', 'packages', ...labParts]
-/** The store of the lab's scenarios; see tools/lab/README.md. */
-const stores = ['kvd', 'kvd-v3', 'fleetd', 'etcd-v2', 'etcd-v3', 'machines']
-/** The last line of a suite: with its name from tools/config/suite-reporter.ts, without from `npm run vectors`. */
-const countsLine = /^(\S+: )?(\d+) passed, (\d+) failed(?: \(\d+ s\))?$/m
-const cache = `${repository}/.nx/cache`
+const shards = packShards()
+const usage = `usage: npm test                              lint, all tests in virtual time or on loopback, one packaged cluster
+       npm test -- changed [COMMIT]          lint, and the libraries and programs affected since COMMIT (main)
+       npm test -- system [SHARD | SUITE]…   the lab, real peers and the browser: shards 1 to ${shards.length}, by default all
+       npm test -- system --list             the suites of each shard
+       npm test -- soak [PART]… [--minutes M] [--seed N]
+                                             random runs with new seeds, for ${soakMinutes} minutes by default
+       npm test -- all                       everything that is not yet green on these inputs, and a table
+
+--record, with system or all, saves the durations from which shards are packed.`
+
+const lints = Object.keys(lintCommands)
+const targetOf = ({ name }) => `suite-${name}`
+const interruption = new AbortController()
+const nx = (targets, ...flags) => runNx(['run-many', '-t', ...targets, ...flags], interruption.signal)
+
+const tiers = {
+  '': { wordsMax: 0, run: runDefault },
+  changed: { wordsMax: 1, run: runChanged },
+  system: { options: { list: { type: 'boolean' }, record: { type: 'boolean' } }, run: runSystem },
+  soak: { options: { minutes: { type: 'string' }, seed: { type: 'string' } }, run: runSoakTier },
+  all: { wordsMax: 0, options: { record: { type: 'boolean' } }, run: runAll },
+}
 
 await runMain(async () => {
-  const { part, base, store } = parseCommandLine()
-  // Debian's etcd is also the peer of the store's contract and conformance tests.
-  const obstacles = labObstacles({ withEtcd: true })
-  const hasLab = obstacles.length === 0
-  if (!hasLab && labParts.includes(part)) throw new Refusal(`The lab cannot run here: ${obstacles.join('; ')}`)
-  const fromDebian = async () => {
-    if (hasLab) await ensureLabPrograms({ withEtcd: true })
-    if (!labParts.includes(part)) await ensureBrowser()
-  }
-  await Promise.all([ensurePackages(), fromDebian()])
-  await ensurePromtool()
-
-  // Read by libs/testing/support/sample-size.ts.
-  if (part === 'all') process.env.CLUSTER_TEST_SAMPLE = 'full'
-  // Read by tools/config/slow-tests.ts.
-  if (part === 'default') process.env.CLUSTER_TEST_SAMPLE = 'short'
-  const isWhole = part === 'default' || part === 'all'
-  const runs = []
-  for (const args of nxRuns(isWhole && !hasLab ? 'unit' : part, base)) runs.push(await runNx(args, store))
-  const results = runs.flatMap(summarize)
-  if (isWhole && !hasLab) print(`not run: the suites of the lab: ${obstacles.join('; ')}`)
+  const [name = '', ...args] = process.argv.slice(2)
+  if (process.argv.includes('--help')) return print(usage)
+  if (!Object.hasOwn(tiers, name)) refuse(`there is no tier ${name}`)
+  const { positionals, values } = parseTierArguments(tiers[name], args)
+  if (values.list) return listShards()
+  for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interruption.abort())
+  const { results, isComplete = true } = await tiers[name].run(positionals, values)
   const sum = (key) => results.reduce((total, result) => total + result[key], 0)
-  print(`total time: ${Math.round(process.uptime())} s`)
+  print(`${interruption.signal.aborted ? 'interrupted after' : 'total time:'} ${Math.round(process.uptime())} s`)
   print(`${sum('passed')} passed, ${sum('failed')} failed`)
-  return sum('failed') === 0 ? 0 : 1
+  if (interruption.signal.aborted) return 130
+  return isComplete && sum('failed') === 0 && sum('passed') > 0 ? 0 : 1
 })
 
-function parseCommandLine() {
-  const usage = `usage: npm test -- [${parts.join(' | ')}]; changed takes a commit, e2e takes --store ${stores.join('|')}`
-  const options = { store: { type: 'string' } }
-  const { values, positionals } = parseArgs({ options, allowPositionals: true, strict: false })
-  const [[part, base, ...rest], { store, ...unknown }] = [positionals, values]
-  const isValid =
-    (part === undefined || parts.includes(part)) &&
-    (base === undefined || part === 'changed') &&
-    (store === undefined || (part === 'e2e' && stores.includes(store))) &&
-    rest.length + Object.keys(unknown).length === 0
-  if (!isValid) throw new Refusal(usage, 2)
-  return { part: part ?? 'default', base, store }
+function refuse(why) {
+  throw new Refusal(`${why}\n\n${usage}`, 2)
 }
 
-/** The arguments of each nx run. The long suites follow the others, because each keeps both processors busy. */
-function nxRuns(part, base = 'main') {
-  const target = (name, parallel) => ['run-many', '-p', 'cluster', '-t', `test-${name}`, `--parallel=${parallel}`]
-  if (part === 'changed') {
-    return [
-      target('static', 2),
-      ['affected', '-t', 'test', `--base=${base}`, '--exclude=tag:layer:tool', '--parallel=3'],
-    ]
+function parseTierArguments({ options = {}, wordsMax = Number.POSITIVE_INFINITY }, args) {
+  const parsed = parseArgs({ args, options, allowPositionals: true, strict: false })
+  for (const [flag, value] of Object.entries(parsed.values)) {
+    if (!Object.hasOwn(options, flag)) refuse(`this tier has no flag --${flag}`)
+    if (options[flag].type === 'string' && value === true) refuse(`--${flag} needs a value`)
   }
-  if (part === 'all') return [target('default', 5), target('long', 2)]
-  return [target(part, { default: 5, e2e: 4, containers: 2, debian13: 2 }[part] ?? 3)]
+  if (parsed.positionals.length > wordsMax) refuse(`unexpected argument ${parsed.positionals[wordsMax]}`)
+  return parsed
 }
 
-/** Runs nx, prints each suite's line as the suite ends, and returns nx's record of its tasks. */
-async function runNx(args, store) {
-  rmSync(`${cache}/run.json`, { force: true })
-  const env = { ...process.env, NX_DAEMON: 'false', NX_TUI: 'false', NO_COLOR: '1', FORCE_COLOR: '0' }
-  // Read by tools/config/vitest.config.ts.
-  env.CLUSTER_TEST_MODULE_CACHE = `${repository}/.nx/modules`
-  rmSync(env.CLUSTER_TEST_MODULE_CACHE, { recursive: true, force: true })
-  if (store !== undefined) env.CLUSTER_LAB_STORE = store
-  const nx = spawn(process.execPath, ['node_modules/.bin/nx', ...args, '--output-style=static'], {
-    cwd: repository,
-    env,
-    stdio: ['ignore', 'pipe', 'pipe'],
+function listShards() {
+  for (const [index, suites] of shards.entries()) {
+    const minutes = Math.ceil(estimateSeconds(suites) / 60)
+    print(`${index + 1} (${minutes} min): ${suites.map(({ name }) => name).join(' ')}`)
+  }
+}
+
+/** Installs what the suites need. It names those that cannot run on this host, and returns the others. */
+async function prepare(suites) {
+  if (interruption.signal.aborted) return []
+  const runnable = suites.filter(({ name, needs }) => {
+    const obstacles = obstaclesTo(needs)
+    if (obstacles.length > 0) print(`not run: ${name}: ${obstacles.join('; ')}`)
+    return obstacles.length === 0
   })
-  const tail = []
-  for (const input of [nx.stdout, nx.stderr]) {
-    createInterface({ input }).on('line', (raw) => {
-      const line = stripVTControlCharacters(raw)
-      if (countsLine.exec(line)?.[1] !== undefined) print(line)
-      if (tail.push(line) > 40) tail.shift()
-    })
+  await installNeeds(runnable.flatMap(({ needs }) => needs))
+  return runnable
+}
+
+async function runDefault() {
+  const [, suites] = await Promise.all([ensurePackages(), prepare([packagedCluster])])
+  await ensurePromtool()
+  const results = await nx([...suites.map(targetOf), 'test-first', 'test', ...lints], '--parallel=5')
+  if (suites.length === 0) print('not run: the packaged cluster of three machines, which needs root on Debian')
+  return { results }
+}
+
+async function runChanged([base = 'main']) {
+  await ensurePackages()
+  await ensurePromtool()
+  const affected = ['affected', '-t', 'test', `--base=${base}`, '--exclude=tag:layer:tool', '--parallel=3']
+  return { results: [...(await nx(lints, '--parallel=2')), ...(await runNx(affected, interruption.signal))] }
+}
+
+async function runSystem(words, { record }) {
+  const named = words.flatMap(
+    (word) =>
+      shards[Number(word) - 1] ??
+      [packagedCluster, ...systemSuites].find(({ name }) => name === word) ??
+      refuse(`there is no shard or suite ${word}`),
+  )
+  await ensurePackages()
+  const suites = await prepare(words.length === 0 ? systemSuites : named)
+  if (suites.length === 0) return { results: [] }
+  await ensurePromtool()
+  const results = await nx(longestFirst(suites).map(targetOf), `--parallel=${parallelSuites}`)
+  const green = results.filter(({ state }) => state === 'green')
+  if (record) recordSeconds((suite) => green.find(({ id }) => id === `cluster:${targetOf(suite)}`)?.seconds)
+  return { results }
+}
+
+async function runSoakTier(words, { minutes = soakMinutes, seed = String(randomInt(1, 2 ** 30)) }) {
+  if (!(Number(minutes) > 0)) refuse('--minutes needs a number above 0')
+  if (!/^[1-9]\d*$/.test(seed)) refuse('--seed needs a whole number above 0')
+  const names = soakParts.map(({ name }) => name)
+  const named = words.map(
+    (word) => soakParts[names.indexOf(word)] ?? refuse(`the soak's parts are ${names.join(', ')}`),
+  )
+  await ensurePackages()
+  const parts = await prepare(words.length === 0 ? soakParts : named)
+  // Under `all`, the soak is a task of nx, which has built the programs.
+  if (process.env.NX_TASK_HASH === undefined) await build(['tag:layer:app', 'tag:layer:tool'])
+  return {
+    results: await runSoak(parts, { minutes: Number(minutes), seed: Number(seed), signal: interruption.signal }),
   }
-  const code = await new Promise((resolve, reject) => nx.on('error', reject).on('close', resolve))
-  const tasks = existsSync(`${cache}/run.json`) ? JSON.parse(readFileSync(`${cache}/run.json`, 'utf8')).tasks : []
-  return { code, tasks, tail }
 }
 
-/** Prints the tasks that have not reported themselves and the output of failed ones; returns the counts of each task. */
-function summarize({ code, tasks, tail }) {
-  const results = tasks
-    .filter(({ projectName, target }) => !(projectName === 'cluster' && target.startsWith('test-')))
-    .map(resultOf)
-  const builds = results.filter(({ target, failed }) => target === 'build' && failed === 0)
-  if (builds.length > 0) print(`build: ${builds.length} projects passed`)
-  for (const { taskId, target, isReported, passed, failed, output } of results) {
-    if (!isReported && (target !== 'build' || failed > 0)) print(`${taskId}: ${passed} passed, ${failed} failed`)
-    for (const line of failed > 0 ? [] : (output.match(/^not run: .*/gm) ?? []).slice(0, 5)) print(line)
-  }
-  const failures = results.filter(({ failed }) => failed > 0)
-  for (const { taskId, output } of failures) print(`\nfailed: ${taskId}\n${output.trim().slice(-20_000)}`)
-  if (code === 0 || failures.length > 0) return results
-  print(`failed: nx ended with code ${code}\n${tail.join('\n')}`)
-  return [...results, { passed: 0, failed: 1 }]
-}
-
-/** A task without counts, such as a build or a lint, counts as one test. A task that exits non-zero always has a failure. */
-function resultOf({ taskId, target, hash, status }) {
-  const log = `${cache}/terminalOutputs/${hash}`
-  const output = existsSync(log) ? stripVTControlCharacters(readFileSync(log, 'utf8')).replaceAll('\r', '') : ''
-  const [, name, passed = status === 0 ? 1 : 0, failed = 0] = countsLine.exec(output) ?? []
-  const failures = Math.max(Number(failed), status === 0 ? 0 : 1)
-  return { taskId, target, output, isReported: name !== undefined, passed: Number(passed), failed: failures }
-}
-
-function print(text) {
-  process.stdout.write(`${text}\n`)
+async function runAll(_words, flags) {
+  const results = [...(await runDefault()).results, ...(await runSystem([], flags)).results]
+  if ((await prepare(soakParts)).length === soakParts.length) results.push(...(await nx(['soak'])))
+  const inRoot = (targets) => targets.map((target) => `cluster:${target}`)
+  const expected = [
+    ...inRoot(lints),
+    ...packages.map((folder) => `@cluster/${basename(folder)}:test`),
+    ...inRoot([...[packagedCluster, ...systemSuites].map(targetOf), 'soak']),
+  ]
+  print(['', ...renderTable(expected, results), ''].join('\n'))
+  const green = expected.filter((id) => results.some((result) => result.id === id && result.state === 'green'))
+  const isComplete = green.length === expected.length
+  print(`${green.length} of ${expected.length} suites are green on these inputs`)
+  if (!isComplete) print('To run only the others, repeat: npm test -- all')
+  return { results, isComplete }
 }

@@ -1,33 +1,97 @@
 /**
- * The nx plugin that gives every package its `build`, `typecheck`, `test` and `long` targets. They are commands, not npm
- * scripts, because nx starts two more Node processes for each script: a tenth of the time of `npm test`.
+ * The nx plugin that declares the targets: `build`, `typecheck` and `test` of every package, and lint and the suites of
+ * the root project. They are commands, not npm scripts, because nx starts two more Node processes for each script.
  */
-import { existsSync, readdirSync } from 'node:fs'
+import { createHash } from 'node:crypto'
+import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { needs } from '../bootstrap/needs.mjs'
+import { repository } from '../bootstrap/prepare.mjs'
+import { filesOf, packagedCluster, systemSuites } from './system-suites.mjs'
 
 export const createNodesV2 = [
-  '{libs,apps,tools}/*/package.json',
+  '{package.json,{libs,apps,tools}/*/package.json}',
   (manifests, _options, { workspaceRoot }) =>
     manifests.map((manifest) => {
       const root = dirname(manifest)
-      return [manifest, { projects: { [root]: { targets: targetsOf(root, join(workspaceRoot, root)) } } }]
+      const targets = root === '.' ? rootTargets() : packageTargets(root, join(workspaceRoot, root))
+      return [manifest, { projects: { [root]: { targets } } }]
     }),
 ]
 
-function targetsOf(root, folder) {
-  const has = (name) => existsSync(join(folder, name))
-  const vitest = 'vitest run --config ../../tools/config/vitest.config.ts'
-  const libraryBuild = root.startsWith('libs/') && 'tsup --config ../../tools/config/tsup.config.ts'
-  const hasLongTests = has('test') && readdirSync(join(folder, 'test')).some((name) => name.endsWith('.long.test.ts'))
-  const commands = {
-    build: has('tsup.config.ts') ? 'tsup' : libraryBuild,
-    typecheck: 'tsc -p .',
-    test: vitest,
-    long: hasLongTests && `${vitest} --mode long`,
+const tsc = 'node node_modules/@typescript/native/bin/tsc'
+
+export const lintCommands = {
+  'lint-style': 'biome check --error-on-warnings .',
+  'lint-layers': 'depcruise --config tools/config/dependency-cruiser.cjs libs apps tools',
+  'lint-unused': 'knip --config tools/config/knip.jsonc --no-progress --treat-config-hints-as-errors',
+  'lint-types': `${tsc} -p . && ${tsc} -p apps/console`,
+}
+
+/** nx starts the tasks with the most dependents first, so `test-first` depends on the longest. */
+const longestTests = ['conformance', 'fleetctl', 'fleet', 'lab', 'simulate', 'vectors'].map(
+  (name) => `@cluster/${name}`,
+)
+
+const programs = { projects: ['tag:layer:app', 'tag:layer:tool'], target: 'build' }
+const libraries = { projects: ['*'], target: 'build' }
+
+function packageTargets(root, folder) {
+  const inPackage = (command) => ({ command, options: { cwd: root } })
+  const libraryBuild = root.startsWith('libs/') && inPackage('tsup --config ../../tools/config/tsup.config.ts')
+  const build = existsSync(join(folder, 'tsup.config.ts')) ? inPackage('tsup') : libraryBuild
+  return {
+    ...(build && { build }),
+    typecheck: inPackage('tsc -p .'),
+    test: inPackage('vitest run --config ../../tools/config/vitest.config.ts'),
   }
-  return Object.fromEntries(
-    Object.entries(commands).flatMap(([name, command]) =>
-      command ? [[name, { command, options: { cwd: root } }]] : [],
-    ),
-  )
+}
+
+const rootTargets = () =>
+  Object.fromEntries([
+    ...Object.entries(lintCommands).map(([name, command]) => [name, { command, cache: true, inputs: ['workspace'] }]),
+    ['test-first', { executor: 'nx:noop', dependsOn: [{ projects: longestTests, target: 'test' }] }],
+    ...Object.entries(needs).flatMap(([name, { command }]) => {
+      const dependsOn = [name.startsWith('rootfs-') ? { ...programs, projects: ['@cluster/lab'] } : programs]
+      return command ? [[`setup-${name}`, { command, dependsOn }]] : []
+    }),
+    ...[packagedCluster, ...systemSuites].map((suite) => [`suite-${suite.name}`, suiteTarget(suite)]),
+    [
+      'soak',
+      {
+        command: 'node tools/bootstrap/test.mjs soak',
+        dependsOn: [programs],
+        cache: true,
+        inputs: ['workspace', 'host'],
+      },
+    ],
+  ])
+
+/** A suite that has passed is cached until one of its inputs changes. That is how `npm test -- all` resumes. */
+function suiteTarget(suite) {
+  const { name, needs: needed } = suite
+  // The packed libraries and the site also contain documents, and are made of built libraries.
+  const isPublished = needed.includes('registry') || name === 'site'
+  return {
+    command: `node tools/bootstrap/suite.mjs ${name}`,
+    dependsOn: [
+      isPublished ? libraries : programs,
+      ...needed.filter((need) => needs[need].command).map((need) => `setup-${need}`),
+    ],
+    cache: true,
+    inputs: [isPublished ? 'workspace' : 'system', 'host', { runtime: `echo ${digestOf(suite)}` }],
+  }
+}
+
+/**
+ * The input `system` leaves out all tests and the table of suites, so that a change to one test repeats only its suite.
+ * This digest covers the suite's row, its files and their fixtures. The lab also uses those of two libraries.
+ */
+function digestOf(suite) {
+  const files = filesOf(suite)
+  const folders = [...files.map(dirname), 'libs/pki/test', 'libs/systemd/test']
+  return [...files, ...filesOf({ files: folders.map((folder) => `${folder}/**/!(*.test.ts)`) })]
+    .reduce((hash, file) => hash.update(readFileSync(join(repository, file))), createHash('sha256'))
+    .update(JSON.stringify(suite))
+    .digest('hex')
 }

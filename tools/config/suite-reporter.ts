@@ -17,8 +17,14 @@ const suiteReporter: Reporter = {
           .map((suite) => describe(pathOf(module), suite.errors())),
       ),
       ...unhandledErrors.map((error) => describe('an error outside any test', [error])),
+      ...(tests.length > 0 && tests.length === inState('skipped').length ? [describe('every test was skipped')] : []),
     ]
-    const skipped = inState('skipped').map((test) => {
+    // nx must not cache a suite that has checked nothing.
+    if (failures.length > 0) process.exitCode = 1
+    const wanted = inState('skipped').filter(
+      ({ project, fullName }) => project.globalConfig.testNamePattern?.test(fullName.replaceAll(' > ', ' ')) ?? true,
+    )
+    const skipped = wanted.map((test) => {
       const result = test.result()
       return `not run: ${test.fullName}${result.state === 'skipped' && result.note ? `: ${result.note}` : ''}`
     })

@@ -1,4 +1,4 @@
-/** How the tests of one package run. `--mode long` runs its `*.long.test.ts` files instead of the others. */
+/** How the tests of one package run. `--mode system` adds its `*.system.test.ts` files. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { relative, resolve } from 'node:path'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
@@ -41,7 +41,7 @@ export function projectsOf(root: string, mode = 'test'): TestProjectInlineConfig
     .flatMap((folder) =>
       readdirSync(`${root}/${folder}`, { recursive: true, encoding: 'utf8' }).map((file) => `${folder}/${file}`),
     )
-    .filter((file) => file.endsWith('.test.ts') && file.endsWith('.system.test.ts') === (mode === 'system'))
+    .filter((file) => file.endsWith('.test.ts') && (mode === 'system' || !file.endsWith('.system.test.ts')))
   return [false, true].flatMap((isolate) => {
     const include = files.filter((file) => changesWorker.test(readFileSync(`${root}/${file}`, 'utf8')) === isolate)
     const test = {
@@ -50,7 +50,7 @@ export function projectsOf(root: string, mode = 'test'): TestProjectInlineConfig
       include: include.map((file) => `${name}/${file}`),
       isolate,
       experimental,
-      env: name === 'tools/gates' ? {} : offline,
+      env: mode === 'system' && /gates|release/.test(name) ? {} : offline,
       setupFiles: [`${repository}/libs/testing/support/property-seed.ts`],
       expect: { poll: { timeout: 120_000 } },
     }
@@ -63,7 +63,7 @@ export default defineConfig(({ mode }) => {
   const root = process.cwd()
   // nx runs several packages at once. The tests of tools mostly wait for programs, so they get a second worker.
   const underNx = { maxWorkers: /\/tools\/[^/]+$/.test(root) ? 2 : 1 }
-  return {
-    test: { ...(process.env['NX_TASK_HASH'] && underNx), reporters, experimental, projects: projectsOf(root, mode) },
-  }
+  const projects = projectsOf(root, mode)
+  const files = projects.length > 0 ? { projects } : { include: [], passWithNoTests: true }
+  return { test: { ...(process.env['NX_TASK_HASH'] && underNx), reporters, experimental, ...files } }
 })

@@ -4,6 +4,7 @@ import { toolFiles } from '../../tools/config/tsup.program.config.ts'
 export default defineConfig(
   toolFiles({
     lab: 'src/main.ts',
+    prepare: 'src/prepare-main.ts',
     demo: 'src/demo-main.ts',
     'local-demo': 'src/local-demo-main.ts',
     registry: 'src/containers/registry-main.ts',

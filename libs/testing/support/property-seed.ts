@@ -1,6 +1,7 @@
-/** Fixes the seed of property tests in CI, so that a commit always has the same result. Elsewhere it is random. */
+/** Fixes the seed of property tests, so that a commit always has the same result. The soak sets new seeds. */
 import { readFileSync } from 'node:fs'
 import { expect } from 'vitest'
+import { firstSeed } from './sample-size.ts'
 
 const { testPath } = expect.getState()
 const usesFastCheck = (path: string): boolean =>
@@ -9,5 +10,5 @@ const usesFastCheck = (path: string): boolean =>
 // Set the seed only for test files that use fast-check; loading it for all would add half a minute to a run.
 if (testPath !== undefined && usesFastCheck(testPath)) {
   const { configureGlobal } = await import('fast-check')
-  configureGlobal({ seed: 1 })
+  configureGlobal({ seed: firstSeed })
 }

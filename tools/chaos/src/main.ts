@@ -12,6 +12,7 @@ const usage = `usage: chaos [storm | bad-days [NAME…]] [options]
 
 storm       kill, pause and cut off one leader after the other, while one disk is slow (the default)
   --minutes N   (10)
+  --safety-only print the write outages, but do not fail because of their length
 bad-days    cause each trouble once, and look for its line in log and status
   NAME          ${Object.keys(failureScenarios).join(', ')} (all)
   --entries N   how far a member falls behind (3000000)
@@ -30,6 +31,7 @@ async function main(): Promise<number> {
       minutes: { type: 'string', default: '10' },
       entries: { type: 'string', default: '3000000' },
       seed: { type: 'string', default: '1' },
+      'safety-only': { type: 'boolean', default: false },
       help: { type: 'boolean', short: 'h', default: false },
     },
   })
@@ -61,7 +63,7 @@ async function main(): Promise<number> {
   const at = (share: number): number => percentile(pausesMs, share) / memberElectionTimeoutMs
   const percentiles = `median ${at(0.5).toFixed(2)}, p99 ${at(0.99).toFixed(2)}, longest ${at(1).toFixed(2)}`
   say(`${pausesMs.length} blows; election timeouts without a write: ${percentiles} (p99 must be below ${pauseMax})`)
-  return at(0.99) < pauseMax ? 0 : 1
+  return values['safety-only'] || at(0.99) < pauseMax ? 0 : 1
 }
 
 process.exitCode = await main().catch((error: unknown) => {

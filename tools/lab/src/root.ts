@@ -57,6 +57,8 @@ const variants = {
 
 export type RootfsKind = keyof typeof variants
 
+export const isRootfsKind = (name: string): name is RootfsKind => Object.hasOwn(variants, name)
+
 export type RootfsRecipe = {
   readonly suite: string
   readonly packages: readonly string[]
@@ -123,7 +125,13 @@ export async function ensureRootfs(
         ...(mirror === undefined ? [] : [mirror]),
       ],
       {
-        env: { ...process.env, PATH: `${process.env['PATH'] ?? ''}:/usr/local/sbin:/usr/sbin:/sbin`, LC_ALL: 'C' },
+        env: {
+          ...process.env,
+          PATH: `${process.env['PATH'] ?? ''}:/usr/local/sbin:/usr/sbin:/sbin`,
+          LC_ALL: 'C',
+          // The root is only a cache, so dpkg need not wait for the disk after each file.
+          DPKG_FORCE: 'security-mac,downgrade,unsafe-io',
+        },
         signal,
         onLine: (line) => progress.step(`root file system (once): ${stepOf(line)}, ${seconds()}`),
       },

@@ -1,0 +1,95 @@
+/**
+ * What a test suite can need beyond the repository, and how the host gets it.
+ *
+ * @typedef {object} Need
+ * @property {number} seconds how long its set-up takes on a fresh machine with two cores
+ * @property {() => string[]} [obstacles] why this host cannot provide it
+ * @property {() => Promise<unknown>} [install] runs before nx, one at a time, because apt has a lock
+ * @property {string} [command] runs as an nx task after the build, beside other suites
+ * @property {string} [bin] a folder that the suite gets first in its PATH
+ */
+import { existsSync } from 'node:fs'
+import {
+  ensureLabPrograms,
+  hasProgram,
+  installPackages,
+  labObstacles,
+  programCache,
+  Refusal,
+  step,
+} from './prepare.mjs'
+
+function fromDebian(seconds, programs, packages) {
+  const isThere = () => programs.every(hasProgram)
+  const canInstall = () => process.geteuid() === 0 && hasProgram('apt-get')
+  return {
+    seconds,
+    obstacles: () => (isThere() || canInstall() ? [] : [`install the Debian packages ${packages.join(', ')}`]),
+    install: () => installPackages(isThere() ? [] : packages),
+  }
+}
+
+function fromCondaForge(seconds, program, specification) {
+  const prefix = `${programCache}/${program}`
+  const isThere = () => hasProgram(program) || existsSync(`${prefix}/bin/${program}`)
+  const args = ['create', '--yes', '--prefix', prefix, '--channel', 'conda-forge', specification]
+  return {
+    seconds,
+    obstacles: () => (isThere() || hasProgram('micromamba') ? [] : [`put ${program} or micromamba into PATH`]),
+    install: async () => isThere() || step(`Installing ${specification} from conda-forge`, 'micromamba', args),
+    bin: `${prefix}/bin`,
+  }
+}
+
+const needsDebian = () => (hasProgram('apt-get') ? [] : ['this host has no apt-get'])
+const lab = { seconds: 20, obstacles: labObstacles, install: ensureLabPrograms }
+const prepare = 'node tools/lab/dist/prepare.js'
+
+const rootFileSystems = Object.entries({ plain: 70, shop: 110, containers: 130 }).flatMap(([kind, seconds]) => [
+  [`rootfs-${kind}`, { ...lab, seconds, command: `${prepare} ${kind}` }],
+  [`rootfs-trixie-${kind}`, { ...lab, seconds, command: `CLUSTER_LAB_SUITE=trixie ${prepare} ${kind}` }],
+])
+
+/** @type {Record<string, Need>} */
+export const needs = {
+  lab,
+  ...Object.fromEntries(rootFileSystems),
+  package: { seconds: 30, obstacles: needsDebian, command: `${prepare} package` },
+  'package-node': {
+    seconds: 30,
+    obstacles: needsDebian,
+    command: `mkdir -p node_modules/.cache && dpkg-deb --extract "$(${prepare} package)" node_modules/.cache/package`,
+    bin: `${programCache}/package/usr/lib/cluster/node/bin`,
+  },
+  etcd: fromDebian(15, ['etcd', 'etcdctl'], ['etcd-server', 'etcd-client']),
+  etcd35: {
+    seconds: 15,
+    obstacles: needsDebian,
+    install: () => step('Unpacking etcd 3.5', process.execPath, ['tools/bootstrap/etcd35.mjs', 'true']),
+    bin: `${programCache}/etcd-trixie/usr/bin`,
+  },
+  chromium: fromDebian(50, ['chromium'], ['chromium']),
+  patroni: fromDebian(40, ['patroni', 'pg_ctlcluster'], ['patroni', 'python3-etcd', 'postgresql']),
+  kubernetes: fromCondaForge(40, 'kube-apiserver', 'kubernetes-server=1.34'),
+  traefik: fromCondaForge(15, 'traefik', 'traefik'),
+  actionlint: fromCondaForge(15, 'actionlint', 'actionlint'),
+  // The suite installs Verdaccio and its packages from npm by itself.
+  registry: { seconds: 0 },
+}
+
+/** Why this host cannot provide the named needs, one line each. */
+export const obstaclesTo = (names) => [...new Set(names.flatMap((name) => needs[name].obstacles?.() ?? []))]
+
+export async function installNeeds(names) {
+  for (const name of new Set(names)) await needs[name].install?.()
+}
+
+/** Installs one need, or refuses with its obstacles. */
+export async function requireNeed(name) {
+  const obstacles = obstaclesTo([name])
+  if (obstacles.length > 0) throw new Refusal(`${name} is missing: ${obstacles.join('; ')}`)
+  await installNeeds([name])
+}
+
+/** The PATH for a suite with these needs. */
+export const pathWith = (names) => [...names.flatMap((name) => needs[name].bin ?? []), process.env.PATH].join(':')

@@ -1,0 +1,44 @@
+/** Packs the system suites into shards, from their measured durations. */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { systemSuites } from '../config/system-suites.mjs'
+import { needs } from './needs.mjs'
+
+/** The suites that run at once. They mostly wait for machines, so three fit on two cores. */
+export const parallelSuites = 3
+
+/** A shard may take 20 minutes. The rest is for `npm ci`, the build, and a slower host. */
+export const shardSecondsMax = 14 * 60
+
+const secondsFile = new URL('../config/system-seconds.json', import.meta.url)
+
+/** The duration of each suite beside two others, by name. */
+export const measuredSeconds = JSON.parse(readFileSync(secondsFile, 'utf8'))
+
+/** Saves the durations that `secondsOf` knows, and drops those of suites that no longer exist. */
+export function recordSeconds(secondsOf) {
+  const entries = systemSuites.map((suite) => [suite.name, secondsOf(suite) ?? measuredSeconds[suite.name]])
+  writeFileSync(secondsFile, `${JSON.stringify(Object.fromEntries(entries), undefined, 2)}\n`)
+}
+
+/** The order in which suites start, so that a long one does not run alone at the end. */
+export const longestFirst = (suites, seconds = measuredSeconds) =>
+  suites.toSorted((one, other) => (seconds[other.name] ?? 0) - (seconds[one.name] ?? 0))
+
+/** The expected duration of a shard on a fresh machine, with the set-up of its needs. */
+export function estimateSeconds(suites, seconds = measuredSeconds) {
+  const lanes = Array(parallelSuites).fill(0)
+  for (const { name } of longestFirst(suites, seconds)) lanes[lanes.indexOf(Math.min(...lanes))] += seconds[name] ?? 0
+  const needed = [...new Set(suites.flatMap((suite) => suite.needs))]
+  return needed.reduce((sum, need) => sum + needs[need].seconds, Math.max(...lanes))
+}
+
+/** Cuts the list into shards. It keeps the order, so that neighbours share their set-up. */
+export function packShards(suites = systemSuites, seconds = measuredSeconds) {
+  const shards = []
+  for (const suite of suites) {
+    const last = shards.at(-1)
+    if (last !== undefined && estimateSeconds([...last, suite], seconds) <= shardSecondsMax) last.push(suite)
+    else shards.push([suite])
+  }
+  return shards
+}

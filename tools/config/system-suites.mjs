@@ -1,0 +1,198 @@
+/**
+ * The suites of `npm test -- system`: all tests that need the lab, a real peer, a browser, a registry or the package's
+ * Node. Each guide runs in full once: on the host's Debian release, with our store. A suite for another release, engine
+ * or store lists only the files that depend on that difference.
+ *
+ * Shards are cut from this order, so suites with the same needs stand together.
+ *
+ * @typedef {object} Suite
+ * @property {string} name
+ * @property {string[]} needs names from tools/bootstrap/needs.mjs
+ * @property {string[]} [files] test files from the repository's root, as globs. Those of the lab share a folder
+ * @property {string} [title] a regular expression: only the tests that it matches run
+ * @property {string} [vectors] in place of `files`: a set of `npm run vectors`
+ * @property {Record<string, string>} [env]
+ */
+import { createRequire } from 'node:module'
+import { repository } from '../bootstrap/prepare.mjs'
+
+const labFiles = (folder, names) => names.split(' ').map((name) => `tools/lab/${folder}/${name}.e2e.test.ts`)
+const systemFiles = (folder, names) => names.split(' ').map((name) => `${folder}/test/${name}.system.test.ts`)
+
+/** Scenarios that share one cluster of three. */
+const scenarios = (name, names, store, needs = []) => ({
+  name,
+  needs: ['rootfs-plain', ...needs],
+  files: labFiles('e2e', names),
+  env: store && { CLUSTER_LAB_STORE: store },
+})
+
+/** A file that installs the package on machines of its own. */
+const installed = (name, ...roots) => ({
+  name,
+  needs: ['package', ...roots.map((root) => `rootfs-${root}`)],
+  files: labFiles('e2e-install', name),
+})
+
+const containers = (engine, names) => ({
+  name: `containers-${engine}`,
+  needs: ['rootfs-containers'],
+  files: labFiles('e2e-containers', names),
+  env: { CLUSTER_LAB_CONTAINERS: engine },
+})
+
+const cloudConfig = (name, file, root) => ({ ...installed(name, root), files: labFiles('e2e-cloud-config', file) })
+
+/** Debian 13 has systemd 257, podman 5 and docker 26. */
+const onDebian13 = (suite, title) => ({
+  ...suite,
+  title,
+  name: `debian13-${suite.name}`,
+  needs: suite.needs.map((need) => need.replace('rootfs-', 'rootfs-trixie-')),
+  env: { ...suite.env, CLUSTER_LAB_SUITE: 'trixie' },
+})
+
+/** The scenarios that depend on how a store lets the keys of a machine, of the engine and of a claim expire. */
+const expiringLeases = 'plug is pulled|is cut off|no machine reaches the store'
+
+/** @type {Suite[]} */
+export const systemSuites = [
+  scenarios('units', 'adopt lab lifecycle lint overlay ssh systemd-contract'),
+  scenarios('unit-faults', 'bad-input unit-lifecycle unit-types'),
+  scenarios('failover', 'drain-and-brake machine-loss'),
+  { ...scenarios('at-most-one', 'at-most-one'), env: { CLUSTER_AT_MOST_ONE_FAULTS: 'all' } },
+  scenarios('control-plane', 'control-plane'),
+  scenarios('store', 'moving-store own-store', 'kvd'),
+  scenarios('store-on-machines', 'store-on-machines', 'machines'),
+  { ...scenarios('kvd-v3-failover', 'at-most-one machine-loss', 'kvd-v3'), title: expiringLeases },
+  { ...scenarios('etcd35-failover', 'at-most-one machine-loss', 'etcd-v3', ['etcd35']), title: expiringLeases },
+  { ...scenarios('etcd-v2-outages', 'control-plane', 'etcd-v2', ['etcd']), title: 'the store (killed|cut off)' },
+  { name: 'fleetctl-vectors', needs: ['rootfs-plain'], vectors: 'fleetctl-lab' },
+
+  ...[
+    'agent',
+    'apt-repository',
+    'doctor',
+    'documented-settings',
+    'getting-started',
+    'health',
+    'hostile-handshakes',
+    'laptop',
+    'lint',
+    'local-store',
+    'machines',
+    'members',
+    'one-machine',
+    'resources',
+    'restore',
+    'status',
+    'store-rescue',
+    'timers',
+    'unhealthy-store',
+  ].map((name) => installed(name, 'plain')),
+  { ...installed('trust', 'plain'), files: labFiles('e2e-trust', 'trust') },
+  cloudConfig('cloud-config-join', 'join', 'plain'),
+
+  ...['stack', 'deploying', 'name-setup', 'reboots', 'secret-key', 'traffic'].map((name) => installed(name, 'shop')),
+
+  installed('secret-delivery', 'containers', 'shop'),
+  ...[
+    'container-updates',
+    'docker',
+    'files',
+    'name-docker',
+    'name-podman',
+    'podman',
+    'quadlet-data',
+    'quadlet-folders',
+    'writing-units',
+  ].map((name) => installed(name, 'containers')),
+  cloudConfig('cloud-config', 'cloud-config', 'containers'),
+  cloudConfig('cloud-config-docker', 'docker-subnet', 'containers'),
+  containers('docker', 'classic examples failure-scenarios overlay'),
+  containers('podman', 'failure-scenarios overlay quadlet'),
+
+  onDebian13(containers('podman', 'failure-scenarios quadlet')),
+  onDebian13(installed('podman', 'containers')),
+  onDebian13(installed('name-podman', 'containers')),
+  onDebian13(installed('docker', 'containers')),
+  onDebian13(installed('secret-delivery', 'containers'), 'with podman'),
+  onDebian13(installed('stack', 'shop'), 'Caddy takes its certificate'),
+  onDebian13(installed('name-setup', 'shop'), 'with systemd-resolved'),
+  onDebian13(scenarios('systemd', 'adopt systemd-contract')),
+  onDebian13(installed('health', 'plain'), 'an exec check|the drain is skipped'),
+  onDebian13(installed('lint', 'plain')),
+  onDebian13(installed('one-machine', 'plain')),
+
+  { name: 'overlay-backends', needs: ['lab'], files: labFiles('e2e-overlay', 'host-gw udp vxlan vxlan-direct') },
+  {
+    name: 'overlay-faults',
+    needs: ['lab', 'etcd'],
+    files: labFiles('e2e-overlay', 'behaviour filter hostile process repair two-daemons'),
+  },
+  {
+    name: 'overlay-guide',
+    needs: ['lab', 'etcd'],
+    files: labFiles('e2e-overlay', 'fleetd guide moving-store other-api shipped'),
+  },
+  { name: 'flannel-vectors', needs: ['lab', 'etcd'], vectors: 'flannel-lab' },
+  { name: 'chaos', needs: ['lab'], files: systemFiles('tools/chaos', 'chaos') },
+
+  { name: 'etcd-clients', needs: ['etcd'], files: systemFiles('{libs/kv-client,libs/pki,apps/kvctl}', '*') },
+  {
+    name: 'etcd-conformance',
+    needs: ['etcd'],
+    files: systemFiles('tools/conformance', 'coming-from-etcd differential discovery etcdctl-tour locks'),
+  },
+  {
+    name: 'etcd-fleet',
+    needs: ['etcd'],
+    files: systemFiles('tools/lab', 'application-stores choosing-a-store failure-scenarios'),
+  },
+  {
+    name: 'etcd35',
+    needs: ['etcd35'],
+    files: [
+      ...systemFiles('libs/kv-client', 'contract contract-v3 real-etcd-v3'),
+      ...systemFiles('tools/conformance', 'differential-v3'),
+      ...systemFiles('tools/lab', 'etcd-v3-move'),
+      ...systemFiles('tools/vectors', 'etcd-v3-deviations'),
+    ],
+  },
+  { name: 'kubernetes', needs: ['kubernetes'], files: systemFiles('tools/conformance', 'kubernetes') },
+  { name: 'v3-clients', needs: ['patroni', 'traefik'], files: systemFiles('tools/conformance', 'v3-clients') },
+
+  {
+    // The code that depends on Node's TLS, HTTP/2, sockets, threads and files.
+    name: 'package-node',
+    needs: ['package-node'],
+    files: [
+      'libs/{daemon,dns,fs,grpc,http,kv,pki,prelude,replica}/{src,test}/**/!(*.system).test.ts',
+      'tools/conformance/test/{handshakes,signals}.test.ts',
+    ],
+  },
+  {
+    name: 'package-node-vectors',
+    needs: ['package-node'],
+    files: ['tools/vectors/test/vectors.test.ts'],
+    env: { CLUSTER_TEST_SAMPLE: 'full' },
+  },
+
+  { name: 'console', needs: ['chromium'], files: systemFiles('apps/console', '*') },
+  { name: 'console-live', needs: ['chromium'], files: systemFiles('tools/lab', 'console*') },
+  { name: 'browser-libraries', needs: ['chromium'], files: systemFiles('tools/gates', 'browser') },
+  { name: 'site', needs: ['chromium'], files: systemFiles('tools/site', 'site') },
+  { name: 'packages', needs: ['registry'], files: systemFiles('tools/gates', 'pack') },
+  { name: 'release', needs: ['registry'], files: systemFiles('tools/release', 'release') },
+  { name: 'workflows', needs: ['actionlint'], files: systemFiles('tools/release', 'workflows') },
+]
+
+/** The one suite of the lab that is part of `npm test`. */
+export const packagedCluster = installed('three-machines', 'plain')
+
+/** The test files of a suite, from the repository's root. */
+export function filesOf({ files = [] }) {
+  // `npm test` reads this table before it has installed any package.
+  const glob = createRequire(import.meta.url)('fast-glob')
+  return glob.sync(files, { cwd: repository }).sort()
+}
