@@ -29,6 +29,9 @@ export type ReleaseOptions = {
 
 const git = (cwd: string, ...args: string[]): Promise<string> => run('git', args, { cwd })
 
+const runGate = (cwd: string, ...tier: string[]): Promise<string> =>
+  run('npm', ['test', '--', ...tier], { cwd, isVerbose: true, hint: 'nothing was changed or published' })
+
 /**
  * Releases the checkout at `root`, and returns the project as released.
  *
@@ -52,15 +55,20 @@ export async function release(root: string, options: ReleaseOptions): Promise<Pr
       report('Setting the version and the changelog (nx release version)')
       await commitVersion(clone, plan.specifier)
     }
+    const hasGates = plan.kind === 'new' && !(destination.kind === 'none' && destination.isQuick)
+    if (hasGates) {
+      // In the checkout, the suites that are already green on these inputs do not run again.
+      report('Running all tests (npm test -- all)')
+      await runGate(root, 'all')
+    }
     const project = readProject(clone)
     report('Installing packages in a temporary clone (npm ci)')
     await run('npm', ['ci', '--no-audit', '--no-fund'], { cwd: clone })
     report(`Building ${project.version}`)
     await run('npm', ['run', 'build'], { cwd: clone })
-    if (plan.kind === 'new' && !(destination.kind === 'none' && destination.isQuick)) {
-      report('Running the gates')
-      for (const args of [['test'], ['test', '--', 'packages']])
-        await run('npm', args, { cwd: clone, isVerbose: true, hint: 'nothing was changed or published' })
+    if (hasGates) {
+      report('Testing the npm packages with their new version')
+      await runGate(clone, 'system', 'packages')
     }
     const tarballs = await writeFiles(project, work, options)
     if (plan.kind === 'new') {

@@ -36,7 +36,7 @@ it('a dry run writes all files, from uncommitted changes too, and changes nothin
   const before = gitState(repository)
   expect(await runProgram(repository, 'release minor --dry-run')).toContain('Dry run of 0.2.0')
   expect(gitState(repository)).toEqual(before)
-  expect(repository.takeCalls()).toEqual(['gates', 'gates'])
+  expect(repository.takeCalls()).toEqual(['gates all', 'gates system packages'])
 
   const checked = await run('sha256sum', ['--check', 'SHA256SUMS'], { cwd: join(repository.root, 'dist/release') })
   expect(checked.split('\n')).toEqual(
@@ -81,7 +81,7 @@ it('the same command completes a release that failed between two packages', asyn
   )
   repository.takeCalls()
   expect(await runProgram(repository, command, env)).toContain('Published 0.2.0')
-  expect(repository.takeCalls()).not.toContain('gates')
+  expect(repository.takeCalls()).not.toContain('gates all')
   expect(await answerAfter(repository, `npm install @acme/app@0.2.0 --@acme:registry=${registry.url}`)).toBe('42')
 
   expect(git('log', '--format=%s by %an%d', '--decorate-refs=refs/tags')).toBe(
@@ -115,7 +115,7 @@ it('a release is pushed after origin has moved, and the workflow publishes it wi
   expect(git('ls-remote', 'origin', 'main', 'v0.1.0^{}').match(/^\w+/gm)).toEqual(
     Array(2).fill(git('rev-parse', 'HEAD')),
   )
-  expect(new Set(repository.takeCalls())).toEqual(new Set(['gates']))
+  expect(new Set(repository.takeCalls())).toEqual(new Set(['gates all', 'gates system packages']))
 
   git('checkout', '--detach', 'v0.1.0')
   appendFileSync(registry.env.npm_config_userconfig, `@acme:registry=${registry.url}\n`)

@@ -36,7 +36,7 @@ const files = {
     workspaces: ['libs/*', 'apps/*'],
     scripts: {
       build: 'for folder in libs/* apps/*; do mkdir -p $folder/dist && cp $folder/src/* $folder/dist; done',
-      test: 'echo gates >> "$CALLS"; test "$FAIL" != gates && :',
+      test: 'test "$FAIL" != gates && echo >> "$CALLS" gates',
       package: 'sh package.sh',
     },
     nx: { includedScripts: [] },
