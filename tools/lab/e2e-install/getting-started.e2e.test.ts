@@ -1,4 +1,4 @@
-/** docs/getting-started.md from its first block to its last: `npm test -- install`. */
+/** docs/getting-started.md from its first block to its last. */
 import { expect, it } from 'vitest'
 import type { Lab } from '../src/lab.ts'
 import { machinesRunning, readUnitState } from '../src/unit-on-machine.ts'

@@ -1,4 +1,4 @@
-/** The package on one machine that has never seen the project: the short part, which `npm test` runs. */
+/** The package on one machine that has never seen the project. */
 import { expect, it } from 'vitest'
 import { readUnitState } from '../src/unit-on-machine.ts'
 import { openGuideLab } from './guide.ts'

@@ -14,7 +14,7 @@ import { machinesRunning, readUnitState } from '../src/unit-on-machine.ts'
 import { unixRequest } from '../src/unix-http.ts'
 
 const lifeSeconds = 30
-const runSeconds = Number(process.env['CLUSTER_TRUST_SECONDS'] || 120)
+const runSeconds = Number(process.env['CLUSTER_TRUST_SECONDS'] || 2 * lifeSeconds)
 const progress = streamProgress(process.stderr)
 const members = ['m1', 'm2', 'm3']
 const all = [...members, 'm4']

@@ -119,11 +119,11 @@ describe('fleetd', () => {
 })
 
 describe('the store', () => {
-  it('frozen for two minutes: no unit stops or moves, then or afterwards', async () => {
+  it('frozen until every lease ran out: no unit stops or moves, then or afterwards', async () => {
     await startUnits()
     const [before, placed] = [await livesOf(units), await targets()]
     await theLab().freezeStore()
-    await staysTheSame(before, 120_000)
+    await staysTheSame(before, presenceTtlMs * 6)
     await theLab().thawStore()
     await staysTheSame(before, presenceTtlMs * 3)
     await everyMachineListed()

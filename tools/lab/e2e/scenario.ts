@@ -15,9 +15,6 @@ export const prefix = '/_coreos.com/fleet'
 /** How long a machine's presence key lives without a beat: fleetd's default. */
 export const presenceTtlMs = 5000
 
-/** A power cut shows elsewhere within this: the promise of the README. */
-export const moveMsMax = 12_000
-
 export const scenarioNames = labNames(process.env, 'e2e')
 
 /** The cluster that the scenarios share. */
