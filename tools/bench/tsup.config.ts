@@ -8,7 +8,7 @@ export default defineConfig({
     'scale-group': 'src/scale/group-process.ts',
     'overlay-machine': 'src/overlay/machine.ts',
   }),
-  // playwright-core reads its own files at run time.
-  noExternal: [/^(?!(x11|usocket|playwright-core)$)/],
-  external: ['x11', 'usocket', 'playwright-core'],
+  // playwright-core and esbuild read their own files at run time.
+  noExternal: [/^(?!(x11|usocket|playwright-core|esbuild)$)/],
+  external: ['x11', 'usocket', 'playwright-core', 'esbuild'],
 })

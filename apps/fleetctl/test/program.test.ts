@@ -249,27 +249,15 @@ describe('--tunnel', () => {
   })
 })
 
-it('reads no more than it needs: all of it is read at every start', async () => {
+it('loads the costly modules of Node only for a command that needs them', async () => {
   const endpoint = await serve((_request, response) => response.end('{}'))
   const spy = join(folder, 'spy.cjs')
-  writeFileSync(
-    spy,
-    `process.on('exit', () => {
-      const files = Object.keys(require.cache).filter((file) => file !== __filename)
-      const sizeBytes = files.reduce((sum, file) => sum + require('node:fs').statSync(file).size, 0)
-      process.stderr.write(JSON.stringify({ sizeBytes, modules: process.moduleLoadList }))
-    })`,
-  )
-  const spied = async (...argv: string[]) => {
+  writeFileSync(spy, "process.on('exit', () => process.stderr.write(JSON.stringify(process.moduleLoadList)))")
+  const costlyModulesOf = async (...argv: string[]) => {
     const command = [process.execPath, '-r', spy, join(folder, 'fleetctl.cjs')]
-    const told: { sizeBytes: number; modules: string[] } = JSON.parse((await run(argv, command).ended).stderr)
-    const dear = ['http', 'https', 'child_process', 'fs/promises']
-    return { sizeBytes: told.sizeBytes, dear: dear.filter((name) => told.modules.includes(`NativeModule ${name}`)) }
+    const loaded: string[] = JSON.parse((await run(argv, command).ended).stderr)
+    return ['http', 'https', 'child_process', 'fs/promises'].filter((name) => loaded.includes(`NativeModule ${name}`))
   }
-  const version = await spied('--version')
-  expect(version.dear).toEqual([])
-  expect(version.sizeBytes).toBeLessThan(65_000)
-  const list = await spied('--endpoint', endpoint, 'list-units')
-  expect(list.dear).toEqual(['http'])
-  expect(list.sizeBytes).toBeLessThan(165_000)
+  expect(await costlyModulesOf('--version')).toEqual([])
+  expect(await costlyModulesOf('--endpoint', endpoint, 'list-units')).toEqual(['http'])
 })

@@ -1,31 +1,26 @@
 /** The libraries that promise to run in a browser, bundled for one. */
-import { join } from 'node:path'
-import { projectRoot } from '@cluster/testing/support/workspace-copy'
+
 import { build } from 'esbuild'
+import { projectRoot } from './workspace-copy.ts'
 
-/** Every import of each; what a package of ours needs comes from its sources. */
-export const browserLibraries = {
-  '@cluster/unit-file': ['@cluster/unit-file'],
-  '@cluster/scheduler': ['@cluster/scheduler'],
-  '@cluster/rollout': ['@cluster/rollout'],
-  '@cluster/fleet-ops': ['@cluster/fleet-ops'],
-  '@cluster/fleet-api': ['@cluster/fleet-api/browser'],
-  '@cluster/kv': ['@cluster/kv'],
-  '@cluster/kv-store': ['@cluster/kv-store', '@cluster/kv-store/v2'],
-  '@cluster/auth': ['@cluster/auth'],
-  '@cluster/raft': ['@cluster/raft'],
-} as const
+/** Their entry points. */
+export const browserLibraries = [
+  'unit-file',
+  'scheduler',
+  'rollout',
+  'fleet-ops',
+  'fleet-api/browser',
+  'kv',
+  'kv-store',
+  'kv-store/v2',
+  'auth',
+  'raft',
+].map((name) => `@cluster/${name}`)
 
-export type BrowserLibrary = keyof typeof browserLibraries
-
-/** All that a library exports, minified. Fails when anything in it cannot be had in a browser. */
-export const bundleLibrary = (name: BrowserLibrary): Promise<string> =>
-  bundle(browserLibraries[name].map((entry, index) => `export * as entry${index} from '${entry}'`).join('\n'))
-
-/** One script; an import of `node:` or of a package that is not there is an error. */
-export async function bundle(contents: string): Promise<string> {
+/** One minified script of a module at the repository's root. An import of `node:` is an error. */
+export async function bundleForBrowser(contents: string): Promise<string> {
   const { outputFiles } = await build({
-    stdin: { contents, loader: 'ts', resolveDir: join(projectRoot, 'tools/gates/test') },
+    stdin: { contents, loader: 'ts', resolveDir: projectRoot },
     bundle: true,
     write: false,
     platform: 'browser',

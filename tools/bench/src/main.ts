@@ -17,6 +17,7 @@ import { benchReaction, reactionBenchCases } from './reaction/reaction.ts'
 import { benchRollout, rolloutBenchCases } from './rollout/rollout.ts'
 import { benchScale, scaleBenchCases } from './scale/scale.ts'
 import { benchScheduler, schedulerBenchCases } from './scheduler/scheduler.ts'
+import { reportSizes } from './sizes/sizes.ts'
 import { benchStart } from './start/start.ts'
 import { benchUnits } from './units/units.ts'
 
@@ -74,6 +75,7 @@ dns        the name server and dnsmasq in turns, each on one core
   --rounds N, --seconds N   as above
 start      how soon the command lines answer, compared with Node alone
   --rounds N      as above
+sizes      the bytes of the browser libraries, and of the code that fleetctl loads
 units      reading and writing unit files, compared with npm's ini
   --rounds N, --seconds N   as above
 
@@ -185,6 +187,11 @@ const benches: Readonly<Record<string, Bench>> = {
     title: 'start: how soon command lines answer',
     parts: [],
     run: (_, { rounds }, context) => benchStart({ rounds, starts: 3 }, context),
+  },
+  sizes: {
+    title: 'sizes: browser libraries and fleetctl',
+    parts: [],
+    run: (_only, _numbers, context) => reportSizes(context),
   },
   units: {
     title: 'units: reading and writing unit files',

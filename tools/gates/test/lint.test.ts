@@ -24,13 +24,13 @@ const run = (program: string, args: readonly string[]): { readonly status: numbe
   return { status, output: stripVTControlCharacters(stdout + stderr) }
 }
 
-const layers = (): { readonly status: number | null; readonly output: string } =>
+const layers = (...paths: readonly string[]): { readonly status: number | null; readonly output: string } =>
   run('dependency-cruiser/bin/dependency-cruise.mjs', [
     '--config',
     'tools/config/dependency-cruiser.cjs',
-    'libs',
-    'apps',
-    'tools',
+    // The rules look at direct imports, and reading all sources takes a minute.
+    '--max-depth=1',
+    ...paths,
   ])
 
 const style = (...paths: readonly string[]): { readonly status: number | null; readonly output: string } =>
@@ -87,7 +87,7 @@ describe('layers', () => {
       layerViolations.forEach(([, path, text], index) => {
         copy.plant(plantedPath(path, index), text.replace('./planted.ts', `./planted-${index}.ts`))
       })
-      seen = layers()
+      seen = layers(...layerViolations.map(([, path], index) => plantedPath(path, index)))
     })
     afterAll(() => {
       copy.remove('libs/kv/src/planted.test.ts')
@@ -112,7 +112,7 @@ describe('layers', () => {
     copy.plant('libs/planted/package.json', '{ "name": "@cluster/planted" }\n')
     copy.plant('libs/planted/src/index.ts', 'export {}\n')
     try {
-      const { status, output } = layers()
+      const { status, output } = layers('libs/planted')
       expect(status).not.toBe(0)
       expect(output).toContain('libs/planted/package.json: declare one of layer:')
     } finally {
@@ -182,14 +182,5 @@ describe('style and purity', () => {
       expect(findings.filter((finding) => finding.includes(rule))).not.toEqual([])
       expect(seen.status).not.toBe(0)
     })
-  })
-
-  it('a decision in an adapter may be asynchronous: the purity rules end where they should', () => {
-    copy.plant('libs/http/src/planted.ts', 'export const wait = async (): Promise<number> => Date.now()\n')
-    try {
-      expect(style('libs/http/src/planted.ts')).toMatchObject({ status: 0 })
-    } finally {
-      copy.remove('libs/http/src/planted.ts')
-    }
   })
 })

@@ -67,7 +67,7 @@ function measureResources(rounds: number, shrink: number, { say }: BenchContext)
   const cases = [
     { title: 'without memory and spread', state: mixedCluster(machines, units) },
     ...resourceShapes.map((shape) => ({ title: shape.title, state: resourceCluster(machines, units, shape) })),
-  ].map((each) => ({ ...each, timings: new Array<Timing>(), waiting: 0 }))
+  ].map((each) => ({ ...each, timings: [] as Timing[], waiting: 0 }))
   for (let round = -warmUpRounds; round < rounds; round++) {
     say(`resources: round ${round + 1} of ${rounds}`)
     for (const each of cases) {
