@@ -133,7 +133,14 @@ it('previews a reboot, follows it through its stages, and calls it done only aft
 })
 
 it('reports a machine that does not return from its reboot, and a cancellation frees the slot', async () => {
-  const { control, follow, read, act } = await open({ scene: 'reboots' })
+  // Half an hour must pass, so the machines have no units to simulate.
+  const { control, follow, read, machine, act } = await open({ scene: 'empty' })
+  const machines: string[] = []
+  for (const name of ['fra-c3', 'fra-c2', 'fra-c1']) {
+    await control({ kind: 'add-machine', name, metadata: {} })
+    machines.push((await machine(name)).id)
+  }
+  await act({ kind: 'reboot', machines })
   const reboots = follow('reboots', undefined)
   while ((await reboots(1000)).rows[0]?.status.word !== 'Rebooting');
   await control({ kind: 'power-off', machines: ['fra-c3'] })

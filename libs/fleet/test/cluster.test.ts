@@ -290,13 +290,14 @@ describe('a machine', () => {
     await cluster.clock.advance(20_000)
     expect(cluster.runsOn('slow.service')).toEqual([0])
     cluster.machine(0).systemd.slowStop('slow.service')
+    // `stop` advances the clock until fleetd has ended.
     const stopped = cluster.machine(0).stop()
-    await cluster.clock.advance(30_000)
+    await cluster.clock.sleep(30_000)
     expect(cluster.machine(0).systemd.runtimeOf('slow.service')?.activeState).toBe('deactivating')
     expect([1, 2].map((index) => cluster.machine(index).systemd.upNames())).toEqual([[], []])
     cluster.machine(0).systemd.finishStop('slow.service')
-    await cluster.clock.advance(10_000)
     await stopped
+    await cluster.clock.advance(10_000)
     expect(cluster.runsOn('slow.service')).toEqual([1])
   })
 

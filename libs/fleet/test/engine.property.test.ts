@@ -1,7 +1,7 @@
 import { type Random, seededRandom } from '@cluster/prelude'
 import { defaultPolicy, planCluster } from '@cluster/scheduler'
 import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
-import { sampleSize } from '@cluster/testing/support/sample-size'
+import { sampleSeeds } from '@cluster/testing/support/sample-size'
 import { expect, it } from 'vitest'
 import { schedulableClusterState } from '../src/engine/incremental-plan.ts'
 import { createKeyspace, createRegistry } from '../src/index.ts'
@@ -59,21 +59,18 @@ async function disturb(cluster: TestCluster, random: Random): Promise<void> {
   await cluster.clock.advance(oneOf(random, [0, 1, 50, 2500]))
 }
 
-it.each(Array.from({ length: sampleSize(6) }, (_, index) => index + 1))(
-  'after random changes and faults, a plan from scratch has no tasks (seed %i)',
-  async (seed) => {
-    const random = seededRandom(seed)
-    await using cluster = await startCluster({ size: 4, metadata: [{ disk: 'ssd' }, {}, { disk: 'ssd' }, {}] })
-    await cluster.clock.advance(10_000)
-    for (let count = 0; count < 40; count++) await disturb(cluster, random)
-    await cluster.clock.advance(60_000)
-    const view = await createRegistry(cluster.store, createKeyspace()).readView()
-    expect(view.machines.size).toBe(4)
-    expect(planCluster(schedulableClusterState(view), defaultPolicy).tasks).toEqual([])
-    // And what is placed runs where it is placed.
-    for (const { name, machine, targetState, requirements } of view.units.values()) {
-      if (requirements.global || targetState !== 'launched' || machine === undefined) continue
-      expect([name, cluster.runsOn(name).map(machineIdAt)]).toEqual([name, [machine]])
-    }
-  },
-)
+it.each(sampleSeeds(6))('after random changes and faults, a plan from scratch has no tasks (seed %i)', async (seed) => {
+  const random = seededRandom(seed)
+  await using cluster = await startCluster({ size: 4, metadata: [{ disk: 'ssd' }, {}, { disk: 'ssd' }, {}] })
+  await cluster.clock.advance(10_000)
+  for (let count = 0; count < 40; count++) await disturb(cluster, random)
+  await cluster.clock.advance(60_000)
+  const view = await createRegistry(cluster.store, createKeyspace()).readView()
+  expect(view.machines.size).toBe(4)
+  expect(planCluster(schedulableClusterState(view), defaultPolicy).tasks).toEqual([])
+  // And what is placed runs where it is placed.
+  for (const { name, machine, targetState, requirements } of view.units.values()) {
+    if (requirements.global || targetState !== 'launched' || machine === undefined) continue
+    expect([name, cluster.runsOn(name).map(machineIdAt)]).toEqual([name, [machine]])
+  }
+})

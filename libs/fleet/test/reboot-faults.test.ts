@@ -1,7 +1,7 @@
 /** Reboots in turn on the real engine and agents: what holds them up, what must not, and seeded random faults. */
 import { seededRandom } from '@cluster/prelude'
 import { createApiRequest } from '@cluster/testing/support/api-cluster'
-import { sampleSize } from '@cluster/testing/support/sample-size'
+import { sampleSeeds } from '@cluster/testing/support/sample-size'
 import { describe, expect, it } from 'vitest'
 import { createRebootWorld, db, logger } from './reboot-world.ts'
 import { keyspace, service, web } from './rollout-world.ts'
@@ -315,7 +315,7 @@ describe('the machine', () => {
   })
 })
 
-it.each(Array.from({ length: sampleSize(30) }, (_, at) => at + 1))(
+it.each(sampleSeeds(30))(
   'seed %i: under faults each machine reboots once, within the slots and the budgets',
   async (seed) => {
     const random = seededRandom(seed)

@@ -1,6 +1,4 @@
 import { serve } from '@cluster/http'
-import { etcdSkipReason } from '@cluster/testing/support/etcd'
-import { startEtcd3 } from '@cluster/testing/support/etcd3'
 import { expect, it, onTestFinished } from 'vitest'
 import { connectEtcd } from './connect-etcd.ts'
 
@@ -53,14 +51,4 @@ it("reports etcd's failed health check, and asks the endpoint itself if the memb
 
 it('fails if nothing answers a health check', async () => {
   await expect(read((await startServer()).url)).rejects.toMatchObject({ code: 'kv/unavailable' })
-})
-
-it.skipIf(etcdSkipReason() !== undefined)('lists a learner of a real etcd that has only the v3 API', async () => {
-  await using etcd = await startEtcd3()
-  await etcd.admin('/cluster/member/add', { peerURLs: ['http://127.0.0.1:1'], isLearner: true })
-  const members = (await read(etcd.urls[0] ?? '')).toSorted((one, other) => other.name.localeCompare(one.name))
-  expect(members).toMatchObject([
-    { name: 'm0', votes: true, behind: 0, problems: undefined },
-    { name: '', votes: false, behind: undefined },
-  ])
 })

@@ -4,7 +4,7 @@
  */
 import { seededRandom } from '@cluster/prelude'
 import { dropAllUnsyncedWrites, keepAllUnsyncedWrites, type PowerCutSurvivalPolicy } from '@cluster/testing/memory-disk'
-import { sampleSize } from '@cluster/testing/support/sample-size'
+import { sampleSeeds } from '@cluster/testing/support/sample-size'
 import { expect, it } from 'vitest'
 import type { RunningReplica } from '../src/replica/store-replica.ts'
 import { createCluster, ids } from './local-cluster.ts'
@@ -68,4 +68,4 @@ async function run(seed: number): Promise<void> {
   await settle(Promise.all([...members.values()].map((member) => member.close(20))))
 }
 
-it.each(Array.from({ length: sampleSize(10) }, (_, at) => at + 1))('loses and repeats nothing: seed %i', run)
+it.each(sampleSeeds(10))('loses and repeats nothing: seed %i', run)

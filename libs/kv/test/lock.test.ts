@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createElection, type ElectionUpdate, type HeldLock, type LockOptions, withLock } from '@cluster/kv'
 import { seededRandom } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
-import { sampleSize } from '@cluster/testing/support/sample-size'
+import { sampleSeeds } from '@cluster/testing/support/sample-size'
 import { describe, expect, it } from 'vitest'
 import { type ContenderOptions, createContender } from './contender.ts'
 
@@ -340,7 +340,7 @@ async function simulate(seed: number) {
 }
 
 describe('20 contenders under kills, pauses, partitions, clock drift and outages of the store', () => {
-  const seeds = Array.from({ length: sampleSize(30) }, (_, at) => at + 1)
+  const seeds = sampleSeeds(30)
   it.each(seeds)('never hold the lock together, and their tokens only rise (seed %d)', async (seed) => {
     const run = await simulate(seed)
     expect(run).toMatchObject({ violations: [], hasRecovered: true })

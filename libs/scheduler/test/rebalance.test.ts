@@ -8,6 +8,7 @@ import {
   unitFromData,
 } from '@cluster/scheduler'
 import { planRebalanceYielding } from '@cluster/scheduler/internal'
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { brokenRules, crowdedClusters, isMovable, moved, shyFilter, stepsOf } from './rebalance-model.ts'
@@ -24,10 +25,10 @@ it('a medium cluster breaks no rule, and a second run finds something only if th
     }
     if (!isLimited) expect(planRebalance(state, options).moves).toEqual([])
   })
-  fc.assert(property, { numRuns: 20 })
+  fc.assert(property, { numRuns: sampleSize(20) })
 }, 300_000)
 
-it.each([5, 200])(
+it.each([5, sampleSize(200)])(
   'fills the new ones of 1,000 machines with %i of 10,000 units, in many short slices',
   (maxMoves) => {
     const machines = Array.from(

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { freePort } from '@cluster/testing/support/free-port'
 import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
+import { expect } from 'vitest'
 
 const root = resolve(import.meta.dirname, '../../..')
 export const kvdDist = join(root, 'apps/kvd/dist')
@@ -30,7 +31,9 @@ export type Host = AsyncDisposable & {
   readonly journal: () => string
   /** Runs a script with bash, to its end; the first command that fails ends it. */
   readonly run: (script: string, variables?: Readonly<Record<string, string>>) => Promise<Ran>
-  /** The same behind another program: `unshare -m`. */
+  /** As `run`, for a script that must succeed with an empty stderr; gives its stdout. */
+  readonly done: (script: string, variables?: Readonly<Record<string, string>>) => Promise<string>
+  /** As `run`, behind another program: `unshare -m`. */
   readonly runBehind: (
     command: readonly string[],
     script: string,
@@ -59,17 +62,17 @@ start() {
     rm "$HOST/pid"
   ) < /dev/null > /dev/null 2>&1 &
   # It may have ended again before the first look.
-  until [ -e "$HOST/pid" ] || [ -e "$HOST/exit" ]; do sleep 0.02; done
+  until [ -e "$HOST/pid" ] || [ -e "$HOST/exit" ]; do sleep 0.1; done
   # The journal says it in the words that etcd's users wait for.
   local lines=$1
   until tail -n "+$lines" "$HOST/journal" | grep -q 'listening for client requests on'; do
     if [ ! -e "$HOST/pid" ]; then echo "kvd.service failed, exit $(cat "$HOST/exit")" >&2; exit 1; fi
-    sleep 0.02
+    sleep 0.1
   done
 }
 stop() {
   if [ -e "$HOST/pid" ]; then kill "$(cat "$HOST/pid")" || true; fi
-  while [ -e "$HOST/pid" ]; do sleep 0.02; done
+  while [ -e "$HOST/pid" ]; do sleep 0.1; done
 }
 case "$1" in
   set-environment) echo "$2" >> "$HOST/manager-environment" ;;
@@ -142,6 +145,11 @@ ETCDCTL_COMMAND_TIMEOUT=60s exec '${join(root, 'apps/kvctl/dist/kvctl.cjs')}' "$
     environment,
     journal: () => readFileSync(join(folder, 'journal'), 'utf8'),
     run: (script, variables = {}) => runBehind(['bash'], script, variables),
+    async done(script, variables = {}) {
+      const { exit, stdout, stderr } = await runBehind(['bash'], script, variables)
+      expect({ exit, stderr, stdout: exit === 0 ? '' : stdout }).toEqual({ exit: 0, stderr: '', stdout: '' })
+      return stdout
+    },
     runBehind,
     [Symbol.asyncDispose]: async () => {
       await runBehind(['bash'], 'systemctl stop kvd', {})

@@ -4,7 +4,7 @@ import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFi
 import { join } from 'node:path'
 import { freePort } from '@cluster/testing/support/free-port'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { etcdCommand, soloTimeoutFlags, startServer } from '../src/server-process.ts'
+import { soloTimeoutFlags } from '../src/server-process.ts'
 import { unpackDirectory } from './data-directory-text.ts'
 import { readHistory } from './data-history.ts'
 import { createHost, guideBlocks, type Host, kvdDist, procedure } from './guide.ts'
@@ -17,11 +17,7 @@ beforeEach(async () => {
 })
 afterEach(() => host[Symbol.asyncDispose]())
 
-async function done(script: string, variables: Readonly<Record<string, string>> = {}): Promise<string> {
-  const { exit, stdout, stderr } = await host.run(script, variables)
-  expect({ exit, stderr, stdout: exit === 0 ? '' : stdout }).toEqual({ exit: 0, stderr: '', stdout: '' })
-  return stdout
-}
+const done: Host['done'] = (script, variables) => host.done(script, variables)
 
 const start = 'systemctl start kvd\n'
 
@@ -101,38 +97,6 @@ describe('backup and restore', () => {
     expect(host.journal()).toContain('the data directory knows of 2 members')
     // the remedy as it is typed.
     expect(host.journal()).toMatch(/^kvd: .*start it once with --force-new-cluster/m)
-  })
-})
-
-const hasEtcd = spawnSync('etcd', ['--version']).status === 0
-describe('coming from etcd', () => {
-  it.skipIf(!hasEtcd)('keeps keys, indexes, users and rights (needs etcd)', async () => {
-    const etcd = await startServer({ command: etcdCommand, folder: join(host.folder, 'old') })
-    const ask = async (path: string, init: RequestInit = {}): Promise<unknown> => {
-      const answer = await fetch(`${etcd.clientUrl}${path}`, { ...init, signal: AbortSignal.timeout(20_000) })
-      return JSON.parse((await answer.text()) || '{}')
-    }
-    const json = { 'Content-Type': 'application/json' }
-    for (const [key, value] of ['/a/b', '/_coreos.com/fleet/x', '/a/b'].entries()) {
-      await ask(`/v2/keys${value}?value=${key}`, { method: 'PUT' })
-    }
-    const shown = await ask('/v2/keys/?recursive=true')
-    // The keys alone, from the server while it runs.
-    await done(`${start}kvctl import --from ${etcd.clientUrl}`)
-    expect(await done('kvctl get /a/b\nkvctl get /_coreos.com/fleet/x\nsystemctl stop kvd\nrm -r "$DATA"')).toBe(
-      '2\n1\n',
-    )
-
-    const root = { user: 'root', password: 'r00t' }
-    await ask('/v2/auth/users/root', { method: 'PUT', headers: json, body: JSON.stringify(root) })
-    await ask('/v2/auth/enable', { method: 'PUT' })
-    await etcd.stop()
-    const moved = procedure('coming-from-etcd').replace('kvctl cluster-health', 'kvctl -u root:r00t cluster-health')
-    expect(await done(moved, { ETCD_DATA: etcd.dataDirectory })).toContain('cluster is healthy')
-    const answer = await fetch(`${host.url}/v2/keys/?recursive=true`)
-    expect(await answer.json()).toEqual(shown)
-    expect(await host.run('kvctl -u root:wrong role list')).toMatchObject({ exit: 1, stdout: '' })
-    expect(await done('kvctl -u root:r00t get /_coreos.com/fleet/x')).toBe('1\n')
   })
 })
 

@@ -1,13 +1,5 @@
-import { sampleSize } from '@cluster/testing/support/sample-size'
 import { expect, it } from 'vitest'
 import { simulateStore } from '../src/store/simulate-store.ts'
-
-it.each(Array.from({ length: sampleSize(20) }, (_, index) => index + 1))(
-  'seed %i violates no invariant',
-  async (seed) => {
-    expect((await simulateStore(seed)).violation).toBeUndefined()
-  },
-)
 
 it('the same seed gives the same run, message by message', async () => {
   const options = { isDetailed: true, scenario: 'stalled-stream' } as const

@@ -38,15 +38,13 @@ const plainSets = vectorSets.filter(
   ({ name, obstacles }) => obstacles === undefined && (hasCorpus || name !== 'corpus'),
 )
 
-/** These sets start a program for each case or command, so `npm test` checks a sample and `npm test -- all` every case. */
+/** These sets start a program for each case or command, so `npm test` checks a sample and the suite `package-node-vectors` every case. */
 const sampledSets = ['etcd-v2', 'etcdctl-v2', 'etcd-v3', 'etcd-v3-gateway', 'etcdctl-v3', 'fleetctl']
-/** A plain `npm test` checks only the last case of each sample. */
-const isShort = process.env['CLUSTER_TEST_SAMPLE'] === 'short'
 
 describe.each(plainSets.map(openSet))('$name', ({ set, folder }) => {
   const known = deviations.filter((deviation) => deviation.set === set.name)
   const all = [...set.cases(folder, programs)]
-  const cases = sampledSets.includes(set.name) ? sampleOf(all).slice(isShort ? -1 : 0) : all
+  const cases = sampledSets.includes(set.name) ? sampleOf(all) : all
   it.concurrent.each(cases)('$name', { timeout: scriptLimitMs }, async (vectorCase) => {
     const results = await runCases([vectorCase], known)
     expect(results.flatMap(resultLines)).toEqual([])

@@ -1,5 +1,5 @@
 /** Random commands against a naive model, while watchers lag, snapshots are read and memory is reclaimed. */
-import { sampleSize } from '@cluster/testing/support/sample-size'
+import { sampleSeeds } from '@cluster/testing/support/sample-size'
 import { expect, it } from 'vitest'
 import { createMvccStore, type MvccStore, type WatchRequest } from '../../src/v3.ts'
 import { createDraws } from './draw-command.ts'
@@ -81,4 +81,4 @@ function run(seed: number): void {
   expect(leader.sizeInUseBytes).toBe(restore(follower, partsOf(leader)).sizeInUseBytes)
 }
 
-it.each(Array.from({ length: sampleSize(100) }, (_, at) => at + 1))('seed %i behaves like the model', run)
+it.each(sampleSeeds(100))('seed %i behaves like the model', run)

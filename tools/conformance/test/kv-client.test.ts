@@ -1,0 +1,57 @@
+/** Both clients of `@cluster/kv-client` on the built kvd. That package's system tests run them on etcd. */
+import { connectEtcd, connectEtcd2 } from '@cluster/kv-client'
+import { kvContract } from '@cluster/testing/contracts/kv'
+import { expect, it } from 'vitest'
+import { startV3Store } from './v3-store.ts'
+
+const requestTimeoutMs = 60_000
+const prefix = '/_below/a b'
+
+kvContract({
+  name: 'the v2 client on kvd',
+  async open() {
+    const store = await startV3Store(1)
+    const kv = connectEtcd2({ endpoints: store.urls, requestTimeoutMs, prefix })
+    return {
+      kv,
+      // The store keeps a thousand events, whatever keys they are about.
+      async compact() {
+        await using foreign = connectEtcd2({ endpoints: store.urls, requestTimeoutMs, prefix: '/foreign' })
+        for (let round = 0; round < 21; round++) {
+          await Promise.all(Array.from({ length: 50 }, (_, count) => foreign.put(`/${count}`, String(round))))
+        }
+      },
+      close: () => closeInTurn(kv, store),
+    }
+  },
+  supports: { found: false, directories: true },
+})
+
+kvContract({
+  name: 'the v3 client on a kvd without the v2 API',
+  async open() {
+    const store = await startV3Store(1, ['--enable-v2=false'])
+    const kv = connectEtcd({ endpoints: store.urls, requestTimeoutMs, prefix })
+    return {
+      kv,
+      async compact() {
+        // The revision that was compacted last can still be read.
+        await kv.put('/compacted', '')
+        await store.connect().compact({ revision: (await kv.range('/compacted')).revision })
+      },
+      close: () => closeInTurn(kv, store),
+    }
+  },
+  supports: { found: true, directories: false, remakes: false },
+})
+
+async function closeInTurn(...resources: readonly AsyncDisposable[]): Promise<void> {
+  for (const resource of resources) await resource[Symbol.asyncDispose]()
+}
+
+it('a store that has lost the v2 API is not taken for an empty store', async () => {
+  await using store = await startV3Store(1, ['--enable-v2=false'])
+  const memory = { path: '/run/api', read: async () => `v2 ${store.urls[0]}`, write: async () => undefined }
+  await using kv = connectEtcd({ endpoints: store.urls, requestTimeoutMs, memory })
+  await expect(kv.range('/')).rejects.toMatchObject({ code: 'kv/invalid-answer' })
+})
