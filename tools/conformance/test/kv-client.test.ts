@@ -1,7 +1,9 @@
 /** Both clients of `@cluster/kv-client` on the built kvd. That package's system tests run them on etcd. */
 import { connectEtcd, connectEtcd2 } from '@cluster/kv-client'
 import { kvContract } from '@cluster/testing/contracts/kv'
+import { freePort } from '@cluster/testing/support/free-port'
 import { expect, it } from 'vitest'
+import { openPrograms } from './programs.ts'
 import { startV3Store } from './v3-store.ts'
 
 const requestTimeoutMs = 60_000
@@ -28,10 +30,10 @@ kvContract({
 })
 
 kvContract({
-  name: 'the v3 client on a kvd without the v2 API',
+  name: 'the v3 client on kvd',
   async open() {
-    const store = await startV3Store(1, ['--enable-v2=false'])
-    const kv = connectEtcd({ endpoints: store.urls, requestTimeoutMs, prefix })
+    const store = await startV3Store(1)
+    const kv = connectEtcd({ endpoints: store.urls.map((url) => `v3+${url}`), requestTimeoutMs, prefix })
     return {
       kv,
       async compact() {
@@ -49,9 +51,14 @@ async function closeInTurn(...resources: readonly AsyncDisposable[]): Promise<vo
   for (const resource of resources) await resource[Symbol.asyncDispose]()
 }
 
-it('a store that has lost the v2 API is not taken for an empty store', async () => {
-  await using store = await startV3Store(1, ['--enable-v2=false'])
-  const memory = { path: '/run/api', read: async () => `v2 ${store.urls[0]}`, write: async () => undefined }
-  await using kv = connectEtcd({ endpoints: store.urls, requestTimeoutMs, memory })
-  await expect(kv.range('/')).rejects.toMatchObject({ code: 'kv/invalid-answer' })
+it('a store without the v2 API is used by v3, unless it had v2 before: then it is not taken for an empty one', async () => {
+  await using programs = openPrograms()
+  const url = `http://127.0.0.1:${await freePort()}`
+  const kvd = programs.start(`kvd --enable-v2=false --listen-client-urls ${url} --advertise-client-urls ${url}`)
+  await expect.poll(kvd.said).toContain('listening for client requests')
+  await using fresh = connectEtcd({ endpoints: [url], requestTimeoutMs })
+  expect((await fresh.range('/')).entries).toEqual([])
+  const memory = { path: '/run/api', read: async () => `v2 ${url}`, write: async () => undefined }
+  await using upgraded = connectEtcd({ endpoints: [url], requestTimeoutMs, memory })
+  await expect(upgraded.range('/')).rejects.toMatchObject({ code: 'kv/invalid-answer' })
 })
