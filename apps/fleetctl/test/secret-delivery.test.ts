@@ -1,5 +1,5 @@
 /** Secrets from `secret set` to the memory of the machines that run their units, and out of it again. */
-import { createKeyspace } from '@cluster/fleet'
+import { createKeyspace, createRegistry } from '@cluster/fleet'
 import { createFakeAgeCipher, createTestCluster, fakeAgeKey, type TestClusterOptions } from '@cluster/testing'
 import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -281,4 +281,78 @@ it('a unit whose secrets are too large together says so, in its events too', asy
   expect(await run('apply shop/')).toEqual({ exit: 1, output: expect.stringContaining(text) })
   await advance(world, 2000)
   expect((await run('events db')).output).toMatch(new RegExp(`(?<!failed: )${text}`))
+})
+
+it('a machine that reports a unit as its own gets no grant, and cannot open that of another', async () => {
+  const { world, cluster, apply, succeed, granted } = await openShop()
+  await apply({ 'db.service': `Secret=pw\nMachineID=${ids[1]}` })
+  const [honest, thief] = [cluster.machine(1).id, cluster.machine(2).id]
+  const state = (await cluster.store.get(keyspace.unitState('db.service', honest))) ?? expect.unreachable()
+  for (let round = 0; round < 3; round++) {
+    await cluster.store.put(keyspace.unitState('db.service', thief), state.value.replaceAll(honest, thief))
+    await cluster.store.put(keyspace.heartbeat('db.service'), thief)
+    // A label makes the leader plan the grants again.
+    await succeed(`machine label ${honest} round=${round}`)
+    await advance(world, 100)
+    expect(await granted()).toEqual([1])
+  }
+  const [grant] = (await cluster.store.range(keyspace.allGrants)).entries
+  const [{ sealed }] = JSON.parse(grant?.value ?? '').values
+  const openOn = (machine: string) => createFakeAgeCipher('test').decrypt(sealed, [fakeAgeKey(machine).identity])
+  expect(await openOn('m1')).toBeDefined()
+  expect(await openOn('m2')).toBeUndefined()
+})
+
+it("the leader checks a secret's own --only against labels, whatever the unit and the machine say", async () => {
+  const { world, cluster, apply } = await openShop()
+  await apply({ 'db.service': `Secret=pw\nMachineID=${ids[1]}` })
+  await createRegistry(cluster.store, keyspace).secrets.changeIndex('shop', (secrets) =>
+    secrets.map((secret) => ({ ...secret, versions: secret.versions.map((one) => ({ ...one, only: ['disk=ssd'] })) })),
+  )
+  await cluster.store.deletePrefix(keyspace.allGrants)
+  await advance(world, 125_000)
+  const { entries } = await cluster.store.range(keyspace.allGrants)
+  expect(entries.map(({ value }) => JSON.parse(value))).toMatchObject([
+    { values: [], refusal: { text: expect.stringContaining('only for machines with disk=ssd') } },
+  ])
+})
+
+it('a secret with several --only labels goes only to the machines that have them all', async () => {
+  const { apply, succeed, values } = await openShop()
+  await succeed(`machine label ${ids[0]} role=db`)
+  await succeed(`machine label ${ids[1]} role=db zone=a`)
+  await succeed(`machine label ${ids[2]} zone=a`)
+  await succeed('secret set --only role=db --only zone=a shop/pw', 'first-value')
+  await apply({ 'edge.service': 'Secret=pw\nGlobal=true' })
+  expect(values()).toEqual(onlyOn(1, 'first-value'))
+})
+
+it('a machine gets only the secrets that its unit names, and keeps them while fleetd is down', async () => {
+  const { cluster, apply, succeed, values } = await openShop()
+  await succeed('secret set shop/other', 'other-value')
+  await apply({ 'db.service': `Secret=pw\nMachineID=${ids[1]}` })
+  await cluster.machine(1).stopForRestart()
+  expect(values()).toEqual(onlyOn(1, 'first-value'))
+})
+
+it('the journal masks a new value, and also the one that it has replaced', async () => {
+  const readLog = async function* () {
+    yield { unit: 'db.service', timeMs: 1, message: 'from first-value to second-value' }
+  }
+  const { world, apply, succeed } = await openShop([{ ports: { readLog } }, { ports: { readLog } }])
+  await apply({ 'db.service': `Secret=pw\nMachineID=${ids[1]}` })
+  expect(await succeed('journal db')).toContain('from [secret] to second-value')
+  for (const value of ['second-value', 'third-value']) {
+    await succeed('secret set shop/pw', value)
+    await advance(world, 6000)
+  }
+  expect(await succeed('journal db')).toContain('from [secret] to [secret]')
+})
+
+it('the secrets of one unit may have 700 KiB together', async () => {
+  const { cluster, apply, succeed } = await openShop()
+  const names = [...'abcdefghijklmn']
+  for (const name of names) await succeed(`secret set shop/${name}`, name.repeat(50 * 1024))
+  await apply({ 'db.service': `Secret=${names.join(' ')}` })
+  expect(cluster.runsOn('db.service')).toHaveLength(1)
 })

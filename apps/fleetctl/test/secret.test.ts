@@ -1,4 +1,5 @@
 /** `fleetctl secret`, as an operator types it, against the real leader and agents. The cipher is the fake one. */
+import { createHash } from 'node:crypto'
 import { createKeyspace, createRegistry } from '@cluster/fleet'
 import { removeMachineRecords } from '@cluster/fleet/internal'
 import type { FleetSecrets } from '@cluster/fleet-api'
@@ -196,6 +197,7 @@ describe('secret set', () => {
     broken.push('pw@2')
     const halted = await type('secret set shop/pw', 'wrong')
     expect(halted.stderr).toContain('halted')
+    expect(await values(key)).toEqual({ 'shop/pw@1': 'one', 'shop/pw@2': 'wrong' })
     expect((await type('secret set shop/pw', 'wrong')).exit).toBe(1)
     await must(remedyIn(halted.stderr), 'one')
     expect([running(), await values(key)]).toEqual([['web@1 web pw@3', 'web@2 web pw@3'], { 'shop/pw@3': 'one' }])
@@ -238,6 +240,22 @@ describe('secret set', () => {
       'shop/constructor@1': bytes,
       'shop/typed@1': Buffer.from('grün').toString('latin1'),
     })
+  })
+
+  it('stores a final newline, so that it makes a new value', async () => {
+    const { must, values } = await open(1)
+    const key = await must('secret init')
+    await must('secret set shop/pw', 'one')
+    await must('secret set shop/pw', 'one\n')
+    expect(await values(key)).toEqual({ 'shop/pw@2': 'one\n' })
+  })
+
+  it.each([0, 65_537])('is refused by the API too, for a value of %i bytes', async (length) => {
+    const { cluster, must } = await open(1)
+    await must('secret init')
+    await expect(cluster.client.setSecret('shop', { name: 'pw', base64: btoa('x'.repeat(length)) })).rejects.toThrow(
+      'a secret has 1 to 65536 bytes',
+    )
   })
 
   it('keeps --only for later values until --anywhere, and writes it into the stored text', async () => {
@@ -312,7 +330,8 @@ describe('secret set', () => {
     await cluster.clock.advance(5000)
     const all = JSON.stringify([seen, audited, await cluster.store.range('/'), cluster.machines.map(({ log }) => log)])
     expect(all).toContain('secret pw: version 2')
-    for (const trace of [canary, btoa(canary), key.trim()]) expect(all).not.toContain(trace)
+    const hashes = ['sha1', 'sha256'].map((name) => createHash(name).update(canary).digest('hex'))
+    for (const trace of [canary, btoa(canary), key.trim(), ...hashes]) expect(all).not.toContain(trace)
   })
 })
 
@@ -426,6 +445,17 @@ describe("the cluster's key", () => {
     return next
   }
 
+  /** The ports of a member whose CA has only the keys of backups. */
+  function portsWithBackupKeys() {
+    const backupKeys = [fakeAgeKey('backup1').identity]
+    const backupKey = async () => backupKeys.join('\n')
+    const replaceBackupKey = () => {
+      backupKeys.unshift(fakeAgeKey(`backup${backupKeys.length + 1}`).identity)
+      return backupKey()
+    }
+    return { authority: { backupKey, replaceBackupKey } } as TestMachineOptions['ports']
+  }
+
   it('is handed to a machine that joins, and never to an agent or a machine that may not lead', async () => {
     const shop = await deployed({}, [{}, { config: { isAgent: true } }, { config: { engineDisabled: true } }, {}])
     const { cluster, keepers } = shop
@@ -488,13 +518,7 @@ describe("the cluster's key", () => {
   })
 
   it('is the key of the backups in a cluster with a CA, follows it, and comes back with it', async () => {
-    const backupKeys = [fakeAgeKey('backup1').identity]
-    const backupKey = async () => backupKeys.join('\n')
-    const replaceBackupKey = () => {
-      backupKeys.unshift(fakeAgeKey(`backup${backupKeys.length + 1}`).identity)
-      return backupKey()
-    }
-    const ports = { authority: { backupKey, replaceBackupKey } } as TestMachineOptions['ports']
+    const ports = portsWithBackupKeys()
     const shop = await deployed({}, [{ ports }, { ports }])
     expect(shop.key).toBe(await shop.must('backup key'))
     const rotated = await shop.must('secret rotate-key')
@@ -514,6 +538,35 @@ describe("the cluster's key", () => {
     await cluster.powerOn(2)
     await cluster.clock.advance(failoverMs)
     expect(await keepers()).toEqual(['1', '2', '3'])
+  })
+
+  it('is not handed to a keeper that is down by backup key --new', async () => {
+    const ports = portsWithBackupKeys()
+    const { cluster, must, keepers } = await open([{ ports }, { ports }])
+    await must('secret init')
+    await cluster.clock.advance(5000)
+    expect(await keepers()).toEqual(['1', '2'])
+    await cluster.powerOff(1)
+    await cluster.clock.advance(failoverMs)
+    await must('backup key --new')
+    await cluster.clock.advance(5000)
+    expect(await keepers()).toEqual(['1'])
+  })
+
+  it('cannot be opened with the key that it has replaced', async () => {
+    const { cluster, must } = await open(1)
+    const old = await must('secret init')
+    await must('secret rotate-key')
+    const { sealed } = (await createRegistry(cluster.store, keyspace).secrets.readKey()) ?? expect.unreachable()
+    expect(await cipher.decrypt(sealed, [old.trim()])).toBeUndefined()
+  })
+
+  it('stays as it is in a healthy cluster, where recover only checks a copy', async () => {
+    const { type, must } = await open(1)
+    const key = await must('secret init')
+    expect((await type('secret init --force')).stderr).toContain('has its key for secrets already')
+    expect((await type('secret recover', fakeAgeKey('other').identity)).stderr).toContain('not the key of this')
+    await must('secret recover', key)
   })
 
   it('is rotated without a restart, and the old key opens no value afterwards', async () => {

@@ -29,6 +29,19 @@ const check = async (argv: readonly string[], environment: Record<string, string
   if (outcome.kind === 'run') checkConfig(outcome)
 }
 
+describe('agent_shared_prefixes', () => {
+  it('is /services and /domains, unless it is emptied', async () => {
+    expect((await read([])).agentSharedPrefixes).toEqual(['/services', '/domains'])
+    expect((await read(['--agent-shared-prefixes='])).agentSharedPrefixes).toEqual([])
+  })
+
+  it.each(['/_coreos.com/fleet-data', '/coreos.com'])('may not include %s', async (prefix) => {
+    await expect(check(['--store-dir=/store', `--agent-shared-prefixes=/services,${prefix}`])).rejects.toThrow(
+      'overlaps',
+    )
+  })
+})
+
 describe('the configuration', () => {
   it('has fleet 1.0 defaults, but a shorter TTL', async () => {
     const config = await read([])

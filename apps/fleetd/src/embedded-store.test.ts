@@ -68,6 +68,13 @@ it('a member that uses the others reads their states at their client ports, if t
   ])
 })
 
+it('the store compacts v3 history that is older than five minutes', async () => {
+  await (await prepare()).open()
+  expect(openStore.mock.lastCall).toMatchObject([
+    { v3: { autoCompaction: { mode: 'periodic', retentionMs: 300_000 } } },
+  ])
+})
+
 it('a member still falls back to the others while fleetd shuts down', async () => {
   const { open, fallBack, daemon } = await prepare()
   const store = await open()

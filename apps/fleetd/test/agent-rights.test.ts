@@ -117,6 +117,32 @@ describe('both APIs give an agent the same verdict', async () => {
     expect(await Promise.all(verdicts)).toEqual([verdict, verdict])
   })
 
+  it.each([
+    [fleet, 'done'],
+    [`${fleet}-data/grants/${agentId}`, 'done'],
+    [`${fleet}-data/grants`, 'denied'],
+    [`${fleet}-authority`, 'denied'],
+    ['/_coreos.com', 'denied'],
+  ])('a listing of %s: %s', async (key, verdict) => {
+    for (const { agent } of apis) expect(await verdictOf(agent.range(key).then(() => ({ ok: true })))).toBe(verdict)
+  })
+
+  it('and audit a refusal', async () => {
+    for (const { agent } of apis) await verdictOf(agent.delete('/audited'))
+    expect(store.refusals).toEqual(expect.arrayContaining(['/v2/keys/audited', '/v3/keys/audited']))
+  })
+
+  it('also with a password, while auth is disabled', async () => {
+    const answered = new Promise((resolve, reject) =>
+      request(`${store.url}/v2/keys/app`, { ...store.tls.agent, method: 'PUT', auth: 'root:any' }, (answer) =>
+        resolve(answer.resume().statusCode),
+      )
+        .on('error', reject)
+        .end(),
+    )
+    expect(await answered).toBe(401)
+  })
+
   it('and write its own ID into its subnet lease', async () => {
     for (const { member } of apis)
       expect(JSON.parse((await member.get(subnet(4)))?.value ?? '').MachineID).toBe(agentId)

@@ -107,3 +107,23 @@ it('a key that another agent takes over counts with its whole size', () => {
   while (count < 100 && ['one', 'two'].every((id) => quota.admit(id, `/f-answers/${count}`, large))) count++
   expect(count).toBe(42)
 })
+
+it('once all agents have 32 MiB, each gets 32 KiB, and 3 KiB for each unit that is placed on it now', () => {
+  const quota = openQuota()
+  const fits = (machine: string, kibibytes: number) =>
+    quota.admit(machine, `/f/states/u/${machine}`, 'x'.repeat(kibibytes * 1024))
+  quota.observe('/f/states/a/other', '<'.repeat((31 * mebibyte) / 6))
+  expect(fits('early', 512)).toBe(true)
+  quota.observe('/f/states/b/other', 'x'.repeat(mebibyte / 2))
+  for (const machine of ['idle', 'busy']) quota.observe('/f/job/u/target', machine)
+  expect(fits('idle', 32)).toBe(false)
+  expect(fits('idle', 31)).toBe(true)
+  expect(fits('busy', 35)).toBe(false)
+  expect(fits('busy', 34)).toBe(true)
+})
+
+it('an agent that is over its quota can still renew what it has', () => {
+  const quota = openQuota()
+  for (let unit = 0; unit < 50; unit++) quota.observe(`/f/states/u${unit}/me`, large)
+  expect(quota.admit('me', '/f/states/u0/me', large)).toBe(true)
+})

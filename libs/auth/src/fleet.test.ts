@@ -56,3 +56,8 @@ describe('a role of fleet', () => {
     )
   })
 })
+
+it('an agent may read the logs of its own machine only', () => {
+  expect(fleetAccessRules.roleAllows('agent:m1', { action: 'read', logOf: 'm1' })).toBeDefined()
+  expect(fleetAccessRules.roleAllows('agent:m1', { action: 'read', logOf: 'm2' })).toBeUndefined()
+})

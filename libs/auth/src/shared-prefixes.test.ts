@@ -127,3 +127,10 @@ it.each([
 ])('%j cannot be shared', (prefix) =>
   expect(findSharedPrefixProblem(prefix, [facts.fleet, facts.overlay])).toBeDefined(),
 )
+
+it('a directory that is removed stops counting within 10 s', () => {
+  const { put, children } = openQuota()
+  expect(countAdmitted((at) => put('me', `/services/${at}/key`))).toBe(1000)
+  children.get('/services')?.delete('0')
+  expect(put('me', '/services/new/key', '', 10_000)).toBe(true)
+})

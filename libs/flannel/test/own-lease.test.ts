@@ -33,6 +33,17 @@ it.each([
   expect(Object.keys(await network.leases())).toHaveLength(isAdopted ? 1 : 2)
 })
 
+it('a machine gets its lease although the listing is too large with its long values', async () => {
+  const machine = network.start('10.78.0.11', { config: calm })
+  const range = machine.kv.range.bind(machine.kv)
+  machine.kv.range = (key, signal, options) =>
+    options?.omitValuesAboveBytes === undefined
+      ? Promise.reject(new KvError('kv/refused', 'too large'))
+      : range(key, signal, options)
+  await network.clock.advance(30_000)
+  expect(machine.flannel.status().ready).toBe(true)
+})
+
 describe('renewal', () => {
   it('comes an hour before the end, or a little earlier', async () => {
     const machine = network.start('10.78.0.11', { config: calm })

@@ -36,3 +36,11 @@ it('follows no link, and no name that leaves the set', async () => {
   fs.symlinkSync(root, join(top, 'link'))
   await expect(createSecretSetDirectory(join(top, 'link')).write(hash, values)).rejects.toThrow('is a link')
 })
+
+it('closes a directory that other users could enter', async () => {
+  const { root, sets } = open()
+  fs.mkdirSync(root)
+  fs.chmodSync(root, 0o755)
+  await sets.write(hash, values)
+  expect(fs.statSync(root).mode & 0o777).toBe(0o700)
+})

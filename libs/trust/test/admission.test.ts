@@ -144,3 +144,14 @@ it('repeated requests of one machine do not grow the ledger without a limit', as
   for (let host = 1; host < 32; host++) await join(first.authority, undefined, `10.9.0.${host}`)
   await expect(join(first.authority, undefined, '10.9.1.1')).rejects.toThrow('too many certificates')
 })
+
+it('a token ends exactly after its lifetime', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  const { secret } = await tokenOf(first, { lifetimeMs: dayMs })
+  cluster.time.nowMs += dayMs
+  expect(await first.authority.verifyToken(secret)).toBe('agent')
+  cluster.time.nowMs += 1
+  await expect(first.authority.verifyToken(secret)).rejects.toThrow('the token has expired')
+  await expect((await applicant('a'))(first.authority, secret)).rejects.toThrow('the token has expired')
+})

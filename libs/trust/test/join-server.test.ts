@@ -1,7 +1,7 @@
 /** The join endpoint over real TLS. */
-import { readTlsFiles, serve } from '@cluster/http'
+import { readTlsFiles, serve, textResponse } from '@cluster/http'
 import { holdTcpPorts } from '@cluster/http/internal'
-import { readCertificate } from '@cluster/pki'
+import { createAuthority, createKey, issueCertificate, readCertificate, renderKey } from '@cluster/pki'
 import { threeFreePorts } from '@cluster/testing/support/free-port'
 import { checkJoinNetwork, createJoinHandler, type JoinMember, joinCluster, type TrustAuditEntry } from '@cluster/trust'
 import { createMachineCsr, foundCluster } from '@cluster/trust/files'
@@ -91,4 +91,25 @@ it('a member calls back only the holder of a token for members', async () => {
   const target = { ...(await token('agent')), localAddress: '127.0.0.2' }
   await expect(checkJoinNetwork(target, [port])).resolves.toMatchObject({ blocked: [] })
   await expect(checkJoinNetwork({ ...target, secret: undefined }, [port])).rejects.toThrow('HTTP 403')
+})
+
+it("the secret of a token is not sent to a server that only shows a copy of the cluster's CA", async () => {
+  const [real, forged] = [await createAuthority({ subject: 'ca' }), await createAuthority({ subject: 'ca' })]
+  const key = await createKey()
+  const { pem } = await issueCertificate(forged, { profile: 'member', subject: 'm1', names: ['127.0.0.1'], key })
+  const received: string[] = []
+  const impostor = await serve(
+    ({ path }) => {
+      received.push(path)
+      return textResponse(403, 'no')
+    },
+    {
+      listen: { kind: 'tcp', host: '127.0.0.1', port: 0 },
+      tls: { key: renderKey(key), cert: pem + real.certificate.pem + forged.certificate.pem, clientAuth: 'none' },
+    },
+  )
+  onTestFinished(() => impostor.close(0))
+  const target = { url: impostor.url, fingerprints: [real.certificate.fingerprint], secret: 'secret' }
+  await expect(joinCluster(target, { machine, request: '' })).rejects.toMatchObject({ code: 'trust/join-failed' })
+  expect(received).toEqual([])
 })

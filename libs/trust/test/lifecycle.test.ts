@@ -1,4 +1,4 @@
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createAuthority, createKey, issueCertificate, readCertificate, renderKey } from '@cluster/pki'
 import { computeKeyIdentifier, joinPem } from '@cluster/pki/internal'
@@ -291,4 +291,22 @@ it('a trust directory that was copied from another machine is refused', async ()
   const cluster = createTestCluster()
   await cluster.found()
   await expect(cluster.machine('m2', 'm1').openManager()).rejects.toMatchObject({ code: 'trust/not-joined' })
+})
+
+it('the new CA signs nothing while a machine that does not trust it is off', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  for (const id of ['off', 'a', 'b', 'c']) await cluster.machine(id).join(first.member, (await tokenOf(first)).secret)
+  const next = await first.authority.beginRotation()
+  // Three cleanups take the CA's loop longer than a step of a rotation.
+  for (const id of ['a', 'b', 'c']) {
+    await first.authority.revoke(id, 'nothing')
+    await until(() => cluster.removed.includes(`${id} nothing`))
+  }
+  expect((await first.authority.keyring()).signer.certificate.fingerprint).not.toBe(next)
+})
+
+it("only its owner can read a member's key and its copy of the CA", async () => {
+  const { files } = await createTestCluster().found()
+  for (const path of [files.keyFile, files.authorityFile]) expect(statSync(path).mode & 0o777, path).toBe(0o600)
 })

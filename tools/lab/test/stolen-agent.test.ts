@@ -1,9 +1,12 @@
 /** Somebody has the certificate and key of an agent. Real fleetds, and the table of docs/security.md. The tests are one story. */
+
 import { readFileSync, writeFileSync } from 'node:fs'
 import { Agent, request } from 'node:https'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { type Authority, createAuthority, createKey, issueCertificate, renderKey } from '@cluster/pki'
 import { freePort, threeFreePorts } from '@cluster/testing/support/free-port'
+import { readLocalKeyring, resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { makeLocalFolder, takeDownLocal } from '../src/local-cluster.ts'
 import { unixRequest } from '../src/unix-http.ts'
@@ -20,7 +23,7 @@ let stopWorker: () => Promise<void>
 function clientOf({ home }: typeof member) {
   const file = (name: string): Buffer => readFileSync(join(home, 'trust', name))
   const agent = new Agent({ keepAlive: true, ca: file('ca.crt'), cert: file('machine.crt'), key: file('machine.key') })
-  return (method: string, path: string, body = '', more: { port?: number; auth?: string } = {}) =>
+  return (method: string, path: string, body = '', more: { port?: number; auth?: string; agent?: Agent } = {}) =>
     new Promise<{ status: number | undefined; body: string }>((resolve, reject) => {
       const headers = {
         'content-type': body.startsWith('{') ? 'application/json' : 'application/x-www-form-urlencoded',
@@ -349,6 +352,38 @@ it.each([
   ['PUT', '/config/local/log', '{"Level":"DEBUG"}'],
 ])('it may not %s %s', async (method, path, body) => {
   expect(await statusOf(method, path, body)).toBe(401)
+})
+
+it('the store accepts only the certificates of machines, and the join port only tokens and logins', async () => {
+  const { signer } =
+    (await readLocalKeyring(resolveTrustDirectoryPaths(join(member.home, 'trust')))) ?? expect.unreachable()
+  const [key, ca] = [await createKey(), signer.certificate.pem]
+  const holding = async (issuer: Authority, profile: 'member' | 'client') => {
+    const { pem } = await issueCertificate(issuer, { profile, subject: idOf(9), names: ['127.0.0.1'], key })
+    return new Agent({ ca, cert: pem, key: renderKey(key) })
+  }
+  expect(await statusOf('GET', 'FLEET', '', { agent: await holding(signer, 'member') })).toBe(200)
+  const strangers = {
+    anonymous: new Agent({ ca }),
+    user: await holding(signer, 'client'),
+    foreign: await holding(await createAuthority({ subject: 'other' }), 'member'),
+  }
+  for (const [name, agent] of Object.entries(strangers)) {
+    await expect(statusOf('GET', 'FLEET', '', { agent }), name).rejects.toThrow()
+    expect(await statusOf('GET', '/fleet/v1/units', '', { agent, port: storePort + 2 }), name).toBe(401)
+  }
+})
+
+it('a revoked agent loses the store, also on a connection that is open', async () => {
+  const agent = await joinFrom('127.0.0.9', 9)
+  const read = () =>
+    agent('GET', 'FLEET').then(
+      ({ status }) => status,
+      () => 'closed',
+    )
+  expect(await read()).toBe(200)
+  await unixRequest(member.socket, { method: 'DELETE', path: `/fleet/v1/certificates/${idOf(9)}` })
+  await expect.poll(read).toBe('closed')
 })
 
 it('the port for members does not talk to it', async () => {

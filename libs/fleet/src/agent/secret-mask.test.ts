@@ -13,6 +13,9 @@ it.each([
   ['URL=postgres://shop:hunter2@db/shop', 'db refuses hunter2', 'db refuses [secret]'],
   ['{"password": "hunter2"}', 'the password hunter2', 'the password [secret]'],
   ['-----BEGIN-----\r\nfirstline\r\nsecondline', 'bad: secondline', 'bad: [secret]'],
+  ['1234', 'pin 1234', 'pin [secret]'],
+  ['123', 'pin 123', 'pin 123'],
+  ['A=sixsix\nB=fives', 'sixsix fives', '[secret] fives'],
   ['1', 'status 1', 'status 1'],
   ['', 'nothing', 'nothing'],
 ])('the value %j is masked in %j', (value, line, masked) => expect(maskOf(value)(line)).toBe(masked))

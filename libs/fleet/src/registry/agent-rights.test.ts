@@ -1,9 +1,10 @@
 import { readFileSync } from 'node:fs'
 import { type AgentAuthContext, authorizeAgentRequest, type StoreRequest } from '@cluster/auth'
-import { agentValueBytesMax } from '@cluster/auth/internal'
+import { agentValueBytesMax, trustStoreKeyPaths } from '@cluster/auth/internal'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { agentRights } from './agent-rights.ts'
+import { createKeyspace } from './keyspace.ts'
 
 const stored = new Map([
   ...['mine', 'theirs', 'global'].map((unit) => [`/f/job/${unit}/object`, '{}'] as const),
@@ -107,4 +108,41 @@ it.each(['*', '**', '$&', 'you/object', ''])('the machine ID "%s" is no pattern'
         .kind,
       key,
     ).toBe('deny')
+})
+
+it('the CA, secrets, passwords and logs are stored where an agent cannot read them', () => {
+  const keyspace = createKeyspace('/f')
+  for (const key of [
+    trustStoreKeyPaths(keyspace.trust).authority,
+    keyspace.secretKey,
+    keyspace.secretIndex('shop'),
+    keyspace.secretValue('shop', 'pw@1'),
+    keyspace.grant('you', 'ab'),
+    keyspace.password('ann'),
+    keyspace.logAnswer('mine'),
+    keyspace.eventLogs,
+  ])
+    expect(authorizeAgentRequest(agentRights, { kind: 'read', key }, facts).kind, key).toBe('deny')
+})
+
+it('beside keys, an agent may only read the version, the health and the members', () => {
+  const paths = ['/version', '/health', '/status', '/v2/members', '/v2/members/1', '/v2/auth/users', '/metrics']
+  const allowed = ['GET', 'PUT', 'POST', 'DELETE'].flatMap((method) =>
+    paths
+      .filter((path) => authorizeAgentRequest(agentRights, { kind: 'route', method, path }, facts).kind === 'allow')
+      .map((path) => `${method} ${path}`),
+  )
+  expect(allowed).toEqual(['GET /version', 'GET /health', 'GET /status', 'GET /v2/members'])
+})
+
+it.each([
+  [{}, 'allow'],
+  [{ machine: 'third' }, 'deny'],
+  [{ hash: 'cd' }, 'deny'],
+])('rewriting an inherited completion record with %j: %s', (change, verdict) => {
+  const [key, replaces] = ['/f/job/mine/ended', endedBy('you')]
+  const value = JSON.stringify({ ...JSON.parse(replaces), ...change })
+  const put = { key, value, replaces, comparedBytes: 0, ttlSeconds: undefined, isConditional: true, isPermanent: true }
+  const valueAt = (at: string) => (at === key ? replaces : stored.get(at))
+  expect(authorizeAgentRequest(agentRights, { kind: 'put', ...put }, { ...facts, valueAt }).kind).toBe(verdict)
 })

@@ -64,3 +64,10 @@ it.each(['', 'm1/metadata'])('refuses "%s" as a machine ID', async (id) => {
   await expect(removeMachineRecords(store.kv, keyspace, id, { keep: 'nothing' })).rejects.toThrow('one segment')
   expect(await store.dump()).toEqual(identityOf('m1'))
 })
+
+it('a removed machine is no keeper, and has no grants', async () => {
+  const secretsOf = (id: string) => ({ [keyspace.keeper(id)]: 'age1', [keyspace.grant(id, hash)]: '{}' })
+  await using store = await openStore({ [keyspace.secretsChanged]: '1', ...secretsOf('m1'), ...secretsOf('m11') })
+  await removeMachineRecords(store.kv, keyspace, 'm1', { keep: 'identity' })
+  expect(await store.dump()).toEqual({ [keyspace.secretsChanged]: '2', ...secretsOf('m11') })
+})

@@ -9,11 +9,13 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import type { ClientAccessFilter } from '../../src/auth/gate.ts'
 import { createV3AuthReader } from '../../src/auth/v3-state.ts'
 import { createV3Api } from '../../src/v3/api.ts'
-import { emptyLeasesMax } from '../../src/v3/limited-writes.ts'
 import { defaultV3Settings } from '../../src/v3/settings.ts'
 import { createV3StoreReader } from '../../src/v3/store-reader.ts'
-import { writeBudgetLimits } from '../../src/v3/write-budget.ts'
 import { createMemoryReplica } from '../memory-replica.ts'
+
+// The numbers of docs/security.md. They are not imported, so that a change of a limit fails here.
+const emptyLeasesMax = 64
+const writeBudgetLimits = { burstBytes: 8 * 2 ** 20, bytesPerSecond: 32 * 1024 }
 
 const bytes = (text: string): Buffer => Buffer.from(text, 'latin1')
 const denied = { code: 'grpc/permission-denied' }
@@ -62,7 +64,7 @@ function open(quotaBytes?: number) {
         kind: 'tcp',
         address: '192.0.2.1',
         port: 1,
-        certificate: { commonName, fingerprint256: '' },
+        certificate: { commonName, fingerprint256: '', role: { role: 'agent', holder: commonName } },
       }),
     )
   /** Runs `act` between the check of the next command and its turn in the log. */
@@ -117,6 +119,8 @@ it.each<readonly [string, (client: EtcdApi) => Promise<unknown>]>([
   ['delete a key by unlocking it', (client) => client.unlock({ key: secret })],
   ['campaign', (client) => client.campaign({ name: key })],
   ['compact', (client) => client.compact({ revision: 1 })],
+  ['list the keys of a lease', (client) => client.leaseTimeToLive({ id: 1n, keys: true })],
+  ['read from an open key to the end', (client) => client.range({ key, rangeEnd: bytes('\0') })],
   ['list leases', (client) => client.leaseLeases({})],
   ...['/open/../secret/a', '/open/./a', '/open//a', '/open/a/', 'x/open/a'].map(
     (path) => [`put ${path}`, (client: EtcdApi) => client.put({ key: bytes(path) })] as const,

@@ -1,0 +1,119 @@
+/** What fleetd adds to `@cluster/trust`, on a real trust directory and a store in memory. */
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { readConfig } from '@cluster/daemon'
+import { createKeyspace } from '@cluster/fleet'
+import { readTlsFiles, serve } from '@cluster/http'
+import { createCsr, createKey, createRevocationList } from '@cluster/pki'
+import { silentLogger } from '@cluster/prelude'
+import { createManualClock, createModelKv, testMachineId } from '@cluster/testing'
+import { freePort } from '@cluster/testing/support/free-port'
+import { joinCluster, readJoinToken } from '@cluster/trust'
+import { foundCluster, readLocalKeyring, resolveTrustDirectoryPaths } from '@cluster/trust/files'
+import { expect, it, onTestFinished } from 'vitest'
+import { configDeclaration, type FleetdConfig } from './config.ts'
+import { openMachineCertificates, withTrustDirTlsDefaults } from './trust.ts'
+
+const keyspace = createKeyspace()
+
+async function found() {
+  const folder = mkdtempSync(join(tmpdir(), 'fleetd-trust-'))
+  const [trustDir, storeDir] = [join(folder, 'trust'), join(folder, 'store')]
+  const files = resolveTrustDirectoryPaths(trustDir)
+  await foundCluster(files, { machine: testMachineId(0), address: '127.0.0.1', nowMs: Date.now() })
+  const read = await readConfig({ ...configDeclaration, defaultFile: '/nonexistent' }, { argv: [], environment: {} })
+  if (read.kind !== 'run') throw new Error('the configuration is not read')
+  const daemon = new AbortController()
+  const closers: (() => unknown)[] = []
+  onTestFinished(async () => {
+    daemon.abort()
+    for (const close of closers) await close()
+    rmSync(folder, { recursive: true })
+  })
+  const audited: unknown[] = []
+  const open = (config: Partial<FleetdConfig>) =>
+    openMachineCertificates(
+      withTrustDirTlsDefaults({ ...read.values, trustDir, storeDir, ...config }),
+      testMachineId(0),
+      {
+        log: silentLogger,
+        signal: daemon.signal,
+        audit: (entry) => void audited.push(entry),
+        onReload: () => undefined,
+        extendShutdown: () => undefined,
+        onClose: (_, close) => void closers.push(close),
+      },
+    )
+  return { files, open, audited, closers }
+}
+
+async function openMember() {
+  const { open, ...rest } = await found()
+  const kv = createModelKv({ clock: createManualClock() })
+  const trust = await open({ joinListen: `https://127.0.0.1:${await freePort()}` })
+  const { authority, run } = await trust.attach({
+    kv,
+    dump: async () => ({ index: 1, term: 1, version: 1, parts: [] }),
+  })
+  return { ...rest, kv, run, authority: authority ?? expect.unreachable() }
+}
+
+const joinWith = async (token: string, machine: string) =>
+  await joinCluster(readJoinToken(token), {
+    machine,
+    request: (await createCsr({ subject: machine, key: await createKey() })).pem,
+  })
+
+it('a token has the minutes and uses that were asked for, and its use is audited', async () => {
+  const { kv, authority, audited } = await openMember()
+  const { id, token } = await authority.createToken({ minutes: 5, uses: 1 })
+  expect((await kv.range('/')).entries.find(({ key }) => key.endsWith(id))?.ttlSeconds).toBe(300)
+  await joinWith(token, testMachineId(1))
+  expect(audited).toMatchObject([{ rule: `token ${id}, as agent` }])
+  await expect(joinWith(token, testMachineId(2))).rejects.toThrow('has been used once')
+})
+
+it('a revocation removes leases, and the completion records only of an agent without a successor', async () => {
+  const { kv, authority, run, closers } = await openMember()
+  const cases = [
+    ['agent', 'nothing'],
+    ['agent', 'identity'],
+    ['member', 'nothing'],
+  ] as const
+  for (const [at, [role, keep]] of cases.entries()) {
+    const machine = testMachineId(at + 1)
+    await joinWith((await authority.createToken({ role, minutes: 60, uses: 1 })).token, machine)
+    await kv.put(keyspace.ended(`${role}-${keep}.service`), JSON.stringify({ machine, hash: 'ab' }))
+    const lease = { PublicIP: '127.0.0.1', MachineID: role === 'agent' ? machine : undefined }
+    await kv.put(`/coreos.com/network/subnets/10.5.${at}.0-24`, JSON.stringify(lease), { ttlSeconds: 60 })
+    await authority.revoke(machine, keep)
+  }
+  const running = run()
+  closers.push(() => running)
+  await expect.poll(async () => (await authority.status(new AbortController().signal)).revoking).toEqual([])
+  expect((await kv.range('/coreos.com')).entries).toEqual([])
+  expect((await kv.range(keyspace.jobs)).entries.map(({ key }) => key)).toEqual(
+    ['agent-identity.service', 'member-nothing.service'].map((unit) => keyspace.ended(unit)),
+  )
+})
+
+it.each([
+  ['an agent', (port: number) => ({ storeDir: '', etcdServers: [`https://127.0.0.1:${port}`] })],
+  ['a member', (port: number) => ({ peers: [`https://127.0.0.1:${port + 1}`] })],
+])('%s has the revocations of the members before it uses the store', async (_, configFor) => {
+  const { files, open, closers } = await found()
+  const { signer } = (await readLocalKeyring(files)) ?? expect.unreachable()
+  const { pem } = await createRevocationList(signer, {
+    revoked: new Map([['0a', {}]]),
+    now: new Date(Date.now() + 1000),
+  })
+  const node = { key: `${keyspace.trust}/news/revoked`, value: pem, modifiedIndex: 1, createdIndex: 1 }
+  const other = await serve(
+    () => ({ status: 200, headers: [['X-Etcd-Index', '1']], body: JSON.stringify({ action: 'get', node }) }),
+    { listen: { kind: 'tcp', host: '127.0.0.1', port: 0 }, tls: await readTlsFiles(files) },
+  )
+  closers.push(() => other.close(0))
+  await (await open(configFor(Number(new URL(other.url).port)))).followRevocations()
+  expect(readFileSync(files.crlFile, 'utf8')).toBe(pem)
+})
