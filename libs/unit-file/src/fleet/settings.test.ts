@@ -20,7 +20,7 @@ describe('readFleetSettings', () => {
       '',
       { ports: [], healthCheck: undefined, drainMs: 0, maxUnavailable: undefined, sticky: undefined, recover: 'no' },
     ],
-    ['Port=80', { healthCheck: { kind: 'tcp', port: 'main', intervalMs: 2000 }, drainMs: 5000 }],
+    ['Port=80', { healthCheck: { kind: 'tcp', port: 'main', intervalMs: 2000 }, drainMs: 5000, minReadyMs: 5000 }],
     ['Port=dns:53/udp http:auto; HealthCheck=http /up', { healthCheck: { kind: 'http', port: 'http', path: '/up' } }],
     ['Port=53/udp', { healthCheck: undefined }],
     ['Port=80; HealthCheck=none', { healthCheck: undefined }],

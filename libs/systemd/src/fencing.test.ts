@@ -1,0 +1,105 @@
+/** The guard of `AtMostOne=true`: the commands of its real unit file, with a systemctl, a docker and a sleep that only log. */
+import { spawnSync } from 'node:child_process'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { silentLogger } from '@cluster/prelude'
+import { createManualClock } from '@cluster/testing'
+import { createUnitChangeEmitter } from '@cluster/unit-manager/internal'
+import { openUnitDirectory } from '@cluster/unit-manager/internal/unit-directory'
+import { expect, it, onTestFinished } from 'vitest'
+import { createFencingGuards } from './fencing.ts'
+import { createUnitInstaller } from './unit-installer.ts'
+import { createUnitWatch } from './unit-watch.ts'
+
+const name = 'db.service'
+const text =
+  '[Service]\nExecStart=docker run --name ledger --pull=never $IMAGE\nTimeoutStopSec=10\n[X-Fleet]\nAtMostOne=true\n'
+const [past, future] = [-100, 3_600_000]
+
+/** The unit is still stopping when the guard first asks. A sleep lasts until the permit has ended. */
+const programs = {
+  systemctl:
+    'if [ $1 != show ]; then echo "systemctl $*" >> calls; elif [ -e slept ]; then echo dead; else echo stop; fi',
+  docker: 'echo "docker $*" >> calls',
+  sleep: '[ ! -e slept ] || kill $PPID; touch slept; sed -i "s/^[0-9]*/0/" "$INSTANCE"',
+}
+
+async function loadUnit() {
+  const folder = mkdtempSync(join(tmpdir(), 'fencing-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  for (const [program, line] of Object.entries(programs))
+    writeFileSync(join(folder, program), `#!/bin/sh\n${line}\n`, { mode: 0o755 })
+  writeFileSync(join(folder, 'calls'), '')
+  const clock = createManualClock()
+  const guards = createFencingGuards(folder, clock)
+  const directory = await openUnitDirectory(join(folder, 'units'), silentLogger)
+  const nothing = async () => undefined
+  const connection = () => ({ isOpen: () => true, close: nothing, call: async () => [] })
+  const installer = createUnitInstaller({
+    directory,
+    guards,
+    systemd: { connection, call: nothing, open: nothing, close: nothing, isUp: () => true, folders: () => [] },
+    watch: createUnitWatch({ connection, ownerOf: nothing, announce: nothing, onFailure: nothing }),
+    hub: createUnitChangeEmitter(),
+    requireFree: nothing,
+    callTimeoutMs: 1000,
+    log: silentLogger,
+  })
+  await installer.load(name, { text, hash: '' })
+  const installed = readFileSync(directory.pathOf(name), 'utf8')
+  const instance = /fleet-permit@(\S+)\.service/.exec(installed)?.[1] ?? ''
+  return {
+    guards,
+    installer,
+    installed,
+    permit: (stopInMs: number, killInMs: number) =>
+      guards.setDeadline(name, { stopAtMs: clock.monotonicMs() + stopInMs, killAtMs: clock.monotonicMs() + killInMs }),
+    /** Runs a command of the guard's unit, and returns its exit code. */
+    run(key: 'ExecStartPre' | 'ExecStart' | 'ExecStopPost') {
+      const line = new RegExp(`^${key}=(.*)`, 'm').exec(readFileSync(join(folder, 'fleet-permit@.service'), 'utf8'))
+      const [program = '', ...args] = line?.[1]?.replace('%i', instance).split(' ') ?? []
+      const env = { PATH: `${folder}:${process.env['PATH']}`, INSTANCE: instance }
+      return spawnSync(program, args, { cwd: folder, env }).status
+    },
+    calls: () => readFileSync(join(folder, 'calls'), 'utf8').split('\n').slice(0, -1).sort(),
+  }
+}
+
+it('the installed unit is bound to its guard, and starts after it', async () => {
+  expect((await loadUnit()).installed).toMatch(/^\[Unit\]\nBindsTo=(fleet-permit@\S+\.service)\nAfter=\1$/m)
+})
+
+it('the guard starts only while the unit has a permit', async () => {
+  const { run, permit, installer } = await loadUnit()
+  expect(run('ExecStartPre')).toBe(1)
+  permit(past, future)
+  expect(run('ExecStartPre')).toBe(1)
+  permit(future, future)
+  expect(run('ExecStartPre')).toBe(0)
+  await installer.forget(name)
+  expect(run('ExecStartPre')).toBe(1)
+})
+
+it('the guard exits when the permit ends, and records that until the next start', async () => {
+  const { run, permit, guards } = await loadUnit()
+  permit(future, future)
+  expect(run('ExecStart')).toBe(1)
+  expect(guards.stateOf(name)).toEqual({ graceMs: 10_000, wasInterrupted: true })
+  guards.clear(name)
+  expect(guards.stateOf(name)?.wasInterrupted).toBe(false)
+})
+
+it('the guard kills nothing within the stop timeout', async () => {
+  const { run, permit, calls } = await loadUnit()
+  permit(past, future)
+  expect(run('ExecStopPost')).toBe(0)
+  expect(calls()).toEqual([])
+})
+
+it('the guard kills the processes and the containers of the unit after the stop timeout', async () => {
+  const { run, permit, calls } = await loadUnit()
+  permit(past, past)
+  expect(run('ExecStopPost')).toBe(0)
+  expect(calls()).toEqual(['docker kill ledger', 'systemctl kill --signal=KILL -- db.service'])
+})
