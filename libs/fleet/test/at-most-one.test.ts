@@ -170,3 +170,23 @@ it.each(seeds)('random faults never make two, and leave one (seed %i)', async (s
   await pass(30_000)
   expect(cluster.runsOn(db)).toHaveLength(1)
 })
+
+it('without it, a unit that moves still starts only when its old machine reports that it has stopped', async () => {
+  await using cluster = await running(sleepServiceText())
+  await cluster.ask('PUT', `/fleet/v1/cordons/${machineIdAt(0)}`, { drain: true })
+  expect(await places(cluster, 5000)).toEqual(['0'])
+  cluster.machine(0).systemd.finishStop(db)
+  expect(await places(cluster, 1000)).toEqual(['', '1'])
+})
+
+it('the claim is renewed each second, and expires two seconds after the unit is killed', async () => {
+  await using cluster = await running()
+  const ttlSeconds = async () => (await cluster.store.get(createKeyspace().claim(db, machineIdAt(0))))?.ttlSeconds
+  for (let step = 0; step < 6; step++) {
+    await cluster.clock.advance(450)
+    expect(await ttlSeconds()).toBe(9)
+  }
+  await cluster.machine(0).kill()
+  expect(await places(cluster, 7000)).toEqual(['0', ''])
+  expect(await ttlSeconds()).toBe(2)
+})

@@ -206,3 +206,15 @@ it('start and apply refuse a second group with the same name', async () => {
     { text: expect.stringContaining('API.service and api.service') },
   ])
 })
+
+it('a member is out of its name while its health check fails', async () => {
+  await using world = await startShop()
+  const [at = 0] = world.runsOn('web@2.service')
+  const readiness = () => zoneOf(world, 0)['web']?.map(({ isReady }) => isReady)
+  world.machine(at).failCheck('web@2.service', 'GET /: 500')
+  await world.clock.advance(10_000)
+  expect(readiness()).toEqual([true, false, true])
+  world.machine(at).failCheck('web@2.service', undefined)
+  await world.clock.advance(10_000)
+  expect(readiness()).toEqual([true, true, true])
+})

@@ -1,9 +1,10 @@
-/** Reboots in turn on the real engine and agents: the two traps. More is in reboot-faults.test.ts. */
+/** Reboots in turn on the real engine and agents. More is in reboot-faults.test.ts. */
 import { storeMember } from '@cluster/testing/support/api-cluster'
 import { expect, it } from 'vitest'
 import { locateStoreMembers } from '../src/reboot/store-members.ts'
 import type { ClusterView } from '../src/registry/cluster-view.ts'
 import { createRebootWorld } from './reboot-world.ts'
+import { service, web } from './rollout-world.ts'
 
 it('a machine that does not come back keeps the slot until it is forgotten', async () => {
   await using world = await createRebootWorld({ members: 1 })
@@ -34,4 +35,80 @@ it('a member of the store whose machine is shutting down does not count as healt
   const view = { machines, records: { machineRecord: new Map() } } as unknown as ClusterView
   const members = [...machines.keys()].map((name) => storeMember(name, { name, behind: 0 }))
   expect(locateStoreMembers(view, members).map(({ isHealthy }) => isHealthy)).toEqual([true, false])
+})
+
+it('a slot is reported after 30 minutes, and is still held after a year', async () => {
+  await using world = await createRebootWorld({ members: 1 })
+  world.machine(1).failNextBoot()
+  await world.request([1, 2])
+  await world.clock.advance(10_000)
+  const holderAfter = async (minutes: number) => {
+    const slots = (await world.slots()).map((slot) => ({ ...slot, sinceMs: world.clock.nowMs() - minutes * 60_000 }))
+    await world.registry.engine.keys.rebootSlots().put({ slots })
+    await world.clock.advance(3000)
+    expect(await world.queue()).toEqual(['m1 cleared: it has yet to come back', 'm2 wanted: m1 has the slot'])
+    return (await world.slots())[0]
+  }
+  expect((await holderAfter(29))?.isOverdue).toBeUndefined()
+  expect((await holderAfter(30))?.isOverdue).toBe(true)
+  expect((await holderAfter(365 * 24 * 60))?.isOverdue).toBe(true)
+})
+
+it('a machine is not cleared if another member of the store fails during its drain', async () => {
+  await using world = await createRebootWorld()
+  await world.apply([web('v1')])
+  await world.request([1])
+  await world.untilState(1, 'leaving')
+  world.unhealthy.add(2)
+  await world.clock.advance(30_000)
+  expect(await world.queue()).toEqual(['m1 leaving: the store member m2 is not healthy'])
+  expect(await world.fleetLock(1, 'pre-reboot')).toMatchObject({ status: 409, kind: 'draining' })
+  expect(world.rebootCounts()).toEqual([0, 0, 0])
+})
+
+it('a machine keeps its slot until its units have been ready for MinReadySec=', async () => {
+  await using world = await createRebootWorld()
+  await world.apply([service('db.service', 'v1', ['MachineMetadata=n=1', 'MinReadySec=15'])])
+  await world.request([1])
+  await world.untilState(1, 'settling')
+  await world.clock.advance(12_000)
+  expect(await world.slots()).toMatchObject([{ state: 'settling' }])
+  await world.clock.advance(8000)
+  expect(await world.slots()).toEqual([])
+})
+
+it('a closed reboot_window holds FleetLock back, but not an operator', async () => {
+  await using world = await createRebootWorld()
+  const weekdays = [(new Date(world.clock.nowMs()).getDay() + 3) % 7]
+  await world.machine(1).stop()
+  await world.machine(1).start({ rebootWindow: { weekdays, startMs: 0, lengthMs: 60_000 } })
+  await world.clock.advance(1000)
+  expect(await world.fleetLock(1, 'pre-reboot')).toMatchObject({ status: 409, kind: 'outside_window' })
+  await world.clock.advance(5000)
+  expect(await world.queue()).toEqual(['m1 wanted: its reboot_window is closed'])
+  // The request has to wait, so that the machine sees it without a slot.
+  world.unhealthy.add(2)
+  await world.request([1])
+  await world.clock.advance(6000)
+  world.unhealthy.clear()
+  expect(await world.untilDone()).toEqual([1])
+})
+
+it.each([
+  ['its name, which is a host name', { name: 'm1' }],
+  ['the host name in its peer URL', { peerUrls: ['https://m1:2380'] }],
+  ['the address in its peer URL', { peerUrls: ['https://10.0.0.2:2380'] }],
+])('a member of an external store is recognised by %s', async (_, member) => {
+  await using world = await createRebootWorld({ size: 2 })
+  const located = locateStoreMembers(await world.registry.readView(), [storeMember('e', member)])
+  expect(located).toMatchObject([{ machines: [world.machine(1).id] }])
+})
+
+it('a member of the store that has not caught up does not count as healthy', async () => {
+  await using world = await createRebootWorld({ size: 1 })
+  const members = [1000, 1001].map((behind) => storeMember('e', { behind }))
+  expect(locateStoreMembers(await world.registry.readView(), members).map(({ isHealthy }) => isHealthy)).toEqual([
+    true,
+    false,
+  ])
 })

@@ -216,3 +216,17 @@ describe('the leader', () => {
     expect([world.runsOn('api.service').includes(first), world.startsOf('api.service')]).toEqual([false, 2])
   })
 })
+
+it('a step is in the store before its member gets the new text', async () => {
+  await using world = await createWorld({ machines: 1 })
+  await world.apply([service('a.service', 'v1')])
+  const { revision } = await world.store.range(keyspace.prefix)
+  await world.apply([service('a.service', 'v2')])
+  const [step, text] = [keyspace.steps('a.service'), keyspace.jobObject('a.service')]
+  const written: string[] = []
+  for await (const events of world.store.watch(keyspace.prefix, revision, new AbortController().signal)) {
+    written.push(...events.map(({ key }) => key))
+    if (written.includes(text)) break
+  }
+  expect(written.slice(0, written.indexOf(text))).toContain(step)
+})

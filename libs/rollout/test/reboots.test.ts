@@ -71,3 +71,24 @@ it('members of the store that cannot be told apart do not all count as the own m
   expect(objection('b', [])).toBe('the store member b is not healthy')
   expect(objection('b', [], true)).toBe('the store member b is not healthy')
 })
+
+it.each([
+  [['up', 'down'], false],
+  [['up', 'up', 'down'], false],
+  [['up', 'learner', 'down'], false],
+  [['up', 'up', 'up', 'down'], true],
+])('beside the members %j, --force may reboot a member: %s', (others, isAllowed) => {
+  const members = ['up', ...others].map((state, at) => ({
+    name: `m${at}`,
+    machines: [`m${at}`],
+    votes: state !== 'learner',
+    isHealthy: state !== 'down',
+  }))
+  const objection = storeObjection(members, { machine: 'm0', holders: [], isForced: true }, ({ name }) => name)
+  expect(objection).toBe(isAllowed ? undefined : `the store member m${others.length} is not healthy`)
+})
+
+it('a reboot waits while the members of the store cannot be read', () => {
+  const question = { machine: 'm0', holders: [], isForced: false }
+  expect(storeObjection(undefined, question, ({ name }) => name)).toBe('the members of the store cannot be read')
+})
