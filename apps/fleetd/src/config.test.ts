@@ -9,7 +9,7 @@ import {
   rescheduleBrakePolicy,
   watchProbeIntervalMs,
 } from './config.ts'
-import { chooseRebooter } from './reboots.ts'
+import { chooseRebooter, rebootSettings } from './reboots.ts'
 
 const read = async (argv: readonly string[], environment: Record<string, string> = {}): Promise<FleetdConfig> => {
   // A file that is not there, so that the machine's own configuration plays no part.
@@ -159,7 +159,29 @@ describe('the configuration', () => {
   })
 })
 
+it('a member makes a backup each day, and keeps five', async () => {
+  expect(await read([])).toMatchObject({ backupInterval: 86_400_000, backupKeep: 5 })
+})
+
 describe('reboots', () => {
+  it('happen one at a time and only on request by default', async () => {
+    expect(rebootSettings(await read([]))).toEqual({
+      rebootSlots: 1,
+      rebootsWhenRequired: false,
+      rebootWindow: 'always',
+    })
+  })
+
+  it('follow reboot, reboot_slots and reboot_window', async () => {
+    const config = await read(['--reboot=when-required', '--reboot-slots=3', '--reboot-window=Sun 03:00 2h'])
+    expect(rebootSettings(config)).toEqual({
+      rebootSlots: 3,
+      rebootsWhenRequired: true,
+      rebootWindow: { weekdays: [0], startMs: 3 * 3_600_000, lengthMs: 2 * 3_600_000 },
+    })
+    expect(chooseRebooter(config, 0)).toHaveProperty('reboot')
+  })
+
   it.each([
     [['--unit-manager=process'], 0, 'without systemd'],
     [['--systemd-user'], 0, "a user's systemd"],

@@ -11,3 +11,8 @@ it.each([
     reason: expect.stringContaining(reason),
   }),
 )
+
+it('a member serves the console', () => {
+  const site = chooseConsoleSite({ console: true, agentView: 'cluster' }, { isAgent: false, programFolder: '/' })
+  expect(site.kind).toBe('files')
+})

@@ -1,12 +1,13 @@
 /** The wiring of the fallback, with a fake local replica, and another member of which only the client port answers. */
-import { mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createProcessMetrics, readConfig } from '@cluster/daemon'
+import { filesBesideStore } from '@cluster/fleet-api/internal'
 import { serve } from '@cluster/http'
 import { silentLogger } from '@cluster/prelude'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { configDeclaration } from './config.ts'
+import { configDeclaration, type FleetdConfig } from './config.ts'
 import { openEmbeddedStore } from './embedded-store.ts'
 
 const openStore = vi.hoisted(() => vi.fn())
@@ -43,19 +44,22 @@ async function prepare() {
     await other.close(0)
     rmSync(folder, { recursive: true, maxRetries: 3 })
   })
-  const open = async () =>
-    await openEmbeddedStore(read.values, {
-      ...{ machine: 'a', programFolder: folder, metrics: await createProcessMetrics(), log: silentLogger },
-      ...{ signal: daemon.signal, onReload: () => undefined, extendShutdown: () => undefined, audit: undefined },
-      onClose: (_, close) => void closers.push(close),
-    })
+  const open = async (config: Partial<FleetdConfig> = {}, log = silentLogger) =>
+    await openEmbeddedStore(
+      { ...read.values, ...config },
+      {
+        ...{ machine: 'a', programFolder: folder, metrics: await createProcessMetrics(), log },
+        ...{ signal: daemon.signal, onReload: () => undefined, extendShutdown: () => undefined, audit: undefined },
+        onClose: (_, close) => void closers.push(close),
+      },
+    )
   /** Fills the disk, and waits until the store prefers the other member. */
   const fallBack = async ({ upstream }: Awaited<ReturnType<typeof open>>): Promise<void> => {
     expect(upstream.endpoints()[0]).not.toBe(other.url)
     disk.hasRoom = false
     await expect.poll(() => upstream.endpoints()[0], { timeout: 4000 }).toBe(other.url)
   }
-  return { open, fallBack, daemon }
+  return { open, fallBack, daemon, folder }
 }
 
 it('a member that uses the others reads their states at their client ports, if the peer ports are blocked', async () => {
@@ -89,4 +93,32 @@ it("the daemon's signal ends a start that has not finished", async () => {
     signal.throwIfAborted()
   })
   await expect(open()).rejects.toThrow('stopped')
+})
+
+it.each([
+  ['with certificates', (folder: string) => ({ trustDir: folder })],
+  ['with store_joins', () => ({ storeJoins: true })],
+  [
+    'that remembers other members',
+    (folder: string) => {
+      writeFileSync(filesBesideStore(join(folder, 'store')).peers, otherPeer)
+      return {}
+    },
+  ],
+])('a member %s waits instead of founding a cluster when its store is empty', async (_, arrange) => {
+  const { open, daemon, folder } = await prepare()
+  const log = { ...silentLogger, warn: (message: string) => daemon.abort(new Error(message)) }
+  await expect(open(arrange(folder), log)).rejects.toThrow('waiting to join the store')
+})
+
+it.each([
+  ['bootstrap', false],
+  ['force', true],
+])('the request %s opens the store, with isForcedNewCluster %s', async (request, isForcedNewCluster) => {
+  const { open, folder } = await prepare()
+  const path = filesBesideStore(join(folder, 'store')).request
+  writeFileSync(path, request)
+  await open({ trustDir: isForcedNewCluster ? '' : folder })
+  expect(openStore.mock.lastCall).toMatchObject([{ member: { isForcedNewCluster, joins: undefined } }])
+  expect(existsSync(path)).toBe(false)
 })

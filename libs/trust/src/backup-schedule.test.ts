@@ -1,0 +1,59 @@
+import { silentLogger } from '@cluster/prelude'
+import { createManualClock, createModelKv } from '@cluster/testing'
+import { expect, it, onTestFinished } from 'vitest'
+import { createBackupSchedule } from './backup-schedule.ts'
+
+/** A schedule that starts at 02:50 local time. */
+async function startSchedule(keep: number) {
+  const clock = createManualClock(new Date(2030, 0, 10, 2, 50).getTime())
+  const files = new Set(['notes.txt'])
+  const disk = { isFull: false }
+  const schedule = createBackupSchedule({
+    kv: createModelKv(),
+    prefix: '/trust',
+    machine: 'm1',
+    directory: {
+      list: async () => [...files],
+      remove: async (name) => void files.delete(name),
+      async write(name) {
+        if (disk.isFull) throw new Error('ENOSPC')
+        files.add(name)
+        return name
+      },
+    },
+    create: async () => 'content',
+    intervalMs: 86_400_000,
+    keep,
+    clock,
+    log: silentLogger,
+  })
+  const stopping = new AbortController()
+  const running = schedule.run(stopping.signal)
+  onTestFinished(async () => {
+    stopping.abort()
+    await running
+  })
+  await clock.advance(1000)
+  return { schedule, clock, disk, names: () => [...files].map((name) => name.slice(0, 14)) }
+}
+
+it('the nightly backup is made at 03:00 local time, and replaces only older backups', async () => {
+  const { clock, names } = await startSchedule(1)
+  await clock.advance(9 * 60_000)
+  expect(names()).toEqual(['notes.txt', 'cluster-000001'])
+  await clock.advance(5 * 60_000)
+  expect(names()).toEqual(['notes.txt', 'cluster-000002'])
+})
+
+it('a backup that fails removes no older one', async () => {
+  const { schedule, disk, names } = await startSchedule(1)
+  disk.isFull = true
+  await expect(schedule.backUp()).rejects.toMatchObject({ code: 'trust/backup-failed' })
+  expect(names()).toEqual(['notes.txt', 'cluster-000001'])
+})
+
+it('backup_keep = 0 switches the schedule off', async () => {
+  const { clock, names } = await startSchedule(0)
+  await clock.advance(15 * 60_000)
+  expect(names()).toEqual(['notes.txt'])
+})
