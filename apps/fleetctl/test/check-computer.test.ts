@@ -127,3 +127,58 @@ LISTEN 0      511    10.0.0.1:2380  0.0.0.0:*  users:(("node",pid=90,fd=21))\n`
     { state: 'error', message: 'fleetd needs port 2379 for store_listen, but etcd (PID 77) has it' },
   ])
 })
+
+const ownServer = 'nameserver 169.254.53.53\n'
+const otherServer = 'nameserver 192.0.2.1\n'
+
+/** A machine after `fleetctl names setup`, with one podman container. `texts` replaces files and outputs of commands. */
+function withNames(texts: Readonly<Record<string, string>> = {}): HostProbe {
+  const all: Readonly<Record<string, string>> = {
+    ...files,
+    '/etc/resolv.conf': ownServer,
+    '/etc/resolv.conf.upstream': otherServer,
+    '/proc/77/root/etc/resolv.conf': ownServer,
+    'systemctl is-enabled': 'enabled\n',
+    'podman ps': '0123456789ab\n',
+    'podman container': '77 web podman,\n',
+    ...texts,
+  }
+  return {
+    ...well,
+    read: async (path) => all[path],
+    run: async (program, ...args) => all[`${program} ${args[0]}`] ?? well.run(program, ...args),
+    addressesOf: async (name) =>
+      name.endsWith('.internal') && all['/etc/resolv.conf'] === ownServer ? ['169.254.53.53'] : well.addressesOf(name),
+    askNameServer: async () => ({ names: 2, upstreams: [{ address: '192.0.2.1', state: 'good' }] }),
+    resolvesInContainer: async (_, server) => server === '169.254.53.53',
+  }
+}
+
+const silent = { askNameServer: async () => undefined }
+
+it.each<[readonly string[], HostProbe]>([
+  [[], withNames()],
+  [['error name-server-down'], { ...withNames(), ...silent }],
+  [
+    ['error names-port-taken'],
+    {
+      ...withNames({ 'ss --no-header': 'udp UNCONN 0 0 0.0.0.0:53 0.0.0.0:* users:(("dnsmasq",pid=7,fd=4))' }),
+      ...silent,
+    },
+  ],
+  [['error resolv-conf-changed'], withNames({ '/etc/resolv.conf': otherServer })],
+  [['error names-unresolved'], { ...withNames(), addressesOf: well.addressesOf }],
+  [
+    ['error forwarding-loop'],
+    { ...withNames(), askNameServer: async () => ({ upstreams: [{ address: '127.0.0.1', state: 'loop' }] }) },
+  ],
+  [
+    ['warning no-zone', 'warning no-upstream'],
+    { ...withNames(), askNameServer: async () => ({ zoneProblem: 'it is damaged', upstreams: [] }) },
+  ],
+  [['warning container-firewall'], { ...withNames(), resolvesInContainer: async () => false }],
+  [['warning container-names'], withNames({ '/proc/77/root/etc/resolv.conf': otherServer })],
+])('doctor finds these problems of the name server: %j', async (expected, probe) => {
+  const problems = (await checkHost(probe)).filter(({ about, state }) => about === 'names' && state !== 'good')
+  expect(problems.map(({ state, kind }) => `${state} ${kind}`)).toEqual(expected)
+})

@@ -13,7 +13,8 @@ function createMachine(resolvConf: string) {
   const script = readFileSync(new URL('../files/names-setup', import.meta.url), 'utf8')
   const moved = script.replaceAll(/\/(?:etc|run)\b/g, (path) => root + path)
   writeFileSync(join(root, 'names-setup'), moved, { mode: 0o755 })
-  writeFileSync(join(root, 'systemctl'), '#!/bin/sh\necho "$@"\n', { mode: 0o755 })
+  for (const program of ['systemctl', 'resolvectl'])
+    writeFileSync(join(root, program), '#!/bin/sh\necho "$@"\n', { mode: 0o755 })
   writeFileSync(join(root, 'etc/resolv.conf'), resolvConf)
   const env = { PATH: `${root}:${process.env['PATH']}` }
   return {
@@ -22,6 +23,7 @@ function createMachine(resolvConf: string) {
       expect(result.status, result.stderr).toBe(0)
       return result
     },
+    upstreamConf: () => readFileSync(join(root, 'etc/resolv.conf.upstream'), 'utf8'),
     resolvConf: () => readFileSync(join(root, 'etc/resolv.conf'), 'utf8'),
   }
 }
@@ -43,4 +45,20 @@ it('undo never brings our own server back', () => {
 
 it('undo warns if the former servers are gone', () => {
   expect(createMachine('nameserver 169.254.53.53\n').run('undo').stderr).toContain('write them into it')
+})
+
+it('switch lists only our server, keeps search and options, saves the former file, and can be repeated', () => {
+  const former = 'nameserver 192.0.2.1\nsearch example.org\noptions ndots:2\n'
+  const { run, resolvConf, upstreamConf } = createMachine(former)
+  run('switch')
+  run('switch')
+  expect(resolvConf().replace(/^#.*\n/, '')).toBe('nameserver 169.254.53.53\nsearch example.org\noptions ndots:2\n')
+  expect(upstreamConf()).toBe(former)
+})
+
+it('systemd-resolved asks our server for the domain of the cluster, and for nothing else', () => {
+  const calls = createMachine('').run('configure-resolved').stdout.trim().split('\n')
+  expect(calls).toContain('domain fleet-dns ~cluster.internal')
+  expect(calls).toContain('default-route fleet-dns no')
+  expect(calls.at(-1)).toBe('dns fleet-dns 169.254.53.53')
 })
