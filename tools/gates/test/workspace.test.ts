@@ -94,3 +94,9 @@ describe('the documents', () => {
     expect(read('docs/demonstration.svg')).toBe(drawPicture(read('docs/demonstration.md')))
   })
 })
+
+// Lint refuses an import that a package does not declare.
+it('replica depends on no package that defines commands', () => {
+  const names = Object.keys(JSON.parse(read('libs/replica/package.json')).dependencies)
+  expect(names.filter((name) => /^@cluster\/(?!(?:fs|http|prelude|raft|wal)$)/.test(name))).toEqual([])
+})
