@@ -1,0 +1,228 @@
+/** `cluster restore`, `rejoin` and `join` on real folders, against a real CA and join endpoint. No fleetd is started. */
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { filesBesideStore } from '@cluster/fleet-api/internal'
+import { jsonResponse, readText, readTlsFiles, serve } from '@cluster/http'
+import { openStore } from '@cluster/kv-server'
+import { readCertificate } from '@cluster/pki'
+import { joinPem } from '@cluster/pki/internal'
+import { seededRandom, silentLogger } from '@cluster/prelude'
+import { systemClock } from '@cluster/prelude/system'
+import { createJoinHandler, type JoinMember, openTrustMember, readJoinToken } from '@cluster/trust'
+import {
+  createBackupDirectory,
+  createFileCredentialStorage,
+  createMachineCsr,
+  foundCluster,
+  resolveTrustDirectoryPaths,
+  writeMachineCredentials,
+} from '@cluster/trust/files'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { parseFleetConf } from '../src/files/fleet-conf.ts'
+import { first, fleetctlIn, readOnlyEmptyWorld, second, third } from './world.ts'
+
+const done = { exit: 0 }
+const refusal = (text: string) => ({ exit: 1, stderr: expect.stringContaining(text) })
+const openStoreIn = (dir: string) => openStore({ dir, threads: 'none', segmentSizeBytes: 1024 * 1024 })
+
+function createMachine(id: string, hostName: string) {
+  const home = mkdtempSync(join(tmpdir(), 'fleetctl-repair-'))
+  onTestFinished(() => rmSync(home, { recursive: true }))
+  const [config, store] = [join(home, 'fleet.conf'), join(home, 'store')]
+  const files = resolveTrustDirectoryPaths(join(home, 'trust'))
+  writeFileSync(config, `host_name = ${hostName}\n`)
+  return {
+    id,
+    hostName,
+    home,
+    config,
+    store,
+    files,
+    storage: createFileCredentialStorage(files),
+    setting: (key: string) => parseFleetConf(readFileSync(config, 'utf8'))(key),
+    fleetctl: async (words: string, stdin = '') =>
+      fleetctlIn(
+        await readOnlyEmptyWorld(),
+        [...words.split(' '), '--dir', home, '--config', config, '--machine-id', id],
+        {
+          stdin,
+        },
+      ),
+  }
+}
+
+/** The member `m1` answers at 127.0.0.1, and records changes of the store's membership. The member `m2` is down. */
+async function startCluster() {
+  const [m1, m2] = [createMachine(first, 'm1'), createMachine(second, 'm2')]
+  // TLS checks the certificates against the real clock.
+  await foundCluster(m1.files, { machine: first, address: '127.0.0.1', nowMs: systemClock.nowMs() })
+  const kv = await openStoreIn(m1.store)
+  await kv.put('/orders', 'one teapot')
+  const lifetimeMs = 86_400_000
+  const { authority, createBackup } = await openTrustMember(
+    {
+      kv,
+      prefix: '/trust',
+      machine: first,
+      hostName: 'm1',
+      storage: m1.storage,
+      lifetimeMs,
+      programVersion: '1.0.0',
+      clock: systemClock,
+      random: seededRandom(1),
+      log: silentLogger,
+      listPresent: async () => new Set([first]),
+      removeLeftovers: async () => undefined,
+      dumpStore: async () => kv.dump(),
+      backups: { directory: createBackupDirectory(m1.home), intervalMs: lifetimeMs, keep: 0 },
+    },
+    new AbortController().signal,
+  )
+  const members: JoinMember[] = []
+  const changes: string[] = []
+  const answerJoin = createJoinHandler({ authority, listMembers: async () => members, clock: systemClock })
+  const server = await serve(
+    async (request) => {
+      const { method, path, body } = request
+      if (!path.startsWith('/v2/members')) return answerJoin(request)
+      changes.push(`${method} ${path} ${await readText(body, { sizeBytesMax: 1000 })}`.trim())
+      return method === 'POST'
+        ? jsonResponse(201, { id: 'c', name: '', peerURLs: [], clientURLs: [] })
+        : { status: 204 }
+    },
+    {
+      listen: { kind: 'tcp', host: '127.0.0.1', port: 0 },
+      tls: { ...(await readTlsFiles(m1.files)), clientAuth: 'none' },
+    },
+  )
+  onTestFinished(async () => {
+    await server.close(0)
+    await kv.close(0)
+  })
+
+  // The join endpoint is the third of a member's ports.
+  const port = Number(new URL(server.url).port) - 2
+  const peerUrlAt = (address: string) => `https://${address}:${port + 1}`
+  members.push(
+    { id: 'a', name: first, peerUrl: peerUrlAt('127.0.0.1'), clientUrl: server.url, isUp: true },
+    { id: 'b', name: second, peerUrl: peerUrlAt('127.0.0.2'), isUp: false },
+  )
+  const token = async (role: 'member' | 'agent') =>
+    (await authority.createToken({ url: server.url, role, lifetimeMs, usesMax: 1 })).text
+  const admit = async ({ id, hostName, files }: typeof m1, address: string) => {
+    const { secret } = readJoinToken(await token('member'))
+    const { request } = await createMachineCsr(id, files)
+    return await authority.admit({ machine: id, hostName, address, secret, request })
+  }
+  await admit(m1, '127.0.0.1')
+  const admitted = await admit(m2, '127.0.0.2')
+  await writeMachineCredentials(m2.files, {
+    certificate: admitted.certificate.pem,
+    authorities: joinPem(admitted.authorities),
+    revoked: joinPem(await authority.revocationLists()),
+  })
+  mkdirSync(join(m2.store, 'old-data'), { recursive: true })
+  writeFileSync(
+    m2.config,
+    `trust_dir = ${m2.home}/trust\nstore_dir = ${m2.store}\nstore_listen = https://127.0.0.2:${port}\n` +
+      `peers = ${peerUrlAt('127.0.0.1')}\npeer_address = ${peerUrlAt('127.0.0.2')}\n`,
+  )
+
+  /** Makes a backup, and returns the command that restores it at 127.0.0.9. */
+  async function backUp(): Promise<string> {
+    writeFileSync(join(m1.home, 'backup'), await createBackup())
+    writeFileSync(join(m1.home, 'key'), (await authority.keyring()).backupKey)
+    return `cluster restore --port ${port} --key-file ${m1.home}/key ${m1.home}/backup 127.0.0.9`
+  }
+  return { m1, m2, server, members, changes, peerUrlAt, token, backUp }
+}
+
+describe('restore', () => {
+  it('is refused while a former member answers at its address, also with --force', async () => {
+    const restore = await (await startCluster()).backUp()
+    const { fleetctl, home } = createMachine(third, 'new')
+    expect(await fleetctl(restore)).toMatchObject(refusal('still runs at 127.0.0.1,'))
+    expect(await fleetctl(`${restore} --force`)).toMatchObject(refusal('still runs at 127.0.0.1,'))
+    expect(readdirSync(home)).toEqual(['fleet.conf'])
+  })
+
+  it.each([
+    ['m2', second, first],
+    ['new', first, second],
+  ])('gives the host %s the store, the CA and the place of a former member', async (hostName, id, vacant) => {
+    const { m1, server, backUp, peerUrlAt } = await startCluster()
+    const restore = await backUp()
+    await server.close(0)
+    const { fleetctl, setting, storage, store } = createMachine(third, hostName)
+    expect(await fleetctl(restore)).toMatchObject({ ...done, stdout: expect.stringContaining(`--replace ${vacant}\n`) })
+    expect(setting('machine_id')).toBe(id)
+    expect(setting('peers')).toBe(peerUrlAt('127.0.0.9'))
+    expect(await storage.read('authorities')).toBe(await m1.storage.read('authorities'))
+    expect(await storage.readAuthority()).toMatchObject({ isRestored: true })
+    await using restored = await openStoreIn(store)
+    expect(await restored.get('/orders')).toMatchObject({ value: 'one teapot' })
+  })
+
+  it('with --force moves the old data of a member aside, and leaves it its ID', async () => {
+    const { m2, server, backUp } = await startCluster()
+    const restore = await backUp()
+    await server.close(0)
+    expect(await m2.fleetctl(`${restore} --force`)).toMatchObject({
+      ...done,
+      stdout: expect.stringContaining('place of m2'),
+    })
+    expect(existsSync(join(m2.home, 'store.before-2026-01-02T000000Z/old-data'))).toBe(true)
+    expect(existsSync(join(m2.home, 'trust.before-2026-01-02T000000Z/machine.key'))).toBe(true)
+  })
+})
+
+describe('rejoin', () => {
+  it('replaces the member in the store, and asks fleetd to start with an empty copy', async () => {
+    const { m2, changes, peerUrlAt } = await startCluster()
+    expect(await m2.fleetctl('cluster rejoin')).toMatchObject(done)
+    expect(changes).toEqual(['DELETE /v2/members/b', `POST /v2/members {"peerURLs":["${peerUrlAt('127.0.0.2')}"]}`])
+    expect(readFileSync(filesBesideStore(m2.store).request, 'utf8')).toBe('reset')
+  })
+
+  it('keeps the copy while no other member of the store is up', async () => {
+    const { m2, members } = await startCluster()
+    members.splice(0, members.length, ...members.map((member) => ({ ...member, isUp: false })))
+    expect(await m2.fleetctl('cluster rejoin')).toMatchObject(refusal('no other member of the store is up'))
+    expect(existsSync(filesBesideStore(m2.store).request)).toBe(false)
+  })
+})
+
+describe('join', () => {
+  it('changes nothing while a port of a member is blocked', async () => {
+    const { members, token, peerUrlAt } = await startCluster()
+    members.push({ id: 'c', name: 'm3', peerUrl: peerUrlAt('127.0.0.3'), clientUrl: 'https://127.0.0.3:1', isUp: true })
+    const { fleetctl, home } = createMachine(third, 'new')
+    expect(await fleetctl('cluster join', await token('agent'))).toMatchObject(refusal('cannot connect to port 1 of'))
+    expect(readdirSync(home)).toEqual(['fleet.conf'])
+  })
+
+  it('refuses a clone of a member that still answers', async () => {
+    const { token } = await startCluster()
+    const answer = await createMachine(first, 'copy').fleetctl('cluster join 127.0.0.9', await token('member'))
+    expect(answer).toMatchObject(refusal('this is a clone'))
+  })
+
+  it('again updates the address and the members of an agent, which keeps its key', async () => {
+    const { members, token, server, peerUrlAt } = await startCluster()
+    const { fleetctl, setting, files } = createMachine(third, 'new')
+    expect(await fleetctl('cluster join 127.0.0.8', await token('agent'))).toMatchObject(done)
+    const key = readFileSync(files.keyFile, 'utf8')
+    members.push({
+      id: 'c',
+      name: 'm3',
+      peerUrl: peerUrlAt('127.0.0.3'),
+      clientUrl: 'https://127.0.0.3:1',
+      isUp: false,
+    })
+    expect(await fleetctl('cluster join 127.0.0.9', await token('agent'))).toMatchObject(done)
+    expect(setting('etcd_servers')).toBe(`${server.url},https://127.0.0.3:1`)
+    expect(readCertificate(readFileSync(files.certFile)).extensions.subjectAltName[0]?.value).toBe('127.0.0.9')
+    expect(readFileSync(files.keyFile, 'utf8')).toBe(key)
+  })
+})
