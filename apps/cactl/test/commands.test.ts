@@ -246,6 +246,7 @@ describe('a machine', () => {
       exit: 0,
       stdout: expect.stringContaining('Revoked 2 certificates of core-01\nCopy ca.crl'),
     })
+    expect(readRevocationLists(readFileSync(join(folder, 'depot/ca.crl'), 'utf8'))[0]?.revoked.size).toBe(2)
     expect((await cactl('status')).stdout).toContain('core-01: REVOKED\n')
     expect(readRevocationLists((await cactl('crl')).stdout)[0]?.revoked.size).toBe(2)
     expect(await cactl('verify core-01')).toMatchObject({ exit: 1, stdout: expect.stringContaining('was revoked on') })
@@ -300,6 +301,11 @@ it.each([
   writeFileSync(join(folder, 'ca.crt'), (await cactl('chain')).stdout)
   writeFileSync(join(folder, 'x.crt'), (await cactl('bundle x0')).stdout)
   expect(openssl('verify', '-x509_strict', '-CAfile', 'ca.crt', 'x.crt')).toBe('x.crt: OK\n')
+})
+
+it.each(['client', 'server'])('a certificate of the profile %s has no other purpose', async (profile) => {
+  for (const command of ['init', 'new-cert ann', `sign --profile ${profile} ann`]) await cactl(command)
+  expect(readCertificate((await cactl('bundle ann')).stdout).extensions.extKeyUsage).toEqual([profile])
 })
 
 it('a new authority keeps the name constraints of the old one', async () => {

@@ -1,8 +1,18 @@
 import { execFileSync } from 'node:child_process'
-import { chmodSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  lchownSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { inspectFile, withCreatedParent } from './safe-path.ts'
+import { inspectFile, refuseSharedDirectory, withCreatedParent } from './safe-path.ts'
 
 let root = ''
 beforeEach(() => {
@@ -35,6 +45,19 @@ it.each([
   for (const [from, to] of Object.entries(links)) link(from, to)
   await expect(write(path)).rejects.toThrow('is a link that another user controls')
   expect(readdirSync(`${root}/etc`)).toEqual([])
+})
+
+it.each(['775', '757', '1777'])('a directory of mode %s is trusted with neither links nor scripts', async (mode) => {
+  chmodSync(`${root}/srv`, mode)
+  link('/srv/conf', '/etc')
+  await expect(write('/srv/conf/a')).rejects.toThrow('is a link that another user controls')
+  expect(() => refuseSharedDirectory(root, '/srv')).toThrow('another user can change /srv')
+})
+
+it.skipIf(process.getuid?.() !== 0)("root's link in a directory of another user is refused (needs root)", async () => {
+  lchownSync(`${root}/srv`, 1000, 1000)
+  link('/srv/conf', '/etc')
+  await expect(write('/srv/conf/a')).rejects.toThrow('is a link that another user controls')
 })
 
 it('links that only root can change are followed, but not in a loop', async () => {

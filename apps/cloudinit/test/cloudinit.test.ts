@@ -315,6 +315,7 @@ it.each([
   ['a hash', 'users: [{name: bob, passwd: hunter2}]', '', 0o644],
   ['a token', 'write_files: [{path: /a, content: API_TOKEN=hunter2}]', '', 0o644],
   ['a file that only a group can read', 'write_files: [{path: /a, permissions: "0640", content: hunter2}]', '', 0o640],
+  ['a file that becomes private', 'write_files: [{path: /a, permissions: "0600", content: hunter2}]', '', 0o644],
   ['a password that is removed', 'write_files: [{path: /a, content: b}]', 'PASSWORD=hunter2', 0o644],
   ['a private file that is replaced', 'write_files: [{path: /a, content: b}]', 'hunter2', 0o600],
   ['a URL of keys', 'users: [{name: bob, coreos_ssh_import_url: "ftp://u:hunter2@a/?t=hunter2"}]', '', 0o644],

@@ -26,6 +26,11 @@ it("has flannel's defaults", () => {
   })
 })
 
+it('uses the local store, whose owner is checked, unless endpoints are named', () => {
+  expect(config([]).store.usesLocalStore).toBe(true)
+  expect(config(['--etcd-endpoints=http://127.0.0.1:2379']).store.usesLocalStore).toBe(false)
+})
+
 it('takes an empty interface for none, as a unit has it whose variable is not set', () => {
   const { external } = config(['--iface=', '--iface-regex=', '--iface=eth1'])
   expect([external.names, external.patterns]).toEqual([['eth1'], []])

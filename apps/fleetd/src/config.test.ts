@@ -7,6 +7,7 @@ import {
   type FleetdConfig,
   ineffectiveOptionWarnings,
   rescheduleBrakePolicy,
+  usesLocalStore,
   watchProbeIntervalMs,
 } from './config.ts'
 import { chooseRebooter, rebootSettings } from './reboots.ts'
@@ -39,6 +40,21 @@ describe('agent_shared_prefixes', () => {
     await expect(check(['--store-dir=/store', `--agent-shared-prefixes=/services,${prefix}`])).rejects.toThrow(
       'overlaps',
     )
+  })
+})
+
+it('uses the local store, whose owner is checked, unless endpoints are named', async () => {
+  expect(usesLocalStore(await read([]))).toBe(true)
+  expect(usesLocalStore(await read(['--etcd-servers=http://127.0.0.1:2379']))).toBe(false)
+})
+
+it('opens no port and lists no host name by default', async () => {
+  expect(await read([])).toMatchObject({
+    insecureAllowNetwork: false,
+    listen: [],
+    storeListen: '',
+    fleetlockListen: '',
+    hostWhitelist: [],
   })
 })
 

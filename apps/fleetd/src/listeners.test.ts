@@ -1,7 +1,13 @@
 import { describe, expect, it } from 'vitest'
 import { readCapacity } from './capacity.ts'
 import { readMachineDetails } from './compose.ts'
-import { advertisedClientUrls, chooseListeners, chooseStoreListener } from './listeners.ts'
+import {
+  advertisedClientUrls,
+  allowedHostHeaders,
+  chooseListeners,
+  chooseStoreListener,
+  parseListener,
+} from './listeners.ts'
 
 const choose = (listen: readonly string[], insecureAllowNetwork = false, environment: Record<string, string> = {}) =>
   chooseListeners({ listen, insecureAllowNetwork }, { environment, pid: 7 })
@@ -57,6 +63,25 @@ it('the embedded store is not served to the network, unless that is asked for by
   expect(() => chooseStoreListener({ storeListen: 'https://a:1', insecureAllowNetwork: true })).toThrow('store_listen')
   const withoutAuthority = { storeListen: 'https://0.0.0.0:1', apiCertfile: 'a.crt', insecureAllowNetwork: false }
   expect(() => chooseStoreListener(withoutAuthority)).toThrow('from the network')
+})
+
+it.each([
+  ['listen', 'http', 'ca.crt'],
+  ['store_listen', 'http', 'ca.crt'],
+  ['peers', 'http', 'ca.crt'],
+  ['peers', 'https', ''],
+])('%s is not served to the network over %s with the CA %j', (option, scheme, apiCafile) => {
+  const config = { insecureAllowNetwork: false, apiCertfile: 'a.crt', apiCafile }
+  expect(() => parseListener(option, `${scheme}://10.0.0.1:1`, config)).toThrow('from the network')
+})
+
+it('host names are checked on network addresses only if there is a whitelist', () => {
+  expect(allowedHostHeaders({ hostWhitelist: [] }).hostsEverywhere).toBe(false)
+  expect(allowedHostHeaders({ hostWhitelist: ['a.example'] }).hostsEverywhere).toBe(true)
+})
+
+it('other sites may link only to the console', () => {
+  expect(allowedHostHeaders({ hostWhitelist: [] }).publicPaths).toEqual(['/console/'])
 })
 
 it('the embedded store that listens everywhere is published where other machines reach it', async () => {

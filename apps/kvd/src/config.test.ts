@@ -224,6 +224,18 @@ describe('a configuration', () => {
     expect(configOf(`${clientsAt(secure)} ${peersAt(secure)} ${closed}`)).toMatchObject({ value: { warnings: [] } })
   })
 
+  it.each([
+    clientsAt('http://0.0.0.0:1'),
+    clientsAt('https://10.0.0.1:1'),
+    `${clientsAt(`${secure},http://10.0.0.1:1`)} --client-cert-auth --trusted-ca-file a`,
+  ])('warns of client URLs that are open to all: %s', (flags) =>
+    expect(configOf(flags)).toMatchObject({
+      value: {
+        warnings: expect.arrayContaining([expect.stringContaining('other machines can reach the client URLs')]),
+      },
+    }),
+  )
+
   it('warns of peer URLs that are open to all', () => {
     const open = ['--data-dir', 'd', '--listen-peer-urls', 'http://10.0.0.1:2380']
     expect(config(...open)).toMatchObject({ value: { warnings: [expect.stringContaining('the peer URLs')] } })

@@ -176,6 +176,15 @@ it('nor to somebody with the hardware address of this machine', async () => {
   expect(reasonOf(machine, '10.5.201.0/24')).toBe(`it has the hardware address of this machine, ${mac}`)
 })
 
+it("a lease for a part of this machine's subnet gets no route", async () => {
+  const machine = await start()
+  const part = subnetOf(machine).replace('.0/24', '.128/25')
+  await put(part.replace('/', '-'), vxlanLease('10.78.0.40', macOf(40)))
+  await network.clock.advance(100)
+  expect(routes(machine)).toEqual([])
+  expect(reasonOf(machine, part)).toContain('it overlaps the subnet of this machine')
+})
+
 describe('routes of an administrator', () => {
   const route = { destination: '10.5.77.0/24', gateway: '10.78.0.254', device: 'eth0', protocol: 'boot' } as const
 

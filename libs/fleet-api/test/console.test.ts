@@ -144,6 +144,13 @@ describe('fleetd', () => {
     expect([header('WWW-Authenticate'), header('Cache-Control')]).toEqual([undefined, 'no-store'])
   })
 
+  it('sends no Basic challenge to a browser that sends only Origin', async () => {
+    const { url } = await openFleetd(() => jsonResponse(401, {}, [['WWW-Authenticate', 'Basic realm="fleet"']]))
+    const { status, header } = await ask(url, '/fleet/v1/units', { headers: { Origin: url } })
+    expect(status).toBe(401)
+    expect(header('WWW-Authenticate')).toBeUndefined()
+  })
+
   it('tells a page under an unlisted name how to list it', async () => {
     const { url } = await openFleetd()
     const headers = { Host: 'fleet.example', Origin: 'https://fleet.example' }
@@ -255,6 +262,30 @@ describe('the proxy', () => {
     expect([status, text, header('ETag'), header('Cache-Control')]).toEqual([401, '{"a":"é"}', '*', 'no-store'])
     expect(hostile.filter((name) => header(name) !== undefined)).toEqual([])
     expect(header('Content-Security-Policy')).toMatch(/^default-src 'none'; /)
+  })
+
+  it('lets a page run only its own scripts and reach only its own origin, whatever fleetd allows', async () => {
+    const { url } = await listen(() => ({ status: 200, headers: [['Content-Security-Policy', 'script-src *']] }))
+    const { header } = await ask((await openProxy(url)).origin, '/console/')
+    expect(header('Content-Security-Policy')?.split('; ')).toEqual([
+      "default-src 'none'",
+      "script-src 'self'",
+      "worker-src 'self'",
+      "connect-src 'self'",
+      "style-src 'self'",
+      "img-src 'self' data:",
+      "font-src 'self'",
+      "base-uri 'none'",
+      "form-action 'none'",
+      "frame-ancestors 'none'",
+      "require-trusted-types-for 'script'",
+    ])
+    expect(header('X-Content-Type-Options')).toBe('nosniff')
+  })
+
+  it('listens only on 127.0.0.1', async () => {
+    const { origin } = await openProxy((await openFleetd()).url)
+    await expect(ask(origin.replace('127.0.0.1', '127.0.9.9'), '/console/')).rejects.toThrow('refused')
   })
 
   it('passes a compressed stream on as it arrives, and closes it when the page does', async () => {

@@ -191,7 +191,7 @@ describe('access', () => {
 describe('a request that a web proxy has forwarded', () => {
   const peers: readonly HttpPeer[] = [{ kind: 'unix' }, over(undefined, false)]
 
-  it.each(['Forwarded', 'x-forwarded-for', 'X-Real-IP'])(
+  it.each(['Forwarded', 'x-forwarded-for', 'X-Forwarded-Host', 'X-Forwarded-Proto', 'X-Real-IP'])(
     'with %s has only the rights of its own token',
     async (name) => {
       await using open = await startCluster({ size: 1 })

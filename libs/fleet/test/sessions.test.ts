@@ -1,5 +1,7 @@
 /** Login codes and sessions, as a caller on a TLS port without client certificates sees them. Access control is off. */
 import { createHash } from 'node:crypto'
+import { setImmediate } from 'node:timers/promises'
+import { type Route, routes } from '@cluster/fleet-api/internal'
 import { createApiRequest, readApiResponse, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { createAccessReader } from '../src/api/access.ts'
@@ -35,6 +37,11 @@ it('a caller without credentials gets nothing while access control is off', asyn
   for (const path of ['units', 'machines', 'access', 'cluster-info', 'store', 'certificates', 'watch', '/metrics'])
     expect((await ask('GET', path)).status, path).toBe(401)
   expect((await ask('POST', 'access/eve/login-code', { body: { minutes: 1 } })).status).toBe(401)
+})
+
+it('only health, discovery and the login need no credentials', () => {
+  const open = Object.entries<Route>(routes).filter(([, { right }]) => right === 'none')
+  expect(open.map(([name]) => name).sort()).toEqual(['createSession', 'discovery', 'health'])
 })
 
 it('a session has only the roles of its user while access control is off', async () => {
@@ -141,6 +148,8 @@ it('a flood of callers causes one read of the store at a time, and none gets a r
   const first = readAccess()
   await expect.poll(() => finishers.length).toBe(1)
   const later = Array.from({ length: 1000 }, readAccess)
+  await setImmediate()
+  expect(finishers).toHaveLength(1)
   finishers[0]?.()
   await expect.poll(() => finishers.length).toBe(2)
   finishers[1]?.()

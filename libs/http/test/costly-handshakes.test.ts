@@ -168,6 +168,26 @@ describe('a listener', () => {
     expect(await isAnswered(open(port, { ...ours, socket: slow }))).toBe(true)
   })
 
+  // The process remembers authenticated addresses, so no other test uses these.
+  it.each([
+    ['with', ours, '127.0.9.1', '127.0.9.3'],
+    ['without', {}, '127.0.9.2', '127.0.9.2'],
+  ])(
+    'prefers only addresses that have authenticated: a client %s a certificate',
+    async (_, credentials, address, loser) => {
+      const { port, lines } = await listen({
+        tls: { ...ours, clientAuth: 'optional' },
+        capacity: new ConnectionLimiter({ handshakesMax: 2 }),
+      })
+      expect(await isAnswered(open(port, { ...credentials, localAddress: address }))).toBe(true)
+      const silent = [address, address, '127.0.9.3'].map((localAddress) =>
+        connectTcp({ host: '127.0.0.1', port, localAddress }).resume(),
+      )
+      await Promise.race(silent.map((socket) => once(socket, 'close')))
+      expect(lines).toMatchObject([{ reason: 'too many handshakes at once', client: expect.stringContaining(loser) }])
+    },
+  )
+
   it('ends a handshake that is not finished in time', async () => {
     const { port, lines } = await listen({ limits: { headTimeoutMs: 20 } })
     await once(connectTcp({ host: '127.0.0.1', port }).resume(), 'close')

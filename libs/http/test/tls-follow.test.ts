@@ -28,7 +28,8 @@ import {
   type TlsFiles,
   textResponse,
 } from '../src/index.ts'
-import { openFrameStream, serveFrameStreams } from '../src/internal.ts'
+import { defaultCrlFileForCa, openFrameStream, serveFrameStreams } from '../src/internal.ts'
+import { TlsContext } from '../src/tls-context.ts'
 
 let folder = ''
 let authority: Authority
@@ -111,6 +112,25 @@ it('a listener and a client go on with new certificates, without a broken connec
   write('ann.key', other.key)
   write('ann.crt', other.certificate.pem)
   await expect.poll(ask, longTimeout).toBe('bob\n')
+})
+
+it('a revocation list is read again if no other file has changed', async () => {
+  const crlFile = write('ca.crl', (await createRevocationList(authority)).pem)
+  const tls = new TlsContext(await readReloadableTlsFiles({ caFile: join(folder, 'ca.crt'), crlFile }))
+  const { certificate } = await issue('client', 'ann')
+  write('ca.crl', (await createRevocationList(authority, { revoked: [[certificate.serial, {}]] })).pem)
+  tls.context()
+  expect(tls.verifyPeer([Buffer.from(certificate.pem)], { purpose: 'client' })).toMatchObject({
+    refusal: { kind: 'revoked' },
+  })
+})
+
+it("only the CA in a machine's trust directory has a default revocation list", () => {
+  const crlFile = write('ca.crl', '')
+  expect(defaultCrlFileForCa(join(folder, 'ca.crt'))).toBeUndefined()
+  write('machine.crt', '')
+  expect(defaultCrlFileForCa(join(folder, 'ca.crt'))).toBe(crlFile)
+  expect(defaultCrlFileForCa(join(folder, 'other.crt'))).toBeUndefined()
 })
 
 it('a revoked client is disconnected, and other clients stay connected', async () => {

@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process'
-import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
+import { chmod, chown, mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -108,12 +108,17 @@ ExecStart=/usr/bin/docker run -d --restart=always --name back nginx
     expect(reports).toEqual([])
   })
 
-  it.each([0o777, 0o775, 0o1777])('refuses a folder of mode %o, in which others may write', async (mode) => {
+  it.each([0o777, 0o775, 0o757, 0o1777])('refuses a folder of mode %o, in which others may write', async (mode) => {
     await chmod(folder, mode)
     await expect(openUnitDirectory(folder, log)).rejects.toMatchObject({
       code: 'systemd/directory',
       hint: expect.stringContaining(`chmod 755 ${folder}`),
     })
+  })
+
+  it.skipIf(process.getuid?.() !== 0)('refuses a folder of another user (needs root)', async () => {
+    await chown(folder, 1000, 1000)
+    await expect(openUnitDirectory(folder, log)).rejects.toThrow('is not ours')
   })
 
   it('a link is neither followed nor taken for a unit', async () => {

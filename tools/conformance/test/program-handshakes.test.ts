@@ -101,6 +101,14 @@ describe('listeners', () => {
     expect(await renegotiate(urlOf(port))).toBe('ERR_SSL_NO_RENEGOTIATION')
     expect(await knock(urlOf(port), ours.peer)).not.toBe('refused')
   })
+
+  it.each(['kvd: peers', 'fleetd: peers', 'fleetd: store'])(
+    '%s refuses a certificate of the profile client',
+    async (name) => {
+      const { port } = doors.get(name) ?? expect.unreachable()
+      expect(await knock(urlOf(port), ours.client)).toBe('refused')
+    },
+  )
 })
 
 describe('clients', () => {
@@ -152,6 +160,8 @@ describe('clients', () => {
     (url: string) => `fleetctl --ca-file=machine/ca.crt --endpoint=${url} list-units`,
     (url: string) => `fleetctl --ca-file=machine/ca.crt doctor tls ${url}`,
     (url: string) => `kvctl --total-timeout=200s --timeout=60s --ca-file=machine/ca.crt --endpoints=${url} ls`,
+    (url: string) => `kvctl v3 --cacert=machine/ca.crt --endpoints=${url} get a`,
+    (url: string) => `flanneld status --iface=lo --etcd-cafile=machine/ca.crt --etcd-endpoints=${url}`,
   ])('the list in the folder of a machine is used without a word (%#)', async (lineFor) => {
     const folder = join(programs.folder, 'machine')
     mkdirSync(folder, { recursive: true })

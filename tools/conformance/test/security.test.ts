@@ -90,3 +90,25 @@ it.each([
   expect(await askWith('Sec-Fetch-Site', 'cross-site')).toMatchObject({ status: 403 })
   await stop()
 })
+
+it('fleetctl console --read-only forwards no change', async () => {
+  const url = await freeUrl()
+  const daemon = programs.start(fleetd('viewed', url))
+  await expect.poll(daemon.said).toContain('the API listens')
+  const { said, stop } = programs.start(
+    `fleetctl --request-timeout=200 --endpoint=${url} console --read-only --no-open`,
+  )
+  await expect.poll(said).toContain('#code=')
+  const [, origin, code] = /(http:\S+)\/console\/#code=(\S+)/.exec(said()) ?? []
+  const session = await ask(`${origin}/console/session`, {
+    method: 'POST',
+    headers: [['Content-Type', 'application/json']],
+    body: JSON.stringify({ code }),
+  })
+  const reply = await ask(`${origin}/fleet/v1/units/a.service`, {
+    method: 'DELETE',
+    headers: [['Authorization', `Bearer ${JSON.parse(session.text).key}`]],
+  })
+  expect(reply).toEqual({ status: 403, text: expect.stringContaining('read-only') })
+  await Promise.all([stop(), daemon.stop()])
+})

@@ -90,6 +90,10 @@ it('an honest agent runs its unit and gives its log without a refusal', async ()
   expect(refusals()).toEqual([])
 })
 
+it('an agent serves no console', async () => {
+  expect((await unixRequest(worker.socket, { method: 'GET', path: '/console/' })).body).toContain('only an agent')
+})
+
 it('fleetctl on an agent says where to change units and to read logs', async () => {
   expect((await worker.fleetctl(['journal', '--ssh-port=1', 'db.service'])).stderr).toContain('only an agent')
   expect(await worker.fleetctl(['stop', 'db.service'])).toMatchObject({

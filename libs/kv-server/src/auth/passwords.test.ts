@@ -126,6 +126,15 @@ describe('passwords', () => {
 })
 
 describe('a flood of wrong passwords', () => {
+  it('locks the user out at no other address', async () => {
+    const { checker, check, finish } = createCase()
+    for (let count = 0; count < 10; count += 1) check('root', `guess ${count}`)
+    const found: PasswordCheckResult[] = []
+    checker.check('root', 'pw', 'hash of pw', from('10.0.0.2'), (finding) => found.push(finding))
+    for (let count = 0; count < 3; count += 1) await finish()
+    expect(found).toEqual(['right'])
+  })
+
   it('lets a user in with the next hashes, from the address of the flood and from others', async () => {
     const { checker, finish, asked } = createCase()
     const found: string[] = []
