@@ -11,3 +11,9 @@ it('stands still while a computation yields to the event loop, if it is told to 
   await clock.advance(60_000)
   expect(await computation).toBe(100)
 })
+
+it('does not go back when the shorter of two concurrent advances ends last', async () => {
+  const clock = createManualClock(0)
+  await Promise.all([clock.advance(1000), clock.advance(10)])
+  expect(clock.monotonicMs()).toBe(1000)
+})

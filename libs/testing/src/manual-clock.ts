@@ -50,7 +50,8 @@ export function createManualClock(startMs = 1_577_836_800_000, waitUntilIdle?: (
         next.wake()
         await settle()
       }
-      nowMs = endMs
+      // A concurrent call may have gone further, and monotonic time must not go back.
+      nowMs = Math.max(nowMs, endMs)
       await settle()
     },
   }
@@ -62,9 +63,13 @@ function earliest(sleepers: ReadonlySet<Sleeper>): Sleeper | undefined {
   return first
 }
 
-// Microtask turns to run so that all pending promises settle. Our longest chain of awaits is far shorter.
+// A browser cannot tell when its microtask queue is empty. Our longest chain of awaits is far shorter than this.
 const settleTurns = 500
 
 async function runMicrotasks(): Promise<void> {
+  await Promise.resolve()
+  // Node runs a tick that a microtask has scheduled as soon as no microtask is left, and before any I/O.
+  if (globalThis.process?.versions?.node !== undefined)
+    return new Promise((resolve) => globalThis.process.nextTick(resolve))
   for (let turn = 0; turn < settleTurns; turn++) await Promise.resolve()
 }

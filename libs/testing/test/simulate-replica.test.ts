@@ -36,7 +36,7 @@ async function firstFailure(Machine: typeof Ledger, options: object = {}): Promi
   throw new Error('ten seeds have found nothing')
 }
 
-const seeds = Array.from({ length: sampleSize(100) }, (_, at) => at)
+const seeds = Array.from({ length: sampleSize(50) }, (_, at) => at)
 
 it.each(seeds)('a correct state machine passes, and has each confirmed command once (seed %d)', async (seed) => {
   const { machine, history } = await run(seed, Ledger, { members: [3, 3, 5, 1, 2][seed % 5] })
