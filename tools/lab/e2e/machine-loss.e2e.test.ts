@@ -162,7 +162,7 @@ describe('a machine that is cut off', () => {
     const before = await livesOf([...pair, 'every.service'])
     const sh = (script: string) => theLab().run(lost, ['sh', '-ec', script])
     // After a missed beat the default TTL leaves two seconds to end the cut; on a busy host this test needs more.
-    await sh('systemctl set-environment FLEET_AGENT_TTL=15s; systemctl restart fleetd')
+    await sh('systemctl set-environment FLEET_AGENT_TTL=30s; systemctl restart fleetd')
     try {
       await everyMachineListed()
       const missed = await missedBeats(lost)
@@ -170,11 +170,11 @@ describe('a machine that is cut off', () => {
       await until(() => missedBeats(lost), { what: 'a missed beat', everyMs: 200, is: (count) => count > missed })
       await theLab().restore(lost)
       await justHeardFrom(lost)
+      expect(await livesOf([...pair, 'every.service'])).toEqual(before)
+      expect(await keyOf('job/one@1.service/target')).toBe(idOf(lost))
     } finally {
       await sh('systemctl unset-environment FLEET_AGENT_TTL; systemctl restart fleetd')
     }
-    expect(await livesOf([...pair, 'every.service'])).toEqual(before)
-    expect(await keyOf('job/one@1.service/target')).toBe(idOf(lost))
   })
 })
 

@@ -5,7 +5,7 @@ import { fleetSocket, listedMachines } from '../src/cluster.ts'
 import type { CommandResult } from '../src/command.ts'
 import { type Lab, openLab } from '../src/lab.ts'
 import { labNames } from '../src/names.ts'
-import { readUnitState, type UnitOnMachine } from '../src/unit-on-machine.ts'
+import { readUnitStates, type UnitOnMachine } from '../src/unit-on-machine.ts'
 import { unixRequest } from '../src/unix-http.ts'
 import { until } from '../src/until.ts'
 
@@ -111,18 +111,10 @@ export const untilLogged = (machine: string, text: string, ...filters: readonly 
 
 /** Where the units are active, by machine, as systemd in each machine says. */
 export async function placesOf(units: readonly string[]): Promise<Readonly<Record<string, readonly string[]>>> {
-  const lab = theLab()
-  const entries = await Promise.all(
-    units.map(async (unit) => {
-      const states = await Promise.all(
-        machineNames.map(async (machine) =>
-          (await unitIfUp(lab, machine, unit))?.activeState === 'active' ? [machine] : [],
-        ),
-      )
-      return [unit, states.flat()] as const
-    }),
+  const active = (await statesOf(units, machineNames)).filter(({ activeState }) => activeState === 'active')
+  return Object.fromEntries(
+    units.map((name) => [name, active.flatMap(({ unit, machine }) => (unit === name ? [machine] : []))]),
   )
-  return Object.fromEntries(entries)
 }
 
 /** Resolves with the places once they are as wanted. */
@@ -141,18 +133,13 @@ export type Lives = Readonly<Record<string, Pick<UnitOnMachine, 'activeState' | 
 
 /** Which life each unit is in on each machine that has it: the same PID and invocation means it was never stopped. */
 export async function livesOf(units: readonly string[], machines: readonly string[] = machineNames): Promise<Lives> {
-  const lab = theLab()
-  const entries = await Promise.all(
-    units.flatMap((unit) =>
-      machines.map(async (machine) => {
-        const state = await unitIfUp(lab, machine, unit)
-        if (state === undefined || state.loadState === 'not-found') return []
-        const { activeState, mainPid, invocationId } = state
-        return [[`${unit} on ${machine}`, { activeState, mainPid, invocationId }] as const]
-      }),
-    ),
+  const loaded = (await statesOf(units, machines)).filter(({ loadState }) => loadState !== 'not-found')
+  return Object.fromEntries(
+    loaded.map(({ unit, machine, activeState, mainPid, invocationId }) => [
+      `${unit} on ${machine}`,
+      { activeState, mainPid, invocationId },
+    ]),
   )
-  return Object.fromEntries(entries.flat())
 }
 
 /** Watches for a while, look after look, that nothing about the units changes. */
@@ -165,14 +152,17 @@ export async function stayTheSame(units: readonly string[], before: Lives, forMs
   }
 }
 
-/** The unit on a machine, or undefined when the machine is down. */
-async function unitIfUp(lab: Lab, machine: string, unit: string): Promise<UnitOnMachine | undefined> {
-  try {
-    return await readUnitState(lab, machine, unit)
-  } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'lab/machine-down') return undefined
-    throw error
-  }
+/** The state of each unit on each of the machines that are up. */
+async function statesOf(units: readonly string[], machines: readonly string[]) {
+  const lab = theLab()
+  const lists = machines.map(async (machine) => {
+    const states = await readUnitStates(lab, machine, units).catch((error: unknown) => {
+      if (error instanceof Error && 'code' in error && error.code === 'lab/machine-down') return []
+      throw error
+    })
+    return states.map((state, index) => ({ ...state, unit: units[index], machine }))
+  })
+  return (await Promise.all(lists)).flat()
 }
 
 /** The value of a key of fleet's, or undefined. */

@@ -25,8 +25,21 @@ const properties = [
 ]
 
 /** One unit on one machine, as `systemctl show` has it. */
-export async function readUnitState(lab: Lab, machine: string, unit: string): Promise<UnitOnMachine> {
-  const text = await lab.run(machine, ['systemctl', 'show', `--property=${properties.join(',')}`, '--', unit])
+export const readUnitState = async (lab: Lab, machine: string, unit: string): Promise<UnitOnMachine> =>
+  parseUnitState(await show(lab, machine, [unit]))
+
+/** As `readUnitState` for each of these units, in their order, with one process instead of one for each. */
+export const readUnitStates = async (
+  lab: Lab,
+  machine: string,
+  units: readonly string[],
+): Promise<readonly UnitOnMachine[]> =>
+  units.length === 0 ? [] : (await show(lab, machine, units)).split('\n\n').map(parseUnitState)
+
+const show = (lab: Lab, machine: string, units: readonly string[]): Promise<string> =>
+  lab.run(machine, ['systemctl', 'show', `--property=${properties.join(',')}`, '--', ...units])
+
+function parseUnitState(text: string): UnitOnMachine {
   const values = new Map(
     text.split('\n').map((line) => {
       const [name = '', ...rest] = line.split('=')
