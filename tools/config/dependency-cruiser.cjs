@@ -258,6 +258,7 @@ module.exports = {
     // Anchored at our own folders: an npm package's dist/ must stay visible.
     exclude: { path: '^(libs|apps|tools)/[^/]+/(dist|tmp)/|^tools/vectors/sets/' },
     tsPreCompilationDeps: true,
+    skipAnalysisNotInRules: true,
     enhancedResolveOptions: {
       exportsFields: ['exports'],
       conditionNames: ['@cluster/source', 'import', 'node', 'default'],

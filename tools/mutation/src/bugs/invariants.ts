@@ -122,7 +122,7 @@ export const invariantBugs: readonly PlantedBug[] = [
   {
     name: 'placement-unconditional',
     about: "an engine overwrites another engine's placement",
-    promise: ['ARCHITECTURE.md', 'Each placement is a compare-and-set'],
+    promise: ['ARCHITECTURE.md', 'Each of these writes is a compare-and-set'],
     file: 'libs/fleet/src/registry/engine-writes.ts',
     find: "put(machine, { onlyIf: { kind: 'absent' }, signal })",
     replace: 'put(machine, { signal })',
@@ -131,7 +131,7 @@ export const invariantBugs: readonly PlantedBug[] = [
   {
     name: 'rollout-write-unconditional',
     about: 'two leaders both make the write that they have planned',
-    promise: ['ARCHITECTURE.md', 'An engine writes without a condition.'],
+    promise: ['ARCHITECTURE.md', 'takes a step without a condition'],
     file: 'libs/fleet/src/registry/rollout-writes.ts',
     find: '{ onlyIf, ttlSeconds, signal }',
     replace: '{ ttlSeconds, signal }',
@@ -302,6 +302,15 @@ export const invariantBugs: readonly PlantedBug[] = [
     find: "builtin('fs', 'net',",
     replace: "builtin('net',",
     test: ['tools/gates/test/lint.test.ts', 'with every rule broken'],
+  },
+  {
+    name: 'app-judges-placement',
+    about: 'fleetctl decides by itself whether a machine can run a unit',
+    promise: ['ARCHITECTURE.md', 'An app contains a rule about placement.'],
+    file: 'apps/fleetctl/src/commands/move.ts',
+    find: 'import { indexCompanions }',
+    replace: 'import { ableToRun, indexCompanions }',
+    test: ['tools/gates/test/app-imports.test.ts'],
   },
   {
     name: 'replica-depends-on-store',
