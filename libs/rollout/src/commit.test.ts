@@ -230,6 +230,63 @@ describe('a rollback', () => {
   })
 })
 
+describe('an application with a good revision', () => {
+  function deployed(...groups: RevisionGroup[]) {
+    const shop = createShop()
+    shop.deploy(content(web(1), ...groups))
+    return shop
+  }
+
+  it('accepts a directory that adds a unit', () => expect(deployed().refusals(content(web(1), mail))).toEqual([]))
+
+  it('refuses failed content while its rollback is under way, but not after a destroy', () => {
+    const shop = deployed()
+    shop.commit(shop.propose(content(web(2))).proposal)
+    shop.end('rolling-back', { failure })
+    expect(shop.refusals(content(web(2)))).toEqual(['failed-before'])
+    shop.end('destroying')
+    expect(shop.refusals(content(web(2)))).toEqual([])
+  })
+
+  it('gets no revision from a rollback to its content, unless that is paused', () => {
+    const shop = deployed()
+    expect(shop.rollback(1).cause).toBeUndefined()
+    shop.commit(shop.propose(content(web(2))).proposal)
+    shop.end('paused')
+    expect(shop.rollback(2).cause).toBe('rollback to 2')
+  })
+
+  it('is forced by a repeated apply only while an update is under way', () => {
+    const shop = deployed()
+    const facts = { sha256: '', atMs: 0, user: 'ann', isForced: true }
+    const force = (revision: Revision) =>
+      commitProposal(shop.stored().application, shop.propose(revision).proposal, facts).isForced
+    expect(force(content(web(1)))).toBeUndefined()
+    shop.commit(shop.propose(content(web(2))).proposal)
+    expect(force(content(web(2)))).toBe(true)
+  })
+
+  it('keeps the count of one template when another is scaled', () => {
+    const shop = deployed(group('worker@.service', textOf('worker'), { replicas: 1 }))
+    shop.scale(5)
+    expect(proposeScale(shop.stored(), 'worker@.service', 2)).toMatchObject({
+      value: { scale: { 'web@.service': 5, 'worker@.service': 2 }, scaledUp: { above: 1 } },
+    })
+  })
+
+  it('can be scaled back to its Replicas=', () => {
+    const shop = deployed()
+    for (const count of [5, 2]) shop.scale(count)
+    expect(shop.stored().application?.scale).toEqual({})
+  })
+
+  it('cannot be scaled during a destroy', () => {
+    const shop = deployed()
+    shop.end('destroying')
+    expect(proposeScale(shop.stored(), 'web@.service', 3)).toMatchObject({ error: { kind: 'not-possible' } })
+  })
+})
+
 it('promote ends a pause, and is refused in other states', () => {
   const paused: Application = { state: 'paused', revisions: [], scale: {} }
   expect(promoteApplication('shop', paused)).toMatchObject({ value: { state: 'rolling', isPromoted: true } })

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import {
+  findNameConflict,
   joinName,
   type MemberReport,
   type NamedUnit,
@@ -86,6 +87,89 @@ describe('a ready member', () => {
   )
 })
 
+describe('a member of a global unit', () => {
+  it.each<[string, readonly string[], Reports, NameMachine['status'], readonly string[]]>([
+    ['stays without a report', [], {}, 'up', ['a a ready']],
+    ['stays while its machine is missing', [], {}, 'missing', ['a a ready']],
+    ['keeps its label while it is not ready', ['a'], { a: 'unready' }, 'up', ['a a unready']],
+    ['drains when its machine may no longer run it', [], { a: 'stopping' }, 'up', ['a a draining']],
+    ['leaves when it has stopped on such a machine', [], { a: 'unready' }, 'up', []],
+    ['leaves when it is unloaded', ['a'], { a: 'absent' }, 'up', []],
+    ['leaves when its machine is lost', ['a'], {}, 'lost', []],
+  ])('%s', (_, machines, reports, status, expected) => {
+    const units = [unit('edge.service', machines, reports, { kind: 'global' })]
+    expect(summary(plan(units, plan([global(['a'])]), { a: { status } }))).toEqual(expected)
+  })
+
+  it('has its instance and its host name in its label', () =>
+    expect(summary(plan([global(['a'], { name: 'edge@eu.service' })]))).toEqual(['eu-a a ready']))
+})
+
+describe('the ports of a member', () => {
+  const portsAfter = (report: MemberReport, more: Partial<NamedUnit> = {}) => {
+    const units = [ready('web.service', 'a', { reportOn: () => report, ...more })]
+    return plan(units, plan([ready('web.service')]))?.members[0]?.ports.map(({ name, port }) => `${name} ${port}`)
+  }
+
+  it.each([1, 65_535])('include the reported port %d', (http) =>
+    expect(portsAfter({ status: 'ready', ports: { http } })).toEqual([`http ${http}`]),
+  )
+
+  it.each([0, 1.5, 65_536])('exclude the reported port %d', (http) =>
+    expect(portsAfter({ status: 'ready', ports: { http } })).toEqual([]),
+  )
+
+  it('stay while it drains', () => expect(portsAfter({ status: 'stopping' })).toEqual(['http 20000']))
+
+  it('include one of its previous text for as long as it is reported', () => {
+    const updated: Partial<NamedUnit> = { portsOn: () => [] }
+    expect(portsAfter({ status: 'ready', ports: { http: 20_000 } }, updated)).toEqual(['http 20000'])
+    expect(portsAfter({ status: 'ready' }, updated)).toEqual([])
+  })
+})
+
+it('a member keeps its address and its ports while its machine is missing', () => {
+  const stored = plan([ready('web.service')], undefined, { a: { address: 'fd00::1' } })
+  const missing = plan([unit('web.service', ['a'], {})], stored, { a: { status: 'missing', address: undefined } })
+  expect(missing?.members).toMatchObject([{ status: 'ready', addresses: ['fd00::1'], ports: [{ port: 20_000 }] }])
+})
+
+it('a member that moves is on its new machine as soon as it is ready there', () => {
+  const moved = unit('web.service', ['b'], { a: 'stopping', b: 'ready' })
+  expect(summary(plan([moved], plan([ready('web.service')])))).toEqual(['1 b ready'])
+})
+
+it.each<[NamedUnit['kind'], Reports[string], Reports[string], readonly string[]]>([
+  ['scheduled', 'unready', 'stopping', ['1 a unready']],
+  ['removed', 'ready', 'ready', ['1 a draining']],
+  ['removed', 'ready', 'absent', []],
+  ['removed', 'unready', 'stopping', []],
+])('a %s unit that was %s and is now %s has the members %j', (kind, before, now, expected) => {
+  const stored = plan([unit('web.service', ['a'], { a: before })])
+  expect(summary(plan([unit('web.service', ['a'], { a: now }, { kind })], stored))).toEqual(expected)
+})
+
+it('a name ends with its last unit, and does not begin with an unreadable one', () => {
+  expect(plan([], plan([ready('web.service')]))).toBeUndefined()
+  expect(plan([ready('web.service', 'a', { kind: 'unreadable' })])).toBeUndefined()
+})
+
+it('two groups outside applications do not share a name', () =>
+  expect(plan([ready('web.service'), ready('web.socket', 'b')], plan([ready('web.service')]))).toMatchObject({
+    conflicts: ['web.socket'],
+    members: [{ unit: 'web.service' }],
+  }))
+
+it.each([
+  ['Web.service', 'Port', true],
+  ['Web.service', 'Conflicts', false],
+  ['web@2.service', 'Port', false],
+  ['db.service', 'Port', false],
+])('%s with %s= takes the name of web@1.service: %s', (other, name, isTaken) => {
+  const options = [{ section: 'X-Fleet', name, value: '80' }]
+  expect(findNameConflict('web@1.service', [[other, { options }]]) !== undefined).toBe(isTaken)
+})
+
 it('a draining member serves only while no other is ready', () => {
   const stored = plan([ready('web@1.service'), ready('web@2.service', 'b')])
   const serving = (other: MemberReport['status']) => {
@@ -125,4 +209,11 @@ it('a name with a thousand members has small pages, of which one change rewrites
   expect(joinName(pages).members).toHaveLength(1000)
   const next = pagesOf(plan([global(ids)], joinName(pages), { [ids[500] ?? '']: { status: 'lost' } }), pages)
   expect([...next].filter(([at, page]) => JSON.stringify(page) !== JSON.stringify(pages.get(at)))).toHaveLength(1)
+})
+
+it('a host name cannot imitate the fallback label of a machine that joins at the same time', () => {
+  const a = { isLabelShared: true }
+  const label = plan([global(['a'])], undefined, { a })?.members[0]?.label ?? ''
+  const imitated = plan([global(['a', 'b'])], undefined, { a, b: { label } })
+  expect(imitated?.members.filter((member) => member.label === label)).toMatchObject([{ machine: 'a' }])
 })

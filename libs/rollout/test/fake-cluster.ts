@@ -231,6 +231,7 @@ export function createFakeCluster() {
   }
 
   return {
+    observation: cluster,
     state,
     machines,
     applications,

@@ -1,0 +1,106 @@
+import { describe, expect, it } from 'vitest'
+import { createFakeCluster, group } from '../../test/fake-cluster.ts'
+import type { Step } from '../steps.ts'
+import { admitSteps } from './admission.ts'
+import { observeMembers } from './members.ts'
+import type { Observation, ObservedMachine, Run } from './observation.ts'
+
+type Facts = {
+  /** Default 1. */
+  readonly budget?: string
+  /** Changes to the machine of web@3, and to what it reports. */
+  readonly machine?: Partial<ObservedMachine>
+  readonly run?: Partial<Run>
+  readonly isForced?: boolean
+  /** web@3 is a spare. */
+  readonly hasSpare?: boolean
+  readonly spareWait?: string
+  /** The steps of db.service: in the store, and planned earlier in this round. */
+  readonly stored?: readonly Step[]
+  readonly planned?: readonly Step[]
+  readonly dependentsOf?: Observation['dependentsOf']
+}
+
+/** Three instances run on m1, m2 and m3, and db.service on m1. Asks for restarts of web@1 and web@2. */
+function admit({ budget = '1', isForced, hasSpare, spareWait, stored = [], planned, ...facts }: Facts) {
+  const { observation, put, pass, steps } = createFakeCluster()
+  for (const number of [1, 2, 3])
+    put(`web@${number}`, group('web@', 'v1', `MaxUnavailable=${budget}`, 'MinReadySec=0'), { machine: `m${number}` })
+  put('db', group('db', 'v1'), { machine: 'm1' })
+  pass(2)
+  steps.set('db.service', { steps: stored })
+  const cluster: Observation = {
+    ...observation,
+    dependentsOf: facts.dependentsOf ?? observation.dependentsOf,
+    machine: (id) => ({ ...observation.machine(id), ...(id === 'm3' && facts.machine) }),
+    run(unit, id) {
+      const run = observation.run(unit, id)
+      return run && { ...run, ...(id === 'm3' && facts.run) }
+    },
+  }
+  const plannedSteps = new Map(planned && [['db.service', planned]])
+  const round = { cluster, timers: new Map(), nowMs: 0, wallMs: 0, plannedSteps }
+  const members = [...observeMembers(round, 'web@.service')]
+  const spares = hasSpare ? members.splice(2) : []
+  const candidates = members.slice(0, 2).map((member) => {
+    const step: Step = { kind: 'restart', unit: member.unit.name, machine: member.machine, cause: 'restart' }
+    return { member, step, isForced }
+  })
+  const input = { group: 'web@.service', members, steps: [], spares, spareWait }
+  return admitSteps(round, input, candidates).admitted.map(({ step }) => step)
+}
+
+const interrupting = (unit: string, kind: Step['kind'] = 'restart'): readonly Step[] => [
+  { kind, unit: 'db.service', interrupts: [unit], cause: kind },
+]
+
+describe('another member', () => {
+  it.each<[string, Facts]>([
+    ['is not ready', { run: { status: 'unready' } }],
+    ['is about to restart', { run: { isOutdated: true } }],
+    ['has yet to load its text', { run: { hash: 'earlier' } }],
+    ['is on a missing machine', { machine: { status: 'missing' } }],
+    ['is in a step on a lost machine', { machine: { status: 'lost' }, stored: interrupting('web@3.service') }],
+  ])('that %s uses up the budget, and --force takes one step at a time', (_, facts) => {
+    expect(admit(facts)).toEqual([])
+    expect(admit({ ...facts, isForced: true })).toHaveLength(1)
+  })
+
+  it.each<[string, Facts]>([
+    ['is on a machine that is cleared for a reboot', { machine: { isRebooting: true } }],
+    ['was stopped by a reboot', { machine: { isRebooting: true }, run: { status: 'stopped' } }],
+    ['goes down with a stored step of another group', { stored: interrupting('web@3.service') }],
+    ['goes down with a step that was just planned', { planned: interrupting('web@3.service') }],
+  ])('that %s holds up even a forced step', (_, facts) => expect(admit({ ...facts, isForced: true })).toEqual([]))
+
+  it.each<[string, Facts]>([
+    ['was stopped by hand', { run: { status: 'stopped' } }],
+    ['is skipped by a condition', { run: { status: 'skipped' } }],
+    ['has run to its end', { run: { status: 'succeeded' } }],
+    ['was in a step that has just ended', { stored: interrupting('web@3.service'), planned: [] }],
+  ])('that %s needs no budget', (_, facts) => expect(admit(facts)).toHaveLength(1))
+})
+
+describe('a spare', () => {
+  const spare = { budget: '0', hasSpare: true }
+
+  it('stands in for one member', () => expect(admit(spare)).toHaveLength(1))
+
+  it.each<[string, Facts]>([
+    ['it has not passed', { run: { status: 'unready' } }],
+    ['its machine is cleared for a reboot', { machine: { isRebooting: true } }],
+    ['a step interrupts it', { stored: interrupting('web@3.service') }],
+  ])('stands in for no member while %s', (_, facts) => expect(admit({ ...spare, ...facts })).toEqual([]))
+
+  it('is awaited although the budget allows a step', () => expect(admit({ spareWait: 'it starts' })).toEqual([]))
+})
+
+it('a member that moves with another unit takes no step of its own', () =>
+  expect(admit({ budget: '3', stored: interrupting('web@1.service', 'move') })).toMatchObject([
+    { unit: 'web@2.service' },
+  ]))
+
+it('a step records the dependents on its machine, and no others', () => {
+  const steps = admit({ budget: '2', dependentsOf: () => ['db.service'] })
+  expect(steps.map(({ interrupts }) => interrupts)).toEqual([['db.service'], undefined])
+})
