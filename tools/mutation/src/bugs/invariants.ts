@@ -309,7 +309,7 @@ export const invariantBugs: readonly PlantedBug[] = [
     promise: ['ARCHITECTURE.md', 'An app contains a rule about placement.'],
     file: 'apps/fleetctl/src/commands/move.ts',
     find: 'import { indexCompanions }',
-    replace: 'import { ableToRun, indexCompanions }',
+    replace: 'import { hasMetadata, indexCompanions }',
     test: ['tools/gates/test/app-imports.test.ts'],
   },
   {
