@@ -29,6 +29,10 @@ export type ReleaseOptions = {
 
 const git = (cwd: string, ...args: string[]): Promise<string> => run('git', args, { cwd })
 
+/** The commit, and the files that differ from it. */
+const describeTree = (root: string): Promise<string> =>
+  git(root, '--no-optional-locks', 'status', '--porcelain=v2', '--branch', '--no-ahead-behind')
+
 const runGate = (cwd: string, ...tier: string[]): Promise<string> =>
   run('npm', ['test', '--', ...tier], { cwd, isVerbose: true, hint: 'nothing was changed or published' })
 
@@ -50,6 +54,7 @@ export async function release(root: string, options: ReleaseOptions): Promise<Pr
   const work = mkdtempSync(join(tmpdir(), 'cluster-release-'))
   try {
     const clone = join(work, 'cluster')
+    const clonedTree = await describeTree(root)
     await cloneCheckout(root, clone, destination)
     if (plan.kind === 'new') {
       report('Setting the version and the changelog (nx release version)')
@@ -60,6 +65,11 @@ export async function release(root: string, options: ReleaseOptions): Promise<Pr
       // In the checkout, the suites that are already green on these inputs do not run again.
       report('Running all tests (npm test -- all)')
       await runGate(root, 'all')
+      if ((await describeTree(root)) !== clonedTree) {
+        throw new ReleaseError('release/not-ready', 'the checkout changed while it was tested', {
+          hint: 'nothing was changed or published; run the same command again',
+        })
+      }
     }
     const project = readProject(clone)
     report('Installing packages in a temporary clone (npm ci)')

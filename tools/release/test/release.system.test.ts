@@ -63,9 +63,16 @@ it.each([
 it('a failed gate leaves no commit, no tag and no file', async () => {
   using repository = createSmallRepository()
   const before = gitState(repository)
-  await expect(runProgram(repository, 'release --publish', { FAIL: 'gates' })).rejects.toThrow('npm test ended')
+  await expect(runProgram(repository, 'release --publish', { FAIL: 'gates' })).rejects.toThrow('npm test -- all ended')
   expect(gitState(repository)).toEqual(before)
   expect(existsSync(join(repository.root, 'dist'))).toBe(false)
+})
+
+it('a checkout that changes during its tests is not released', async () => {
+  using repository = createSmallRepository()
+  await expect(runProgram(repository, 'release --publish', { FAIL: 'edit' })).rejects.toThrow(
+    'changed while it was tested',
+  )
 })
 
 it('the same command completes a release that failed between two packages', async () => {

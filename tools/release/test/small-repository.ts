@@ -36,7 +36,7 @@ const files = {
     workspaces: ['libs/*', 'apps/*'],
     scripts: {
       build: 'for folder in libs/* apps/*; do mkdir -p $folder/dist && cp $folder/src/* $folder/dist; done',
-      test: 'test "$FAIL" != gates && echo >> "$CALLS" gates',
+      test: 'test "$FAIL" != edit || touch edited; test "$FAIL" != gates && echo >> "$CALLS" gates',
       package: 'sh package.sh',
     },
     nx: { includedScripts: [] },
