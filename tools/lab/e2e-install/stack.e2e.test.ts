@@ -29,14 +29,21 @@ async function underLoadWithRetries(script: string): Promise<readonly string[]> 
 /** While the database stays up, a retry would hide a failed lookup or a missing password. */
 const underLoad = async (script: string): Promise<void> => expect(await underLoadWithRetries(script)).toEqual([])
 
-/** Passes the engine's lease on until a web machine has it, so that the leader itself goes down. */
-async function moveLeaderOffEdge(): Promise<void> {
-  if (!(await sh('fleetctl engine')).includes('node1')) return
-  await sh('systemctl stop fleetd.socket fleetd')
-  await until(() => sh('fleetctl engine', 'm2'), { what: 'another leader', is: (text) => /node[23]/.test(text) })
-  await sh('systemctl start fleetd')
-  await untilWell(cluster, 'm1')
+/** Passes the engine's lease on until a web machine has it, and gives that machine. */
+async function moveLeaderOffEdge(): Promise<string> {
+  if ((await sh('fleetctl engine')).includes('node1')) {
+    await sh('systemctl stop fleetd.socket fleetd')
+    await until(() => sh('fleetctl engine', 'm2'), { what: 'another leader', is: (text) => /node[23]/.test(text) })
+    await sh('systemctl start fleetd')
+    await untilWell(cluster, 'm1')
+  }
+  return `m${/node([23])/.exec(await sh('fleetctl engine'))?.[1]}`
 }
+
+const rebooted: readonly [string, () => Promise<string>][] = [
+  ['the leader', moveLeaderOffEdge],
+  ['an agent', async () => 'm4'],
+]
 
 const untilThreeAreReady = () =>
   until(() => sh('fleetctl names web --no-legend --output plain').catch(String), {
@@ -144,16 +151,16 @@ it('Caddy takes its certificate from secrets, also in a reload', async () => {
   expect(await sh('curl --silent --cacert ca.crt https://localhost')).toBe('Two')
 })
 
-it.each(webMachines)('fleetctl reboot of the web machine %s loses no request', async (machine) => {
-  await moveLeaderOffEdge()
+it.each(rebooted)('fleetctl reboot of %s loses no request', async (_, choose) => {
+  const machine = await choose()
   await occupy(machine)
   const before = await bootIdOf(machine)
   await underLoad(`MACHINE=${hostName(machine)}\n${block('deploy:reboot')}`)
   expect(await bootIdOf(machine)).not.toBe(before)
 })
 
-it.each(webMachines)('a plain shutdown of the web machine %s loses no request', async (machine) => {
-  await moveLeaderOffEdge()
+it.each(rebooted)('a plain shutdown of %s loses no request', async (_, choose) => {
+  const machine = await choose()
   await occupy(machine)
   const load = underLoad('touch loaded; until rm rebooted 2>/dev/null; do sleep 0.5; done')
   await sh('until rm loaded 2>/dev/null; do sleep 0.2; done')
