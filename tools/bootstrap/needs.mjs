@@ -25,7 +25,7 @@ function fromDebian(seconds, programs, packages) {
   return {
     seconds,
     obstacles: () => (isThere() || canInstall() ? [] : [`install the Debian packages ${packages.join(', ')}`]),
-    install: () => installPackages(isThere() ? [] : packages),
+    install: () => installPackages(isThere() || !canInstall() ? [] : packages),
   }
 }
 
@@ -52,6 +52,11 @@ const rootFileSystems = Object.entries({ plain: 70, shop: 110, containers: 130 }
 
 /** @type {Record<string, Need>} */
 export const needs = {
+  // Tests on loopback call these. Only the check of the manual pages skips itself without its program, groff.
+  tools: {
+    ...fromDebian(10, ['curl', 'git', 'openssl', 'groff'], ['curl', 'git', 'openssl', 'groff-base']),
+    obstacles: fromDebian(0, ['curl', 'git', 'openssl'], ['curl', 'git', 'openssl']).obstacles,
+  },
   lab,
   ...Object.fromEntries(rootFileSystems),
   package: { seconds: 30, obstacles: needsDebian, command: `${prepare} package` },
@@ -80,15 +85,31 @@ export const needs = {
 /** Why this host cannot provide the named needs, one line each. */
 export const obstaclesTo = (names) => [...new Set(names.flatMap((name) => needs[name].obstacles?.() ?? []))]
 
-export async function installNeeds(names) {
-  for (const name of new Set(names)) await needs[name].install?.()
+/** The obstacles of each need that has been tried, so that a failed installation is not repeated for each suite. */
+const tried = new Map()
+
+/** Installs the named needs. It gives the obstacles, among them failed installations: none if all are there. */
+export async function provide(names) {
+  for (const name of names) if (!tried.has(name)) tried.set(name, await install(name))
+  return [...new Set(names.flatMap((name) => tried.get(name)))]
+}
+
+async function install(name) {
+  const obstacles = obstaclesTo([name])
+  try {
+    if (obstacles.length === 0) await needs[name].install?.()
+    return obstacles
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error
+    process.stderr.write(`${error.message}\n`)
+    return [`the installation of ${name} has failed`]
+  }
 }
 
 /** Installs one need, or refuses with its obstacles. */
 export async function requireNeed(name) {
-  const obstacles = obstaclesTo([name])
-  if (obstacles.length > 0) throw new Refusal(`${name} is missing: ${obstacles.join('; ')}`)
-  await installNeeds([name])
+  const obstacles = await provide([name])
+  if (obstacles.length > 0) throw new Refusal(`Programs are missing: ${obstacles.join('; ')}`)
 }
 
 /** The PATH for a suite with these needs. */

@@ -84,7 +84,9 @@ export function resultOf({ taskId: id, status, cacheStatus, startTime, endTime }
 function printDetails(results) {
   for (const { id, passed, output } of results.filter(({ state }) => state === 'green')) {
     if (!isSelfReported(output) && !isPreparation(id)) print(`${id}: ${passed} passed, 0 failed`)
-    for (const line of (output.match(/^(not run:|soak: seed) .*/gm) ?? []).slice(0, 5)) print(line)
+    const notes = output.match(/^(not run:|soak: seed) .*/gm) ?? []
+    for (const line of notes.slice(0, 5)) print(line)
+    if (notes.length > 5) print(`not run: ${notes.length - 5} more tests of ${id}`)
   }
   for (const { id, output } of results.filter(({ state }) => state === 'failed')) {
     // The output is indented, so that its own counts are not taken for the closing line.

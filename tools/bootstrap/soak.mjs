@@ -41,10 +41,10 @@ export const soakParts = [
   },
 ]
 
-/** `count` of the libraries' and programs' test files whose source matches, chosen by the seed. */
+/** `count` of the test files whose source matches, chosen by the seed. */
 function draw(seed, count, source) {
   const rank = (file) => createHash('sha256').update(`${seed} ${file}`).digest().readUInt32BE()
-  return filesOf({ files: ['{libs,apps}/*/{src,test}/**/!(*.system).test.ts'] })
+  return filesOf({ files: ['{libs/*,apps/*,tools/conformance}/{src,test}/**/!(*.system).test.ts'] })
     .filter((file) => source.test(readFileSync(`${repository}/${file}`, 'utf8')))
     .sort((one, other) => rank(one) - rank(other))
     .slice(0, count)

@@ -2,27 +2,22 @@
  * `node tools/bootstrap/suite.mjs NAME [VITEST-FLAG…]`: runs one suite of tools/config/system-suites.mjs. nx calls it
  * after the build and the set-up of the suite's needs.
  */
-import { spawnSync } from 'node:child_process'
-import { createHash } from 'node:crypto'
 import { filesOf, packagedCluster, systemSuites } from '../config/system-suites.mjs'
 import { pathWith } from './needs.mjs'
 import { findProgram, handOver, Refusal, repository, runMain } from './prepare.mjs'
+import { labNameOf, removeLab } from './suite-lab.mjs'
 
 await runMain(async () => {
   const [name, ...flags] = process.argv.slice(2)
   const suite = [packagedCluster, ...systemSuites].find((one) => one.name === name)
   if (suite === undefined) throw new Refusal(`there is no suite ${name}; list them with: npm test -- system --list`, 2)
-  // A lab's name has at most seven characters, and suites run side by side.
-  const lab = `t${createHash('sha256').update(`${repository} ${name}`).digest('hex').slice(0, 6)}`
-  Object.assign(process.env, suite.env, { CLUSTER_LAB_NAME: lab, PATH: pathWith(suite.needs) })
+  Object.assign(process.env, suite.env, { CLUSTER_LAB_NAME: labNameOf(suite), PATH: pathWith(suite.needs) })
   process.chdir(repository)
   try {
     if (suite.vectors !== undefined) return await handOver('tools/vectors/dist/vectors.js', [suite.vectors])
     return await handOver('node_modules/vitest/vitest.mjs', [...vitestArguments(suite), ...flags], findProgram('node'))
   } finally {
-    // The machines are detached, so they would outlive an interrupted suite.
-    const hasMachines = suite.needs.some((need) => need.startsWith('rootfs-'))
-    if (hasMachines) spawnSync(process.execPath, ['tools/lab/dist/lab.js', 'down'], { stdio: 'ignore' })
+    removeLab(suite)
   }
 })
 

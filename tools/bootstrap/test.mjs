@@ -7,11 +7,12 @@ import { basename } from 'node:path'
 import { parseArgs } from 'node:util'
 import { lintCommands } from '../config/nx-targets.mjs'
 import { packagedCluster, systemSuites } from '../config/system-suites.mjs'
-import { installNeeds, obstaclesTo } from './needs.mjs'
+import { obstaclesTo, provide, requireNeed } from './needs.mjs'
 import { renderTable, runNx } from './nx-tasks.mjs'
 import { build, ensurePackages, ensurePromtool, packages, print, Refusal, runMain } from './prepare.mjs'
 import { estimateSeconds, longestFirst, packShards, parallelSuites, recordSeconds } from './shards.mjs'
 import { runSoak, soakMinutes, soakParts } from './soak.mjs'
+import { removeLab } from './suite-lab.mjs'
 
 const shards = packShards()
 const usage = `usage: npm test                              lint, all tests in virtual time or on loopback, one packaged cluster
@@ -46,6 +47,7 @@ await runMain(async () => {
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interruption.abort())
   const { results, isComplete = true } = await tiers[name].run(positionals, values)
   const sum = (key) => results.reduce((total, result) => total + result[key], 0)
+  if (!isComplete) print('incomplete: not every suite has run and passed')
   print(`${interruption.signal.aborted ? 'interrupted after' : 'total time:'} ${Math.round(process.uptime())} s`)
   print(`${sum('passed')} passed, ${sum('failed')} failed`)
   if (interruption.signal.aborted) return 130
@@ -75,25 +77,38 @@ function listShards() {
 
 /** Installs what the suites need. It names those that cannot run on this host, and returns the others. */
 async function prepare(suites) {
-  if (interruption.signal.aborted) return []
-  const runnable = suites.filter(({ name, needs }) => {
-    const obstacles = obstaclesTo(needs)
-    if (obstacles.length > 0) print(`not run: ${name}: ${obstacles.join('; ')}`)
-    return obstacles.length === 0
-  })
-  await installNeeds(runnable.flatMap(({ needs }) => needs))
+  const runnable = []
+  for (const suite of suites) {
+    if (interruption.signal.aborted) break
+    const obstacles = await provide(suite.needs)
+    if (obstacles.length === 0) runnable.push(suite)
+    else print(`not run: ${suite.name}: ${obstacles.join('; ')}`)
+  }
   return runnable
 }
 
+/** Runs nx on the suites and on further targets. */
+async function runSuites(suites, targets, parallel) {
+  const results = await nx([...longestFirst(suites).map(targetOf), ...targets], `--parallel=${parallel}`)
+  // nx kills an interrupted suite before that can remove its lab.
+  const hasEnded = (suite) => results.some(({ id }) => id === `cluster:${targetOf(suite)}`)
+  for (const suite of suites) if (!hasEnded(suite)) removeLab(suite)
+  return results
+}
+
 async function runDefault() {
-  const [, suites] = await Promise.all([ensurePackages(), prepare([packagedCluster])])
+  const fromDebian = requireNeed('tools').then(() => prepare([packagedCluster]))
+  const [suites] = await Promise.all([fromDebian, ensurePackages()])
   await ensurePromtool()
-  const results = await nx([...suites.map(targetOf), 'test-first', 'test', ...lints], '--parallel=5')
-  if (suites.length === 0) print('not run: the packaged cluster of three machines, which needs root on Debian')
-  return { results }
+  const results = await runSuites(suites, ['test-first', 'test', ...lints], 5)
+  if (suites.length > 0) return { results }
+  print('not run: the packaged cluster of three machines, which needs root on Debian')
+  // A host that cannot have the lab passes without it. One on which its installation has failed does not.
+  return { results, isComplete: obstaclesTo(packagedCluster.needs).length > 0 }
 }
 
 async function runChanged([base = 'main']) {
+  await requireNeed('tools')
   await ensurePackages()
   await ensurePromtool()
   const affected = ['affected', '-t', 'test', `--base=${base}`, '--exclude=tag:layer:tool', '--parallel=3']
@@ -108,13 +123,15 @@ async function runSystem(words, { record }) {
       refuse(`there is no shard or suite ${word}`),
   )
   await ensurePackages()
-  const suites = await prepare(words.length === 0 ? systemSuites : named)
+  await requireNeed('tools')
+  const wanted = words.length === 0 ? systemSuites : named
+  const suites = await prepare(wanted)
   if (suites.length === 0) return { results: [] }
   await ensurePromtool()
-  const results = await nx(longestFirst(suites).map(targetOf), `--parallel=${parallelSuites}`)
+  const results = await runSuites(suites, [], parallelSuites)
   const green = results.filter(({ state }) => state === 'green')
   if (record) recordSeconds((suite) => green.find(({ id }) => id === `cluster:${targetOf(suite)}`)?.seconds)
-  return { results }
+  return { results, isComplete: suites.length === wanted.length }
 }
 
 async function runSoakTier(words, { minutes = soakMinutes, seed = String(randomInt(1, 2 ** 30)) }) {
@@ -125,11 +142,13 @@ async function runSoakTier(words, { minutes = soakMinutes, seed = String(randomI
     (word) => soakParts[names.indexOf(word)] ?? refuse(`the soak's parts are ${names.join(', ')}`),
   )
   await ensurePackages()
-  const parts = await prepare(words.length === 0 ? soakParts : named)
+  const wanted = words.length === 0 ? soakParts : named
+  const parts = await prepare(wanted)
   // Under `all`, the soak is a task of nx, which has built the programs.
   if (process.env.NX_TASK_HASH === undefined) await build(['tag:layer:app', 'tag:layer:tool'])
   return {
     results: await runSoak(parts, { minutes: Number(minutes), seed: Number(seed), signal: interruption.signal }),
+    isComplete: parts.length === wanted.length,
   }
 }
 

@@ -85,11 +85,11 @@ function suiteTarget(suite) {
 
 /**
  * The input `system` leaves out all tests and the table of suites, so that a change to one test repeats only its suite.
- * This digest covers the suite's row, its files and their fixtures. The lab also uses those of two libraries.
+ * This digest covers the suite's row, its files and their fixtures. The tools also use those of three packages.
  */
 function digestOf(suite) {
   const files = filesOf(suite)
-  const folders = [...files.map(dirname), 'libs/pki/test', 'libs/systemd/test']
+  const folders = [...files.map(dirname), 'apps/fleetctl/test', 'libs/pki/test', 'libs/systemd/test']
   return [...files, ...filesOf({ files: folders.map((folder) => `${folder}/**/!(*.test.ts)`) })]
     .reduce((hash, file) => hash.update(readFileSync(join(repository, file))), createHash('sha256'))
     .update(JSON.stringify(suite))

@@ -57,7 +57,8 @@ const expiringLeases = 'plug is pulled|is cut off|no machine reaches the store'
 
 /** @type {Suite[]} */
 export const systemSuites = [
-  scenarios('units', 'adopt lab lifecycle lint overlay ssh systemd-contract'),
+  scenarios('units', 'adopt lifecycle lint overlay systemd-contract'),
+  scenarios('ssh', 'lab ssh'),
   scenarios('unit-faults', 'bad-input unit-lifecycle unit-types'),
   scenarios('failover', 'drain-and-brake machine-loss'),
   { ...scenarios('at-most-one', 'at-most-one'), env: { CLUSTER_AT_MOST_ONE_FAULTS: 'all' } },
@@ -142,7 +143,11 @@ export const systemSuites = [
   {
     name: 'etcd-conformance',
     needs: ['etcd'],
-    files: systemFiles('tools/conformance', 'coming-from-etcd differential discovery etcdctl-tour locks'),
+    files: [
+      ...systemFiles('tools/conformance', 'coming-from-etcd differential discovery etcdctl-tour locks'),
+      // These two use Debian's etcdctl if it is installed, and `npm test` does not install it.
+      'tools/conformance/test/{cluster,etcd-ca}.test.ts',
+    ],
   },
   {
     name: 'etcd-fleet',
@@ -159,7 +164,12 @@ export const systemSuites = [
       ...systemFiles('tools/vectors', 'etcd-v3-deviations'),
     ],
   },
-  { name: 'kubernetes', needs: ['kubernetes'], files: systemFiles('tools/conformance', 'kubernetes') },
+  {
+    name: 'kubernetes',
+    needs: ['kubernetes'],
+    files: systemFiles('tools/conformance', 'kubernetes'),
+    env: { CLUSTER_TEST_SAMPLE: 'full' },
+  },
   { name: 'v3-clients', needs: ['patroni', 'traefik'], files: systemFiles('tools/conformance', 'v3-clients') },
 
   {

@@ -1,6 +1,7 @@
 /** A unit with AtMostOne=true never runs twice, and runs again as soon as that is safe. */
 import { seededRandom } from '@cluster/prelude'
 import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import { sampleSeeds } from '@cluster/testing/support/sample-size'
 import { expect, it } from 'vitest'
 import { createKeyspace, createRegistry } from '../src/index.ts'
 
@@ -141,9 +142,7 @@ it.each([
   expect(outcomes.map(({ kind }) => kind)).toContain('taken')
 })
 
-const seeds = Array.from({ length: Number(process.env['CLUSTER_AT_MOST_ONE_SEEDS'] ?? 5) }, (_, seed) => seed + 1)
-
-it.each(seeds)('random faults never make two, and leave one (seed %i)', async (seed) => {
+it.each(sampleSeeds(50))('random faults never make two, and leave one (seed %i)', async (seed) => {
   await using cluster = await running()
   const random = seededRandom(seed)
   const below = (limit: number): number => Math.floor(random.next() * limit)

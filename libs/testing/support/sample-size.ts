@@ -1,4 +1,4 @@
-/** Randomized and exhaustive tests check a tenth of their cases in `npm test`, and all in `npm test -- soak`. */
+/** Randomized and exhaustive tests check a tenth of their cases in `npm test`, and all when the soak draws them. */
 
 /** The seed from which randomized tests count. Only the soak changes it. */
 export const firstSeed = Number(process.env['CLUSTER_TEST_SEED'] ?? 1)

@@ -48,6 +48,13 @@ it.each([
   expect(stderr).toContain(`${why}\n\nusage: npm test`)
 })
 
+it('a suite whose program cannot be had is named, with the remedy', () => {
+  const script = `import { provide } from './tools/bootstrap/needs.mjs'; console.log(await provide(['registry', 'chromium']))`
+  const options = { cwd: projectRoot, env: { PATH: '' }, encoding: 'utf8' } as const
+  const { stdout } = spawnSync(process.execPath, ['--input-type=module', '--eval', script], options)
+  expect(stdout).toContain('install the Debian packages chromium')
+})
+
 describe('.ci/run', () => {
   /** Runs it with three shards. `tests` and `shard` are scripts that stand in for its two runs of npm. */
   function runCi({ commits = 1, tests = 'echo 5 passed, 0 failed', shard = 'echo 2 passed, 0 failed' }) {
