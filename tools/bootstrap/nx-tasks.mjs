@@ -18,6 +18,7 @@ import { print, repository } from './prepare.mjs'
 
 /** The last line of a suite: with its name from tools/config/suite-reporter.ts, without from `npm run vectors`. */
 const countsLine = /^(\S+: )?(\d+) passed, (\d+) failed(?: \(\d+ s\))?$/m
+const progressLine = /^ {2}\S+: \d+ tests passed, /
 const cache = `${repository}/.nx/cache`
 
 /**
@@ -32,7 +33,7 @@ export async function runNx(args, signal) {
   // Read by tools/config/vitest.config.ts.
   env.CLUSTER_TEST_MODULE_CACHE = `${repository}/.nx/modules`
   rmSync(env.CLUSTER_TEST_MODULE_CACHE, { recursive: true, force: true })
-  const nx = spawn(process.execPath, ['node_modules/.bin/nx', ...args, '--output-style=static'], {
+  const nx = spawn(process.execPath, ['node_modules/.bin/nx', ...args, '--output-style=stream-without-prefixes'], {
     cwd: repository,
     env,
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -46,14 +47,14 @@ export async function runNx(args, signal) {
   for (const input of [nx.stdout, nx.stderr]) {
     createInterface({ input }).on('line', (raw) => {
       const line = stripVTControlCharacters(raw)
-      if (isSelfReported(line)) print(line)
+      if (isSelfReported(line) || progressLine.test(line)) print(line)
       if (tail.push(line) > 40) tail.shift()
     })
   }
   const [code] = await once(nx, 'close')
   const tasks = existsSync(`${cache}/run.json`) ? JSON.parse(readFileSync(`${cache}/run.json`, 'utf8')).tasks : []
   const results = tasks
-    .filter(({ target, endTime }) => target !== 'test-first' && Date.parse(endTime) < interruptedMs)
+    .filter(({ endTime }) => Date.parse(endTime) < interruptedMs)
     .map((task) => resultOf(task, readOutput(task)))
   if (code !== 0 && !signal.aborted && results.every(({ state }) => state !== 'failed')) {
     results.push({ id: 'nx', state: 'failed', passed: 0, failed: 1, output: tail.join('\n') })

@@ -3,13 +3,13 @@
  * CONTRIBUTING.md describes the tiers; tools/config/nx-targets.mjs declares their targets.
  */
 import { randomInt } from 'node:crypto'
-import { basename } from 'node:path'
+import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
 import { lintCommands } from '../config/nx-targets.mjs'
 import { packagedCluster, systemSuites } from '../config/system-suites.mjs'
 import { obstaclesTo, provide, requireNeed } from './needs.mjs'
 import { renderTable, runNx } from './nx-tasks.mjs'
-import { build, ensurePackages, ensurePromtool, packages, print, Refusal, runMain } from './prepare.mjs'
+import { build, ensurePackages, ensurePromtool, print, Refusal, runMain } from './prepare.mjs'
 import { estimateSeconds, longestFirst, packShards, parallelSuites, recordSeconds } from './shards.mjs'
 import { runSoak, soakMinutes, soakParts } from './soak.mjs'
 import { removeLab } from './suite-lab.mjs'
@@ -26,6 +26,7 @@ const usage = `usage: npm test                              lint, all tests in v
 --record, with system or all, saves the durations from which shards are packed.`
 
 const lints = Object.keys(lintCommands)
+const defaultTargets = ['test-packages', ...lints]
 const targetOf = ({ name }) => `suite-${name}`
 const interruption = new AbortController()
 const nx = (targets, ...flags) => runNx(['run-many', '-t', ...targets, ...flags], interruption.signal)
@@ -100,7 +101,7 @@ async function runDefault() {
   const fromDebian = requireNeed('tools').then(() => prepare([packagedCluster]))
   const [suites] = await Promise.all([fromDebian, ensurePackages()])
   await ensurePromtool()
-  const results = await runSuites(suites, ['test-first', 'test', ...lints], 5)
+  const results = await runSuites(suites, defaultTargets, availableParallelism())
   if (suites.length > 0) return { results }
   print('not run: the packaged cluster of three machines, which needs root on Debian')
   // A host that cannot have the lab passes without it. One on which its installation has failed does not.
@@ -155,12 +156,8 @@ async function runSoakTier(words, { minutes = soakMinutes, seed = String(randomI
 async function runAll(_words, flags) {
   const results = [...(await runDefault()).results, ...(await runSystem([], flags)).results]
   if ((await prepare(soakParts)).length === soakParts.length) results.push(...(await nx(['soak'])))
-  const inRoot = (targets) => targets.map((target) => `cluster:${target}`)
-  const expected = [
-    ...inRoot(lints),
-    ...packages.map((folder) => `@cluster/${basename(folder)}:test`),
-    ...inRoot([...[packagedCluster, ...systemSuites].map(targetOf), 'soak']),
-  ]
+  const targets = [...defaultTargets, ...[packagedCluster, ...systemSuites].map(targetOf), 'soak']
+  const expected = targets.map((target) => `cluster:${target}`)
   print(['', ...renderTable(expected, results), ''].join('\n'))
   const green = expected.filter((id) => results.some((result) => result.id === id && result.state === 'green'))
   const isComplete = green.length === expected.length

@@ -28,13 +28,16 @@ export const lintCommands = {
   'lint-types': `${tsc} -p . && ${tsc} -p apps/console`,
 }
 
-/** nx starts the tasks with the most dependents first, so `test-first` depends on the longest. */
-const longestTests = ['conformance', 'fleetctl', 'fleet', 'lab', 'simulate', 'vectors'].map(
-  (name) => `@cluster/${name}`,
-)
+const buildOf = (...projects) => ({ projects, target: 'build' })
+const programs = buildOf('tag:layer:app', '@cluster/lab', '@cluster/package')
+const libraries = buildOf('libs/*')
 
-const programs = { projects: ['tag:layer:app', 'tag:layer:tool'], target: 'build' }
-const libraries = { projects: ['*'], target: 'build' }
+const packageTests = {
+  command: 'vitest run --config tools/config/vitest.workspace.config.ts',
+  dependsOn: [programs, libraries],
+  cache: true,
+  inputs: ['workspace', 'host', 'optional-programs'],
+}
 
 function packageTargets(root, folder) {
   const inPackage = (command) => ({ command, options: { cwd: root } })
@@ -50,9 +53,9 @@ function packageTargets(root, folder) {
 const rootTargets = () =>
   Object.fromEntries([
     ...Object.entries(lintCommands).map(([name, command]) => [name, { command, cache: true, inputs: ['workspace'] }]),
-    ['test-first', { executor: 'nx:noop', dependsOn: [{ projects: longestTests, target: 'test' }] }],
+    ['test-packages', packageTests],
     ...Object.entries(needs).flatMap(([name, { command }]) => {
-      const dependsOn = [name.startsWith('rootfs-') ? { ...programs, projects: ['@cluster/lab'] } : programs]
+      const dependsOn = [name.startsWith('rootfs-') ? buildOf('@cluster/lab') : programs]
       return command ? [[`setup-${name}`, { command, dependsOn }]] : []
     }),
     ...[packagedCluster, ...systemSuites].map((suite) => [`suite-${suite.name}`, suiteTarget(suite)]),
@@ -60,7 +63,7 @@ const rootTargets = () =>
       'soak',
       {
         command: 'node tools/bootstrap/test.mjs soak',
-        dependsOn: [programs],
+        dependsOn: [programs, buildOf('tag:layer:tool')],
         cache: true,
         inputs: ['workspace', 'host'],
       },
@@ -75,7 +78,8 @@ function suiteTarget(suite) {
   return {
     command: `node tools/bootstrap/suite.mjs ${name}`,
     dependsOn: [
-      isPublished ? libraries : programs,
+      isPublished ? buildOf('*') : programs,
+      ...(suite.vectors ? [buildOf('@cluster/vectors')] : []),
       ...needed.filter((need) => needs[need].command).map((need) => `setup-${need}`),
     ],
     cache: true,

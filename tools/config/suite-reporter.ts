@@ -1,8 +1,29 @@
-/** The vitest reporter under `npm test`: the failures of a suite, then one line with its counts. */
+/** The vitest reporter under `npm test`: a line for each package as it ends, the failures, and one line with the counts. */
 import { stripVTControlCharacters } from 'node:util'
-import type { Reporter, SerializedError, TestModule } from 'vitest/node'
+import type { Reporter, SerializedError } from 'vitest/node'
+
+/** For each package, the number of its files that have not ended, and its counts so far. */
+const progress = new Map<string, { filesLeft: number; passed: number; failed: number }>()
+
+function progressOf(file: { readonly moduleId: string }) {
+  const folder = pathOf(file).split('/', 2).join('/')
+  const counts = progress.get(folder) ?? { filesLeft: 0, passed: 0, failed: 0 }
+  progress.set(folder, counts)
+  return { folder, counts }
+}
 
 const suiteReporter: Reporter = {
+  onTestRunStart(files) {
+    for (const file of files) progressOf(file).counts.filesLeft += 1
+  },
+  onTestModuleEnd(module) {
+    const { folder, counts } = progressOf(module)
+    counts.filesLeft -= 1
+    counts.passed += [...module.children.allTests('passed')].length
+    counts.failed += [...module.children.allTests('failed')].length || Number(!module.ok())
+    if (counts.filesLeft > 0 || progress.size === 1) return
+    process.stdout.write(`  ${folder}: ${counts.passed} tests passed, ${counts.failed} failed\n`)
+  },
   // Console output is kept in nx's log of the task, which `npm test` prints if the suite fails.
   onUserConsoleLog: ({ content }) => void process.stdout.write(`${content.trimEnd()}\n`),
   onTestRunEnd(modules, unhandledErrors) {
@@ -34,7 +55,8 @@ const suiteReporter: Reporter = {
   },
 }
 
-const pathOf = ({ moduleId }: TestModule): string => moduleId.replace(/^.*\/(?=(libs|apps|tools)\/)/, '')
+const pathOf = ({ moduleId }: { readonly moduleId: string }): string =>
+  moduleId.replace(/^.*\/(?=(libs|apps|tools)\/)/, '')
 
 function describe(title: string, errors: readonly SerializedError[] = []): string {
   const details = errors.flatMap(({ name, message, diff, stacks = [] }) => [

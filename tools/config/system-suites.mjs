@@ -52,6 +52,9 @@ const onDebian13 = (suite, title) => ({
   env: { ...suite.env, CLUSTER_LAB_SUITE: 'trixie' },
 })
 
+/** Read by vitest.config.ts. */
+const downloads = { CLUSTER_TEST_DOWNLOADS: '1' }
+
 /** The scenarios that depend on how a store lets the keys of a machine, of the engine and of a claim expire. */
 const expiringLeases = 'plug is pulled|is cut off|no machine reaches the store'
 
@@ -192,8 +195,8 @@ export const systemSuites = [
   { name: 'console-live', needs: ['chromium'], files: systemFiles('tools/lab', 'console*') },
   { name: 'browser-libraries', needs: ['chromium'], files: systemFiles('tools/gates', 'browser') },
   { name: 'site', needs: ['chromium'], files: systemFiles('tools/site', 'site') },
-  { name: 'packages', needs: ['registry'], files: systemFiles('tools/gates', 'pack') },
-  { name: 'release', needs: ['registry'], files: systemFiles('tools/release', 'release') },
+  { name: 'packages', needs: ['registry'], files: systemFiles('tools/gates', 'pack'), env: downloads },
+  { name: 'release', needs: ['registry'], files: systemFiles('tools/release', 'release'), env: downloads },
   { name: 'workflows', needs: ['actionlint'], files: systemFiles('tools/release', 'workflows') },
 ]
 

@@ -1,6 +1,7 @@
 /** How the tests of one package run. `--mode system` adds its `*.system.test.ts` files. */
-import { readdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { relative, resolve } from 'node:path'
+import glob from 'fast-glob'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 import { reporters } from './suite-reporter.ts'
 
@@ -11,11 +12,11 @@ export const fromSource = { resolve: { conditions }, ssr: { resolve: { condition
 const repository = resolve(import.meta.dirname, '../..')
 
 /**
- * Compiling the imported libraries again for each package is a tenth of the work of `npm test`, so that run names a
- * directory for compiled modules. The cache does not notice a changed `exports` map, and is not kept between runs.
+ * `npm test` and `npm run plant` start vitest many times, so they name a directory for compiled modules.
+ * The cache does not notice a changed `exports` map, and is not kept between runs.
  */
 const moduleCache = process.env['CLUSTER_TEST_MODULE_CACHE']
-const experimental = moduleCache ? { fsModuleCache: true, fsModuleCachePath: moduleCache } : {}
+export const experimental = moduleCache ? { fsModuleCache: true, fsModuleCachePath: moduleCache } : {}
 
 /** The settings that all suites share. The timeouts only catch hangs: no test asserts how long it takes. */
 export const testDefaults = {
@@ -31,39 +32,32 @@ export const offline = { NODE_EXTRA_CA_CERTS: '' }
 const changesWorker = /\bvi\.(mock|doMock|useFakeTimers|stub\w+)\(|process\.(chdir|umask)\(|process\.env\[.*\] =/
 
 /**
- * The vitest projects of the package at `root`. Its test files share a worker, because importing the sources again for
- * each file costs more than most tests do. Files that mock modules or change globals get a worker each.
+ * The vitest projects for the packages in these folders, from the repository's root. Test files share their workers,
+ * because importing the sources again for each file costs more than most tests do. Files that mock modules or change
+ * globals get a worker each.
  */
-export function projectsOf(root: string, mode = 'test'): TestProjectInlineConfiguration[] {
-  const name = relative(repository, root)
-  const files = readdirSync(root)
-    .filter((folder) => folder === 'src' || folder === 'test')
-    .flatMap((folder) =>
-      readdirSync(`${root}/${folder}`, { recursive: true, encoding: 'utf8' }).map((file) => `${folder}/${file}`),
-    )
-    .filter((file) => file.endsWith('.test.ts') && (mode === 'system' || !file.endsWith('.system.test.ts')))
-  return [false, true].flatMap((isolate) => {
-    const include = files.filter((file) => changesWorker.test(readFileSync(`${root}/${file}`, 'utf8')) === isolate)
+export function projectsOf(folders: readonly string[], mode = 'test'): TestProjectInlineConfiguration[] {
+  const patterns = folders.map((folder) => `${folder}/{src,test}/**/*.test.ts`)
+  const files = glob.sync(patterns, { cwd: repository, ignore: mode === 'system' ? [] : ['**/*.system.test.ts'] })
+  return [false, true].map((isolate) => {
     const test = {
       ...testDefaults,
-      name: isolate ? `${name} isolated` : name,
-      include: include.map((file) => `${name}/${file}`),
+      name: isolate ? 'isolated' : 'shared',
+      include: files.filter((file) => changesWorker.test(readFileSync(`${repository}/${file}`, 'utf8')) === isolate),
       isolate,
       experimental,
-      env: mode === 'system' && /gates|release/.test(name) ? {} : offline,
+      env: process.env['CLUSTER_TEST_DOWNLOADS'] ? {} : offline,
       setupFiles: [`${repository}/libs/testing/support/property-seed.ts`],
       expect: { poll: { timeout: 120_000 } },
     }
     // The root is part of the module cache's key, so all packages have the same.
-    return include.length === 0 ? [] : [{ ...fromSource, root: repository, test }]
+    return { ...fromSource, root: repository, test }
   })
 }
 
 export default defineConfig(({ mode }) => {
-  const root = process.cwd()
-  // nx runs several packages at once. The tests of tools mostly wait for programs, so they get a second worker.
-  const underNx = { maxWorkers: /\/tools\/[^/]+$/.test(root) ? 2 : 1 }
-  const projects = projectsOf(root, mode)
-  const files = projects.length > 0 ? { projects } : { include: [], passWithNoTests: true }
-  return { test: { ...(process.env['NX_TASK_HASH'] && underNx), reporters, experimental, ...files } }
+  const projects = projectsOf([relative(repository, process.cwd())], mode)
+  // nx runs several packages at once, also one that has only system tests.
+  const underNx = { maxWorkers: 1, passWithNoTests: true }
+  return { test: { ...(process.env['NX_TASK_HASH'] && underNx), reporters, experimental, projects } }
 })

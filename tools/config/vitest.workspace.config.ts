@@ -1,10 +1,32 @@
-/** The tests of all packages in one vitest run, for the system suites, the soak and `npm run fuzz`. */
+/**
+ * The tests of all packages in one vitest run, for `npm test`, the system suites, the soak and `npm run fuzz`. A run for
+ * each package would compile, import and optimize the same libraries fifty times.
+ */
+import { availableParallelism } from 'node:os'
 import { defineConfig } from 'vitest/config'
+import { BaseSequencer, type TestSpecification } from 'vitest/node'
 import { packages, repository } from '../bootstrap/prepare.mjs'
 import { reporters } from './suite-reporter.ts'
-import { projectsOf } from './vitest.config.ts'
+import { experimental, projectsOf } from './vitest.config.ts'
+
+/** The tests of tools start first: they are the longest, and wait for programs. Each package's files stay together. */
+class PackageSequencer extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    // vitest keeps a worker only if the next file is of the same project.
+    const keyOf = ({ project, moduleId }: TestSpecification): string =>
+      `${project.name} ${moduleId.startsWith(`${repository}/tools/`) ? 0 : 1} ${moduleId}`
+    return files.toSorted((one, other) => keyOf(one).localeCompare(keyOf(other), 'en'))
+  }
+}
 
 export default defineConfig(({ mode }) => ({
   root: repository,
-  test: { reporters, projects: packages.flatMap((folder) => projectsOf(`${repository}/${folder}`, mode)) },
+  test: {
+    reporters,
+    experimental,
+    // The extra workers keep the cores busy while others wait for programs.
+    maxWorkers: Math.min(availableParallelism() + 2, 12),
+    sequence: { sequencer: PackageSequencer },
+    projects: projectsOf(packages, mode),
+  },
 }))

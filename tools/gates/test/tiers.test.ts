@@ -24,10 +24,10 @@ const testFiles = execFileSync('git', ['ls-files', '-z', '--cached', '--others',
   // pack.system.test.ts runs this example as its users would, on the packed libraries.
   .filter((path) => !path.startsWith('examples/test-cluster/'))
 
-/** The files that vitest gets from the `test` targets. */
-const packageTests: readonly string[] = packages
-  .flatMap((folder: string) => projectsOf(join(projectRoot, folder)))
-  .flatMap(({ test }: { test: { include: string[] } }) => test.include)
+/** The files that vitest gets in `npm test`. */
+const packageTests: readonly string[] = projectsOf(packages).flatMap(
+  ({ test }: { test: { include: string[] } }) => test.include,
+)
 
 /** The ways in which a test reaches a real peer, a browser, a registry or the lab. */
 const systemNeed = new RegExp(
