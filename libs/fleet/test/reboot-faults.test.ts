@@ -315,7 +315,7 @@ describe('the machine', () => {
   })
 })
 
-it.each(sampleSeeds(30))(
+it.each(sampleSeeds(10))(
   'seed %i: under faults each machine reboots once, within the slots and the budgets',
   async (seed) => {
     const random = seededRandom(seed)

@@ -15,6 +15,6 @@ export const sampleSeeds = (full: number): readonly number[] =>
 /** The distance between two cases of a sample. It is odd, because an even stride would hit only some bits of a byte. */
 export const sampleStride = divisor === 1 ? 1 : divisor + 1
 
-/** The cases to check now. */
-export const sampleOf = <Case>(cases: readonly Case[]): readonly Case[] =>
-  cases.filter((_, index) => index % sampleStride === 0)
+/** The cases to check now. A small sample of costly cases is `thinning` times smaller still. */
+export const sampleOf = <Case>(cases: readonly Case[], thinning = 1): readonly Case[] =>
+  divisor === 1 ? cases : cases.filter((_, index) => index % (sampleStride * thinning) === 0)

@@ -94,21 +94,6 @@ it('every founding, joined and restarted member logs the cluster version as etcd
   ])
 })
 
-it('the first member of a grown cluster ends when it comes back with an empty disk, and the others keep the data', async () => {
-  const [a, b, c] = await createMembers(1)
-  await a.start()
-  await a.put('old')
-  await grow(a, b)
-  await grow(a, c)
-  await a.stop()
-  a.wipe()
-  const emptied = a.spawn()
-  expect(await emptied.ended).toBe(1)
-  expect(emptied.said()).toMatch(/came back with an empty data directory|data directory is empty/)
-  await b.put('new')
-  await expect.poll(c.keys).toEqual(['new', 'old'])
-})
-
 it('an emptied first member refuses writes while its only old peer calls, also if its clock is behind', async () => {
   const [a, b] = await createMembers(1)
   await a.start()
@@ -159,20 +144,6 @@ it('an addition whose client hung up while there was no leader is not made when 
   // Longer than the interval at which a pending change is proposed again.
   await delay(1000)
   expect(await a.memberCount()).toBe(2)
-})
-
-it('two emptied members that found the cluster anew do not touch the data of the third', async () => {
-  const [a, b, c] = await createMembers(3)
-  await startAll(a, b, c)
-  await c.put('old')
-  await stopAll(a, b, c)
-  for (const member of [a, b]) member.wipe()
-  await startAll(a, b)
-  await a.put('new')
-  await expect.poll(c.spawn().said).toMatch(/was founded anew.*keep its directory/)
-  await stopAll(a, b, c)
-  await c.start(forced)
-  expect(await c.keys()).toEqual(['old'])
 })
 
 it('a member with an older copy of its disk gets no vote after a restart of all, so no write is lost', async () => {

@@ -22,7 +22,9 @@ let stopWorker: () => Promise<void>
 /** Asks with the certificate of a machine. The path is sent as it is. */
 function clientOf({ home }: typeof member) {
   const file = (name: string): Buffer => readFileSync(join(home, 'trust', name))
-  const agent = new Agent({ keepAlive: true, ca: file('ca.crt'), cert: file('machine.crt'), key: file('machine.key') })
+  const tls = { ca: file('ca.crt'), cert: file('machine.crt'), key: file('machine.key') }
+  // A busy member drops some of sixty handshakes that come from one address at once.
+  const agent = new Agent({ keepAlive: true, maxSockets: 8, ...tls })
   return (method: string, path: string, body = '', more: { port?: number; auth?: string; agent?: Agent } = {}) =>
     new Promise<{ status: number | undefined; body: string }>((resolve, reject) => {
       const headers = {
@@ -91,7 +93,7 @@ it('an honest agent runs its unit and gives its log without a refusal', async ()
 })
 
 it('an agent serves no console', async () => {
-  expect((await unixRequest(worker.socket, { method: 'GET', path: '/console/' })).body).toContain('only an agent')
+  expect((await unixRequest(worker.socket, { method: 'GET', path: '/console/' })).text).toContain('only an agent')
 })
 
 it('fleetctl on an agent says where to change units and to read logs', async () => {

@@ -1,5 +1,6 @@
 /** docs/tutorial.md on the cluster of `npm start`, and the converted examples of docs/coming-from. */
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -7,7 +8,7 @@ import { readMarkedBlocks } from '@cluster/testing/support/guide-blocks'
 import { expect, it, onTestFinished } from 'vitest'
 import { runOrThrow } from '../src/command.ts'
 import { clusterMark } from '../src/local-cluster.ts'
-import { killMarked } from '../src/marked-processes.ts'
+import { killMarked, markedProcesses } from '../src/marked-processes.ts'
 import { programs } from '../src/repository.ts'
 import { until } from '../src/until.ts'
 
@@ -34,7 +35,9 @@ function saveFiles(page: string, directory: string): readonly string[] {
   })
 }
 
-it('the tutorial deploys a program, updates it, and survives the loss of a machine', async ({ signal }) => {
+it('the tutorial deploys a program, updates it, survives a lost machine, and Ctrl-C leaves nothing', async ({
+  signal,
+}) => {
   const env = { PATH: process.env['PATH'] ?? '', TMPDIR: createTestDirectory() }
   const demo = spawn(process.execPath, [join(import.meta.dirname, '../dist/local-demo.js')], {
     env,
@@ -66,6 +69,13 @@ it('the tutorial deploys a program, updates it, and survives the loss of a machi
     is: (text) => /node3 +\w+ +up/.test(text.replaceAll('\t', ' ')),
     signal,
   })
+
+  const link = /\S+\/console\/#code=\S+/.exec(printed)?.[0] ?? ''
+  expect(await (await fetch(link)).text()).toContain('csp-nonce')
+  demo.kill('SIGINT')
+  expect(await once(demo, 'exit')).toEqual([0, null])
+  expect(markedProcesses(['TMPDIR', env.TMPDIR])).toEqual([])
+  expect(readdirSync(env.TMPDIR)).toEqual([])
 }, 400_000)
 
 it.each(['fleet', 'nomad', 'swarm', 'quadlet'])('the examples for users of %s pass lint', async (tool) => {

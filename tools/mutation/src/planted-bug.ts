@@ -16,6 +16,8 @@ export type PlantedBug = Mutation & {
   readonly promise: readonly [document: string, passage: string]
   /** A test file of `npm test`. With a part of a title, only those of its tests run, which saves time. */
   readonly test: readonly [file: string, title?: string]
+  /** Whether the test needs its full sample, as in the soak. Only the simulator's bugs may. */
+  readonly sample?: 'full'
   /** The packages whose built programs the test starts, and that contain the changed file: `apps/fleetd`. */
   readonly rebuild?: readonly string[]
 }

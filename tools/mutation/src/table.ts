@@ -14,6 +14,7 @@ const simulated = (mutations: readonly Mutation[], section: string, title: strin
     ...mutation,
     promise: ['tools/simulate/README.md', section],
     test: ['tools/simulate/test/seeds.test.ts', title],
+    sample: 'full',
   }))
 
 export const plantedBugs = Object.entries({

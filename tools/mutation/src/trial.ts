@@ -26,7 +26,7 @@ export function createTrial(copy: WorkspaceCopy): (bug: PlantedBug) => Promise<V
     const planted = await runWithBug(copy, bug)
     if (planted.kind === 'invalid') return planted
     if (planted.kind === 'passed') return { kind: 'survived' }
-    const control = controls.get(bug.test.join()) ?? (await runTest(copy, bug.test))
+    const control = controls.get(bug.test.join()) ?? (await runTest(copy, bug))
     controls.set(bug.test.join(), control)
     if (control.kind === 'invalid') return control
     if (control.kind === 'passed') return { kind: 'caught', by: planted.title }
@@ -43,7 +43,7 @@ async function runWithBug(copy: WorkspaceCopy, bug: PlantedBug): Promise<TestRun
       const { code, stderr } = await runTool(copy, folder, ['tsup'])
       if (code !== 0) return { kind: 'invalid', reason: `${folder} does not build: ${stderr}` }
     }
-    return await runTest(copy, bug.test)
+    return await runTest(copy, bug)
   } finally {
     copy.plant(file, source)
     for (const folder of rebuild) {
@@ -52,13 +52,22 @@ async function runWithBug(copy: WorkspaceCopy, bug: PlantedBug): Promise<TestRun
   }
 }
 
-async function runTest(copy: WorkspaceCopy, [file, title = '']: PlantedBug['test']): Promise<TestRun> {
+async function runTest(copy: WorkspaceCopy, { test: [file, title = ''], sample }: PlantedBug): Promise<TestRun> {
   const reportFile = join(copy.root, 'report.json')
   copy.remove('report.json')
-  const { stderr } = await runTool(copy, file.split('/', 2).join('/'), [
-    ...['vitest', 'run', join(copy.root, file), '--config=../../tools/config/vitest.config.ts', '--bail=1'],
-    ...['--reporter=json', `--outputFile=${reportFile}`, `--testNamePattern=(${title.replaceAll(/[^\w ]/g, '\\$&')})`],
-  ])
+  const { stderr } = await runTool(
+    copy,
+    file.split('/', 2).join('/'),
+    [
+      ...['vitest', 'run', join(copy.root, file), '--config=../../tools/config/vitest.config.ts', '--bail=1'],
+      ...[
+        '--reporter=json',
+        `--outputFile=${reportFile}`,
+        `--testNamePattern=(${title.replaceAll(/[^\w ]/g, '\\$&')})`,
+      ],
+    ],
+    { CLUSTER_TEST_SAMPLE: sample },
+  )
   if (!existsSync(reportFile)) return { kind: 'invalid', reason: `vitest wrote no report: ${stderr}` }
   const { testResults, numPassedTests, success }: JsonTestResults = JSON.parse(readFileSync(reportFile, 'utf8'))
   const failed = testResults.flatMap((result) => result.assertionResults).find(({ status }) => status === 'failed')
@@ -68,12 +77,19 @@ async function runTest(copy: WorkspaceCopy, [file, title = '']: PlantedBug['test
   return { kind: 'invalid', reason: `no test of ${file} decided: ${testResults[0]?.message || 'check its title'}` }
 }
 
-async function runTool({ root }: WorkspaceCopy, folder: string, [tool = '', ...args]: readonly string[]) {
+async function runTool(
+  { root }: WorkspaceCopy,
+  folder: string,
+  [tool = '', ...args]: readonly string[],
+  variables: NodeJS.ProcessEnv = {},
+) {
   const env = {
     ...process.env,
+    ...variables,
+    // Loading extra CA certificates triples Node's start time.
+    NODE_EXTRA_CA_CERTS: '',
     PATH: `${root}/node_modules/.bin${delimiter}${process.env['PATH']}`,
     CLUSTER_TEST_MODULE_CACHE: join(root, '.nx/modules'),
-    NODE_COMPILE_CACHE: join(root, '.nx/compiled'),
   }
   const child = spawn(tool, args, { cwd: join(root, folder), env, stdio: ['ignore', 'ignore', 'pipe'] })
   const [stderr] = await Promise.all([text(child.stderr), once(child, 'exit')])

@@ -1,13 +1,14 @@
 /** The first seeds of `npm run simulate`. They are bundled as there, which is several times faster than vitest's modules. */
 import { type Mutation, replicationBugs } from '@cluster/mutation'
+import { sampleSize } from '@cluster/testing/support/sample-size'
 import { projectRoot } from '@cluster/testing/support/workspace-copy'
 import { expect, it } from 'vitest'
 import { bundleSimulation } from '../src/bundle.ts'
 import { runSeeds } from '../src/run-seeds.ts'
 import type { SeedRange } from '../src/seed-worker.ts'
 
-/** These seeds find every planted bug of the simulator: `npm run plant -- replication rollout`. */
-const count = 500
+/** The full sample finds every planted bug of the simulator: `npm run plant -- replication rollout`. */
+const count = Math.max(80, sampleSize(500))
 
 const run = async (subject: SeedRange['subject'], bug?: Mutation) =>
   await runSeeds(await bundleSimulation(projectRoot, bug), {

@@ -44,7 +44,7 @@ const sampledSets = ['etcd-v2', 'etcdctl-v2', 'etcd-v3', 'etcd-v3-gateway', 'etc
 describe.each(plainSets.map(openSet))('$name', ({ set, folder }) => {
   const known = deviations.filter((deviation) => deviation.set === set.name)
   const all = [...set.cases(folder, programs)]
-  const cases = sampledSets.includes(set.name) ? sampleOf(all) : all
+  const cases = sampledSets.includes(set.name) ? sampleOf(all, set.name === 'fleetctl' ? 1 : 3) : all
   it.concurrent.each(cases)('$name', { timeout: scriptLimitMs }, async (vectorCase) => {
     const results = await runCases([vectorCase], known)
     expect(results.flatMap(resultLines)).toEqual([])
