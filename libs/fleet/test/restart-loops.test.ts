@@ -1,6 +1,7 @@
 /** What an agent reports about a unit that systemd keeps restarting. */
 import { createTestCluster } from '@cluster/testing'
 import { expect, it } from 'vitest'
+import { nextRestartHistory, type RestartHistory, restartLoopReason } from '../src/agent/restart-loops.ts'
 
 const text = '[Service]\nExecStart=/bin/web\nRestart=always\n'
 
@@ -74,4 +75,11 @@ it('publishes no change after the loop has ended', async () => {
   stop.abort()
   await listening
   expect([...heard]).toEqual([])
+})
+
+it('two restarts that are five minutes apart are a loop', () => {
+  const observe = (before: RestartHistory | undefined, nowMs: number, restarts: number) =>
+    nextRestartHistory(before, { runtime: { hash: 'h', restarts }, reason: undefined, isLoopPublished: false, nowMs })
+  const history = observe(observe(observe(undefined, 0, 0), 1000, 1), 301_000, 2)
+  expect(restartLoopReason(history, 'active')?.kind).toBe('restarts')
 })

@@ -1,28 +1,18 @@
-import { toRevision } from '@cluster/kv'
 import type { EngineTask } from '@cluster/scheduler'
 import { defaultBrakePolicy } from '@cluster/scheduler'
 import { describe, expect, it } from 'vitest'
+import { type Keys, viewOf as viewOfKeys } from '../../test/secret-views.ts'
 import { encodeBrakeRelease, encodeMachine } from '../registry/codec.ts'
-import { createKeyspace } from '../registry/keyspace.ts'
-import { createClusterViewReader } from '../registry/view-reader.ts'
 import { createRescheduleBrakeTracker, type RescheduleBrakeVerdict } from './brake-tracker.ts'
 
-const keyspace = createKeyspace('/f')
 const all = ['m1', 'm2', 'm3', 'm4', 'm5', 'm6']
-const viewOf = (up: readonly string[], released: readonly string[] = []) =>
-  createClusterViewReader(keyspace).read(
-    [
-      ...up.map((id) => ({
-        key: keyspace.machine(id),
-        value: encodeMachine({ id, publicIp: '', metadata: {}, engineDisabled: false, version: '' }),
-        revision: toRevision(1),
-      })),
-      ...(released.length === 0
-        ? []
-        : [{ key: keyspace.brakeRelease, value: encodeBrakeRelease({ machines: released }), revision: toRevision(1) }]),
-    ],
-    toRevision(1),
-  )
+const machine = (id: string) => encodeMachine({ id, publicIp: '', metadata: {}, engineDisabled: false, version: '' })
+const viewOf = (up: readonly string[], released: readonly string[] = [], keys: Keys = {}) =>
+  viewOfKeys({
+    ...Object.fromEntries(up.map((id) => [`machines/${id}/object`, machine(id)])),
+    'brake/release': released.length === 0 ? undefined : encodeBrakeRelease({ machines: released }),
+    ...keys,
+  })
 
 /** Six machines with ten units each; a lost machine's units would move, unless they did. */
 function scenario(policy: Parameters<typeof createRescheduleBrakeTracker>[0] = defaultBrakePolicy) {
@@ -31,10 +21,16 @@ function scenario(policy: Parameters<typeof createRescheduleBrakeTracker>[0] = d
   watch.observe(viewOf(all), all, 0)
   return {
     watch,
-    at(nowMs: number, lost: readonly string[], released: readonly string[] = []): RescheduleBrakeVerdict {
+    at(
+      nowMs: number,
+      lost: readonly string[],
+      released: readonly string[] = [],
+      keys: Keys = {},
+    ): RescheduleBrakeVerdict {
       const view = viewOf(
         all.filter((id) => !lost.includes(id)),
         released,
+        keys,
       )
       for (const id of all) if (!lost.includes(id)) left.delete(id)
       watch.observe(view, all, nowMs)
@@ -107,5 +103,39 @@ describe('the brake across rounds', () => {
 
   it('holds nothing when it is off', () => {
     expect(scenario('off').at(1000, all.slice(1))).toMatchObject({ letGo: all.slice(1), state: { kind: 'idle' } })
+  })
+
+  const rebootSlot = (state: string): Keys => ({
+    'reboot/slots': JSON.stringify({ slots: [{ machine: 'm1', state, bootId: 'b', requestedAtMs: 1, sinceMs: 1 }] }),
+  })
+  it.each<[string, Keys, string]>([
+    ['counts a lost machine that was only cordoned', { 'cordon/m1': '{"drain":false}' }, 'held'],
+    ['counts a lost machine whose reboot was not cleared yet', rebootSlot('leaving'), 'held'],
+    ['does not count a drained machine', { 'cordon/m1': '{"drain":true}' }, 'idle'],
+    ['does not count a machine that reboots in turn', rebootSlot('cleared'), 'idle'],
+  ])('%s', (_, keys, kind) => {
+    expect(scenario().at(1000, ['m1', 'm2', 'm3'], [], keys).state.kind).toBe(kind)
+  })
+
+  it('does not count the moves off a drained machine', () => {
+    const { at } = scenario()
+    const drained = { 'cordon/m1': '{"drain":true}' }
+    at(1000, ['m1'], [], drained)
+    expect(at(2000, ['m1', 'm2', 'm3'], [], drained).letGo).toEqual(['m2', 'm3'])
+  })
+
+  it.each([
+    ['that has returned', 2000, []],
+    ['after a minute', 62_000, ['m1']],
+  ])('does not count the moves off a machine %s', (_, nowMs, stillLost) => {
+    const { at } = scenario()
+    at(1000, ['m1'])
+    expect(at(nowMs, [...stillLost, 'm2', 'm3']).letGo).toEqual(['m2', 'm3'])
+  })
+
+  it('keeps holding a single machine that the previous leader held', () => {
+    const { at, watch } = scenario()
+    watch.takeOver(viewOf([], [], { 'brake/held': '{"lostMachines":["m1","m2","m3"],"wouldMove":10}' }))
+    expect(at(1000, ['m3']).withheld).toEqual(new Set(['m3']))
   })
 })

@@ -1,0 +1,67 @@
+import { expect, it } from 'vitest'
+import { type Keys, unitKeys, viewOf } from '../../test/secret-views.ts'
+import { encodeMachine, encodeUnitState } from '../registry/codec.ts'
+import { type AgentRoundInput, planAgentRound } from './round-plan.ts'
+
+const [db, app] = ['db.service', 'app.service']
+const service = '[Service]\nExecStart=/bin/a\n'
+const start = (unit: string) => ({ tasks: [{ kind: 'start' as const, unit, reason: '' }] })
+const restartOrder = { orders: [{ kind: 'restart' as const, unit: db, id: '1' }] }
+
+/** The round of m1, which has both units and no claim. */
+const plan = (keys: Keys, input: Partial<AgentRoundInput>) =>
+  planAgentRound({
+    tasks: [],
+    orders: [],
+    wanted: new Set([db, app]),
+    fetching: new Set(),
+    isReloading: () => false,
+    runtimes: new Map(),
+    view: viewOf({ ...unitKeys(db, service), ...unitKeys(app, `[Unit]\nWants=${db}\n${service}`), ...keys }),
+    ownId: 'm1',
+    claimOf: () => ({ kind: 'taken' }),
+    mayWait: () => false,
+    ...input,
+  })
+
+const onOtherMachine = (activeState: string): Keys => ({
+  'machines/m2/object': encodeMachine({ id: 'm2', publicIp: '', metadata: {}, engineDisabled: false, version: '' }),
+  [`states/${db}/m2`]: encodeUnitState({
+    loadState: 'loaded',
+    activeState,
+    subState: '',
+    machine: 'm2',
+    hash: '0'.repeat(40),
+  }),
+})
+
+it.each([
+  ['activating', 0],
+  ['active', 0],
+  ['reloading', 0],
+  ['deactivating', 0],
+  ['failed', 1],
+  ['inactive', 1],
+])('a unit that is %s on another machine gets %i starts, also by an order', (activeState, starts) => {
+  for (const input of [start(db), restartOrder])
+    expect(plan(onOtherMachine(activeState), input).steps).toHaveLength(starts)
+})
+
+it('a start waits for a unit that it pulls in by WantedBy=, and that still runs elsewhere', () => {
+  const units = { ...unitKeys(app, service), ...unitKeys(db, `${service}[Install]\nWantedBy=${app}\n`) }
+  expect(plan({ ...units, ...onOtherMachine('active') }, start(app)).held.get(app)?.kind).toBe('still-elsewhere')
+})
+
+it.each([
+  ['its start', start(db)],
+  ['an ordered restart', restartOrder],
+  ['the start of a unit that wants it', start(app)],
+])('with AtMostOne=true, %s waits for the claim', (_, input) => {
+  const keys = unitKeys(db, `${service}[X-Fleet]\nAtMostOne=true\n`)
+  expect(plan(keys, input).steps).toEqual([])
+  expect(plan(keys, { ...input, claimOf: () => ({ kind: 'held' }) }).steps).toHaveLength(1)
+})
+
+it.each(['stop', 'unload'] as const)('an order does not restart a unit whose %s is due', (kind) => {
+  expect(plan({}, { ...restartOrder, tasks: [{ kind, unit: db, reason: '' }] }).steps).toMatchObject([{ kind }])
+})
