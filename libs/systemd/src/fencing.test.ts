@@ -1,14 +1,14 @@
 /** The guard of `AtMostOne=true`: the commands of its real unit file, with a systemctl, a docker and a sleep that only log. */
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { silentLogger } from '@cluster/prelude'
 import { createManualClock } from '@cluster/testing'
 import { createUnitChangeEmitter } from '@cluster/unit-manager/internal'
 import { openUnitDirectory } from '@cluster/unit-manager/internal/unit-directory'
 import { expect, it, onTestFinished } from 'vitest'
-import { createFencingGuards } from './fencing.ts'
+import { createFencingGuards, withFencingGuard } from './fencing.ts'
 import { createUnitInstaller } from './unit-installer.ts'
 import { createUnitWatch } from './unit-watch.ts'
 
@@ -25,7 +25,7 @@ const programs = {
   sleep: '[ ! -e slept ] || kill $PPID; touch slept; sed -i "s/^[0-9]*/0/" "$INSTANCE"',
 }
 
-async function loadUnit() {
+async function loadUnit(lines = '') {
   const folder = mkdtempSync(join(tmpdir(), 'fencing-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
   for (const [program, line] of Object.entries(programs))
@@ -46,7 +46,7 @@ async function loadUnit() {
     callTimeoutMs: 1000,
     log: silentLogger,
   })
-  await installer.load(name, { text, hash: '' })
+  await installer.load(name, { text: text + lines, hash: '' })
   const installed = readFileSync(directory.pathOf(name), 'utf8')
   const instance = /fleet-permit@(\S+)\.service/.exec(installed)?.[1] ?? ''
   return {
@@ -102,4 +102,28 @@ it('the guard kills the processes and the containers of the unit after the stop 
   permit(past, past)
   expect(run('ExecStopPost')).toBe(0)
   expect(calls()).toEqual(['docker kill ledger', 'systemctl kill --signal=KILL -- db.service'])
+})
+
+it('the guard outlives its unit: in a shutdown, without memory, and through the longest stop timeout', async () => {
+  const { guards } = await loadUnit()
+  expect(readFileSync(guards.install().path, 'utf8').split('\n')).toEqual(
+    expect.arrayContaining(['DefaultDependencies=no', 'OOMScoreAdjust=-1000', 'TimeoutStopSec=1h']),
+  )
+})
+
+it('the guard has no start limit, and logs as fleet-permit', async () => {
+  const { guards } = await loadUnit()
+  expect(readFileSync(guards.install().path, 'utf8').split('\n')).toEqual(
+    expect.arrayContaining(['StartLimitIntervalSec=0', 'SyslogIdentifier=fleet-permit']),
+  )
+})
+
+it("the end of the permit cancels the drain, which runs as the unit's user", async () => {
+  const { guards, installed } = await loadUnit('DrainSec=30\n')
+  expect(installed).toContain(`fleet-drain "${guards.markOf(name)}"`)
+  expect(statSync(dirname(guards.markOf(name))).mode & 0o777).toBe(0o711)
+})
+
+it('units with similar names do not share a guard', () => {
+  expect(withFencingGuard('db@1.service', '')).not.toBe(withFencingGuard('db_1.service', ''))
 })

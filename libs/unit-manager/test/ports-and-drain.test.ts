@@ -1,4 +1,5 @@
 /** What the unit directory adds to a service for `Port=` and `DrainSec=`. */
+import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { createServer } from 'node:net'
@@ -22,8 +23,8 @@ async function openDirectory(): Promise<UnitDirectory> {
 }
 
 /** Writes web.service, and returns it as systemd reads it. */
-async function written(directory: UnitDirectory, text: string) {
-  await directory.write('web.service', text)
+async function written(directory: UnitDirectory, text: string, drainCancelPath?: string) {
+  await directory.write('web.service', text, drainCancelPath)
   const file = await readFile(directory.pathOf('web.service'), 'utf8')
   const definition = readUnitDefinition(
     evaluateUnit(file, { unitName: 'web.service' }),
@@ -104,4 +105,21 @@ it("a failed stop command is blamed on the unit's own line, although the drain c
   const exit = { kind: 'exited', status: 1, command: { key: 'ExecStop', index: 1 } } as const
   const runtime = { loadState: 'loaded', activeState: 'failed', subState: 'failed', result: 'exit-code', hash, exit }
   expect(diagnose('web.service', text, runtime)?.line).toBe('line 3: ExecStop=/bin/first')
+})
+
+it.each([
+  ['waits while the main process lives', '', `${process.pid}`, undefined, '2.5\n'],
+  ['waits for a server that is not the main process', 'RemainAfterExit=yes', '', undefined, '2.5\n'],
+  ['is skipped when the main process is dead', '', '', undefined, ''],
+  ['is skipped when it is canceled', '', `${process.pid}`, tmpdir(), ''],
+])('the drain %s', async (_, line, mainPid, cancelPath, sleptSeconds) => {
+  const { commands } = await written(await openDirectory(), unit(line, 'DrainSec=2500ms').text, cancelPath)
+  const [shell = '', flag = '', script = '', ...args] = commands.ExecStop[0]?.argv ?? []
+  // This `sleep` returns at once, and prints each duration except that of the script's poll.
+  const fakeSleep = 'exec 3>&1; sleep() { [ $1 = 0.2 ] && exit; echo $1 >&3; }; '
+  const { stdout } = spawnSync(shell, [flag, fakeSleep + script.replaceAll('$$', '$'), ...args], {
+    env: { MAINPID: mainPid },
+    encoding: 'utf8',
+  })
+  expect(stdout).toBe(sleptSeconds)
 })
