@@ -1,7 +1,7 @@
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { connect } from 'node:net'
+import { connect, createServer } from 'node:net'
 import { endianness, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { seededRandom, silentLogger, silentMeter } from '@cluster/prelude'
@@ -18,10 +18,17 @@ import {
   statusName,
   upstreamConfPath,
 } from '../src/host.ts'
-import { findDirectRoute } from '../src/machine.ts'
-import { responseCodeOf, responseCodes, type Transport, writeResponse } from '../src/message.ts'
+import { findDirectRoute, followLocalClients } from '../src/machine.ts'
+import {
+  isResponseTo,
+  readQuery,
+  responseCodeOf,
+  responseCodes,
+  type Transport,
+  writeResponse,
+} from '../src/message.ts'
 import { createResponder, pendingForwardsMax } from '../src/responder.ts'
-import { connectionsMax, idleTimeoutMs, type NameServerOptions, openNameServer } from '../src/server.ts'
+import { idleTimeoutMs, type NameServerOptions, openNameServer } from '../src/server.ts'
 import { followZoneFile, parseZoneFile, type ZoneState } from '../src/zone-file.ts'
 import { longLabel, queryFor, withEdns, zone } from './packets.ts'
 
@@ -179,6 +186,37 @@ describe('answers', () => {
     })
   })
 
+  it('an SRV answer loses additional records before it is truncated', () => {
+    const web = zone[longLabel]?.slice(0, 8) ?? []
+    const response = read(
+      createWorld({}, { zone: { web } }).respond(queryFor('_http._tcp.web.cluster.internal', 'SRV'), local, 'udp'),
+    )
+    expect(response).toMatchObject({ flag_tc: false, answers: { length: 8 }, additionals: { length: 2 } })
+    expect(new Set(response.answers.map((record) => 'ttl' in record && record.ttl))).toEqual(new Set([1]))
+  })
+
+  it.each([
+    [100, 512],
+    [65_000, 8192],
+  ])('an EDNS size of %i counts as %i', (offered, limit) => {
+    const { size } = ask(`_http._tcp.${longLabel}.`, 'SRV', withEdns(offered))
+    expect(size).toBeLessThanOrEqual(limit)
+    expect(size).toBeGreaterThan(limit - 110)
+  })
+
+  it('a UDP port of the zone file has an SRV record below _udp only', () => {
+    const dns = [{ label: 'A', addresses: [], ports: [{ name: 'DNS', protocol: 'udp', port: 53 }], isReady: true }]
+    const parsed = parseZoneFile(JSON.stringify({ names: { dns } }))
+    const world = createWorld({}, parsed.ok ? { zone: parsed.value } : {})
+    const lookUp = (protocol: string) =>
+      read(world.respond(queryFor(`_dns._${protocol}.dns.cluster.internal`, 'SRV'), local, 'udp')).data
+    expect(lookUp('udp')).toMatchObject([{ port: 53, target: 'a.dns.cluster.internal' }])
+    expect(lookUp('tcp')).toEqual([])
+  })
+
+  it('its own name resolves without a zone', () =>
+    expect(read(createWorld({}, {}).respond(queryFor('fleet-dns.cluster.internal'), local, 'udp')).code).toBe(noError))
+
   it('answers an unknown version of EDNS with BADVERS', () =>
     expect(ask('web.', 'A', withEdns(1232, 1))).toMatchObject({ answers: [], additionals: [{ extendedRcode: 1 }] }))
 
@@ -194,6 +232,7 @@ describe('answers', () => {
     ['a cut question', queryFor('web.cluster.internal').subarray(0, -1), formatError],
     ['an update', queryFor('cluster.internal', 'SOA', { flags: 5 << 11 }), notImplemented],
     ['a zone transfer', queryFor('cluster.internal', 'AXFR'), refused],
+    ['an incremental zone transfer', queryFor('cluster.internal', 'IXFR'), refused],
     ['a foreign name from another machine', queryFor('example.org'), refused],
     ['the status from another machine', queryFor(statusName, 'TXT'), refused],
   ])('%s is rejected', (_, packet, code) => {
@@ -266,6 +305,69 @@ describe('forwarding', () => {
     expect(read(respond(queryFor('web.cluster.internal'), local, 'udp')).data).toEqual(['10.0.0.1'])
   })
 
+  it('at most 512 queries of a client and 2,048 in all wait, and each frees its place', async () => {
+    const forwarder = {
+      forward: async () => undefined,
+      catchProbe: () => false,
+      status: async () => [],
+      close: () => undefined,
+    }
+    const ports = { clock: createManualClock(), random: seededRandom(1), log: silentLogger }
+    const respond = createResponder({ ...ports, zone: () => ({}), forwarder, mayForward: () => true })
+    const query = queryFor('a.org')
+    const flood = (client: string) =>
+      Array.from({ length: 513 }, () => respond(query, client, 'udp')).filter((each) => each instanceof Promise)
+    const waiting = ['a', 'b', 'c', 'd', 'e'].map(flood)
+    expect(waiting.map(({ length }) => length)).toEqual([512, 512, 512, 512, 0])
+    await Promise.all(waiting.flat())
+    expect(flood('a')).toHaveLength(512)
+  })
+
+  it.each(['metadata.google.internal', 'internal', 'web.mycluster.internal', 'cluster.internal.example.org'])(
+    '%s is not a name of the cluster',
+    (name) => expect(createWorld().respond(queryFor(name), local, 'udp')).toBeInstanceOf(Promise),
+  )
+
+  it('gives a server a second before it asks the next, and four seconds in all', async () => {
+    expect(await createWorld({ a: 'silent', b: noError }).forward(999)).toEqual([undefined, 'a'])
+    expect(await createWorld({ a: 'silent' }).forward(3999)).toEqual([undefined, 'a'])
+  })
+
+  it('waits for a slow server although the next one has failed', async () =>
+    expect(await createWorld({ a: 'silent', b: notImplemented }).forward(2000)).toEqual([undefined, 'a', 'b']))
+
+  it('still asks a silent server if the others fail', async () => {
+    const servers: Record<string, Behaviour> = { a: 'silent', b: refused }
+    const { forward } = createWorld(servers)
+    await forward(5000)
+    servers['a'] = noError
+    expect(await forward(10)).toEqual([noError, 'b', 'a'])
+  })
+
+  it.each([
+    ['the query itself', queryFor('a.org')],
+    ['an answer of another type', queryFor('a.org', 'AAAA', { type: 'response' })],
+    ['a success without a question', queryFor('a.org', 'A', { type: 'response', questions: [] })],
+  ])('does not take %s for the response', (_, packet) => {
+    const reading = readQuery(queryFor('a.org'))
+    expect(reading.kind !== 'query' || isResponseTo(reading.query, 7, packet)).toBe(false)
+  })
+
+  it.each([
+    ['127.0.0.2', true],
+    ['169.254.53.53', true],
+    ['203.0.113.7', false],
+    ['2001:db8::7', false],
+  ])('%s is a local client: %s', (address, isLocal) =>
+    expect(followLocalClients(createManualClock())(address)).toBe(isLocal),
+  )
+
+  it('reports the number of names and the problem of the zone', async () => {
+    const { respond } = createWorld({}, { zone, problem: 'damaged' })
+    const { data } = read(await respond(queryFor(statusName, 'TXT'), local, 'udp'))
+    expect(JSON.parse(data.flat().join(''))).toEqual({ names: 4, zoneProblem: 'damaged', upstreams: [] })
+  })
+
   const [ours, stub] = ['169.254.53.53', '127.0.0.53']
   it.each([
     ['the former servers', [ours], ['10.0.0.1', ours, '::1'], [], ['10.0.0.1', '::1']],
@@ -308,6 +410,10 @@ describe('the zone file', () => {
     expect(await after()).toEqual({ zone: { a: [] }, problem: `${path}: ENOENT` })
     expect(await after('{"names":{"b":[]}}')).toEqual({ zone: { b: [] } })
   })
+
+  it.each(['{}', 'null', '{"names":[]}'])('%s is damaged, not empty', (text) =>
+    expect(parseZoneFile(text).ok).toBe(false),
+  )
 
   it('loses only the parts that DNS cannot carry', () => {
     const bad = { label: '4', addresses: ['host', '10.0.0.4'], ports: [{ name: 'a', protocol: 'tcp', port: 1e6 }] }
@@ -378,11 +484,44 @@ describe('on sockets', () => {
       await once(socket, 'data')
       return socket
     }
-    const held = await Promise.all(Array.from({ length: connectionsMax.perClient }, () => ask()))
+    const held = await Promise.all(Array.from({ length: 128 }, () => ask()))
     await once(connectTo(server).resume(), 'close')
     held.push(await ask('127.0.0.2'))
     await Promise.all([...held.map((socket) => once(socket, 'close')), server.clock.advance(idleTimeoutMs)])
     ;(await ask()).destroy()
+  })
+
+  it('keeps a connection for 10 s after each query, and sends a long answer whole', async () => {
+    const server = await open()
+    const socket = connectTo(server)
+    const query = frame(queryFor(`_http._tcp.${longLabel}.cluster.internal`, 'SRV'))
+    const counts: number[] = []
+    socket.write(query)
+    for await (const response of readFrames(socket)) {
+      const isLast = counts.push(read(response).answers.length) === 3
+      await server.clock.advance(isLast ? 10_000 : 9999)
+      if (!isLast) socket.write(query)
+    }
+    expect(counts).toEqual([200, 200, 200])
+  })
+
+  it('forwards a query over TCP if it has come over TCP', async () => {
+    const upstream = createServer((socket) =>
+      socket
+        .on('error', () => undefined)
+        .once('data', (bytes: Buffer) =>
+          socket.end(frame(queryFor('a.org', 'A', { id: bytes.readUInt16BE(2), type: 'response' }))),
+        ),
+    )
+    await once(upstream.listen(0, local), 'listening')
+    onTestFinished(() => void upstream.close())
+    const address = upstream.address()
+    const socket = connectTo(
+      await open({ upstreams: () => (address === null || typeof address === 'string' ? [] : [address]) }),
+    )
+    const codes = []
+    for await (const response of readFrames(socket.end(frame(queryFor('a.org'))))) codes.push(responseCodeOf(response))
+    expect(codes).toEqual([noError])
   })
 
   it('names the port if it is taken', async () => {
