@@ -579,3 +579,64 @@ it.each([
   const optionsOf = (each: BuiltRevision) => readOptionsOrEmpty(textOf(each, 'a.service'))
   expect(['none', 'settings']).toContain(classifyUnitChange(optionsOf(old), optionsOf(built)))
 })
+
+it.each(['FileSet', 'SecretSet', 'SecretOnly', 'CompanionPorts'])('a unit file may not have its own %s=', (key) =>
+  expect(errorsOf({ 'a.service': service(`${key}=${'0'.repeat(64)}`) })).toContain(
+    `a.service:5: fleetctl apply writes ${key}= itself`,
+  ),
+)
+
+it.each<[string, Files]>([
+  ['a unit file', { 'a.service': file(service(), { privateAt: 'a.service' }) }],
+  ['a directory above a file', { 'a.service': service('File=conf'), 'conf/x': file('a', { privateAt: 'conf' }) }],
+  ['a file in a writable mount', { 'a.container': container('Volume=./d:/d'), 'd/x': file('a', { privateAt: 'd/x' }) }],
+])('%s is refused if it is private', (_, files) =>
+  expect(errorsOf(files)).toEqual([expect.stringContaining('is private')]),
+)
+
+it('a .git directory is not shipped at any depth', () => {
+  const built = build({ 'a.service': service('File=site'), 'site/index.html': 'a', 'site/.git/config': 'token' })
+  expect(fileSetOf(built, 'a.service').files.map(({ path }) => path)).toEqual(['site/index.html'])
+})
+
+it('a file of exactly 1 MiB is accepted', () =>
+  expect(errorsOf({ 'a.service': service('File=x'), x: new Uint8Array(2 ** 20) })).toEqual([]))
+
+it('a template with Sticky=yes gets no spare, rollback or move, also without data that apply can see', () => {
+  const built = build({ 'db@.service': service('Replicas=2\nPort=80\nSticky=yes') })
+  expect(linesOf(built, 'MaxSurge|AutoRollback|Recover')).toEqual({ 'db@.service': 'AutoRollback=no Recover=restart' })
+})
+
+it('a follower of a unit with data is rolled back, but not moved', () => {
+  const built = build({
+    'db.service': service('', 'StateDirectory=db'),
+    'side.service': service('MachineOf=db.service'),
+  })
+  expect(linesOf(built, 'AutoRollback|Recover')['side.service']).toBe('AutoRollback=yes Recover=restart')
+})
+
+it('an instance with data of its own is sticky, although its template is not', () => {
+  const built = build({ 'db@.service': service(), 'db@main.service': service('', 'StateDirectory=db') })
+  const text = built.revision.groups[0]?.instances?.[0]?.text
+  expect(text?.match(/^(?:Sticky|AutoRollback|Recover)=.*/gm)).toEqual([
+    'Sticky=true',
+    'AutoRollback=no',
+    'Recover=restart',
+  ])
+})
+
+it.each(['Requires', 'Requisite', 'BindsTo', 'OnFailure'])(
+  '%s= puts two units on one machine, which needs the ports of both',
+  (key) => {
+    const built = build({ 'a.service': service('', `[Unit]\n${key}=b.service`), 'b.service': service('Port=53/udp') })
+    expect(linesOf(built, 'MachineOf|CompanionPorts')).toEqual({
+      'a.service': 'CompanionPorts=53/udp',
+      'b.service': 'MachineOf=a.service',
+    })
+  },
+)
+
+it('limits imply no needs while a machine publishes no capacity', () => {
+  const built = build({ 'a.service': service('', 'MemoryMax=1G') }, { outdatedMachine: 'm1' })
+  expect(linesOf(built, 'Memory')).toEqual({ 'a.service': '' })
+})

@@ -1,0 +1,87 @@
+import { describe, expect, it } from 'vitest'
+import { createFakeCluster, group } from '../../test/fake-cluster.ts'
+import type { RevisionGroup } from '../revision.ts'
+
+const web = (version: string, ...lines: string[]) => ({
+  ...group('web@', version, 'MaxSurge=1', ...lines),
+  replicas: 1,
+})
+
+function clusterWith(...groups: RevisionGroup[]) {
+  const cluster = createFakeCluster()
+  cluster.apply(...groups)
+  return cluster
+}
+
+it('a member is replaced only when its spare has passed, and the spare stays until the member has', () => {
+  const { commit, pass } = clusterWith(web('v1'))
+  commit([web('v2')])
+  expect(pass(7)).toEqual(['start web@2 v2'])
+  expect(pass(7)).toEqual(['start web@1 v2'])
+  expect(pass(1)).toEqual(['stop web@2'])
+})
+
+it('MaxSurge=2 starts two spares', () => {
+  const { commit, pass } = clusterWith(web('v1'))
+  commit([web('v2', 'MaxSurge=2')])
+  expect(pass(7)).toEqual(['start web@2 v2', 'start web@3 v2'])
+})
+
+it('an update does not go without a spare while a missing machine may have room for it', () => {
+  const { commit, pass, machines, state } = clusterWith(web('v1'))
+  state.hasRoom = false
+  machines.set('m3', 'missing')
+  commit([web('v2')])
+  expect(pass(10)).toEqual([])
+  machines.set('m3', 'lost')
+  expect(pass(1)).toEqual(['start web@1 v2'])
+})
+
+it('a spare on a draining machine is replaced before a member is touched', () => {
+  const { commit, pass, machines } = clusterWith(web('v1'))
+  commit([web('v2')])
+  pass(3)
+  machines.set('m2', 'draining')
+  expect(pass(7)).toEqual(['start web@3 v2'])
+})
+
+it('a spare gives its machine to a member that fits nowhere else', () => {
+  const { commit, pass, machines, state } = clusterWith(web('v1'))
+  commit([web('v2')])
+  pass(3)
+  machines.set('m1', 'lost')
+  state.hasRoom = false
+  expect(pass(1)).toContain('stop web@2')
+})
+
+it('a drain goes on without a spare that fails', () => {
+  const { pass, machines, sick } = clusterWith(web('v1', 'ReadyTimeoutSec=10'))
+  sick.add('web@2.service')
+  machines.set('m1', 'draining')
+  expect(pass(10)).toEqual(['start web@2 v1'])
+  expect(pass(5)).toContain('start web@1 v1')
+})
+
+it('the spare of a drain has the good text while an update waits for promote', () => {
+  const { apply, pass, machines } = clusterWith({ ...web('v1'), replicas: 2 })
+  apply({ ...web('v2', 'Canary=1'), replicas: 2 })
+  machines.set('m2', 'draining')
+  expect(pass(1)).toEqual(['start web@3 v1'])
+})
+
+describe('a sidekick', () => {
+  const side = (...lines: string[]) => ({ ...group('side@', 'v1', 'MachineOf=web@%i.service', ...lines), replicas: 1 })
+
+  it('runs beside the spare, and for as long', () => {
+    const { commit, pass } = clusterWith(side(), web('v1'))
+    commit([side(), web('v2')])
+    expect(pass(3)).toContain('start side@2 v1')
+    expect(pass(11)).toEqual(['start web@1 v2'])
+    expect(pass(3).toSorted()).toEqual(['stop side@2', 'stop web@2'])
+  })
+
+  it('with data is not created for a spare', () => {
+    const { apply } = clusterWith(side('Sticky=yes'), web('v1'))
+    expect(apply(side('Sticky=yes'), web('v2'))).not.toContain('start side@2 v1')
+  })
+})
