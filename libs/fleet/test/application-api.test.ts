@@ -214,6 +214,26 @@ describe('a commit', () => {
     await expect(commit('third')).rejects.toThrow(/web@.service belongs to the application/)
   })
 
+  it('is refused if another revision was made since its plan', async () => {
+    await using cluster = await startCluster({ size: 1 })
+    const commit = (version: number) =>
+      cluster.client.commitApplication('shop', { revision: content(web(version)), basedOn: 0 })
+    await commit(1)
+    await expect(commit(2)).rejects.toThrow('shop has changed since the plan was made')
+  })
+
+  it('of a forced count does not force the update under way, unlike a forced rollback', async () => {
+    await using cluster = await startCluster({ size: 1 })
+    const { client, store } = cluster
+    const stored = async () => JSON.parse((await store.get(keyspace.application('shop')))?.value ?? '')
+    await apply(cluster, 'shop', content(web(1)))
+    await apply(cluster, 'shop', content(web(2, 'MinReadySec=60')))
+    await client.scaleApplication('shop', { group: 'web@.service', count: 3, isForced: true })
+    expect(await stored()).not.toHaveProperty('isForced')
+    await client.rollBackApplication('shop', { to: 1, isForced: true })
+    expect(await stored()).toHaveProperty('isForced', true)
+  })
+
   it('that removes a unit needs mayPrune', async () => {
     await using cluster = await startCluster({ size: 1 })
     await apply(cluster, 'shop', content(group('mail.service'), web()))
@@ -304,6 +324,20 @@ describe('the role', () => {
     expect(await apply(cluster, 'shop', content(db, web(2)), ann)).toMatchObject({ revision: 2 })
   })
 
+  it('with a glob needs the sidekicks of a scale, a unit that it starts, and all units if none changes', async () => {
+    await using cluster = await startCluster({ size: 1 })
+    const side = group('side@.service', textOf(1, 'MachineOf=web@%i.service'), { replicas: 2 })
+    await apply(cluster, 'shop', content(side, web()))
+    const ann = await clientWithRoles(cluster, 'deployer:web@*')
+    const commit = (version: number) => () =>
+      ann.commitApplication('shop', { revision: content(side, web(version)), basedOn: 1 })
+    await expectRefusal(cluster, () => ann.scaleApplication('shop', { group: 'web@.service', count: 3 }), 403, /side@3/)
+    await expectRefusal(cluster, commit(1), 403, /side@/)
+    await cluster.client.setTargetState('side@1.service', 'loaded')
+    await cluster.clock.advance(5000)
+    await expectRefusal(cluster, commit(2), 403, /side@1/)
+  })
+
   it('operator may scale its units, but neither roll back nor upload', async () => {
     await using cluster = await startCluster({ size: 1 })
     await apply(cluster, 'shop', content(web(1)))
@@ -383,6 +417,46 @@ describe('a blob', () => {
     await client.destroyApplication('shop')
     await clock.advance(13 * 60_000)
     expect((await cluster.store.range(keyspace.data)).entries.filter(({ key }) => key.includes('/blob'))).toEqual([])
+  })
+
+  const idle = { size: 1, config: { agentTtlSeconds: 600, engineIntervalMs: 120_000 } }
+
+  it('is kept for a source file, the text of one instance, a unit without a history, and a repeated upload', async () => {
+    await using cluster = await startCluster(idle)
+    const { client, clock, store } = cluster
+    const [ofInstance, ofUnit] = [await fileSetOf(client, 'instance'), await fileSetOf(client, 'unit')]
+    const [source, again, stray] = [
+      await upload(client, 'source'),
+      await upload(client, 'again'),
+      await upload(client, 'stray'),
+    ]
+    const instances = [{ instance: 'eu', text: textOf(1, `FileSet=${ofInstance[0]}`) }]
+    await apply(cluster, 'shop', { groups: [{ ...web(), instances }], sources: [{ path: 'a', sha256: source }] })
+    await apply(cluster, 'shop', content(web()))
+    await apply(cluster, 'blog', content(group('blog.service', textOf(1, `FileSet=${ofUnit[0]}`))))
+    await store.delete(keyspace.application('blog'))
+    await clock.advance(8 * 60_000)
+    await upload(client, 'again')
+    await clock.advance(5 * 60_000)
+    expect(await client.findMissingBlobs([...ofInstance, ...ofUnit, source, again, stray])).toEqual([stray])
+  })
+
+  it('is kept while an application cannot be decoded', async () => {
+    await using cluster = await startCluster(idle)
+    const sha256 = await upload(cluster.client, 'a file')
+    await cluster.store.put(keyspace.application('shop'), '{')
+    await cluster.clock.advance(13 * 60_000)
+    expect(await cluster.client.findMissingBlobs([sha256])).toEqual([])
+  })
+
+  it('counts as at least 4 KiB, and can be repaired when the quota is full', async () => {
+    await using cluster = await startCluster({ size: 1 })
+    await occupy(cluster, 80 - 4 / 1024)
+    const sha256 = await upload(cluster.client, 'a')
+    await expect(upload(cluster.client, 'b')).rejects.toThrow('quota')
+    await occupy(cluster, 90)
+    await cluster.store.delete(keyspace.blob(sha256))
+    expect(await cluster.client.getBlob(await upload(cluster.client, 'a'))).toBe(btoa('a'))
   })
 
   it('survives a collector that has decided before a commit or an upload', async () => {

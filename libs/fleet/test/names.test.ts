@@ -218,3 +218,17 @@ it('a member is out of its name while its health check fails', async () => {
   await world.clock.advance(10_000)
   expect(readiness()).toEqual([true, true, true])
 })
+
+it('a name that was kept through a wipe of the store follows its new unit, and goes with it', async () => {
+  await using world = await createWorld({ machines: 1 })
+  await start(world, 'db.service', 'Port=80', 'DrainSec=0')
+  await world.machine(0).stop()
+  world.machine(0).use(createModelKv({ clock: world.clock }))
+  await world.machine(0).start()
+  await world.clock.advance(1000)
+  await start(world, 'db.service', 'Port=80', 'DrainSec=0')
+  await world.clock.advance(10_000)
+  await world.client.deleteUnit('db.service')
+  await world.clock.advance(35_000)
+  expect(zoneOf(world, 0)).toEqual({})
+})

@@ -5,6 +5,8 @@ import { locateStoreMembers } from '../src/reboot/store-members.ts'
 import type { ClusterView } from '../src/registry/cluster-view.ts'
 import { createRebootWorld } from './reboot-world.ts'
 import { service, web } from './rollout-world.ts'
+import { viewOf } from './secret-views.ts'
+import { machineKeys } from './view-keys.ts'
 
 it('a machine that does not come back keeps the slot until it is forgotten', async () => {
   await using world = await createRebootWorld({ members: 1 })
@@ -111,4 +113,39 @@ it('a member of the store that has not caught up does not count as healthy', asy
     true,
     false,
   ])
+})
+
+it('members of the store with one host name are told apart by their IPv6 addresses', () => {
+  const view = viewOf({
+    ...machineKeys('m1', { hostName: 'debian', publicIp: 'fd00::1' }),
+    ...machineKeys('m2', { hostName: 'debian', publicIp: 'fd00::2' }),
+  })
+  const members = [['https://[fd00::2]:2380'], []].map((peerUrls) => storeMember('e', { name: 'debian', peerUrls }))
+  expect(locateStoreMembers(view, members)).toMatchObject([{ machines: ['m2'] }, { machines: ['m1', 'm2'] }])
+})
+
+it('no machine gets a slot while the members of the store cannot be listed', async () => {
+  const remoteStore = { list: () => Promise.reject(new Error('no answer')) }
+  await using world = await createRebootWorld({ size: 2, machines: { 0: { ports: { remoteStore } } } })
+  await world.request([1])
+  await world.clock.advance(3000)
+  expect(await world.client.listReboots()).toMatchObject([{ state: 'wanted' }])
+})
+
+it('no machine gets a slot during a rollback', async () => {
+  await using world = await createRebootWorld({ size: 2 })
+  await world.commit([web('v1')], { state: 'rolling-back' })
+  await world.request([1])
+  await world.clock.advance(2000)
+  expect(await world.queue()).toEqual(['m1 wanted: the application shop is rolling'])
+})
+
+it('the last machine that is up keeps to the budgets, unlike a cluster of one machine', async () => {
+  await using world = await createRebootWorld({ size: 2, members: 1 })
+  await world.apply([web('v1', ['MachineMetadata=n=0'], 2)])
+  await world.powerOff(1)
+  await world.clock.advance(15_000)
+  await world.request([0])
+  await world.clock.advance(2000)
+  expect(await world.queue()).toEqual(['m0 wanted: the reboot would take 2 of web@.service down, and MaxUnavailable=1'])
 })

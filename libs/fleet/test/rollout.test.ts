@@ -230,3 +230,14 @@ it('a step is in the store before its member gets the new text', async () => {
   }
   expect(written.slice(0, written.indexOf(text))).toContain(step)
 })
+
+it('ReadyTimeoutSec= begins again after an outage of the store', async () => {
+  await using world = await createWorld({ machines: 1, config: { agentTtlSeconds: 30 } })
+  await world.commit([web('never-ready', [], 1)])
+  await world.clock.advance(40_000)
+  world.cut(0)
+  await world.clock.advance(15_000)
+  world.heal(0)
+  await world.clock.advance(20_000)
+  expect((await world.application())?.state).toBe('rolling')
+})

@@ -1,0 +1,43 @@
+import type { Application, UnitText, Write } from '@cluster/rollout'
+import { createManualClock, createModelKv } from '@cluster/testing'
+import { expect, it } from 'vitest'
+import { unitKeys, viewOf } from '../../test/secret-views.ts'
+import { encodeJobObject, encodeUnitCommand } from './codec.ts'
+import { createKeyspace } from './keyspace.ts'
+import { createRolloutWrites } from './rollout-writes.ts'
+
+const unit = 'web.service'
+const seen = unitKeys(unit, '[Service]\nExecStart=/bin/serve\n')
+const view = viewOf(seen)
+const text: UnitText = { hash: view.units.get(unit)?.hash ?? '', text: '', options: [] }
+const otherObject = encodeJobObject({ name: unit, hash: 'b'.repeat(40) })
+const revisions = [{ number: 1, sha256: '0'.repeat(64), atMs: 0, user: 'ann', cause: 'apply' }]
+const rolling: Application = { state: 'rolling', revisions, scale: {} }
+
+it.each<[Write, string, string]>([
+  [
+    { kind: 'application', name: 'shop', before: rolling, after: { ...rolling, state: 'done' } },
+    'apps/shop',
+    JSON.stringify({ ...rolling, state: 'destroying' }),
+  ],
+  [{ kind: 'steps', group: unit, before: undefined, after: { steps: [] } }, `steps/${unit}`, '{"steps":[]}'],
+  [{ kind: 'request', unit, before: { kind: 'restart' }, after: undefined }, `requests/${unit}`, '{"kind":"move"}'],
+  [{ kind: 'owner', unit, before: undefined, after: 'shop' }, `job/${unit}/app`, 'blog'],
+  [{ kind: 'create', unit, text, targetState: 'loaded' }, `job/${unit}/object`, otherObject],
+  [{ kind: 'text', unit, before: text.hash, after: text }, `job/${unit}/object`, otherObject],
+  [{ kind: 'machine-text', unit, machine: 'm1', before: undefined, after: text }, `job/${unit}/text-m1`, 'other'],
+  [{ kind: 'target-state', unit, before: 'loaded', after: 'launched' }, `job/${unit}/target-state`, 'inactive'],
+  [
+    { kind: 'restart', unit, machine: 'm1', order: '1577836800000' },
+    `job/${unit}/order-m1`,
+    encodeUnitCommand({ id: '1577836800001', kind: 'stop' }),
+  ],
+  [{ kind: 'destroy', unit, before: text.hash }, `job/${unit}/object`, otherObject],
+  [{ kind: 'destroy', unit, before: text.hash }, `job/${unit}/app`, 'blog'],
+])('a write changes nothing if its key has changed since the plan (%#)', async (write, changed, value) => {
+  await using kv = createModelKv({ clock: createManualClock() })
+  for (const [key, stored] of Object.entries({ ...seen, [changed]: value })) await kv.put(`/f/${key}`, stored ?? '')
+  const before = await kv.range('/f')
+  expect(await createRolloutWrites(kv, createKeyspace('/f'))(view, new AbortController().signal)(write)).toBeUndefined()
+  expect(await kv.range('/f')).toEqual(before)
+})
