@@ -12,7 +12,7 @@ export const fromSource = { resolve: { conditions }, ssr: { resolve: { condition
 const repository = resolve(import.meta.dirname, '../..')
 
 /**
- * `npm test` and `npm run plant` start vitest many times, so they name a directory for compiled modules.
+ * `npm test` starts vitest for each suite, so it names a directory for compiled modules.
  * The cache does not notice a changed `exports` map, and is not kept between runs.
  */
 const moduleCache = process.env['CLUSTER_TEST_MODULE_CACHE']

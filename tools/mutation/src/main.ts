@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
 import { copyWorkspace } from '@cluster/testing/support/workspace-copy'
 import { plantedBugs } from './table.ts'
-import { createTrial, type Verdict } from './trial.ts'
+import { openTrialRunner } from './trial.ts'
 
 const topics = [...new Set(plantedBugs.map(({ topic }) => topic))]
 const usage = `usage: npm run plant -- [TOPIC | BUG]… [--workers N] [--list]
@@ -42,14 +42,14 @@ function refuse(why: string): number {
 
 async function tryAll(bugs: typeof plantedBugs, workerCount: number): Promise<number> {
   const queue = [...bugs]
-  // The running trials end first, so that their copies are removed.
-  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => queue.splice(0))
   let caught = 0
   const work = async (): Promise<void> => {
     using copy = copyWorkspace()
-    const tryBug = createTrial(copy)
+    // At a signal, vitest ends the process at once.
+    process.once('exit', copy[Symbol.dispose])
+    await using runner = await openTrialRunner(copy)
     for (let bug = queue.shift(); bug !== undefined; bug = queue.shift()) {
-      const verdict = await tryBug(bug).catch((error): Verdict => ({ kind: 'invalid', reason: String(error) }))
+      const verdict = await runner.tryBug(bug)
       if (verdict.kind === 'caught') caught += 1
       const detail = verdict.kind === 'caught' ? verdict.by : verdict.kind === 'invalid' ? verdict.reason : bug.about
       print(`${verdict.kind.padEnd(9)} ${bug.name.padEnd(32)} ${detail}`)
