@@ -57,3 +57,9 @@ it('backup_keep = 0 switches the schedule off', async () => {
   await clock.advance(15 * 60_000)
   expect(names()).toEqual(['notes.txt'])
 })
+
+it('backups on request are all kept while the schedule is off', async () => {
+  const { schedule, names } = await startSchedule(0)
+  await Promise.all([schedule.backUp(), schedule.backUp()])
+  expect(names()).toEqual(['notes.txt', 'cluster-000001', 'cluster-000002'])
+})

@@ -1,5 +1,5 @@
-import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { renderKey } from '@cluster/pki'
 import { createModelKv } from '@cluster/testing'
 import { decodeBackup } from '@cluster/trust'
@@ -114,4 +114,55 @@ it('a restore revokes the former members and their tokens, and keeps agents and 
   expect(await cluster.machine('new').join(member, (await tokenOf(member, { replaces: ['m2'] })).secret)).toMatchObject(
     { machine: 'm2' },
   )
+})
+
+it('each new backup key is followed by all earlier ones', async () => {
+  const { authority, member } = await createTestCluster().found()
+  const oldest = await member.createBackup()
+  const second = await authority.replaceBackupKey()
+  const third = await authority.replaceBackupKey()
+  expect(third.split('\n').slice(1)).toEqual(second.split('\n'))
+  await expect(decodeBackup(oldest, third, 1)).resolves.toMatchObject({ store: { index: 7 } })
+})
+
+it('a backup names every member with its address, and no agent', async () => {
+  const cluster = createTestCluster()
+  const { authority, member } = await cluster.found()
+  for (const role of ['member', 'agent'] as const)
+    await cluster.machine(role).join(member, (await tokenOf(member, { role })).secret)
+  const { members } = await decodeBackup(await member.createBackup(), (await authority.keyring()).backupKey, 1)
+  expect(members.slice(1)).toEqual([{ machine: 'member', hostName: 'host-member', address: '10.0.0.2' }])
+})
+
+it('only its owner can read the backups of a member', async () => {
+  const path = await (await createTestCluster().found()).member.saveBackup()
+  expect(statSync(path).mode & 0o777).toBe(0o600)
+  expect(statSync(dirname(path)).mode & 0o777).toBe(0o700)
+})
+
+it('a member that has never made a backup, or lacks the CA, is reported once it is no longer new', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  await cluster.machine('m2').join(first.member, (await tokenOf(first, { role: 'member' })).secret)
+  const status = async () => (await cluster.status(first)).certificates[1]
+  expect(await status()).toMatchObject({ backup: undefined, hasCaKey: undefined })
+  cluster.time.nowMs += 120_000
+  expect(await status()).toMatchObject({ backup: { isOverdue: true }, hasCaKey: false })
+})
+
+it('a restored member knows the revocations before it starts, and revokes nothing at its second start', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  const stolen = cluster.machine('a')
+  await stolen.join(first.member, (await tokenOf(first)).secret)
+  await first.authority.revoke('a', 'nothing')
+  const backup = await decodeBackup(await first.member.createBackup(), (await first.authority.keyring()).backupKey, 1)
+  await first.stop()
+  await foundCluster(first.files, { machine: 'm1', address: '10.9.0.1', nowMs: cluster.time.nowMs }, backup)
+  expect(await first.refusalsOf(stolen)).toEqual(['revoked'])
+  const member = await first.start({ isMember: false })
+  await cluster.machine('m2').join(member, (await tokenOf(member, { role: 'member' })).secret)
+  await first.stop()
+  await first.start()
+  expect((await cluster.status(first)).certificates.map(({ machineId }) => machineId)).toEqual(['m1', 'm2'])
 })

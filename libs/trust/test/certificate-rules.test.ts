@@ -6,11 +6,14 @@ import {
   createKey,
   createRevocationList,
   issueCertificate,
+  type RevocationList,
 } from '@cluster/pki'
 import { joinPem } from '@cluster/pki/internal'
 import { assert } from '@cluster/prelude/internal'
 import { describe, expect, it } from 'vitest'
 import { holdsUpRotation, planMachine, verifyReport } from '../src/authority-plan.ts'
+import { issueRevocationLists } from '../src/issue.ts'
+import type { Keyring } from '../src/keyring.ts'
 import { emptyRecord, withCertificate, withoutKey } from '../src/ledger.ts'
 import { applyTrustUpdate, type ParsedMachineCredentials, type TrustUpdate } from '../src/machine-trust.ts'
 import type { MachineRecord } from '../src/records.ts'
@@ -171,4 +174,39 @@ describe('a machine', () => {
     const after = applyTrustUpdate({ ...before, revocationLists: [held] }, { revocationLists: offered.pem }, now)
     expect(joinPem(after.revocationLists)).toBe(expected.pem)
   })
+})
+
+describe('a revocation', () => {
+  const keyring: Keyring = { authorities: [oldCa, newCa], signer: newCa, trustBundle: undefined, backupKey: '' }
+  const revoke = (certificates: readonly Certificate[], known: readonly RevocationList[] = [], nowMs = +now) =>
+    issueRevocationLists(keyring, withoutKey(recordOf(...certificates)).revoked, known, nowMs)
+  const serialsIn = (lists: readonly RevocationList[]) => lists.map(({ revoked }) => new Set(revoked.keys()))
+  const serialsOf = (...certificates: readonly Certificate[]) => new Set(certificates.map(({ serial }) => serial))
+
+  it('lists every valid certificate, each on the CRL of its own CA', async () =>
+    expect(serialsIn(await revoke([first, renewed, moved, promoted, rotated]))).toEqual([
+      serialsOf(first, renewed, moved, promoted),
+      serialsOf(rotated),
+    ]))
+
+  it('of a successor leaves its predecessor revoked', () => {
+    const { revoked, revokedKeyIds } = withoutKey(recordOf(first, ofOtherKey))
+    expect(revoked).toMatchObject([{ serial: first.serial }, { serial: ofOtherKey.serial }])
+    expect(revokedKeyIds).toHaveLength(2)
+  })
+
+  it('keeps the entries of an earlier CRL that a restored ledger lacks', async () =>
+    expect(serialsIn(await revoke([moved], await revoke([first])))[0]).toEqual(serialsOf(first, moved)))
+
+  it('replaces a CRL that was issued with a clock that was ahead', async () => {
+    const ahead = await revoke([], [], +now + dayMs)
+    const held = { certificate: first, authorities: bothCas, revocationLists: ahead }
+    const after = applyTrustUpdate(held, { revocationLists: joinPem(await revoke([moved], ahead)) }, now)
+    expect(serialsIn(after.revocationLists)[0]).toEqual(serialsOf(moved))
+  })
+
+  it('gives CRLs that last as long as their CAs', async () =>
+    expect((await revoke([first])).map(({ nextUpdate }) => nextUpdate)).toEqual(
+      bothCas.map(({ notAfter }) => notAfter),
+    ))
 })

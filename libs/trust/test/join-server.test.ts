@@ -1,7 +1,15 @@
 /** The join endpoint over real TLS. */
 import { readTlsFiles, serve, textResponse } from '@cluster/http'
 import { holdTcpPorts } from '@cluster/http/internal'
-import { createAuthority, createKey, issueCertificate, readCertificate, renderKey } from '@cluster/pki'
+import {
+  createAuthority,
+  createCsr,
+  createKey,
+  issueCertificate,
+  readCertificate,
+  readRevocationLists,
+  renderKey,
+} from '@cluster/pki'
 import { threeFreePorts } from '@cluster/testing/support/free-port'
 import { checkJoinNetwork, createJoinHandler, type JoinMember, joinCluster, type TrustAuditEntry } from '@cluster/trust'
 import { createMachineCsr, foundCluster } from '@cluster/trust/files'
@@ -112,4 +120,13 @@ it("the secret of a token is not sent to a server that only shows a copy of the 
   const target = { url: impostor.url, fingerprints: [real.certificate.fingerprint], secret: 'secret' }
   await expect(joinCluster(target, { machine, request: '' })).rejects.toMatchObject({ code: 'trust/join-failed' })
   expect(received).toEqual([])
+})
+
+it('a machine that joins gets the earlier revocations', async () => {
+  const { authority, request, token } = await openMember()
+  const stolen = await joinCluster(await token('agent'), { machine, request })
+  await authority.revoke(machine, 'nothing')
+  const { pem } = await createCsr({ subject: 'next', key: await createKey() })
+  const { revoked } = await joinCluster(await token('agent'), { machine: '2'.repeat(32), request: pem })
+  expect(readRevocationLists(revoked)[0]?.revoked.has(readCertificate(stolen.certificate).serial)).toBe(true)
 })

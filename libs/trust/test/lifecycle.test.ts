@@ -310,3 +310,47 @@ it("only its owner can read a member's key and its copy of the CA", async () => 
   const { files } = await createTestCluster().found()
   for (const path of [files.keyFile, files.authorityFile]) expect(statSync(path).mode & 0o777, path).toBe(0o600)
 })
+
+it('a machine stays listed under its token after a new address and a renewal', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  const { id, secret } = await tokenOf(first)
+  const agent = cluster.machine('a')
+  await agent.join(first.member, secret)
+  await agent.join(first.member, undefined, '10.9.0.1')
+  await agent.start({ isMember: false })
+  await renewed([agent], first.authority.renewAll)
+  expect((await cluster.status(first)).certificates[0]).toMatchObject({ machineId: 'a', token: id })
+})
+
+it('a member that was off for long renews its own certificate after a rotation too', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  await rotated([first], await first.authority.beginRotation())
+  await first.stop()
+  cluster.time.nowMs += 90 * dayMs
+  await first.openManager()
+  expect(await first.refusalsOf(first)).toEqual([])
+})
+
+it('a member renews a certificate that expires while it waits for the store', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  await first.stop()
+  const manager = await first.openManager()
+  cluster.time.nowMs += 90 * dayMs
+  await manager.renewUntil(Promise.resolve())
+  expect(await first.refusalsOf(first)).toEqual([])
+})
+
+it('a machine that the ledger has lost stays revoked when it reports its certificate', async () => {
+  const cluster = createTestCluster()
+  const first = await cluster.found()
+  const { certificate } = await cluster.machine('a').join(first.member, (await tokenOf(first)).secret)
+  await first.authority.revoke('a', 'nothing')
+  await cluster.settle(first)
+  await cluster.kv.delete(`${prefix}/issued/a`)
+  await cluster.kv.put(`${prefix}/machines/a`, certificate.pem)
+  await until(() => cluster.kv.get(`${prefix}/issued/a`))
+  expect((await cluster.status(first)).certificates).toMatchObject([{ machineId: 'm1' }])
+})
