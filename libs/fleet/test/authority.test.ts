@@ -8,7 +8,7 @@ import { expect, it, onTestFinished } from 'vitest'
 const secret = 'a-secret-text'
 
 /** One member, whose store has these others. */
-async function openMember(others: readonly Partial<FleetStoreMember>[] = []) {
+async function openMember(others: readonly Partial<FleetStoreMember>[] = [], overrides: Partial<AuthorityPort> = {}) {
   const [calls, audited]: [string[], AuditEntry[]] = [[], []]
   const authority: AuthorityPort = {
     machine: testMachineId(0),
@@ -24,6 +24,7 @@ async function openMember(others: readonly Partial<FleetStoreMember>[] = []) {
     saveBackup: async () => 'path',
     backupKey: async () => secret,
     replaceBackupKey: async () => secret,
+    ...overrides,
   }
   const store = {
     list: async () =>
@@ -67,4 +68,16 @@ it('a revocation that would cost the quorum, or of the member that is asked, cha
   await expect(client.revokeMachine(testMachineId(1))).rejects.toThrow('the others would be no majority')
   await expect(client.revokeMachine(testMachineId(0))).rejects.toThrow('cannot revoke itself')
   expect(calls).toEqual([])
+})
+
+it('a member without the key of the CA removes no other member', async () => {
+  const { client, calls } = await openMember([{}, {}], { checkKey: () => Promise.reject(new Error('no key')) })
+  await expect(client.revokeMachine(testMachineId(2))).rejects.toThrow()
+  expect(calls).toEqual([])
+})
+
+it('a revocation for a successor keeps the identity', async () => {
+  const { client, calls } = await openMember()
+  await client.revokeMachine(testMachineId(5), { keep: 'identity' })
+  expect(calls).toEqual([`revoke ${testMachineId(5)} identity`])
 })

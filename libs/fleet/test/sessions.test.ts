@@ -156,3 +156,18 @@ it('a flood of callers causes one read of the store at a time, and none gets a r
   expect([(await first).isOn, (await Promise.all(later)).every(({ isOn }) => isOn)]).toEqual([false, true])
   expect(finishers).toHaveLength(2)
 })
+
+it('a login and a logout leave access control on, and keep the token of the user', async () => {
+  await cluster.ask('PUT', '/fleet/v1/access', { on: true })
+  const { token } = (await cluster.ask('PUT', '/fleet/v1/access/ann', { token: true })).json
+  await cluster.ask('PUT', '/fleet/v1/access/ann', { roles: ['viewer'] })
+  await redeem(await invite('ann'), 'a')
+  await ask('DELETE', `sessions/${hashOf('a')}`, { token: 'a' })
+  expect(await read(String(token))).toBe(200)
+  expect((await cluster.ask('GET', '/fleet/v1/access')).json).toMatchObject({ on: true })
+})
+
+it('a new user is only a viewer, unless the login code names roles', async () => {
+  const { json } = await ask('PUT', 'sessions', { body: { code: await invite('ann'), token: padded('a') } })
+  expect(json).toEqual({ user: 'ann', roles: ['viewer'] })
+})

@@ -53,3 +53,17 @@ it('a comparison that throws is not counted, and does not block the next one', a
   for (let turn = 0; turn < 40; turn++) await expect(login(1, 'ann', 'trouble')).rejects.toThrow('away')
   expect(await login(1, 'ann', 'right')).toBe('right')
 })
+
+it('all addresses of an IPv6 /64 share ten guesses, of tokens and passwords together', async () => {
+  const logins = createLoginLimiter({ monotonicMs: () => 0, compare: async () => false })
+  for (let host = 1; host <= 10; host++) expect(logins.refuseToken(`2001:db8::${host}`)).toBe('wrong')
+  const attempt = { user: 'ann', password: Buffer.from('guess'), passwordId: 'ann' }
+  expect(await logins.tryPassword({ ...attempt, address: '2001:db8::ff' })).toEqual(heldUp)
+  expect(await logins.tryPassword({ ...attempt, address: '2001:db8:0:1::ff' })).toBe('wrong')
+})
+
+it('a flood from many addresses queues at most 32 hashes', async () => {
+  const { state, login } = start()
+  await atOnce(100, (at) => login(at, `user${at}`, 'guess'))
+  expect(state.hashes).toBe(32)
+})

@@ -71,3 +71,13 @@ it('a removed machine is no keeper, and has no grants', async () => {
   await removeMachineRecords(store.kv, keyspace, 'm1', { keep: 'identity' })
   expect(await store.dump()).toEqual({ [keyspace.secretsChanged]: '2', ...secretsOf('m11') })
 })
+
+it('a claim is not shortened below an agent_ttl of more than five minutes', async () => {
+  await using store = await openStore({
+    [keyspace.unitText(hash)]: encodeUnitText('[Service]\nTimeoutStopSec=10\n[X-Fleet]\nAtMostOne=true\n'),
+    [keyspace.jobObject('db.service')]: encodeJobObject({ name: 'db.service', hash }),
+    [keyspace.claim('db.service', 'm1')]: 'b t',
+  })
+  const { claims } = await removeMachineRecords(store.kv, keyspace, 'm1', { keep: 'nothing', agentTtlSeconds: 600 })
+  expect(claims[0]?.ttlSeconds).toBeGreaterThan(610)
+})
