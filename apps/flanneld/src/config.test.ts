@@ -1,5 +1,7 @@
-import { expect, it } from 'vitest'
+import { silentLogger } from '@cluster/prelude'
+import { expect, it, vi } from 'vitest'
 import { buildFlanneldConfig, type FlanneldConfig } from './config.ts'
+import { connectStore } from './connect-store.ts'
 import { readFlags } from './flags.ts'
 
 function config(argv: readonly string[], environment: Record<string, string> = {}): FlanneldConfig {
@@ -29,6 +31,12 @@ it("has flannel's defaults", () => {
 it('uses the local store, whose owner is checked, unless endpoints are named', () => {
   expect(config([]).store.usesLocalStore).toBe(true)
   expect(config(['--etcd-endpoints=http://127.0.0.1:2379']).store.usesLocalStore).toBe(false)
+})
+
+it('the client of the default endpoint checks its owner', async () => {
+  using connect = vi.spyOn(await import('@cluster/kv-client'), 'connectEtcd')
+  await using _store = await connectStore(config([]).store, silentLogger)
+  expect(connect.mock.lastCall).toMatchObject([{ usesLocalStore: true }])
 })
 
 it('takes an empty interface for none, as a unit has it whose variable is not set', () => {

@@ -2,14 +2,15 @@
 import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { type FleetctlOptions, fleetctlWith } from './run-fleetctl.ts'
 import { first, fleetctlIn, readOnlyEmptyWorld, second, third, worldAround } from './world.ts'
 
 const [leaked, other] = ['0000000a', '0000000b']
 const notAfter = '2030-01-01T00:00:00.000Z'
 
 /** Runs a command, and returns the changes that it requests. Only the first machine did not join with the leaked token. */
-async function changesBy(line: string): Promise<readonly unknown[]> {
+async function changesBy(line: string, options: FleetctlOptions = {}, exit = 0): Promise<readonly unknown[]> {
   const { cluster } = await readOnlyEmptyWorld()
   const changes: unknown[] = []
   const certificates = [first, second, third].map((machineId) => ({
@@ -29,6 +30,14 @@ async function changesBy(line: string): Promise<readonly unknown[]> {
       changes.push(request)
       return { id: other, role: 'agent', token: 'text' }
     },
+    async saveBackup() {
+      changes.push('save a backup')
+      return 'path'
+    },
+    async setPassword(user, password) {
+      changes.push(`${user}:${password}`)
+      return 'done'
+    },
     async cancelJoinToken(id) {
       changes.push(`cancel ${id}`)
       return 'done'
@@ -38,7 +47,7 @@ async function changesBy(line: string): Promise<readonly unknown[]> {
       return 'done'
     },
   })
-  expect(await fleetctlIn(world, line.split(' '))).toMatchObject({ exit: 0 })
+  expect(await fleetctlIn(world, line.split(' '), options)).toMatchObject({ exit })
   return changes
 }
 
@@ -46,6 +55,8 @@ it.each([
   ['token create', [{ minutes: 60, uses: 10 }]],
   ['token create --store --minutes 5 --uses 2', [{ role: 'member', minutes: 5, uses: 2 }]],
   [`token cancel ${leaked}`, [`cancel ${leaked}`]],
+  [`token create --replace ${second},${third}`, [{ minutes: 60, uses: 10, replaces: [second, third] }]],
+  ['backup --nightly', ['save a backup']],
   ['token cancel --all', [`cancel ${leaked}`, `cancel ${other}`]],
   [
     `machine revoke --token ${leaked}`,
@@ -63,4 +74,41 @@ it('backup writes a file that only its owner can read', async () => {
   await changesBy(`backup ${file}`)
   expect(readFileSync(file, 'utf8')).toBe('encrypted')
   expect(statSync(file).mode & 0o777).toBe(0o600)
+})
+
+it('a machine that is up is not revoked unless the operator at a terminal agrees', async () => {
+  expect(await changesBy(`machine revoke ${second}`, { isTerminal: true, stdin: '\n' }, 1)).toEqual([])
+  expect(await changesBy(`machine revoke ${second}`, { isTerminal: true, stdin: 'y\n' })).toHaveLength(1)
+})
+
+it('auth password reads the password without echo', async () =>
+  expect(await changesBy('auth password ann', { stdin: 'echoed', password: 'hidden' })).toEqual(['ann:hidden']))
+
+describe('rotate-ca during an earlier rotation', () => {
+  async function rotate(isHeldUp: boolean) {
+    const { cluster } = await readOnlyEmptyWorld()
+    let rotations = 0
+    const certificates = [{ machineId: second, notAfter, isOverdue: false, holdsUpRotation: isHeldUp }]
+    const world = worldAround(cluster, {
+      ...cluster.client,
+      rotateAuthority: async () => String(++rotations),
+      authority: async () => ({
+        fingerprint: String(rotations),
+        isRotating: isHeldUp || rotations === 0,
+        revoking: [],
+        certificates,
+      }),
+    })
+    const outcome = await fleetctlWith(world, ['cluster', 'rotate-ca'], { passTime: async () => undefined })
+    return { ...outcome, rotations }
+  }
+
+  it('makes another CA, because a member that was revoked meanwhile knows the earlier one', async () =>
+    expect(await rotate(false)).toMatchObject({ exit: 0, rotations: 2 }))
+
+  it('names a machine that is off after two minutes, and fails', async () => {
+    const outcome = await rotate(true)
+    expect(outcome).toMatchObject({ exit: 1, stderr: expect.stringContaining(second) })
+    expect(outcome.elapsedMs / 60_000).toBeCloseTo(2, 1)
+  })
 })

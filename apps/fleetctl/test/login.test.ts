@@ -46,6 +46,11 @@ describe('login', () => {
     expect((await onMember('auth', 'can-i', 'bob', 'stop', 'web')).exit).toBe(1)
   })
 
+  it('has a line that is valid for an hour by default', async () => {
+    const { onMember } = await openRemoteCluster()
+    expect((await onMember('auth', 'login-line', 'ann')).stderr).toContain('within 60 minutes')
+  })
+
   it('refuses a line that was used, and saves nothing', async () => {
     const { line, passTime } = await openLoggedIn()
     const { run, path } = createLaptop(passTime)

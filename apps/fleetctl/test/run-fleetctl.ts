@@ -52,6 +52,8 @@ export type FleetctlOptions = {
   readonly env?: Readonly<Record<string, string>>
   readonly isTerminal?: boolean
   readonly stdin?: string
+  /** What is typed at a prompt without echo. Default: `stdin`. */
+  readonly password?: string
   /** What each look at the clock takes, for work that watches it. */
   readonly lookMs?: number
 }
@@ -172,7 +174,7 @@ export async function fleetctlWith(
       world.programs.push([...program])
       return await world.runProgram(program, signal)
     },
-    askPassword: async () => stdin,
+    askPassword: async () => options.password ?? stdin,
     ask: async (question) => {
       io.stderr.write(question)
       if (stdin === 'interrupt') {

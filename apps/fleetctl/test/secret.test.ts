@@ -242,6 +242,13 @@ describe('secret set', () => {
     })
   })
 
+  it('asks a terminal for the value at the prompt without echo', async () => {
+    const { must, values, world } = await open(1)
+    const key = await must('secret init')
+    await fleetctlIn(world, ['secret', 'set', 'shop/pw'], { isTerminal: true, stdin: 'echoed', password: 'hidden' })
+    expect(await values(key)).toEqual({ 'shop/pw@1': 'hidden' })
+  })
+
   it('stores a final newline, so that it makes a new value', async () => {
     const { must, values } = await open(1)
     const key = await must('secret init')
@@ -559,6 +566,13 @@ describe("the cluster's key", () => {
     await must('secret rotate-key')
     const { sealed } = (await createRegistry(cluster.store, keyspace).secrets.readKey()) ?? expect.unreachable()
     expect(await cipher.decrypt(sealed, [old.trim()])).toBeUndefined()
+  })
+
+  it('is printed with the backup keys from before secret init', async () => {
+    const { must } = await open([{ ports: portsWithBackupKeys() }])
+    const earlier = await must('backup key --new')
+    expect(await must('secret init')).toBe(earlier)
+    expect(await must('secret rotate-key')).toContain(earlier)
   })
 
   it('stays as it is in a healthy cluster, where recover only checks a copy', async () => {

@@ -95,3 +95,21 @@ it('a file that blocks delays neither callers nor the shutdown, and the queue ke
   ])
   expect(errors).toEqual([expect.stringContaining('drops entries'), expect.stringContaining('its disk hangs')])
 })
+
+it.each([401, 403, 429])(
+  'a flood of refusals with %i is cut off, and hides no refusal of another user',
+  async (status) => {
+    const path = join(folder, 'audit.log')
+    const { record, flush } = createAuditLog(path, createManualClock(), silentLogger)
+    for (let count = 0; count < 100; count++) record({ ...changeBy('eve'), status })
+    record({ ...changeBy('ann'), status })
+    record(changeBy('eve'))
+    await flush()
+    const lines = readFileSync(path, 'utf8').trim().split('\n')
+    expect(lines.slice(60).map((line) => JSON.parse(line))).toMatchObject([
+      { user: 'eve', leftOut: expect.any(String) },
+      { user: 'ann', status },
+      { user: 'eve', status: 204 },
+    ])
+  },
+)

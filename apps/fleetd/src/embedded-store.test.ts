@@ -59,7 +59,7 @@ async function prepare() {
     disk.hasRoom = false
     await expect.poll(() => upstream.endpoints()[0], { timeout: 4000 }).toBe(other.url)
   }
-  return { open, fallBack, daemon, folder }
+  return { open, fallBack, daemon, folder, replica }
 }
 
 it('a member that uses the others reads their states at their client ports, if the peer ports are blocked', async () => {
@@ -77,6 +77,25 @@ it('the store compacts v3 history that is older than five minutes', async () => 
   expect(openStore.mock.lastCall).toMatchObject([
     { v3: { autoCompaction: { mode: 'periodic', retentionMs: 300_000 } } },
   ])
+})
+
+it('agents reach only the configured shared prefixes', async () => {
+  await (await prepare()).open({ agentSharedPrefixes: ['/mine'] })
+  const peer = { kind: 'tcp', certificate: { role: { role: 'agent', holder: 'b' } } }
+  const authorize = openStore.mock.lastCall?.[0].gate({ peer, method: 'GET' })
+  const refusalOf = (key: string) => authorize({ kind: 'read', key }, { api: 'v2' })
+  expect(refusalOf('/mine/a')).toBeUndefined()
+  expect(refusalOf('/services/a')).toBeDefined()
+})
+
+it('a backup is made only from a replica that has applied every write', async () => {
+  const { open, replica } = await prepare()
+  let isCurrent = false
+  openStore.mockResolvedValue({ ...replica, commitNoOp: async () => isCurrent, dump: () => ({ index: 7 }) })
+  const store = await open()
+  await expect(store.dump()).rejects.toMatchObject({ code: 'fleet/backup-failed' })
+  isCurrent = true
+  expect(await store.dump()).toEqual({ index: 7 })
 })
 
 it('a member still falls back to the others while fleetd shuts down', async () => {

@@ -1,18 +1,21 @@
 /** What fleetd adds to `@cluster/trust`, on a real trust directory and a store in memory. */
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { readConfig } from '@cluster/daemon'
 import { createKeyspace } from '@cluster/fleet'
+import { filesBesideStore } from '@cluster/fleet-api/internal'
 import { readTlsFiles, serve } from '@cluster/http'
 import { createCsr, createKey, createRevocationList } from '@cluster/pki'
 import { silentLogger } from '@cluster/prelude'
-import { createManualClock, createModelKv, testMachineId } from '@cluster/testing'
+import { createFakeSystemd, createManualClock, createModelKv, testMachineId } from '@cluster/testing'
 import { freePort } from '@cluster/testing/support/free-port'
 import { joinCluster, readJoinToken } from '@cluster/trust'
 import { foundCluster, readLocalKeyring, resolveTrustDirectoryPaths } from '@cluster/trust/files'
-import { expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { composeFleetd } from './compose.ts'
 import { configDeclaration, type FleetdConfig } from './config.ts'
+import type { LifecycleAndLoggers } from './listeners.ts'
 import { openMachineCertificates, withTrustDirTlsDefaults } from './trust.ts'
 
 const keyspace = createKeyspace()
@@ -32,20 +35,39 @@ async function found() {
     rmSync(folder, { recursive: true })
   })
   const audited: unknown[] = []
+  const wiring: LifecycleAndLoggers = {
+    log: silentLogger,
+    signal: daemon.signal,
+    audit: (entry) => void audited.push(entry),
+    onReload: () => undefined,
+    extendShutdown: () => undefined,
+    onClose: (_, close) => void closers.push(close),
+  }
   const open = (config: Partial<FleetdConfig>) =>
     openMachineCertificates(
       withTrustDirTlsDefaults({ ...read.values, trustDir, storeDir, ...config }),
       testMachineId(0),
-      {
-        log: silentLogger,
-        signal: daemon.signal,
-        audit: (entry) => void audited.push(entry),
-        onReload: () => undefined,
-        extendShutdown: () => undefined,
-        onClose: (_, close) => void closers.push(close),
-      },
+      wiring,
     )
-  return { files, open, audited, closers }
+  return { files, open, audited, closers, wiring, trustDir, storeDir, defaults: read.values }
+}
+
+type Machine = Awaited<ReturnType<typeof found>>
+
+/** The client port of another member, which has a newer CRL than this machine. */
+async function serveRevocation({ files, closers }: Pick<Machine, 'files' | 'closers'>) {
+  const { signer } = (await readLocalKeyring(files)) ?? expect.unreachable()
+  const { pem } = await createRevocationList(signer, {
+    revoked: new Map([['0a', {}]]),
+    now: new Date(Date.now() + 1000),
+  })
+  const node = { key: `${keyspace.trust}/news/revoked`, value: pem, modifiedIndex: 1, createdIndex: 1 }
+  const other = await serve(
+    () => ({ status: 200, headers: [['X-Etcd-Index', '1']], body: JSON.stringify({ action: 'get', node }) }),
+    { listen: { kind: 'tcp', host: '127.0.0.1', port: 0 }, tls: await readTlsFiles(files) },
+  )
+  closers.push(() => other.close(0))
+  return { pem, port: Number(new URL(other.url).port) }
 }
 
 async function openMember() {
@@ -103,17 +125,72 @@ it.each([
   ['a member', (port: number) => ({ peers: [`https://127.0.0.1:${port + 1}`] })],
 ])('%s has the revocations of the members before it uses the store', async (_, configFor) => {
   const { files, open, closers } = await found()
-  const { signer } = (await readLocalKeyring(files)) ?? expect.unreachable()
-  const { pem } = await createRevocationList(signer, {
-    revoked: new Map([['0a', {}]]),
-    now: new Date(Date.now() + 1000),
-  })
-  const node = { key: `${keyspace.trust}/news/revoked`, value: pem, modifiedIndex: 1, createdIndex: 1 }
-  const other = await serve(
-    () => ({ status: 200, headers: [['X-Etcd-Index', '1']], body: JSON.stringify({ action: 'get', node }) }),
-    { listen: { kind: 'tcp', host: '127.0.0.1', port: 0 }, tls: await readTlsFiles(files) },
-  )
-  closers.push(() => other.close(0))
-  await (await open(configFor(Number(new URL(other.url).port)))).followRevocations()
+  const { pem, port } = await serveRevocation({ files, closers })
+  await (await open(configFor(port))).followRevocations()
   expect(readFileSync(files.crlFile, 'utf8')).toBe(pem)
+})
+
+it.each([
+  ['an agent', { storeDir: '' }, 0],
+  ['a member', {}, 1],
+])('%s also asks the members that it has learned of since it joined', async (_, config, portOffset) => {
+  const machine = await found()
+  const { pem, port } = await serveRevocation(machine)
+  const { trustDir, storeDir } = machine
+  const path = 'storeDir' in config ? join(trustDir, 'store-members') : filesBesideStore(storeDir, trustDir).peers
+  writeFileSync(path, `https://127.0.0.1:${port + portOffset}\n`)
+  await (await machine.open(config)).followRevocations()
+  expect(readFileSync(machine.files.crlFile, 'utf8')).toBe(pem)
+})
+
+it('a certificate is valid for 30 days by default', async () => {
+  const { authority } = await openMember()
+  await joinWith((await authority.createToken({ minutes: 60, uses: 1 })).token, testMachineId(1))
+  const { certificates } = await authority.status(new AbortController().signal)
+  const { notAfter, joinedAt = '' } = certificates[0] ?? expect.unreachable()
+  expect((Date.parse(notAfter) - Date.parse(joinedAt)) / 86_400_000).toBeCloseTo(30)
+})
+
+it('a member keeps five backups beside its store, and makes one for a new key', async () => {
+  const { authority, storeDir } = await openMember()
+  for (let count = 0; count < 5; count++) await authority.saveBackup()
+  const keys = await authority.replaceBackupKey()
+  expect(keys.split('\n')).toHaveLength(2)
+  expect(await authority.backupKey()).toBe(keys)
+  expect(readdirSync(join(storeDir, '../backups')).map((name) => Number(name.split('-')[1]))).toEqual([2, 3, 4, 5, 6])
+})
+
+describe("fleetd's client of an external store", () => {
+  /** Starts fleetd without systemd, and ends the start where it would connect. Returns the client's options. */
+  async function connectOptions({ defaults, wiring }: Machine, config: Partial<FleetdConfig>) {
+    using _units = vi
+      .spyOn(await import('@cluster/systemd'), 'openDbusUnitManager')
+      .mockResolvedValue({ ...createFakeSystemd().open(), probeExec: () => expect.unreachable() })
+    using connect = vi.spyOn(await import('@cluster/kv-client'), 'connectEtcd').mockImplementation(() => {
+      throw new Error('connecting')
+    })
+    const process = { environment: {}, pid: 1, programFolder: '' }
+    const start = composeFleetd({ ...defaults, machineId: testMachineId(0), ...config }, wiring, process, silentLogger)
+    await expect(start).rejects.toThrow('connecting')
+    return connect.mock.lastCall?.[0]
+  }
+
+  it('checks the owner of the default endpoint', async () =>
+    expect(await connectOptions(await found(), {})).toMatchObject({ usesLocalStore: true }))
+
+  it("uses the CRL beside a machine's ca.crt, also without trust_dir", async () => {
+    const machine = await found()
+    const options = await connectOptions(machine, { etcdCafile: machine.files.caFile })
+    expect(String(options?.tls?.crl)).toBe(readFileSync(machine.files.crlFile, 'utf8'))
+  })
+
+  it('is created only after the members were asked for revocations', async () => {
+    const machine = await found()
+    const { pem, port } = await serveRevocation(machine)
+    const options = await connectOptions(machine, {
+      trustDir: machine.trustDir,
+      etcdServers: [`https://127.0.0.1:${port}`],
+    })
+    expect(String(options?.tls?.crl)).toBe(pem)
+  })
 })
