@@ -9,6 +9,9 @@ export const parallelSuites = 3
 /** A shard may take 20 minutes. The rest is for `npm ci`, the build, and a slower host. */
 export const shardSecondsMax = 14 * 60
 
+/** The duration that is assumed for a suite until `--record` has saved its own. */
+const unmeasuredSeconds = 240
+
 const secondsFile = new URL('../config/system-seconds.json', import.meta.url)
 
 /** The duration of each suite beside two others, by name. */
@@ -22,12 +25,13 @@ export function recordSeconds(secondsOf) {
 
 /** The order in which suites start, so that a long one does not run alone at the end. */
 export const longestFirst = (suites, seconds = measuredSeconds) =>
-  suites.toSorted((one, other) => (seconds[other.name] ?? 0) - (seconds[one.name] ?? 0))
+  suites.toSorted((one, other) => (seconds[other.name] ?? unmeasuredSeconds) - (seconds[one.name] ?? unmeasuredSeconds))
 
 /** The expected duration of a shard on a fresh machine, with the set-up of its needs. */
 export function estimateSeconds(suites, seconds = measuredSeconds) {
   const lanes = Array(parallelSuites).fill(0)
-  for (const { name } of longestFirst(suites, seconds)) lanes[lanes.indexOf(Math.min(...lanes))] += seconds[name] ?? 0
+  for (const { name } of longestFirst(suites, seconds))
+    lanes[lanes.indexOf(Math.min(...lanes))] += seconds[name] ?? unmeasuredSeconds
   const needed = [...new Set(suites.flatMap((suite) => suite.needs))]
   return needed.reduce((sum, need) => sum + needs[need].seconds, Math.max(...lanes))
 }

@@ -10,7 +10,7 @@ import { packagedCluster, systemSuites } from '../config/system-suites.mjs'
 import { obstaclesTo, provide, requireNeed } from './needs.mjs'
 import { renderTable, runNx } from './nx-tasks.mjs'
 import { build, ensurePackages, ensurePromtool, print, Refusal, runMain } from './prepare.mjs'
-import { estimateSeconds, longestFirst, packShards, parallelSuites, recordSeconds } from './shards.mjs'
+import { estimateSeconds, longestFirst, measuredSeconds, packShards, parallelSuites, recordSeconds } from './shards.mjs'
 import { runSoak, soakMinutes, soakParts } from './soak.mjs'
 import { removeLab } from './suite-lab.mjs'
 
@@ -18,7 +18,7 @@ const shards = packShards()
 const usage = `usage: npm test                              lint, all tests in virtual time or on loopback, one packaged cluster
        npm test -- changed [COMMIT]          lint, and the libraries and programs affected since COMMIT (main)
        npm test -- system [SHARD | SUITE]…   the lab, real peers and the browser: shards 1 to ${shards.length}, by default all
-       npm test -- system --list             the suites of each shard
+       npm test -- system --list             the suites of each shard; * marks one without a measured duration
        npm test -- soak [PART]… [--minutes M] [--seed N]
                                              random runs with new seeds, for ${soakMinutes} minutes by default
        npm test -- all                       everything that is not yet green on these inputs, and a table
@@ -72,7 +72,8 @@ function parseTierArguments({ options = {}, wordsMax = Number.POSITIVE_INFINITY 
 function listShards() {
   for (const [index, suites] of shards.entries()) {
     const minutes = Math.ceil(estimateSeconds(suites) / 60)
-    print(`${index + 1} (${minutes} min): ${suites.map(({ name }) => name).join(' ')}`)
+    const names = suites.map(({ name }) => (name in measuredSeconds ? name : `${name}*`))
+    print(`${index + 1} (${minutes} min): ${names.join(' ')}`)
   }
 }
 

@@ -5,7 +5,7 @@ import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, readFileSync,
 import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { freePort } from '@cluster/testing/support/free-port'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it } from 'vitest'
 import { missingPrograms, startOtherProgram, waitUntil } from '../src/other-programs.ts'
 import { startV3Store } from './v3-store.ts'
 
