@@ -167,6 +167,12 @@ it('a login and a logout leave access control on, and keep the token of the user
   expect((await cluster.ask('GET', '/fleet/v1/access')).json).toMatchObject({ on: true })
 })
 
+it('a user keeps the roles that were granted before the first login code', async () => {
+  await cluster.ask('PUT', '/fleet/v1/access/ann', { roles: ['operator'] })
+  const { json } = await ask('PUT', 'sessions', { body: { code: await invite('ann'), token: padded('a') } })
+  expect(json).toEqual({ user: 'ann', roles: ['operator'] })
+})
+
 it('a new user is only a viewer, unless the login code names roles', async () => {
   const { json } = await ask('PUT', 'sessions', { body: { code: await invite('ann'), token: padded('a') } })
   expect(json).toEqual({ user: 'ann', roles: ['viewer'] })

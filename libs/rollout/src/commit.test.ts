@@ -294,6 +294,12 @@ it('promote ends a pause, and is refused in other states', () => {
     expect(promoteApplication('shop', { ...paused, state }).ok).toBe(false)
 })
 
+it('a promotion does not carry over to the next revision', () => {
+  const promoted: Application = { state: 'rolling', revisions: [], scale: {}, isPromoted: true }
+  const proposal: Proposal = { revision: content(web(2, 2, 'Canary=1')), scale: {}, cause: 'apply' }
+  expect(commitProposal(promoted, proposal, { sha256: '', atMs: 0, user: 'ann' }).isPromoted).toBeUndefined()
+})
+
 describe('a plan', () => {
   it('tells restarts, reloads and settings apart', () => {
     const shop = createShop()

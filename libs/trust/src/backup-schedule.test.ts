@@ -1,11 +1,11 @@
 import { silentLogger } from '@cluster/prelude'
 import { createManualClock, createModelKv } from '@cluster/testing'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { createBackupSchedule } from './backup-schedule.ts'
 
-/** A schedule that starts at 02:50 local time. */
-async function startSchedule(keep: number) {
-  const clock = createManualClock(new Date(2030, 0, 10, 2, 50).getTime())
+/** A schedule that starts at 02:50 local time by default. */
+async function startSchedule(keep: number, startMs = new Date(2030, 0, 10, 2, 50).getTime()) {
+  const clock = createManualClock(startMs)
   const files = new Set(['notes.txt'])
   const disk = { isFull: false }
   const schedule = createBackupSchedule({
@@ -39,6 +39,15 @@ async function startSchedule(keep: number) {
 
 it('the nightly backup is made at 03:00 local time, and replaces only older backups', async () => {
   const { clock, names } = await startSchedule(1)
+  await clock.advance(9 * 60_000)
+  expect(names()).toEqual(['notes.txt', 'cluster-000001'])
+  await clock.advance(5 * 60_000)
+  expect(names()).toEqual(['notes.txt', 'cluster-000002'])
+})
+
+it('two hours east of UTC, the nightly backup is made at 01:00 UTC', async () => {
+  using _timeZone = vi.spyOn(Date.prototype, 'getTimezoneOffset').mockReturnValue(-120)
+  const { clock, names } = await startSchedule(1, Date.UTC(2030, 0, 10, 0, 50))
   await clock.advance(9 * 60_000)
   expect(names()).toEqual(['notes.txt', 'cluster-000001'])
   await clock.advance(5 * 60_000)

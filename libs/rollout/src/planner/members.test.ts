@@ -52,6 +52,15 @@ describe('MinReadySec=', () => {
     expect(at(10, { order: '1' })?.hasPassed).toBe(false)
   })
 
+  it('begins again after a restart between two ready reports', () => {
+    const { at } = createMember()
+    const restarted = { invocation: 'b', restarts: 1 }
+    at(0)
+    at(4, restarted)
+    expect(at(8.999, restarted)?.hasPassed).toBe(false)
+    expect(at(9, restarted)?.hasPassed).toBe(true)
+  })
+
   it('may end after ReadyTimeoutSec= if the member was ready in time', () => {
     const { at } = createMember()
     at(0, unready)
