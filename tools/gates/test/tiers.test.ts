@@ -78,7 +78,12 @@ describe('the system suites', () => {
     expect(shards.flat()).toEqual(systemSuites)
     const seconds = shards.map((shard): number => estimateSeconds(shard))
     expect(Math.max(...seconds)).toBeLessThanOrEqual(shardSecondsMax)
-    expect(seconds.reduce((sum, each) => sum + each)).toBeLessThanOrEqual(150 * 60)
+    // On one machine, each need is set up once.
+    const setUpSeconds = estimateSeconds([{ name: 'all', needs: systemSuites.flatMap(({ needs }) => needs) }], {
+      all: 0,
+    })
+    const testSeconds = shards.map((shard): number => estimateSeconds(shard.map(({ name }) => ({ name, needs: [] }))))
+    expect(testSeconds.reduce((sum, each) => sum + each, setUpSeconds)).toBeLessThanOrEqual(150 * 60)
   })
 })
 
