@@ -11,14 +11,13 @@
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync, unwatchFile, watchFile } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { stripVTControlCharacters } from 'node:util'
 import { print, repository } from './prepare.mjs'
 
 /** The last line of a suite: with its name from tools/config/suite-reporter.ts, without from `npm run vectors`. */
 const countsLine = /^(\S+: )?(\d+) passed, (\d+) failed(?: \(\d+ s\))?$/m
-const progressLine = /^ {2}\S+: \d+ tests passed, /
 const cache = `${repository}/.nx/cache`
 
 /**
@@ -33,7 +32,10 @@ export async function runNx(args, signal) {
   // Read by tools/config/vitest.config.ts.
   env.CLUSTER_TEST_MODULE_CACHE = `${repository}/.nx/modules`
   rmSync(env.CLUSTER_TEST_MODULE_CACHE, { recursive: true, force: true })
-  const nx = spawn(process.execPath, ['node_modules/.bin/nx', ...args, '--output-style=stream-without-prefixes'], {
+  // Read by tools/config/suite-reporter.ts.
+  env.CLUSTER_TEST_PROGRESS = `${repository}/.nx/progress`
+  const stopFollowing = follow(env.CLUSTER_TEST_PROGRESS)
+  const nx = spawn(process.execPath, ['node_modules/.bin/nx', ...args, '--output-style=static'], {
     cwd: repository,
     env,
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -47,11 +49,12 @@ export async function runNx(args, signal) {
   for (const input of [nx.stdout, nx.stderr]) {
     createInterface({ input }).on('line', (raw) => {
       const line = stripVTControlCharacters(raw)
-      if (isSelfReported(line) || progressLine.test(line)) print(line)
+      if (isSelfReported(line)) print(line)
       if (tail.push(line) > 40) tail.shift()
     })
   }
   const [code] = await once(nx, 'close')
+  stopFollowing()
   const tasks = existsSync(`${cache}/run.json`) ? JSON.parse(readFileSync(`${cache}/run.json`, 'utf8')).tasks : []
   const results = tasks
     .filter(({ endTime }) => Date.parse(endTime) < interruptedMs)
@@ -61,6 +64,22 @@ export async function runNx(args, signal) {
   }
   printDetails(results)
   return results
+}
+
+/** Prints what is appended to the file. nx holds a task's own output back until its end, and keeps none that it streams. */
+function follow(file) {
+  rmSync(file, { force: true })
+  let printed = 0
+  const printNew = () => {
+    const text = existsSync(file) ? readFileSync(file, 'utf8') : ''
+    process.stdout.write(text.slice(printed))
+    printed = text.length
+  }
+  watchFile(file, { interval: 500 }, printNew)
+  return () => {
+    unwatchFile(file)
+    printNew()
+  }
 }
 
 const isSelfReported = (output) => countsLine.exec(output)?.[1] !== undefined

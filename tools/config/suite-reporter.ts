@@ -1,4 +1,5 @@
 /** The vitest reporter under `npm test`: a line for each package as it ends, the failures, and one line with the counts. */
+import { appendFileSync } from 'node:fs'
 import { stripVTControlCharacters } from 'node:util'
 import type { Reporter, SerializedError } from 'vitest/node'
 
@@ -21,8 +22,9 @@ const suiteReporter: Reporter = {
     counts.filesLeft -= 1
     counts.passed += [...module.children.allTests('passed')].length
     counts.failed += [...module.children.allTests('failed')].length || Number(!module.ok())
-    if (counts.filesLeft > 0 || progress.size === 1) return
-    process.stdout.write(`  ${folder}: ${counts.passed} tests passed, ${counts.failed} failed\n`)
+    const file = process.env['CLUSTER_TEST_PROGRESS']
+    if (file === undefined || counts.filesLeft > 0 || progress.size === 1) return
+    appendFileSync(file, `  ${folder}: ${counts.passed} tests passed, ${counts.failed} failed\n`)
   },
   // Console output is kept in nx's log of the task, which `npm test` prints if the suite fails.
   onUserConsoleLog: ({ content }) => void process.stdout.write(`${content.trimEnd()}\n`),
