@@ -4,7 +4,7 @@ import { type CallOptions, createGrpcClient, type GrpcChannel, type GrpcClient, 
 import { readTlsFiles } from '@cluster/http'
 import { defaultCrlFileForCa } from '@cluster/http/internal'
 import { chooseServerOwnerPolicy, findLocalStoreEndpoint, resolveEndpoint } from '@cluster/kv-client/internal'
-import { isClusterError } from '@cluster/prelude'
+import { describeError, isClusterError } from '@cluster/prelude'
 import { parseEndpoint } from '../endpoints.ts'
 import { splitCredentials } from '../open-api.ts'
 import { failure, reasonOf, type V3Context, v3Exit } from './command.ts'
@@ -50,6 +50,8 @@ export async function connect(context: V3Context, endpoints = endpointsOf(contex
     attempt: (client: GrpcClient, options: CallOptions) => Promise<Value>,
   ): Promise<Value> {
     const deadlineMs = clock.monotonicMs() + timeoutMs
+    // The deadline can end the last attempt before it fails, so each member's earlier failure is kept.
+    const lastFailures = new Map<GrpcClient, GrpcError>()
     for (let hasLoggedIn = false, failures = 0; ; ) {
       const [client] = clients
       if (client === undefined) throw failure('no endpoint is given', v3Exit.badArguments)
@@ -71,9 +73,14 @@ export async function connect(context: V3Context, endpoints = endpointsOf(contex
         if (clients[0] === client) clients.push(...clients.splice(0, 1))
         const isLate = error.code === 'grpc/deadline-exceeded' || clock.monotonicMs() + retryDelayMs > deadlineMs
         if (error.mayHaveArrived && error.code === 'grpc/unavailable') throw error
+        if (error.code !== 'grpc/deadline-exceeded') lastFailures.set(client, error)
         if (isLate) {
+          const reason = lastFailures.get(client) ?? error
+          const msg = describeError(reason)
+            .filter((line) => line !== reason.hint)
+            .join(': ')
           // etcdctl also gives the cause as a log line, and scripts match the error below it.
-          io.stderr.write(`${JSON.stringify({ level: 'warn', msg: error.message, hint: error.hint })}\n`)
+          io.stderr.write(`${JSON.stringify({ level: 'warn', msg, hint: reason.hint })}\n`)
           throw new GrpcError('grpc/deadline-exceeded', 'context deadline exceeded')
         }
         if (++failures % clients.length === 0) await clock.sleep(retryDelayMs, signal)
