@@ -170,6 +170,12 @@ it.each([
   expect(findNameConflict('web@1.service', [[other, { options }]]) !== undefined).toBe(isTaken)
 })
 
+it('a member keeps draining for as long as it is being stopped', () => {
+  const stopping = [unit('web.service', ['a'], { a: 'stopping' })]
+  const draining = plan(stopping, plan([ready('web.service')]))
+  expect(summary(plan(stopping, draining))).toEqual(['1 a draining'])
+})
+
 it('a draining member serves only while no other is ready', () => {
   const stored = plan([ready('web@1.service'), ready('web@2.service', 'b')])
   const serving = (other: MemberReport['status']) => {

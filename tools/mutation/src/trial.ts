@@ -22,6 +22,8 @@ type Failure = { readonly title: string; readonly message: string }
 
 /** One vitest serves all trials, so that only the changed file is compiled again. Each run gets a new worker. */
 export async function openTrialRunner(copy: WorkspaceCopy): Promise<TrialRunner> {
+  // The gates ask git for the files.
+  await promisify(execFile)('sh', ['-c', 'git init --quiet && git add --intent-to-add .'], { cwd: copy.root })
   const config = join(copy.root, 'tools/config/vitest.workspace.config.ts')
   const vitest = await createVitest('test', { root: copy.root, config, watch: false, bail: 1, reporters: [{}] })
   await vitest.standalone()
