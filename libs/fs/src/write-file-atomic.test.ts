@@ -1,4 +1,4 @@
-import {
+import fs, {
   lstatSync,
   mkdirSync,
   mkdtempSync,
@@ -8,10 +8,12 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
+import { type FileHandle, open } from 'node:fs/promises'
+import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, expect, it } from 'vitest'
-import { writeFileAtomic } from './write-file-atomic.ts'
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
+import { writeFileAtomic, writeFileAtomicSync } from './write-file-atomic.ts'
 
 let folder = ''
 beforeEach(() => {
@@ -51,4 +53,25 @@ it('leaves nothing behind when it fails', async () => {
   mkdirSync(join(folder, 'place/inside'), { recursive: true })
   await expect(writeFileAtomic(join(folder, 'place'), 'x', { mode: 0o644 })).rejects.toThrow()
   expect(readdirSync(folder)).toEqual(['place'])
+})
+
+it.each([
+  { name: 'writeFileAtomic', write: writeFileAtomic },
+  { name: 'writeFileAtomicSync', write: writeFileAtomicSync },
+])('$name with `fsync` keeps the old file unless the new one is flushed', async ({ write }) => {
+  const path = join(folder, 'a.key')
+  await write(path, 'old', { mode: 0o640 })
+  const handle = await open(path)
+  await handle.close()
+  const prototype: FileHandle = Object.getPrototypeOf(handle)
+  using _sync = vi.spyOn(prototype, 'sync').mockRejectedValue(new Error('EIO'))
+  using _fsyncSync = vi.spyOn(fs, 'fsyncSync').mockImplementation(() => {
+    throw new Error('EIO')
+  })
+  syncBuiltinESMExports()
+  onTestFinished(syncBuiltinESMExports)
+  await expect(async () => write(path, 'new', { mode: 0o600, fsync: true })).rejects.toThrow('EIO')
+  expect(readFileSync(path, 'utf8')).toBe('old')
+  expect(lstatSync(path).mode & 0o777).toBe(0o640)
+  expect(readdirSync(folder)).toEqual(['a.key'])
 })

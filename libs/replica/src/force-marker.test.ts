@@ -1,4 +1,4 @@
-import { createMemoryDisk } from '@cluster/testing/memory-disk'
+import { createMemoryDisk, dropAllUnsyncedWrites } from '@cluster/testing/memory-disk'
 import { expect, it } from 'vitest'
 import { createForceNewClusterMarker } from './force-marker.ts'
 
@@ -17,4 +17,13 @@ it('a marker whose content was lost in a crash counts as set', () => {
   const disk = createMemoryDisk(['/data'])
   disk.open('/data/.forced', 'create').close()
   expect(createForceNewClusterMarker('/data', disk)('a1 aa').isSet()).toBe(true)
+})
+
+it('setting and clearing the marker both survive a power cut', () => {
+  let disk = createMemoryDisk(['/data'])
+  for (const isSet of [true, false]) {
+    createForceNewClusterMarker('/data', disk)('a1 aa').set(isSet)
+    disk = disk.crash(dropAllUnsyncedWrites)
+    expect(createForceNewClusterMarker('/data', disk)('a1 aa').isSet()).toBe(isSet)
+  }
 })

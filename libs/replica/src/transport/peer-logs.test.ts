@@ -1,7 +1,7 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { PeerLogLossDetector } from './peer-logs.ts'
 import { openPeerLogPositionsFile } from './peer-logs-file.ts'
 
@@ -22,6 +22,26 @@ it.each([
   ['a delayed handshake of the same process', {}, false],
 ])('a peer that comes back with %s (%j) has lost its log: %s', (_, claimed, isLost) => {
   expect(takePart(new PeerLogLossDetector()).findLoss('b', { ...first, ...claimed }) !== undefined).toBe(isLost)
+})
+
+it('a later term does not erase the index that a peer has applied', () => {
+  const logs = takePart(new PeerLogLossDetector())
+  logs.note({ type: 'append-accepted', ...between, term: 4, index: 51 }, first)
+  expect(logs.findLoss('b', { ...first, origin: '2', term: 4, index: 39 })).toMatchObject({ term: 4, index: 40 })
+})
+
+it('a new peer is saved at once, and later positions every five seconds', async () => {
+  using write = vi.spyOn(await import('@cluster/fs'), 'writeFileAtomic').mockResolvedValue()
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const { logs } = openPeerLogPositionsFile('/nonexistent', 'a')
+  for (const [round, delayMs] of [0, 5000, 5000].entries()) {
+    const applied = 40 + round
+    logs.note({ type: 'alive', ...between, applied }, first)
+    await vi.advanceTimersByTimeAsync(delayMs)
+    const text = expect.stringContaining(`"index":${applied}`)
+    expect(write).toHaveBeenLastCalledWith('/nonexistent/.peer-logs', text, { mode: 0o600, fsync: true })
+  }
 })
 
 it('a founder that has neither voted nor stored entries may start again with a new log', () => {
