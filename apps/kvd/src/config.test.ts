@@ -168,6 +168,8 @@ describe('a configuration', () => {
       '-wal-dir cannot be used: the log is part of the data directory; leave the flag out, or move -data-dir',
     ],
     [['--log-format', 'xml'], '-log-format xml must be one of etcd, text, json, journal'],
+    [['--client-crl-file', 'r'], '-client-crl-file needs -client-cert-auth'],
+    [['--peer-crl-file', 'r'], '-peer-crl-file needs -peer-client-cert-auth'],
   ])('%j is refused: %s', (argv, error) => expect(config(...argv)).toEqual({ ok: false, error }))
 
   it('says what has no effect', () => {
@@ -248,6 +250,8 @@ describe('a configuration', () => {
 it.each([
   ['unix:///run/cluster/kvd.sock', '/run/cluster/kvd.sock'],
   ['http://10.0.0.1:2379', '/run/cluster/kvd.sock'],
+  ['http://10.0.0.1:4001,http://10.0.0.1:1', '/run/cluster/kvd.sock'],
+  ['http://127.0.0.1:23790', undefined],
   ['http://127.0.0.1:12379', undefined],
 ])('opens the local socket unless it runs beside another store: at %s, %s', (url, localSocket) => {
   const flags = ['--local-socket', '/run/cluster/kvd.sock', '--listen-client-urls', url, '--advertise-client-urls', url]

@@ -90,3 +90,17 @@ it('no v3 entry is written while a member runs a release that cannot read it', a
   replica.propose(publishMemberCommand('b2', { name: 'new', clientUrls: [] }), () => undefined)
   expect(await submit(replica, put('a'))).toMatchObject({ kind: 'put', revision: 2 })
 })
+
+it('a store that is already above its quota takes deletes, but no new lease', async () => {
+  const replica = await openLocalReplica({ disk: createMemoryDisk(['/data']), origin: 1, quotaBytes: 100 })
+  replica.v3.store.apply(put('a', { value: new Uint8Array(1000) }), { term: 1, timeMs: 0 })
+  expect(await submit(replica, { kind: 'lease-grant', id: 1n, ttlSeconds: 5 })).toMatchObject({ code: 'no-space' })
+  expect(await submit(replica, { kind: 'delete-range', key: 'a' })).toMatchObject({ deleted: 1 })
+  await replica.close(20)
+})
+
+it('a renewal that is not committed fails, and does not report the lease as expired', async () => {
+  const replica = createMemoryReplica()
+  replica.failure = 'timeout'
+  expect(await new Promise((resolve) => replica.v3.renew(1n, resolve))).toEqual({ kind: 'failed', failure: 'timeout' })
+})

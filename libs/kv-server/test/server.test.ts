@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -7,6 +7,7 @@ import { createHttpClient, type HttpHeaders, readText } from '@cluster/http'
 import type { Result } from '@cluster/prelude'
 import { type BuiltEntries, buildEntries } from '@cluster/testing/support/build-entries'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { createV3AuthReader } from '../src/auth/v3-state.ts'
 import { openServer, type Server, type ServerOptions } from '../src/server.ts'
 
 let built: BuiltEntries
@@ -135,4 +136,46 @@ describe('a store that is served on loopback', () => {
 it('refuses to start threads without a worker, and says what to do', async () => {
   const failing = open(newDirectory(), { workerFile: '/nowhere/worker.js' })
   await expect(failing).rejects.toMatchObject({ code: 'kv-server/no-worker' })
+})
+
+describe('the options of a server', () => {
+  const small = { threads: 'none', segmentSizeBytes: 2 ** 20 } as const
+
+  it('set the limits of v3, and the number of snapshots', async () => {
+    const at = newDirectory()
+    const v3 = { txnOperationsMax: 1, requestBytesMax: 100 }
+    await using server = await open(at, { ...small, v3, snapshots: { keep: 2 } })
+    const { local } = await server.v3()
+    const success = ['a', 'b'].map((key) => ({ requestPut: { key: Buffer.from(key) } }))
+    await expect(local.txn({ success })).rejects.toThrow('too many operations')
+    await expect(local.put({ key: Buffer.alloc(101) })).rejects.toThrow('request is too large')
+    for (const key of 'abc') {
+      await local.put({ key: Buffer.from(key) })
+      await server.snapshot()
+    }
+    expect(await readdir(join(at, 'snapshots'))).toHaveLength(2)
+  })
+
+  it("reset the password of v3's root, who keeps the role", async () => {
+    const at = newDirectory()
+    {
+      await using before = await open(at, small)
+      const { local } = await before.v3()
+      await local.userAdd({ name: 'root', options: { noPassword: true } })
+      await local.userGrantRole({ user: 'root', role: 'root' })
+    }
+    await using server = await open(at, { ...small, newRootPassword: 'new' })
+    const { users } = createV3AuthReader(server.replica.store)()
+    expect(users.get('root')).toEqual({ hash: expect.stringMatching(/^\$2/), roles: ['root'] })
+  })
+
+  it('leave v3 closed while only v2 has authentication', async () => {
+    await using server = await open(newDirectory(), small)
+    const statusOf = async (method: string, path: string, body = ''): Promise<number> =>
+      (await fetch(`${server.listeners[0]?.url}${path}`, { method, body })).status
+    expect(await statusOf('POST', '/v3/kv/range', '{"key":"YQ=="}')).toBe(200)
+    await statusOf('PUT', '/v2/auth/users/root', '{"user":"root","password":"secret"}')
+    await statusOf('PUT', '/v2/auth/enable')
+    expect(await statusOf('POST', '/v3/kv/range', '{"key":"YQ=="}')).toBe(403)
+  })
 })

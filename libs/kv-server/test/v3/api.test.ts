@@ -8,7 +8,7 @@ import { createBlockingHasher } from '../../src/auth/bcrypt-hasher.ts'
 import { createV3AuthReader } from '../../src/auth/v3-state.ts'
 import { decodeSnapshotFile } from '../../src/snapshot-file.ts'
 import { createV3Api, type V3ApiOptions } from '../../src/v3/api.ts'
-import { createCompactionSchedule } from '../../src/v3/auto-compaction.ts'
+import { createCompactionSchedule, startAutoCompaction } from '../../src/v3/auto-compaction.ts'
 import { defaultV3Settings } from '../../src/v3/settings.ts'
 import { createMemoryReplica } from '../memory-replica.ts'
 
@@ -179,6 +179,15 @@ describe('KV', () => {
     expect(outcome).toBe('grpc/resource-exhausted')
   })
 
+  it('limits the size of every kind of write, but not of a read', async () => {
+    const { api } = open({ settings: { ...defaultV3Settings, requestBytesMax: 100 } })
+    const large = { key: Buffer.alloc(101, 'k') }
+    await expect(api.put(large)).rejects.toThrow('request is too large')
+    await expect(api.deleteRange(large)).rejects.toThrow('request is too large')
+    await expect(api.txn({ failure: [{ requestPut: large }] })).rejects.toThrow('request is too large')
+    expect(await api.txn({ success: [{ requestRange: large }] })).toMatchObject({ succeeded: true })
+  })
+
   it('fails at once without a leader if the client asks for that', async () => {
     const { api, replica } = open()
     replica.leaderId = undefined
@@ -296,6 +305,26 @@ it('answers the renewals of a keep-alive stream in order, with one entry for man
   expect(replica.appliedIndex - before).toBeLessThan(10)
 })
 
+it('grants no lease that could expire during one election', async () => {
+  const { api, store } = open({ electionMs: 5000 })
+  await api.leaseGrant({ id: 1n, ttl: 1 })
+  expect(store.leases.get(1n)?.ttlSeconds).toBe(8)
+})
+
+it.each<[string, (api: EtcdApi) => Promise<unknown>]>([
+  ['the TTL of a lease', (api) => api.leaseTimeToLive({ id: 1n })],
+  ['the list of leases', (api) => api.leaseLeases({})],
+  ['the alarms', (api) => api.alarm({ action: 'GET' })],
+  ['the users', (api) => api.userList({})],
+  ['a login', (api) => api.authenticate({ name: 'u' })],
+  ['a range of several pages', (api) => api.range(all)],
+])('a member without a majority does not serve %s from its own state', async (_, ask) => {
+  const { api, replica, put } = open()
+  for (let index = 0; index < 2100; index += 1) put(`k${index}`)
+  replica.failure = 'timeout'
+  await expect(ask(api)).rejects.toThrow('request timed out')
+})
+
 describe('Maintenance', () => {
   it('streams a snapshot of one revision in a file that etcdctl accepts, and damage is detected', async () => {
     const { api, put } = open()
@@ -310,6 +339,19 @@ describe('Maintenance', () => {
     expect(decodeSnapshotFile(file)).toMatchObject({ revision: 11, keys: 10 })
     expect(file.includes('later')).toBe(false)
     expect(() => decodeSnapshotFile(file.subarray(0, -512))).toThrow('damaged or incomplete')
+    expect(() => decodeSnapshotFile(file.fill(1, 50_000, 50_001))).toThrow('damaged or incomplete')
+  })
+
+  it('streams four snapshots at once, and frees the places of clients that stop reading', async () => {
+    const { api, put, fireTimers } = open()
+    for (let index = 0; index < 3; index += 1) put(`k${index}`, 1_000_000)
+    const readFirstBlob = async () => (await api.snapshot())[Symbol.asyncIterator]().next()
+    for (let count = 0; count < 4; count += 1) await readFirstBlob()
+    await expect(readFirstBlob()).rejects.toThrow('too many requests')
+    for (let turn = 0; turn < 20; turn += 1) await nextTurn()
+    fireTimers()
+    await nextTurn()
+    expect(await readFirstBlob()).toMatchObject({ done: false })
   })
 
   it('refuses an unknown alarm action', () =>
@@ -343,6 +385,25 @@ describe('auto-compaction', () => {
   ])('keeps %i ms, and compacts once in each period or hour', (retentionMs, intervalMs, expected) => {
     const schedule = createCompactionSchedule({ mode: 'periodic', retentionMs }, 0)
     expect([schedule.intervalMs, compactionsOf(schedule, 30)]).toEqual([intervalMs, expected])
+  })
+
+  it('runs again and again, but only while the member leads', () => {
+    const { replica, store, put } = open()
+    const due: (() => void)[] = []
+    const after = (_ms: number, task: () => void) => {
+      due.push(task)
+      return () => undefined
+    }
+    const timers = { after, nextTurn: setImmediate }
+    startAutoCompaction({ mode: 'revision', retentionRevisions: 1 }, replica, timers, silentLogger)
+    const { memberId } = replica.status
+    const compacted = [memberId, 'other', memberId].map((leaderId) => {
+      replica.leaderId = leaderId
+      for (const key of 'ab') put(key)
+      due.shift()?.()
+      return store.compactRevision
+    })
+    expect(compacted).toEqual([2, 2, 6])
   })
 
   it('keeps a number of revisions', () =>

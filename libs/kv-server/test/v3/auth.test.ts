@@ -1,5 +1,5 @@
 /** What the recorded scripts cannot show: several members, the gate, the two APIs together, and the log's content. */
-import { createEtcdApi, etcdMethods } from '@cluster/etcd-api'
+import { createEtcdApi, type EtcdApi, etcdMethods } from '@cluster/etcd-api'
 import { createLocalChannel } from '@cluster/grpc'
 import type { HttpPeer } from '@cluster/http'
 import { silentLogger, silentMeter } from '@cluster/prelude'
@@ -25,7 +25,8 @@ const denied = { code: 'grpc/permission-denied' }
 
 /** A member with authentication enabled, and a user `u` who may read and write the keys from `a` up to `c`. */
 async function open(options: Partial<V3ApiOptions> = {}) {
-  const replica = createMemoryReplica({ keepsProposed: false })
+  const clock = { nowMs: 0 }
+  const replica = createMemoryReplica({ clock, keepsProposed: false })
   const closing = new AbortController()
   onTestFinished(() => closing.abort())
   const readState = createV3AuthReader(replica.store)
@@ -60,7 +61,7 @@ async function open(options: Partial<V3ApiOptions> = {}) {
     })
   }
   const logIn = async (name: string) => clientOf(peer, (await local.authenticate({ name, password: 'secret' })).token)
-  return { replica, readState, local, clientOf, logIn }
+  return { clock, replica, readState, local, clientOf, logIn }
 }
 
 describe('a token', () => {
@@ -82,6 +83,23 @@ describe('a token', () => {
     const token = tokens.issue(state, 'u')
     const forged = [token.replace(/117$/, '114111111116'), token.replace(/5117$/, '9117'), '', '..']
     expect(forged.flatMap((token) => tokens.userOf(state, token, true) ?? [])).toEqual([])
+  })
+
+  it('that is in use ends when the password changes', async () => {
+    const { local, logIn } = await open()
+    const client = await logIn('u')
+    await client.range({ key: bytes('a') })
+    await local.userChangePassword({ name: 'u', password: 'other' })
+    await expect(client.range({ key: bytes('a') })).rejects.toMatchObject({ code: 'grpc/unauthenticated' })
+  })
+
+  it('ends after five minutes without use', async () => {
+    const { clock, logIn } = await open()
+    const client = await logIn('u')
+    clock.nowMs += 299_000
+    await client.range({ key: bytes('a') })
+    clock.nowMs += 301_000
+    await expect(client.range({ key: bytes('a') })).rejects.toMatchObject({ code: 'grpc/unauthenticated' })
   })
 
   it('ends when authentication is disabled and enabled again', async () => {
@@ -172,4 +190,81 @@ describe('a client that the gate limits', () => {
     const client = clientOf(peer, (await local.authenticate({ name: 'u', password: 'secret' })).token)
     await expect(client.put({ key: bytes('/a') })).rejects.toMatchObject(denied)
   })
+})
+
+it('refuses a read whose right is revoked while the member catches up', async () => {
+  const { replica, local, logIn } = await open()
+  const client = await logIn('u')
+  const { readIndex } = replica
+  replica.readIndex = (settle) => {
+    replica.readIndex = readIndex
+    void local.userRevokeRole({ name: 'u', role: 'r' }).then(() => settle(undefined))
+  }
+  await expect(client.range({ key: bytes('a') })).rejects.toMatchObject(denied)
+})
+
+it('refuses a change of roles that waits behind the revocation of its caller', async () => {
+  const { local, logIn } = await open()
+  await local.userGrantRole({ user: 'u', role: 'root' })
+  const client = await logIn('u')
+  const revoked = local.userRevokeRole({ name: 'u', role: 'root' })
+  await expect(client.userGrantRole({ user: 'u', role: 'root' })).rejects.toMatchObject(denied)
+  await revoked
+})
+
+it('does not give a new role to the users of a deleted role with its name', async () => {
+  const { local } = await open()
+  await local.roleDelete({ role: 'r' })
+  await local.roleAdd({ name: 'r' })
+  expect((await local.userGet({ name: 'u' })).roles).toEqual([])
+})
+
+it('denies calls and ends open watches once only v2 has authentication', async () => {
+  const v2Auth = { isEnabled: false }
+  const { local, clientOf } = await open({ v2Auth })
+  await local.authDisable({})
+  const client = clientOf(peer)
+  const stream = await client.watch()
+  const responses = stream[Symbol.asyncIterator]()
+  stream.send({ createRequest: { key: bytes('a') } })
+  await responses.next()
+  v2Auth.isEnabled = true
+  await local.put({ key: bytes('a') })
+  expect((await responses.next()).value).toMatchObject({ canceled: true, events: [] })
+  await expect(client.authEnable({})).rejects.toMatchObject(denied)
+  await expect(async () => (await client.snapshot())[Symbol.asyncIterator]().next()).rejects.toMatchObject(denied)
+})
+
+it.each<[string, (client: EtcdApi) => Promise<unknown>]>([
+  ['save a snapshot', async (client) => (await client.snapshot())[Symbol.asyncIterator]().next()],
+  ['add a member', (client) => client.memberAdd({})],
+  ['remove a member', (client) => client.memberRemove({})],
+  ['update a member', (client) => client.memberUpdate({})],
+  ['promote a member', (client) => client.memberPromote({})],
+  ['move the leader', (client) => client.moveLeader({})],
+  ['hash all keys', (client) => client.hashKv({})],
+  ['raise an alarm', (client) => client.alarm({ action: 'ACTIVATE', alarm: 'NOSPACE' })],
+  ['compact the history', (client) => client.compact({ revision: 1 })],
+  ['read another user', (client) => client.userGet({ name: 'root' })],
+  ['read another role', (client) => client.roleGet({ role: 'root' })],
+  ['revoke the lease of another key', (client) => client.leaseRevoke({ id: 1n })],
+  ['list the keys of that lease', (client) => client.leaseTimeToLive({ id: 1n, keys: true })],
+  [
+    'renew that lease',
+    async (client) => {
+      const stream = await client.leaseKeepAlive()
+      stream.send({ id: 1n })
+      return stream[Symbol.asyncIterator]().next()
+    },
+  ],
+])('a user with rights to some keys may not %s', async (_, ask) => {
+  const { local, logIn } = await open()
+  await local.leaseGrant({ id: 1n, ttl: 60 })
+  for (const key of 'az') await local.put({ key: bytes(key), lease: 1n })
+  await expect(ask(await logIn('u'))).rejects.toMatchObject(denied)
+})
+
+it('a local socket gives no rights', async () => {
+  const client = (await open()).clientOf({ kind: 'unix' })
+  await expect(client.range({ key: bytes('a') })).rejects.toThrow('user name is empty')
 })

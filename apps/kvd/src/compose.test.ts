@@ -1,0 +1,75 @@
+/** The options with which the command line opens a member or a proxy. */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { silentLogger, silentMeter } from '@cluster/prelude'
+import { afterAll, expect, it, vi } from 'vitest'
+import { ensureAutoTlsCertificate } from './auto-tls.ts'
+import { composeKvd } from './compose.ts'
+import { parseKvdConfig } from './config.ts'
+import { readFlags } from './flags.ts'
+
+const folder = mkdtempSync(join(tmpdir(), 'kvd-compose-'))
+afterAll(() => rmSync(folder, { recursive: true }))
+const directory = join(folder, 'data')
+const { certFile, keyFile } = await ensureAutoTlsCertificate(directory, 'peer', [], 0)
+const onFatal = (): void => undefined
+
+async function optionsOf(line: string) {
+  const flags = readFlags(['--data-dir', directory, ...line.split(' ')], {}, '')
+  if (flags.kind !== 'run') throw new Error(`${line}: ${flags.kind}`)
+  const config = parseKvdConfig(flags.settings, () => false)
+  if (!config.ok) throw new Error(config.error)
+  const library = await import('@cluster/kv-server')
+  using openServer = vi.spyOn(library, 'openServer').mockRejectedValue(new Error('not opened'))
+  using openProxy = vi.spyOn(library, 'openProxy').mockRejectedValue(new Error('not opened'))
+  const composed = composeKvd(config.value, {
+    log: silentLogger,
+    metrics: { meter: silentMeter, text: async () => '', contentType: '' },
+    clock: { nowMs: () => 0, monotonicMs: () => 0 },
+    workerFile: '',
+    processFacts: { commandLine: [], fileDescriptorsMax: 0, memory: () => ({ ...process.memoryUsage() }) },
+    setDebug: () => undefined,
+    signal: new AbortController().signal,
+    onFatal,
+  })
+  await expect(composed).rejects.toThrow('not opened')
+  return openServer.mock.lastCall?.[0] ?? openProxy.mock.lastCall?.[0]
+}
+
+it.each<[string, object]>([
+  ['--name n1', { member: { name: 'n1', isForcedNewCluster: false }, peerPort: undefined, onFatal }],
+  ['--enable-v2=false', { servesV2: false }],
+  ['--initial-cluster-token blue', { member: { clusterToken: 'blue' } }],
+  ['--snapshot-count 7 --max-snapshots 3', { snapshots: { entryCount: 7, keep: 3 } }],
+  ['--max-snapshots 0', { snapshots: { keep: Number.MAX_SAFE_INTEGER } }],
+  ['--heartbeat-interval 300 --election-timeout 3000', { timing: { heartbeatMs: 300, electionMs: 3000 } }],
+  ['--election-timeout 3000', { proposalTimeoutMs: 11_000 }],
+  ['--auth-token-ttl 9 --max-request-bytes 99', { v3: { tokenTtlMs: 9000, requestBytesMax: 99 } }],
+  ['--host-whitelist store.example', { access: { hosts: ['store.example'], hostsEverywhere: true } }],
+  ['--listen-peer-urls http://[::1]:80', { peerPort: { listen: [{ address: { host: '::1', port: 80 } }] } }],
+  ['--local-socket /run/a.sock', { listen: [{ address: { path: '/run/a.sock', mode: 'as-directory' } }, {}, {}] }],
+  ['--proxy readonly --proxy-refresh-interval 9', { isReadOnly: true, refreshMs: 9 }],
+])('passes on %s', async (line, expected) => expect(await optionsOf(line)).toMatchObject(expected))
+
+const peerFiles = `--peer-cert-file ${certFile} --peer-key-file ${keyFile} --peer-trusted-ca-file ${certFile}`
+const verifying = { ca: expect.anything(), cert: expect.anything(), insecureSkipVerify: false, allowedClients: 'peers' }
+
+it.each([
+  ['--peer-client-cert-auth', 'required'],
+  ['--peer-client-cert-auth=false', 'none'],
+  ['--peer-auto-tls', 'none'],
+])('a member with peer certificates and %s verifies the members that it calls', async (flag, clientAuth) => {
+  expect(await optionsOf(`--listen-peer-urls https://127.0.0.1:1 ${peerFiles} ${flag}`)).toMatchObject({
+    peerPort: { listen: [{ tls: { ...verifying, clientAuth } }] },
+  })
+})
+
+it('a proxy presents the peer certificate, and verifies the members', async () => {
+  expect(await optionsOf(`--proxy on ${peerFiles}`)).toMatchObject({ peerTls: verifying })
+})
+
+it('an https URL for metrics has TLS although no client URL has', async () => {
+  const line = `--listen-metrics-urls https://127.0.0.1:1 --cert-file ${certFile} --key-file ${keyFile}`
+  expect(await optionsOf(line)).toMatchObject({ listenMetrics: [{ tls: { cert: expect.anything() } }] })
+})

@@ -1,0 +1,15 @@
+import { expect, it } from 'vitest'
+import { createWatchBudget, watcherBytesOf } from './watch-budget.ts'
+
+it('a watcher counts as 1 KiB plus its keys', () => expect(watcherBytesOf({ key: 'a', rangeEnd: 'bc' })).toBe(1027))
+
+it('while watchers hold 256 MiB, a further connection gets only 64 KiB', () => {
+  const budgetOf = createWatchBudget()
+  const greedy = Array.from({ length: 8 }, () => budgetOf({}))
+  for (const budget of greedy) expect(budget.take(32 * 2 ** 20)).toBe(true)
+  const late = budgetOf({})
+  expect(late.take(64 * 1024)).toBe(true)
+  expect(late.take(1)).toBe(false)
+  greedy[0]?.release(2 ** 20)
+  expect(late.take(1)).toBe(true)
+})
