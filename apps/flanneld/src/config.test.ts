@@ -1,5 +1,6 @@
 import { silentLogger } from '@cluster/prelude'
 import { expect, it, vi } from 'vitest'
+import { toFlannelConfig } from './compose.ts'
 import { buildFlanneldConfig, type FlanneldConfig } from './config.ts'
 import { connectStore } from './connect-store.ts'
 import { readFlags } from './flags.ts'
@@ -100,3 +101,23 @@ it.each([
   [['--networks=a', '--subnet-file=/x'], '--subnet-dir'],
   [['--public-ip=10.0.0.1'], 'other machines will send to 10.0.0.1'],
 ])('%j is odd', (argv, part) => expect(config(argv).warnings).toEqual([expect.stringContaining(part)]))
+
+it.each<[string, keyof ReturnType<typeof toFlannelConfig>, unknown, unknown]>([
+  ['--ip-masq', 'masquerade', false, true],
+  ['--iptables-forward-rules=false', 'forward', true, false],
+  ['--subnet-lease-renew-margin=90', 'renewMarginMinutes', 60, 90],
+  ['--iptables-resync=7', 'filterIntervalMs', 5000, 7000],
+  ['--lease-lost=reallocate', 'onLeaseTaken', 'stop', 'reallocate'],
+  ['--iface-wait=3', 'externalDeadlineMs', 30_000, 3000],
+  ['--udp-trust-senders', 'checkSources', true, false],
+])('%s changes only %s of the overlay, from %s to %s', (flag, setting, before, after) => {
+  const defaults = toFlannelConfig(config([]))
+  expect(defaults[setting]).toBe(before)
+  expect(toFlannelConfig(config([flag]))).toEqual({ ...defaults, [setting]: after })
+})
+
+it('the client logs in with the configured user', async () => {
+  using connect = vi.spyOn(await import('@cluster/kv-client'), 'connectEtcd')
+  await using _store = await connectStore(config(['--etcd-username=u', '--etcd-password=p']).store, silentLogger)
+  expect(connect.mock.lastCall).toMatchObject([{ username: 'u', password: 'p' }])
+})

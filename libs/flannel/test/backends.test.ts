@@ -220,6 +220,15 @@ describe('udp', () => {
     expect(machine.flannel.status().drops).toEqual(someTraffic.drops)
   })
 
+  it('checks the senders of packets unless that is turned off', async () => {
+    await network.setConfig({ Network: '10.5.0.0/16', Backend: { Type: 'udp' } })
+    const usual = network.start('10.78.0.11')
+    const trusting = network.start('10.78.0.12', { config: { checkSources: false } })
+    await network.clock.advance(1000)
+    expect(usual.tunnels.checksSenders()).toBe(true)
+    expect(trusting.tunnels.checksSenders()).toBe(false)
+  })
+
   it('opens its tunnel again when it ends', async () => {
     const machine = network.start('10.78.0.11')
     await put(240, { PublicIP: '10.78.0.40' })

@@ -351,6 +351,19 @@ describe('cleanup', () => {
     await expect(removeOverlay({ ...options, kv: network.kv })).resolves.toEqual({ removed: [], failures: [] })
   })
 
+  it('keeps the lease unless asked, and the device of another network', async () => {
+    await network.kv.put(`${prefix}/red/config`, '{"Network":"10.6.0.0/16","Backend":{"Type":"vxlan","VNI":2}}')
+    const { kernel, file, stop } = network.start('10.78.0.11')
+    network.start('10.78.0.11', { name: 'red', kernel })
+    await network.clock.advance(1000)
+    await stop()
+    const leases = await network.leases()
+    const options = { kv: network.kv, prefix, kernel, subnetFile: file, publicIp: '10.78.0.11' }
+    await removeOverlay({ ...options, releaseLease: false })
+    expect(await network.leases()).toEqual(leases)
+    expect(kernel.state().links.map(({ name }) => name)).toEqual(['lo', 'eth0', 'flannel.2'])
+  })
+
   it('works from the subnet file while the store is away', async () => {
     const machine = network.start('10.78.0.11')
     await network.clock.advance(1000)

@@ -74,6 +74,35 @@ describe('renewal', () => {
     expect((await network.kv.get(keyOf(machine)))?.ttlSeconds).toBeGreaterThan(86_000)
   })
 
+  it('is repeated at the configured margin', async () => {
+    const machine = network.start('10.78.0.11', { config: { ...calm, renewMarginMinutes: 24 * 60 - 10 } })
+    await network.clock.advance(35 * 60_000)
+    expect(machine.messages().filter((message) => message === 'lease renewed')).toHaveLength(3)
+  })
+
+  it('does not overwrite a lease that another machine took while the write was on its way', async () => {
+    const machine = network.start('10.78.0.11', { config: { ...calm, renewMarginMinutes: 24 * 60 - 1 } })
+    await network.clock.advance(1000)
+    const theirs = JSON.stringify({ PublicIP: '10.78.0.99', BackendType: 'vxlan' })
+    const put = machine.kv.put.bind(machine.kv)
+    machine.kv.put = (key, ...rest) => network.kv.put(key, theirs).then(() => put(key, ...rest))
+    await network.clock.advance(70_000)
+    expect((await network.kv.get(keyOf(machine)))?.value).toBe(theirs)
+    expect(machine.end()).toBe('lease-lost')
+  })
+
+  it('adds no TTL to a reservation that it writes back', async () => {
+    const [key, value] = [`${prefix}/subnets/10.5.77.0-24`, JSON.stringify({ PublicIP: '10.78.0.11' })]
+    await network.kv.put(key, value)
+    network.start('10.78.0.11', { config: calm })
+    await network.clock.advance(1000)
+    await network.kv.put(key, value)
+    await network.clock.advance(1000)
+    const entry = await network.kv.get(key)
+    expect(entry?.value).toContain('VtepMAC')
+    expect(entry?.ttlSeconds).toBeUndefined()
+  })
+
   it('never ends a reservation', async () => {
     const value = JSON.stringify({ PublicIP: '10.78.0.11' })
     await network.kv.put(`${prefix}/subnets/10.5.77.0-24`, value)

@@ -72,8 +72,10 @@ export function createTestTunnels(kernel: ModelKernel) {
   const opened: { readonly bind: { readonly address: string; readonly port: number } }[] = []
   let peers: readonly UdpTunnelPeer[] = []
   let fail: ((error: Error) => void) | undefined
+  let checksSenders: boolean | undefined
   let refusal: Error | undefined
-  const open: OpenUdpTunnel = async ({ bind }) => {
+  const open: OpenUdpTunnel = async ({ bind, isSenderChecked }) => {
+    checksSenders = isSenderChecked
     if (refusal !== undefined) throw refusal
     opened.push({ bind })
     kernel.disturb({ kind: 'add-link', link: { name: 'flannel0', kind: 'tun', mtu: 1500, up: false } })
@@ -97,6 +99,7 @@ export function createTestTunnels(kernel: ModelKernel) {
     open,
     opened,
     peers: () => peers,
+    checksSenders: () => checksSenders,
     fail: (error: Error) => fail?.(error),
     refuse: (error: Error | undefined) => {
       refusal = error

@@ -35,6 +35,7 @@ it('refuses a new lease while the other API has leases, and still renews its own
     hint: expect.stringContaining('put v3+ before the address in -etcd-endpoints'),
   })
   expect(await kv.put(lease, '')).toMatchObject({ ok: true })
+  expect(await kv.put(lease, '', { onlyIf: { kind: 'value', value: '' } })).toMatchObject({ ok: true })
 })
 
 it('takes no new lease while the other API does not answer in time', async () => {
