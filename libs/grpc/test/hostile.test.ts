@@ -73,8 +73,8 @@ it('keeps the open streams of a connection that cancels thousands of calls', asy
   const watch = request(session, chat.path)
   const goaway = once(session, 'goaway')
   const calls = Array.from({ length: 1500 }, () => request(session, echo.path))
-  await once(session, 'connect')
-  await new Promise((resolve) => session.ping(resolve))
+  // A call whose headers are still queued is cancelled without a reset. A ping can overtake them; another call cannot.
+  await once(request(session, echo.path).end(encodeFrame(note.encode({}))), 'response')
   for (const call of calls) call.destroy(new Error('cancelled'))
   expect((await goaway)[0]).toBe(constants.NGHTTP2_NO_ERROR)
   watch.write(encodeFrame(note.encode({ text: 'still here' })))
