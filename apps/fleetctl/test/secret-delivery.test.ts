@@ -105,6 +105,15 @@ describe.each([
   })
 })
 
+it('a grant is deleted when its unit has left, while another machine keeps its own', async () => {
+  const { world, apply, succeed, granted } = await openShop()
+  await apply({ 'db.service': `Secret=pw\nMachineID=${ids[1]}`, 'web.service': `Secret=pw\nMachineID=${ids[2]}` })
+  expect(await granted()).toEqual([1, 2])
+  await succeed('unload web.service')
+  await advance(world, 1000)
+  expect(await granted()).toEqual([1])
+})
+
 it('the old process keeps its value until it has stopped, and serves on if the next one cannot be kept', async () => {
   const { world, cluster, apply, run, succeed, values } = await openShop()
   await apply({ 'db.service': `Secret=pw\nMachineID=${ids[1]}` })

@@ -153,7 +153,7 @@ export const invariantBugs: readonly PlantedBug[] = [
     file: 'libs/scheduler/src/rules/constraints.ts',
     find: 'if (home !== undefined) homes.set',
     replace: 'if (home !== undefined && unit.machine !== undefined) homes.set',
-    test: ['libs/fleet/test/sticky.test.ts', 'it waits while its home is cordoned'],
+    test: ['libs/scheduler/src/rules/constraints.test.ts'],
   },
   {
     name: 'budget-off-by-one',

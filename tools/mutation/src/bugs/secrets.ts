@@ -117,7 +117,7 @@ export const secretBugs: readonly PlantedBug[] = [
     file: 'libs/fleet/src/secrets/grant-writer.ts',
     find: 'plan.has(id) ? []',
     replace: 'plan.has(id) || plan.size > 0 ? []',
-    test: ['apps/fleetctl/test/secret-delivery.test.ts', 'only where its unit is'],
+    test: ['apps/fleetctl/test/secret-delivery.test.ts', 'a grant is deleted when its unit has left'],
   },
   {
     name: 'secret-not-awaited',
@@ -133,8 +133,8 @@ export const secretBugs: readonly PlantedBug[] = [
     about: 'a unit loses its secrets before it has stopped',
     promise: ['docs/secrets.md', 'The values stay while the unit is loaded'],
     file: 'libs/fleet/src/agent/updates.ts',
-    find: "activity.kind === 'unloading')) return",
-    replace: "activity.kind === 'unloading') && runs.length > 0) return",
+    find: '(text) => secretNeedsOf(text)?.sha256,',
+    replace: '() => undefined,',
     test: ['apps/fleetctl/test/secret-delivery.test.ts', 'the old process keeps'],
   },
   {
