@@ -301,6 +301,36 @@ describe('secret set', () => {
     expect(await values(key)).toEqual({ 'shop/pw@2': 'two' })
   })
 
+  it('reaches the units when it runs between the plan and the write of a rollback', async () => {
+    const shop = await deployed({}, 1)
+    const { cluster, world, must, running } = shop
+    world.files.set('shop/web@.service', unit('web', 'Replicas=2'))
+    await must('apply shop/')
+    let isArmed = false
+    await interceptWrites(shop, async (written) => {
+      if (!isArmed || written !== keyspace.application('shop')) return
+      isArmed = false
+      await cluster.client.setSecret('shop', { name: 'pw', base64: btoa('two') })
+    })
+    isArmed = true
+    await must('rollback shop/')
+    expect(running()).toEqual(['web@1 web pw@2', 'web@2 web pw@2'])
+  })
+
+  it('stores nothing if --only would leave the units without a machine', async () => {
+    const { key, type, values } = await deployed({}, 1)
+    expect((await type('secret set --only role=db shop/pw', 'two')).exit).toBe(1)
+    expect(await values(key)).toEqual({ 'shop/pw@1': 'one' })
+  })
+
+  it('changes nothing for the same value with the same labels in another order', async () => {
+    const { cluster, must } = await open(1)
+    await must('secret init')
+    const set = (...only: string[]) => cluster.client.setSecret('shop', { name: 'pw', base64: btoa('one'), only })
+    await set('role=db', 'disk=ssd')
+    expect(await set('disk=ssd', 'role=db')).toMatchObject({ version: 1, isChanged: false })
+  })
+
   it('applies all of several commands at once', async () => {
     const { cluster, must, running, values, world, key } = await deployed()
     await must('secret set shop/token', 'a')
@@ -360,6 +390,26 @@ it('remove is refused while a unit names the secret; destroy deletes the values,
   expect(await storedValues()).toHaveLength(1)
   await must('secret set shop/pw', 'three')
   expect(await values(key)).toEqual({ 'blog/pw@1': 'other', 'shop/pw@3': 'three' })
+})
+
+it('the replacement and the removal of a secret do not depend on the others, and leave them alone', async () => {
+  const { key, must, values } = await deployed({}, 1)
+  await must('secret set shop/spare', 'kept')
+  for (const value of ['a', 'b']) await must('secret set shop/token', value)
+  const others = { 'shop/pw@1': 'one', 'shop/spare@1': 'kept' }
+  expect(await values(key)).toEqual({ ...others, 'shop/token@2': 'b' })
+  await must('secret remove shop/token')
+  expect(await values(key)).toEqual(others)
+})
+
+it('a grant that the store has lost is written again within a minute', async () => {
+  const { cluster } = await deployed({}, 1)
+  const grants = async () =>
+    (await cluster.store.range('/')).entries.flatMap(({ key }) => (key.includes('grant') ? key : []))
+  const [grant = expect.unreachable()] = await grants()
+  await cluster.store.delete(grant)
+  await cluster.clock.advance(61_000)
+  expect(await grants()).toEqual([grant])
 })
 
 it('destroy deletes the secrets of an application that was never applied, and no others', async () => {
@@ -558,6 +608,18 @@ describe("the cluster's key", () => {
     await must('backup key --new')
     await cluster.clock.advance(5000)
     expect(await keepers()).toEqual(['1'])
+  })
+
+  it("opens every value after each rotation, even if another application's index is damaged", async () => {
+    const { cluster, type, must, values } = await open(1)
+    await must('secret init')
+    for (const secret of ['blog/pw', 'shop/pw', 'shop/token']) await must(`secret set ${secret}`, 'one')
+    const all = { 'blog/pw@1': 'one', 'shop/pw@1': 'one', 'shop/token@1': 'one' }
+    expect(await values(await must('secret rotate-key'))).toEqual(all)
+    await cluster.store.put(keyspace.secretIndex('archive'), '{')
+    const { stdout, stderr } = await type('secret rotate-key')
+    expect(stderr).toContain('archive cannot be read')
+    expect(await values(stdout)).toEqual(all)
   })
 
   it('cannot be opened with the key that it has replaced', async () => {

@@ -179,6 +179,26 @@ describe('access', () => {
     ])
   })
 
+  it('of the other users stays restricted when a user is changed or removed', async () => {
+    for (const [method, body] of [['PUT', { roles: ['admin'] }], ['DELETE', undefined]] as const) {
+      await cluster.ask(method, '/fleet/v1/access/tim', body)
+      expect((await ask(named('vera'), 'GET', 'units')).status, method).toBe(200)
+      expect((await ask(named('vera'), 'DELETE', 'brake')).status, method).toBe(403)
+    }
+  })
+
+  it('of a token follows the roles of its user, down to none', async () => {
+    const { token } = (await cluster.ask('PUT', '/fleet/v1/access/tom', { roles: ['admin'], token: true })).json
+    await cluster.ask('PUT', '/fleet/v1/access/tom', { roles: [] })
+    for (const header of [`Bearer ${token}`, `Basic ${btoa(`tom:${token}`)}`])
+      expect((await ask(over(), 'GET', 'units', undefined, header)).status).toBe(403)
+  })
+
+  it.each(['agent', 'member'] as const)("of a machine's %s certificate ignores a user of that name", async (role) => {
+    const peer = over({ commonName: 'ada', fingerprint256: '', role: { role, holder: 'ada' } })
+    expect((await ask(peer, 'DELETE', 'brake')).status).toBe(403)
+  })
+
   it('refuses unknown roles', async () => {
     const refused = await cluster.ask('PUT', '/fleet/v1/access/eve', { roles: ['root'] })
     expect(refused).toMatchObject({ status: 400 })

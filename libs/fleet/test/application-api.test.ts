@@ -348,6 +348,8 @@ describe('the role', () => {
     await expectRefusal(cluster, () => stranger.promoteApplication('shop'), 403, /run web@/)
     const ann = await clientWithRoles(cluster, 'operator:shop/')
     await expectRefusal(cluster, () => ann.rollBackApplication('shop', {}), 403, /submit/)
+    await expectRefusal(cluster, () => ann.destroyApplication('shop'), 403, /submit/)
+    await expectRefusal(cluster, () => apply(cluster, 'shop', content(web(3)), ann), 403, /submit/)
     await expectRefusal(cluster, () => upload(ann, 'a file'), 403, /submit/)
     expect(await ann.scaleApplication('shop', request)).toMatchObject({ revision: 2 })
   })

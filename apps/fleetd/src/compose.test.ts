@@ -1,0 +1,85 @@
+/** The settings and the ports that fleetd passes to `createFleet`. */
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type DaemonLifecycle, readConfig } from '@cluster/daemon'
+import { isSystemdRestartingService, isSystemdShuttingDown } from '@cluster/daemon/system'
+import { createAuthority, createKey, issueCertificate, renderKey } from '@cluster/pki'
+import { silentLogger } from '@cluster/prelude'
+import { createFakeSystemd, testMachineId } from '@cluster/testing'
+import { afterAll, expect, it, vi } from 'vitest'
+import { composeFleetd } from './compose.ts'
+import { configDeclaration, type FleetdConfig, rescheduleBrakePolicy } from './config.ts'
+
+const folder = mkdtempSync(join(tmpdir(), 'fleetd-compose-'))
+afterAll(() => rmSync(folder, { recursive: true }))
+
+const read = await readConfig({ ...configDeclaration, defaultFile: '/nonexistent' }, { argv: [], environment: {} })
+const defaults: FleetdConfig = {
+  ...(read.kind === 'run' ? read.values : expect.unreachable()),
+  machineId: testMachineId(0),
+  publicIp: '10.0.0.11',
+  stateDir: folder,
+  unitsDirectory: join(folder, 'units'),
+  storeSocket: '',
+}
+
+/** Starts fleetd without systemd, ends the start at `createFleet`, and returns the options of that call. */
+async function fleetOptions(config: Partial<FleetdConfig>) {
+  using _units = vi
+    .spyOn(await import('@cluster/systemd'), 'openDbusUnitManager')
+    .mockResolvedValue({ ...createFakeSystemd().open(), probeExec: () => expect.unreachable() })
+  using create = vi.spyOn(await import('@cluster/fleet'), 'createFleet').mockRejectedValue(new Error('creating'))
+  const closers: (() => unknown)[] = []
+  const lifecycle: DaemonLifecycle = {
+    signal: new AbortController().signal,
+    onReload: () => undefined,
+    extendShutdown: () => undefined,
+    onClose: (_, close) => void closers.push(close),
+  }
+  const process = { environment: { RUNTIME_DIRECTORY: folder }, pid: 1, programFolder: '' }
+  await expect(composeFleetd({ ...defaults, ...config }, lifecycle, process, silentLogger)).rejects.toThrow('creating')
+  for (const close of closers) await close()
+  return create.mock.lastCall?.[0] ?? expect.unreachable()
+}
+
+it("fleet gets each setting in fleet's own unit of measure", async () => {
+  const same = { clusterName: 'shop', agentView: 'slice', tokenLimit: 7, drainOnStop: true, rebootSlots: 3 } as const
+  const settings = { ...same, etcdKeyPrefix: '/f', agentTtl: 9000, engineReconcileInterval: 4, brakeWindow: 77_000 }
+  expect((await fleetOptions({ ...settings, disableEngine: true })).config).toMatchObject({
+    ...same,
+    prefix: '/f',
+    agentTtlSeconds: 9,
+    engineIntervalMs: 4000,
+    engineDisabled: true,
+    brake: rescheduleBrakePolicy({ ...defaults, ...settings }),
+  })
+})
+
+it('fleet can tell a restart of fleetd from a shutdown and from a reboot', async () => {
+  writeFileSync(join(folder, 'boot-id'), '01234567-89ab-cdef-0123-456789abcdef\n')
+  const { isRestarting, shutdown, machine, records } = await fleetOptions({})
+  expect(isRestarting).toBe(isSystemdRestartingService)
+  expect(shutdown?.isUnderWay).toBe(isSystemdShuttingDown)
+  expect(machine.bootId).toBe('0123456789abcdef0123456789abcdef')
+  await records?.write('checkpoint')
+  expect(readFileSync(join(folder, 'fleetd.json'), 'utf8')).toBe('checkpoint')
+})
+
+it('the values of secrets go to the ramfs', async () => {
+  using create = vi.spyOn(await import('@cluster/fs'), 'createSecretSetDirectory')
+  await fleetOptions({})
+  expect(create.mock.lastCall).toEqual(['/run/fleet/secrets'])
+})
+
+it.each([
+  ['agent', true],
+  ['member', false],
+] as const)('the certificate profile %s limits fleet to the rights of an agent: %s', async (profile, isAgent) => {
+  const [authority, key] = [await createAuthority({ subject: 'ca' }), await createKey()]
+  const { pem } = await issueCertificate(authority, { profile, subject: testMachineId(0), names: ['10.0.0.11'], key })
+  const [etcdCertfile, etcdKeyfile] = [join(folder, 'machine.crt'), join(folder, 'machine.key')]
+  writeFileSync(etcdCertfile, pem)
+  writeFileSync(etcdKeyfile, renderKey(key), { mode: 0o600 })
+  expect((await fleetOptions({ etcdCertfile, etcdKeyfile, disableEngine: true })).config).toMatchObject({ isAgent })
+})

@@ -1,0 +1,84 @@
+import { createManualClock } from '@cluster/testing'
+import { expect, it } from 'vitest'
+import { createSecretSets, type SecretSetStorage } from './secret-sets.ts'
+
+type Values = ReadonlyMap<string, Uint8Array>
+
+const valuesOf = (...names: string[]): Values => new Map(names.map((name) => [name, Buffer.from(`value of ${name}`)]))
+const needs = { sha256: 'set', names: ['password', 'token'] }
+const complete = valuesOf(...needs.names)
+const { signal } = new AbortController()
+
+/** The secret sets of a fleetd that starts with `found` in memory, and with `grant` in the store. */
+function start({ found, grant }: { readonly found?: Values; readonly grant?: Values }) {
+  const clock = createManualClock()
+  const stored = new Map<string, Values>(found && [[needs.sha256, found]])
+  const faults = { isBusy: false }
+  const storage: SecretSetStorage = {
+    list: async () => [...stored.keys()],
+    read: async (sha256) => stored.get(sha256) ?? new Map(),
+    write: async (sha256, values) => void stored.set(sha256, values),
+    async remove(sha256) {
+      if (faults.isBusy) throw new Error('busy')
+      stored.delete(sha256)
+    },
+  }
+  const events = { agentFailed: () => undefined }
+  const sets = createSecretSets({ storage, openGrant: async () => grant, events, clock })
+  const collectAll = async (): Promise<void> => {
+    sets.collect(() => new Set())
+    await clock.advance(1)
+  }
+  return { sets, stored, faults, clock, collectAll }
+}
+
+it('a set that the machine has needs no grant', async () => {
+  const { sets, clock } = start({ found: complete })
+  await Promise.all([expect(sets.install(needs, signal)).resolves.toBeUndefined(), clock.advance(20_000)])
+})
+
+it('a set that a crash has left incomplete is fetched again', async () => {
+  const { sets, stored } = start({ found: valuesOf('password'), grant: complete })
+  await sets.install(needs, signal)
+  expect(stored.get(needs.sha256)).toEqual(complete)
+})
+
+it('a grant that lacks one of the values is refused', async () => {
+  const { sets } = start({ grant: valuesOf('password') })
+  await expect(sets.install(needs, signal)).rejects.toThrow('lacks the secret token')
+})
+
+it('an attempt waits ten seconds for its grant, so that three outlast an election', async () => {
+  const { sets, clock } = start({})
+  const errors: unknown[] = []
+  sets.install(needs, signal).catch((error: unknown) => errors.push(error))
+  await clock.advance(9900)
+  expect(errors).toEqual([])
+  await clock.advance(1200)
+  expect(errors).toMatchObject([{ code: 'fleet/secret-withheld' }])
+})
+
+it('the set of a unit that has left while fleetd was down is removed', async () => {
+  const { stored, collectAll } = start({ found: complete })
+  await collectAll()
+  await collectAll()
+  expect(stored.size).toBe(0)
+})
+
+it('a removal that fails is repeated in the next round', async () => {
+  const { sets, stored, faults, collectAll } = start({ grant: complete })
+  await sets.install(needs, signal)
+  faults.isBusy = true
+  await collectAll()
+  faults.isBusy = false
+  await collectAll()
+  expect(stored.size).toBe(0)
+})
+
+it('all values of a removed set stay masked when another set arrives', async () => {
+  const { sets, collectAll } = start({ found: complete, grant: valuesOf('key') })
+  await sets.install(needs, signal)
+  await collectAll()
+  await sets.install({ sha256: 'next', names: ['key'] }, signal)
+  expect((await sets.masker())('value of password, value of token')).toBe('[secret], [secret]')
+})
