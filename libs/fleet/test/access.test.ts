@@ -180,7 +180,10 @@ describe('access', () => {
   })
 
   it('of the other users stays restricted when a user is changed or removed', async () => {
-    for (const [method, body] of [['PUT', { roles: ['admin'] }], ['DELETE', undefined]] as const) {
+    for (const [method, body] of [
+      ['PUT', { roles: ['admin'] }],
+      ['DELETE', undefined],
+    ] as const) {
       await cluster.ask(method, '/fleet/v1/access/tim', body)
       expect((await ask(named('vera'), 'GET', 'units')).status, method).toBe(200)
       expect((await ask(named('vera'), 'DELETE', 'brake')).status, method).toBe(403)
