@@ -6,8 +6,8 @@ import { needs } from './needs.mjs'
 /** The suites that run at once. They mostly wait for machines, so three fit on two cores. */
 export const parallelSuites = 3
 
-/** A shard may take 20 minutes. The rest is for `npm ci`, the build, and a slower host. */
-export const shardSecondsMax = 14 * 60
+/** A shard may take 20 minutes. The rest is for `npm ci` and the build, which take two to three. */
+export const shardSecondsMax = 16 * 60
 
 /** The duration that is assumed for a suite until `--record` has saved its own. */
 const unmeasuredSeconds = 240
