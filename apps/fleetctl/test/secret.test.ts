@@ -517,6 +517,8 @@ describe("the cluster's key", () => {
     const shop = await deployed({}, [{}, { config: { isAgent: true } }, { config: { engineDisabled: true } }, {}])
     const { cluster, keepers } = shop
     expect(await keepers()).toEqual(['1', '4'])
+    for (const index of [1, 2])
+      expect(await cluster.store.get(keyspace.keeper(cluster.machine(index).id))).toBeUndefined()
     const joined = createTestMachine({ clock: cluster.clock, kv: cluster.store.connect(), index: 4, config })
     onTestFinished(joined.kill)
     await cluster.powerOff(0)
