@@ -73,6 +73,7 @@ export const systemSuites = [
   { ...scenarios('etcd-v2-outages', 'control-plane', 'etcd-v2', ['etcd']), title: 'the store (killed|cut off)' },
   { name: 'fleetctl-vectors', needs: ['rootfs-plain'], vectors: 'fleetctl-lab' },
 
+  cloudConfig('cloud-config-join', 'join', 'plain'),
   ...[
     'agent',
     'apt-repository',
@@ -95,7 +96,6 @@ export const systemSuites = [
     'unhealthy-store',
   ].map((name) => installed(name, 'plain')),
   { ...installed('trust', 'plain'), files: labFiles('e2e-trust', 'trust') },
-  cloudConfig('cloud-config-join', 'join', 'plain'),
 
   ...['stack', 'deploying', 'name-setup', 'reboots', 'secret-key', 'traffic'].map((name) => installed(name, 'shop')),
 
