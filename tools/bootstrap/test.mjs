@@ -20,7 +20,7 @@ const usage = `usage: npm test                              lint, all tests in v
        npm test -- system [SHARD | SUITE]…   the lab, real peers and the browser: shards 1 to ${shards.length}, by default all
        npm test -- system --list             the suites of each shard; * marks one without a measured duration
        npm test -- soak [PART]… [--minutes M] [--seed N]
-                                             random runs with new seeds, for ${soakMinutes} minutes by default
+                                             random runs with new seeds: ${soakMinutes} minutes by default, and at least a round of each part
        npm test -- all                       everything that is not yet green on these inputs, and a table
 
 --record, with system or all, saves the durations from which shards are packed.`

@@ -292,11 +292,11 @@ export const secretBugs: readonly PlantedBug[] = [
   },
   {
     name: 'agent-is-keeper',
-    about: 'a machine that may not lead becomes a keeper',
+    about: 'a machine that may not lead stays a keeper',
     promise: ['docs/secrets.md', 'an agent never does'],
-    file: 'libs/fleet/src/fleet.ts',
-    find: 'age && !engineDisabled',
-    replace: 'age && !seesSlice',
+    file: 'libs/fleet/src/secrets/keeper-loop.ts',
+    find: 'if (view.machines.get(machine)?.engineDisabled) await',
+    replace: 'if (view.machines.get(machine)?.engineDisabled && machine === first) await',
     test: ['apps/fleetctl/test/secret.test.ts', 'is handed to a machine'],
   },
   {
