@@ -40,9 +40,10 @@ const suiteReporter: Reporter = {
           .map((suite) => describe(pathOf(module), suite.errors())),
       ),
       ...unhandledErrors.map((error) => describe('an error outside any test', [error])),
-      ...(tests.length > 0 && tests.length === inState('skipped').length ? [describe('every test was skipped')] : []),
     ]
     // nx must not cache a suite that has checked nothing.
+    const hasRunNothing = progress.size > 0 && tests.length === inState('skipped').length
+    if (hasRunNothing && failures.length === 0) failures.push(describe('no test has run'))
     if (failures.length > 0) process.exitCode = 1
     const wanted = inState('skipped').filter(
       ({ project, fullName }) => project.globalConfig.testNamePattern?.test(fullName.replaceAll(' > ', ' ')) ?? true,

@@ -7,7 +7,12 @@ import { reporters } from './suite-reporter.ts'
 
 /** Tests run from source: the condition `@cluster/source` resolves every workspace package to its `src/`. */
 const conditions = ['@cluster/source']
-export const fromSource = { resolve: { conditions }, ssr: { resolve: { conditions } } }
+export const fromSource = {
+  resolve: { conditions },
+  ssr: { resolve: { conditions } },
+  // vitest loads `globalSetup` files in an environment of its own.
+  environments: { __vitest__: { resolve: { conditions } } },
+}
 
 const repository = resolve(import.meta.dirname, '../..')
 

@@ -52,7 +52,7 @@ export type FleetctlOptions = {
   readonly env?: Readonly<Record<string, string>>
   readonly isTerminal?: boolean
   readonly stdin?: string
-  /** What is typed at a prompt without echo. Default: `stdin`. */
+  /** The user's answer to a password prompt. Default: `stdin`. */
   readonly password?: string
   /** What each look at the clock takes, for work that watches it. */
   readonly lookMs?: number
