@@ -89,13 +89,22 @@ function suiteTarget(suite) {
 
 /**
  * The input `system` leaves out all tests and the table of suites, so that a change to one test repeats only its suite.
- * This digest covers the suite's row, its files and their fixtures. The tools also use those of three packages.
+ * This digest covers the suite's row, its files, their fixtures and what they import. The tools also use the fixtures of
+ * three packages.
  */
 function digestOf(suite) {
   const files = filesOf(suite)
   const folders = [...files.map(dirname), 'apps/fleetctl/test', 'libs/pki/test', 'libs/systemd/test']
-  return [...files, ...filesOf({ files: folders.map((folder) => `${folder}/**/!(*.test.ts)`) })]
-    .reduce((hash, file) => hash.update(readFileSync(join(repository, file))), createHash('sha256'))
-    .update(JSON.stringify(suite))
-    .digest('hex')
+  const fixtures = folders.map(
+    (folder) => `${folder}/${folder.includes('/e2e') ? 'boot-cluster.ts' : '**/!(*.test.ts)'}`,
+  )
+  const inputs = new Set([...files, ...filesOf({ files: fixtures })])
+  const hash = createHash('sha256').update(JSON.stringify(suite))
+  for (const file of inputs) {
+    const text = readFileSync(join(repository, file), 'latin1')
+    hash.update(text)
+    if (!file.includes('/e2e')) continue
+    for (const [, path] of text.matchAll(/ from '(\.[^']+\.ts)'$/gm)) inputs.add(join(dirname(file), path))
+  }
+  return hash.digest('hex')
 }
