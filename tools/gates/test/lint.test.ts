@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { copyWorkspace, projectRoot, type WorkspaceCopy } from '@cluster/testing/support/workspace-copy'
+import glob from 'fast-glob'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 let copy: WorkspaceCopy
@@ -167,13 +168,14 @@ describe('style and purity', () => {
     let seen: { readonly status: number | null; readonly output: string }
 
     beforeAll(() => {
+      // Biome infers the types of the whole project, whichever files it checks. The planted files need none of them.
+      for (const folder of glob.sync('{libs,apps,tools}/*/*', { cwd: copy.root, onlyDirectories: true }))
+        if (folder !== 'tools/gates/grit') copy.remove(folder)
+      copy.remove('node_modules')
       styleViolations.forEach(([, path, text], index) => {
         copy.plant(plantedPath(path, index), text)
       })
       seen = style(...planted.map(([, path]) => path))
-    })
-    afterAll(() => {
-      for (const [, path] of planted) copy.remove(path)
     })
 
     it.each(planted)('%s is seen in %s', (rule, path) => {
