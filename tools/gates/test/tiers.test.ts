@@ -67,10 +67,10 @@ describe('the system suites', () => {
     expect(patterns.filter((pattern) => filesOf({ files: [pattern] }).length === 0)).toEqual([])
   })
 
-  it('each have a name of their own, and no other name has a duration', () => {
+  it('each have a name of their own, and a duration from `npm test -- system NAME --record`', () => {
     const names = systemSuites.map(({ name }) => name)
     expect([...new Set(names)]).toEqual(names)
-    expect(names).toEqual(expect.arrayContaining(Object.keys(measuredSeconds)))
+    expect(Object.keys(measuredSeconds).toSorted()).toEqual(names.toSorted())
   })
 
   it('are each in one shard, and all shards take at most 150 minutes', () => {
