@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { relative, resolve } from 'node:path'
 import glob from 'fast-glob'
-import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
+import { defineConfig, type Plugin, type TestProjectInlineConfiguration } from 'vitest/config'
 import { reporters } from './suite-reporter.ts'
 
 /** Tests run from source: the condition `@cluster/source` resolves every workspace package to its `src/`. */
@@ -33,6 +33,26 @@ export const testDefaults = {
 /** Loading extra CA certificates triples Node's start time. Only suites that download something need them. */
 export const offline = { NODE_EXTRA_CA_CERTS: '' }
 
+/**
+ * vitest reads each imported name through a getter in a hash table, and through one more for each re-export, which V8
+ * cannot inline. This replaces the getters with their values once a module has run. That is equivalent as long as there
+ * are no import cycles and no `export let`; a module with the latter is refused.
+ */
+const exportsAsValues: Plugin = {
+  name: 'exports-as-values',
+  enforce: 'post',
+  transform(code, id) {
+    if (!/\/src\/.*(?<!\.test)\.ts$/.test(id)) return undefined
+    if (/^export let /m.test(code)) this.error('tests would not see changes of an `export let`: export a function')
+    // Enumerating an object makes V8 convert its prototype from a hash table to fast properties.
+    const epilogue = `
+      for (const [name, value] of Object.entries(__vite_ssr_exports__))
+        Object.defineProperty(__vite_ssr_exports__, name, { value, writable: true });
+      for (const _ in Object.create(__vite_ssr_exports__)) break;`
+    return { code: code + epilogue, map: null }
+  },
+}
+
 /** Calls that change a worker's modules or globals for the files that run after them. */
 const changesWorker = /\bvi\.(mock|doMock|useFakeTimers|stub\w+)\(|process\.(chdir|umask)\(|process\.env\[.*\] =/
 
@@ -56,7 +76,7 @@ export function projectsOf(folders: readonly string[], mode = 'test'): TestProje
       expect: { poll: { timeout: 120_000 } },
     }
     // The root is part of the module cache's key, so all packages have the same.
-    return { ...fromSource, root: repository, test }
+    return { ...fromSource, root: repository, plugins: [exportsAsValues], test }
   })
 }
 
