@@ -51,6 +51,19 @@ etcd-ca chain core-01 > chain.pem
 etcd-ca export --insecure core-01 | tar xvf -
 etcd-ca chain > ca.crt
 `
+let issued: { readonly output: string; readonly files: readonly (readonly [string, Buffer])[] } | undefined
+
+/** Types `certificates` on the first host, and copies the files to later ones. Returns what the commands printed. */
+async function provideCertificates(): Promise<string> {
+  const names = ['chain.pem', 'ca.crt', 'core-01.crt', 'core-01.key.insecure']
+  issued ??= {
+    output: await done(certificates),
+    files: names.map((name) => [name, readFileSync(join(host.folder, name))]),
+  }
+  for (const [name, content] of issued.files) writeFileSync(join(host.folder, name), content, { mode: 0o600 })
+  return issued.output
+}
+
 /** As in the drop-in for etcd2 in CoreOS's cloud-configs, for files in `folder`. */
 const secured = (folder: string): readonly string[] => [
   'ETCD_NAME=core-01',
@@ -67,7 +80,7 @@ const curlPair = '--cert core-01.crt --key core-01.key.insecure --cacert ca.crt'
 
 describe('the way of etcd-ca', () => {
   it('leads to certificates, and to a store with TLS for curl, etcdctl and kvctl', async () => {
-    expect(await done(certificates)).toBe(
+    expect(await provideCertificates()).toBe(
       [
         'Created ca/key\nCreated ca/crt\nCreated core-01/key\nCreated core-01/csr\n',
         'Created core-01/crt from core-01/csr signed by ca/key\ncore-01.crt\ncore-01.key.insecure\n',
@@ -86,7 +99,7 @@ describe('the way of etcd-ca', () => {
   })
 
   it('leads to a store that takes only clients with a certificate, with users and roles', async () => {
-    await done(certificates)
+    await provideCertificates()
     await startWith(secured(host.folder))
     const kvctl = `kvctl ${timeoutFlags} --endpoints "$TLS_URL" ${pair}`
     expect(await done(`curl -sf ${curlPair} "$TLS_URL/v2/keys/foo" -XPUT -d value=bar`)).toContain('"value":"bar"')
@@ -133,7 +146,7 @@ it('kvd takes certificates that OpenSSL made', async () => {
 })
 
 it('members of kvd talk to each other over TLS, with our certificates and with their own', async () => {
-  await done(certificates)
+  await provideCertificates()
   const ports = await Promise.all(Array.from({ length: 6 }, () => freePort()))
   const secure = [
     'cert-file=core-01.crt',
@@ -157,8 +170,11 @@ it('members of kvd talk to each other over TLS, with our certificates and with t
       trap 'kill $started; wait' EXIT
       ${start.join('\n')}
       ask() { kvctl ${timeoutFlags} --no-sync --endpoints "$1" --ca-file "c${at}-$2-tls/client/cert.pem" "\${@:3}"; }
+      for log in c${at}-{0,1}.log; do
+        until grep -sq 'listening for client requests' $log; do kill -0 $started; sleep 0.2; done
+      done
       until ask ${clients[0]} 0 set /over tls > /dev/null 2>&1; do kill -0 $started; sleep 0.1; done
-      # The two others are a majority: this one may not listen yet.
+      # The two others are a majority: this one may lag behind.
       until ask ${clients[1]} 1 ls --quorum > /dev/null 2>&1; do kill -0 $started; sleep 0.1; done
       ask ${clients[1]} 1 get /over
     `)
@@ -167,7 +183,7 @@ it('members of kvd talk to each other over TLS, with our certificates and with t
 })
 
 it("fleet's API is there over https for who has a certificate", async () => {
-  await done(certificates)
+  await provideCertificates()
   const fleetd = `fleetd --unit-manager=process --process-dir="$HOST/process" --state-dir=state --store-dir=store \
     --public-ip=127.0.0.1 --api-certfile=core-01.crt --api-keyfile=core-01.key.insecure`
   // Without certificates of clients the store does not go to the network.

@@ -64,8 +64,8 @@ start() {
   # It may have ended again before the first look.
   until [ -e "$HOST/pid" ] || [ -e "$HOST/exit" ]; do sleep 0.1; done
   # The journal says it in the words that etcd's users wait for.
-  local lines=$1
-  until tail -n "+$lines" "$HOST/journal" | grep -q 'listening for client requests on'; do
+  local lines
+  until mapfile -s "$1" lines < "$HOST/journal"; [[ "\${lines[*]}" == *'listening for client requests on'* ]]; do
     if [ ! -e "$HOST/pid" ]; then echo "kvd.service failed, exit $(cat "$HOST/exit")" >&2; exit 1; fi
     sleep 0.1
   done
@@ -78,8 +78,8 @@ case "$1" in
   set-environment) echo "$2" >> "$HOST/manager-environment" ;;
   unset-environment) sed -i "/^$2=/d" "$HOST/manager-environment" ;;
   stop) stop ;;
-  start) start "$(($(wc -l < "$HOST/journal") + 1))" ;;
-  restart) stop; start "$(($(wc -l < "$HOST/journal") + 1))" ;;
+  start) start "$(wc -l < "$HOST/journal")" ;;
+  restart) stop; start "$(wc -l < "$HOST/journal")" ;;
   *) echo "systemctl $1: not in this host" >&2; exit 2 ;;
 esac
 `

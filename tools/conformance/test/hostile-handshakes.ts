@@ -35,6 +35,8 @@ import { onTestFinished } from 'vitest'
 const now = new Date()
 const key = await createKey()
 const rsaKey = generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey
+const shortRsaKey = generateKeyPairSync('rsa', { modulusLength: 1024 }).privateKey
+const lowExponentKey = generateKeyPairSync('rsa', { modulusLength: 2048, publicExponent: 3 }).privateKey
 const p224Key = generateKeyPairSync('ec', { namedCurve: 'secp224r1' }).privateKey
 const explicitCurveKey = generateKeyPairSync('ec', { namedCurve: 'P-256', paramEncoding: 'explicit' }).publicKey.export(
   { type: 'spki', format: 'der' },
@@ -214,13 +216,13 @@ export const refusedByAll: readonly [string, string | RegExp, RegExp, (purpose: 
     'with an RSA key of 1024 bits',
     'client certificate with a weak key',
     /weak key|too small/i,
-    (side) => leaf(side, { key: generateKeyPairSync('rsa', { modulusLength: 1024 }).privateKey }),
+    (side) => leaf(side, { key: shortRsaKey }),
   ],
   [
     'with the RSA exponent 3',
     'client certificate with a weak key',
     /weak key/,
-    (side) => leaf(side, { key: generateKeyPairSync('rsa', { modulusLength: 2048, publicExponent: 3 }).privateKey }),
+    (side) => leaf(side, { key: lowExponentKey }),
   ],
   ['signed with SHA-1', /weak|ca md/i, /broken|too weak/i, (side) => leaf(side, { algorithm: sha1 })],
   [

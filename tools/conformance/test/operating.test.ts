@@ -195,11 +195,8 @@ describe('corruption', () => {
     const log = join(host.dataDirectory, 'log')
     const [segment = ''] = readdirSync(log).filter((name) => name.endsWith('.log'))
     const bytes = readFileSync(join(log, segment))
-    const used =
-      bytes.length -
-      (Buffer.from(bytes)
-        .reverse()
-        .findIndex((byte) => byte !== 0) ?? 0)
+    // The records end where the first long run of zeros begins.
+    const used = bytes.indexOf(Buffer.alloc(4096))
     bytes.write('half a record', Math.ceil(used / 512) * 512)
     writeFileSync(join(log, segment), bytes)
     expect(await done(`${start}kvctl get /k1`)).toBe('one\n')

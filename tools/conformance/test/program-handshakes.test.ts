@@ -90,7 +90,7 @@ describe('listeners', () => {
       for (const [what, , tls] of certificates)
         expect([what, await knock(urlOf(port), { ...tls, ...http2 })]).toEqual([what, 'refused'])
     }
-    const log = (): string => String(program.said().match(new RegExp(`.*clients refused.*:${port}\\b.*`, 'g')))
+    const log = (): string => String(program.said().match(new RegExp(`^.*clients refused.*:${port}\\b.*`, 'gm')))
     // A machine that joins has no certificate yet, so none is asked for.
     for (const [what, reason, tls] of name === 'fleetd: joining' ? protocols : [...certificates, ...protocols]) {
       expect([what, await knock(urlOf(port), tls)]).toEqual([what, 'refused'])
@@ -135,11 +135,11 @@ describe('clients', () => {
     const shown = [...table.map(([, , make]) => pair(make())), ours.server]
     const servers = await Promise.all(shown.map(startHostile))
     const line = await lineFor(servers.map(({ url }) => url))
-    let [program, said] = [programs.start(line), '']
+    let [program, saidBefore] = [programs.start(line), '']
     const unexplained = (): readonly string[] => {
-      said += program.said()
+      const said = saidBefore + program.said()
       // On a busy machine a command may give up on a server before the handshake is over.
-      if (program.hasEnded()) program = programs.start(line)
+      if (program.hasEnded()) [program, saidBefore] = [programs.start(line), said]
       const about = (at: number): string => String(said.match(new RegExp(`${servers[at]?.url}[:;] [^/]*`, 'g')))
       const rest = table.flatMap(([what, reason], at) => (reason.test(about(at)) ? [] : what))
       return servers.at(-1)?.requests() === 0 ? [...rest, 'the good one'] : rest
