@@ -12,5 +12,6 @@ export {
   type HttpHeaders,
   type HttpRequest,
   type HttpResponse,
+  readBytes,
   readText,
 } from './handler.ts'

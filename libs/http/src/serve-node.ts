@@ -84,6 +84,12 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
   // Set before listening, because a request can arrive before `listenOn` resolves.
   let context = contextAt(listen)
   const onRequest = (incoming: IncomingMessage, outgoing: ServerResponse): void => {
+    // Node parses all requests of a read in one piece, so an unlimited pipeline would keep the thread.
+    if (incoming.socket.destroyed) return
+    if ((closeListeners.get(incoming.socket)?.size ?? 0) >= pipelinedMax) {
+      refusals.add('too many pipelined requests', incoming.socket.remoteAddress)
+      return void incoming.socket.destroy()
+    }
     // During shutdown, a keep-alive connection would otherwise delay `close` until its idle timeout.
     outgoing.on('close', () => {
       if (isClosing) setImmediate(() => server.closeIdleConnections())
@@ -142,6 +148,27 @@ type AnswerContext = Required<Pick<ServeOptions, 'capacity' | 'log' | 'onError'>
   readonly forced: AbortSignal
 }
 
+/** A connection with more unanswered requests is closed. */
+const pipelinedMax = 128
+/** For each connection, one listener for each unanswered request. */
+const closeListeners = new WeakMap<Socket, Set<() => void>>()
+
+/** Calls `listener` once. Node emits no `close` for a pipelined response whose connection closes before its turn. */
+function onResponseClosed(socket: Socket, outgoing: ServerResponse, listener: () => void): void {
+  const listeners = closeListeners.get(socket) ?? new Set()
+  if (!closeListeners.has(socket)) {
+    closeListeners.set(socket, listeners)
+    socket.once('close', () => {
+      for (const each of listeners) each()
+    })
+  }
+  const once = (): void => {
+    if (listeners.delete(once)) listener()
+  }
+  listeners.add(once)
+  outgoing.once('close', once)
+}
+
 async function answer(
   handler: Handler,
   incoming: IncomingMessage,
@@ -151,7 +178,7 @@ async function answer(
   const gone = new AbortController()
   const onForced = (): void => gone.abort()
   forced.addEventListener('abort', onForced, { once: true })
-  outgoing.on('close', () => {
+  onResponseClosed(incoming.socket, outgoing, () => {
     forced.removeEventListener('abort', onForced)
     if (!outgoing.writableFinished) gone.abort()
     capacity.incoming.leave(body)
