@@ -65,8 +65,9 @@ export function blockToUnitOption(block: UnitFileBlock): UnitOption | undefined 
 }
 
 /** Leading or trailing characters that are white space to Go but not to systemd. fleet trims them before hashing. */
-const edgeSpaces =
-  /^[\t-\r \u0085\u00a0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000]+|[\t-\r \u0085\u00a0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000]+$/g
+const goSpace = /[\t-\r \u0085\u00a0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000]/.source
+// Without the lookbehind, a run of spaces inside a value would take quadratic time.
+const edgeSpaces = new RegExp(`^${goSpace}+|(?<!${goSpace})${goSpace}+$`, 'g')
 
 const isPlainEdge = (code: number): boolean => code > 0x20 && code < 0x80
 
