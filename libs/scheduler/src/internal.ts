@@ -2,6 +2,7 @@
  * For the other packages of this repository. These names may change in any release.
  * @packageDocumentation
  */
+export { explainYielding } from './explain/explain.ts'
 export { verdictText } from './explain/explanation-lines.ts'
 export { findMachineOfCycles } from './explain/machine-of-cycles.ts'
 export { createDecidingLineFinder } from './explain/rule-line.ts'

@@ -88,9 +88,9 @@ export function createPlanner<UnitData = unknown, MachineData = unknown>(
  * or pending, no step takes more than some tens of milliseconds. Below 1,000 units it does not yield.
  * @throws SchedulerError as `createPlanner` does
  */
-export function* createPlannerYielding(
-  state: ClusterState,
-  options?: Policy | PlannerOptions,
+export function* createPlannerYielding<UnitData = unknown, MachineData = unknown>(
+  state: ClusterState<UnitData, MachineData>,
+  options?: Policy | PlannerOptions<UnitData, MachineData>,
 ): Generator<undefined, Planner, undefined> {
   const rules = allRules(checkOptions(options))
   const prepared = yield* buildUnitEntriesYielding(state.units, rules.options)

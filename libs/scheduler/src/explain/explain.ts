@@ -2,7 +2,7 @@
 import type { ClusterState, Machine, Unit } from '../model.ts'
 import { plannerOptionKeys, refuseUnknownKeys } from '../options.ts'
 import { compareUtf8 } from '../order.ts'
-import { createPlanner, type Planner } from '../planner.ts'
+import { createPlanner, createPlannerYielding, type Planner } from '../planner.ts'
 import { matchesMetadata } from '../rules/api-metadata.ts'
 import { isConflict } from '../rules/conflict.ts'
 import { isNotDrained, withoutDrainedMachines } from '../rules/drain.ts'
@@ -11,6 +11,7 @@ import { groupNameOf } from '../rules/spread.ts'
 import { shouldBeScheduled } from '../rules/target-state.ts'
 import { computeTargetUnits } from '../rules/target-units.ts'
 import type { MachineVerdict, PlacementVerdict } from '../rules/verdict.ts'
+import { runSync } from '../run-sync.ts'
 import type {
   ExplainOptions,
   Explanation,
@@ -32,6 +33,15 @@ export function explain<UnitData = unknown, MachineData = unknown>(
   unitName: string,
   options: ExplainOptions<UnitData, MachineData> = {},
 ): Explanation {
+  return runSync(explainYielding(cluster, unitName, options))
+}
+
+/** Like `explain`, but yields while it plans a large cluster. */
+export function* explainYielding<UnitData = unknown, MachineData = unknown>(
+  cluster: ClusterState<UnitData, MachineData> | Planner<UnitData, MachineData>,
+  unitName: string,
+  options: ExplainOptions<UnitData, MachineData>,
+): Generator<undefined, Explanation, undefined> {
   const isHeld = 'apply' in cluster
   if (isHeld)
     refuseUnknownKeys(
@@ -47,7 +57,9 @@ export function explain<UnitData = unknown, MachineData = unknown>(
   // The engine plans without drained machines; global units stay on them.
   const drained =
     isHeld || isGlobal || before === undefined ? [] : cluster.machines.filter((machine) => !isNotDrained(machine))
-  const planner: Planner = isHeld ? cluster : createPlanner(isGlobal ? cluster : withoutDrainedMachines(cluster), rules)
+  const planner: Planner = isHeld
+    ? cluster
+    : yield* createPlannerYielding(isGlobal ? cluster : withoutDrainedMachines(cluster), rules)
   const { unitByName } = planner
   const unit = unitByName(unitName)
   const firstVerdicts =
