@@ -3,6 +3,7 @@
  * revisions and plans; the compiler checks in the handlers that both agree.
  */
 import * as v from 'valibot'
+import { limitedArray, limitedString, unitText } from './request-limits.ts'
 import { type DecodedValue, wireObject, withOpenApiDescription } from './wire.ts'
 
 const text = v.string()
@@ -26,24 +27,31 @@ export const applicationName = v.pipe(
 
 const isInside = (path: string): boolean => path.split('/').every((part) => !/^\.{0,2}$|\0/.test(part))
 
-export const fileEntries = v.array(
+/** More than fit into a revision of 1 MiB, because these schemas also decode the stored ones. */
+const entriesMax = 100_000
+
+export const fileEntries = limitedArray(
   v.object({
-    path: v.pipe(text, v.check(isInside, 'a path leaves its directory')),
+    path: v.pipe(limitedString(), v.check(isInside, 'a path leaves its directory')),
     sha256: v.optional(sha256),
     isExecutable: flag,
   }),
+  entriesMax,
 )
 
 export const revision = v.object({
-  groups: v.array(
+  groups: limitedArray(
     v.object({
-      name: text,
-      text,
+      name: limitedString(),
+      text: unitText,
       targetState,
       replicas: optionalCount,
-      instances: v.optional(v.array(v.object({ instance: text, text: optionalText }))),
-      source: text,
+      instances: v.optional(
+        limitedArray(v.object({ instance: limitedString(), text: v.optional(unitText) }), entriesMax),
+      ),
+      source: limitedString(),
     }),
+    entriesMax,
   ),
   sources: fileEntries,
 })
@@ -60,7 +68,11 @@ export const commitRequest = wireObject({
 
 export const rollbackRequest = wireObject({ to: optionalCount, isForced: option })
 
-export const scaleRequest = wireObject({ group: text, count: v.pipe(count, v.maxValue(9999)), isForced: option })
+export const scaleRequest = wireObject({
+  group: limitedString(),
+  count: v.pipe(count, v.maxValue(9999)),
+  isForced: option,
+})
 
 const sourceChanges = v.array(v.object({ path: text, before: optionalText, after: optionalText, isExecutable: option }))
 

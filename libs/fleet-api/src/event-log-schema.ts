@@ -1,6 +1,6 @@
 /** The entities of the event log, an extension of fleet's API: what happened to units, applications and machines. */
 import * as v from 'valibot'
-import { machineIdSchema, optionalString } from './schema.ts'
+import { machineIdSchema, optionalString, queryString } from './schema.ts'
 import { type DecodedValue, wireObject, withOpenApiDescription, withWireConversion, withWireName } from './wire.ts'
 
 const recordedEvent = wireObject({
@@ -25,8 +25,8 @@ const wholeNumber = (message: string) =>
   v.optional(withWireConversion(v.pipe(v.string(), v.regex(/^\d{1,15}$/, message)), Number, String))
 
 export const eventQuery = wireObject({
-  unit: withOpenApiDescription('Only of this unit, or of the instances of this template', optionalString),
-  application: withOpenApiDescription('Only of this application and its units', optionalString),
+  unit: withOpenApiDescription('Only of this unit, or of the instances of this template', queryString),
+  application: withOpenApiDescription('Only of this application and its units', queryString),
   machineId: withWireName('machineID', v.optional(machineIdSchema()), 'Only those that name this machine'),
   sinceMs: withWireName(
     'since',

@@ -26,8 +26,15 @@ export { canAcknowledge, failureTolerance } from './failure-tolerance.ts'
 export { createInProcessTransport } from './handler-transport.ts'
 export { openApiDocument } from './openapi.ts'
 export { decodePageToken, encodePageToken } from './page-token.ts'
+export { metadataChangesMax } from './request-limits.ts'
 export { withRequestLog } from './request-log.ts'
-export type { Route, RouteInput, RoutePermission, RouteResponseBody } from './route.ts'
+export {
+  defaultBodyBytesMax,
+  type Route,
+  type RouteInput,
+  type RoutePermission,
+  type RouteResponseBody,
+} from './route.ts'
 export { toApiUnitExplanation } from './schema.ts'
 export { decodeAgentUnitReport, encodeAgentUnitReport, renderError, renderServerSentEvent } from './server-codec.ts'
 export type { FleetTransport } from './transport.ts'

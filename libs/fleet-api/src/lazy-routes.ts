@@ -8,6 +8,7 @@ import { eventList, eventQuery } from './event-log-schema.ts'
 import { nameRoutes } from './name-routes.ts'
 import { rebalanceRoutes } from './rebalance-routes.ts'
 import { rebootRoutes } from './reboot-routes.ts'
+import { limitedArray, limitedString } from './request-limits.ts'
 import { route } from './route.ts'
 import * as schema from './schema.ts'
 import { secretRoutes } from './secret-routes.ts'
@@ -35,13 +36,13 @@ function wholeNumber(name: string, max: number) {
 }
 
 const userName = v.pipe(
-  v.string(),
+  limitedString(),
   v.check(
     matchesUnicode('^[^\\p{C}\\s:]{1,64}$'),
     'a user has a name of up to 64 characters, without spaces or colons',
   ),
 )
-const roleList = v.optional(v.array(v.string(invalidRoles), invalidRoles))
+const roleList = v.optional(limitedArray(limitedString(1024, invalidRoles), 256, invalidRoles))
 
 const ofApplication = { name: applications.applicationName } as const
 const noSuchApplication = { ...ofApplication, outcomes: { 404: 'no-such-application' } } as const
@@ -116,12 +117,14 @@ export const lazyRoutes = {
   findMissingBlobs: route('POST', '/fleet/v1/blobs', 'read', {
     summary: 'Which of these blobs the store lacks; changes nothing',
     isIdempotent: true,
-    body: singleFieldObject('blobs', v.array(applications.sha256)),
+    body: singleFieldObject('blobs', limitedArray(applications.sha256, 16_000)),
+    bodyBytesMax: 1024 * 1024,
     reply: singleFieldObject('missing', v.array(v.string())),
   }),
   getBlob: route('GET', '/fleet/v1/blobs/{name}', 'read', {
     summary: 'A file of an application, by its SHA-256',
     name: applications.sha256,
+    timeoutMs: commitTimeoutMs,
     reply: singleFieldObject('base64', v.string()),
     outcomes: { 404: 'no-such-blob' },
   }),
@@ -130,7 +133,7 @@ export const lazyRoutes = {
     name: applications.sha256,
     isIdempotent: true,
     timeoutMs: commitTimeoutMs,
-    body: singleFieldObject('base64', v.string()),
+    body: singleFieldObject('base64', limitedString(2 * 1024 * 1024)),
     bodyBytesMax: 2 * 1024 * 1024,
   }),
   ...nameRoutes,
@@ -226,7 +229,12 @@ export const lazyRoutes = {
     summary: 'Add a machine to the members of the store',
     body: singleFieldObject(
       'peerURL',
-      v.pipe(v.string(invalidPeerUrl), v.regex(/^https?:\/\/[^/]+:\d+$/, invalidPeerUrl), v.url(invalidPeerUrl)),
+      v.pipe(
+        v.string(invalidPeerUrl),
+        v.maxLength(1024, invalidPeerUrl),
+        v.regex(/^https?:\/\/[^/]+:\d+$/, invalidPeerUrl),
+        v.url(invalidPeerUrl),
+      ),
       invalidPeerUrl,
     ),
   }),
@@ -268,7 +276,13 @@ export const lazyRoutes = {
         roles: withOpenApiDescription('All roles of the user, such as viewer or operator:web@*', roleList),
         password: withOpenApiDescription(
           'A new password of 8 to 256 characters',
-          v.optional(v.pipe(v.string(invalidPassword), v.check(matchesUnicode('^\\P{Cc}{8,256}$'), invalidPassword))),
+          v.optional(
+            v.pipe(
+              v.string(invalidPassword),
+              v.maxLength(512, invalidPassword),
+              v.check(matchesUnicode('^\\P{Cc}{8,256}$'), invalidPassword),
+            ),
+          ),
         ),
         token: withOpenApiDescription('Make a new token', v.optional(v.boolean())),
       },

@@ -1,5 +1,6 @@
 /** The routes of `fleetctl rebalance`. `GET steps` shows its progress: its requests and steps have the cause `rebalance`. */
 import * as v from 'valibot'
+import { limitedString } from './request-limits.ts'
 import { route } from './route.ts'
 import { amounts, machineIdSchema } from './schema.ts'
 import { type DecodedValue, wireObject, withOpenApiDescription } from './wire.ts'
@@ -8,12 +9,12 @@ const movesMax = 1000
 const invalidMaxMoves = `"maxMoves" is a whole number from 1 to ${movesMax}`
 
 const move = wireObject({
-  unit: v.string(),
+  unit: limitedString(),
   from: machineIdSchema(),
   to: machineIdSchema(),
   movesWith: withOpenApiDescription(
     'The unit of an earlier move, to which MachineOf= ties this one',
-    v.optional(v.string()),
+    v.optional(limitedString()),
   ),
 })
 
@@ -53,6 +54,7 @@ export const rebalanceRoutes = {
     body: wireObject({
       moves: v.pipe(v.array(move), v.maxLength(movesMax, `a rebalance has at most ${movesMax} moves`)),
     }),
+    bodyBytesMax: 1024 * 1024,
   }),
   cancelRebalance: route('DELETE', '/fleet/v1/rebalance', 'manage', {
     summary: 'Withdraw the moves of a rebalance that have not begun',

@@ -1,5 +1,6 @@
 /** The routes of coordinated reboots, an extension of fleet's API; see `lazy-routes.ts`. */
 import * as v from 'valibot'
+import { limitedArray } from './request-limits.ts'
 import { route } from './route.ts'
 import { queryFlag } from './routes.ts'
 import { machineIdSchema, optionalString, rebootFields, stringArray } from './schema.ts'
@@ -32,7 +33,7 @@ export const rebootRoutes = {
   requestReboots: route('POST', '/fleet/v1/reboots', 'manage', {
     summary: 'Queue the reboots of several machines; if one is refused, none is queued',
     timeoutMs: 60_000,
-    body: wireObject({ machineIds: withWireName('machineIDs', v.array(machineIdSchema())), ...options }),
+    body: wireObject({ machineIds: withWireName('machineIDs', limitedArray(machineIdSchema(), 3000)), ...options }),
     reply: accepted,
   }),
   requestReboot: route('PUT', '/fleet/v1/reboots/{name}', 'manage-machine', {

@@ -16,6 +16,9 @@ export type RoutePermission =
   | 'manage'
   | 'manage-machine'
 
+/** The size limit of a request body, unless its route has another. */
+export const defaultBodyBytesMax = 128 * 1024
+
 export type Route = {
   /** `ANY` is served for every method; the client sends `GET`. */
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE' | 'PATCH' | 'ANY'
@@ -28,7 +31,7 @@ export type Route = {
   /** A route has a query or a body, not both. */
   readonly query?: Schema
   readonly body?: Schema
-  /** Size limit of the request body. Default 1 MiB. */
+  /** Size limit of the request body. Default 128 KiB. */
   readonly bodyBytesMax?: number
   /** The schema of a JSON reply, or the media type of a reply that the handler renders. Absent: status 204. */
   readonly reply?: Schema | `${string}/${string}`

@@ -6,10 +6,11 @@
 import type { Explanation, PlacementVerdict } from '@cluster/scheduler'
 import { verdictText } from '@cluster/scheduler/internal'
 import * as v from 'valibot'
+import { limitedArray, limitedString, unitText } from './request-limits.ts'
 import {
   type DecodedValue,
   type Schema,
-  stringRecord,
+  stringRecordOf,
   wireObject,
   withOpenApiDescription,
   withWireConversion,
@@ -25,6 +26,8 @@ const unlessEmpty = (value: string | undefined): string | undefined => (value ==
 /** A string field that is treated as absent when it is empty, in both encoding and decoding. */
 export const optionalString = withWireConversion(v.optional(v.string()), unlessEmpty, unlessEmpty)
 
+/** As `optionalString`, for a parameter of a query. */
+export const queryString = withWireConversion(v.optional(limitedString()), unlessEmpty, unlessEmpty)
 export const stringArray = v.array(v.string())
 
 const invalidMachineId = 'machine ID invalid: expect letters, digits, dots, dashes and underscores'
@@ -45,7 +48,8 @@ export function listPageSchema<Item>(wireName: string, item: Schema<Item>): Sche
   return wireObject(wireName < 'nextPageToken' ? { items, nextPageToken } : { nextPageToken, items })
 }
 
-export const unitOption = wireObject({ name: stringOrEmpty, section: stringOrEmpty, value: stringOrEmpty })
+const optionPart = v.optional(unitText, '')
+export const unitOption = wireObject({ name: optionPart, section: optionPart, value: optionPart })
 
 export const targetState = v.picklist(['inactive', 'loaded', 'launched'])
 
@@ -225,7 +229,7 @@ export const unitState = wireObject({
 /** The systemd state of a unit on one machine. `report` is absent if the machine runs an original agent. */
 export type FleetUnitState = DecodedValue<typeof unitState>
 
-const metadata = withWireConversion(stringRecord, identity, (value) =>
+const metadata = withWireConversion(stringRecordOf(v.string()), identity, (value) =>
   Object.fromEntries(Object.entries(value).sort(([one], [other]) => (one < other ? -1 : 1))),
 )
 
@@ -316,8 +320,11 @@ export type MetadataChange =
 export const metadataChange = withWireConversion(
   wireObject({
     op: v.picklist(['add', 'remove', 'replace']),
-    path: withOpenApiDescription('/MACHINE/metadata/KEY', v.string()),
-    value: withOpenApiDescription('A plain string is accepted, too', v.optional(wireObject({ value: v.string() }))),
+    path: withOpenApiDescription('/MACHINE/metadata/KEY', limitedString(1024 * 1024)),
+    value: withOpenApiDescription(
+      'A plain string is accepted, too',
+      v.optional(wireObject({ value: limitedString(1024 * 1024) })),
+    ),
   }),
   ({ op, path, value }): MetadataChange => {
     const [, machineId = '', , key = ''] = path.split('/')
@@ -706,25 +713,30 @@ export function toApiUnitExplanation({ unit, situation, summary, lines, machines
   }
 }
 
+const whatIfNames = limitedArray(limitedString(), 10_000)
+
 export const whatIfQuestion = v.union(
   [
-    v.strictObject({ drain: withOpenApiDescription('IDs of machines', stringArray) }),
-    v.strictObject({ lose: withOpenApiDescription('IDs of machines', stringArray) }),
-    v.strictObject({ remove: withOpenApiDescription('Names of units', stringArray) }),
+    v.strictObject({ drain: withOpenApiDescription('IDs of machines', whatIfNames) }),
+    v.strictObject({ lose: withOpenApiDescription('IDs of machines', whatIfNames) }),
+    v.strictObject({ remove: withOpenApiDescription('Names of units', whatIfNames) }),
     v.strictObject({
       add: withOpenApiDescription(
         'New machines',
-        v.array(
+        limitedArray(
           v.strictObject({
             id: machineIdSchema(),
-            metadata: v.optional(stringRecord),
-            capacity: v.optional(v.record(v.string(), v.pipe(v.number(), v.safeInteger(), v.minValue(0)))),
+            metadata: v.optional(v.pipe(stringRecordOf(limitedString()), v.maxEntries(256))),
+            capacity: v.optional(
+              v.pipe(v.record(limitedString(), v.pipe(v.number(), v.safeInteger(), v.minValue(0))), v.maxEntries(256)),
+            ),
           }),
+          1000,
         ),
       ),
     }),
   ],
-  'expect an object with a list under one of "drain", "lose", "remove" and "add"',
+  'expect an object with a list under one of "drain", "lose", "remove" and "add": at most 10000 names, or 1000 new machines with 256 labels and resources',
 )
 
 /** Extension: the input of a scheduling dry run: drain or lose machines (by full ID), remove units (by name), or add machines. */

@@ -1,6 +1,7 @@
 /** The routes of secrets. No route returns a value, and no message about a request repeats a value or a key. */
 import * as v from 'valibot'
 import { applicationName, plan } from './application-schema.ts'
+import { limitedString } from './request-limits.ts'
 import { route } from './route.ts'
 import { type DecodedValue, singleFieldObject, wireObject, withOpenApiDescription } from './wire.ts'
 
@@ -67,7 +68,7 @@ export const secretRoutes = {
     body: wireObject(
       {
         name: secretName,
-        base64: v.string(invalidSet),
+        base64: limitedString(100_000, invalidSet),
         only: withOpenApiDescription(
           'The metadata, set through the API, that a machine must have, as KEY=VALUE. Absent: as before',
           v.optional(v.pipe(v.array(onlyPair, invalidOnly), v.maxLength(16, invalidOnly))),
@@ -99,7 +100,7 @@ export const secretRoutes = {
     summary: "Encrypt the cluster's key to the machines that may lead now",
     isIdempotent: true,
     timeoutMs,
-    body: singleFieldObject('key', v.string(invalidKey), invalidKey),
+    body: singleFieldObject('key', limitedString(100_000, invalidKey), invalidKey),
   }),
   rotateSecretKey: route('POST', '/fleet/v1/secrets/key/rotation', 'manage', {
     summary: "Replace the cluster's key; the leader then encrypts all values to it",

@@ -101,19 +101,21 @@ export function withWireConversion<Of extends Schema, Value>(
   return Object.assign(decoding, { toWire: encodeValue })
 }
 
-const plainRecord = v.record(v.string(), v.string())
-
 /** An object of strings. `v.record` drops `prototype`, `constructor` and `__proto__`, which are valid metadata keys. */
-export const stringRecord: typeof plainRecord = {
-  ...plainRecord,
-  '~run'(dataset, config) {
-    const input = dataset.value
-    const result = plainRecord['~run'](dataset, config)
-    // `fromEntries` defines each key as an own property, so `__proto__` changes no prototype.
-    if (result.issues === undefined)
-      result.value = Object.fromEntries(Object.entries(input ?? {}).filter(([, value]) => typeof value === 'string'))
-    return result
-  },
+export function stringRecordOf(text: v.GenericSchema<string>): Schema<Record<string, string>> {
+  const plainRecord = v.record(text, text)
+  const record: typeof plainRecord = {
+    ...plainRecord,
+    '~run'(dataset, config) {
+      const input = dataset.value
+      const result = plainRecord['~run'](dataset, config)
+      // `fromEntries` defines each key as an own property, so `__proto__` changes no prototype.
+      if (result.issues === undefined)
+        result.value = Object.fromEntries(Object.entries(input ?? {}).filter(([, value]) => typeof value === 'string'))
+      return result
+    },
+  }
+  return record
 }
 
 /** The schema of a JSON object with one field, which decodes to just that field's value. */
