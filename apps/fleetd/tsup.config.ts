@@ -10,6 +10,7 @@ const bundles = appFilesWithTunnel(
     fleetd: 'src/main.ts',
     'fleetd-supervisor': 'src/supervisor.ts',
     'fleet-dns': 'src/name-server.ts',
+    'fleetd-api-worker': 'src/api-worker.ts',
     'fleetd-store-worker': 'src/store-worker.ts',
     'fleetd-udp-worker': 'src/udp-worker.ts',
   },

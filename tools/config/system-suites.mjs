@@ -88,6 +88,7 @@ export const systemSuites = [
     'machines',
     'members',
     'one-machine',
+    'request-cost',
     'resources',
     'restore',
     'status',

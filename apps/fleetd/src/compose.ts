@@ -2,6 +2,7 @@
 
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
+import { Worker } from 'node:worker_threads'
 import { createProcessMetrics, createSystemdNotifier, type DaemonLifecycle } from '@cluster/daemon'
 import { findPublicIp, isSystemdRestartingService, isSystemdShuttingDown } from '@cluster/daemon/system'
 import { zoneFilePath } from '@cluster/dns/internal/zone'
@@ -146,6 +147,8 @@ export async function composeFleetd(
         : readJournal(query),
     audit,
     metricsText,
+    startApiWorker: () =>
+      new Worker(join(programFolder, 'fleetd-api-worker.cjs'), { resourceLimits: { maxOldGenerationSizeMb: 512 } }),
     clock,
     random,
     log,

@@ -231,6 +231,8 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
         ...errorFields(error),
         hint: dataRightHint,
       }),
+    apiRefused: (fields: { user: string; route: string; status: number }): void =>
+      tell(`refused ${fields.status} ${fields.user}`, (all) => log.info('request refused', all), fields),
     apiFailed: failure('request failed'),
   }
 }

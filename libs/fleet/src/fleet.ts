@@ -23,6 +23,8 @@ import { createChangeFeed } from './api/change-feed.ts'
 import type { ApiContext } from './api/context.ts'
 import { createDetailFeed } from './api/detail-feed.ts'
 import { createApi, pathsServedWithoutStore } from './api/router.ts'
+import { createWorkerPool, type WorkerPool } from './api/worker-pool.ts'
+import type { ApiWorker } from './api/worker-port.ts'
 import {
   type Controller,
   type ControllerConfig,
@@ -100,6 +102,8 @@ export type FleetOptions = Pick<
   readonly rebooter?: MachineRebooter | undefined
   /** Reads the logs of this machine's units. Without it, the API serves no logs. */
   readonly readLog?: ReadLog | undefined
+  /** Starts a thread for costly API requests. Without it they run on this thread, where they can delay heartbeats. */
+  readonly startApiWorker?: (() => ApiWorker) | undefined
   readonly clock: Clock
   readonly random: Random
   readonly log: Logger
@@ -147,6 +151,10 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const readLog = options.readLog && withMaskedMessages(options.readLog, base.secretSets)
   const context = { ...base, logs: readLog && createRemoteLogs(base, readLog) }
   const { observed, registration, checkpointer, clock } = context
+  const { startApiWorker: startWorker, version } = options
+  const { config, policy, here } = context
+  const settings = { prefix: config.prefix, policy, version, agent: config.isAgent ? here.machine : undefined }
+  const workers = startWorker && createWorkerPool({ ...context, startWorker, settings })
   const controllers: readonly Controller[] = [
     ...controllerFactories.flatMap((create) => create(context)),
     { run: (signal) => runRebootAgent(context, signal) },
@@ -154,7 +162,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   ]
 
   return {
-    ...createApis(options, context),
+    ...createApis(options, context, workers),
     fleetLock: createFleetLockHandler(context),
     isServing: registration.isCurrent,
     reconfigure(change) {
@@ -173,6 +181,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
         { controllers, services, registered: registration.registered, onStopped },
         signal,
       )
+      workers?.close()
       const deadline = new AbortController()
       const timer = clock.sleep(shutdownTimeoutMs, deadline.signal).then(() => deadline.abort())
       await Promise.allSettled(controllers.map((controller) => controller.close?.(deadline.signal, { isRestarting })))
@@ -282,6 +291,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
 function createApis(
   options: FleetOptions,
   context: Awaited<ReturnType<typeof createContext>> & Pick<ApiContext, 'logs'>,
+  workers: WorkerPool | undefined,
 ): Pick<Fleet, 'api' | 'cachedClient'> {
   const { config, here, registry, observed, registration, clock } = context
   let pageView: { readonly view: ClusterView; readonly readMs: number } | undefined
@@ -326,7 +336,7 @@ function createApis(
     ...role,
     trouble: registration.lastError,
   }
-  const answer = createApi(apiOptions)
+  const answer = createApi(apiOptions, workers)
   // With socket activation, the request that starts fleetd waits for the registration and does not get a 503.
   const api: Handler = async (request) => {
     const untilMs = clock.monotonicMs() + joinTimeoutMs

@@ -122,7 +122,8 @@ it('wrong login codes are rate-limited', async () => {
 
 it('a change that would make the users unreadable is refused', async () => {
   await redeem(await invite('ann'), 'a')
-  const roles = Array.from({ length: 600 }, (_, at) => `operator:${'x'.repeat(500)}${at}`)
+  const roles = Array.from({ length: 200 }, (_, at) => `operator:${'x'.repeat(500)}${at}`)
+  for (const user of ['cy', 'di']) await cluster.ask('PUT', `/fleet/v1/access/${user}`, { roles })
   expect((await cluster.ask('PUT', '/fleet/v1/access/bob', { roles })).status).toBe(500)
   expect(await read('a')).toBe(200)
 })

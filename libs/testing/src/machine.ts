@@ -103,6 +103,7 @@ export type TestMachineOptions = {
           | 'readLog'
           | 'rebooter'
           | 'remoteStore'
+          | 'startApiWorker'
           | 'store'
         >
       >

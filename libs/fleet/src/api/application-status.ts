@@ -20,12 +20,16 @@ import { type ErrorReply, errorReply } from './reply.ts'
 
 export const applicationNotFoundReply = (): ErrorReply => errorReply(404, 'application does not exist')
 
-export const listApplications: RouteHandler<'listApplications'> = async ({ readView, registry, nowMs }, { signal }) => {
+export const listApplications: RouteHandler<'listApplications'> = async (
+  { readView, registry, nowMs },
+  { signal, nextTurn },
+) => {
   const view = await readView(1, signal)
   const listed: ApplicationStatus[] = []
   for (const [name, application] of [...view.records.application].sort(([one], [other]) => (one < other ? -1 : 1))) {
     const numbers = [wantedRecord(application)?.number]
     const stored = await registry.applications.withRevisions(name, application, { numbers, signal })
+    await nextTurn()
     listed.push(withoutMembers(describeApplication(stored, application, view, nowMs())))
   }
   return listed

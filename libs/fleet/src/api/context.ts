@@ -121,6 +121,10 @@ export type RouteRequest<Input = unknown> = {
   readonly user: string
   readonly roles: readonly string[]
   readonly guard: AccessCheck
+  /** Await it between the pieces of long work. It may reject if the client has gone. */
+  readonly nextTurn: () => Promise<void>
+  /** Wraps a long poll, so that the user's other requests can run meanwhile. */
+  readonly whileIdle: <T>(waiting: Promise<T>) => Promise<T>
   /** Adds the requested change to the audit entry, where method and path do not show it. Never pass a secret. */
   readonly noteChange: (change: string) => void
   /** If the request succeeds, the subject gets the event "`action` requested by USER". */

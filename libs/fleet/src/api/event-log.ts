@@ -14,14 +14,15 @@ const listedMax = 10_000
 /** How long a request with `after` waits for the first change, and then for further ones. */
 const [waitMs, gatherMs] = [5000, 200]
 
-export const listEvents: RouteHandler<'listEvents'> = async (context, { input: query, signal }) => {
+export const listEvents: RouteHandler<'listEvents'> = async (context, { input: query, signal, whileIdle }) => {
   const { unit, after } = query
   if (context.agent !== undefined) return errorReply(403, agentOnlyDenialMessage)
   const named = unit === undefined ? undefined : checkUnitName(unit)
   if (named?.ok === false) return errorReply(400, named.error.message)
   // Read the cursor first: an event that is written meanwhile may be listed twice, but is never left out.
   const revision = await context.registry.eventLog.readRevision(signal)
-  const changes = after === undefined || after > revision ? undefined : await readChanges(context, after, signal)
+  const changes =
+    after === undefined || after > revision ? undefined : await whileIdle(readChanges(context, after, signal))
   const logs = changes?.logs ?? (await readLogs(context, query, signal))
   const events = logs.flatMap((log) => selectEvents(log, query)).sort((one, other) => one.atMs - other.atMs)
   const oldestMs = events.at(-(query.limit || listedMax))?.atMs ?? 0

@@ -24,7 +24,9 @@ export const readLog: RouteHandler<'readLog'> = async ({ registry, logs }, call)
   }
   try {
     const query = { unit: name, lines: Math.min(lines, logLinesMax), afterMs }
-    const found = await (follow ? logs.follow(machine, query, user, signal) : logs.read(machine, query, signal))
+    const found = await call.whileIdle(
+      follow ? logs.follow(machine, query, user, signal) : logs.read(machine, query, signal),
+    )
     return { machineId: machine, lines: found }
   } catch (error) {
     if (!isClusterError(error, 'fleet/no-log')) throw error

@@ -1,6 +1,7 @@
 /** `machines`: the machine list, and changes of dynamic metadata. Source: docs/rules/fleet.md §8 "PATCH machines". */
 
 import type { FleetMachine } from '@cluster/fleet-api'
+import { metadataChangesMax } from '@cluster/fleet-api/internal'
 import { readText } from '@cluster/http/internal/portable'
 import { err, ok, type Result } from '@cluster/prelude'
 import type { RegistryMachine } from '../registry/cluster-view.ts'
@@ -25,7 +26,7 @@ export const toCordonState = (cordon: RegistryMachine['cordon']): FleetMachine['
  * fails in the middle, the earlier changes stay.
  */
 export const patchMachines: RouteHandler<'changeMetadata'> = async ({ registry }, { request, noteRequest }) => {
-  const changes = parseMetadataPatch(await readText(request.body, { sizeBytesMax: 1024 * 1024 }))
+  const changes = parseMetadataPatch(await readText(request.body))
   if (!changes.ok) return changes.error
   for (const { machine, name, value } of changes.value) {
     noteRequest('machine', machine, value === '' ? `removal of the label ${name}` : `label ${name}=${value}`)
@@ -44,6 +45,8 @@ function parseMetadataPatch(body: string): Result<readonly MetadataWrite[], Erro
   const list = json.value ?? []
   if (!Array.isArray(list))
     return err(errorReply(400, goUnmarshalErrorMessage(list, 'value of type []api.machineMetadataOp')))
+  if (list.length > metadataChangesMax)
+    return err(errorReply(400, `send at most ${metadataChangesMax} changes at once`))
   const changes: MetadataWrite[] = []
   for (const item of list) {
     const change = readChange(item ?? {})

@@ -23,12 +23,13 @@ export function checkPrecondition(
   const [ifMatch, ifNoneMatch] = [getHeader(headers, 'If-Match'), getHeader(headers, 'If-None-Match')]
   const unit = stored?.units.get(name)
   // Lists have no hash, so clients compute it from the options. A text that another program has stored may have another.
+  const hashes = unit !== undefined && isConditional(headers) ? [unit.hash, hashOptions(unit.options)] : []
   const isNamedBy = (header: string): boolean =>
     stored !== undefined &&
     header
       .split(',')
       .map((tag) => tag.trim().replace(/^"(.*)"$/, '$1'))
-      .some((tag) => tag === '*' || (unit !== undefined && (tag === unit.hash || tag === hashOptions(unit.options))))
+      .some((tag) => tag === '*' || hashes.includes(tag))
   if (ifNoneMatch !== undefined && isNamedBy(ifNoneMatch))
     return errorReply(412, `${name} exists already, so nothing was written; see "fleetctl cat ${name}"`)
   if (ifMatch === undefined || isApplied || isNamedBy(ifMatch)) return undefined

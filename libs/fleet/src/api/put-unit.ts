@@ -1,7 +1,7 @@
 /** Creates or replaces a unit, or sets its target state. Source: docs/rules/fleet.md §8 "PUT units/N". */
 
 import type { PutUnitResult } from '@cluster/fleet-api'
-import { encodeWarningHeader, routes } from '@cluster/fleet-api/internal'
+import { encodeWarningHeader } from '@cluster/fleet-api/internal'
 import { getHeader, readText } from '@cluster/http/internal/portable'
 import { err, ok, type Result } from '@cluster/prelude'
 import { findMachineOfCycles } from '@cluster/scheduler/internal'
@@ -25,7 +25,7 @@ export const putUnit: RouteHandler<'putUnit'> = async (context, call) => {
   const { headers, body } = call.request
   const contentType = checkContentType(headers)
   if (!contentType.ok) return contentType.error
-  const asked = readUnitRequest(call.name, await readText(body, { sizeBytesMax: routes.putUnit.bodyBytesMax }))
+  const asked = readUnitRequest(call.name, await readText(body))
   if (!asked.ok) return asked.error
   const outcome = await writeUnit(context, call, asked.value)
   if (!outcome.ok) return outcome.error

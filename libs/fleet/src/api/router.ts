@@ -6,6 +6,7 @@
 import { decideAccess, type FleetAccess, fleetAccessRules } from '@cluster/auth'
 import {
   decodeWire,
+  defaultBodyBytesMax,
   encodeWarningHeader,
   type Route,
   type RoutePermission,
@@ -19,9 +20,11 @@ import {
   type HttpHeaders,
   type HttpRequest,
   type HttpResponse,
+  readBytes,
   readText,
 } from '@cluster/http/internal/portable'
 import { describeError, err, isClusterError, ok, type Result } from '@cluster/prelude'
+import { assert } from '@cluster/prelude/internal'
 import { checkUnitName } from '@cluster/unit-file/internal'
 import {
   agentOnlyDenialMessage,
@@ -31,11 +34,14 @@ import {
   isAccessDenied,
   principalName,
 } from './access.ts'
+import { type Admission, type AdmittedRequest, createAdmission, userLimits } from './admission.ts'
 import type { AccessCheck, ApiContext, RouteRequest } from './context.ts'
 import { normalizeFieldCase } from './fold-fields.ts'
 import { routeHandlers } from './handlers.ts'
 import { parseFirstJsonValue } from './read-json.ts'
 import { encodeRouteResponse, errorReply, errorResponse } from './reply.ts'
+import type { WorkerPool } from './worker-pool.ts'
+import { type Job, type JobResult, workerRoutes } from './worker-protocol.ts'
 
 /** These routes diagnose a store that is down, so they must not wait for it. */
 export const pathsServedWithoutStore: readonly string[] = [routes.health.path, routes.store.path]
@@ -52,7 +58,10 @@ const accessOf: Readonly<Record<RoutePermission, (name: string) => FleetAccess |
   'manage-machine': (machine) => ({ action: 'manage', machine }),
 }
 
+type RouterContext = ApiContext & { readonly admission: Admission; readonly workers: WorkerPool | undefined }
+
 type Entry = {
+  readonly routeName: string
   readonly route: Route
   readonly pattern: RegExp
   readonly handler: (context: ApiContext, call: RouteRequest) => unknown
@@ -60,6 +69,7 @@ type Entry = {
 
 const table = Object.entries<Route>(routes).map(
   ([name, route]): Entry => ({
+    routeName: name,
     route,
     pattern: new RegExp(`^${route.path.replace('{name}', '([^/]+)')}$`),
     // The casts are safe: `handlers` has the keys of `routes`, and each handler gets its own route's input.
@@ -67,8 +77,9 @@ const table = Object.entries<Route>(routes).map(
   }),
 )
 
-/** The API as an HTTP handler. */
-export function createApi(options: ApiContext): Handler {
+/** The API as an HTTP handler. Without `workers`, costly requests run on the calling thread too. */
+export function createApi(context: ApiContext, workers?: WorkerPool): Handler {
+  const options = { ...context, workers, admission: createAdmission() }
   const { version, isServing, trouble, events } = options
   const server = ['Server', `fleetd/${version}`] as const
   return async (request) => {
@@ -80,7 +91,7 @@ export function createApi(options: ApiContext): Handler {
   }
 }
 
-async function dispatch(options: ApiContext, request: HttpRequest): Promise<HttpResponse> {
+async function dispatch(options: RouterContext, request: HttpRequest): Promise<HttpResponse> {
   const sentPath = decodePath(request.path)
   const clean = cleanGoPath(sentPath)
   if (clean !== sentPath) return redirect(request, clean)
@@ -97,18 +108,32 @@ async function dispatch(options: ApiContext, request: HttpRequest): Promise<Http
   )
 }
 
-/** Runs the handler if the caller has the route's right. Changes and denials go to the audit log. */
-async function authorizeAndHandle(options: ApiContext, request: HttpRequest, entry: Entry, name: string) {
-  let change: string | undefined
-  const noteChange = (text: string): void => {
-    change = text
+/** The access check of one request, and the rule of its last decision. */
+function createGuard(
+  { agent }: ApiContext,
+  { caller, name, application }: Pick<Job, 'caller' | 'name' | 'application'>,
+) {
+  let rule: string | undefined
+  const guard: AccessCheck = (asked) => {
+    const access = 'unit' in asked && asked.unit === name ? { application, ...asked } : asked
+    const decision = decideAccess(caller, access, fleetAccessRules)
+    rule = decision.rule
+    if (decision.kind === 'deny') return denialReply(caller, access, rule)
+    // On an agent-only machine, refuse early what its certificate may not write: the store might refuse it halfway.
+    if (agent === undefined || decideAccess(agentPrincipal(agent), access, fleetAccessRules).kind === 'allow') return
+    rule = agentOnlyDenialMessage
+    return errorReply(403, agentOnlyDenialMessage)
   }
+  return { guard, lastRule: () => rule }
+}
+
+/** Runs the handler if the caller has the route's right. Changes and denials go to the audit log. */
+async function authorizeAndHandle(options: RouterContext, request: HttpRequest, entry: Entry, name: string) {
   const atMs = options.nowMs()
-  const requested: Parameters<RouteRequest['noteRequest']>[] = []
-  const noteRequest: RouteRequest['noteRequest'] = (...noted) => void requested.push(noted)
-  const call = { name, request, signal: request.signal, noteChange, noteRequest }
   const needed = accessOf[entry.route.right](name)
-  if (needed === undefined) return handle(options, entry, { ...call, user: 'guest', roles: [], guard: () => undefined })
+  if (needed === undefined)
+    return (await admitAndRun(options, request, entry, { name, caller: { kind: 'guest' }, application: undefined }))
+      .response
   const caller = await authenticate(options, request)
   const roles = caller.kind === 'user' ? caller.roles : []
   // Only a role such as `operator:shop/` needs the owner of the unit in the path, which costs a read.
@@ -117,26 +142,13 @@ async function authorizeAndHandle(options: ApiContext, request: HttpRequest, ent
     needsOwner && checkUnitName(name).ok
       ? await options.registry.applications.readOwner(name, request.signal)
       : undefined
-  let rule = ''
-  const guard: AccessCheck = (asked) => {
-    const access = 'unit' in asked && asked.unit === name ? { application, ...asked } : asked
-    const decision = decideAccess(caller, access, fleetAccessRules)
-    rule = decision.rule
-    if (decision.kind === 'deny') return denialReply(caller, access, rule)
-    // On an agent-only machine, refuse early what its certificate may not write: the store might refuse it halfway.
-    if (
-      options.agent === undefined ||
-      decideAccess(agentPrincipal(options.agent), access, fleetAccessRules).kind === 'allow'
-    )
-      return
-    rule = agentOnlyDenialMessage
-    return errorReply(403, agentOnlyDenialMessage)
-  }
+  const { guard, lastRule } = createGuard(options, { name, caller, application })
   const denial = guard(needed)
-  const response =
+  const result: JobResult =
     denial === undefined
-      ? await handle(options, entry, { ...call, user: principalName(caller), roles, guard })
-      : errorResponse(denial)
+      ? await admitAndRun(options, request, entry, { name, caller, application })
+      : { response: errorResponse(denial) }
+  const { response, change, rule = lastRule() ?? '', requested = [] } = result
   const { status } = response
   const user = principalName(caller)
   for (const [subjectKind, subject, action] of status < 400 ? requested : [])
@@ -154,6 +166,107 @@ async function authorizeAndHandle(options: ApiContext, request: HttpRequest, ent
   return response
 }
 
+type Subject = Pick<Job, 'name' | 'caller' | 'application'>
+
+/** Runs a request within its user's limits, and logs it if it is refused as invalid or excessive. Never rejects. */
+async function admitAndRun(context: RouterContext, request: HttpRequest, entry: Entry, subject: Subject) {
+  const { peer, signal } = request
+  const user = principalName(subject.caller)
+  // Guests count by address. Requests that hang on the store must not keep the user from diagnosing it.
+  const address = subject.caller.kind !== 'user' && peer.kind === 'tcp' ? peer.address : ''
+  const admitted = context.admission.admit(
+    [user, address, pathsServedWithoutStore.includes(entry.route.path)].join(),
+    signal,
+  )
+  const rule = `user ${user} has ${userLimits.openMax} open requests`
+  const result: JobResult =
+    admitted === undefined
+      ? { rule, response: errorResponse(errorReply(429, `${rule}: send fewer at once`, [['Retry-After', '1']])) }
+      : await runAdmitted(context, request, entry, subject, admitted).catch((error: unknown) => ({
+          response: failed(error, request, context.events),
+        }))
+  const { status, body } = result.response
+  if ([400, 413, 429].includes(status)) context.events.apiRefused({ user, route: entry.routeName, status })
+  if (admitted === undefined || signal.aborted || typeof body !== 'object' || body instanceof Uint8Array) {
+    admitted?.close()
+    return result
+  }
+  // A stream stays open until it ends, or its client has gone.
+  signal.addEventListener('abort', admitted.close, { once: true })
+  const stream = async function* () {
+    try {
+      yield* body
+    } catch (error) {
+      if (!signal.aborted) throw error
+    } finally {
+      admitted.close()
+    }
+  }
+  return { ...result, response: { ...result.response, body: stream() } }
+}
+
+/** The most JSON values and `\u` escapes in the body of a route that has no worker thread. They take longest to parse. */
+const jsonValuesMax = 4096
+
+/** Reads the body, and runs the handler on this thread or in a worker. */
+async function runAdmitted(
+  context: RouterContext,
+  { body: stream, query, signal, ...request }: HttpRequest,
+  { route, routeName }: Entry,
+  subject: Subject,
+  admitted: AdmittedRequest,
+): Promise<JobResult> {
+  const { bodyBytesMax: sizeBytesMax = defaultBodyBytesMax } = route
+  const body = route.body === undefined ? new Uint8Array() : await readBytes(stream, { sizeBytesMax })
+  const job = { ...subject, routeName, request, query: query.toString(), body }
+  const [{ workers }, workerBytesMin] = [context, workerRoutes.get(routeName)]
+  if (workers !== undefined && workerBytesMin !== undefined && body.length >= workerBytesMin)
+    return await admitted.runExclusively(() => workers.run(job, signal))
+  return await admitted.run(async () =>
+    workerBytesMin === undefined &&
+    new TextDecoder().decode(body).split(/[,[{]|\\u/, jsonValuesMax + 1).length > jsonValuesMax
+      ? { response: errorResponse(errorReply(413, `the body has more than ${jsonValuesMax} values: send fewer`)) }
+      : await runJob(context, job, signal, admitted),
+  )
+}
+
+type Scheduling = Pick<RouteRequest, 'nextTurn' | 'whileIdle'>
+/** A worker thread has one request, and nothing else to do. */
+const unscheduled: Scheduling = { nextTurn: async () => undefined, whileIdle: (waiting) => waiting }
+
+/** Runs the handler of a request that has its route's right, on the calling thread. */
+export async function runJob(
+  context: ApiContext,
+  job: Job,
+  signal: AbortSignal,
+  { nextTurn, whileIdle }: Scheduling = unscheduled,
+): Promise<JobResult> {
+  const { name, caller } = job
+  const entry = table.find(({ routeName }) => routeName === job.routeName)
+  assert(entry !== undefined, 'a job names a route')
+  const { guard, lastRule } = createGuard(context, job)
+  let change: string | undefined
+  const requested: Parameters<RouteRequest['noteRequest']>[] = []
+  const body = async function* () {
+    yield job.body
+  }
+  const response = await handle(context, entry, {
+    name,
+    request: { ...job.request, query: new URLSearchParams(job.query), body: body(), signal },
+    signal,
+    user: principalName(caller),
+    roles: caller.kind === 'user' ? caller.roles : [],
+    guard,
+    nextTurn,
+    whileIdle,
+    noteChange(text) {
+      change = text
+    },
+    noteRequest: (...noted) => void requested.push(noted),
+  })
+  return { response, change, rule: lastRule(), requested }
+}
+
 /** Decodes the input, calls the handler and encodes its reply. Never rejects. */
 async function handle(context: ApiContext, { route, handler }: Entry, call: Omit<RouteRequest, 'input'>) {
   try {
@@ -166,29 +279,26 @@ async function handle(context: ApiContext, { route, handler }: Entry, call: Omit
   }
 }
 
-async function decodeInput(
-  { query, body, bodyBytesMax = 1024 * 1024, isOriginal }: Route,
-  request: HttpRequest,
-): Promise<Result<unknown, string>> {
+async function decodeInput({ query, body, isOriginal }: Route, request: HttpRequest): Promise<Result<unknown, string>> {
   if (query !== undefined) {
     // As in Go, the first value of a parameter counts, and an empty value counts as absent.
-    const given = [...request.query.keys()].map((key) => [key, request.query.get(key) || undefined])
+    const given = [...request.query].reverse().map(([key, value]) => [key, value || undefined])
     return decodeWire(query, Object.fromEntries(given))
   }
   if (body === undefined || isOriginal === true) return ok(undefined)
-  const text = await readText(request.body, { sizeBytesMax: bodyBytesMax })
+  const text = await readText(request.body)
   const json = parseFirstJsonValue(text.trim() === '' ? '{}' : text)
   return json.ok ? decodeWire(body, normalizeFieldCase(body, json.value)) : err(json.error.message)
 }
 
-function failed(error: unknown, { method, path }: HttpRequest, events: ApiContext['events']): HttpResponse {
+function failed(error: unknown, { method, path, signal }: HttpRequest, events: ApiContext['events']): HttpResponse {
   if (error instanceof HttpError && error.code === 'http/body-too-large') {
     return errorResponse(errorReply(413, error.message))
   }
   if (error instanceof HttpError && error.code === 'http/bad-request') {
     return errorResponse(errorReply(400, `unable to decode body: ${error.message}`))
   }
-  events.apiFailed(error, { method, path })
+  if (!signal.aborted || error !== signal.reason) events.apiFailed(error, { method, path })
   return errorResponse(errorReply(500, '', reasonHeader(error)))
 }
 

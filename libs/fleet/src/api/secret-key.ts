@@ -106,6 +106,7 @@ export const recoverSecretKey: RouteHandler<'recoverSecretKey'> = async (context
   if (vault === undefined) return noKeeperReply()
   const given = new Map<string, string>()
   for (const identity of parseIdentities(input).slice(0, 1000)) {
+    await call.nextTurn()
     const recipient = await vault.cipher.recipientOf(identity)
     if (recipient !== undefined) given.set(recipient, identity)
   }

@@ -33,7 +33,7 @@ export const listStates: RouteHandler<'listStates'> = ({ registry, readView, tok
 /** For a global unit, returns the state on the machine with the smallest ID. */
 export const getUnitState: RouteHandler<'getState'> = async ({ readView }, { name, signal }) => {
   const view = await readView(1, signal)
-  const state = allStates(view).find((each) => each.name === name)
+  const state = unitStatesOnLiveMachines(view, name).map((each) => toFleetUnitState(name, each))[0]
   // Without a state, the original fleetd drops the connection; we send 404 (docs/rules/fleet.md trap 14).
   return state ?? errorReply(404, 'unit state does not exist')
 }

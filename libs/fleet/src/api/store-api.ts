@@ -8,6 +8,7 @@ import { createFleetEvents } from '../events.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
 import { createRegistry } from '../registry/registry.ts'
 import { createAccessReader, createRegistryLoginLimiter } from './access.ts'
+import type { ApiContext } from './context.ts'
 import { createApi } from './router.ts'
 
 export type StoreApiOptions = {
@@ -21,9 +22,12 @@ export type StoreApiOptions = {
   readonly onFailure: (error: unknown) => void
 }
 
-export function createStoreApi({ kv, prefix, version, clock, onFailure }: StoreApiOptions): Handler {
+export const createStoreApi = (options: StoreApiOptions): Handler => createApi(createStoreContext(options))
+
+/** The context of handlers that have only the store. */
+export function createStoreContext({ kv, prefix, version, clock, onFailure }: StoreApiOptions): ApiContext {
   const registry = createRegistry(kv, createKeyspace(prefix))
-  return createApi({
+  return {
     registry,
     readView: (_page, signal) => registry.readView(signal),
     // Use the largest page size, because each page reads the whole store again.
@@ -37,5 +41,5 @@ export function createStoreApi({ kv, prefix, version, clock, onFailure }: StoreA
     version,
     isServing: () => true,
     trouble: () => undefined,
-  })
+  }
 }

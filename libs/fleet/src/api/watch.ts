@@ -8,7 +8,6 @@ import { decideAccess, fleetAccessRules } from '@cluster/auth'
 import { renderServerSentEvent, type ServerEvent } from '@cluster/fleet-api/internal'
 import { getHeader } from '@cluster/http/internal/portable'
 import { describeError } from '@cluster/prelude'
-import { yieldToEventLoop } from '@cluster/prelude/system'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { authenticate } from './access.ts'
 import type { ChangedEntity, ChangeFeed } from './change-feed.ts'
@@ -27,7 +26,7 @@ const syncedEveryMs = 5000
 /** How often the caller's right is checked again. The stream ends when the right is revoked. */
 const reauthorizeEveryMs = 5000
 
-export const watchCluster: RouteHandler<'watch'> = (context, { input, request, signal }) => {
+export const watchCluster: RouteHandler<'watch'> = (context, { input, request, signal, nextTurn }) => {
   const { feeds, nowMs } = context
   if (feeds === undefined) return errorReply(404, '')
   const after = getHeader(request.headers, 'Last-Event-ID') ?? input.after ?? ''
@@ -47,7 +46,7 @@ export const watchCluster: RouteHandler<'watch'> = (context, { input, request, s
     const trouble = context.trouble()
     return renderServerSentEvent({ kind: 'store-away', reasons: trouble === undefined ? [] : describeError(trouble) })
   }
-  const client = { ...context, after, mayRead, storeAway, signal }
+  const client = { ...context, after, mayRead, storeAway, signal, nextTurn }
   const stream = withDetails ? detailedEvents(feeds.details, client) : events(feeds.changes, client)
   return customReply(stream, { headers: [['Cache-Control', 'no-store']] })
 }
@@ -59,6 +58,7 @@ type WatchClient = Pick<ApiContext, 'nowMs' | 'clock'> & {
   /** The event `store-away`, if that is so. */
   readonly storeAway: () => string | undefined
   readonly signal: AbortSignal
+  readonly nextTurn: () => Promise<void>
 }
 
 async function* detailedEvents(feed: DetailFeed, client: WatchClient): AsyncGenerator<string> {
@@ -70,12 +70,16 @@ async function* detailedEvents(feed: DetailFeed, client: WatchClient): AsyncGene
     const trigger = feed.follow(ended.signal)
     let seen = client.after
     while (!signal.aborted && (await mayRead())) {
+      await client.nextTurn()
       const away = storeAway()
       const batch = away === undefined ? feed.since(seen) : undefined
       if (away !== undefined) yield away
       if (batch !== undefined) {
         const all = [...batch.events, renderServerSentEvent({ kind: 'synced', nowMs: Math.floor(nowMs()) }, batch.id)]
-        yield* joinIntoChunks(all)
+        for (const chunk of joinIntoChunks(all)) {
+          yield chunk
+          if (chunk.length >= chunkLengthMax) await client.nextTurn()
+        }
         seen = batch.id
       }
       await trigger.wait(syncedEveryMs, signal)
@@ -106,6 +110,7 @@ async function* events(feed: ChangeFeed, client: WatchClient): AsyncGenerator<st
   let seen = after === '' ? undefined : Number(after)
   let hasSynced = false
   while (!signal.aborted && (await mayRead())) {
+    await client.nextTurn()
     const away = storeAway()
     const view = away === undefined ? feed.view() : undefined
     // If the client's last revision is ahead of ours, it came from another store, so the client needs a snapshot.
@@ -113,8 +118,8 @@ async function* events(feed: ChangeFeed, client: WatchClient): AsyncGenerator<st
     const changes = isKnown ? feed.since(seen ?? 0) : undefined
     if (view === undefined) yield away ?? ''
     else if (changes?.length === 0 && hasSynced) yield ': nothing new\n\n'
-    else if (changes !== undefined) yield* renderBatch(view, changes, String(seen))
-    else yield* renderBatch(view, [{ kind: 'reset' }, ...snapshot(view)], '')
+    else if (changes !== undefined) yield* renderBatch(view, changes, String(seen), client)
+    else yield* renderBatch(view, [{ kind: 'reset' }, ...snapshot(view)], '', client)
     seen = view?.revision ?? seen
     hasSynced = view !== undefined
     await clock.sleep(batchIntervalMs, signal)
@@ -143,10 +148,11 @@ async function* renderBatch(
   view: ClusterView,
   batch: readonly PendingEvent[],
   idBefore: string,
+  { nextTurn }: WatchClient,
 ): AsyncGenerator<string> {
   const all: readonly PendingEvent[] = [...batch, { kind: 'synced' }]
   for (let at = 0; at < all.length; at += batchSize) {
-    if (at > 0) await yieldToEventLoop()
+    if (at > 0) await nextTurn()
     const events = all.slice(at, at + batchSize).map((pending, index) => {
       const id = at + index === all.length - 1 ? String(view.revision) : idBefore
       return renderServerSentEvent(eventOf(view, pending), id)

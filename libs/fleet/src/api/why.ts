@@ -1,7 +1,6 @@
 /** `units/N/why`, an extension of fleet's API: explains why a unit is scheduled where it is, or not at all. */
 import { toApiUnitExplanation } from '@cluster/fleet-api/internal'
-import { explain } from '@cluster/scheduler'
-import { renderBrakeReason } from '@cluster/scheduler/internal'
+import { explainYielding, renderBrakeReason } from '@cluster/scheduler/internal'
 import { readAtMostOne } from '@cluster/unit-file/internal'
 import {
   type ClusterView,
@@ -10,6 +9,7 @@ import {
   unitStatesOnLiveMachines,
 } from '../registry/cluster-view.ts'
 import type { UnitState } from '../registry/codec.ts'
+import { runYielding } from '../yielding.ts'
 import { activeRescheduleBrake } from './brake.ts'
 import type { RouteHandler } from './context.ts'
 import { rebalanceLines } from './rebalance.ts'
@@ -26,7 +26,9 @@ export const explainPlacement: RouteHandler<'why'> = async (context, { name, inp
   if (!view.units.has(name)) return unitNotFoundReply()
   const held = activeRescheduleBrake(view)?.lostMachines.filter((id) => !view.machines.has(id)) ?? []
   const options = { policy: context.policy, rebooting: rebootingMachines(view), ...input }
-  const told = toApiUnitExplanation(explain(toSchedulerState(view, held), name, options))
+  const told = toApiUnitExplanation(
+    await runYielding(explainYielding(toSchedulerState(view, held), name, options), signal),
+  )
   const remarks = [...brakeLines(view, name), ...atMostOneLines(view, name), ...rebalanceLines(view, name)]
   const summary = [...told.summary, ...remarks]
   const lines = [...told.lines, ...remarks, ...stateLines(view, name)]

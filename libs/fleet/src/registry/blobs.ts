@@ -33,7 +33,7 @@ export const blobQuotaBytes = { file: 80 * 1024 * 1024, revision: 96 * 1024 * 10
 
 /** A small blob counts as 4 KiB, which limits the length of the index. One of unknown size counts as the largest. */
 const chargedBytes = (sizeBytes: number = revisionLimits.fileBytesMax): number => Math.max(sizeBytes, 4096)
-/** The index is read again after this many bytes. So each further fleetd can exceed the quota by about as much. */
+/** The index is read again after this many bytes. So each further thread can exceed the quota by about as much. */
 const uncountedBytesMax = 1024 * 1024
 
 /** The hashes of the file sets that a revision's units name. */

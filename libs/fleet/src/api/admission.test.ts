@@ -1,0 +1,35 @@
+import { waitForPendingYields, yieldToEventLoop } from '@cluster/prelude/system'
+import { expect, it } from 'vitest'
+import { createAdmission, userLimits } from './admission.ts'
+
+const never = new Promise<void>(() => undefined)
+const open = (): AbortSignal => new AbortController().signal
+
+it('a user runs few handlers at once, and long polls do not count', async () => {
+  const { admit } = createAdmission()
+  let started = 0
+  for (let count = 0; count < 40; count++) {
+    const request = admit('eve', open())
+    void request?.run(() => (++started <= 20 ? request.whileIdle(never) : never))
+  }
+  await yieldToEventLoop()
+  await waitForPendingYields()
+  expect(started).toBe(20 + userLimits.runningMax)
+})
+
+it('the event loop and other users get their turn during a flood', async () => {
+  const { admit } = createAdmission()
+  const order: string[] = []
+  const turn = yieldToEventLoop().then(() => order.push('loop'))
+  const users: readonly string[] = [...Array(100).fill('eve'), 'ann']
+  await Promise.all([turn, ...users.map((user) => admit(user, open())?.run(async () => order.push(user)))])
+  expect(order.slice(0, 6)).toEqual(expect.arrayContaining(['loop', 'ann']))
+})
+
+it('a queued request whose client has gone never runs', async () => {
+  const [{ admit }, client] = [createAdmission(), new AbortController()]
+  void admit('eve', open())?.runExclusively(() => never)
+  const queued = admit('eve', client.signal)?.runExclusively(async () => 'ran')
+  client.abort('gone')
+  await expect(queued).rejects.toBe('gone')
+})

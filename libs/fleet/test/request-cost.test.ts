@@ -1,0 +1,240 @@
+/** No request delays a heartbeat (docs/security.md, "Overload"). */
+import { EventEmitter, once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { defaultBodyBytesMax, type Route, routes } from '@cluster/fleet-api/internal'
+import type { Handler, HttpRequest } from '@cluster/http/internal/portable'
+import { KvError } from '@cluster/kv'
+import { yieldToEventLoop } from '@cluster/prelude/system'
+import { defaultPolicy } from '@cluster/scheduler'
+import { createManualClock, createModelKv, createTestCluster, type TestCluster } from '@cluster/testing'
+import { createApiRequest, readApiResponse, sleepServiceText } from '@cluster/testing/support/api-cluster'
+import { costlyNames, costlyRequests, routeNames } from '@cluster/testing/support/costly-requests'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { userLimits } from '../src/api/admission.ts'
+import type { AuditEntry } from '../src/api/context.ts'
+import { createApi } from '../src/api/router.ts'
+import { createStoreContext } from '../src/api/store-api.ts'
+import { serveApiWorker } from '../src/api/worker.ts'
+import { createWorkerPool } from '../src/api/worker-pool.ts'
+import type { ApiWorker } from '../src/api/worker-port.ts'
+import { workerRoutes } from '../src/api/worker-protocol.ts'
+
+type Port = Pick<ApiWorker, 'postMessage' | 'on'>
+
+/** A worker that runs `serve` on this thread. Its messages are copied, as between threads. */
+function createFakeWorker(serve: (port: Port) => void) {
+  const [inside, outside] = [new EventEmitter(), new EventEmitter()]
+  const portOf = (own: EventEmitter, other: EventEmitter): Port =>
+    Object.assign(own, {
+      postMessage(message: unknown) {
+        const copy = structuredClone(message)
+        void yieldToEventLoop().then(() => worker.isTerminated || other.emit('message', copy))
+      },
+    })
+  const worker = Object.assign(portOf(outside, inside), {
+    isTerminated: false,
+    fail: (error: Error) => outside.emit('error', error),
+    unref: () => undefined,
+    terminate(): void {
+      worker.isTerminated = true
+    },
+  })
+  serve(portOf(inside, outside))
+  return worker
+}
+
+/** The processor time of this thread, which other processes and threads do not add to. */
+const threadMs = (): number => Number.parseInt(readFileSync('/proc/thread-self/schedstat', 'utf8'), 10) / 1e6
+
+/** The processor time of the longest turn of the event loop during `work`. */
+async function longestTurnMs(work: () => Promise<unknown>): Promise<number> {
+  let [longestMs, lastMs, isDone] = [0, threadMs(), false]
+  const working = work().finally(() => {
+    isDone = true
+  })
+  while (!isDone) {
+    await new Promise(setImmediate)
+    const nowMs = threadMs()
+    longestMs = Math.max(longestMs, nowMs - lastMs)
+    lastMs = nowMs
+  }
+  await working
+  return longestMs
+}
+
+const putText = (name: string, text: string) =>
+  createApiRequest('PUT', `/fleet/v1/units/${name}/text`, { text, desiredState: 'launched' })
+
+describe('the main thread', () => {
+  let cluster: TestCluster
+  const api: Handler = (request) => cluster.wait(Promise.resolve(cluster.machine(0).fleet().api(request)))
+  const answerAtOnce = (port: Port) =>
+    port.on('message', () => port.postMessage({ type: 'result', result: { response: { status: 202 } } }))
+  beforeAll(async () => {
+    cluster = await createTestCluster({
+      machines: [{ ports: { startApiWorker: () => createFakeWorker(answerAtOnce) } }],
+    })
+  })
+  afterAll(() => cluster[Symbol.asyncDispose]())
+
+  async function send(request: HttpRequest): Promise<void> {
+    const client = new AbortController()
+    const { status, body } = await api({ ...request, signal: client.signal })
+    expect([403, 429, 503]).not.toContain(status)
+    if (typeof body === 'object' && Symbol.asyncIterator in body)
+      await cluster.wait(body[Symbol.asyncIterator]().next())
+    client.abort()
+  }
+
+  it.each(routeNames)('is not kept for 100 ms by the costliest requests for %s', async (routeName) => {
+    await send(putText(costlyNames.unit, sleepServiceText()))
+    for (const [at, { method, path, headers, body }] of costlyRequests(routeName).entries()) {
+      const bytes = Buffer.from(body)
+      const chunks = async function* () {
+        yield bytes
+      }
+      const measure = () =>
+        longestTurnMs(() => send({ ...createApiRequest(method, path, '', Object.entries(headers)), body: chunks() }))
+      // The smaller of two samples leaves out compilation, and the garbage collection of other tests.
+      const ms = Math.min(await measure(), await measure())
+      expect(ms, `request ${at}`).toBeLessThan(100)
+    }
+  })
+
+  it('is not kept for 100 ms by any GET in a cluster of 5,000 units', async () => {
+    const { store: kv, clock } = cluster
+    const context = createStoreContext({
+      kv,
+      clock,
+      prefix: '/_coreos.com/fleet',
+      version: '1',
+      onFailure: () => undefined,
+    })
+    const [text, targetState] = [sleepServiceText('Conflicts=w@*'), 'launched'] as const
+    const view = await context.registry.readViewWith(
+      Array.from({ length: 5000 }, (_, at) => ({ name: `w@${at}.service`, text, targetState })),
+    )
+    const large = createApi({ ...context, tokenLimit: 100, readView: async () => view })
+    for (const [name, { method, path }] of Object.entries<Route>(routes)) {
+      if (method !== 'GET' || workerRoutes.has(name)) continue
+      const measure = () =>
+        longestTurnMs(async () => large(createApiRequest(method, path.replace('{name}', 'w@9.service'))))
+      const ms = Math.min(await measure(), await measure())
+      expect(ms, name).toBeLessThan(100)
+    }
+  })
+
+  it('parses no large body', () => {
+    const large = Object.entries<Route>(routes).filter(([, { bodyBytesMax = 0 }]) => bodyBytesMax > defaultBodyBytesMax)
+    expect(large.map(([name]) => name).filter((name) => !workerRoutes.has(name))).toEqual([])
+  })
+
+  it('refuses and logs the requests of a user with too many open ones, until one ends', async () => {
+    const clients = Array.from({ length: userLimits.openMax }, () => new AbortController())
+    await Promise.all(
+      clients.map(({ signal }) =>
+        cluster
+          .machine(0)
+          .fleet()
+          .api({ ...createApiRequest('GET', '/fleet/v1/watch'), signal }),
+      ),
+    )
+    const list = createApiRequest('GET', '/fleet/v1/units')
+    expect(await api(list)).toMatchObject({ status: 429 })
+    expect(JSON.stringify(cluster.machine(0).log.at(-1))).toMatch(/request refused.*local.*listUnits/)
+    expect(await api({ ...list, peer: { kind: 'tcp', address: '127.0.0.1', port: 1 } })).not.toMatchObject({
+      status: 429,
+    })
+    clients[0]?.abort()
+    expect(await api(list)).toMatchObject({ status: 200 })
+    for (const client of clients) client.abort()
+  })
+})
+
+describe('a worker thread', () => {
+  function start(serve?: (port: Port) => void) {
+    const clock = createManualClock()
+    const kv = createModelKv({ clock })
+    const settings = { prefix: '/fleet', version: '1', policy: defaultPolicy }
+    const audited: AuditEntry[] = []
+    const context = {
+      ...createStoreContext({ ...settings, kv, clock, onFailure: () => undefined }),
+      audit: (entry: AuditEntry) => audited.push(entry),
+    }
+    const workers: ReturnType<typeof createFakeWorker>[] = []
+    const startWorker = () => {
+      const worker = createFakeWorker(serve ?? ((port) => serveApiWorker(port, clock)))
+      workers.push(worker)
+      return worker
+    }
+    const pool = createWorkerPool({ ...context, kv, settings, startWorker })
+    return { clock, kv, audited, workers, api: createApi(context, pool), inline: createApi(context) }
+  }
+  const largeText = `${sleepServiceText()}\nEnvironment=A=${'a'.repeat(300_000)}\n`
+  const whatIf = () => createApiRequest('POST', '/fleet/v1/what-if', { add: [{ id: 'a' }] })
+
+  it('gives the answers, denials, writes and audit entries of the main thread, and ends when it is idle', async () => {
+    const groups = [{ name: 'w@.service', text: sleepServiceText(), targetState: 'launched', replicas: 1, source: 'w' }]
+    const run = async ({ kv, audited }: ReturnType<typeof start>, api: Handler) => {
+      const { json } = await readApiResponse(
+        await api(createApiRequest('PUT', '/fleet/v1/access/olga', { roles: ['operator'], token: true })),
+      )
+      const requests: readonly HttpRequest[] = [
+        putText('a.service', largeText),
+        {
+          ...putText('b.service', largeText),
+          peer: { kind: 'tcp', address: '10.0.0.1', port: 1, isSecure: true },
+          headers: [['Authorization', `Bearer ${json['token']}`]],
+        },
+        whatIf(),
+        createApiRequest('PUT', '/fleet/v1/apps/shop', {
+          revision: { groups, sources: [] },
+          basedOn: 0,
+          isForced: true,
+        }),
+      ]
+      const responses = []
+      for (const request of requests) responses.push(await api(request))
+      const keys = (await kv.range('/fleet')).entries.map(({ key }) => key)
+      kv.range = () => Promise.reject(new KvError('kv/unavailable', 'no member answers', { hint: 'start one' }))
+      return { responses: [...responses, await api(whatIf())], audited, keys }
+    }
+    const [one, other] = [start(), start()]
+    const result = await run(one, one.api)
+    expect(result.responses.map(({ status }) => status)).toEqual([200, 403, 200, 200, 500])
+    expect(result).toEqual(await run(other, other.inline))
+    expect(one.workers).toMatchObject([{ isTerminated: false }])
+    await one.clock.advance(60_000)
+    expect(one.workers).toMatchObject([{ isTerminated: true }])
+  })
+
+  it.each([
+    ['its client has gone', 500],
+    ['it takes too long', 413],
+    ['it fails', 500],
+  ])('is replaced when %s', async (cause, status) => {
+    const [jobs, client] = [new EventEmitter(), new AbortController()]
+    const { api, clock, workers } = start((port) => port.on('message', () => jobs.emit('job')))
+    const response = api({ ...whatIf(), signal: client.signal })
+    void api(whatIf())
+    await once(jobs, 'job')
+    expect(workers).toHaveLength(1)
+    const next = once(jobs, 'job')
+    if (cause === 'its client has gone') client.abort()
+    else if (cause === 'it fails') workers[0]?.fail(new Error('out of memory'))
+    else await clock.advance(120_000)
+    expect(workers[0]?.isTerminated).toBe(true)
+    expect(await response).toMatchObject({ status })
+    await next
+    expect(workers).toHaveLength(2)
+  })
+
+  it('finishes the writes that it has begun when its client goes', async () => {
+    const [{ api, kv }, client] = [start(), new AbortController()]
+    const put = kv.put.bind(kv)
+    kv.put = (...given) => put(...given).finally(() => client.abort())
+    await api({ ...putText('a.service', largeText), signal: client.signal })
+    const { json } = await readApiResponse(await api(createApiRequest('GET', '/fleet/v1/units/a.service')))
+    expect(json['desiredState']).toBe('launched')
+  })
+})
