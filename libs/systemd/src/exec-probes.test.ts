@@ -46,6 +46,10 @@ function openProber(settings: Readonly<Record<string, unknown>> = {}) {
   return { probe, companion, folder, exits }
 }
 
+it('a failure has the whole last line, however many reads it takes', async () => {
+  expect(await openProber().probe('printf start%0200000d 0; exit 1')).toContain(': start000')
+})
+
 it('only the exit status 0 passes, and a failure has the last line of the output', async () => {
   const { probe } = openProber()
   expect(await probe("test 'a b' = 'a b'")).toBeUndefined()

@@ -64,7 +64,8 @@ function runCommand({ name, socket }: Companion, command: string, timeoutMs: num
     }
     const onClose = (): void => finish(`the check cannot be run: see journalctl -u ${name}`)
     const onData = (text: string): void => {
-      output = output.slice(-keptOutputLength) + text
+      // Only whole lines are dropped: the rest of a secret that was cut could not be masked.
+      output = output.slice(Math.max(0, output.lastIndexOf('\n', output.length - keptOutputLength))) + text
       const end = endLine.exec(output)
       if (end !== null) finish(describeExecProbe(Number(end[1]), output.slice(0, end.index)))
       else if (socket.bytesRead - bytesBefore > outputBytesMax) abandon('the check printed more than 1 MiB')

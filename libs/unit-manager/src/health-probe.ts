@@ -11,7 +11,8 @@ export type HealthProbe = { readonly unit: string; readonly timeoutMs: number } 
 )
 
 /**
- * Resolves to why the probe failed, in one line, or to `undefined` if it passed. A unit has one probe at a time.
+ * Resolves to why the probe failed, in one line, or to `undefined` if it passed. A unit has one probe at a time. The
+ * output of a command in that line is not shortened or cleaned: the caller masks secrets first.
  *
  * @param signal the same for all probes of one run of the unit; it fires when that run is no longer checked
  */

@@ -23,7 +23,7 @@ export { unitNameTakenError } from './errors.ts'
 export { describeExecProbe, describeExecTimeout } from './health-probe.ts'
 export type { HostUnit, HostUnitFile } from './host-unit.ts'
 export { isImagePullCommand } from './image-pull.ts'
-export { lastLogLines } from './log-tail.ts'
+export { lastLogLines, toPublishedLine } from './log-tail.ts'
 export { requireManageableName, unitTypeOf } from './manageable-name.ts'
 export { canReload, unitReloadError } from './reload.ts'
 export {

@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest'
-import { lastLogLines } from './log-tail.ts'
+import { lastLogLines, toPublishedLine } from './log-tail.ts'
 
-const linesOf = (...messages: readonly string[]) => lastLogLines(messages.map((message) => ({ message })))
+const linesOf = (...messages: readonly string[]) =>
+  lastLogLines(messages.map((message) => ({ message }))).map((line) => toPublishedLine(line, String))
 
 it('keeps the last three non-empty lines', () => {
   expect(linesOf('one', 'two\n\nthree', '  ', 'four')).toEqual(['two', 'three', 'four'])

@@ -210,8 +210,8 @@ export interface UnitManager extends AsyncDisposable {
    */
   advanceTimerStamp(name: string, atMs: number): Promise<void>
   /**
-   * The last output of the unit's processes in one invocation, oldest first: at most 3 lines of 200 characters, without
-   * control characters. Empty if there was no output or the log no longer has it.
+   * The last output of the unit's processes in one invocation, oldest first: at most 3 lines, as they were printed, so
+   * that the caller can mask secrets before it shortens them. Empty if there was no output or the log no longer has it.
    *
    * @param invocationId as reported by `list`
    * @throws SystemdError `systemd/journal`

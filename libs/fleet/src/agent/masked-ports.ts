@@ -1,5 +1,6 @@
 /** Masks secrets at the three ports through which the output of units enters fleetd, so that none of it reaches the store. */
 import type { HealthProber, UnitManager } from '@cluster/unit-manager'
+import { toPublishedLine } from '@cluster/unit-manager/internal'
 import type { ReadLog } from '../remote-logs.ts'
 import type { SecretSets } from './secret-sets.ts'
 
@@ -7,7 +8,10 @@ type Masking = Pick<SecretSets, 'masker'>
 
 /** The log tails of failed units. */
 export const withMaskedLines = (units: UnitManager, { masker }: Masking): Pick<UnitManager, 'lastLines'> => ({
-  lastLines: async (unit, invocationId) => (await units.lastLines(unit, invocationId)).map(await masker()),
+  async lastLines(unit, invocationId) {
+    const [lines, mask] = [await units.lastLines(unit, invocationId), await masker(unit)]
+    return lines.map((line) => toPublishedLine(line, mask))
+  },
 })
 
 /** The output of health checks. */
@@ -15,12 +19,15 @@ export const withMaskedFailures =
   (prober: HealthProber, { masker }: Masking): HealthProber =>
   async (probe, signal) => {
     const failure = await prober(probe, signal)
-    return failure && (await masker())(failure)
+    return failure && toPublishedLine(failure, await masker(probe.unit))
   }
 
 /** The logs that the API serves, and that other machines ask for. */
 export const withMaskedMessages = (readLog: ReadLog, { masker }: Masking): ReadLog =>
   async function* (query) {
-    const mask = await masker()
-    for await (const entry of readLog(query)) yield { ...entry, message: mask(entry.message) }
+    for await (const entry of readLog(query)) {
+      // The log of a slice has the lines of all units in it.
+      const mask = await masker(query.unit.endsWith('.slice') ? entry.unit : query.unit)
+      yield { ...entry, message: mask(entry.message), program: entry.program && mask(entry.program) }
+    }
   }

@@ -1,4 +1,5 @@
-import { lastLogLines } from '@cluster/unit-manager/internal'
+import { toPublishedLine } from '@cluster/unit-manager/internal'
+import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { createSecretMask, findSecretTexts } from './secret-mask.ts'
 
@@ -7,12 +8,16 @@ const maskOf = (...values: readonly string[]) =>
 
 it.each([
   ['hunter2\n', 'login with hunter2 failed, hunter2!', 'login with [secret] failed, [secret]!'],
-  ['hunter2\n', `${btoa('hunter2')} ${btoa('hunter2\n')} 68756e74657232`, '[secret]== [secret]= [secret]'],
+  ['hunter2\n', `${btoa('hunter2')} ${btoa('hunter2\n')} 68756e74657232`, '[secret] [secret] [secret]'],
   ['a "b"/c&d', 'json "a \\"b\\"/c&d" url a%20%22b%22%2Fc%26d', 'json "[secret]" url [secret]'],
   ['DEBUG=true\nPASSWORD="hunter2"\n', 'true: PASSWORD is hunter2', 'true: PASSWORD is [secret]'],
   ['URL=postgres://shop:hunter2@db/shop', 'db refuses hunter2', 'db refuses [secret]'],
   ['{"password": "hunter2"}', 'the password hunter2', 'the password [secret]'],
   ['-----BEGIN-----\r\nfirstline\r\nsecondline', 'bad: secondline', 'bad: [secret]'],
+  ['x7Q=kW9p"Lm2zR4"t', 'kW9p"Lm2zR4"t Lm2zR4', 'kW9p"Lm2zR4"t Lm2zR4'],
+  ['postgres://shop:hunter2@db/shop', 'db refuses hunter2', 'db refuses [secret]'],
+  ['{"password":"hunter2"}', 'the password hunter2', 'the password [secret]'],
+  ['\ufffda\ufffd\ufffdb\ufffd\nc\ufffd', '\ufffda\ufffd\ufffdb\ufffd', '\ufffda\ufffd\ufffdb\ufffd'],
   ['1234', 'pin 1234', 'pin [secret]'],
   ['123', 'pin 123', 'pin 123'],
   ['A=sixsix\nB=fives', 'sixsix fives', '[secret] fives'],
@@ -24,8 +29,39 @@ it('values that overlap leave nothing of either', () => {
   expect(maskOf('abcdef', 'defghi')('<abcdefghi>')).toBe('<[secret]>')
 })
 
-it('a value is masked on both sides of the cut in a long line', () => {
-  const token = Array.from({ length: 60 }, (_, at) => `t${at}x`).join('')
-  const [line = ''] = lastLogLines([{ message: `rejected ${token} at login` }])
-  expect(maskOf(token)(line)).toBe('rejected [secret]…[secret] at login')
+const password = fc.stringMatching(/^[A-Z\d+/]{12,300}$/, { size: 'max' })
+const secretAround = fc.constantFrom(
+  (value: string) => value,
+  (value: string) => `a=1\npassword=${value}\n`,
+  (value: string) => `{"password": "${value}"}`,
+  (value: string) => `-----begin-----\n${value}\n-----end-----`,
+)
+
+it('a text with any pieces of a password, but not all of it, stays as it is', () => {
+  const separator = fc.constantFrom('…', '...', ' ', '\n', '"', 'password=', '[secret]', '\0', '\x1b[m')
+  const pieces = fc.array(fc.tuple(separator, fc.nat(8), fc.nat(300)), { minLength: 1, maxLength: 4 })
+  fc.assert(
+    fc.property(password, secretAround, pieces, (value, around, cuts) => {
+      const text = cuts
+        .map(([mark, from, length]) => mark + value.slice(from, from + (length % value.length)) + mark)
+        .join('')
+      expect(maskOf(around(value))(text)).toBe(text)
+    }),
+  )
 })
+
+it('a line with a password is published alike for any value and length, wherever the line is cut', () => {
+  fc.assert(
+    fc.property(password, secretAround, fc.nat(250), fc.nat(250), (value, around, before, after) => {
+      const line = (text: string): string => `${'<'.repeat(before)}${text}${'>'.repeat(after)}`
+      expect(toPublishedLine(line(value), maskOf(around(value)))).toBe(toPublishedLine(line('[secret]'), String))
+    }),
+  )
+})
+
+it.each([
+  ['pass\tword', 'pass\tword'],
+  ['password', 'pass\x1b[31mword'],
+])('the value %j is masked in the published line %j', (value, line) =>
+  expect(toPublishedLine(line, maskOf(value))).toBe('[secret]'),
+)

@@ -1,4 +1,9 @@
-/** Masks the values of secrets in text that leaves a machine: log lines and the output of health checks. Pure. */
+/**
+ * Masks the values of secrets in text that leaves a machine: log lines and the output of health checks. Pure.
+ *
+ * An attacker may choose that text and read the result. So only complete matches count: a mask that reacted to a piece of
+ * a value would let the attacker extend that piece, character by character.
+ */
 import { getOrCreate } from '@cluster/prelude/internal'
 
 /** What stands in the place of a value. */
@@ -8,48 +13,53 @@ const maskText = '[secret]'
 const valueLengthMin = 4
 /** The same for a part of a value, such as `true` in an environment file. */
 const partLengthMin = 6
-/** `lastLogLines` replaces the middle of a long line by `…`. A longer text does not come from there. */
-const cutLineLengthMax = 300
+/** The same for a line of binary data. Half of its bytes decode to U+FFFD, so a short one could be guessed. */
+const binaryLineLengthMin = 32
 
-/**
- * The texts by which a value shows in a log: the value, also in the usual encodings; each of its lines; and in a line,
- * what follows `KEY=` or `KEY: `, each quoted string, and the password of a URL.
- */
+/** A value with several lines or words, JSON, or an assignment. In any other, `=` and quotes are part of a password. */
+const structuredValue = /\s|^[{[]+".*[}\]]$|^(?:[A-Z][A-Z\d_]+|[a-z][a-z_.-]+|(?:[A-Za-z][a-z]{2,})+)=/
+
+/** What follows `KEY=` or `KEY: ` in a line, and each quoted string. */
+const fieldsOf = (line: string): readonly string[] => [
+  /^[^=:]{1,100}(?:=|: )(.*)$/.exec(line)?.[1] ?? '',
+  ...Array.from(line.matchAll(/(["'])(.*?)\1(\s*:)?/g), ([, , quoted = '', isKey]) => (isKey ? '' : quoted)),
+]
+
+/** The values that a file consists of: its lines, which the journal stores one by one, its fields, and passwords in URLs. */
+function partsOf(whole: string): readonly string[] {
+  const lines = whole.split(/[\0\r\n]/).map((line) => line.trim())
+  const isBinary = whole.split('\ufffd').length - 1 > whole.length / 8
+  if (isBinary) return lines.filter(({ length }) => length >= binaryLineLengthMin)
+  return [
+    ...(structuredValue.test(whole) || lines.length > 1 ? [...lines, ...lines.flatMap(fieldsOf)] : []),
+    ...Array.from(whole.matchAll(/:\/\/[^\s:/@]*:([^\s/@]*)@/g), ([, password = '']) => password),
+  ]
+}
+
+/** The texts by which a value shows in a log: the value, also in the usual encodings, and the values in a file. */
 export function findSecretTexts(value: Uint8Array): readonly string[] {
   const whole = new TextDecoder().decode(value).trim()
-  const parts = whole
-    .split(/\p{Cc}/u)
-    .flatMap((line) => [
-      line,
-      /^[^=:]{1,100}(?:=|: )(.*)$/.exec(line)?.[1] ?? '',
-      ...Array.from(line.matchAll(/(["'])(.*?)\1(\s*:)?/g), ([, , quoted = '', isKey]) => (isKey ? '' : quoted)),
-      ...Array.from(line.matchAll(/:\/\/[^\s:/@]*:([^\s/@]*)@/g), ([, password = '']) => password),
-    ])
-  const encodings = [value, new TextEncoder().encode(whole)].flatMap((bytes) => [
-    btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join('')).replace(/=+$/, ''),
-    Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join(''),
-  ])
+  const encodings = [value, new TextEncoder().encode(whole)].flatMap((bytes) => {
+    const base64 = btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''))
+    // The padding is masked too, because it depends on the length.
+    return [base64, base64.replace(/=+$/, ''), Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')]
+  })
   const plain = [
     ...(whole.length < valueLengthMin ? [] : [whole]),
-    ...parts.map((part) => part.trim()).filter(({ length }) => length >= partLengthMin),
+    ...partsOf(whole)
+      .map((part) => part.trim())
+      .filter(({ length }) => length >= partLengthMin),
   ]
   const escaped = plain.flatMap((text) => [text, JSON.stringify(text).slice(1, -1), encodeURIComponent(text)])
   return [...new Set([...escaped, ...(whole.length < valueLengthMin ? [] : encodings)])]
 }
 
-/** Returns a function that replaces these texts, also where they overlap, and their remains on both sides of a cut. */
+/** Returns a function that replaces these texts, also where they overlap. Shorten a line only after masking it. */
 export function createSecretMask(secretTexts: Iterable<string>): (text: string) => string {
   // By their first characters, so that the time for a line does not grow with the number of texts.
   const byStart = new Map<string, string[]>()
   const all = [...new Set(secretTexts)]
   for (const secret of all) getOrCreate(byStart, secret.slice(0, valueLengthMin), () => []).push(secret)
-
-  /** The length of the longest piece beside a cut that is part of a secret; 0 if it is too short to matter. */
-  function lengthOfRemains(lengthMax: number, pieceOf: (length: number) => string): number {
-    let length = valueLengthMin
-    while (length <= lengthMax && all.some((secret) => secret.includes(pieceOf(length)))) length++
-    return length > valueLengthMin ? length - 1 : 0
-  }
 
   return (text) => {
     if (all.length === 0) return text
@@ -58,11 +68,6 @@ export function createSecretMask(secretTexts: Iterable<string>): (text: string) 
       for (const secret of byStart.get(text.slice(at, at + valueLengthMin)) ?? []) {
         if (text.startsWith(secret, at)) isMasked.fill(1, at, at + secret.length)
       }
-    }
-    for (const { index: cut } of text.length > cutLineLengthMax ? [] : text.matchAll(/…/g)) {
-      const before = lengthOfRemains(cut, (length) => text.slice(cut - length, cut))
-      const after = lengthOfRemains(text.length - cut - 1, (length) => text.slice(cut + 1, cut + 1 + length))
-      isMasked.fill(1, cut - before, cut).fill(1, cut + 1, cut + 1 + after)
     }
     if (!isMasked.includes(1)) return text
     let masked = ''

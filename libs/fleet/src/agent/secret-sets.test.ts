@@ -80,5 +80,21 @@ it('all values of a removed set stay masked when another set arrives', async () 
   await sets.install(needs, signal)
   await collectAll()
   await sets.install({ sha256: 'next', names: ['key'] }, signal)
-  expect((await sets.masker())('value of password, value of token')).toBe('[secret], [secret]')
+  expect((await sets.masker('db.service'))('value of password, value of token')).toBe('[secret], [secret]')
+})
+
+it('a value is masked only for the units of its application, also after they have left', async () => {
+  const { sets, collectAll } = start({ grant: complete })
+  const users = [
+    { unit: 'db.service', application: 'shop', sets: [needs.sha256] },
+    { unit: 'sidekick.service', application: 'shop', sets: [] },
+    { unit: 'blog.service', application: 'blog', sets: [] },
+    { unit: 'single.service', application: undefined, sets: [] },
+  ]
+  sets.assign(users)
+  await sets.install(needs, signal)
+  sets.assign([])
+  await collectAll()
+  const shown = await Promise.all(users.map(async ({ unit }) => (await sets.masker(unit))('value of token')))
+  expect(shown).toEqual(['[secret]', '[secret]', 'value of token', 'value of token'])
 })

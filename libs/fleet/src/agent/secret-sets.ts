@@ -1,5 +1,6 @@
 /** Brings the secrets of units from their grants into this machine's memory, and removes them when their units have left. */
 import type { Clock } from '@cluster/prelude'
+import { getOrCreate, groupBy } from '@cluster/prelude/internal'
 import { readFleetSettings, type UnitOption } from '@cluster/unit-file'
 import { secretSetsDirectory } from '@cluster/unit-file/internal'
 import { FleetError } from '../errors.ts'
@@ -35,6 +36,13 @@ export function secretNeedsOf(options: readonly UnitOption[]): SecretSetNeeds | 
   return needsByText.get(options)
 }
 
+/** A unit of this machine, with the sets that its texts name. */
+type SecretSetUser = {
+  readonly unit: string
+  readonly application: string | undefined
+  readonly sets: readonly string[]
+}
+
 export type SecretSetsOptions = {
   /** Absent: units with secrets cannot run on this machine. */
   readonly storage: SecretSetStorage | undefined
@@ -58,7 +66,10 @@ export function createSecretSets({ storage, openGrant, events, clock }: SecretSe
   /** The sets that the storage may have. */
   const present = new Set<string>()
   const maskedTexts = new Map<string, readonly string[]>()
-  let mask: ((text: string) => string) | undefined
+  /** For each set, the units in whose output its values are masked. */
+  const maskedUnits = new Map<string, Set<string>>()
+  /** The masks, by the sets that they cover. */
+  const masks = new Map<string, (text: string) => string>()
 
   function addToMask(sha256: string, values: Values): void {
     maskedTexts.delete(sha256)
@@ -68,7 +79,7 @@ export function createSecretSets({ storage, openGrant, events, clock }: SecretSe
       for (const text of texts) length += text.length
       if (length > maskedLengthMax && !present.has(set)) maskedTexts.delete(set)
     }
-    mask = undefined
+    masks.clear()
   }
 
   /** Finds the sets that an earlier fleetd has written. */
@@ -142,11 +153,25 @@ export function createSecretSets({ storage, openGrant, events, clock }: SecretSe
         })
       }
     },
-    /** Resolves to a function that masks the values which this machine has, or has had since fleetd started. */
-    async masker(): Promise<(text: string) => string> {
+    /** Notes which application each set belongs to. Call it in every round with all units, before their sets are installed. */
+    assign(users: readonly SecretSetUser[]): void {
+      const named = new Set(users.flatMap(({ sets }) => sets))
+      for (const set of maskedUnits.keys()) if (!named.has(set) && !maskedTexts.has(set)) maskedUnits.delete(set)
+      if (named.size === 0) return
+      for (const group of groupBy(users, ({ unit, application }) => application ?? `/${unit}`).values()) {
+        for (const set of new Set(group.flatMap(({ sets }) => sets))) {
+          for (const { unit } of group) getOrCreate(maskedUnits, set, () => new Set()).add(unit)
+        }
+      }
+    },
+    /**
+     * Resolves to the mask for a unit's output. It has the values of the unit's application that this machine has had since
+     * fleetd started. A set that an earlier fleetd has left counts for all units until it is assigned.
+     */
+    async masker(unit: string): Promise<(text: string) => string> {
       await adopted()
-      mask ??= createSecretMask([...maskedTexts.values()].flat())
-      return mask
+      const sets = [...maskedTexts.keys()].filter((set) => maskedUnits.get(set)?.has(unit) ?? true)
+      return getOrCreate(masks, sets.join(), () => createSecretMask(sets.flatMap((set) => maskedTexts.get(set) ?? [])))
     },
   }
 }

@@ -66,6 +66,16 @@ export function createUnitUpdates(options: UnitUpdatesOptions) {
     )
   }
 
+  function assignSecretSets(wanted: readonly TargetUnit[], runtimes: Runtimes, view: ClusterView): void {
+    const { updatedRuns } = checkpointer.record()
+    const users = Array.from(new Set([...wanted.map(({ name }) => name), ...runtimes.keys()]), (unit) => {
+      const unitTexts = [view.units.get(unit)?.options, texts.optionsOf(runtimes.get(unit)?.hash)]
+      const sets = [...unitTexts.map((text) => text && secretNeedsOf(text)?.sha256), updatedRuns[unit]?.secretSet]
+      return { unit, application: view.records.owner.get(unit), sets: sets.filter((set) => set !== undefined) }
+    })
+    secretSets.assign(users)
+  }
+
   /** The secrets that a loaded unit has lost, and needs for its next start. A running one has its own copy. */
   async function lostSecretsOf(
     { hash, options }: RegistryUnit,
@@ -85,6 +95,7 @@ export function createUnitUpdates(options: UnitUpdatesOptions) {
     async observe(targets: readonly TargetUnit[], runtimes: Runtimes, view: ClusterView) {
       await texts.refresh(runtimes, view)
       const wanted = targets.filter(({ targetState }) => targetState === 'loaded' || targetState === 'launched')
+      assignSecretSets(wanted, runtimes, view)
       const changes = new Map<string, TextChange>()
       const needs = new Map<string, PrefetchNeeds>()
       for (const { name, targetState } of wanted) {
