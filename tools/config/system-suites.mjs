@@ -98,7 +98,9 @@ export const systemSuites = [
   ].map((name) => installed(name, 'plain')),
   { ...installed('trust', 'plain'), files: labFiles('e2e-trust', 'trust') },
 
-  ...['stack', 'deploying', 'name-setup', 'reboots', 'secret-key', 'traffic'].map((name) => installed(name, 'shop')),
+  ...['stack', 'deploying', 'name-setup', 'reboots', 'secret-exposure', 'secret-key', 'traffic'].map((name) =>
+    installed(name, 'shop'),
+  ),
 
   installed('secret-delivery', 'containers', 'shop'),
   ...[

@@ -372,6 +372,86 @@ describe('secret set', () => {
   })
 })
 
+describe('the history of grants', () => {
+  it('has each secret before the grant is written, and holds the grant back while it cannot be written', async () => {
+    const shop = await open(1)
+    let isFull = true
+    await interceptWrites(shop, (key) => {
+      if (isFull && key.startsWith(keyspace.grantHistory) && key.endsWith('/token')) throw new Error('disk full')
+    })
+    await shop.must('secret init')
+    for (const name of ['pw', 'token']) await shop.must(`secret set shop/${name}`, 'one')
+    shop.world.files.set('shop/db.service', unit('db', 'Secret=pw token'))
+    await shop.must('apply --no-block shop/')
+    await shop.cluster.clock.advance(3000)
+    expect((await shop.cluster.store.range(keyspace.allGrants)).entries).toEqual([])
+    isFull = false
+    await shop.cluster.clock.advance(20_000)
+    expect(shop.running()).toEqual(['db db pw@1 token@1'])
+  })
+
+  it('gets the grants that were written before there was a history', async () => {
+    const { cluster } = await deployed({}, 1)
+    await cluster.store.deletePrefix(keyspace.grantHistory)
+    for (const { key, value } of (await cluster.store.range(keyspace.allGrants)).entries)
+      await cluster.store.put(key, JSON.stringify({ ...JSON.parse(value), application: undefined }))
+    await cluster.clock.advance(125_000)
+    for (const { secrets } of [await cluster.client.grantHistory(), await cluster.client.listSecrets()])
+      expect(secrets).toMatchObject([{ machines: [cluster.machine(0).id] }])
+  })
+
+  /** A machine has registered three times, each with another key, and has reported no unit. */
+  async function withThief() {
+    const audited: unknown[] = []
+    const edge = { 'edge.service': unit('edge', 'Global=true', 'Secret=pw') }
+    const shop = await deployed(edge, [{ ports: { audit: ({ change }) => void audited.push(change) } }])
+    const { cluster, must } = shop
+    await must('secret set blog/unused', 'two')
+    const thief = 'f'.repeat(32)
+    const model = JSON.parse((await cluster.store.get(keyspace.machine(cluster.machine(0).id)))?.value ?? '')
+    for (const key of ['a', 'b', 'c']) {
+      const claim = { ...model, ID: thief, Recipient: fakeAgeKey(key).recipient }
+      await cluster.store.put(keyspace.machine(thief), JSON.stringify(claim))
+      await cluster.clock.advance(500)
+    }
+    async function revoke(role: 'agent' | 'member', command = 'revoke', client = cluster.client): Promise<string> {
+      const certificates = [{ machineId: thief, role, notAfter: '2030-01-01', isOverdue: false, hasCurrentCrl: true }]
+      const world = worldAround(cluster, {
+        ...client,
+        authority: async () => ({ fingerprint: '', isRotating: false, revoking: [], certificates }),
+        createJoinToken: async () => ({ id: '0', role, token: 'text' }),
+        revokeMachine: (id) =>
+          removeMachineRecords(cluster.store, keyspace, id, { keep: 'nothing' }).then(() => 'done'),
+      })
+      const { exit, stderr } = await fleetctlIn(world, ['machine', command, '--yes', thief])
+      expect(exit, stderr).toBe(0)
+      return stderr
+    }
+    return { ...shop, thief, audited, revoke }
+  }
+
+  it('shows a machine that reports nothing, in the list and once in the audit log', async () => {
+    const { cluster, must, thief, audited } = await withThief()
+    expect(JSON.parse(await must('secret list --output json shop/'))).toMatchObject([
+      { machines: [cluster.machine(0).id, thief] },
+    ])
+    expect(audited.filter((change) => change === `grant shop/pw@1 to ${thief}`)).toHaveLength(1)
+  })
+
+  it('lets a revocation name the secrets that an agent has ever had, and all for a member', async () => {
+    const { cluster, must, revoke } = await withThief()
+    const remedies = (output: string) => output.match(/(?<=fleetctl )secret .*/g) ?? []
+    expect(remedies(await revoke('agent'))).toEqual(['secret set shop/pw'])
+    expect(remedies(await revoke('member', 'replace'))).toEqual(['secret set blog/unused', 'secret set shop/pw'])
+    const failing = { ...cluster.client, grantHistory: () => Promise.reject(new Error('no answer')) }
+    expect(await must(remedies(await revoke('agent', 'revoke', failing)).join())).toMatch(/shop\/pw.*ffffffff/)
+    await must('destroy shop/')
+    expect(await revoke('agent')).toContain('shop/pw is removed')
+    await cluster.store.put(keyspace.secretIndex('shop'), '{')
+    expect(await revoke('member')).toMatch(/secret set shop\/pw\nThe index of shop\/ is damaged/)
+  })
+})
+
 it('remove is refused while a unit names the secret; destroy deletes the values, and versions are not reused', async () => {
   const { world, key, type, must, values, storedValues } = await deployed()
   await must('secret set blog/pw', 'other')
@@ -619,7 +699,8 @@ describe("the cluster's key", () => {
     const all = { 'blog/pw@1': 'one', 'shop/pw@1': 'one', 'shop/token@1': 'one' }
     expect(await values(await must('secret rotate-key'))).toEqual(all)
     await cluster.store.put(keyspace.secretIndex('archive'), '{')
-    const { stdout, stderr } = await type('secret rotate-key')
+    const { exit, stdout, stderr } = await type('secret rotate-key')
+    expect(exit).toBe(0)
     expect(stderr).toContain('archive cannot be read')
     expect(await values(stdout)).toEqual(all)
   })

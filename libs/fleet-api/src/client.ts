@@ -158,6 +158,7 @@ const lazyRouteNames: Readonly<Record<keyof typeof lazyRoutes, true>> = {
   getBlob: true,
   putBlob: true,
   listSecrets: true,
+  grantHistory: true,
   setSecret: true,
   removeSecret: true,
   createSecretKey: true,

@@ -26,7 +26,7 @@ const secretList = wireObject({
       user: text,
       only: withOpenApiDescription('The metadata that a machine must have, as KEY=VALUE', texts),
       units: withOpenApiDescription('The units that name it', texts),
-      machines: withOpenApiDescription('The IDs of the machines that have those units', texts),
+      machines: withOpenApiDescription('The IDs of the machines that have a grant of it', texts),
       key: withOpenApiDescription(
         'The key that it is encrypted to: current, earlier (during a rotation) or unknown (it must be set again)',
         v.picklist(['current', 'earlier', 'unknown']),
@@ -111,5 +111,22 @@ export const secretRoutes = {
   listSecrets: route('GET', '/fleet/v1/secrets', 'read', {
     summary: "List the secrets, without their values, and the state of the cluster's key",
     reply: secretList,
+  }),
+  grantHistory: route('GET', '/fleet/v1/secrets/grants', 'read', {
+    summary: 'List every secret that the cluster has had, with the machines that were ever granted it',
+    reply: wireObject({
+      secrets: v.array(
+        wireObject({
+          application: text,
+          name: text,
+          isRemoved: withOpenApiDescription('The cluster no longer has a value of it', v.boolean()),
+          machines: withOpenApiDescription('Their IDs, also those of revoked machines', texts),
+        }),
+      ),
+      unreadable: withOpenApiDescription(
+        'Applications with a damaged index; only their granted secrets are listed',
+        texts,
+      ),
+    }),
   }),
 }

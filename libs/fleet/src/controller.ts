@@ -13,6 +13,7 @@ import type { FileSetStorage } from './agent/file-sets.ts'
 import type { Registration } from './agent/registration.ts'
 import type { SystemdStateCache } from './agent/runtime-cache.ts'
 import type { SecretSets } from './agent/secret-sets.ts'
+import type { AuditEntry } from './api/context.ts'
 import type { EventWriter } from './event-log/event-writer.ts'
 import type { FleetEvents } from './events.ts'
 import type { NameMirror } from './names/name-mirror.ts'
@@ -123,6 +124,7 @@ export type ControllerContext = {
   /** Absent without `age`, and on a machine that never leads. */
   readonly vault?: Vault | undefined
   readonly secretSets: SecretSets
+  readonly audit?: ((entry: AuditEntry) => void) | undefined
   readonly shutdown?: MachineShutdown | undefined
   readonly rebooter: MachineRebooter
   /** Asks each member of the store for its state. Absent if the store is embedded without peers. */

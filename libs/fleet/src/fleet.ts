@@ -275,6 +275,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     listStoreMembers: (options.store ?? options.remoteStore)?.list,
     fileSetStorage: options.fileSetStorage,
     secretSets,
+    audit: options.audit,
     prober: withMaskedFailures(options.prober ?? (async () => 'this fleetd cannot run health checks'), secretSets),
     config,
     machine,

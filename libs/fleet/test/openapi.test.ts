@@ -132,6 +132,7 @@ const requests: readonly Ask[] = [
   ['POST', '/fleet/v1/secrets/key/rotation'],
   ['PUT', '/fleet/v1/apps/{name}/secrets', 'blog', { name: 'pw', base64: 'eA==' }],
   ['GET', '/fleet/v1/secrets'],
+  ['GET', '/fleet/v1/secrets/grants'],
   ['DELETE', '/fleet/v1/apps/{name}/secrets', 'blog'],
   ['POST', '/fleet/v1/rebalance/plan', undefined, { maxMoves: 5 }],
   ['POST', '/fleet/v1/rebalance', undefined, { moves: [] }],

@@ -16,6 +16,7 @@ import { joinLine } from '../print/join-line.ts'
 import { printErrorLines, printStderr, printUsage, unwrapOrThrow } from '../print/messages.ts'
 import { defineLocalSubcommand, machineFlags } from '../setup/local-command.ts'
 import { defineAuthoritySubcommand } from '../shared/authority-command.ts'
+import { describeExposedSecrets } from '../shared/exposed-secrets.ts'
 import { describeHomesOn } from '../shared/homes.ts'
 import { forget } from './machine-forget.ts'
 import { label } from './machine-label.ts'
@@ -43,10 +44,16 @@ async function revokeMachines(
   for (const id of [...ids.filter((one) => !running.includes(one)), ...running])
     await fleet.revokeMachine(id, { keep }, signal)
   const { isDone, pending } = await waitForRevocations(context, ids, machines)
+  const members = certificates.flatMap(({ machineId, role }) =>
+    role === 'member' && ids.includes(machineId) ? machineId : [],
+  )
+  // After the wait, because a machine can get further grants until the store refuses it.
+  const exposed = await describeExposedSecrets(context, { ids, names: namesOf(ids), hasMember: members.length > 0 })
   if (!isDone)
     return printErrorLines(
       context,
       'The revocation is stored, but not confirmed yet. It continues by itself; see: fleetctl status',
+      ...exposed,
     )
   for (const id of ids)
     (keep === 'nothing' ? io.stdout : io.stderr).write(`Machine ${machineLabel(id, machines)} revoked\n`)
@@ -57,15 +64,13 @@ async function revokeMachines(
     )
   if (running.length > 0)
     printStderr(context, 'Switch off a revoked machine that still runs: it keeps its copies of its units.')
-  const members = certificates.flatMap(({ machineId, role }) =>
-    role === 'member' && ids.includes(machineId) ? machineId : [],
-  )
   if (members.length > 0)
     printStderr(
       context,
       `A member has the keys of the CA, of backups and of secrets. If the disk of ${namesOf(members)} may be in other hands${keep === 'identity' ? ', then after its successor has joined' : ''}:`,
       '  fleetctl cluster rotate-ca; fleetctl backup key --new > backup.key',
     )
+  printStderr(context, ...exposed)
   return exitCodes.done
 }
 
@@ -75,7 +80,8 @@ const revoke = defineAuthoritySubcommand('machine', {
   usage: 'MACHINE... | --token ID',
   description:
     'For a machine that was stolen or is gone: all others refuse its certificate within seconds, its units move, and what it\n' +
-    'has left in the store is removed. Name it by its host name, its ID, or the address in its certificate.',
+    'has left in the store is removed. Name it by its host name, its ID, or the address in its certificate.\n' +
+    'It prints the secrets that the machine has ever had, with the commands to change them.',
   examples: [
     { line: 'fleetctl machine revoke m3', about: 'This machine' },
     { line: 'fleetctl machine revoke --token 9f3a01c2', about: 'All that joined with a leaked token' },

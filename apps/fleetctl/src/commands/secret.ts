@@ -20,6 +20,7 @@ import {
   pluralize,
   readKnownMachinesOrNone,
 } from '@cluster/fleet-ops/internal'
+import { describeError } from '@cluster/prelude'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
 import { applicationNameOf } from '../applications/application-argument.ts'
 import {
@@ -36,6 +37,7 @@ import { noLegendFlag, outputFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
 import { detectTextStyle } from '../print/text-style.ts'
+import { damagedIndexNote } from '../shared/exposed-secrets.ts'
 
 /** How long `rotate-key` waits for the leader to encrypt one more value anew. */
 const rotationStallMs = 60_000
@@ -171,7 +173,7 @@ const keyNotes: Readonly<Record<FleetSecrets['key']['state'], string | undefined
 
 const list = define({
   name: 'list',
-  summary: 'List the secrets, with the units and machines that have them',
+  summary: 'List the secrets, with their units and the machines that have a grant',
   usage: '[APPLICATION/]',
   flags: { ...outputFlags, noLegend: noLegendFlag },
   argsMax: 1,
@@ -197,6 +199,31 @@ const list = define({
     printTable(context.io, flags.output, { heading, rows, withoutHeading: flags.noLegend, json: secrets })
     const note = keyNotes[key.state]
     if (note !== undefined) printStderr(context, note)
+    return exitCodes.done
+  },
+})
+
+const grants = define({
+  name: 'grants',
+  summary: 'List the machines that have ever been given each secret',
+  description:
+    'It includes revoked machines and removed secrets. A machine that may lead can open all secrets without a grant.',
+  flags: { ...outputFlags, noLegend: noLegendFlag },
+  argsMax: 0,
+  run: async (context, { flags }) => {
+    const [{ secrets, unreadable }, known] = await Promise.all([
+      ask(context, context.fleet.grantHistory(context.signal)),
+      readKnownMachinesOrNone(context),
+    ])
+    const rows = secrets.map(({ application, name, isRemoved, machines }) =>
+      [
+        `${application}/${name}${isRemoved ? ' (removed)' : ''}`,
+        machines.map((id) => machineLabel(id, known)).join() || '-',
+      ].map(escapeControlCharacters),
+    )
+    const heading = ['SECRET', 'MACHINES']
+    printTable(context.io, flags.output, { heading, rows, withoutHeading: flags.noLegend, json: secrets })
+    printStderr(context, ...unreadable.map(damagedIndexNote))
     return exitCodes.done
   },
 })
@@ -247,36 +274,42 @@ const rotateKey = define({
   examples: [{ line: '(umask 077 && fleetctl secret rotate-key > new.key)', about: 'After the theft of a member' }],
   argsMax: 0,
   run: async (context) => {
-    const { io, fleet, clock, signal } = context
+    const { fleet, signal } = context
     const advice = 'The key may have been replaced. Run the same command again, to get a key that you can keep.'
     printKey(context, await withAdvice(context, ask(context, fleet.rotateSecretKey(signal)), advice))
-    const progress = startProgress(io, clock)
-    try {
-      for (let [fewest, untilMs] = [Infinity, 0]; ; await clock.sleep(250, signal)) {
-        const { secrets } = await fleet.listSecrets(signal)
-        const left = secrets.filter(({ key }) => key === 'earlier').length
-        if (left === 0) return exitCodes.done
-        if (left < fewest) [fewest, untilMs] = [left, clock.monotonicMs() + rotationStallMs]
-        const text = `${pluralize(left, 'secret')} still to be encrypted to the new key`
-        if (clock.monotonicMs() > untilMs) {
-          progress.clear()
-          return printErrorLines(
-            context,
-            `The key is replaced, with ${text}. The leader continues; see: fleetctl status`,
-          )
-        }
-        progress.show(text)
-      }
-    } finally {
-      progress.clear()
-    }
+    // From here on the command must succeed: a script keeps the printed key only then.
+    const problem = await awaitReencryption(context).catch((error: unknown) => {
+      signal.throwIfAborted()
+      return `the secrets cannot be checked: ${describeError(error).join(': ')}`
+    })
+    if (problem !== undefined)
+      printStderr(context, `Warning: the key is replaced, but ${problem}`, 'The leader continues; see: fleetctl status')
+    return exitCodes.done
   },
 })
+
+/** Waits until all values are encrypted to the newest key. Resolves to what is left if the leader makes no progress. */
+async function awaitReencryption({ io, fleet, clock, signal }: FleetContext): Promise<string | undefined> {
+  const progress = startProgress(io, clock)
+  try {
+    for (let [fewest, untilMs] = [Infinity, 0]; ; await clock.sleep(250, signal)) {
+      const { secrets } = await fleet.listSecrets(signal)
+      const left = secrets.filter(({ key }) => key === 'earlier').length
+      if (left === 0) return undefined
+      if (left < fewest) [fewest, untilMs] = [left, clock.monotonicMs() + rotationStallMs]
+      const text = `${pluralize(left, 'secret')} must still be encrypted to the new key`
+      if (clock.monotonicMs() > untilMs) return text
+      progress.show(text)
+    }
+  } finally {
+    progress.clear()
+  }
+}
 
 export const command: CommandGroup<CommandContext> = {
   examples: [
     { line: 'fleetctl secret set shop/db-password < FILE', about: 'For units with Secret=db-password in [X-Fleet]' },
     { line: 'fleetctl secret list', about: 'Which secrets exist, and which machines have them?' },
   ],
-  subcommands: [init, set, list, remove, recover, rotateKey],
+  subcommands: [init, set, list, grants, remove, recover, rotateKey],
 }

@@ -14,7 +14,8 @@ const create = defineAuthoritySubcommand('token', {
   usage: '[--store] [--minutes N] [--uses N]',
   description:
     'Paste the line on the other machine, as root. It is valid until it expires or has no uses left.\n' +
-    'Its holder can read all units. With --store, its holder can run anything on every machine of the cluster.',
+    'Its holder can read all units, and can attract units and so get their secrets, except those set with --only.\n' +
+    'With --store, its holder can run anything on every machine of the cluster, and open every secret.',
   examples: [{ line: 'fleetctl token create --uses 1', about: 'For one agent' }],
   flags: {
     minutes: integerFlag({ default: 60, help: 'How long the token is valid' }),

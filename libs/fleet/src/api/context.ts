@@ -41,7 +41,7 @@ export type StoreMembers = {
   readonly remove: (id: string, options: { readonly isForced: boolean }) => Promise<void>
 }
 
-/** The audit record of a request that made a change or was denied. */
+/** The audit record of a request that made a change or was denied, or of a grant of secrets. */
 export type AuditEntry = {
   readonly user: string
   /** The caller's IP address; absent on the unix socket. */

@@ -29,7 +29,7 @@ import { rebootHandlers } from './reboots.ts'
 import { customReply, errorReply } from './reply.ts'
 import { removeSecret, setSecret } from './secret-commands.ts'
 import { createSecretKey, recoverSecretKey, rotateSecretKey } from './secret-key.ts'
-import { listSecrets } from './secret-list.ts'
+import { grantHistory, listSecrets } from './secret-list.ts'
 import { createLoginCode, createSession, deleteSession, getClusterInfo } from './sessions.ts'
 import { getUnitState, listStates } from './states.ts'
 import { listHomes, listSteps, requestStep } from './steps.ts'
@@ -62,6 +62,7 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   getBlob,
   putBlob,
   listSecrets,
+  grantHistory,
   setSecret,
   removeSecret,
   createSecretKey,

@@ -1,6 +1,7 @@
-/** `GET secrets`, an extension of fleet's API. */
+/** `GET secrets` and `GET secrets/grants`, an extension of fleet's API. */
 import type { FleetSecrets } from '@cluster/fleet-api'
-import { unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
+import { isClusterError } from '@cluster/prelude'
+import { getOrCreate, groupBy } from '@cluster/prelude/internal'
 import { livingKeepers } from '../secrets/keepers.ts'
 import { effectiveVersions, isSettled, secretsOfUnits } from '../secrets/versions.ts'
 import type { RouteHandler } from './context.ts'
@@ -12,6 +13,7 @@ export const listSecrets: RouteHandler<'listSecrets'> = async ({ registry, readV
   const record = await registry.secrets.readKey(signal)
   const keepers = record === undefined ? [] : livingKeepers(record, view)
   const uses = secretsOfUnits(view)
+  const grants = groupBy(await registry.grants.list(signal), ({ application }) => application)
   const secrets: FleetSecrets['secrets'][number][] = []
   for (const application of await registry.secrets.listApplications(signal)) {
     const index = await registry.secrets.readIndex(application, signal)
@@ -22,7 +24,9 @@ export const listSecrets: RouteHandler<'listSecrets'> = async ({ registry, readV
     })
     for (const [name, { version, atMs, user, only, recipient }] of effectiveVersions(index, stored)) {
       const units = sortedSet((uses.get(application) ?? []).flatMap((use) => (use.name === name ? [use.unit] : [])))
-      const machines = sortedSet(units.flatMap((unit) => unitStatesOnLiveMachines(view, unit).map((at) => at.machine)))
+      const machines = sortedSet(
+        (grants.get(application) ?? []).flatMap((grant) => (grant.names.includes(name) ? grant.machine : [])),
+      )
       const age = record?.recipients.indexOf(recipient) ?? -1
       const key = age < 0 ? 'unknown' : age === 0 ? 'current' : 'earlier'
       secrets.push({ application, name, version, atMs, user, only: [...only], units, machines, key })
@@ -30,6 +34,27 @@ export const listSecrets: RouteHandler<'listSecrets'> = async ({ registry, readV
   }
   const state = record === undefined ? 'none' : keepers.length === 0 ? 'lost' : 'ready'
   return { key: { state, recipient: record?.recipients[0], keepers }, secrets }
+}
+
+/** A damaged index hides no grant, because the operator needs this answer after a theft. */
+export const grantHistory: RouteHandler<'grantHistory'> = async ({ registry, readView }, { signal }) => {
+  if (!(await readView(1, signal)).records.secretsChanged.has('')) return { secrets: [], unreadable: [] }
+  const secrets = new Map<string, { application: string; name: string; isRemoved: boolean; machines: string[] }>()
+  const unreadable: string[] = []
+  for (const application of await registry.secrets.listApplications(signal)) {
+    try {
+      for (const { name, versions } of await registry.secrets.readIndex(application, signal))
+        secrets.set(`${application}/${name}`, { application, name, isRemoved: versions.length === 0, machines: [] })
+    } catch (error) {
+      if (!isClusterError(error, 'fleet/unreadable-secrets')) throw error
+      unreadable.push(application)
+    }
+  }
+  for (const { machine, application, name } of await registry.grants.history(signal)) {
+    const create = () => ({ application, name, isRemoved: false, machines: [] })
+    getOrCreate(secrets, `${application}/${name}`, create).machines.push(machine)
+  }
+  return { secrets: [...secrets.values()], unreadable }
 }
 
 const sortedSet = (texts: readonly string[]): string[] => [...new Set(texts)].sort()

@@ -4,13 +4,19 @@ import { atRevision } from './engine-writes.ts'
 import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 import { type Grant, grant as grantCodec } from './secret-codecs.ts'
+import type { SecretId } from './secret-store.ts'
 
 /** A grant in the store, without its values. A damaged one has no recipient. */
-export type StoredGrant = Partial<Pick<Grant, 'recipient' | 'refusal'>> & {
+export type StoredGrant = Partial<Pick<Grant, 'recipient' | 'refusal' | 'application'>> & {
   readonly machine: string
   readonly sha256: string
   readonly revision: Revision
+  /** The names of its secrets. */
+  readonly names: readonly string[]
 }
+
+/** What a `StoredGrant` keeps of a grant. */
+export const summarizeGrant = ({ values, ...rest }: Grant) => ({ ...rest, names: values.map(({ name }) => name) })
 
 export function createGrantStore(kv: Kv, keyspace: Keyspace) {
   const keys = createKeyClient(kv, keyspace, 'engine')
@@ -23,8 +29,17 @@ export function createGrantStore(kv: Kv, keyspace: Keyspace) {
         const [machine, sha256, ...more] = key.slice(keyspace.allGrants.length + 1).split('/')
         if (machine === undefined || sha256 === undefined || more.length > 0) return []
         const decoded = grantCodec.decode(value)
-        const { recipient, refusal } = decoded.ok ? decoded.value : { recipient: undefined, refusal: undefined }
-        return [{ machine, sha256, revision, ...(recipient && { recipient, refusal }) }]
+        return [{ machine, sha256, revision, ...(decoded.ok ? summarizeGrant(decoded.value) : { names: [] }) }]
+      })
+    },
+    /** Adds a secret to the history of a machine. */
+    record: (machine: string, { application, name, version }: SecretId, signal?: AbortSignal) =>
+      keys.grantRecord(machine, application, name).put(`${version}`, { signal }),
+    /** Each secret that each machine has ever been granted. */
+    async history(signal?: AbortSignal) {
+      return (await kv.range(keyspace.grantHistory, signal)).entries.flatMap(({ key }) => {
+        const [machine, application, name] = key.slice(keyspace.grantHistory.length + 1).split('/')
+        return machine && application && name ? [{ machine, application, name }] : []
       })
     },
     /** Writes a grant, or deletes it for `undefined`, if its key still has the revision `before`. */

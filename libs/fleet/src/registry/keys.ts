@@ -411,6 +411,13 @@ export const registryKeys = {
   },
   /** The values of a `SecretSet=`, encrypted to a machine that has a unit with that set. */
   grant: { kind: 'grant', path: '-data/grants/{machine}/{secretSet}', codec: secretCodecs.grant, writers: ['engine'] },
+  /** The version of a secret that a machine was granted last. It is written before the grant, and never deleted. */
+  grantRecord: {
+    kind: 'grant-record',
+    path: '-data/grant-history/{machine}/{application}/{secret}',
+    codec: plainText,
+    writers: ['engine'],
+  },
   /** Users and roles of the API. */
   access: {
     kind: 'access',
@@ -476,6 +483,7 @@ export const registryDirectories = {
   eventLogsOfKind: { path: '-data/events/{of}' },
   keepers: { path: '-data/keepers' },
   secretIndexes: { path: '-data/secret-index' },
+  grantHistory: { path: '-data/grant-history' },
   allGrants: { path: '-data/grants' },
   grants: { path: '-data/grants/{machine}', agentMayRead: true },
   slices: { path: '-slices' },

@@ -45,6 +45,8 @@ export type SecretIndex = { readonly secrets: readonly IndexedSecret[] }
 /** The values of one `SecretSet=`, each as an armored age file for the machine key `recipient`. */
 export type Grant = {
   readonly recipient: string
+  /** The application of the values. Absent in a refusal, and in a grant from before the history of grants. */
+  readonly application?: string | undefined
   readonly values: readonly { readonly name: string; readonly sealed: string }[]
   /** Instead of values. */
   readonly refusal?: GrantRefusal | undefined
@@ -97,6 +99,7 @@ export const secretIndex = largeJsonCodec<SecretIndex>(
 export const grant = largeJsonCodec<Grant>(
   v.object({
     recipient,
+    application: v.optional(v.string()),
     values: v.array(v.object({ name: v.string(), sealed: v.string() })),
     refusal: v.optional(v.object({ text: v.string(), hint: v.string() })),
   }),

@@ -6,7 +6,7 @@ import type { ControllerContext } from '../controller.ts'
 import { forEachLimited } from '../for-each-limited.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import type { StoredGrant } from '../registry/grant-store.ts'
+import { type StoredGrant, summarizeGrant } from '../registry/grant-store.ts'
 import { keyWakesWatcher } from '../registry/keys.ts'
 import { type Grant, type GrantRefusal, grant as grantCodec } from '../registry/secret-codecs.ts'
 import { grantId, type SecretSet, type WantedGrant, wantedGrants } from './grant-plan.ts'
@@ -20,6 +20,8 @@ const writesAtOnce = 8
 const retryEveryMs = 2000
 /** How often the leader checks that the store still has the grants that it wrote. */
 const checkEveryMs = 60_000
+/** How often the audit log repeats the same grant to the same machine. */
+const auditEveryMs = 60_000
 
 /** The values of a set. The error is `undefined` while another keeper has yet to hand the key over. */
 type OpenedSet = Result<readonly (OpenedSecret & { readonly name: string })[], GrantRefusal | undefined>
@@ -34,6 +36,9 @@ export function runGrantWriter(context: ControllerContext, signal: AbortSignal):
   /** The grants that were refused or postponed since `retryAtMs` was set. */
   const tried = new Set<string>()
   let retryAtMs = 0
+  /** The grants in the audit log since `auditAgainAtMs` was set. An agent that keeps changing its key must not flood it. */
+  const audited = new Set<string>()
+  let auditAgainAtMs = 0
 
   observed.onChange(({ keys, resync }) => {
     if (resync || observed.view()?.lease?.machine !== here.machine) checkAtMs = 0
@@ -49,10 +54,45 @@ export function runGrantWriter(context: ControllerContext, signal: AbortSignal):
     const written = await registry.grants.swap(machine, sha256, stored.get(id)?.revision, grant, signal)
     if (!written.ok) checkAtMs = 0
     else if (grant === undefined) stored.delete(id)
-    else
-      stored.set(id, { machine, sha256, revision: written.value, recipient: grant.recipient, refusal: grant.refusal })
+    else stored.set(id, { machine, sha256, revision: written.value, ...summarizeGrant(grant) })
     const type = grant === undefined ? 'removed' : grant.refusal ? 'refused' : 'granted'
     if (written.ok) events.grantWritten(type, { machine, secretSet: sha256, reason: grant?.refusal?.text })
+  }
+
+  /** Records a grant and then writes it, so that no crash leaves a machine with a secret that its history lacks. */
+  async function give({ machine, set }: WantedGrant, grant: Grant): Promise<void> {
+    const { sha256, application, secrets } = set
+    if (grant.refusal !== undefined) return await swap(machine, sha256, grant)
+    await forEachLimited(secrets, writesAtOnce, async ({ name, version = 0 }) => {
+      await registry.grants.record(machine, { application, name, version }, signal)
+    })
+    audit(machine, set)
+    await swap(machine, sha256, { ...grant, application })
+  }
+
+  function audit(machine: string, { sha256, application, secrets }: SecretSet): void {
+    if (clock.monotonicMs() >= auditAgainAtMs) {
+      audited.clear()
+      auditAgainAtMs = clock.monotonicMs() + auditEveryMs
+    }
+    const path = context.keyspace.grant(machine, sha256)
+    if (audited.has(path)) return
+    audited.add(path)
+    const change = `grant ${secrets.map(({ name, version }) => `${application}/${name}@${version}`).join(' ')} to ${machine}`
+    context.audit?.({ user: here.machine, method: 'PUT', path, change, status: 200, rule: 'the leader grants secrets' })
+  }
+
+  /** Records some of the grants that a leader without a history has written. Returns whether there were any. */
+  async function recordOldGrants(plan: ReadonlyMap<string, WantedGrant>): Promise<boolean> {
+    const old = [...stored].flatMap(([id, { application, names, refusal }]) =>
+      application === undefined && refusal === undefined && names.length > 0 ? (plan.get(id) ?? []) : [],
+    )
+    await forEachLimited(old.slice(0, writesPerRound), writesAtOnce, async (one) => {
+      const grant = await registry.grants.read(one.machine, one.set.sha256, signal)
+      if (grant === undefined) checkAtMs = 0
+      else await give(one, grant)
+    })
+    return old.length > 0
   }
 
   /** The grant for a machine, a refusal, or `undefined` if it is too early to say. */
@@ -73,7 +113,7 @@ export function runGrantWriter(context: ControllerContext, signal: AbortSignal):
       if (sealed === undefined) return refuse(invalidRecipient)
       values.push({ name, sealed })
     }
-    const grant: Grant = { recipient, values }
+    const grant: Grant = { recipient, application: set.application, values }
     return grantCodec.decode(grantCodec.encode(grant)).ok ? grant : refuse(notStored('it has more than 1 MiB'))
   }
 
@@ -112,7 +152,7 @@ export function runGrantWriter(context: ControllerContext, signal: AbortSignal):
       if (grant === undefined || grant.refusal !== undefined) tried.add(id)
       const isRepeated = before?.recipient === recipient && before.refusal?.text === grant?.refusal?.text
       if (grant === undefined || isRepeated) return
-      await swap(machine, set.sha256, grant).catch(async (error: unknown) => {
+      await give(one, grant).catch(async (error: unknown) => {
         // The store has a limit for a value, and a quota.
         if (!isClusterError(error, 'kv/refused') || grant.refusal !== undefined) throw error
         tried.add(id)
@@ -121,7 +161,7 @@ export function runGrantWriter(context: ControllerContext, signal: AbortSignal):
       })
     })
     await forEachLimited(obsolete, writesAtOnce, ({ machine, sha256 }) => swap(machine, sha256, undefined))
-    if (batch.length + obsolete.length > 0) return 1
+    if (batch.length + obsolete.length > 0 || (await recordOldGrants(plan))) return 1
     return tried.size > 0 ? retryAtMs - clock.monotonicMs() : checkEveryMs
   }
   return runReconcileLoop({ trigger, round, onFailure: events.grantsFailed, random }, signal)
