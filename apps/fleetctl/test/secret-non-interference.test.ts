@@ -1,7 +1,7 @@
 /** Two clusters that differ only in a secret must look alike. The routes come from the route table, the keys from the store. */
 import { createKeyspace, type FleetOptions } from '@cluster/fleet'
 import { type Route, type RouteName, routes } from '@cluster/fleet-api/internal'
-import { createTestCluster } from '@cluster/testing'
+import { createTestCluster, testMachineId } from '@cluster/testing'
 import { createApiRequest, readApiResponse } from '@cluster/testing/support/api-cluster'
 import { expect, it } from 'vitest'
 import { fleetctlIn, worldAround } from './world.ts'
@@ -13,10 +13,12 @@ const long = Array.from({ length: 1000 }, (_, at) => `t${at}x`).join('')
 const guesses = [short, long].map((value) => `…${value.slice(0, 9)} ${value.slice(-9)}… ${value.slice(1, 20)}`).join()
 
 const unit = (lines: string): string =>
-  `[Service]\nExecStart=/bin/serve\nRestart=no\n[X-Fleet]\nMinReadySec=1\n${lines}\n`
+  `[Service]\nExecStart=/bin/serve\nRestart=no\n[X-Fleet]\nMinReadySec=1\nRecover=no\n${lines}\n`
 const group = { name: 'db.service', text: unit('Secret=pw'), targetState: 'launched', source: 'db.service' }
 const bodies: Readonly<Record<string, unknown>> = {
   planApplication: { revision: { groups: [group], sources: [] } },
+  whatIf: { lose: [testMachineId(1)] },
+  planRebalance: { maxMoves: 5 },
   findMissingBlobs: { blobs: [] },
 } satisfies Partial<Record<RouteName, unknown>>
 
@@ -37,11 +39,10 @@ async function observe(password: string): Promise<Readonly<Record<string, string
   await using cluster = await createTestCluster({ machines: [{ ports }, { ports }] })
   const world = worldAround(cluster)
   const type = async (line: string, stdin = '') => show(line, await fleetctlIn(world, line.split(' '), { stdin }))
-  const stop = new AbortController()
   const isCiphertext = (key: string): boolean =>
     [`${keyspace.data}/secrets/`, `${keyspace.allGrants}/`].some((start) => key.startsWith(start))
 
-  const { id, systemd, failCheck } = cluster.machine(1)
+  const { id, systemd, failCheck, fleet } = cluster.machine(1)
   world.files.set('shop/db.service', unit(`Secret=pw env\nMachineID=${id}`))
   world.files.set(
     'shop/web.service',
@@ -62,7 +63,7 @@ async function observe(password: string): Promise<Readonly<Record<string, string
 
   const blobs = (await cluster.store.range(keyspace.blobs)).entries.map(({ key }) => key.slice(-64))
   const names = ['shop', 'db.service', 'web.service', 'blog.service', id, ...blobs]
-  for (const [route, { method, path, right }] of Object.entries<Route>(routes)) {
+  for (const [route, { method, path, right, reply }] of Object.entries<Route>(routes)) {
     const isGet = method === 'GET' || method === 'ANY'
     if (right !== 'read' && !isGet) continue
     const statuses: number[] = []
@@ -73,20 +74,15 @@ async function observe(password: string): Promise<Readonly<Record<string, string
         isGet ? undefined : (bodies[route] ?? {}),
       )
       const end = new AbortController()
-      void cluster.clock.sleep(2000, stop.signal).then(() => end.abort())
-      const response = Promise.resolve(
-        cluster
-          .machine(0)
-          .fleet()
-          .api({ ...request, signal: end.signal }),
-      )
-      const { status, headers, text } = await cluster.wait(response.then(readApiResponse))
+      // The clock stands still during a request, so that the time of a lazy import does not show in the replies.
+      const response = readApiResponse(await fleet().api({ ...request, signal: end.signal }))
+      if (reply === 'text/event-stream') await cluster.clock.advance(1000).then(() => end.abort())
+      const { status, headers, text } = await response
       show(target, `${status} ${JSON.stringify(headers)} ${text}`)
       statuses.push(status)
     }
     expect(new Set(statuses), `${route} needs a valid name or body in this test`).not.toEqual(new Set([400]))
   }
-  stop.abort()
   for (const { key, value } of (await cluster.store.range('/')).entries) show(key, isCiphertext(key) ? '' : value)
   for (const { log } of cluster.machines) show('log', log)
   return shown

@@ -485,7 +485,7 @@ it('the replacement and the removal of a secret do not depend on the others, and
 it('a grant that the store has lost is written again within a minute', async () => {
   const { cluster } = await deployed({}, 1)
   const grants = async () =>
-    (await cluster.store.range('/')).entries.flatMap(({ key }) => (key.includes('grant') ? key : []))
+    (await cluster.store.range('/')).entries.flatMap(({ key }) => (key.includes('/grants/') ? key : []))
   const [grant = expect.unreachable()] = await grants()
   await cluster.store.delete(grant)
   await cluster.clock.advance(61_000)

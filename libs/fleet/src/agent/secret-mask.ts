@@ -17,7 +17,7 @@ const partLengthMin = 6
 const binaryLineLengthMin = 32
 
 /** A value with several lines or words, JSON, or an assignment. In any other, `=` and quotes are part of a password. */
-const structuredValue = /\s|^[{[]+".*[}\]]$|^(?:[A-Z][A-Z\d_]+|[a-z][a-z_.-]+|(?:[A-Za-z][a-z]{2,})+)=/
+const structuredValue = /\s|^[{[]+".*[}\]]$|^(?:[A-Z][A-Z\d_]+|[a-z][a-z_.-]+|[a-z]*(?:[A-Z][a-z]{2,})+)=/
 
 /** What follows `KEY=` or `KEY: ` in a line, and each quoted string. */
 const fieldsOf = (line: string): readonly string[] => [
