@@ -2,6 +2,8 @@
  * Decides whether a joining machine gets a certificate. Units and labels are tied to machine IDs, so a new key gets an
  * existing ID only after the old machine was revoked or has expired, and only with a token that names that ID.
  */
+
+import { ipAddressScope } from '@cluster/prelude/internal'
 import { TrustError } from './errors.ts'
 import { expiryOf } from './ledger.ts'
 import type { MachineRecord, TokenRecord } from './records.ts'
@@ -87,4 +89,20 @@ export function checkIdIsFree(
     throw refusal(`the ID ${machine} belongs to a machine that was revoked or has expired`, replaceHint(machine))
   if (record.cleanup !== undefined)
     throw refusal(`the revocation of ${machine} is not finished`, 'paste the line again in a few seconds')
+}
+
+/**
+ * A certified address becomes a destination for other machines, so it must mean the same host to them. A loopback or
+ * link-local address does so only if the member has one too, as in a cluster on one computer.
+ *
+ * @throws `trust/refused`
+ */
+export function checkAddressScope(address: string, memberAddress: string): void {
+  const scope = ipAddressScope(address)
+  const memberScope = memberAddress === 'localhost' ? 'host' : ipAddressScope(memberAddress)
+  if (scope === 'network' || (scope !== undefined && scope === memberScope)) return
+  throw refusal(
+    `other machines cannot reach this machine at ${address}`,
+    "add its address in the cluster's network to the command",
+  )
 }

@@ -20,7 +20,7 @@ import { type ClusterAuthorityOptions, readOrSeedCa, recipientsAmong, revokedRec
 import { createFailureLog } from './failure-log.ts'
 import { issueRenewal, issueRevocationLists } from './issue.ts'
 import { advanceKeyring, type Keyring, openKeyring, sealKeyring } from './keyring.ts'
-import { describeIssued, emptyRecord, withCertificate } from './ledger.ts'
+import { certifiedAddresses, describeIssued, emptyRecord, isAddressTaken, withCertificate } from './ledger.ts'
 import {
   type CaRecord,
   caRecordName,
@@ -36,6 +36,10 @@ import { parsePemOrEmpty } from './trust-bundle.ts'
 export type ClusterMachines = {
   /** The IDs of the machines that are up. Only they get renewed certificates. */
   readonly listPresent: (signal: AbortSignal) => Promise<ReadonlySet<string>>
+  /** Receives the certified address of each machine, by ID, in every pass. It must be idempotent. */
+  readonly publishAddresses?:
+    | ((addresses: ReadonlyMap<string, string>, signal: AbortSignal) => Promise<void>)
+    | undefined
   /** Removes what a revoked machine has left in the store. It must be idempotent. */
   readonly removeLeftovers: (
     machine: string,
@@ -153,6 +157,9 @@ async function runPass(loop: Loop, pass: Pass): Promise<boolean> {
   await rotate(loop, pass)
   let present: ReadonlySet<string> | undefined
   const tasks = await planMachines(loop, pass)
+  // The ledger of a new or upgraded cluster is complete only after the reported certificates have been imported.
+  if (pass.records.has(loop.machine) && tasks.every(([machine]) => pass.records.has(machine)))
+    await loop.publishAddresses?.(certifiedAddresses(pass.records), loop.signal)
   const endMs = loop.clock.monotonicMs() + passMs
   for (const [machine, task] of tasks) {
     if (loop.clock.monotonicMs() > endMs) return false
@@ -250,7 +257,7 @@ async function planMachines({ tables: { keys }, verified, clock, random }: Loop,
       return verified.get(entry)
     }
     const facts = { record: records.get(machine), report, signer: keyring.signer.certificate, nowMs: clock.nowMs() }
-    const task = planMachine({ ...facts, verified: verify })
+    const task = planMachine({ ...facts, verified: verify, isTaken: (address) => isAddressTaken(records, address) })
     if (task !== undefined) tasks.push([machine, task])
     // Verifying the certificates of a thousand machines takes seconds, so other work runs between them.
     if (hasParsed) await setImmediate()

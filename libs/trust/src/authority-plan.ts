@@ -39,6 +39,8 @@ export type MachineFacts = {
   readonly report: MachineReport | undefined
   /** `verifyReport`. It is called only if the report differs from the ledger. */
   readonly verified: () => ReportedCertificate | undefined
+  /** Whether the ledger has a machine at this address. */
+  readonly isTaken: (address: string) => boolean
   readonly signer: Certificate
   readonly nowMs: number
 }
@@ -46,7 +48,14 @@ export type MachineFacts = {
 export const usesLatest = ({ certificate }: Credential, report: MachineReport | undefined): boolean =>
   report?.text.startsWith(certificate) === true
 
-export function planMachine({ record, report, verified, signer, nowMs }: MachineFacts): MachineTask | undefined {
+export function planMachine({
+  record,
+  report,
+  verified,
+  isTaken,
+  signer,
+  nowMs,
+}: MachineFacts): MachineTask | undefined {
   const current = record?.current
   const reported =
     report === undefined || (current !== undefined && usesLatest(current, report)) ? undefined : verified()
@@ -57,7 +66,15 @@ export function planMachine({ record, report, verified, signer, nowMs }: Machine
     if (!isKnown && (record !== undefined || reported.ca.pem === signer.pem)) return { kind: 'import', reported }
   }
   if (current === undefined) return undefined
-  if (reported !== undefined && hasMoved(current, reported) && !hasTooManyCertificates(current, nowMs))
+  // An agent keeps its earlier certificates, whose addresses may have gone to other hosts since.
+  const mayReturnTo = ({ role, certificate }: ReportedCertificate): boolean =>
+    role === 'member' || (+certificate.notAfter > nowMs && !isTaken(addressInCertificate(certificate)))
+  if (
+    reported !== undefined &&
+    hasMoved(current, reported) &&
+    mayReturnTo(reported) &&
+    !hasTooManyCertificates(current, nowMs)
+  )
     return { kind: 'renew', from: reported.certificate.pem }
   const isDue = current.renewAtMs <= nowMs || current.issued.at(-1)?.ca !== signer.fingerprint
   if (isDue) return { kind: 'renew', from: current.certificate }

@@ -13,11 +13,20 @@ import {
 } from '@cluster/pki'
 import { computeKeyIdentifier } from '@cluster/pki/internal'
 import type { Clock } from '@cluster/prelude'
-import { type Applicant, checkIdIsFree, refusal, useToken, verifyToken } from './admission.ts'
+import { type Applicant, checkAddressScope, checkIdIsFree, refusal, useToken, verifyToken } from './admission.ts'
 import { TrustError } from './errors.ts'
 import { issueForRequest, issueRevocationLists } from './issue.ts'
 import { advanceKeyring, createBackupKey, type Keyring, openKeyring, sealKeyring } from './keyring.ts'
-import { emptyRecord, expiryOf, hasTooManyCertificates, withCertificate, withoutKey } from './ledger.ts'
+import {
+  addressInCertificate,
+  emptyRecord,
+  expiryOf,
+  hasTooManyCertificates,
+  isAddressTaken,
+  withCertificate,
+  withoutKey,
+} from './ledger.ts'
+import { readMachineCredentials } from './machine-trust.ts'
 import {
   type CaRecord,
   caRecordName,
@@ -279,6 +288,7 @@ async function admit(
   const { tokens, machines } = createTrustTables(options)
   const time = { nowMs: options.clock.nowMs(), lifetimeMs: options.lifetimeMs }
   const { nowMs } = time
+  checkAddressScope(address, addressInCertificate((await readMachineCredentials(options.storage)).certificate))
   let machine = wanted
   // The use is counted first. If the next write fails, the same key can repeat its request.
   const token =
@@ -306,6 +316,13 @@ async function admit(
       throw refusal(
         `machine ${machine} has had too many certificates`,
         `on a member: fleetctl machine replace ${machine}`,
+      )
+    // A container's requests come from the address of its machine, so a stolen key alone must not get that address.
+    const isUnapprovedMove = token === undefined && role === 'agent' && current?.address !== address
+    if (isUnapprovedMove && isAddressTaken(await machines.list(), address))
+      throw refusal(
+        `another machine has a certificate for ${address}`,
+        'if this machine has that address too, paste the line of "fleetctl token create" here',
       )
     const origin = current ?? { joinedAtMs: nowMs, token: tokenId }
     return withCertificate(

@@ -67,3 +67,11 @@ export const expiryOf = ({ issued }: Credential): number => issued.at(-1)?.notAf
 /** Whether a machine has so many valid certificates that it gets no more for a change of its address. */
 export const hasTooManyCertificates = ({ issued }: Credential, nowMs: number): boolean =>
   issued.filter(({ notAfterMs }) => notAfterMs >= nowMs).length >= 32
+
+/** The address of each machine that is not revoked, by ID. */
+export const certifiedAddresses = (records: ReadonlyMap<string, MachineRecord>): ReadonlyMap<string, string> =>
+  new Map([...records].flatMap(([machine, { current }]) => (current === undefined ? [] : [[machine, current.address]])))
+
+/** Whether a machine that is not revoked has this address. */
+export const isAddressTaken = (records: ReadonlyMap<string, MachineRecord>, address: string): boolean =>
+  [...records.values()].some(({ current }) => current?.address === address)

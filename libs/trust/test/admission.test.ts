@@ -136,6 +136,25 @@ it('without a token, only a valid key gets a certificate, for its new address', 
   await expect(kept(first.authority, undefined)).rejects.toThrow('has no valid certificate')
 })
 
+it('neither a token nor a key gets a certificate for a loopback or link-local address', async () => {
+  const first = await createTestCluster().found()
+  const join = await applicant('a')
+  await join(first.authority, (await tokenOf(first)).secret)
+  for (const secret of [undefined, (await tokenOf(first)).secret]) {
+    for (const address of ['127.0.0.1', '::1', '169.254.169.254', 'fe80::1%eth0', 'm1.example.org'])
+      await expect(join(first.authority, secret, address)).rejects.toThrow('cannot reach this machine')
+  }
+})
+
+it("an agent gets another machine's address only with a token", async () => {
+  const first = await createTestCluster().found()
+  const join = await applicant('a')
+  await join(first.authority, (await tokenOf(first)).secret)
+  await expect(join(first.authority, undefined, '10.0.0.1')).rejects.toThrow('another machine has a certificate')
+  const { certificate } = await join(first.authority, (await tokenOf(first)).secret, '10.0.0.1')
+  expect(certificate.extensions.subjectAltName[0]?.value).toBe('10.0.0.1')
+})
+
 it('repeated requests of one machine do not grow the ledger without a limit', async () => {
   const first = await createTestCluster().found()
   const join = await applicant('a')

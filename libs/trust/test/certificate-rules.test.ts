@@ -55,10 +55,21 @@ const reportOf = (certificate: Certificate | undefined, authorities = bothCas) =
   certificate && parseReport(renderReport({ certificate, authorities, revocationLists: [] }, 'host'))
 
 describe('the CA', () => {
-  function plan(record: MachineRecord | undefined, used?: Certificate, { signer = oldCa, afterMs = 0 } = {}) {
+  function plan(
+    record: MachineRecord | undefined,
+    used?: Certificate,
+    { signer = oldCa, afterMs = 0, isTaken = false } = {},
+  ) {
     const report = reportOf(used)
     const verified = () => report && verifyReport('a', report, bothCas)
-    return planMachine({ record, report, verified, signer: signer.certificate, nowMs: +now + afterMs })
+    return planMachine({
+      record,
+      report,
+      verified,
+      isTaken: () => isTaken,
+      signer: signer.certificate,
+      nowMs: +now + afterMs,
+    })
   }
   const renewal = { kind: 'renew', from: first.pem }
 
@@ -93,6 +104,14 @@ describe('the CA', () => {
   })
 
   it('renews for the address that the machine uses', () => expect(plan(recordOf(first, moved), first)).toEqual(renewal))
+
+  it('does not return an agent to an address that is taken, or whose certificate has expired', () => {
+    expect(plan(recordOf(first, moved), first, { isTaken: true })).toEqual({ kind: 'offer', certificate: moved.pem })
+    expect(plan(recordOf(first, moved), first, { afterMs: +first.notAfter - +now })).toEqual({
+      kind: 'renew',
+      from: moved.pem,
+    })
+  })
 
   it.each([
     ['a revoked key', ofOtherKey],
