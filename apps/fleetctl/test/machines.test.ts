@@ -66,6 +66,28 @@ describe('a lost machine', () => {
   })
 })
 
+it('an operator sets the address of a machine by a label, and only to an IP address', async () => {
+  const world = await createWorld()
+  expect((await run(world, 'machine label m3 fleet.address=m3.example.org')).stderr).toContain('takes one IP address')
+  await run(world, 'machine label m3 fleet.address=192.0.2.7')
+  expect(await table(world, 'list-machines --fields ip m3')).toEqual(['IP', '192.0.2.7'])
+})
+
+it('a unit with MachineLabel= waits for an operator, whatever a machine claims', async () => {
+  const world = await createWorld()
+  world.cluster
+    .machine(2)
+    .fleet()
+    .reconfigure({ metadata: { edge: 'true' } })
+  const text = '[Service]\nExecStart=/bin/sleep infinity\n[X-Fleet]\nMachineLabel=edge=true\n'
+  await world.cluster.client.putUnitText('edge.service', { text, targetState: 'launched' })
+  await advance(world)
+  expect((await run(world, 'why edge')).stdout).toContain('it needs the label edge=true, set by an operator')
+  expect((await run(world, 'machine label m2 edge=true')).stdout).toContain('edge.service')
+  await advance(world)
+  expect((await world.cluster.client.getUnit('edge.service'))?.machineId).toBe(second)
+})
+
 describe('an agent that poses as a member', () => {
   it('is marked, is listed with the role and address of its certificate, and takes no command meant for the member', async () => {
     const world = await createWorld()
@@ -92,6 +114,7 @@ describe('an agent that poses as a member', () => {
       ['m1', first],
       ['m2', second],
       [first.slice(0, 8), first],
+      [first.slice(0, 2), first],
     ]) {
       await pose({ hostName })
       const refused = await run(world, `cordon ${hostName}`)

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs'
 import { createKeyspace, createRegistry } from '@cluster/fleet'
-import { removeMachineRecords } from '@cluster/fleet/internal'
+import { removeMachineRecords, storeCertifiedAddresses } from '@cluster/fleet/internal'
 import type { FleetCertificate } from '@cluster/fleet-api'
 import type { ClusterProblem, ProblemKind } from '@cluster/fleet-ops'
 import { problemKinds } from '@cluster/fleet-ops/internal'
@@ -68,6 +68,14 @@ function certifyAll({ ports }: FaultyCluster, differences: Record<number, Partia
     ...{ role: index === 3 ? 'agent' : 'member', address: `10.0.0.${index + 1}`, ...differences[index] },
   }))
   Object.assign(ports, { certificates: async () => certificates })
+}
+
+/** In a cluster with a CA, m4 reports this address. */
+async function reportAddress(faulty: FaultyCluster, publicIp: string): Promise<void> {
+  certifyAll(faulty, {})
+  const addresses = new Map([0, 1, 2, 3].map((index) => [testMachineId(index), `10.0.0.${index + 1}`]))
+  await storeCertifiedAddresses(faulty.cluster.store, createKeyspace(registryPrefix), addresses)
+  faulty.cluster.machine(3).fleet().reconfigure({ publicIp })
 }
 
 /** Commits a revision of `shop` with one unit, and lets the leader work on it. */
@@ -240,6 +248,20 @@ const scenarios: Readonly<Record<ProblemKind, readonly [Scenario, ...Scenario[]]
       says: /m2 no longer has the address 10.0.0.77/,
       typedIn: 'e2e-install/members.e2e.test.ts',
     },
+  ],
+  'address-mismatch': [
+    {
+      when: 'a machine reports another of its addresses',
+      cause: (faulty) => reportAddress(faulty, '192.168.0.4'),
+      says: /m4 reports the address 192.168.0.4, but names and ssh use 10.0.0.4/,
+      result: 'gone',
+    },
+    ...['169.254.169.254', '10.0.0.1'].map((address) => ({
+      when: `an agent reports ${address}, which cannot be its own`,
+      cause: (faulty: FaultyCluster) => reportAddress(faulty, address),
+      says: /m4 reports the address .*fleetctl machine revoke 4abcdef0/s,
+      typedIn: 'e2e-install/false-claims.e2e.test.ts',
+    })),
   ],
   certificate: [
     {
@@ -611,7 +633,6 @@ it.each(cases)('status reports $kind when $when, and its remedy helps', async ({
 })
 
 it.each([
-  ['an agent has joined with another of its addresses', { 3: { address: '192.168.0.4' } }],
   ['a certificate is for a host name', { 0: { address: 'm1.example.org' } }],
   ['an agent shares a host with a member', { 0: { hostName: 'm4' }, 3: { address: '127.0.0.4' } }],
   ['several members have the name of an agent, as from one image', { 0: { hostName: 'm4' }, 1: { hostName: 'm4' } }],

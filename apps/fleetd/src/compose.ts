@@ -289,9 +289,11 @@ async function openKv(config: FleetdConfig, options: EmbeddedStoreOptions): Prom
 
 /** The host name, address, metadata and capacity that this machine publishes. SIGHUP reloads them. */
 export async function readMachineDetails(
-  config: Pick<FleetdConfig, 'publicIp' | 'hostName' | 'metadata'> & Parameters<typeof readCapacity>[0],
+  config: Pick<FleetdConfig, 'publicIp' | 'hostName' | 'metadata' | 'trustDir'> & Parameters<typeof readCapacity>[0],
 ) {
-  const publicIp = config.publicIp || (await findPublicIp())
+  const readCertified = async () =>
+    config.trustDir && (await (await import('./trust.ts')).readOwnCertifiedAddress(config.trustDir))
+  const publicIp = config.publicIp || (await readCertified()) || (await findPublicIp())
   const [metadata, capacity] = [Object.fromEntries(config.metadata), await readCapacity(config)]
   return { hostName: config.hostName || hostname(), publicIp, metadata, capacity }
 }

@@ -93,7 +93,9 @@ const options = {
     min: 0.2,
     max: 3600,
   }),
-  publicIp: stringFlag({ help: 'address that other machines see; default: the address of the default route' }),
+  publicIp: stringFlag({
+    help: 'address that other machines see; default: that of the certificate, or of the default route',
+  }),
   machineId: stringFlag({
     help: 'ID of this machine, 32 hex digits; default: the one in state_dir, otherwise /etc/machine-id',
     validate: (id) => (/^([0-9a-f]{32})?$/.test(id) ? undefined : 'expected 32 lower-case hex digits'),

@@ -94,7 +94,12 @@ it('the embedded store that listens everywhere is published where other machines
 it('a configured address is published as it is', async () => {
   const capacity = { memory: 1024, cpu: 100 }
   const given = { publicIp: '10.1.2.3', hostName: 'm1', metadata: new Map([['az', 'a']]), resources: capacity }
-  const described = await readMachineDetails({ ...given, reserveMemory: { percent: 10 }, unitManager: 'systemd' })
+  const described = await readMachineDetails({
+    ...given,
+    trustDir: '',
+    reserveMemory: { percent: 10 },
+    unitManager: 'systemd',
+  })
   expect(described).toEqual({ publicIp: '10.1.2.3', hostName: 'm1', metadata: { az: 'a' }, capacity })
 })
 

@@ -13,7 +13,7 @@ import { freePort } from '@cluster/testing/support/free-port'
 import { joinCluster, readJoinToken } from '@cluster/trust'
 import { foundCluster, readLocalKeyring, resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { composeFleetd } from './compose.ts'
+import { composeFleetd, readMachineDetails } from './compose.ts'
 import { configDeclaration, type FleetdConfig } from './config.ts'
 import type { LifecycleAndLoggers } from './listeners.ts'
 import { openMachineCertificates, withTrustDirTlsDefaults } from './trust.ts'
@@ -94,6 +94,21 @@ it('a token has the minutes and uses that were asked for, and its use is audited
   await joinWith(token, testMachineId(1))
   expect(audited).toMatchObject([{ rule: `token ${id}, as agent` }])
   await expect(joinWith(token, testMachineId(2))).rejects.toThrow('has been used once')
+})
+
+it('the members copy the certified addresses into the registry', async () => {
+  const { kv, authority, run, closers } = await openMember()
+  await joinWith((await authority.createToken({ minutes: 60, uses: 1 })).token, testMachineId(1))
+  const running = run()
+  closers.push(() => running)
+  await expect.poll(() => kv.get(keyspace.certificationRequired)).toBeDefined()
+  for (const machine of [0, 1].map(testMachineId))
+    expect((await kv.get(keyspace.certifiedAddress(machine)))?.value).toBe('127.0.0.1')
+})
+
+it('a machine with several addresses reports the one in its certificate', async () => {
+  const { defaults, trustDir } = await found()
+  expect((await readMachineDetails({ ...defaults, trustDir })).publicIp).toBe('127.0.0.1')
 })
 
 it('a revocation removes leases, and the completion records only of an agent without a successor', async () => {

@@ -4,14 +4,16 @@ import { readFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join, resolve } from 'node:path'
 import { createKeyspace, type Keyspace, type StoreMembers } from '@cluster/fleet'
-import { removeMachineRecords } from '@cluster/fleet/internal'
+import { removeMachineRecords, storeCertifiedAddresses } from '@cluster/fleet/internal'
 import { filesBesideStore } from '@cluster/fleet-api/internal'
 import { type Handler, jsonResponse, readTlsFiles, serve } from '@cluster/http'
 import type { Kv } from '@cluster/kv'
 import { connectEtcd2 } from '@cluster/kv-client'
 import { splitApiPrefix } from '@cluster/kv-client/internal'
 import type { StoreMembersApi } from '@cluster/kv-server'
+import { readCertificate } from '@cluster/pki'
 import { describeError } from '@cluster/prelude'
+import { ipAddressScope } from '@cluster/prelude/internal'
 import { systemClock as clock, systemRandom as random } from '@cluster/prelude/system'
 import { defaultNetworkPrefix } from '@cluster/subnet/internal'
 import {
@@ -34,7 +36,7 @@ import {
   loadListenerTlsOptions,
   parseListener,
 } from './listeners.ts'
-import { hasLostAddress } from './own-addresses.ts'
+import { hasLostAddress, ownAddresses } from './own-addresses.ts'
 import { createCheckpointFile } from './record-file.ts'
 import { version } from './version.ts'
 
@@ -48,6 +50,14 @@ export function withTrustDirTlsDefaults(config: FleetdConfig): FleetdConfig {
     ...(config.etcdCertfile === '' ? { etcdCertfile: certFile, etcdKeyfile: keyFile } : {}),
     etcdCafile: config.etcdCafile === '' ? caFile : config.etcdCafile,
   }
+}
+
+/** The address in this machine's certificate, if the machine has it: behind NAT it does not. */
+export async function readOwnCertifiedAddress(trustDir: string): Promise<string | undefined> {
+  const { extensions } = readCertificate(await readFile(resolveTrustDirectoryPaths(trustDir).certFile, 'utf8'))
+  // Interfaces list only one of the loopback addresses.
+  const isOwn = (address: string): boolean => ipAddressScope(address) === 'host' || ownAddresses().includes(address)
+  return extensions.subjectAltName.find(({ kind, value }) => kind === 'ip' && isOwn(value))?.value
 }
 
 /** The parts of an open store that the CA uses. Only a member has `members` and `dump`. */
@@ -173,6 +183,7 @@ const clusterMachines = (kv: Kv, keyspace: Keyspace, config: FleetdConfig): Clus
       entries.map(({ key }) => keyspace.parse(key)).flatMap((key) => (key.kind === 'machine' ? key.machine : [])),
     )
   },
+  publishAddresses: (addresses, signal) => storeCertifiedAddresses(kv, keyspace, addresses, signal),
   async removeLeftovers(id, { keep, address, role }, signal) {
     // Only an agent that is removed for good may have lied: a member could have changed the units themselves.
     const keepsCompletions = keep === 'identity' || role === 'member'

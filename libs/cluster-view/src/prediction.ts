@@ -7,7 +7,7 @@ import {
 } from '@cluster/fleet-ops'
 import { groupBy, joinTruncated, type QuestionScenario } from '@cluster/fleet-ops/internal'
 import type { Planner } from '@cluster/scheduler'
-import { hasMetadata } from '@cluster/scheduler/internal'
+import { matchesMetadata } from '@cluster/scheduler/internal'
 import { type Cluster, compareNames } from './cluster.ts'
 import { type DrainStep, findDrainSteps } from './drain-steps.ts'
 import {
@@ -263,10 +263,11 @@ function unitEffects(
   const changed = scenario.machines.filter(({ id }) => cluster.upMachines().has(id))
   const ofLabels = (changed.length === 0 ? [] : cluster.snapshot().state.units).flatMap((unit) => {
     if (!unit.requirements.global || unit.targetState !== 'launched') return []
-    const fits = (metadata = {}): boolean => hasMetadata(unit.requirements.metadata, metadata)
-    const flipped = changed.filter(({ id, metadata }) => fits(metadata) !== fits(cluster.machines.get(id)?.metadata))
-    return groupBy(flipped, ({ metadata }) => `${fits(metadata)}`).map((group) => {
-      const starts = fits(group[0].metadata)
+    const fits = (machine: Parameters<typeof matchesMetadata>[1] = { metadata: {} }): boolean =>
+      matchesMetadata(unit, machine)
+    const flipped = changed.filter((machine) => fits(machine) !== fits(cluster.machines.get(machine.id)))
+    return groupBy(flipped, (machine) => `${fits(machine)}`).map((group) => {
+      const starts = fits(group[0])
       const labels = joinTruncated(
         group.map(({ id }) => cluster.label(id)),
         namedMax,

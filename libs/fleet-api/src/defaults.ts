@@ -37,3 +37,6 @@ export const filesBesideStore = (storeDirectory: string, trustDirectory = '') =>
 
 /** The size limit of a secret's value. */
 export const secretBytesMax = 64 * 1024
+
+/** The label with which an operator sets the address at which others reach a machine. */
+export const addressLabel = 'fleet.address'

@@ -13,6 +13,7 @@ export {
 } from './application-schema.ts'
 export { createFleetClient } from './client.ts'
 export {
+  addressLabel,
   defaultConfigFile,
   defaultStateDirectory,
   defaultStoreEndpoint,
@@ -35,7 +36,7 @@ export {
   type RoutePermission,
   type RouteResponseBody,
 } from './route.ts'
-export { toApiUnitExplanation } from './schema.ts'
+export { agentUnitReportSchema, toApiUnitExplanation } from './schema.ts'
 export { decodeAgentUnitReport, encodeAgentUnitReport, renderError, renderServerSentEvent } from './server-codec.ts'
 export type { FleetTransport } from './transport.ts'
 export { encodeWarningHeader, storeReasonPrefix } from './warning.ts'

@@ -253,7 +253,7 @@ const machineFields = {
 
 export const machine = wireObject(machineFields)
 
-/** A machine that is up. `primaryIp` is `''` if the machine published none. */
+/** A machine that is up. `primaryIp` is the address at which others reach it, or `''` if there is none. */
 export type FleetMachine = DecodedValue<typeof machine>
 
 /** Amounts by name: `memory` in bytes, `cpu` in hundredths of a core, and those of `Resource=`. */
@@ -283,7 +283,7 @@ export const knownMachine = wireObject({
   ...machineFields,
   allocated: withOpenApiDescription('What its units need of its capacity; absent if nothing', v.optional(amounts)),
   apiMetadata: withOpenApiDescription(
-    'Of a machine that is up: the metadata that was set through the API, which alone counts for secret set --only',
+    'Of a machine that is up: the metadata that was set through the API, which alone counts for MachineLabel= and secret set --only',
     v.optional(metadata),
   ),
   capacity: withOpenApiDescription(
@@ -301,6 +301,11 @@ export const knownMachine = wireObject({
   ),
   bootId: withWireName('bootID', optionalString, 'Changes with every boot; absent while the machine is down'),
   reboot: withOpenApiDescription('Its entry in GET reboots', v.optional(wireObject(rebootFields))),
+  reportedIp: withWireName(
+    'reportedIP',
+    optionalString,
+    'The address that it reports, if that conflicts with primaryIP',
+  ),
   role: withOpenApiDescription('As the machine reports it', v.optional(v.picklist(['member', 'agent']))),
   state: v.picklist(['up', 'cordoned', 'draining', 'drained', 'shutting-down', 'shut-down', 'lost']),
   units: withOpenApiDescription('Units that are placed on it, and global units that it has loaded', v.number()),
@@ -639,6 +644,7 @@ const verdict: Schema<PlacementVerdict> = v.variant('kind', [
   v.object({ kind: v.literal('home'), machine: v.string(), unit: v.string() }),
   v.object({ kind: v.literal('port'), port: v.string(), unit: v.string() }),
   v.object({ kind: v.literal('unsupported'), keys: stringArray }),
+  v.object({ kind: v.literal('label'), missing: stringArray }),
   v.object({ kind: v.literal('secret-only'), missing: stringArray }),
   v.object({
     kind: v.literal('resource'),

@@ -16,6 +16,7 @@ export {
 } from './migration/migrate-store.ts'
 export { defaultPrefix } from './registry/default-prefix.ts'
 export { swapDataRecord } from './registry/key-client.ts'
+export { storeCertifiedAddresses } from './registry/machine-address.ts'
 export { type RemainingClaim, type RemoveMachineOptions, removeMachineRecords } from './registry/remove-machine.ts'
 export { registryLimits } from './registry/stored-value.ts'
 export { createClusterViewReader } from './registry/view-reader.ts'

@@ -81,7 +81,7 @@ const logLineSchema = v.object({
   priority: v.optional(nonNegativeIntegerSchema),
 })
 /** The reply is untrusted, like every value in the store. */
-const answerSchema = caseInsensitiveObjectSchema({
+export const answerSchema = caseInsensitiveObjectSchema({
   lines: absentIfInvalid(v.array(v.fallback(logLineSchema, { timeMs: 0, message: '' }))),
   problem: sanitizedLineSchema,
 })

@@ -12,7 +12,10 @@ export const asPeer = (unit: string): string => unit.replace('@.', '@%i.')
 /** The options of the [X-Fleet] section that say where a unit may run, as `Key=value` lines. */
 export const placementLines = (options: readonly UnitOption[] = []): readonly string[] =>
   options
-    .filter(({ section, name }) => section === 'X-Fleet' && !Object.hasOwn(fleetSettingKeys, name))
+    .filter(
+      ({ section, name }) =>
+        section === 'X-Fleet' && (name === 'MachineLabel' || !Object.hasOwn(fleetSettingKeys, name)),
+    )
     .filter(({ name }) => name !== 'AtMostOne')
     .map(({ name, value }) => `${name}=${value}`)
 

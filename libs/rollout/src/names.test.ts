@@ -111,13 +111,22 @@ describe('the ports of a member', () => {
     return plan(units, plan([ready('web.service')]))?.members[0]?.ports.map(({ name, port }) => `${name} ${port}`)
   }
 
-  it.each([1, 65_535])('include the reported port %d', (http) =>
+  it.each([20_001, 29_999])('include the reported port %d', (http) =>
     expect(portsAfter({ status: 'ready', ports: { http } })).toEqual([`http ${http}`]),
   )
 
-  it.each([0, 1.5, 65_536])('exclude the reported port %d', (http) =>
+  it.each([0, 1.5, 22, 19_999, 20_000.5, 30_000, 65_536])('exclude the reported port %d', (http) =>
     expect(portsAfter({ status: 'ready', ports: { http } })).toEqual([]),
   )
+
+  it.each([
+    [3333, 'http 80'],
+    [20_001, 'http 80'],
+    [20_000, 'http 20000'],
+  ])('have the fixed number, or the previous one during an update: %d is reported', (http, expected) => {
+    const fixed: Partial<NamedUnit> = { portsOn: () => [{ name: 'http', port: 80, protocol: 'tcp' }] }
+    expect(portsAfter({ status: 'ready', ports: { http } }, fixed)).toEqual([expected])
+  })
 
   it('stay while it drains', () => expect(portsAfter({ status: 'stopping' })).toEqual(['http 20000']))
 

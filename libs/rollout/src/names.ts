@@ -2,9 +2,9 @@
  * Who is in a name. Every group with `Port=` has one. A member leaves it only on evidence, so the result depends on the
  * stored members too: without data, they stay as they are.
  */
-import { groupBy } from '@cluster/prelude/internal'
+import { groupBy, ipAddressScope } from '@cluster/prelude/internal'
 import { readFleetSettings, type UnitOption, type UnitPort } from '@cluster/unit-file'
-import { parseFleetName } from '@cluster/unit-file/internal'
+import { isInAutomaticPortRange, parseFleetName } from '@cluster/unit-file/internal'
 import { sha256Hex } from './build/encoding.ts'
 import { groupOf } from './steps.ts'
 
@@ -14,7 +14,7 @@ export type NameMember = {
   readonly label: string
   readonly unit: string
   readonly machine: string
-  /** Empty if the machine publishes no valid address. */
+  /** Empty if the machine has no valid address. */
   readonly addresses: readonly string[]
   readonly ports: readonly { readonly name: string; readonly protocol: 'tcp' | 'udp'; readonly port: number }[]
   /** `draining`: it was ready, and still serves while it is being stopped. */
@@ -198,7 +198,8 @@ function observeMember(
   before: NameMember | undefined,
 ): NameMember {
   const report = machine.status === 'lost' ? 'absent' : unit.reportOn(id)
-  const published = machine.address !== undefined && isIpAddress(machine.address) ? [machine.address] : []
+  const published =
+    machine.address !== undefined && ipAddressScope(machine.address) !== undefined ? [machine.address] : []
   const addresses = machine.status === 'up' ? published : (before?.addresses ?? published)
   const member = { label, unit: unit.name, machine: id, addresses }
   if (report === undefined || report === 'absent') {
@@ -211,18 +212,29 @@ function observeMember(
   const earlier = (before?.ports ?? []).filter(
     ({ name }) => Object.hasOwn(report.ports ?? {}, name) && !declared.some((port) => port.name === name),
   )
-  const ports = portsOf([...declared, ...earlier], report.ports ?? {})
+  const ports = portsOf([...declared, ...earlier], report.ports ?? {}, before?.ports)
   const wasServing = before !== undefined && before.status !== 'unready'
   const status = report.status === 'stopping' ? (wasServing ? 'draining' : 'unready') : report.status
   if (status === 'draining') return { ...member, ports: before?.ports ?? ports, status }
   return { ...member, ports, status: addresses.length === 0 ? 'unready' : status }
 }
 
-const portsOf = (declared: readonly UnitPort[], reported: Readonly<Record<string, number>>): NameMember['ports'] =>
-  declared.slice(0, portsMax).flatMap(({ name, protocol, port: fixed }) => {
-    const port = Object.hasOwn(reported, name) ? reported[name] : fixed
-    const isValid = typeof port === 'number' && Number.isInteger(port) && port >= 1 && port <= 65_535
-    return isValid ? [{ name, protocol, port }] : []
+/**
+ * A report chooses only among the numbers that the unit allows: one in the range of `Port=auto`, or the one that the
+ * member has had, which its process keeps until an update restarts it.
+ */
+const portsOf = (
+  declared: readonly UnitPort[],
+  reported: Readonly<Record<string, number>>,
+  before: NameMember['ports'] = [],
+): NameMember['ports'] =>
+  declared.slice(0, portsMax).flatMap(({ name, protocol, port: written }) => {
+    const claimed = (Object.hasOwn(reported, name) ? reported[name] : undefined) ?? 0
+    const isAllowed =
+      (written === 'auto' ? Number.isInteger(claimed) && isInAutomaticPortRange(claimed) : claimed === written) ||
+      before.some((had) => had.name === name && had.port === claimed)
+    const port = isAllowed ? claimed : written
+    return port === 'auto' ? [] : [{ name, protocol, port }]
   })
 
 /** A member keeps a label that it has. Another gets one only if nothing else claims it, because a host name proves nothing. */
@@ -239,13 +251,6 @@ function assignLabels(candidates: readonly Candidate[]): readonly NameMember[] {
     const chosen = wanted[at] ?? member
     return taken.get(chosen.label)?.length === 1 || had === chosen.label ? chosen : { ...member, label: fallback() }
   })
-}
-
-const ip4Pattern = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/
-
-/** Whether a text is an IPv4 address, or an IPv6 address without a zone. */
-function isIpAddress(text: string): boolean {
-  return ip4Pattern.test(text) || (/^[\da-f]*:[\da-f:]{1,38}$/i.test(text) && URL.canParse(`http://[${text}]`))
 }
 
 /** Whether a member is in the answers for the name itself. A draining member is, while no other is ready. */

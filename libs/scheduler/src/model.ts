@@ -54,6 +54,8 @@ export type PlacementSettings = {
   readonly publishedPorts: readonly string[]
   /** The ports of followers that may not exist yet. They only rank machines. */
   readonly companionPorts?: readonly string[] | undefined
+  /** `MachineLabel=`: the `KEY=VALUE` pairs that a machine must have in its `apiMetadata`. Absent if there are none. */
+  readonly machineLabels?: readonly string[] | undefined
   /** `SecretOnly=`: the `KEY=VALUE` pairs that a machine must have in its `apiMetadata`. Absent if there are none. */
   readonly secretOnly?: readonly string[] | undefined
   /** The keys that the machine's fleetd must implement. */

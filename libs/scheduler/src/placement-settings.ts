@@ -33,6 +33,7 @@ export function readPlacementSettings(name: string, options: readonly UnitOption
     ports: ports.flatMap(({ port, protocol }) => (port === 'auto' ? [] : `${port}/${protocol}`)),
     publishedPorts,
     companionPorts,
+    machineLabels: settings.machineLabels.length === 0 ? undefined : settings.machineLabels,
     secretOnly: settings.secretOnly.length === 0 ? undefined : settings.secretOnly,
     agentKeys: agentKeys.filter((key) => needs[key]),
     needs: Object.keys(settings.needs).length === 0 ? undefined : settings.needs,

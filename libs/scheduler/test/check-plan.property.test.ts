@@ -117,6 +117,11 @@ const injections: Readonly<Record<BuiltInRule, Injection>> = {
     tasks: [],
     found: { unit: 'bare.service', machine: 'old', other: 'Port' },
   }),
+  label: (state) => ({
+    state: put(state, unitFromText('bare.service', '[X-Fleet]\nMachineLabel=role=db\n', { machine: 'spare' })),
+    tasks: [],
+    found: { unit: 'bare.service', machine: 'spare', other: 'role=db' },
+  }),
   'secret-only': (state) => ({
     state: put(state, unitFromText('bare.service', '[X-Fleet]\nSecretOnly=role=db\n', { machine: 'spare' })),
     tasks: [],

@@ -29,11 +29,13 @@ export { readOptions } from './fleet/read-options.ts'
 export { checkStandaloneUnit, checkUnitName, checkUnitSize, renderUnitProblem } from './fleet/read-unit.ts'
 export { checkRequirements, readRequirements } from './fleet/requirements.ts'
 export {
+  automaticPortRange,
   classifyUnitChange,
   fileSetsDirectory,
   filesPlaceholder,
   fleetSettingKeys,
   hashProcessOptions,
+  isInAutomaticPortRange,
   portVariable,
   secretSetsDirectory,
   secretsPlaceholder,

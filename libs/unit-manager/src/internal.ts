@@ -48,4 +48,4 @@ export {
 } from './rules/service-rules.ts'
 export { noDependencies, type UnitGraph } from './rules/transaction.ts'
 export { findUnitImages, providesOwnImages, pullMissingImage } from './unit-images.ts'
-export { automaticPortRange, isInAutomaticPortRange, portsAndHealthCheck } from './unit-ports.ts'
+export { portsAndHealthCheck } from './unit-ports.ts'

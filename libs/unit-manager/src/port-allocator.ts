@@ -8,9 +8,9 @@ import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:net'
 import type { UnitPort } from '@cluster/unit-file'
+import { automaticPortRange, isInAutomaticPortRange } from '@cluster/unit-file/internal'
 import { SystemdError } from './errors.ts'
 import type { UnitPorts } from './unit-manager.ts'
-import { automaticPortRange, isInAutomaticPortRange } from './unit-ports.ts'
 
 const { first, last } = automaticPortRange
 const size = last - first + 1

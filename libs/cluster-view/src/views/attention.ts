@@ -48,6 +48,7 @@ export const problemTraits: Readonly<Record<ProblemKind, readonly [Category, Ton
   store: ['store', 'failed'],
   'store-tolerance': ['store', 'waiting'],
   unanswered: ['cluster', 'waiting'],
+  'address-mismatch': ['machine', 'failed'],
   'duplicate-id': ['machine', 'failed'],
   reboot: ['machine', 'failed'],
   away: ['machine', 'failed'],

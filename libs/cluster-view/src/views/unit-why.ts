@@ -211,6 +211,8 @@ function objectionsOf(
       return one(`The data of ${shortUnitName(verdict.unit)} is on ${cluster.withLabels(verdict.machine)}`)
     case 'unsupported':
       return one(`fleetd is too old for ${verdict.keys.join('=, ')}=`, cluster.machines.get(id)?.version)
+    case 'label':
+      return one(`Needs the label ${verdict.missing.join(' and ')}`, 'fleet.conf does not count')
     case 'secret-only':
       return one(`Its secrets need the label ${verdict.missing.join(' and ')}`, 'fleet.conf does not count')
     case 'resource':

@@ -28,9 +28,8 @@ export function findMachine(text: string, machines: MachinesById): Result<Machin
   const beginning = text.replace(/\.\.\.(\/.*)?$/, '')
   const called = all.filter((machine) => machine.primaryIp === text || hostNames(machine).includes(text.toLowerCase()))
   const begun = all.filter(({ id }) => beginning !== '' && id.startsWith(beginning))
-  // A host name such as `beef` takes precedence over an ID with that prefix. It does not over a short ID as lists print
-  // it, because a machine could then pose as another.
-  const meant = called.length > 0 && beginning.length < 8 ? called : [...new Set([...called, ...begun])]
+  // A host name such as `beef` has no precedence over an ID with that prefix: a machine could then pose as another.
+  const meant = [...new Set([...called, ...begun])]
   const [first, ...others] = meant
   if (first !== undefined && others.length === 0) return ok(first)
   if (first !== undefined) {

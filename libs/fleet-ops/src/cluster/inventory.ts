@@ -3,12 +3,13 @@
  * address and role, so an agent can report those of another machine.
  */
 import { catchUnsupportedRoute, type FleetCertificate } from '@cluster/fleet-api/browser'
+import { addressLabel } from '@cluster/fleet-api/internal'
 import type { OpsContext } from '../context.ts'
 import { hostNames, type MachineDetails, type MachinesById } from './machine-label.ts'
 import { readKnownMachines } from './read-snapshot.ts'
 
 export type InventoryMachine = MachineDetails & {
-  /** The address in the machine's certificate, or else the one that it reports. `''` if there is neither. */
+  /** The address from an operator, or else from the machine's certificate or its report. `''` if there is none. */
   readonly address: string
   /** What the machine reports against its certificate, each as a predicate: `reports the address …`. */
   readonly mismatches: readonly string[]
@@ -41,11 +42,14 @@ function mergeCertificates(
   const namesakesOf = indexMembersByName(known, certificates)
   return [...new Set([...known.keys(), ...certified.keys()])].sort().map((id) => {
     const machine: MachineDetails = known.get(id) ?? { id, primaryIp: '', metadata: {}, state: 'lost', units: 0 }
-    const { role = machine.role, address = machine.primaryIp, hostName } = certified.get(id) ?? {}
+    const { role = machine.role, address: proven = machine.primaryIp, hostName } = certified.get(id) ?? {}
+    const isLabelled = machine.metadata[addressLabel] === machine.primaryIp
+    const address = isLabelled ? machine.primaryIp : proven
+    const reported = machine.reportedIp ?? machine.primaryIp
     const isAgent = certified.get(id)?.role === 'agent'
     const mismatches = [
-      ...(machine.primaryIp !== '' && machine.primaryIp !== address
-        ? [`reports the address ${machine.primaryIp}, but its certificate has ${address}`]
+      ...(reported !== '' && reported !== address
+        ? [`reports the address ${reported}, but its ${isLabelled ? 'label' : 'certificate'} has ${address || 'none'}`]
         : []),
       ...(isAgent && namesakesOf(machine).length > 0
         ? [`is an agent, but reports the name of a member: ${machine.hostName}`]

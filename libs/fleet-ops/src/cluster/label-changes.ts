@@ -1,7 +1,7 @@
 /** Changes of a machine's labels (its metadata): their syntax, and their effect on units. */
 import type { MetadataChange } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
-import { createPlanner, explain, type Planner } from '@cluster/scheduler'
+import { createPlanner, explain, type Machine, type Planner } from '@cluster/scheduler'
 import { plannerAfterChanges } from '@cluster/scheduler/internal'
 import { type PlacementImpact, predictPlacementImpact } from '../explain/consequences.ts'
 import type { ClusterSnapshot } from './cluster-snapshot.ts'
@@ -32,6 +32,19 @@ export function parseLabelChanges(
   return ok([...changes.values()])
 }
 
+/** The machine after an operator has made these changes. */
+export function withLabelChanges(machine: Machine, changes: readonly MetadataChange[]): Machine {
+  const changed = (before: Machine['metadata'] = {}): Machine['metadata'] => {
+    const metadata = new Map(Object.entries(before))
+    for (const change of changes) {
+      if (change.kind === 'set') metadata.set(change.key, change.value)
+      else metadata.delete(change.key)
+    }
+    return Object.fromEntries(metadata)
+  }
+  return { ...machine, metadata: changed(machine.metadata), apiMetadata: changed(machine.apiMetadata) }
+}
+
 /** Predicts what the engine and the machine would do after these changes. Nothing happens on a machine that is down. */
 export function previewLabelChanges(
   snapshot: ClusterSnapshot,
@@ -40,14 +53,7 @@ export function previewLabelChanges(
 ): LabelImpact {
   const changes = snapshot.state.machines
     .filter(({ id }) => id === machineId)
-    .map((machine) => {
-      const metadata = new Map(Object.entries(machine.metadata))
-      for (const label of labels) {
-        if (label.kind === 'set') metadata.set(label.key, label.value)
-        else metadata.delete(label.key)
-      }
-      return { kind: 'put-machine', machine: { ...machine, metadata: Object.fromEntries(metadata) } } as const
-    })
+    .map((machine) => ({ kind: 'put-machine', machine: withLabelChanges(machine, labels) }) as const)
   const planner = createPlanner(snapshot.state)
   const globalsOn = (of: Planner): readonly string[] =>
     snapshot.state.units.flatMap(({ name, requirements }) => {

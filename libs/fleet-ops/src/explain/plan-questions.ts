@@ -8,7 +8,7 @@ import { parseCapacity, readRequirements, withDefaultServiceSuffix } from '@clus
 import { type ClusterSnapshot, toPlacementFacts } from '../cluster/cluster-snapshot.ts'
 import { drainChanges } from '../cluster/drain-progress.ts'
 import { findMachine, findUpMachine } from '../cluster/find-machine.ts'
-import { parseLabelChanges } from '../cluster/label-changes.ts'
+import { parseLabelChanges, withLabelChanges } from '../cluster/label-changes.ts'
 import type { MachinesById } from '../cluster/machine-label.ts'
 import { isTemplate, templateNameOfInstance } from '../files/unit-argument.ts'
 import { storedUnitSource } from '../files/unit-source.ts'
@@ -189,20 +189,7 @@ function label({ machines, snapshot }: Draft, machine: Machine, args: readonly s
     args.filter((arg) => !arg.startsWith('+')),
   )
   if (!changes.ok) return changes.error
-  const changed = (before: Machine['metadata'] = {}): Machine['metadata'] => {
-    const metadata = new Map(Object.entries(before))
-    for (const change of changes.value) {
-      if (change.kind === 'set') metadata.set(change.key, change.value)
-      else metadata.delete(change.key)
-    }
-    return Object.fromEntries(metadata)
-  }
-  machines.set(machine.id, {
-    ...machine,
-    capacity,
-    metadata: changed(machine.metadata),
-    apiMetadata: changed(machine.apiMetadata),
-  })
+  machines.set(machine.id, { ...withLabelChanges(machine, changes.value), capacity })
   return undefined
 }
 

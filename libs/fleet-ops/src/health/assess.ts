@@ -8,6 +8,7 @@ import { assessData } from './data-checks.ts'
 import type { ClusterFacts, StoreFacts } from './facts.ts'
 import { overcommitProblems, rebalanceNotes } from './load-checks.ts'
 import {
+  addressMismatchProblems,
   addressProblems,
   awayProblems,
   brakeProblems,
@@ -90,6 +91,7 @@ const checks: readonly ((facts: ClusterFacts, units: readonly UnitHealth[]) => r
   shutdownProblems,
   overcommitProblems,
   addressProblems,
+  addressMismatchProblems,
   hostNameProblems,
   applicationProblems,
   unitProblems,

@@ -1,5 +1,6 @@
 /** The checks of machines and of the engine. Pure. */
-import { newMachineIdCommand } from '@cluster/fleet-api/internal'
+import { addressLabel, newMachineIdCommand } from '@cluster/fleet-api/internal'
+import { ipAddressScope } from '@cluster/prelude/internal'
 import { indexMembersByName } from '../cluster/inventory.ts'
 import { joinTruncated } from '../text.ts'
 import type { ClusterFacts } from './facts.ts'
@@ -61,10 +62,7 @@ export const shutdownProblems = ({ knownMachines }: ClusterFacts): readonly Clus
       next: readFleetdLog(id),
     }))
 
-/**
- * Machines that no longer have the address in their certificate. Only the machine can tell: one with several addresses,
- * or with `public_ip`, rightly publishes another address than its certificate has.
- */
+/** Machines that no longer have the address in their certificate. Only the machine can tell. */
 export const addressProblems = ({ certificates, machines }: ClusterFacts): readonly ClusterProblem[] =>
   certificates
     .filter(({ machineId, hasLostAddress }) => hasLostAddress === true && machines.has(machineId))
@@ -75,6 +73,36 @@ export const addressProblems = ({ certificates, machines }: ClusterFacts): reado
       reasons: ['an agent gets no lease in the overlay network for another address'],
       next: `on ${machineId}: fleetctl machine readdress`,
     }))
+
+/**
+ * Machines that report another address than the cluster uses for them. The remedy offers to confirm the reported address
+ * only if it could be the machine's own.
+ */
+export function addressMismatchProblems({ knownMachines, certificates }: ClusterFacts): readonly ClusterProblem[] {
+  const used = new Set(knownMachines.map(({ primaryIp }) => primaryIp))
+  const certified = new Map(certificates.map((certificate) => [certificate.machineId, certificate]))
+  return knownMachines.flatMap(({ id, primaryIp, reportedIp }): readonly ClusterProblem[] => {
+    const certificate = certified.get(id)
+    if (reportedIp === undefined || certificate?.hasLostAddress === true) return []
+    const label = `fleetctl machine label ${id} ${addressLabel}`
+    const isPlausible = ipAddressScope(reportedIp) === 'network' && !used.has(reportedIp)
+    const otherwise =
+      certificate?.role === 'agent'
+        ? `correct public_ip in its fleet.conf; if that is not the cause, it may be stolen: fleetctl machine revoke ${id}`
+        : 'correct public_ip in its fleet.conf, and restart its fleetd; see: fleetctl list-machines'
+    return [
+      {
+        kind: 'address-mismatch',
+        about: id,
+        message: `${id} reports the address ${reportedIp}, but names and ssh use ${primaryIp || 'none'}`,
+        reasons: [`only its certificate or the label ${addressLabel} gives a machine its address`],
+        next: isPlausible
+          ? `if you know that the reported address is this machine's: ${label}=${reportedIp}`
+          : otherwise,
+      },
+    ]
+  })
+}
 
 /**
  * Agents that report the host name of one member. A name that several members have is the default of an image, and

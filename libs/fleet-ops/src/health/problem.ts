@@ -10,6 +10,7 @@ export const problemKinds = [
   'reboot',
   'away',
   'address',
+  'address-mismatch',
   'certificate',
   'authority',
   'engine',

@@ -18,7 +18,7 @@ import {
   tiedGroups,
 } from '@cluster/rollout/internal'
 import { type ExplainOptions, explain, type Planner, type Unit } from '@cluster/scheduler'
-import { createPlannerYielding, hasMetadata, verdictText } from '@cluster/scheduler/internal'
+import { createPlannerYielding, matchesMetadata, verdictText } from '@cluster/scheduler/internal'
 import { readFleetSettings } from '@cluster/unit-file'
 import { findImpliedNeeds, renderAmount } from '@cluster/unit-file/internal'
 import { canPlace, planViewYielding } from '../engine/placement-queries.ts'
@@ -156,7 +156,7 @@ function oversizedGlobalRefusal(
 ): Refusal | undefined {
   const unit = isGlobal ? planner.unitByName(members[0]?.unit ?? '') : undefined
   if (unit === undefined || !needsMore(unit)) return undefined
-  const hosts = planner.machines().filter(({ metadata }) => hasMetadata(unit.requirements.metadata, metadata))
+  const hosts = planner.machines().filter((machine) => matchesMetadata(unit, machine))
   for (const [resource, amount] of Object.entries(unit.needs ?? {})) {
     const most = hosts.reduce((max, { capacity }) => Math.max(max, capacity?.[resource] ?? 0), 0)
     if (resource === 'cpu' || amount <= most) continue

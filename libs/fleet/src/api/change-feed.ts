@@ -93,6 +93,7 @@ function changedBy(meaning: ParsedKey): readonly ChangedEntity[] {
       return stateAndUnit(meaning.unit, meaning.machine)
     case 'machine':
     case 'machine-metadata':
+    case 'certified-address':
     case 'cordon':
       return [{ kind: 'machine', machine: meaning.machine }]
     default:

@@ -47,6 +47,7 @@ export function knownMachines(view: ClusterView): readonly FleetKnownMachine[] {
     return {
       id,
       primaryIp: publicIp,
+      reportedIp: live?.reportedIp,
       hostName,
       metadata: mergeMetadata(metadata, dynamicMetadata.get(id)),
       apiMetadata: live?.apiMetadata,

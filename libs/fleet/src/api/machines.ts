@@ -1,9 +1,10 @@
 /** `machines`: the machine list, and changes of dynamic metadata. Source: docs/rules/fleet.md §8 "PATCH machines". */
 
 import type { FleetMachine } from '@cluster/fleet-api'
-import { metadataChangesMax } from '@cluster/fleet-api/internal'
+import { addressLabel, metadataChangesMax } from '@cluster/fleet-api/internal'
 import { readText } from '@cluster/http/internal/portable'
 import { err, ok, type Result } from '@cluster/prelude'
+import { ipAddressScope } from '@cluster/prelude/internal'
 import type { RegistryMachine } from '../registry/cluster-view.ts'
 import { isJsonObject } from '../registry/stored-value.ts'
 import type { RouteHandler } from './context.ts'
@@ -72,6 +73,8 @@ function readChange(item: unknown): Result<MetadataWrite, string> {
     return err('machine metadata path invalid')
   }
   if (op === 'remove') return ok({ machine, name, value: '' })
+  if (name === addressLabel && ipAddressScope(value) === undefined)
+    return err(`invalid value: ${addressLabel} takes one IP address, such as 10.0.0.5`)
   return value === '' ? err('invalid value: add and replace require a value') : ok({ machine, name, value })
 }
 

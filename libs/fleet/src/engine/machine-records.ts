@@ -18,8 +18,8 @@ const metadataLengthMax = 4096
 export function runMachineRecorder(context: ControllerContext, signal: AbortSignal): Promise<void> {
   const { observed, registry, here, events, clock, random } = context
   const trigger = createTrigger(clock)
-  observed.onChange(({ keys, resync }) => {
-    if (resync || keys.some(({ kind }) => kind === 'machine' || kind === 'machine-record' || kind === 'engine-lease'))
+  observed.onChange(({ keys, machines, resync }) => {
+    if (resync || machines.size > 0 || keys.some(({ kind }) => kind === 'machine-record' || kind === 'engine-lease'))
       trigger.notify()
   })
   const round = async (): Promise<number> => {

@@ -205,6 +205,8 @@ async function mayLackData(from: Kv, keyspace: Keyspace, signal?: AbortSignal): 
 
 /** Whether the entry is copied: it has no TTL, and is no machine key, engine lease or engine version. */
 function isLasting({ key, ttlSeconds }: KvEntry, keyspace: Keyspace): boolean {
+  // The CA is not copied, so nothing would keep its addresses up to date in the new store.
+  if (isKeyUnderPrefix(key, keyspace.certified)) return false
   const { kind } = keyspace.parse(key)
   return ttlSeconds === undefined && kind !== 'machine' && kind !== 'engine-lease' && kind !== 'engine-version'
 }

@@ -13,7 +13,7 @@ import {
   planName,
 } from '@cluster/rollout'
 import { declaredPorts, hasName, hostLabel, nameOfUnit } from '@cluster/rollout/internal'
-import { matchesMetadata } from '@cluster/scheduler/internal'
+import { hasRequiredLabels, matchesMetadata } from '@cluster/scheduler/internal'
 import type { UnitPort } from '@cluster/unit-file'
 import type { RegistryChange } from '../observed-cluster.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
@@ -113,6 +113,9 @@ export function createNameTerm(first: ClusterView, storedNames: readonly string[
         },
         reportOn(id) {
           const [machine, state] = [machines.get(id), states?.get(id)]
+          // A machine whose label was removed has time to drain, but no report keeps it in the name.
+          const isBarred = !hasRequiredLabels(stored?.settings, { apiMetadata: view.dynamicMetadata.get(id) })
+          if (isBarred && isOverdue(unit, id)) return 'absent'
           if (machine === undefined || machine.isStale) return undefined
           if (state !== undefined) return { status: statusOf(state), ports: state.report?.ports }
           // An agent removes the state of a unit that it has unloaded.
@@ -148,8 +151,15 @@ export function createNameTerm(first: ClusterView, storedNames: readonly string[
     note({ keys, units }: Pick<RegistryChange, 'keys' | 'units'>): boolean {
       for (const unit of units) changedUnits.add(unit)
       for (const key of keys) {
-        if (key.kind === 'machine' || key.kind === 'machine-record' || key.kind === 'machine-metadata') {
+        if (
+          key.kind === 'machine' ||
+          key.kind === 'machine-record' ||
+          key.kind === 'machine-metadata' ||
+          key.kind === 'certified-address'
+        ) {
           changedMachines.add(key.machine)
+        } else if (key.kind === 'certification-required') {
+          for (const name of machinesRead.keys()) due.add(name)
         } else if (key.kind === 'unit-state' || key.kind === 'owner' || key.kind === 'machine-text') {
           // While a plan is being made, the unit may be about to enter the index.
           const name = nameOfUnit(key.unit)

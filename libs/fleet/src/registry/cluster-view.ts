@@ -47,6 +47,10 @@ export type UnreadableUnit = { readonly name: string; readonly machine?: string 
 
 /** A registered machine, with the metadata and the cordon that operators have set for it. */
 export type RegistryMachine = MachineObject & {
+  /** The address at which others reach it, from an operator or its certificate; `''` if it has none. */
+  readonly publicIp: string
+  /** The address that the machine reports, if that conflicts with `publicIp`. Only for messages. */
+  readonly reportedIp?: string | undefined
   /** The machine's configured metadata, overridden by the metadata that was set through the API. */
   readonly effectiveMetadata: Readonly<Record<string, string>>
   /** The metadata that was set through the API; absent if there is none. */

@@ -209,7 +209,7 @@ export const encodeMachine = (machine: MachineObject): string =>
     Recipient: machine.recipient,
   })
 
-const machineSchema = caseInsensitiveObjectSchema({
+export const machineSchema = caseInsensitiveObjectSchema({
   id: requiredText('"ID" is missing or no text'),
   publicIp: sanitizedLineSchema,
   metadata: metadataSchema,
@@ -273,7 +273,7 @@ export function encodeUnitState({ loadState, activeState, subState, machine, has
   return encodeWithReport(report, (fitted) => renderGoJson({ ...fields, report: encodeAgentUnitReport(fitted) }))
 }
 
-const unitStateSchema = caseInsensitiveObjectSchema({
+export const unitStateSchema = caseInsensitiveObjectSchema({
   loadState: sanitizedLineSchema,
   activeState: sanitizedLineSchema,
   subState: sanitizedLineSchema,
@@ -326,7 +326,7 @@ export const encodeCompletionRecord = ({ machine, bootId, hostId, hash, ...repor
         renderGoJson({ bootId, hash, hostId, machine, report: encodeAgentUnitReport(fitted) }),
       )
 
-const endedRunSchema = caseInsensitiveObjectSchema({
+export const endedRunSchema = caseInsensitiveObjectSchema({
   machine: sanitizedLineSchema,
   bootId: sanitizedLineSchema,
   hostId: v.optional(sanitizedLineSchema),
@@ -378,7 +378,7 @@ export type Cordon = {
 export const encodeCordon = ({ drain, isForced, by, atMs }: Cordon): string =>
   renderGoJson({ drain, isForced, by: utf8Length(renderGoJson(by ?? '')) > 160 ? undefined : by, atMs })
 
-const cordonSchema = caseInsensitiveObjectSchema({
+export const cordonSchema = caseInsensitiveObjectSchema({
   drain: booleanOrFalseSchema,
   isForced: absentIfInvalid(v.literal(true)),
   by: absentIfInvalid(v.pipe(v.string(), v.transform(sanitizeLine))),

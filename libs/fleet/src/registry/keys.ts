@@ -106,6 +106,20 @@ export const registryKeys = {
     writers: ['api'],
     wakes: ['engine', 'agent', 'assignments', 'rollout'],
   },
+  /** The address in the machine's certificate, which the members copy from the CA: see `machine-address.ts`. */
+  certifiedAddress: {
+    kind: 'certified-address',
+    path: '/certified/addresses/{machine}',
+    codec: plainText,
+    writers: ['engine'],
+  },
+  /** Present once all certified addresses have been copied. From then on, a machine without one has no address. */
+  certificationRequired: {
+    kind: 'certification-required',
+    path: '/certified/required',
+    codec: plainText,
+    writers: ['engine'],
+  },
   /** A unit file, stored under its hash and shared by all units with that text. */
   unitText: {
     kind: 'unit-text',
@@ -459,6 +473,7 @@ export const registryKeys = {
 /** Directories that are read, watched or deleted as a whole. Agents can read everything below the prefix anyway. */
 export const registryDirectories = {
   machines: { path: '/machines' },
+  certified: { path: '/certified' },
   jobs: { path: '/job' },
   states: { path: '/states' },
   legacyUnitStates: { path: '/state' },

@@ -8,18 +8,18 @@ import { epochMsSchema, sanitizeLine } from './stored-value.ts'
 const line = v.pipe(v.string(), v.transform(sanitizeLine))
 const bootId = v.pipe(v.string(), v.regex(/^[\w-]{1,64}$/))
 
-export const rebootRequest = jsonCodec<RebootRequest>(
-  v.object({
-    source: v.picklist(rebootSources),
-    bootId,
-    atMs: epochMsSchema,
-    user: v.optional(line),
-    isForced: v.optional(v.literal(true)),
-    windowOpensAtMs: v.optional(epochMsSchema),
-    hasBegun: v.optional(v.literal(true)),
-    problem: v.optional(line),
-  }),
-)
+export const rebootRequestSchema = v.object({
+  source: v.picklist(rebootSources),
+  bootId,
+  atMs: epochMsSchema,
+  user: v.optional(line),
+  isForced: v.optional(v.literal(true)),
+  windowOpensAtMs: v.optional(epochMsSchema),
+  hasBegun: v.optional(v.literal(true)),
+  problem: v.optional(line),
+})
+
+export const rebootRequest = jsonCodec<RebootRequest>(rebootRequestSchema)
 
 export const rebootSlots = jsonCodec<RebootSlots>(
   v.object({

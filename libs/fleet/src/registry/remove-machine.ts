@@ -64,6 +64,7 @@ export async function removeMachineRecords(
   })
   await kv.deletePrefix(keep === 'nothing' ? keyspace.machineKeys(machine) : keyspace.machine(machine), signal)
   if (keep === 'nothing') {
+    await kv.delete(keyspace.certifiedAddress(machine), { signal })
     await remove(jobs.filter((entry) => isAssignedTo(machine, keyspace, entry)))
   }
 

@@ -12,7 +12,7 @@ export type TimerStamp = {
   readonly machine: string
 }
 
-const timerStampSchema = v.object({ atMs: epochMsSchema, hasElapsed: v.boolean(), machine: v.string() })
+export const timerStampSchema = v.object({ atMs: epochMsSchema, hasElapsed: v.boolean(), machine: v.string() })
 
 export const timerStampCodec = {
   encode: ({ atMs, hasElapsed, machine }: TimerStamp): string => JSON.stringify({ atMs, hasElapsed, machine }),

@@ -1,17 +1,22 @@
 /** Builds the machines of a view from their machine keys, dynamic metadata, cordons and reboot slots. */
 
+import { addressLabel } from '@cluster/fleet-api/internal'
 import type { KvEntry } from '@cluster/kv'
 import { excerpt } from '@cluster/prelude/internal'
 import { forEachYielding, type YieldingComputation } from '../yielding.ts'
 import { type ClusterView, labelsOf, mergeMetadata, type RegistryMachine } from './cluster-view.ts'
 import { type Cordon, decodeCordon, decodeMachine, type MachineObject } from './codec.ts'
 import type { ParsedKey } from './keyspace.ts'
+import { chooseMachineAddress } from './machine-address.ts'
 import { rebootSlots } from './reboot-codecs.ts'
 import { createSnapshotMap, setOrDelete } from './snapshot-map.ts'
 import { sanitizeLine } from './stored-value.ts'
 import type { InvalidKeyTracker } from './view-problems.ts'
 
-export type ParsedMachineKey = Extract<ParsedKey, { readonly kind: 'machine' | 'machine-metadata' | 'cordon' }>
+export type ParsedMachineKey = Extract<
+  ParsedKey,
+  { readonly kind: 'machine' | 'machine-metadata' | 'certified-address' | 'cordon' }
+>
 
 export function createMachineKeyDecoder({ report, usable }: InvalidKeyTracker) {
   const objects = new Map<string, MachineObject>()
@@ -20,6 +25,8 @@ export function createMachineKeyDecoder({ report, usable }: InvalidKeyTracker) {
   const cordons = createSnapshotMap<string, Cordon>()
   /** The boot ID that is to end, by machine with a reboot slot. */
   let leaving: ReadonlyMap<string, string> = new Map()
+  const certified = new Map<string, string>()
+  let isCertificationRequired = false
   let stale = new Set<string>()
 
   const takeMetadata = (machine: string, name: string, entry: KvEntry | undefined): void => {
@@ -35,7 +42,16 @@ export function createMachineKeyDecoder({ report, usable }: InvalidKeyTracker) {
     const apiMetadata = dynamic && labelsOf(dynamic)
     const mark = object?.bootId !== undefined &&
       object.bootId === leaving.get(id) && { isLeavingForReboot: true as const }
-    machines.set(id, object && { ...object, effectiveMetadata, apiMetadata, cordon: cordons.get(id), ...mark })
+    const address = chooseMachineAddress({
+      labelled: apiMetadata?.[addressLabel],
+      certified: certified.get(id),
+      reported: object?.publicIp ?? '',
+      isCertificationRequired,
+    })
+    machines.set(
+      id,
+      object && { ...object, ...address, effectiveMetadata, apiMetadata, cordon: cordons.get(id), ...mark },
+    )
   }
 
   return {
@@ -50,8 +66,14 @@ export function createMachineKeyDecoder({ report, usable }: InvalidKeyTracker) {
           report(entry.key, `"ID" is "${excerpt(object.id)}", unlike the key`)
         }
       } else if (kind === 'machine-metadata') takeMetadata(machine, meaning.name, entry)
+      else if (kind === 'certified-address') setOrDelete(certified, machine, entry && sanitizeLine(entry.value))
       // A cordon with an invalid value still counts as a cordon.
       else cordons.set(machine, entry && (usable(entry, decodeCordon) ?? { drain: false }))
+    },
+    /** Applies the current entry of `certified/required`. */
+    takeCertificationRequired(entry: KvEntry | undefined): void {
+      isCertificationRequired = entry !== undefined
+      for (const machine of objects.keys()) stale.add(machine)
     },
     /** Applies the current entry of `reboot/slots`. Its former and present holders count as changed. */
     takeRebootSlots(entry: KvEntry | undefined): void {

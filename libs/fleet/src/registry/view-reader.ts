@@ -59,8 +59,11 @@ export function createClusterViewReader(keyspace: Keyspace) {
         return states.take(meaning, entry)
       case 'machine':
       case 'machine-metadata':
+      case 'certified-address':
       case 'cordon':
         return machines.take(meaning, entry)
+      case 'certification-required':
+        return machines.takeCertificationRequired(entry)
       case 'reboot-slots':
         records.take(meaning, entry)
         return machines.takeRebootSlots(entry)

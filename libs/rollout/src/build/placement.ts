@@ -203,14 +203,18 @@ function findGlobalGroups(groups: Groups, { problems, lineOf }: PlacementContext
 function globalLines(name: string, groups: Groups): readonly string[] {
   const unit = groups.get(name)
   if (unit === undefined || isGlobal(unit)) return []
-  const [first, ...others] = [...groups.values()]
-    .filter((user) => usedBy(user).includes(name) || (usedBy(unit).includes(user.name) && isGlobal(user)))
-    .map(({ options }) => readRequirements('', options).metadata)
+  const users = [...groups.values()].filter(
+    (user) => usedBy(user).includes(name) || (usedBy(unit).includes(user.name) && isGlobal(user)),
+  )
+  const [first, ...others] = users.map(({ options }) => readRequirements('', options).metadata)
+  const labels = users.map(({ options }) => readFleetSettings('', options).machineLabels)
+  const common = (labels[0] ?? []).filter((pair) => !pair.includes('%') && labels.every((own) => own.includes(pair)))
   const pairs = [...(first ?? [])].flatMap(([key, own]) => {
     const values = [...new Set([own, ...others.map((metadata) => metadata.get(key) ?? ['%'])].flat())]
     return values.some((value) => value.includes('%')) ? [] : values.map((value) => `${key}=${value}`)
   })
-  return ['Global=true', ...pairs.map((pair) => `MachineMetadata=${/\s/.test(pair) ? `"${pair}"` : pair}`)]
+  const toLine = (key: string) => (pair: string) => `${key}=${/\s/.test(pair) ? `"${pair}"` : pair}`
+  return ['Global=true', ...pairs.map(toLine('MachineMetadata')), ...common.map(toLine('MachineLabel'))]
 }
 
 /** Splits the groups that are not global into sets that must share a machine. */

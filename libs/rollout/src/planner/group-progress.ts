@@ -1,5 +1,6 @@
 /** Compares one group of an application with its revisions: which members are outdated, changed, or have failed. */
-import { hasMetadata, missingApiMetadata } from '@cluster/scheduler/internal'
+import { hasMetadata, hasRequiredLabels } from '@cluster/scheduler/internal'
+import { readFleetSettings } from '@cluster/unit-file'
 import type { Application, UpdateFailure } from '../application.ts'
 import { describeMember, keepTimers, type Member, observeMembers } from './members.ts'
 import type { UnitText } from './observation.ts'
@@ -151,8 +152,10 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
 function isLeaving({ cluster }: Round, { unit, machine, hash }: Member, text: UnitText): boolean {
   if (!unit.requirements.global || machine === undefined || hash === text.hash) return false
   const { status, metadata, apiMetadata } = cluster.machine(machine)
-  const mayHaveSecrets = missingApiMetadata(settingsOf(text).secretOnly, apiMetadata).length === 0
-  return status !== 'missing' && !(mayHaveSecrets && hasMetadata(requirementsOf(unit.name, text).metadata, metadata))
+  // The cached settings have no instance for `%i`.
+  const settings = unit.name.includes('@') ? readFleetSettings(unit.name, text.options) : settingsOf(text)
+  const hasLabels = hasRequiredLabels(settings, { apiMetadata })
+  return status !== 'missing' && !(hasLabels && hasMetadata(requirementsOf(unit.name, text).metadata, metadata))
 }
 
 const failureOf = ({ unit, machine, failure }: Member): UpdateFailure => ({

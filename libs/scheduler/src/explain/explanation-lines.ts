@@ -33,6 +33,8 @@ export function verdictText(verdict: PlacementVerdict): string {
         : `MachineID asks for ${verdict.required}`
     case 'metadata':
       return verdict.missing.map(metadataText).join('; ')
+    case 'label':
+      return `it needs the label ${verdict.missing.join(' and ')}, set by an operator; a machine's own configuration does not count`
     case 'secret-only':
       return `its secrets are only for machines with ${verdict.missing.join(' and ')}, set through the API; a machine's own configuration does not count`
     case 'peer-missing':

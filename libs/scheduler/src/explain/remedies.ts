@@ -266,6 +266,7 @@ function ideaFor(unit: Unit, verdict: PlacementVerdict, machine: Machine, { unit
       const change = { kind: 'put-machine', machine: relabelled } as const
       return { kind: 'relabel', machine: machine.id, metadata, size: Object.keys(metadata).length, change }
     }
+    case 'label':
     case 'secret-only': {
       const metadata = metadataOfPairs(verdict.missing)
       const labels = {

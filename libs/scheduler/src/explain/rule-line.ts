@@ -58,6 +58,11 @@ function ruleOf(unit: string, verdict: PlacementVerdict): Rule | undefined {
       return { unit, isStatedBy: ({ machineId }) => machineId === verdict.required }
     case 'metadata':
       return { unit, isStatedBy: ({ metadata }) => verdict.missing.some(({ key }) => metadata.has(key)) }
+    case 'label':
+      return {
+        unit,
+        isStatedBy: ({ machineLabels = [] }) => machineLabels.some((pair) => verdict.missing.includes(pair)),
+      }
     case 'secret-only':
       return { unit, isStatedBy: ({ secretOnly = [] }) => secretOnly.some((pair) => verdict.missing.includes(pair)) }
     case 'peer-missing':

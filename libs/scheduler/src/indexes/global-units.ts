@@ -1,6 +1,6 @@
 /** Tracks which global units run on each machine: those whose metadata matches and that conflict with no unit there. */
 
-import { mayHaveSecrets } from '../rules/api-metadata.ts'
+import { hasRequiredLabels } from '../rules/api-metadata.ts'
 import type { DirtyUnitTracker } from './dirty-units.ts'
 import { compareByName, type MachineEntry, type UnitEntry } from './entries.ts'
 import type { MachineTable } from './machine-table.ts'
@@ -23,7 +23,7 @@ export function createGlobalUnitIndex(entries: readonly UnitEntry[], machines: M
     const after = new Set<UnitEntry>()
     for (const entry of globals) {
       if (!machines.meets(machine, entry.shape.metadata) || machine.units.hasConflict(entry)) continue
-      if (!mayHaveSecrets(entry.unit.settings, machine.machine)) continue
+      if (!hasRequiredLabels(entry.unit.settings, machine.machine)) continue
       after.add(entry)
       machine.units.add(entry)
     }

@@ -1,8 +1,8 @@
 /**
- * `SecretOnly=`: a secret that is bound to metadata. A machine can claim any metadata in its configuration, so only the
+ * `MachineLabel=` and `SecretOnly=`. A machine can claim any metadata in its configuration, so only the
  * metadata that was set through the API counts.
  */
-import type { Machine, Unit } from '../model.ts'
+import type { Machine, PlacementSettings, Unit } from '../model.ts'
 import { hasMetadata } from './metadata.ts'
 
 /** Those of the `KEY=VALUE` pairs that the metadata lacks. */
@@ -15,12 +15,17 @@ export const missingApiMetadata = (
     return !Object.hasOwn(metadata, key) || `${key}=${metadata[key]}` !== pair
   })
 
-/** Whether a machine may get the unit's secrets. */
-export const mayHaveSecrets = (settings: Unit['settings'], { apiMetadata }: Pick<Machine, 'apiMetadata'>): boolean =>
-  settings?.secretOnly === undefined || missingApiMetadata(settings.secretOnly, apiMetadata).length === 0
+/** Whether an operator has given a machine the labels that a unit and its secrets need. */
+export const hasRequiredLabels = (
+  settings: Pick<PlacementSettings, 'machineLabels' | 'secretOnly'> | undefined,
+  { apiMetadata }: Pick<Machine, 'apiMetadata'>,
+): boolean => hasAll(settings?.machineLabels, apiMetadata) && hasAll(settings?.secretOnly, apiMetadata)
+
+const hasAll = (pairs: readonly string[] | undefined, metadata: Machine['apiMetadata']): boolean =>
+  pairs === undefined || missingApiMetadata(pairs, metadata).length === 0
 
 /** Whether a machine's metadata is what a unit asks for. A global unit belongs on each such machine. */
 export const matchesMetadata = (
   { requirements, settings }: Pick<Unit, 'requirements' | 'settings'>,
   machine: Pick<Machine, 'metadata' | 'apiMetadata'>,
-): boolean => hasMetadata(requirements.metadata, machine.metadata) && mayHaveSecrets(settings, machine)
+): boolean => hasMetadata(requirements.metadata, machine.metadata) && hasRequiredLabels(settings, machine)

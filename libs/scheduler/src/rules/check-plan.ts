@@ -52,6 +52,8 @@ export type PlanViolation = {
     | 'held'
     /** The machine's fleetd does not implement the key `other`. */
     | 'unsupported'
+    /** The machine lacks a pair of `MachineLabel=`, which is `other`. */
+    | 'label'
     /** The machine may not get the unit's secrets. */
     | 'secret-only'
     | 'machine-id'
@@ -320,6 +322,9 @@ function checkUnit(unit: Unit, place: Place, broken: Report): readonly PlanViola
     ...(machineId === undefined || matchesMachineId(machineId, machine.id)
       ? []
       : broken('machine-id', `it requires machine ${machineId}`)),
+    ...missingApiMetadata(unit.settings?.machineLabels ?? [], machine.apiMetadata).flatMap((pair) =>
+      broken('label', `it needs the label ${pair}, set through the API`, pair),
+    ),
     ...missingApiMetadata(unit.settings?.secretOnly ?? [], machine.apiMetadata).flatMap((pair) =>
       broken('secret-only', `its secrets need ${pair}, set through the API`, pair),
     ),

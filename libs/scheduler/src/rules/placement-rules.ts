@@ -13,7 +13,7 @@ import {
   type UnitEntry,
 } from '../indexes/entries.ts'
 import type { Machine, Unit } from '../model.ts'
-import { mayHaveSecrets, missingApiMetadata } from './api-metadata.ts'
+import { hasRequiredLabels, missingApiMetadata } from './api-metadata.ts'
 import { isAnchored, isAwayFromHome } from './constraints.ts'
 import { missingMetadata } from './metadata.ts'
 import { findSharedPort, reservedPorts } from './ports.ts'
@@ -100,14 +100,18 @@ const metadataFilter: PlacementFilter = {
   ],
 }
 
-const secretOnlyFilter: PlacementFilter = {
-  name: 'secret-only',
+const labelFilter: PlacementFilter = {
+  name: 'label',
   skipsPlainUnits: true,
   evicts: true,
-  passes: ({ unit, machine }) => mayHaveSecrets(unit.settings, machine),
-  explain: ({ unit, machine }) => [
-    { kind: 'secret-only', missing: missingApiMetadata(unit.settings?.secretOnly ?? [], machine.apiMetadata) },
-  ],
+  passes: ({ unit, machine }) => hasRequiredLabels(unit.settings, machine),
+  explain: ({ unit, machine }) =>
+    (
+      [
+        { kind: 'label', missing: missingApiMetadata(unit.settings?.machineLabels ?? [], machine.apiMetadata) },
+        { kind: 'secret-only', missing: missingApiMetadata(unit.settings?.secretOnly ?? [], machine.apiMetadata) },
+      ] as const
+    ).filter(({ missing }) => missing.length > 0),
 }
 
 const machineOfFilter: PlacementFilter = {
@@ -155,7 +159,7 @@ export const withBuiltInFilters = (own: readonly Filter[]): readonly PlacementFi
   cordonFilter,
   machineIdFilter,
   metadataFilter,
-  secretOnlyFilter,
+  labelFilter,
   agentFilter,
   machineOfFilter,
   conflictsFilter,

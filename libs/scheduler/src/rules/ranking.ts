@@ -4,7 +4,7 @@
  */
 import type { ClusterModel, PlacementScore, Preferences, Trial } from '../indexes/cluster-model.ts'
 import type { MachineEntry, UnitEntry } from '../indexes/entries.ts'
-import { mayHaveSecrets } from './api-metadata.ts'
+import { hasRequiredLabels } from './api-metadata.ts'
 import { isPlain, lastResortScores, trialOf, unsupportedKeysOf } from './placement-rules.ts'
 import { collidesWith, declaredPorts } from './ports.ts'
 import { amountOf, freeAmount, hardNeeds, type Need, sumNeeds } from './resources.ts'
@@ -79,7 +79,7 @@ function withFollowers(units: readonly UnitEntry[]): readonly UnitEntry[] {
 function obstaclesFor(together: readonly UnitEntry[]): Preferences['obstaclesOn'] {
   if (together.length === 1 && !together.some(hasPorts)) return undefined
   const ports = together.flatMap(expectedPorts)
-  const needy = together.slice(1).filter(({ unit }) => unit.settings?.agentKeys.length)
+  const needy = together.slice(1).filter(({ unit }) => unit.settings?.agentKeys.length || unit.settings?.machineLabels)
   const coming = together.filter(({ isGlobal, liveMachine }) => !isGlobal && liveMachine === undefined)
   const needsOf = (some: readonly UnitEntry[]) => hardNeeds(sumNeeds(some.map(({ unit }) => unit)))
   const [needsNow, needsLater] = [needsOf(coming.filter(({ isWanted }) => isWanted)), needsOf(coming)]
@@ -94,7 +94,7 @@ function obstaclesFor(together: readonly UnitEntry[]): Preferences['obstaclesOn'
       Number(
         needy.some(
           ({ unit }) =>
-            unsupportedKeysOf(unit, host.machine).length > 0 || !mayHaveSecrets(unit.settings, host.machine),
+            unsupportedKeysOf(unit, host.machine).length > 0 || !hasRequiredLabels(unit.settings, host.machine),
         ) || isPortTaken(host),
       ) +
     Number(!hasRoom(host, needsLater))

@@ -30,6 +30,8 @@ export function unableToRunReason(unit: string, machine: string, verdict: Placem
       return unable(`agent ID ${goQuote(machine)} does not match required ${goQuote(verdict.required)}`)
     case 'metadata':
       return unable('local Machine metadata insufficient')
+    case 'label':
+      return unable(`it needs the label ${verdict.missing.join(', ')}, set through the API`)
     case 'secret-only':
       return unable(`its secrets need the metadata ${verdict.missing.join(', ')}, set through the API`)
     case 'peer-missing':

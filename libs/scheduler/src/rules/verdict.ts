@@ -8,6 +8,8 @@ export type PlacementVerdict =
   /** MachineID asks for another machine. */
   | { readonly kind: 'machine-id'; readonly required: string }
   | { readonly kind: 'metadata'; readonly missing: readonly MissingMetadata[] }
+  /** The machine lacks these `KEY=VALUE` pairs of `MachineLabel=` in its `apiMetadata`. */
+  | { readonly kind: 'label'; readonly missing: readonly string[] }
   /** The unit's secrets are only for machines that have these `KEY=VALUE` pairs in their `apiMetadata`. */
   | { readonly kind: 'secret-only'; readonly missing: readonly string[] }
   /** MachineOf names a unit that is not on the machine. */

@@ -6,7 +6,7 @@ import {
   readFleetSettings,
   readOptionsOrEmpty,
 } from '@cluster/unit-file'
-import { readAtMostOneFromText } from '@cluster/unit-file/internal'
+import { automaticPortRange, isInAutomaticPortRange, readAtMostOneFromText } from '@cluster/unit-file/internal'
 import {
   hasEnded,
   type LoadableUnit,
@@ -16,8 +16,6 @@ import {
   type UnitRuntimeState,
 } from '@cluster/unit-manager'
 import {
-  automaticPortRange,
-  isInAutomaticPortRange,
   lastLogLines,
   portsAndHealthCheck,
   pullMissingImage,

@@ -88,6 +88,7 @@ const remedies: Readonly<Record<FleetSettingKey, string>> = {
   Secret: 'write the names of secrets, separated by spaces; a name has up to 64 letters, digits and the characters ._-',
   SecretSet: generated,
   SecretOnly: generated,
+  MachineLabel: 'write KEY=VALUE, as in fleetctl machine label',
   Memory: 'write a size, such as 512M or 2G',
   CPU: 'write a percentage of one core, such as 50% or 200%',
   Resource: 'write NAME=AMOUNT with a whole number, such as gpu=1; for memory and CPU, write Memory= and CPU=',

@@ -15,6 +15,13 @@ import { hashOptions } from './unit-hash.ts'
 /** A port on the machine's address. With `auto`, the agent chooses the number. */
 export type UnitPort = { readonly name: string; readonly port: number | 'auto'; readonly protocol: 'tcp' | 'udp' }
 
+/** The range of `Port=auto`. It lies below the kernel's ephemeral ports, so no outgoing connection takes one. */
+export const automaticPortRange = { first: 20_000, last: 29_999 } as const
+
+/** Whether `Port=auto` may choose this number. */
+export const isInAutomaticPortRange = (port: number): boolean =>
+  port >= automaticPortRange.first && port <= automaticPortRange.last
+
 /** The environment variable that holds the number of a named port. `PORT` holds that of the first one too. */
 export const portVariable = (name: string): string => `PORT_${name.toUpperCase().replaceAll('-', '_')}`
 
@@ -54,6 +61,8 @@ export type FleetSettings = {
   readonly sticky: boolean | undefined
   /** `machine`, or a key of the machines' metadata. */
   readonly spread: string | undefined
+  /** `MachineLabel=`: `KEY=VALUE` pairs. A machine needs all, set through the API. */
+  readonly machineLabels: readonly string[]
   /** Names of units and templates. */
   readonly startAfter: readonly string[]
   /** `CompanionPorts=`, which `apply` writes: the fixed ports of the units that will follow this one, as `80/tcp`. */
@@ -113,6 +122,7 @@ const keys = {
   Memory: { parse: parseBytes, isLive: true },
   CPU: { parse: parseCpu, isLive: true },
   Resource: { parse: parseResource, isList: true, isLive: true },
+  MachineLabel: { parse: matching(/^[\w.-]+=[^=]+$/), isList: true },
   Spread: { parse: matching(/^[^\s=,]+$/), isLive: true },
   StartAfter: { parse: (text) => (checkFleetUnitName(text).ok ? text : undefined), isList: true, isLive: true },
 } as const satisfies Record<string, SettingKey>
@@ -183,6 +193,7 @@ export function readFleetSettings(unitName: string, options: readonly UnitOption
     recover: last('Recover') ?? 'no',
     sticky: last('Sticky'),
     spread: last('Spread'),
+    machineLabels: all('MachineLabel'),
     startAfter: all('StartAfter'),
     companionPorts: all('CompanionPorts'),
     needs: Object.fromEntries(Object.entries(needs).flatMap(([name, amount]) => (amount ? [[name, amount]] : []))),

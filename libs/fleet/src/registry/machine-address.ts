@@ -1,0 +1,50 @@
+/**
+ * The address at which others reach a machine. It replaces the reported one in every view, so names, the API and its
+ * clients never take an agent's word for it.
+ */
+import type { Kv } from '@cluster/kv'
+import { ipAddressScope } from '@cluster/prelude/internal'
+import { forEachLimited } from '../for-each-limited.ts'
+import type { RegistryMachine } from './cluster-view.ts'
+import type { Keyspace } from './keyspace.ts'
+
+type AddressSources = {
+  /** The value of the label `addressLabel`, if an operator has set it. */
+  readonly labelled: string | undefined
+  readonly certified: string | undefined
+  readonly reported: string
+  /** False in a cluster without a CA. It has no agents: each machine may write the whole registry. */
+  readonly isCertificationRequired: boolean
+}
+
+/** Chooses the operator's address, or else the certificate's. A label that repeats the certificate settles a mismatch. */
+export function chooseMachineAddress(sources: AddressSources): Pick<RegistryMachine, 'publicIp' | 'reportedIp'> {
+  const { labelled = '', certified, reported } = sources
+  const publicIp = ipAddressScope(labelled) === undefined ? unlabelledAddress(sources) : labelled
+  return reported === publicIp || reported === '' || labelled === certified
+    ? { publicIp }
+    : { publicIp, reportedIp: reported }
+}
+
+function unlabelledAddress({ certified, reported, isCertificationRequired }: AddressSources): string {
+  if (certified === undefined) return isCertificationRequired ? '' : reported
+  // Only a member can have a certificate for a host name, and it could set the label itself.
+  const isHostName = ipAddressScope(certified) === undefined && /^[\w.-]+$/.test(certified)
+  return isHostName ? reported : certified
+}
+
+/** Stores the addresses of all certified machines, by ID. It writes only those that differ. @throws KvError */
+export async function storeCertifiedAddresses(
+  kv: Kv,
+  keyspace: Keyspace,
+  addresses: ReadonlyMap<string, string>,
+  signal?: AbortSignal,
+): Promise<void> {
+  const stored = new Map((await kv.range(keyspace.certified, signal)).entries.map(({ key, value }) => [key, value]))
+  const put = async (key: string, value: string): Promise<void> => {
+    if (stored.get(key) !== value) await kv.put(key, value, { signal })
+  }
+  await forEachLimited([...addresses], 16, ([machine, address]) => put(keyspace.certifiedAddress(machine), address))
+  // Last, so that no machine is without an address during an upgrade.
+  await put(keyspace.certificationRequired, 'true')
+}
