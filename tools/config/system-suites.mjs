@@ -79,6 +79,7 @@ export const systemSuites = [
     'apt-repository',
     'doctor',
     'documented-settings',
+    'false-claims',
     'getting-started',
     'health',
     'hostile-handshakes',
