@@ -95,7 +95,10 @@ export function addressMismatchProblems({ knownMachines, certificates }: Cluster
         kind: 'address-mismatch',
         about: id,
         message: `${id} reports the address ${reportedIp}, but names and ssh use ${primaryIp || 'none'}`,
-        reasons: [`only its certificate or the label ${addressLabel} gives a machine its address`],
+        reasons: [
+          `only its certificate or the label ${addressLabel} gives a machine its address`,
+          'if the reported address is out of date, restart its fleetd',
+        ],
         next: isPlausible
           ? `if you know that the reported address is this machine's: ${label}=${reportedIp}`
           : otherwise,
