@@ -25,6 +25,7 @@ import {
   pullMissingImage,
   requireManageableName,
 } from '@cluster/unit-manager/internal'
+import { hasConfiningFile } from '@cluster/unit-manager/internal/confining-files'
 import { tryOrUndefined } from './best-effort.ts'
 import type { HostIdentity } from './host-specifiers.ts'
 import { openSocketPath, readLines, writeLine } from './line-socket.ts'
@@ -168,7 +169,10 @@ export async function createProcessUnitManager(options: ProcessUnitManagerOption
     restart: (name) => order('restart', name),
     stop: (name) => order('stop', name),
     reloadUnit: (name) => order('reload-unit', name),
-    pullImage: (image, signal) => pullMissingImage(image, (argv) => runClient(argv, environment, signal)),
+    async pullImage(image, signal, unit) {
+      if (unit !== undefined && hasConfiningFile(unit, [join(directory, 'units')])) return
+      await pullMissingImage(image, (argv) => runClient(argv, environment, signal))
+    },
     findStoppedRequirements: async (name, requirements) =>
       (await ask({ method: 'stopped-requirements', name, requirements: [...requirements] })).stopped ?? [],
     setFencingDeadline: async (name, { stopAtMs, killAtMs }) => {

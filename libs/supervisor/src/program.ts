@@ -4,6 +4,8 @@ import { runProcessSupervisor } from './run-supervisor.ts'
 
 // A log that cannot be written, as on a full disk, must not end the units.
 process.stderr.on('error', () => undefined)
+// Without a listener, this signal opens Node's inspector.
+process.on('SIGUSR1', () => undefined)
 
 const [, , directory] = process.argv
 if (directory === undefined) {

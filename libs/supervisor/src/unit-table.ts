@@ -15,6 +15,7 @@ import {
   type Fencer,
   type JobQueue,
   triggerNotLoadedMessage,
+  trustedClient,
   type UnitDefinition,
   type UnitGraph,
   unitTypeOf,
@@ -210,11 +211,13 @@ const createUnitFencer = ({ jobs, unitOf, activeStateOf }: Pick<UnitTable, 'jobs
       jobs.ask(name, 'stop')
     },
     kill: (name, { containers }) => {
-      const { run } = unitOf(name)
+      const { run, read } = unitOf(name)
       // Stop the fenced unit directly, because its queued stop job may still be waiting for other units.
       run.stop()
       if ('killAll' in run) run.killAll()
-      for (const container of containers) execFile(container.client, ['kill', container.name], () => undefined)
+      const service = read?.definition && 'service' in read.definition ? read.definition.service : undefined
+      const isConfined = (): boolean => service === undefined || service.user !== undefined
+      for (const one of containers) execFile(trustedClient(one.client, isConfined), ['kill', one.name], () => undefined)
     },
   })
 

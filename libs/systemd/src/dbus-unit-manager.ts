@@ -17,6 +17,7 @@ import {
   type UnitRuntimeState,
 } from '@cluster/unit-manager'
 import {
+  confinedRestartRecordScript,
   createUnitChangeEmitter,
   defaultUnitsDirectory,
   lastLogLines,
@@ -25,6 +26,7 @@ import {
   unitNameTakenError,
   unitReloadError,
 } from '@cluster/unit-manager/internal'
+import { hasConfiningFile } from '@cluster/unit-manager/internal/confining-files'
 import { openUnitDirectory } from '@cluster/unit-manager/internal/unit-directory'
 import { noSuchUnitErrorName } from './bus-errors.ts'
 import { createExecProber } from './exec-probes.ts'
@@ -73,7 +75,8 @@ export async function openDbusUnitManager({
   callTimeoutMs = 25_000,
 }: DbusUnitManagerOptions = {}): Promise<ProbingUnitManager> {
   const directory = await openUnitDirectory(unitsDirectory, log)
-  const guards = createFencingGuards(resolve(unitsDirectory, '..', 'permits'), clock)
+  const isConfined = (name: string): boolean => hasConfiningFile(name, [unitsDirectory, ...systemd.folders()])
+  const guards = createFencingGuards(resolve(unitsDirectory, '..', 'permits'), clock, isConfined)
   for (const { name, atMostOne } of await directory.list()) guards.define(name, atMostOne)
   const hub = createUnitChangeEmitter()
   const announceAll = async (): Promise<void> => hub.announce((await directory.list()).map(({ name }) => name))
@@ -107,7 +110,17 @@ export async function openDbusUnitManager({
     },
     onFailure: (unit, error) => log.debug('state of a unit cannot be read', { unit, error }),
   })
-  const installer = createUnitInstaller({ directory, systemd, watch, guards, hub, requireFree, callTimeoutMs, log })
+  const installer = createUnitInstaller({
+    directory,
+    systemd,
+    watch,
+    guards,
+    hub,
+    requireFree,
+    isConfined,
+    callTimeoutMs,
+    log,
+  })
   const { load, reload, forget, isUnread } = installer
 
   async function list(): Promise<ReadonlyMap<string, UnitRuntimeState>> {
@@ -188,6 +201,9 @@ export async function openDbusUnitManager({
     if (seen?.takenBy !== undefined) throw unitNameTakenError(name, seen.takenBy)
     // An explicit start must work even if the unit has hit its start limit.
     if (seen?.activeState === 'failed') await resetFailed(name)
+    const record = confinedRestartRecordScript(name, (await directory.read(name)) ?? '', () => isConfined(name))
+    const failure = record && (await runAsTransientUnit(['/bin/sh', '-c', record]))
+    if (failure) log.warn('a container with a restart policy cannot be recorded', { unit: name, failure })
     guards.clear(name)
     await queue(name, verb)
   }
@@ -210,7 +226,10 @@ export async function openDbusUnitManager({
       if (!(await isLoaded(name)) || !(await isOurs(name))) throw unitReloadError(name, 'not-running')
       await reloadJobs.reload(name)
     },
-    pullImage: (image, signal) => pullMissingImage(image, (argv) => runAsTransientUnit(argv, signal)),
+    async pullImage(image, signal, unit) {
+      if (unit !== undefined && isConfined(unit)) return
+      await pullMissingImage(image, (argv) => runAsTransientUnit(argv, signal))
+    },
     findStoppedRequirements: async (name, requirements) => findStoppedRequirements(connection(), name, requirements),
     setFencingDeadline: async (name, deadline) => guards.setDeadline(name, deadline),
     advanceTimerStamp: async (name, atMs) => {

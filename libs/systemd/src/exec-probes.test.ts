@@ -1,20 +1,23 @@
 /** `HealthCheck=exec` with a real shell. The test starts that shell in place of systemd. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, statSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { createExecProber } from './exec-probes.ts'
-import { dbusArrayItems, variantValue } from './systemd-bus.ts'
 
-/** @param settings the D-Bus properties of the checked unit */
+/** @param settings the D-Bus properties that the checked unit has and its companion lacks */
 function openProber(settings: Readonly<Record<string, unknown>> = {}) {
   const root = mkdtempSync(join(tmpdir(), 'exec-probes-'))
   const folder = join(root, 'checks')
   const run = new AbortController()
-  const companion: Record<string, unknown> = {}
+  const [links, fragment, dropIn] = [join(root, 'system'), join(root, 'db.service'), join(root, 'a.conf')]
+  mkdirSync(links)
+  writeFileSync(fragment, '[Service]\nUser=db\nProtectHome=no\n[X-Fleet]\nPort=auto')
+  writeFileSync(dropIn, '[Service]\nProtectHome=yes')
+  const companion = { text: '' }
   const exits: Promise<unknown>[] = []
   onTestFinished(async () => {
     run.abort()
@@ -22,13 +25,16 @@ function openProber(settings: Readonly<Record<string, unknown>> = {}) {
     rmSync(root, { recursive: true })
   })
   const nothing = async () => undefined
-  const variants = Object.fromEntries(Object.entries(settings).map(([key, value]) => [key, { value }]))
+  const variantsAt = (path: string) => {
+    const properties = { FragmentPath: fragment, DropInPaths: [dropIn], ...(!path.includes('health') && settings) }
+    return Object.fromEntries(Object.entries(properties).map(([key, value]) => [key, { value }]))
+  }
   const prober = createExecProber(folder, {
-    connection: () => ({ isOpen: () => true, close: nothing, call: async () => [variants] }),
-    async call({ body = [] }) {
-      for (const [key, value] of dbusArrayItems(body[2]).map(dbusArrayItems))
-        companion[String(key)] = variantValue(value)
-      const socket = connect(String(companion['StandardInputFile']))
+    connection: () => ({ isOpen: () => true, close: nothing, call: async ({ path }) => [variantsAt(path)] }),
+    async call({ member, body = [] }) {
+      if (member !== 'StartUnit') return []
+      companion.text = readFileSync(join(links, String(body[0])), 'utf8')
+      const socket = connect(/StandardInput=file:(.*)/.exec(companion.text)?.[1] ?? '')
       await once(socket, 'connect')
       exits.push(
         once(spawn('/bin/sh', ['-c', 'COMPANION_PID=$$ exec /bin/sh'], { stdio: [socket, socket, socket] }), 'exit'),
@@ -39,11 +45,11 @@ function openProber(settings: Readonly<Record<string, unknown>> = {}) {
     open: nothing,
     close: nothing,
     isUp: () => true,
-    folders: () => [],
+    folders: () => [join(root, 'transient'), links],
   })
   const probe = (command: string, timeoutMs = 60_000) =>
     prober({ kind: 'exec', unit: 'db.service', command, timeoutMs }, run.signal)
-  return { probe, companion, folder, exits }
+  return { probe, companion, folder, links, exits }
 }
 
 it('a failure has the whole last line, however many reads it takes', async () => {
@@ -56,22 +62,23 @@ it('only the exit status 0 passes, and a failure has the last line of the output
   expect(await probe('echo one; echo two; exit 1')).toBe('the check exited with status 1: two')
 })
 
-it("a check has the unit's user, environment and private /tmp", async () => {
-  const settings = {
-    User: 'db',
-    Group: 'data',
-    DynamicUser: true,
-    SupplementaryGroups: ['disk'],
-    NoNewPrivileges: true,
-    Environment: ['PORT=20000'],
-    EnvironmentFiles: [['/etc/db', false]],
-    WorkingDirectory: '/srv',
-    PrivateTmp: true,
-  }
-  const { probe, companion } = openProber(settings)
+it("a check has the unit's settings, then those of its drop-ins, and its namespaces", async () => {
+  const { probe, companion } = openProber()
   await probe('true')
-  expect(companion).toMatchObject({ ...settings, JoinsNamespaceOf: ['db.service'] })
+  expect(companion.text).toContain('\nUser=db\nProtectHome=no\nProtectHome=yes\n')
+  expect(companion.text).toContain('\nJoinsNamespaceOf=db.service\n')
 })
+
+it.each([{ NoNewPrivileges: true }, { DropInPaths: ['/nonexistent'] }])(
+  'a check that cannot inherit %j does not start, and leaves no file, also none of an earlier process',
+  async (settings) => {
+    const { probe, exits, folder, links } = openProber(settings)
+    mkdirSync(folder)
+    for (const place of [folder, links]) writeFileSync(join(place, 'fleet-health-old.service'), '')
+    await expect(probe('true')).rejects.toMatchObject({ code: 'systemd/refused' })
+    expect([...exits, ...readdirSync(folder), ...readdirSync(links)]).toEqual([])
+  },
+)
 
 it('other users cannot reach the socket of a check', async () => {
   const { probe, folder } = openProber()

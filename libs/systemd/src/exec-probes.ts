@@ -1,18 +1,21 @@
 /**
- * Runs `HealthCheck=exec` outside this process's sandbox. Each run of a unit gets one transient companion unit with the
- * unit's user and environment: a shell that reads its commands from a socket of this process. A transient unit for each
- * probe would cost eight times the CPU, and two lines in the journal.
+ * Runs `HealthCheck=exec` in the sandbox of its unit. Each run of a unit gets one companion unit (companion-unit.ts): a
+ * shell that reads its commands from a socket of this process. A unit for each probe would cost eight times the CPU, and
+ * two lines in the journal.
  *
  * When the socket closes, also because this process has died, the shell exits and systemd kills all that is left.
  */
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
+import { readdirSync, rmSync, symlinkSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
 import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
-import { ensureDirectory } from '@cluster/fs'
+import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
 import { type HealthProber, SystemdError } from '@cluster/unit-manager'
-import { describeExecProbe, describeExecTimeout } from '@cluster/unit-manager/internal'
-import { Variant } from 'dbus-next'
+import { describeExecProbe, describeExecTimeout, readServiceOptions } from '@cluster/unit-manager/internal'
+import { noSuchUnitErrorName } from './bus-errors.ts'
+import { companionName, type LoadedService, renderCompanion, requireSameSettings } from './companion-unit.ts'
 import { unitObjectPath } from './object-path.ts'
 import { dbusArrayItems, propertiesInterface, systemdBusName, variantValue } from './systemd-bus.ts'
 import type { SystemdClient } from './systemd-client.ts'
@@ -23,10 +26,17 @@ const connectTimeoutMs = 10_000
 const outputBytesMax = 1024 * 1024
 const keptOutputLength = 4096
 
-/** Creates the prober. The sockets are made in `folder`, and exist only until their companion has connected. */
+/** Creates the prober. `folder` has the unit file of each companion, and its socket until it has connected. */
 export function createExecProber(folder: string, systemd: SystemdClient): HealthProber<'exec'> {
   const companions = new WeakMap<AbortSignal, Companion>()
+  let leftovers: Promise<unknown> | undefined
   return async ({ unit, command, timeoutMs }, signal) => {
+    if (leftovers === undefined) {
+      ensureDirectory(folder, 0o700)
+      const names = readdirSync(folder).filter((name) => name.endsWith('.service'))
+      leftovers = Promise.allSettled(names.map((name) => removeCompanion(name, folder, systemd)))
+    }
+    await leftovers
     let companion = companions.get(signal)
     if (companion === undefined || companion.socket.destroyed) {
       companion = await startCompanion(unit, folder, systemd)
@@ -79,28 +89,12 @@ function runCommand({ name, socket }: Companion, command: string, timeoutMs: num
 /** @throws SystemdError `systemd/unavailable`, `systemd/refused`, `systemd/timeout` */
 async function startCompanion(unit: string, folder: string, systemd: SystemdClient): Promise<Companion> {
   const id = randomBytes(4).toString('hex')
-  const name = `fleet-health-${unit.replace(/[^\w.-]/g, '_').slice(0, 100)}-${id}.service`
+  const name = companionName(unit, id)
   const path = join(folder, id)
-  const [service] =
-    (await systemd.connection().call({
-      what: `settings of ${unit}`,
-      destination: systemdBusName,
-      path: unitObjectPath(unit),
-      interface: propertiesInterface,
-      member: 'GetAll',
-      signature: 's',
-      body: [''],
-    })) ?? []
-  const properties = {
-    ...inheritedProperties(new Map(Object.entries(service ?? {}))),
-    Description: new Variant('s', `Health check of ${unit}`),
-    ExecStart: new Variant('a(sasb)', [['/bin/sh', ['/bin/sh'], true]]),
-    StandardInputFile: new Variant('s', path),
-    StandardOutputFile: new Variant('s', path),
-    JoinsNamespaceOf: new Variant('as', [unit]),
-    KillSignal: new Variant('i', 9),
-    CollectMode: new Variant('s', 'inactive-or-failed'),
-  }
+  const service = await readService(unit, systemd)
+  const text = renderCompanion(service, path)
+  // If systemd cannot be reached, the next process removes the files.
+  const remove = () => removeCompanion(name, folder, systemd).catch(() => undefined)
   ensureDirectory(folder, 0o700)
   let socket: Socket | undefined
   const server = createServer({ pauseOnConnect: true }, (accepted) => {
@@ -110,12 +104,17 @@ async function startCompanion(unit: string, folder: string, systemd: SystemdClie
   const timer = setTimeout(() => limit.abort(), connectTimeoutMs)
   try {
     await once(server, 'listening')
-    const body = [name, 'fail', Object.entries(properties), []]
-    await systemd.call({ what: `start of ${name}`, member: 'StartTransientUnit', signature: 'ssa(sv)a(sa(sv))', body })
+    writeFileAtomicSync(join(folder, name), text, { mode: 0o644 })
+    // systemd reads a new unit on first use. `LinkUnitFiles` would make it ask for a daemon-reload.
+    symlinkSync(join(folder, name), linkPath(name, systemd))
+    requireSameSettings(service, await readService(name, systemd))
+    await systemd.call({ what: `start of ${name}`, member: 'StartUnit', signature: 'ss', body: [name, 'fail'] })
     while (socket === undefined) await once(server, 'connection', { signal: limit.signal })
+    socket.on('close', () => void remove())
     return { name, socket }
   } catch (error) {
     socket?.destroy()
+    await remove()
     if (!limit.signal.aborted) throw error
     throw new SystemdError('systemd/timeout', `the check cannot be run: see journalctl -u ${name}`)
   } finally {
@@ -124,37 +123,41 @@ async function startCompanion(unit: string, folder: string, systemd: SystemdClie
   }
 }
 
-/** The settings of a service that make up its user and its environment. systemd has expanded their specifiers. */
-const inheritedKeys = `User Group DynamicUser SupplementaryGroups UMask NoNewPrivileges EnvironmentFiles PassEnvironment
-  UnsetEnvironment LoadCredential PrivateTmp PrivateNetwork NetworkNamespacePath ReadWritePaths`.split(/\s+/)
-
-/** The directories that systemd manages for a service, and where they are. */
-const directoryRoots = {
-  State: '/var/lib',
-  Cache: '/var/cache',
-  Logs: '/var/log',
-  Runtime: '/run',
-  Configuration: '/etc',
+/** Stops the companion first, because the service can keep its shell from exiting. */
+async function removeCompanion(name: string, folder: string, systemd: SystemdClient): Promise<void> {
+  const stop = { member: 'StopUnit', signature: 'ss', body: [name, 'replace'], ignoredErrors: [noSuchUnitErrorName] }
+  await systemd.call({ what: `stop of ${name}`, ...stop })
+  for (const path of [linkPath(name, systemd), join(folder, name)]) rmSync(path, { force: true })
 }
-/**
- * A dynamic user reaches these only through its own mounts. No other unit passes them on, because systemd would reset
- * their owner under the running service.
- */
-const privateDirectoryKeys = ['State', 'Cache', 'Logs'].flatMap((kind) => [`${kind}Directory`, `${kind}DirectoryMode`])
 
-/** The properties of a companion that follow from those of its unit. All values are D-Bus variants. */
-function inheritedProperties(unit: ReadonlyMap<string, unknown>): Readonly<Record<string, unknown>> {
-  const value = (key: string): unknown => variantValue(unit.get(key))
-  const isSet = (key: string): boolean => String(value(key) ?? '') !== ''
-  const keys = [...inheritedKeys, ...(value('DynamicUser') === true ? privateDirectoryKeys : [])].filter(isSet)
-  const directories = Object.entries(directoryRoots).flatMap(([kind, root]) => {
-    const paths = dbusArrayItems(value(`${kind}Directory`)).map((path) => `${root}/${path}`)
-    return paths.length === 0 ? [] : [`${kind.toUpperCase()}_DIRECTORY=${paths.join(':')}`]
+/** A path in the manager's directory of runtime units, which is beside that of its transient units. */
+function linkPath(name: string, systemd: SystemdClient): string {
+  const folders = systemd.folders()
+  const runtime = folders.find(
+    (path) => /\/(?:system|user)$/.test(path) && folders.includes(join(path, '../transient')),
+  )
+  if (runtime === undefined) throw new SystemdError('systemd/refused', 'systemd has no directory for runtime units')
+  return join(runtime, name)
+}
+
+async function readService(name: string, systemd: SystemdClient): Promise<LoadedService> {
+  const [variants] =
+    (await systemd.connection().call({
+      what: `settings of ${name}`,
+      destination: systemdBusName,
+      path: unitObjectPath(name),
+      interface: propertiesInterface,
+      member: 'GetAll',
+      signature: 's',
+      body: [''],
+    })) ?? []
+  const properties = Object.fromEntries(Object.entries(variants ?? {}).map(([key, one]) => [key, variantValue(one)]))
+  const paths = [properties['FragmentPath'], ...dbusArrayItems(properties['DropInPaths'])]
+  const texts = await Promise.all(paths.map((path) => readFile(String(path), 'utf8'))).catch((cause: unknown) => {
+    throw new SystemdError('systemd/refused', `HealthCheck=exec is refused: a file of ${name} cannot be read`, {
+      hint: 'if it was removed, run "systemctl daemon-reload"',
+      cause,
+    })
   })
-  return {
-    ...Object.fromEntries(keys.map((key) => [key, unit.get(key)])),
-    Environment: new Variant('as', [...directories, ...dbusArrayItems(value('Environment'))]),
-    // systemd shows the prefix for an optional directory as "!", and takes it as "-".
-    WorkingDirectory: new Variant('s', String(value('WorkingDirectory') ?? '').replace(/^!/, '-')),
-  }
+  return { name, properties, options: texts.flatMap(readServiceOptions) }
 }

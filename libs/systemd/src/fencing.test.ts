@@ -14,7 +14,7 @@ import { createUnitWatch } from './unit-watch.ts'
 
 const name = 'db.service'
 const text =
-  '[Service]\nExecStart=docker run --name ledger --pull=never $IMAGE\nTimeoutStopSec=10\n[X-Fleet]\nAtMostOne=true\n'
+  '[Service]\nExecStart=/home/db/docker run --name ledger --pull=never $IMAGE\nTimeoutStopSec=10\n[X-Fleet]\nAtMostOne=true\n'
 const [past, future] = [-100, 3_600_000]
 
 /** The unit is still stopping when the guard first asks. A sleep lasts until the permit has ended. */
@@ -32,7 +32,7 @@ async function loadUnit(lines = '') {
     writeFileSync(join(folder, program), `#!/bin/sh\n${line}\n`, { mode: 0o755 })
   writeFileSync(join(folder, 'calls'), '')
   const clock = createManualClock()
-  const guards = createFencingGuards(folder, clock)
+  const guards = createFencingGuards(folder, clock, () => true)
   const directory = await openUnitDirectory(join(folder, 'units'), silentLogger)
   const nothing = async () => undefined
   const connection = () => ({ isOpen: () => true, close: nothing, call: async () => [] })

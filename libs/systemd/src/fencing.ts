@@ -12,7 +12,7 @@ import { ensureDirectory, writeFileAtomicSync } from '@cluster/fs'
 import type { Clock } from '@cluster/prelude'
 import type { AtMostOneSettings } from '@cluster/unit-file/internal'
 import { type FencingDeadline, SystemdError, type UnitRuntimeState } from '@cluster/unit-manager'
-import { appendedBlockMarker } from '@cluster/unit-manager/internal'
+import { appendedBlockMarker, trustedClient } from '@cluster/unit-manager/internal'
 
 export type FencingGuards = {
   /**
@@ -40,7 +40,11 @@ const instanceOf = (name: string): string =>
   `${name.replace(/[^\w.-]/g, '_').slice(0, 100)}-${createHash('sha256').update(name).digest('hex').slice(0, 12)}`
 
 /** Keeps the fencing deadlines of `AtMostOne=true` units as files in `folder`. Writes throw `systemd/directory`. */
-export function createFencingGuards(folder: string, clock: Clock): FencingGuards {
+export function createFencingGuards(
+  folder: string,
+  clock: Clock,
+  isConfined: (name: string) => boolean,
+): FencingGuards {
   const units = new Map<string, AtMostOneSettings>()
   const markOf = (name: string): string => join(folder, `${instanceOf(name)}.interrupted`)
 
@@ -78,7 +82,9 @@ export function createFencingGuards(folder: string, clock: Clock): FencingGuards
       // Convert to /proc/uptime. Read that clock first, so a pause between the readings makes the deadline earlier.
       const offsetMs = Number.parseFloat(readFileSync('/proc/uptime', 'utf8')) * 1000 - clock.monotonicMs()
       const times = [stopAtMs, killAtMs].map((ms) => Math.floor((ms + offsetMs) / 10))
-      const containers = rules.containers.map((container) => `${container.client}:${container.name}`)
+      const containers = rules.containers.map(
+        (one) => `${trustedClient(one.client, () => isConfined(name))}:${one.name}`,
+      )
       write(instanceOf(name), `${[...times, name, ...containers].join(' ')}\n`)
     },
     clear(name) {

@@ -6,7 +6,11 @@ import { findUnitImages, pullMissingImage } from '@cluster/unit-manager/internal
 import { type CommandRunner, runAsTransientUnit } from './run-as-unit.ts'
 
 /** Returns a function that queues the pulls of a unit. They run in the background, one at a time. */
-export function createImagePuller(log: Logger, run: CommandRunner = runAsTransientUnit) {
+export function createImagePuller(
+  log: Logger,
+  isConfined: (unit: string) => boolean,
+  run: CommandRunner = runAsTransientUnit,
+) {
   const wanted = new Set<string>()
   let last: Promise<unknown> = Promise.resolve()
   return (unit: string, text: string): void => {
@@ -15,7 +19,7 @@ export function createImagePuller(log: Logger, run: CommandRunner = runAsTransie
       if (wanted.has(key)) continue
       wanted.add(key)
       last = last
-        .then(() => pullMissingImage(found, run))
+        .then(() => (isConfined(unit) ? undefined : pullMissingImage(found, run)))
         .catch((error: unknown) => log.debug('image not fetched ahead', { image: found.image, error }))
         .then(() => wanted.delete(key))
     }

@@ -20,6 +20,7 @@ export type UnitInstallerOptions = {
   readonly guards: FencingGuards
   readonly hub: UnitChangeEmitter
   readonly requireFree: UnitNameConflictChecker['requireFree']
+  readonly isConfined: (name: string) => boolean
   readonly callTimeoutMs: number
   readonly log: Logger
 }
@@ -27,7 +28,7 @@ export type UnitInstallerOptions = {
 export function createUnitInstaller(options: UnitInstallerOptions) {
   const { directory, systemd, watch, guards, hub, requireFree, callTimeoutMs, log } = options
   const { call, connection } = systemd
-  const pullImages = createImagePuller(log)
+  const pullImages = createImagePuller(log, options.isConfined)
   /** Units that were written by `load` and have not been through a `reload` yet. */
   const unread = new Set<string>()
   /**

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
-import { stripLocalUnitEdits, withContainerCleanup } from './container-cleanup.ts'
+import { confinedRestartRecordScript, stripLocalUnitEdits, withContainerCleanup } from './container-cleanup.ts'
 import { withContainerDns } from './container-dns.ts'
+import { withDrain } from './drain.ts'
 
 const label = '--label=fleet.unit=a_x2db.service'
 
@@ -72,4 +73,21 @@ it.each([
   expect(local.match(/(?:run|create) \$FLEET_DNS /g) ?? []).toHaveLength(count)
   expect(local.includes('EnvironmentFile=')).toBe(count > 0)
   expect(Buffer.from(stripLocalUnitEdits(Buffer.from(local))).toString()).toBe(text)
+})
+
+it.each(['docker run -d', 'docker run --restart=always', 'podman run --rm --name a', 'docker start -a'])(
+  'no command that is added to %s leaves the sandbox of the unit',
+  (command) => expect(withDrain(guarded(`ExecStart=/srv/${command} nginx`), 1000)).not.toMatch(/^Exec\w+=[-@:]*[+!]/m),
+)
+
+it('a container with a restart policy is stopped with the privileges with which its unit starts it', () => {
+  expect(guarded('ExecStart=+/usr/bin/docker run --restart=always nginx')).toContain('\nExecStopPost=-+/')
+})
+
+it.each([
+  ['/usr/bin/docker', '/usr/bin/docker'],
+  ['/usr/bin/../../srv/docker', 'docker'],
+])('for a confined unit that runs %s, root records the client %s', (client, recorded) => {
+  const text = `[Service]\nExecStart=${client} run --restart=always nginx\n`
+  expect(confinedRestartRecordScript('a.service', text, () => true)).toContain(`echo ${recorded})`)
 })

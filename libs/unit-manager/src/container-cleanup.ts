@@ -12,6 +12,7 @@ import {
   findContainerRunCommands,
   readOptions,
 } from '@cluster/unit-file/internal'
+import { readServiceOptions, trustedClient } from './confinement.ts'
 import { imagePullUnitLines } from './image-pull.ts'
 
 /** The comment that starts each block of settings that a unit manager appends to its local copy of a unit file. */
@@ -50,7 +51,7 @@ const addedLabel = /(?<=run|create) --label=fleet\.unit=[\w:.@-]+/g
 export function withContainerCleanup(unit: string, text: string): string {
   const options = /docker|podman|nerdctl/.test(text) ? readOptions(text) : undefined
   if (options?.ok !== true) return text
-  const label = unit.replaceAll('\\', '_')
+  const label = labelOf(unit)
   const commands: string[] = []
   const labelled = text.replace(startCommands, (line) => {
     // With `--cgroups=split` the container is in the unit's cgroup, so it stops with the unit.
@@ -86,6 +87,27 @@ export const containerStopScript = (client: string, label: string): string =>
 const stopScript = (client: string): string =>
   `hurry() { for try in 1 2 3 4 5; do ${client} kill $ids && break; sleep 0.2; done; }; trap hurry TERM; [ -z "$ids" ] || { ${client} stop $ids & wait $!; }`
 
+const labelOf = (unit: string): string => unit.replaceAll('\\', '_')
+
+const hasRestartPolicy = (run: ContainerRunCommand): boolean =>
+  (containerRunOptionValue(run, 'restart') ?? 'no') !== 'no'
+
+const recordScript = (client: string, label: string): string =>
+  `mkdir -p ${restartPolicyRecordDirectory}; (cat /proc/sys/kernel/random/boot_id; echo ${client}) > ${restartPolicyRecordDirectory}/${label}`
+
+/** A script for root that writes a unit's file in `restartPolicyRecordDirectory`, if the unit needs one and is confined. */
+export function confinedRestartRecordScript(unit: string, text: string, isConfined: () => boolean): string | undefined {
+  const run = readServiceOptions(text)
+    .flatMap(({ name, value }) => (name.startsWith('ExecStart') ? findContainerRunCommands(value) : []))
+    .find(hasRestartPolicy)
+  return run && isConfined()
+    ? recordScript(
+        trustedClient(run.client, () => true),
+        labelOf(unit),
+      )
+    : undefined
+}
+
 function cleanupLines(label: string, commands: readonly string[]): readonly string[] {
   const found = (pattern: RegExp) => commands.flatMap((command) => [...command.matchAll(pattern)])
   // A container that `ExecStartPre=` starts by name may be shared with other units, so it is not stopped.
@@ -96,13 +118,15 @@ function cleanupLines(label: string, commands: readonly string[]): readonly stri
   const isDetached = runs.some(({ options }) => options.some((word) => /^(?:--detach|-[it]*d[it]*)$/.test(word)))
   const atEnd = (command: string) => [...(isDetached ? [`ExecStop=${command}`] : []), `ExecStopPost=${command}`]
   return [...clients].flatMap((client) => {
-    if (runs.some((run) => (containerRunOptionValue(run, 'restart') ?? 'no') !== 'no')) {
+    if (runs.some(hasRestartPolicy)) {
       const [file, end] = [`${restartPolicyRecordDirectory}/${label}`, containerStopScript(client, label)]
-      const note = `mkdir -p ${restartPolicyRecordDirectory}; (cat /proc/sys/kernel/random/boot_id; echo ${client}) > ${file}`
+      // These commands are privileged only if the unit itself starts its container that way.
+      const own = found(makesContainer).find(([, path]) => path === client)
+      const prefix = /^\w+=[-@:]*(\+|!*)/.exec(own?.input ?? '')?.[1] ?? ''
       return [
         // Stop leftover containers and record this boot in `ExecCondition=`, which runs before the unit's own commands.
-        `ExecCondition=-+${silentShellCommand(`[ ! -e ${file} ] || (${end}); ${note}; exit 0`)}`,
-        ...atEnd(`-+${silentShellCommand(`${end} && rm -f ${file}`)}`),
+        `ExecCondition=-${prefix}${silentShellCommand(`[ ! -e ${file} ] || (${end}); ${recordScript(client, label)}; exit 0`)}`,
+        ...atEnd(`-${prefix}${silentShellCommand(`${end} && rm -f ${file}`)}`),
       ]
     }
     // A container that was started before fleet adopted its unit has no label. It is stopped by name, but only if the

@@ -6,7 +6,7 @@ import type { UnitManager } from './unit-manager.ts'
 export type HealthProbe = { readonly unit: string; readonly timeoutMs: number } & (
   | { readonly kind: 'http'; readonly address: string; readonly port: number; readonly path: string }
   | { readonly kind: 'tcp'; readonly address: string; readonly port: number }
-  /** `command` is for `/bin/sh`, and runs with the unit's user and environment. */
+  /** `command` is for `/bin/sh`, and runs with the unit's user, environment and sandbox. */
   | { readonly kind: 'exec'; readonly command: string }
 )
 

@@ -4,8 +4,10 @@
  */
 
 export { createUnitChangeEmitter, type UnitChangeEmitter } from './change-hub.ts'
+export { isLifecycleKey, readServiceOptions, trustedClient } from './confinement.ts'
 export {
   appendedBlockMarker,
+  confinedRestartRecordScript,
   containerStopScript,
   restartPolicyRecordDirectory,
   stripLocalUnitEdits,

@@ -9,6 +9,9 @@ it.each([
   ['ExecStart=/usr/bin/podman run --pull newer shop/web:%i', ['shop/web:7']],
   [`Environment=A=1 "TAG=2"\nExecStart=/usr/bin/docker run shop/web:\${TAG}`, ['shop/web:2']],
   [`Environment=TAG=2\nEnvironmentFile=/etc/web\nExecStart=/usr/bin/docker run shop/web:\${TAG}`, []],
+  ['User=web\nExecStart=/usr/bin/docker run shop/web', []],
+  ['ProtectTomorrow=yes\nExecStart=/usr/bin/docker run shop/web', []],
+  ['Restart=always\nMemoryMax=1G\nExecStart=/usr/bin/docker run shop/web', ['shop/web']],
   ['ExecStart=/usr/bin/docker run --pull=never shop/web', []],
 ])('finds the images of %j', (lines, images) => {
   expect(findUnitImages('web@7.service', service(lines)).map(({ image }) => image)).toEqual(images)
@@ -18,7 +21,6 @@ it.each([
   ['ExecStartPre=-/usr/bin/docker rm -f web', false],
   ['ExecStartPre=/usr/bin/docker build -t web /srv/web', true],
   ['Environment=REGISTRY_AUTH_FILE=/etc/auth.json', true],
-  ['User=web', true],
 ])('with %j, a unit may get its image by itself: %s', (line, expected) => {
   expect(providesOwnImages(service(`${line}\nExecStart=/usr/bin/docker run web`))).toBe(expected)
 })

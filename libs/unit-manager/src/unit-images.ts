@@ -1,14 +1,19 @@
 /** Finds the container images of a unit, so that they can be pulled before the unit is started. Pure. */
 import type { UnitOption } from '@cluster/unit-file'
 import { expandFleetSpecifiers, findContainerRunCommands } from '@cluster/unit-file/internal'
+import { isConfined } from './confinement.ts'
 import { SystemdError } from './errors.ts'
 import { canPrePull } from './image-pull.ts'
 
 /** An image, and the program that runs it, as the unit names it: `/usr/bin/docker`. */
 export type ContainerImage = { readonly client: string; readonly image: string }
 
-/** The images of a unit's `docker run` and the like, except those whose name only systemd can expand. */
+/**
+ * The images of a unit's `docker run` and the like, except those whose name only systemd can expand. A confined unit has
+ * none, because a pull ahead of its start runs as root.
+ */
 export function findUnitImages(unit: string, options: readonly UnitOption[]): readonly ContainerImage[] {
+  if (isConfined(options)) return []
   // A file may override a variable.
   const assignments = valuesOf(options, /^EnvironmentFile$/).length > 0 ? [] : valuesOf(options, /^Environment$/)
   const pairs = assignments.flatMap((line) => [...line.matchAll(/(?:^|[\s"'])(\w+)=["']?([^\s"']*)/g)])
@@ -26,10 +31,9 @@ export function findUnitImages(unit: string, options: readonly UnitOption[]): re
 
 /**
  * Whether the unit may get its images in a way that a plain `pull` does not: it logs in, builds them, or has another
- * user, daemon or proxy. A failed pull then does not mean that the unit cannot start.
+ * daemon or proxy. A failed pull then does not mean that the unit cannot start.
  */
 export const providesOwnImages = (options: readonly UnitOption[]): boolean =>
-  valuesOf(options, /^User$/).length > 0 ||
   valuesOf(options, /^Environment$/).some((line) =>
     /\b(?:DOCKER_|CONTAINERS?_|REGISTRY_AUTH|https?_proxy=)/i.test(line),
   ) ||

@@ -184,9 +184,10 @@ export interface UnitManager extends AsyncDisposable {
   /**
    * Pulls a container image, unless the machine has it. The signal ends the wait; the pull may go on.
    *
+   * @param unit the unit that names the image. If its files on this machine restrict its rights, nothing is pulled
    * @throws SystemdError `systemd/refused`, with the client's message
    */
-  pullImage(image: ContainerImage, signal: AbortSignal): Promise<void>
+  pullImage(image: ContainerImage, signal: AbortSignal, unit?: string): Promise<void>
   /**
    * For a unit that has just been stopped: those of these units that are being stopped with it, or have been since. They
    * may be units of the host.

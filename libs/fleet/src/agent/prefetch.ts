@@ -68,12 +68,12 @@ const backoff = { initialMs: 1000, maxMs: 60_000 }
 export function createPrefetcher({ secretSets, fileSets, units, events, onChange, clock, random }: PrefetcherOptions) {
   const fetches = new Map<string, Fetch>()
 
-  async function attempt(fetch: Fetch): Promise<void> {
+  async function attempt(unit: string, fetch: Fetch): Promise<void> {
     const { needs, stop } = fetch
     if (needs.secretSet !== undefined) await secretSets.install(needs.secretSet, stop.signal)
     if (needs.fileSet !== undefined) await fileSets.install(needs.fileSet, stop.signal)
     for (const image of needs.images) {
-      await units.pullImage(image, stop.signal).catch((error: unknown) => {
+      await units.pullImage(image, stop.signal, unit).catch((error: unknown) => {
         if (fetch.needs.areImagesRequired) throw error
       })
     }
@@ -88,7 +88,7 @@ export function createPrefetcher({ secretSets, fileSets, units, events, onChange
     void clock.sleep(reportAfterMs, signal).then(() => signal.aborted || fetch.report || publish())
     for (let [retry, failures] = [0, 0]; !signal.aborted; retry++) {
       try {
-        await attempt(fetch)
+        await attempt(unit, fetch)
         fetch.isDone = true
         fetch.report = undefined
         fetch.stop.abort()

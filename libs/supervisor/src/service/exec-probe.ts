@@ -26,8 +26,10 @@ export async function runExecProbe(request: ExecProbeRequest, signal: AbortSigna
   })
   const invocationId = newInvocationId()
   const output = { kind: 'journal' } as const
+  // The check uses the service's copies. Root must not read their sources again, which the service may have replaced.
+  const credentials = service.credentials && { credentials: { ...service.credentials, files: [] } }
   const child = spawnCommand({
-    service: { ...service, standardOutput: output, standardError: output },
+    service: { ...service, ...credentials, standardOutput: output, standardError: output },
     command: { path: '/bin/sh', argv: ['/bin/sh', '-c', command], flags: ['no-env-expand'] },
     baseEnvironment,
     ownEnvironment: new Map([['INVOCATION_ID', invocationId]]),
