@@ -2,6 +2,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync
 import { createRequire } from 'node:module'
 import { basename, dirname, join, relative } from 'node:path'
 import type { Options } from 'tsup'
+import { programHeader } from './program-header.ts'
 
 type Plugin = NonNullable<Options['esbuildPlugins']>[number]
 
@@ -84,7 +85,7 @@ export function appFiles(entry: Entries, lazy: readonly string[] = []): Options 
     ...program,
     entry: { ...entry, ...Object.fromEntries(lazy.map((file) => [chunkOf(file), file])) },
     format: 'cjs',
-    banner: { js: '#!/usr/bin/env node' },
+    banner: { js: programHeader('node') },
     esbuildPlugins: [...program.esbuildPlugins, licences, lazyChunks],
     esbuildOptions(options) {
       program.esbuildOptions(options)

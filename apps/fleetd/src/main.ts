@@ -1,4 +1,4 @@
-/** The entry point of fleetd. SIGHUP reloads the options that need no restart. */
+/** The entry point of fleetd. SIGHUP reloads the options that need no restart, and SIGUSR1 prints the state. */
 import { realpathSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { createProcessIo } from '@cluster/cli'
@@ -50,7 +50,9 @@ async function main(): Promise<void> {
           'configuration read again: metadata, public_ip, resources, reserve_memory and verbosity apply; others need a restart',
         )
       })
-      await (await composed).ended
+      const { fleet, ended } = await composed
+      process.on('SIGUSR1', () => io.stdout.write(`${fleet.dumpState()}\n`))
+      await ended
     },
   })
 }

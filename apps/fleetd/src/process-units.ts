@@ -26,9 +26,11 @@ export async function openProcessSupervisor(
   { processDir, processEnvironment, hostName }: Pick<FleetdConfig, 'processDir' | 'processEnvironment' | 'hostName'>,
   { id, programFolder, log, clock }: ProcessSupervisorSettings,
 ): Promise<ProcessUnitManager> {
+  // The flags with which the header of this program has started Node.
+  const flags = process.execArgv.filter((flag) => /^--(?:inspect-port=|no-)/.test(flag))
   const units = await createProcessUnitManager({
     directory: processDir,
-    supervisorCommand: [process.execPath, join(programFolder, 'fleetd-supervisor.cjs')],
+    supervisorCommand: [process.execPath, ...flags, join(programFolder, 'fleetd-supervisor.cjs')],
     identity: { machineId: id, hostName: hostName === '' ? undefined : hostName },
     environment: Object.fromEntries(processEnvironment),
     log,

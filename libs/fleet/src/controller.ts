@@ -33,6 +33,8 @@ export type Controller = {
   readonly startsUnregistered?: true
   /** Called when the machine's metadata or address has changed. */
   readonly onReconfigure?: () => void
+  /** This loop's part of `Fleet.dumpState`. */
+  readonly dumpState?: () => Readonly<Record<string, unknown>>
   /** Called when fleetd is told to stop. All loops keep running until it resolves. */
   readonly prepareStop?: () => Promise<void>
   /** Makes the last writes after all loops have stopped, such as the release of a lease. The signal is the deadline. */

@@ -125,6 +125,8 @@ export type Fleet = {
   readonly run: (signal: AbortSignal) => Promise<void>
   /** Whether this machine is registered and the store answers. */
   readonly isServing: () => boolean
+  /** The names and states of this machine's units as one line of JSON, as fleet prints it on SIGUSR1. */
+  readonly dumpState: () => string
   /** Changes the machine's metadata, capacity or address without restarting anything. */
   readonly reconfigure: (change: Partial<Pick<FleetMachine, 'publicIp' | 'metadata' | 'capacity'>>) => void
 }
@@ -165,6 +167,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
     ...createApis(options, context, workers),
     fleetLock: createFleetLockHandler(context),
     isServing: registration.isCurrent,
+    dumpState: () => JSON.stringify(Object.assign({}, ...controllers.map((controller) => controller.dumpState?.()))),
     reconfigure(change) {
       machine = { ...machine, ...change }
       registration.refresh()

@@ -50,7 +50,7 @@ beforeAll(async () => {
     'm1',
     `mkdir -p /var/lib/fleet /run/systemd/system/fleetd.service.d
     mount -t tmpfs -o size=120m,mode=755 small /var/lib/fleet
-    printf '[Service]\\nEnvironment=NODE_OPTIONS=--require=/run/faults.cjs CHAOS_FAULTS=/run/faults.json\\n' > /run/systemd/system/fleetd.service.d/faults.conf
+    printf '[Service]\\nExecStart=\\nExecStart=/usr/lib/cluster/node/bin/node --require=/run/faults.cjs /usr/bin/fleetd --log-format=journal\\nSyslogIdentifier=fleetd\\nEnvironment=CHAOS_FAULTS=/run/faults.json\\n' > /run/systemd/system/fleetd.service.d/faults.conf
     systemctl daemon-reload`,
   )
   const line = lastLine(await type('m1', 'first:init'))

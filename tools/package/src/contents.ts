@@ -3,6 +3,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { configDeclaration as fleetd } from '@cluster/fleetd/config'
+import { programHeader, shellHeader } from '../../config/program-header.ts'
 import { type Architecture, npmArchitectures, withoutSymbols } from './elf.ts'
 import { PackageError } from './errors.ts'
 import { renderFleetConf } from './fleet-conf.ts'
@@ -110,25 +111,35 @@ function koffiFor(repository: string, architecture: Architecture): { readonly pa
   return readNpmPackage({ ...packages[`node_modules/${name}`], name }, read)
 }
 
-const ownNode = `#!/${nodeFolder}/bin/node\n`
+const ownNode = `/${nodeFolder}/bin/node`
 
 /**
  * A launcher that enables V8's compile cache, which saves 10 to 25 ms per start. Write access to the cache allows code
- * injection, so each user has a private one.
+ * injection, so it is used only if it is private, and no other user can replace a directory above it.
  */
-const starterOf = (file: string): string => `${ownNode}const { join } = require('node:path')
-const { HOME } = process.env
-const folder = process.getuid() === 0 ? '/var/cache' : HOME && join(HOME, '.cache')
-if (folder) require('node:module').enableCompileCache?.(join(folder, 'cluster'))
+export const starterOf = (file: string): string => `${programHeader(ownNode)}const fs = require('node:fs')
+const { dirname, join } = require('node:path')
+const user = process.geteuid()
+const isSafe = (path) => {
+  const { uid, mode } = fs.lstatSync(path)
+  const isShared = (mode & 0o022) !== 0 && (mode & 0o1000) === 0
+  return (uid === 0 || uid === user) && !isShared && (path === '/' || isSafe(dirname(path)))
+}
+try {
+  const wanted = join(user === 0 ? '/var/cache' : join(process.env.HOME, '.cache'), 'cluster/v8')
+  fs.mkdirSync(wanted, { recursive: true, mode: 0o700 })
+  const folder = fs.realpathSync(wanted)
+  if (isSafe(folder) && (fs.statSync(folder).mode & 0o077) === 0) require('node:module').enableCompileCache(folder)
+} catch {}
 require('./main-${file}')
 `
 
-const anyNode = '#!/usr/bin/env node\n'
+const anyNode = shellHeader('node')
 
-/** Rewrites the shebang, so that programs use the bundled Node. */
+/** Rewrites the header, so that programs use the bundled Node. */
 const withOwnNode = (content: Buffer): Buffer =>
   content.toString('latin1', 0, anyNode.length) === anyNode
-    ? Buffer.concat([Buffer.from(ownNode), content.subarray(anyNode.length)])
+    ? Buffer.concat([Buffer.from(shellHeader(ownNode)), content.subarray(anyNode.length)])
     : content
 
 const gzip = (text: Buffer | string): Buffer => gzipSync(text, { level: 9 })

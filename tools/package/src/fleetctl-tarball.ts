@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { execNode } from '../../config/program-header.ts'
 import type { PackageContents, PackagedFile } from './contents.ts'
 import type { Architecture } from './elf.ts'
 import { nodeFolder } from './node-runtime.ts'
@@ -25,7 +26,7 @@ if [ "$(uname -sm)" != 'Linux ${kernelNames[architecture]}' ] && ! node=$(comman
   echo "fleetctl: the Node in $here is for Linux on ${architecture}; install Node 20.19 or newer" >&2
   exit 1
 fi
-exec "$node" "$here/lib/fleetctl.cjs" "$@"
+${execNode('"$node"', '"$here/lib/fleetctl.cjs"')}
 `
 
 /** Writes the tarball into `folder`, which must exist, and returns its path. */

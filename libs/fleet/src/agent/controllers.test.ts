@@ -19,7 +19,7 @@ async function startMachine(config: FleetConfig = {}) {
   const units = systemd.open()
   const permits: { stopInMs: number; killInMs: number }[] = []
   const host = { isShuttingDown: false, timeoutExtensions: 0, isHealthy: true, probes: 0 }
-  const { stop } = await startTestDaemon({
+  const { stop, fleet } = await startTestDaemon({
     kv,
     units: {
       ...units,
@@ -51,7 +51,7 @@ async function startMachine(config: FleetConfig = {}) {
     await clock.advance(1000)
   }
   const state = async () => (await store.get(`/f/states/${db}/${id}`))?.value
-  return { clock, store, kv, systemd, units, permits, host, stop, place, state }
+  return { clock, store, kv, systemd, units, permits, host, stop, place, state, fleet }
 }
 
 describe('the permit of a unit with AtMostOne=true', () => {
@@ -173,4 +173,15 @@ it('a timer whose last machine had a clock that is ahead starts only after the t
   await clock.advance(200)
   expect(systemd.upNames()).toContain('db.timer')
   expect(systemd.timerStampOf('db.timer')).toBe(atMs)
+})
+
+it('the state dump has the names and states of units, and neither their text nor their output', async () => {
+  const { place, fleet } = await startMachine()
+  await place(db, service('HealthCheck=exec /bin/check', 'Environment=PASSWORD=x'))
+  const state = { LoadState: 'loaded', ActiveState: 'active', SubState: 'running', MachineID: id, UnitName: db }
+  expect(JSON.parse(fleet.dumpState())).toEqual({
+    Agent: { Cache: { TargetStates: { [db]: 'launched' } } },
+    UnitStatePublisher: { Cache: { [db]: { ...state, UnitHash: expect.stringMatching(/^\w{40}$/) } }, ToPublish: {} },
+    UnitStateGenerator: { Subscribed: [db] },
+  })
 })

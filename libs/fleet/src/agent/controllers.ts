@@ -72,6 +72,7 @@ export const agentControllers: ControllerFactory = (shared) => {
   }
   const publisherController: Controller = {
     run: publisher.run,
+    dumpState: publisher.dumpState,
     async close(signal, { isRestarting }) {
       if (!config.drainOnStop && !handover.isComplete())
         return await registration.extendTtl(isRestarting ? restartTtlSeconds : 0, signal)

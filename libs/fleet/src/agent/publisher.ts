@@ -23,6 +23,7 @@ import {
   ttlRefreshAfterMs,
 } from './publication-plan.ts'
 import { createUnitStateReporter } from './reporter.ts'
+import { dumpAgentState } from './state-dump.ts'
 
 /** The same concurrency as fleet's unit state publisher. */
 const writesAtOnce = 5
@@ -184,6 +185,7 @@ export function createUnitStatePublisher(
   }
 
   return {
+    dumpState: () => dumpAgentState(summaries(), published),
     /** Triggers a round now. */
     notify: trigger.notify,
     run: (signal: AbortSignal): Promise<void> =>

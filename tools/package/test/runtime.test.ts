@@ -1,0 +1,82 @@
+/** Node's debugging features are off in every program. */
+import { spawnSync } from 'node:child_process'
+import * as fs from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { runInNewContext } from 'node:vm'
+import { afterAll, expect, it } from 'vitest'
+import { programHeader } from '../../config/program-header.ts'
+import { starterOf } from '../src/contents.ts'
+
+const folder = fs.mkdtempSync(join(tmpdir(), 'cluster-runtime-'))
+afterAll(() => fs.rmSync(folder, { recursive: true }))
+const repository = join(import.meta.dirname, '../../..')
+const filesIn = (path: string, suffix = ''): string[] =>
+  fs.readdirSync(path).flatMap((name) => (name.endsWith(suffix) ? join(path, name) : []))
+
+function run(text: string, variables = {}, command = './program.cjs') {
+  fs.writeFileSync(join(folder, 'program.cjs'), text, { mode: 0o755 })
+  const env = { PATH: dirname(process.execPath), ...variables }
+  return spawnSync('/bin/sh', ['-c', command], { cwd: folder, env, encoding: 'utf8', timeout: 60_000 })
+}
+const header = programHeader('node')
+
+it('every bundle of every app starts with the header', () => {
+  const bundles = filesIn(join(repository, 'apps')).flatMap((app) => filesIn(join(app, 'dist'), '.cjs'))
+  expect(bundles).not.toEqual([])
+  expect(bundles.filter((path) => !fs.readFileSync(path, 'latin1').startsWith(header))).toEqual([])
+})
+
+it('SIGUSR1 opens no inspector, even before the first line of JavaScript', () => {
+  // The signal starts the same server as `open`, which waits for the result.
+  const open = "const inspector = require('node:inspector'); inspector.open(); console.log(inspector.url())"
+  expect(run(header + open).stdout).toBe('undefined\n')
+})
+
+it('an inspector that has opened during the start of "node FILE" is closed, and SIGUSR1 is handled', () => {
+  const print = "setImmediate(() => console.log(require('node:inspector').url(), process.listenerCount('SIGUSR1')))"
+  expect(run(header + print, { NODE_OPTIONS: '--inspect=0' }, 'node program.cjs').stdout).toBe('undefined 1\n')
+})
+
+it('no variable of Node or OpenSSL reaches a program, also no future one, except those for CAs and proxies', () => {
+  const names = ['NODE_OPTIONS', 'NODE_PATH', 'NODE_COMPILE_CACHE', 'NODE_V8_COVERAGE', 'NODE_TOMORROW', 'OPENSSL_CONF']
+  const variables = Object.fromEntries(names.map((name) => [name, "--report-on-signal '\n* NODE_-"]))
+  const print = 'console.log(Object.keys(process.env).filter((name) => /NODE|SSL/.test(name)).join(), process.argv[2])'
+  const { stdout } = run(header + print, { ...variables, IFS: '_', NODE_USE_ENV_PROXY: '0' }, './program.cjs "a *"')
+  expect(stdout).toBe('NODE_USE_ENV_PROXY a *\n')
+})
+
+it('a program dumps no core, and no memory to a handler that ignores the limit', () => {
+  const print =
+    "for (const name of ['limits', 'coredump_filter']) console.log(require('fs').readFileSync('/proc/self/' + name, 'utf8'))"
+  const { stdout } = run(header + print, {}, 'ulimit -S -c "$(ulimit -H -c)"; ./program.cjs')
+  expect(stdout).toMatch(/core file size +0 .*\n00000000\n/s)
+})
+
+it('every shipped service forbids core dumps, and does not start Node past the header', () => {
+  for (const path of filesIn(join(repository, 'tools/package/files'), '.service')) {
+    expect(fs.readFileSync(path, 'utf8').match(/^LimitCORE=.*|\bnode\b/gm), path).toEqual(['LimitCORE=0'])
+  }
+})
+
+it.each([
+  ['/home/a', 1000, 0o755, true],
+  ['/home/a', 1001, 0o755, false],
+  ['/home/a/.cache', 1000, 0o775, false],
+  ['/home/a/.cache/cluster/v8', 1000, 0o1777, false],
+])('if %s has the owner %i and the mode %i, the compile cache is used: %s', (place, uid, mode, expected) => {
+  let isUsed = false
+  const stat = (path: string) => (path === place ? { uid, mode } : { uid: 1000, mode: 0o700 })
+  const modules: Record<string, unknown> = {
+    'node:fs': { mkdirSync: String, realpathSync: String, statSync: stat, lstatSync: stat },
+    'node:path': { dirname, join },
+    'node:module': {
+      enableCompileCache() {
+        isUsed = true
+      },
+    },
+  }
+  const user = { geteuid: () => 1000, env: { HOME: '/home/a' } }
+  runInNewContext(starterOf('x.cjs'), { require: (name: string) => modules[name], module: {}, process: user })
+  expect(isUsed).toBe(expected)
+})
