@@ -92,6 +92,7 @@ export const systemSuites = [
     'request-cost',
     'resources',
     'restore',
+    'sandbox',
     'status',
     'store-rescue',
     'timers',
@@ -131,6 +132,7 @@ export const systemSuites = [
   onDebian13(installed('health', 'plain'), 'an exec check|the drain is skipped'),
   onDebian13(installed('lint', 'plain')),
   onDebian13(installed('one-machine', 'plain')),
+  onDebian13(installed('sandbox', 'plain')),
 
   { name: 'overlay-backends', needs: ['lab'], files: labFiles('e2e-overlay', 'host-gw udp vxlan vxlan-direct') },
   {
