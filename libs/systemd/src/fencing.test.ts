@@ -43,6 +43,7 @@ async function loadUnit(lines = '') {
     watch: createUnitWatch({ connection, ownerOf: nothing, announce: nothing, onFailure: nothing }),
     hub: createUnitChangeEmitter(),
     requireFree: nothing,
+    isConfined: () => true,
     callTimeoutMs: 1000,
     log: silentLogger,
   })
