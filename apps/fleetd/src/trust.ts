@@ -111,16 +111,19 @@ export async function openMachineCertificates(config: FleetdConfig, machine: str
       const first = await knownMemberUrls(config)
       const refresh = async (): Promise<void> => {
         const urls = new Set([...first, ...(await knownMemberUrls(config))])
+        // A round asks the silent members again, until the next round takes over.
+        const round = new AbortController()
+        void clock.sleep(crlRefreshIntervalMs, signal).then(() => {
+          round.abort()
+          if (!signal.aborted) void refresh()
+        })
         await manager.refreshRevocations(
           [...urls].map((one) => readerOf(one, config)),
           prefix,
-          signal,
+          round.signal,
         )
       }
       await refresh()
-      void (async () => {
-        while (!(await clock.sleep(crlRefreshIntervalMs, signal).then(() => signal.aborted))) await refresh()
-      })()
     },
     /** Serves fleet's API on the join port from now on. */
     serveApi(handler: Handler): void {

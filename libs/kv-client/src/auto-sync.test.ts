@@ -37,3 +37,10 @@ it('the next run knows them before its first request, unless it is given another
   expect(start(a, kept[0]).endpoints.all).toEqual([a, b])
   expect(start(c, kept[0]).endpoints.all).toEqual([c])
 })
+
+it('the members from the start are tried again when one that has named only itself fails', async () => {
+  const { after } = start(a, `members of ${a}\n${b}\n`)
+  expect(await after([a])).toEqual([a])
+  expect(await after(undefined)).toEqual([a, b])
+  expect(await after([a])).toEqual([a])
+})

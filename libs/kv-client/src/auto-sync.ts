@@ -27,14 +27,16 @@ export async function autoSyncEndpoints(options: FollowMembersOptions, signal: A
   // The saved member list applies only to the same configured endpoints; others may belong to a different cluster.
   const head = `members of ${given.toSorted().join(' ')}\n`
   if (before.startsWith(head)) endpoints.replace([...given, ...usable(before.slice(head.length).split('\n'))])
+  const atStart = endpoints.all
   let kept = before
   while (!signal.aborted) {
     // Ignore errors here: the requests that need the store report an outage.
     const members = usable(await list().catch(() => [])).toSorted()
     const text = `${head}${members.join('\n')}\n`
+    // The last list may be from a member that has turned out to be revoked, and that has named only itself.
+    endpoints.replace(members.length > 0 ? [...given, ...members] : [...endpoints.all, ...atStart])
     if (members.length > 0 && text !== kept) {
       kept = text
-      endpoints.replace([...given, ...members])
       await keep(text).catch((error: unknown) =>
         log.warn('the members of the store are not remembered', { error: describeError(error).join(': ') }),
       )

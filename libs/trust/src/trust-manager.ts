@@ -27,6 +27,8 @@ import type { MachineCredentialStorage } from './storage.ts'
 const retryIntervalMs = 1000
 /** The loop interval only drives the checks for expiry and of the address: updates in the store wake the loop at once. */
 const idleIntervalMs = 60_000
+/** How soon a member that has not answered is asked for its CRLs again. */
+const crlRetryIntervalMs = 3000
 const dayMs = 24 * 3_600_000
 
 /** The options of `createTrustManager`. `machine` is the ID of this machine. */
@@ -53,7 +55,8 @@ export type TrustManager = Pick<TrustManagerOptions, 'storage'> & {
   /**
    * Asks each member for its CRLs, and keeps the newest. A revoked member does not pass on its own revocation, so one
    * source is not enough. Resolves when most members have answered, a second after the first
-   * answer, or when all requests have ended. Later answers are applied too.
+   * answer, or when all requests have ended. Later answers are applied too, and a member that has not answered is asked
+   * again every few seconds, until the signal fires.
    */
   readonly refreshRevocations: (members: readonly Pick<Kv, 'get'>[], prefix: Key, signal: AbortSignal) => Promise<void>
   /** Keeps the credentials current until the signal fires. */
@@ -86,7 +89,19 @@ export async function createTrustManager(options: TrustManagerOptions): Promise<
           if (answers > members.length / 2) resolve()
           else void clock.sleep(1000, signal).then(resolve)
         }
-        void Promise.allSettled(members.map(ask)).then(() => resolve())
+        const hasAnswered = (member: Pick<Kv, 'get'>): Promise<boolean> =>
+          ask(member).then(
+            () => true,
+            () => false,
+          )
+        const retry = async (member: Pick<Kv, 'get'>): Promise<void> => {
+          do await clock.sleep(crlRetryIntervalMs, signal)
+          while (!signal.aborted && !(await hasAnswered(member)))
+        }
+        const firstRequests = members.map(async (member) => {
+          if (!(await hasAnswered(member))) void retry(member)
+        })
+        void Promise.all(firstRequests).then(() => resolve())
       }),
     run: (store, signal) => followUpdates(options, (update) => attempt(() => apply(update)), store, signal),
   }
