@@ -10,6 +10,7 @@ import { joinPem } from '@cluster/pki/internal'
 import { seededRandom, silentLogger } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { createJoinHandler, type JoinMember, openTrustMember, readJoinToken } from '@cluster/trust'
+import { ageCipher } from '@cluster/trust/age'
 import {
   createBackupDirectory,
   createFileCredentialStorage,
@@ -162,6 +163,18 @@ describe('restore', () => {
     expect(await storage.readAuthority()).toMatchObject({ isRestored: true })
     await using restored = await openStoreIn(store)
     expect(await restored.get('/orders')).toMatchObject({ value: 'one teapot' })
+  })
+
+  it('changes nothing for a backup of a replaced key, and on request prints its CA and restores it', async () => {
+    const { m1, server, backUp } = await startCluster()
+    const restore = await backUp()
+    await server.close(0)
+    writeFileSync(join(m1.home, 'key'), `\n${(await ageCipher.generateKey()).identity}`, { flag: 'a' })
+    const { fleetctl, home } = createMachine(third, 'new')
+    expect(await fleetctl(restore)).toMatchObject(refusal('add --allow-old-key'))
+    expect(readdirSync(home)).toEqual(['fleet.conf'])
+    const stdout = expect.stringContaining(readCertificate(readFileSync(m1.files.caFile)).fingerprint)
+    expect(await fleetctl(`${restore} --allow-old-key`)).toMatchObject({ ...done, stdout })
   })
 
   it('with --force moves the old data of a member aside, and leaves it its ID', async () => {

@@ -6,11 +6,12 @@ import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { setImmediate } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { createGzip, gunzip } from 'node:zlib'
+import { constants, createGzip, gunzip } from 'node:zlib'
 import { type RevocationList, readRevocationLists } from '@cluster/pki'
 import { joinPem } from '@cluster/pki/internal'
 import * as v from 'valibot'
 import { armor, dearmor, isArmored } from './age-cipher.ts'
+import { appendMac, hasValidMac } from './backup-mac.ts'
 import { TrustError } from './errors.ts'
 import { assembleKeyring, type Keyring, sealKeyring, secretsOf, secretsSchema } from './keyring.ts'
 import { caRecordSchema, parseRecord } from './records.ts'
@@ -26,6 +27,8 @@ export type StoreContent = {
 
 /** The decrypted content of a backup, from `decodeBackup`. It holds the CA's private keys, so keep it secret. */
 export type ClusterBackup = {
+  /** False for format 1, which is authenticated by the copy of the backup key in its header. */
+  readonly hasMac: boolean
   readonly createdAtMs: number
   /** The version of the program that made it. */
   readonly programVersion: string
@@ -40,7 +43,7 @@ export type ClusterBackup = {
   readonly store: StoreContent
 }
 
-const formatVersion = 1
+const formatVersion = 2
 
 const versionSchema = v.object({ clusterBackup: v.number(), programVersion: v.string() })
 
@@ -56,8 +59,8 @@ const headerSchema = v.object({
   store: v.object({ index: v.number(), term: v.number(), version: v.number() }),
 })
 
-/** Encrypts a backup for the key in its keyring. It yields to the event loop between the parts of the store. */
-export async function encodeBackup(backup: ClusterBackup): Promise<string> {
+/** Authenticates and encrypts a backup with the key in its keyring. It yields to the event loop between the parts of the store. */
+export async function encodeBackup(backup: Omit<ClusterBackup, 'hasMac'>): Promise<string> {
   const { keyring, revocationLists, members, store, ...facts } = backup
   const { parts, ...position } = store
   async function* frames(): AsyncGenerator<Uint8Array> {
@@ -80,24 +83,35 @@ export async function encodeBackup(backup: ClusterBackup): Promise<string> {
   }
   const { Encrypter, identityToRecipient } = await import('./age.ts')
   const encrypter = new Encrypter()
-  encrypter.addRecipient(await identityToRecipient(keyring.backupKey.replace(/\n.*/s, '')))
+  const identity = keyring.backupKey.replace(/\n.*/s, '')
+  encrypter.addRecipient(await identityToRecipient(identity))
   const compressed = Readable.from(frames()).compose(createGzip({ chunkSize: 64 * 1024 }))
   // The cast is safe: Node's and the DOM's `ReadableStream` are one class with two declarations.
-  const plain = Readable.toWeb(compressed as Readable) as ReadableStream<Uint8Array>
+  const plain = Readable.toWeb(Readable.from(appendMac(compressed, identity))) as ReadableStream<Uint8Array>
   return armor(await buffer(await encrypter.encrypt(plain)))
 }
 
 const badBackup = (message: string, hint: string): TrustError => new TrustError('trust/bad-backup', message, { hint })
 
 /**
- * Decrypts a backup and checks all of it.
+ * Decrypts a backup and checks all of it. Nothing is parsed before its author is known to have one of the keys.
  *
  * @param keyText a file of `fleetctl backup key`, which may hold several keys and comments
  * @param storeVersionMax the newest encoding of the store that the caller can read
- * @throws `trust/bad-backup`
+ * @param options `allowsOldKey` accepts an author who lacks some of the keys, as the thief of a replaced key does
+ * @throws `trust/bad-backup`, `trust/forged-backup`, `trust/old-backup-key`
  */
-export async function decodeBackup(file: string, keyText: string, storeVersionMax: number): Promise<ClusterBackup> {
-  const plain = await promisify(gunzip)(await decrypt(file, keyText)).catch(() => Buffer.alloc(0))
+export async function decodeBackup(
+  file: string,
+  keyText: string,
+  storeVersionMax: number,
+  options: { readonly allowsOldKey?: boolean } = {},
+): Promise<ClusterBackup> {
+  const keys = keyText.match(/AGE-SECRET-KEY-1[0-9A-Z]+/g) ?? ['']
+  const compressed = await decrypt(file, keys)
+  const hasMac = keys.some((key) => hasValidMac(compressed, key))
+  if (!hasMac && !(await hasKeyInHeader(compressed, keys))) throw forgedBackup()
+  const plain = await promisify(gunzip)(compressed).catch(() => Buffer.alloc(0))
   const headerEnd = plain.indexOf('\n')
   const headerText = plain.subarray(0, Math.max(0, headerEnd)).toString()
   const [version, header] = [parseRecord(versionSchema, headerText), parseRecord(headerSchema, headerText)]
@@ -112,13 +126,35 @@ export async function decodeBackup(file: string, keyText: string, storeVersionMa
     )
   }
   if (header === undefined) throw notBackup()
+  if (!hasMac && header.clusterBackup !== 1) throw forgedBackup()
+  if (!options.allowsOldKey && !keys.every((key) => header.secrets.backupKey.includes(key))) {
+    const hint =
+      'anyone who has the old key could have made this file. Take a newer backup or, if no such person could write to the place of this one, add --allow-old-key'
+    throw new TrustError('trust/old-backup-key', 'the backup was made with a key that has been replaced', { hint })
+  }
   const parts: Uint8Array[] = []
   for (let at = headerEnd + 1; at + 4 <= plain.length; at += 4 + plain.readUInt32BE(at))
     parts.push(plain.subarray(at + 4, at + 4 + plain.readUInt32BE(at)))
   const { createdAtMs, programVersion, members, ca, secrets, store } = header
   const [keyring, revocationLists] = [await assembleKeyring(ca, secrets), readRevocationLists(header.revocationLists)]
-  return { createdAtMs, programVersion, members, keyring, revocationLists, store: { ...store, parts } }
+  return { hasMac, createdAtMs, programVersion, members, keyring, revocationLists, store: { ...store, parts } }
 }
+
+/**
+ * Authenticates format 1, which has no MAC. Its header has the private backup key, which a forger lacks, and age lets
+ * nobody change a part of a file without that key. Only the start is inflated, because the file may be a gzip bomb.
+ */
+async function hasKeyInHeader(compressed: Uint8Array, keys: readonly string[]): Promise<boolean> {
+  const options = { finishFlush: constants.Z_SYNC_FLUSH }
+  const start = await promisify(gunzip)(compressed.subarray(0, 16 * 1024), options).catch(() => '')
+  const [header = ''] = start.toString().split('\n', 1)
+  return keys.some((key) => header.includes(`"backupKey":"${key}`))
+}
+
+const forgedBackup = (): TrustError =>
+  new TrustError('trust/forged-backup', 'the backup is not authentic: it was not made by a holder of this key', {
+    hint: 'take another backup, and find out who could write to the place of this one',
+  })
 
 const notBackup = (): TrustError =>
   badBackup(
@@ -126,12 +162,11 @@ const notBackup = (): TrustError =>
     'name a file of "fleetctl backup", or one from /var/lib/fleet/backups',
   )
 
-async function decrypt(file: string, keyText: string): Promise<Uint8Array> {
+async function decrypt(file: string, keys: readonly string[]): Promise<Uint8Array> {
   if (!isArmored(file)) throw notBackup()
   const keyHint = 'give the key that "fleetctl backup key" printed in the cluster that made the backup'
   const { Decrypter } = await import('./age.ts')
   const decrypter = new Decrypter()
-  const keys = keyText.match(/AGE-SECRET-KEY-1[0-9A-Z]+/g) ?? ['']
   try {
     for (const key of keys) decrypter.addIdentity(key)
   } catch {

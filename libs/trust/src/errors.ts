@@ -18,6 +18,10 @@ export type TrustErrorCode =
   | 'trust/backup-failed'
   /** The backup cannot be read: the key is wrong, the file is damaged, or its format is newer. */
   | 'trust/bad-backup'
+  /** The backup is encrypted to the key, but was not made by a holder of it. */
+  | 'trust/forged-backup'
+  /** The author of the backup did not have the newest of the given keys. */
+  | 'trust/old-backup-key'
 
 /** A failure to join a cluster, to use its CA, or to read its backup. Recognise it by its code. */
 export class TrustError extends ClusterError<TrustErrorCode> {

@@ -31,7 +31,7 @@ it('a wrong key, a damaged file and a newer format each have their own message, 
   const first = await createTestCluster().found()
   const [file, { backupKey }] = [await first.member.createBackup(), await first.authority.keyring()]
   const allKeys = await first.authority.replaceBackupKey()
-  await decodeBackup(file, allKeys, 1)
+  await decodeBackup(file, allKeys, 1, { allowsOldKey: true })
   const [nextKey = ''] = allKeys.split('\n')
   const at = file.length - 100
   for (const [text, key, storeVersionMax, message] of [
@@ -122,7 +122,7 @@ it('each new backup key is followed by all earlier ones', async () => {
   const second = await authority.replaceBackupKey()
   const third = await authority.replaceBackupKey()
   expect(third.split('\n').slice(1)).toEqual(second.split('\n'))
-  await expect(decodeBackup(oldest, third, 1)).resolves.toMatchObject({ store: { index: 7 } })
+  await expect(decodeBackup(oldest, third, 1, { allowsOldKey: true })).resolves.toMatchObject({ store: { index: 7 } })
 })
 
 it('a backup names every member with its address, and no agent', async () => {

@@ -51,6 +51,7 @@ const restore = defineLocalSubcommand('cluster', {
   flags: {
     ...machineFlags,
     keyFile: stringFlag({ placeholder: 'FILE', help: 'What "fleetctl backup key" printed; default: ask for it' }),
+    allowOldKey: booleanFlag({ help: 'Accept a backup that was made with a key that has been replaced since' }),
     force: booleanFlag({ help: 'Restore even if this machine is in a cluster; its data is moved aside' }),
   },
   argsMax: 2,

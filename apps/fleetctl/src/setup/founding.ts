@@ -11,6 +11,7 @@ import { fetchServerCertificates } from '@cluster/http'
 import { createV2Api } from '@cluster/kv-client'
 import { dumpVersionMax, restoreStoreDirectory } from '@cluster/kv-server/internal/restore'
 import { readCertificate, readCertificateRole } from '@cluster/pki'
+import { isClusterError } from '@cluster/prelude'
 import { systemRandom } from '@cluster/prelude/system'
 import { type ClusterBackup, decodeBackup } from '@cluster/trust'
 import { foundCluster, readLocalKeyring } from '@cluster/trust/files'
@@ -121,7 +122,11 @@ async function grow(
   return exitCodes.done
 }
 
-export type RestoreFlags = MachineFlags & { readonly keyFile: string; readonly force: boolean }
+export type RestoreFlags = MachineFlags & {
+  readonly keyFile: string
+  readonly force: boolean
+  readonly allowOldKey: boolean
+}
 
 export async function restore(
   context: CommandContext,
@@ -139,10 +144,14 @@ export async function restore(
     throw nothingChanged('this machine has a cluster already', remedy)
   }
   if (!machine.hasJoined && !flags.force) refuseConfiguredStore(machine)
-  const backup = await readBackup(context, machine, path, flags.keyFile)
+  const backup = await readBackup(context, machine, path, flags)
   const address = await chooseHostAddress(given ?? conf.get('public_ip'))
   const id = choosePredecessor(backup, machine)
   await refuseLiveCluster(backup, machine, address)
+  if (!backup.hasMac)
+    io.stderr.write('This backup has an earlier format without a MAC. It is authenticated by its copy of your key.\n')
+  for (const { certificate } of backup.keyring.authorities)
+    io.stdout.write(`The CA in this backup has the SHA-256 fingerprint ${certificate.fingerprint}\n`)
 
   // The steps that can fail for lack of room come first, and under a temporary name.
   const staged = `${machine.store}.partial`
@@ -170,7 +179,7 @@ async function readBackup(
   context: CommandContext,
   { files }: ThisMachine,
   path: string,
-  keyFile: string,
+  { keyFile, allowOldKey }: RestoreFlags,
 ): Promise<ClusterBackup> {
   const read = (file: string): Promise<string> =>
     readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
@@ -178,13 +187,16 @@ async function readBackup(
     })
   const text = await read(path)
   const ownKey = keyFile === '' ? (await readLocalKeyring(files))?.backupKey : undefined
-  const own = ownKey === undefined ? undefined : await decodeBackup(text, ownKey, dumpVersionMax).catch(() => undefined)
+  const decode = (key: string) => decodeBackup(text, key, dumpVersionMax, { allowsOldKey: allowOldKey })
+  const ignoreUnreadable = (error: unknown) =>
+    isClusterError(error, 'trust/bad-backup') ? undefined : Promise.reject(error)
+  const own = ownKey === undefined ? undefined : await decode(ownKey).catch(ignoreUnreadable)
   if (own !== undefined) return own
   const key =
     keyFile === ''
       ? await context.askPassword('Paste the key that "fleetctl backup key" printed:\n')
       : await read(keyFile)
-  return await decodeBackup(text, key, dumpVersionMax)
+  return await decode(key)
 }
 
 /** Fails if a member from the backup still answers at its address: two clusters would run the same units. */

@@ -1,0 +1,59 @@
+import { gunzipSync, gzipSync } from 'node:zlib'
+import { createRevocationList } from '@cluster/pki'
+import { expect, it } from 'vitest'
+import { ageCipher } from './age-cipher.ts'
+import { decodeBackup, encodeBackup } from './backup.ts'
+import { hasValidMac } from './backup-mac.ts'
+import { createKeyring } from './keyring.ts'
+
+/** A new cluster's key, and its backup as it is inside the encryption. */
+async function backUp() {
+  const keyring = await createKeyring()
+  const store = { index: 1, term: 1, version: 1, parts: [Buffer.from('a unit')] }
+  const file = await encodeBackup({
+    createdAtMs: 0,
+    programVersion: '1',
+    members: [],
+    keyring,
+    revocationLists: [await createRevocationList(keyring.signer, { revoked: [] })],
+    store,
+  })
+  return { key: keyring.backupKey, content: Buffer.from((await ageCipher.decrypt(file, [keyring.backupKey])) ?? []) }
+}
+
+const [own, forger] = [await backUp(), await backUp()]
+const recipient = (await ageCipher.recipientOf(own.key)) ?? ''
+const decode = async (content: Uint8Array, keys = own.key) =>
+  await decodeBackup(await ageCipher.encrypt(content, [recipient]), keys, 1)
+const edit = (content: Buffer, from: string, to: string) => gzipSync(gunzipSync(content).toString().replace(from, to))
+const inFormat = (version: number, content: Buffer) => edit(content, '"clusterBackup":2', `"clusterBackup":${version}`)
+
+it.each([
+  ['the backup of another cluster', forger.content],
+  ['the same in the format without a MAC', inFormat(1, forger.content)],
+  ['the same with an empty key', edit(inFormat(1, forger.content), forger.key, '')],
+  ['the same with the public key', edit(inFormat(1, forger.content), forger.key, recipient)],
+  ['the same in a future format', inFormat(3, forger.content)],
+  ['a backup whose MAC was removed', inFormat(2, own.content)],
+  ['a backup with more after it', Buffer.concat([own.content, forger.content])],
+  ['a backup with more before it', Buffer.concat([forger.content, own.content])],
+  ['nothing', Buffer.alloc(0)],
+])('a file that is encrypted to the right key is refused if it holds %s', (_, content) =>
+  expect(decode(content)).rejects.toMatchObject({ code: 'trust/forged-backup' }),
+)
+
+it('the MAC covers every byte', () => {
+  expect(hasValidMac(own.content, own.key)).toBe(true)
+  expect(own.content.findIndex((byte, at) => hasValidMac(own.content.with(at, byte ^ 1), own.key))).toBe(-1)
+})
+
+it('a genuine backup of either format is read, and the reader learns which it is', async () => {
+  expect(await decode(own.content)).toMatchObject({ hasMac: true })
+  expect(await decode(inFormat(1, own.content))).toMatchObject({ hasMac: false })
+})
+
+it('the holder of a replaced key cannot make a backup, whatever the order of the keys', async () => {
+  for (const content of [forger.content, inFormat(1, forger.content)])
+    for (const keys of [`${own.key}\n${forger.key}`, `${forger.key}\n${own.key}`])
+      await expect(decode(content, keys)).rejects.toMatchObject({ code: 'trust/old-backup-key' })
+})
