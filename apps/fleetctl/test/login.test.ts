@@ -46,6 +46,16 @@ describe('login', () => {
     expect((await onMember('auth', 'can-i', 'bob', 'stop', 'web')).exit).toBe(1)
   })
 
+  it('is listed with its address, and ends by its ID', async () => {
+    const { run, onMember } = await openLoggedIn()
+    const { stdout } = await run('auth credentials ann --no-legend')
+    expect(stdout).toMatch(/^\w{12}\s+ann\s+login\s.* from 127.0.0.1\s/)
+    const id = stdout.slice(0, 12)
+    expect((await onMember('auth', 'end', id)).stdout).toBe(`The login ${id} of ann has ended.\n`)
+    expect(await run('engine')).toMatchObject(failsWith('no longer accepts'))
+    expect(await onMember('auth', 'end', id)).toMatchObject(failsWith('there is no credential'))
+  })
+
   it('has a line that is valid for an hour by default', async () => {
     const { onMember } = await openRemoteCluster()
     expect((await onMember('auth', 'login-line', 'ann')).stderr).toContain('within 60 minutes')

@@ -62,9 +62,9 @@ type CustomMethods = {
   readonly cordon: (cordon: FleetCordon & RouteInput<Routes['cordon']>, signal?: AbortSignal) => Promise<'done'>
   /** Replaces a user's roles. An empty list removes the user, with token and password. */
   readonly setRoles: (user: string, roles: readonly string[], signal?: AbortSignal) => Promise<'done'>
-  /** Replaces a user's password. */
+  /** Replaces a user's password, and ends the user's logins. */
   readonly setPassword: (user: string, password: string, signal?: AbortSignal) => Promise<'done'>
-  /** Issues a new token for a user and revokes the previous one. */
+  /** Issues a new token for a user, and revokes the previous one and the user's logins. */
   readonly newToken: (user: string, signal?: AbortSignal) => Promise<{ readonly token: string }>
   /**
    * Streams events: `reset`, every machine, unit and state, `synced`, and then each change. It reconnects after a lost
@@ -189,6 +189,8 @@ const lazyRouteNames: Readonly<Record<keyof typeof lazyRoutes, true>> = {
   putUser: true,
   deleteUser: true,
   createLoginCode: true,
+  listCredentials: true,
+  revokeCredential: true,
 }
 
 function routeMethods({ call }: RouteCaller): RouteMethods {

@@ -44,6 +44,20 @@ const userName = v.pipe(
 )
 const roleList = v.optional(limitedArray(limitedString(1024, invalidRoles), 256, invalidRoles))
 
+const credentialKind = v.picklist(['login-line', 'login', 'token', 'password'])
+const credentialUse = v.optional(wireObject({ at: v.string(), address: v.optional(v.string()) }))
+const credential = wireObject({
+  id: v.string(),
+  user: v.string(),
+  kind: credentialKind,
+  createdAt: v.string(),
+  firstUse: credentialUse,
+  lastUse: withOpenApiDescription('Up to an hour behind', credentialUse),
+  expiresAt: withOpenApiDescription('Unless it is used before then', v.string()),
+  isExpired: v.boolean(),
+})
+const invalidCredentialId = 'the ID of a credential has 12 hex digits: see "fleetctl auth credentials"'
+
 const ofApplication = { name: applications.applicationName } as const
 const noSuchApplication = { ...ofApplication, outcomes: { 404: 'no-such-application' } } as const
 /** A plan places up to 10,000 units, and a commit also writes once for each new unit name and each file. */
@@ -294,6 +308,17 @@ export const lazyRoutes = {
   /** Removes a user with all roles, token and password. */
   deleteUser: route('DELETE', '/fleet/v1/access/{name}', 'manage', {
     summary: 'Remove a user with all roles, token and password',
+  }),
+  /** The logins, login lines, tokens and passwords of all users for an admin; otherwise those of the caller. */
+  listCredentials: route('GET', '/fleet/v1/credentials', 'read', {
+    summary: 'List the credentials of users, with their first and last use',
+    reply: singleFieldObject('credentials', v.array(credential)),
+  }),
+  /** Ends one credential. Its user keeps the roles and the other credentials. */
+  revokeCredential: route('DELETE', '/fleet/v1/credentials/{name}', 'manage', {
+    summary: 'End one credential of a user, by its ID',
+    name: v.pipe(v.string(), v.maxLength(12, invalidCredentialId), v.regex(/^[0-9a-f]{12}$/, invalidCredentialId)),
+    reply: wireObject({ user: v.string(), kind: credentialKind }),
   }),
   /** Creates a login code for a user, and the user too if necessary. Returns the code and all roles of the user. */
   createLoginCode: route('POST', '/fleet/v1/access/{name}/login-code', 'manage', {

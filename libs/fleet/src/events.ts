@@ -233,6 +233,7 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
       }),
     apiRefused: (fields: { user: string; route: string; status: number }): void =>
       tell(`refused ${fields.status} ${fields.user}`, (all) => log.info('request refused', all), fields),
+    credentialUseNotRecorded: failure('the use of a credential was not recorded'),
     apiFailed: failure('request failed'),
   }
 }

@@ -21,6 +21,7 @@ import { createAccessReader, createRegistryLoginLimiter } from './api/access.ts'
 import { createCachedClient } from './api/cached-client.ts'
 import { createChangeFeed } from './api/change-feed.ts'
 import type { ApiContext } from './api/context.ts'
+import { createUsageRecorder } from './api/credentials.ts'
 import { createDetailFeed } from './api/detail-feed.ts'
 import { createApi, pathsServedWithoutStore } from './api/router.ts'
 import { createWorkerPool, type WorkerPool } from './api/worker-pool.ts'
@@ -300,9 +301,13 @@ function createApis(
   const { config, here, registry, observed, registration, clock } = context
   let pageView: { readonly view: ClusterView; readonly readMs: number } | undefined
   let lastSeenAccess: AccessRules | undefined
+  const usageRecorder = config.isAgent
+    ? undefined
+    : createUsageRecorder({ registry, nowMs: clock.nowMs }, context.events.credentialUseNotRecorded)
   observed.onChange(() => {
     pageView = undefined
     lastSeenAccess = observed.view()?.records.access.get('')
+    if (lastSeenAccess !== undefined) usageRecorder?.migrate(lastSeenAccess)
   })
   const readView = async (page: number, signal: AbortSignal): Promise<ClusterView> => {
     if (page > 1 && pageView !== undefined && clock.monotonicMs() - pageView.readMs < pageViewMs) return pageView.view
@@ -336,6 +341,7 @@ function createApis(
     describeServer: () => ({ cluster: clusterName(), hostName: context.machine().hostName }),
     logins: createRegistryLoginLimiter(registry, clock),
     readAccess: createAccessReader(registry),
+    usageRecorder,
     lastSeenAccess: () => lastSeenAccess,
     ...role,
     trouble: registration.lastError,

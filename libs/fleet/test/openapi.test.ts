@@ -172,6 +172,8 @@ const requests: readonly Ask[] = [
   ['GET', '/fleet/v1/cluster-info'],
   ['GET', '/fleet/v1/whoami'],
   ['POST', '/fleet/v1/access/{name}/login-code', 'ann', { minutes: 5 }],
+  ['GET', '/fleet/v1/credentials'],
+  ['DELETE', '/fleet/v1/credentials/{name}', '0'.repeat(12)],
   ['PUT', '/fleet/v1/sessions', undefined, { code: 'unknown', token: '0'.repeat(43) }],
   ['DELETE', '/fleet/v1/sessions/{name}', '0'.repeat(64)],
   ['DELETE', '/fleet/v1/access/{name}', 'ann'],

@@ -68,7 +68,7 @@ it('a login can be repeated with the same token, but not after the session has e
   expect([await redeem(code, 'a'), await read('a')]).toEqual([401, 401])
 })
 
-it('a login code expires, and its session does not', async () => {
+it('a login code expires, and its session outlasts it', async () => {
   const [early, late] = [await invite('ann'), await invite('ann')]
   await redeem(early, 'a')
   await cluster.clock.advance(61_000)
@@ -82,10 +82,10 @@ it('removing a user ends the sessions and the unused codes', async () => {
   expect([await read('a'), await redeem(code, 'b')]).toEqual([401, 401])
 })
 
-it('a user can end own sessions only, and keeps the others through changes of roles and token', async () => {
+it('a user can end own sessions only, and keeps the others through a change of roles', async () => {
   for (const [user, token] of Object.entries({ ann: 'a', bob: 'b' })) await redeem(await invite(user), token)
   await redeem(await invite('ann'), 'c')
-  await cluster.ask('PUT', '/fleet/v1/access/ann', { roles: ['operator'], token: true })
+  await cluster.ask('PUT', '/fleet/v1/access/ann', { roles: ['operator'] })
   for (const other of ['b', 'c']) await ask('DELETE', `sessions/${hashOf(other)}`, { token: 'a' })
   expect([await read('a'), await read('b'), await read('c')]).toEqual([200, 200, 401])
 })

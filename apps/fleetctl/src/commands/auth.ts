@@ -1,12 +1,19 @@
 /** `fleetctl auth`: manages the users and roles of the API. Not in the original. */
 
-import { type CommandGroup, exitCodes, integerFlag, printJson, repeatedFlag } from '@cluster/cli'
+import { type CommandGroup, exitCodes, integerFlag, printJson, printTable, repeatedFlag } from '@cluster/cli'
 import type { FleetAccessRules } from '@cluster/fleet-api'
 import { renderLoginToken } from '@cluster/fleet-api/remote'
-import { accessVerbs, checkAccess, pluralize, rolesOffText, shellQuoted } from '@cluster/fleet-ops/internal'
+import {
+  accessVerbs,
+  checkAccess,
+  formatUtcMinute,
+  pluralize,
+  rolesOffText,
+  shellQuoted,
+} from '@cluster/fleet-ops/internal'
 import { escapeInvisibleChars } from '@cluster/prelude/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
-import { outputFlags } from '../flags.ts'
+import { noLegendFlag, outputFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
 
@@ -49,7 +56,7 @@ const loginLine = defineFleetCommand({
   usage: 'USER [--role ROLE]... [--minutes N]',
   description:
     'Creates the user if necessary. Paste the line on a computer that has fleetctl and reaches port 2381 of the members.\n' +
-    'It works once. The login lasts until "fleetctl logout" there, or "fleetctl auth revoke USER" here.',
+    'It works once. The login ends after 30 days without use, or by "fleetctl logout" or "fleetctl auth end ID".',
   examples: [{ line: 'fleetctl auth login-line ann --role admin', about: 'She may do everything' }],
   flags: {
     minutes: integerFlag({ default: 60, help: 'How long the line is valid, at most a week' }),
@@ -72,6 +79,50 @@ const loginLine = defineFleetCommand({
       `This line logs ${user} in as ${roles.join(', ')}${role.length === 0 ? ' (see --role)' : ''}. ${validity}.`,
     )
     io.stdout.write(`echo ${shellQuoted(renderLoginToken(info, code))} | fleetctl login\n`)
+    return exitCodes.done
+  },
+})
+
+const credentials = defineFleetCommand({
+  usage: '[USER]',
+  description:
+    'An admin sees those of all users. The last use is up to an hour behind, and each use postpones the expiry.\n' +
+    'For join tokens, see "fleetctl token list".',
+  flags: { ...outputFlags, noLegend: noLegendFlag },
+  argsMax: 1,
+  errorPrefix: 'Error with "auth credentials": ',
+  run: async ({ io, fleet, signal }, { args: [wanted], flags }) => {
+    const all = await requireSupportedRoute('list credentials', fleet.listCredentials(signal))
+    const json = all.filter(({ user }) => user === (wanted ?? user))
+    const rows = json.map(({ id, user, kind, firstUse, lastUse, expiresAt, isExpired }) => {
+      const uses = [firstUse, lastUse].map((use) =>
+        use ? `${formatUtcMinute(use.at)} from ${use.address ?? 'the socket'}` : '-',
+      )
+      return [id, user, kind, ...uses, isExpired ? 'expired' : formatUtcMinute(expiresAt)].map((cell) =>
+        escapeInvisibleChars(cell),
+      )
+    })
+    const heading = ['ID', 'USER', 'KIND', 'FIRST USE', 'LAST USE', 'EXPIRES']
+    printTable(io, flags.output, { heading, rows, withoutHeading: flags.noLegend, json })
+    return exitCodes.done
+  },
+})
+
+const end = defineFleetCommand({
+  usage: 'ID',
+  description: 'The user keeps the roles and the other credentials.',
+  flags: {},
+  argsMax: 1,
+  errorPrefix: 'Error with "auth end": ',
+  run: async (context, { args: [id = ''] }) => {
+    // A pasted token must not become part of a URL, which logs repeat.
+    if (!/^[0-9a-f]{12}$/.test(id))
+      return printUsage(context, 'Name an ID from "fleetctl auth credentials"', 'auth end 3f9a1c0b7e42')
+    const { user, kind } = await requireSupportedRoute(
+      'end a credential',
+      context.fleet.revokeCredential(id, context.signal),
+    )
+    context.io.stdout.write(`The ${kind} ${id} of ${escapeInvisibleChars(user)} has ended.\n`)
     return exitCodes.done
   },
 })
@@ -99,6 +150,12 @@ export const command: CommandGroup<CommandContext> = {
   subcommands: [
     subcommand('list', 'List the users and their roles', undefined, list),
     { name: 'login-line', summary: 'Print a line that logs a user in on another computer', ...loginLine },
+    {
+      name: 'credentials',
+      summary: 'List logins, tokens and passwords, with their first and last use',
+      ...credentials,
+    },
+    { name: 'end', summary: 'End one login, login line, token or password', ...end },
     subcommand('on', 'Enforce the roles for client certificates too', undefined, async ({ fleet, signal, confirm }) => {
       await fleet.switchAccess(true, signal)
       return confirm('Roles hold from now on.')
@@ -114,8 +171,8 @@ export const command: CommandGroup<CommandContext> = {
     ),
     subcommand('grant', 'Give roles to a user', 'USER ROLE...', grant),
     subcommand('revoke', 'Take roles from a user; all of them if none is named', 'USER [ROLE...]', revoke),
-    subcommand('token', 'Print a new token for a user', 'USER', createToken),
-    subcommand('password', 'Ask for a new password for a user', 'USER', setPassword),
+    subcommand('token', 'Print a new token for a user, and end their logins', 'USER', createToken),
+    subcommand('password', 'Ask for a new password for a user, and end their logins', 'USER', setPassword),
     subcommand('whoami', 'Show as which user and with which roles you are connected', undefined, whoami),
     subcommand('can-i', 'Explain whether a user may do something', 'USER VERB [UNIT|MACHINE]', canI),
   ],
@@ -142,8 +199,10 @@ async function revoke(context: AuthContext, user: string, roles: readonly string
   return context.confirm(left.length === 0 ? `${user} has no role any more.` : `${user} still has ${left.join(', ')}.`)
 }
 
-async function createToken({ io, fleet, signal, isJson, confirm }: AuthContext, user: string): Promise<number> {
+async function createToken(context: AuthContext, user: string): Promise<number> {
+  const { io, fleet, signal, isJson, confirm } = context
   const { token } = await fleet.newToken(user, signal)
+  printEndedLogins(context, user)
   if (isJson) printJson(io, { user, token })
   return confirm(token)
 }
@@ -151,7 +210,14 @@ async function createToken({ io, fleet, signal, isJson, confirm }: AuthContext, 
 async function setPassword(context: AuthContext, user: string, others: readonly string[]): Promise<number> {
   if (others.length > 0) return printUsage(context, 'Name only the user. The password is asked for, or read from stdin')
   await context.fleet.setPassword(user, await context.askPassword(`New password of ${user}: `), context.signal)
+  printEndedLogins(context, user)
   return context.confirm(`${user} has a new password.`)
+}
+
+function printEndedLogins(context: AuthContext, user: string): void {
+  const count = context.rules.users.find(({ name }) => name === user)?.sessionCount ?? 0
+  if (count > 0)
+    printStderr(context, `This has ended ${pluralize(count, 'login')}. For a new one: fleetctl auth login-line ${user}`)
 }
 
 async function canI(context: AuthContext, user: string, others: readonly string[]): Promise<number> {

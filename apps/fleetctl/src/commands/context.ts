@@ -73,7 +73,8 @@ export const command: CommandGroup<CommandContext> = {
       'delete',
       'Delete a context without asking its cluster; "logout" also ends the login',
       (file, name) => withoutContext(file, requireContext(file, name).name),
-      (name) => `Deleted the context ${name}. Copies of its token stay valid until "fleetctl auth revoke USER".`,
+      (name) =>
+        `Deleted the context ${name}. Copies of its token stay valid until they expire, or "fleetctl auth end ID".`,
     ),
   ],
 }

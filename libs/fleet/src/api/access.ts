@@ -9,6 +9,7 @@ import { type Clock, decodeUtf8ByteString } from '@cluster/prelude'
 import type { AccessRules, AccessUser } from '../registry/codec.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
+import { type Credential, changeCredentials, validCredentialsOf } from './credentials.ts'
 import { createLoginLimiter, hashPassword, type LoginLimiter, type LoginResult, verifyPassword } from './logins.ts'
 import { nodeCrypto } from './node-crypto.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
@@ -52,29 +53,35 @@ export async function authenticate(context: ApiContext, request: HttpRequest): P
 
 /** Checks `Bearer TOKEN`, or `Basic` with the user's password or token. */
 async function authenticateByHeader(
-  { logins, agent }: ApiContext,
+  { logins, agent, nowMs, usageRecorder, isServing }: ApiContext,
   header: string,
   address: string,
   { users }: AccessRules,
 ): Promise<Caller> {
   const basic = parseAuthorization(header)
+  const accept = (name: string, { roles }: AccessUser, credential: Credential): Caller => {
+    if (isServing()) usageRecorder?.recordUse(credential, address)
+    return { kind: 'user', name, roles }
+  }
   if (basic.kind !== 'basic') {
     const hash = hashOf(/^Bearer +(\S+)$/i.exec(header)?.[1] ?? '')
-    const [name, user] =
-      [...users].find(
-        ([, { tokenHash, sessions }]) => tokenHash === hash || sessions?.some((one) => one.tokenHash === hash),
-      ) ?? []
-    if (name !== undefined && user !== undefined) return { kind: 'user', name, roles: user.roles }
+    for (const [name, user] of users) {
+      const found = validCredentialsOf(user, nowMs()).find(({ verifier }) => verifier === hash)
+      if (found?.kind === 'token' || found?.kind === 'login') return accept(name, user, found)
+    }
     return stranger(logins.refuseToken(address), 'the token is not valid')
   }
   const name = decodeUtf8ByteString(basic.user)
-  const { roles = [], tokenHash, passwordId } = users.get(name) ?? {}
-  if (tokenHash === hashOf(basic.password)) return { kind: 'user', name, roles }
+  const user = users.get(name) ?? { roles: [] }
+  const valid = validCredentialsOf(user, nowMs())
+  const [token, stored] = ['token', 'password'].map((wanted) => valid.find(({ kind }) => kind === wanted))
+  if (token?.verifier === hashOf(basic.password)) return accept(name, user, token)
   // A machine with an agent's certificate may not read password hashes from the store, so it cannot check a password.
   if (agent !== undefined) return stranger(logins.refuseToken(address), agentOnlyDenialMessage)
   const password = Buffer.from(basic.password, 'latin1')
-  const login = await logins.tryPassword({ address, user: name, password, passwordId })
-  return login === 'right' ? { kind: 'user', name, roles } : stranger(login, 'the user or the password is wrong')
+  const login = await logins.tryPassword({ address, user: name, password, passwordId: stored?.verifier })
+  if (login === 'right' && stored !== undefined) return accept(name, user, stored)
+  return stranger(login === 'right' ? 'wrong' : login, 'the user or the password is wrong')
 }
 
 /** The caller whose credentials were refused. */
@@ -138,18 +145,21 @@ export const isAccessDenied = (status: number): boolean => [401, 403, 429].inclu
 
 export const principalName = (caller: Principal): string => (caller.kind === 'user' ? caller.name : caller.kind)
 
-export const getAccessRules: RouteHandler<'accessRules'> = async ({ registry }, { signal }) => {
+export const getAccessRules: RouteHandler<'accessRules'> = async ({ registry, nowMs }, { signal }) => {
   const { isOn, users } = await registry.readAccess(signal)
   const listed = [...users].sort(([one], [other]) => (one < other ? -1 : 1))
   return {
     isOn,
-    users: listed.map(([name, { roles, tokenHash, passwordId, sessions = [] }]) => ({
-      name,
-      roles,
-      hasToken: tokenHash !== undefined,
-      hasPassword: passwordId !== undefined,
-      sessionCount: sessions.filter((session) => session.tokenHash !== undefined).length || undefined,
-    })),
+    users: listed.map(([name, user]) => {
+      const kinds = validCredentialsOf(user, nowMs()).map(({ kind }) => kind)
+      return {
+        name,
+        roles: user.roles,
+        hasToken: kinds.includes('token'),
+        hasPassword: kinds.includes('password'),
+        sessionCount: kinds.filter((kind) => kind === 'login').length || undefined,
+      }
+    }),
   }
 }
 
@@ -163,7 +173,7 @@ export const setAccessControlEnabled: RouteHandler<'switchAccess'> = async (
 }
 
 /** A new token is in the reply and nowhere else: the registry keeps only its hash. */
-export const putUser: RouteHandler<'putUser'> = async ({ registry }, { name, input, noteChange }) => {
+export const putUser: RouteHandler<'putUser'> = async ({ registry, nowMs }, { name, input, noteChange }) => {
   const { roles, password, token: wantsToken = false } = input
   if (roles === undefined && password === undefined && !wantsToken) {
     return errorReply(400, 'expect an object with "roles", "password" or "token"')
@@ -176,13 +186,15 @@ export const putUser: RouteHandler<'putUser'> = async ({ registry }, { name, inp
   const passwordId = password === undefined ? undefined : nodeCrypto().randomBytes(16).toString('hex')
   if (password !== undefined && passwordId !== undefined)
     await registry.api.keys.password(passwordId).put(await hashPassword(Buffer.from(password)))
-  await registry.api.changeAccess(({ isOn, users }) => {
+  await changeCredentials({ registry, nowMs }, ({ isOn, users }) => {
     const before: AccessUser = users.get(name) ?? { roles: [] }
     const after = {
       ...before,
       roles: roles ?? before.roles,
       tokenHash: token === undefined ? before.tokenHash : hashOf(token),
       passwordId: passwordId ?? before.passwordId,
+      // An admin replaces a token or a password after a leak, so the user's logins and login codes end too.
+      sessions: wantsToken || password !== undefined ? undefined : before.sessions,
     }
     return { isOn, users: new Map(users).set(name, after) }
   })

@@ -14,6 +14,7 @@ import type { RemoteLogs } from '../remote-logs.ts'
 import type { Vault } from '../secrets/vault.ts'
 import type { AuthorityPort } from './authority-port.ts'
 import type { ChangeFeed } from './change-feed.ts'
+import type { UsageRecorder } from './credentials.ts'
 import type { createEventTable } from './event-table.ts'
 import type { LoginLimiter } from './logins.ts'
 import type { CustomReply, ErrorReply } from './reply.ts'
@@ -71,6 +72,8 @@ export type ApiContext = {
   /** Adds to the event log. Absent on an agent, and when the API runs without a daemon. */
   readonly recordEvent?: EventWriter['record'] | undefined
   readonly logins: LoginLimiter
+  /** Absent on an agent, which may not write the users, and when the API runs without a daemon. */
+  readonly usageRecorder?: UsageRecorder | undefined
   /** Reads the users and roles from the store. The result is never older than the call. */
   readonly readAccess: () => Promise<AccessRules>
   /** The users and roles when this machine last followed the store; `undefined` if it never has. */

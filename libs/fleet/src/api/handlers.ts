@@ -16,6 +16,7 @@ import { authorityHandlers } from './authority.ts'
 import { findMissingBlobs, getBlob, putBlob } from './blobs.ts'
 import { getRescheduleBrake, releaseBrake } from './brake.ts'
 import type { RouteHandler } from './context.ts'
+import { listCredentials, revokeCredential } from './credentials.ts'
 import { getDiscoveryDocument } from './discovery.ts'
 import { listEvents } from './event-log.ts'
 import { forgetMachine, listKnownMachines } from './inventory.ts'
@@ -123,4 +124,6 @@ export const routeHandlers: { readonly [Name in RouteName]: RouteHandler<Name> }
   createLoginCode,
   createSession,
   deleteSession,
+  listCredentials,
+  revokeCredential,
 }

@@ -1,16 +1,17 @@
 /**
  * The routes behind `fleetctl login`, an extension of fleet's API. An admin creates a login code, which expires and
  * works once. The client generates a token, and presents it with the code. The token then authenticates
- * the user until the session is deleted. The registry keeps only the hashes of codes and tokens.
+ * the user until the session expires or is deleted. The registry keeps only the hashes of codes and tokens.
  */
 
 import { validateFleetRole } from '@cluster/auth'
-import type { AccessRules, UserSession } from '../registry/codec.ts'
+import type { AccessRules, AccessUser, UserSession } from '../registry/codec.ts'
 import { agentOnlyDenialMessage, authenticate, createSecret, denialReply, hashOf, stranger } from './access.ts'
 import type { RouteHandler } from './context.ts'
+import { changeCredentials, sessionId, validCredentialsOf, withUse } from './credentials.ts'
 import { errorReply } from './reply.ts'
 
-/** The most sessions of one user, and the most unused codes. One more removes the oldest. */
+/** The most sessions of one user, and the most unused codes. One more removes the least recently used. */
 const sessionsMax = 16
 
 /** The roles of a new user for whom the request names none. */
@@ -32,10 +33,10 @@ export const createLoginCode: RouteHandler<'createLoginCode'> = async (
   const code = createSecret()
   const created = { codeHash: hashOf(code), codeExpiresAtMs: nowMs() + input.minutes * 60_000 }
   let roles: readonly string[] = []
-  await registry.api.changeAccess(({ isOn, users }) => {
+  await changeCredentials({ registry, nowMs }, ({ isOn, users }) => {
     const before = users.get(name)
     roles = input.roles ?? (before === undefined || before.roles.length === 0 ? defaultRoles : before.roles)
-    const sessions = prune([...(before?.sessions ?? []), created], nowMs())
+    const sessions = prune([...(before?.sessions ?? []), created], before?.usage, nowMs())
     return { isOn, users: new Map(users).set(name, { ...before, roles: [...roles], sessions }) }
   })
   return { code, roles }
@@ -43,26 +44,31 @@ export const createLoginCode: RouteHandler<'createLoginCode'> = async (
 
 /** Repeating the request with the same token succeeds, so a client whose reply was lost can ask another member. */
 export const createSession: RouteHandler<'createSession'> = async (context, { input, request }) => {
-  const { registry, readAccess, logins, agent, audit, nowMs } = context
+  const { readAccess, logins, agent, audit, nowMs } = context
   if (agent !== undefined) return errorReply(403, agentOnlyDenialMessage)
   const { method, path, peer } = request
   const address = peer.kind === 'tcp' ? peer.address : undefined
   const tokenHash = hashOf(input.token)
   const codeHash = hashOf(input.code)
+  const id = sessionId({ codeHash })
   const isUsable = (session: UserSession): boolean =>
-    session.codeHash === codeHash &&
-    (session.tokenHash === undefined ? session.codeExpiresAtMs > nowMs() : session.tokenHash === tokenHash)
-  const ownerIn = ({ users }: AccessRules) => [...users].find(([, { sessions }]) => sessions?.some(isUsable))
+    session.codeHash === codeHash && (session.tokenHash ?? tokenHash) === tokenHash
+  const ownerIn = ({ users }: AccessRules) =>
+    [...users].find(
+      ([, user]) => user.sessions?.some(isUsable) && validCredentialsOf(user, nowMs()).some((one) => one.id === id),
+    )
 
   let owner = ownerIn(await readAccess())
-  if (owner !== undefined) {
-    await registry.api.changeAccess((rules) => {
+  // A repeated request writes nothing.
+  if (owner?.[1].sessions?.some((one) => isUsable(one) && one.tokenHash === undefined)) {
+    await changeCredentials(context, (rules) => {
       // Another client may have used the code since it was read.
       owner = ownerIn(rules)
       if (owner === undefined) return rules
-      const [name, user] = owner
+      const [name, user] = [owner[0], withUse(owner[1], id, nowMs(), address)]
       const redeemed = (user.sessions ?? []).map((one) => (isUsable(one) ? { ...one, tokenHash } : one))
-      return { ...rules, users: new Map(rules.users).set(name, { ...user, sessions: prune(redeemed, nowMs()) }) }
+      const sessions = prune(redeemed, user.usage, nowMs())
+      return { ...rules, users: new Map(rules.users).set(name, { ...user, sessions }) }
     })
   }
   if (owner === undefined) {
@@ -79,7 +85,7 @@ export const createSession: RouteHandler<'createSession'> = async (context, { in
 /** Deletes a session of the caller. The sessions of other users are left alone. */
 export const deleteSession: RouteHandler<'deleteSession'> = async (context, { name: tokenHash, request }) => {
   const caller = await authenticate(context, request)
-  await context.registry.api.changeAccess((rules) => {
+  await changeCredentials(context, (rules) => {
     const user = caller.kind === 'user' ? rules.users.get(caller.name) : undefined
     if (caller.kind !== 'user' || user === undefined) return rules
     const sessions = user.sessions?.filter((session) => session.tokenHash !== tokenHash)
@@ -89,7 +95,11 @@ export const deleteSession: RouteHandler<'deleteSession'> = async (context, { na
 }
 
 /** Drops expired codes and applies `sessionsMax`. Unused codes never displace a session. */
-const prune = (sessions: readonly UserSession[], nowMs: number): UserSession[] => [
-  ...sessions.filter(({ tokenHash }) => tokenHash !== undefined).slice(-sessionsMax),
-  ...sessions.filter((one) => one.tokenHash === undefined && one.codeExpiresAtMs > nowMs).slice(-sessionsMax),
-]
+function prune(sessions: readonly UserSession[], usage: AccessUser['usage'], nowMs: number): UserSession[] {
+  const lastUseMs = (session: UserSession): number => usage?.[sessionId(session)]?.lastUse?.atMs ?? 0
+  const logins = sessions.filter(({ tokenHash }) => tokenHash !== undefined)
+  return [
+    ...logins.sort((one, other) => lastUseMs(one) - lastUseMs(other)).slice(-sessionsMax),
+    ...sessions.filter((one) => one.tokenHash === undefined && one.codeExpiresAtMs > nowMs).slice(-sessionsMax),
+  ]
+}

@@ -119,6 +119,16 @@ const sessionSchema = v.object({
 /** A login code, and the session that it was exchanged for: see `api/sessions.ts`. */
 export type UserSession = v.InferOutput<typeof sessionSchema>
 
+const useSchema = v.object({ atMs: epochMsSchema, address: v.optional(sanitizedLineSchema) })
+const usageSchema = v.object({
+  createdAtMs: epochMsSchema,
+  firstUse: v.optional(useSchema),
+  lastUse: v.optional(useSchema),
+})
+
+/** When a credential was created, and when and from where it was used: see `api/credentials.ts`. */
+export type CredentialUsage = v.InferOutput<typeof usageSchema>
+
 const userSchema = v.object({
   /** Role names, as `fleetAccessRules` of `@cluster/auth` defines them. */
   roles: v.fallback(sanitizedLinesSchema(), []),
@@ -127,6 +137,8 @@ const userSchema = v.object({
   /** ID of the key that holds the user's password hash. Each new password gets a new ID. */
   passwordId: absentIfInvalid(v.pipe(v.string(), v.regex(/^[0-9a-f]{32}$/))),
   sessions: absentIfInvalid(v.array(sessionSchema)),
+  /** By the ID of the credential. */
+  usage: absentIfInvalid(v.record(v.string(), usageSchema)),
 })
 const accessSchema = caseInsensitiveObjectSchema({
   on: v.fallback(v.boolean(), true),
@@ -140,9 +152,9 @@ export const encodeAccessRules = ({ isOn, users }: AccessRules): string =>
   renderGoJson({
     on: isOn,
     users: Object.fromEntries(
-      [...users].map(([name, { passwordId, roles, sessions, tokenHash }]) => [
+      [...users].map(([name, { passwordId, roles, sessions, tokenHash, usage }]) => [
         name,
-        { passwordId, roles, sessions, tokenHash },
+        { passwordId, roles, sessions, tokenHash, usage },
       ]),
     ),
   })
