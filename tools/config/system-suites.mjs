@@ -80,6 +80,7 @@ export const systemSuites = [
     'doctor',
     'documented-settings',
     'false-claims',
+    'forged-backup',
     'getting-started',
     'health',
     'hostile-handshakes',
