@@ -16,7 +16,8 @@ it.each([
 
 it.each([
   ['the same user', true, ownUid],
-  ['a system user', true, 999],
+  ['root', true, 0],
+  ['another system user', false, 33],
   ['another user', false, otherUid],
 ])('a named endpoint of %s gets a password: %s', (_, isAllowed, uid) =>
   expect(chooseServerOwnerPolicy({ username: 'ann' })?.allows(uid)).toBe(isAllowed),

@@ -17,9 +17,6 @@ export function findLocalStoreEndpoint(): string | undefined {
   return path === undefined ? undefined : `unix://${path}`
 }
 
-/** The lowest ID of a user who is not a system user: `UID_MIN` of login.defs(5). */
-const uidMin = 1000
-
 /**
  * Decides who may run the store at an `http://` loopback address. Without a policy, any user could take the port while
  * the store restarts, and would get the password. Undefined if the endpoints were named and no password is sent.
@@ -31,17 +28,11 @@ export function chooseServerOwnerPolicy({
   readonly usesLocalStore?: boolean | undefined
   readonly username?: string | undefined
 }): ServerOwnerPolicy | undefined {
-  const isOwn = (uid: number): boolean => uid === 0 || uid === process.geteuid?.()
-  if (usesLocalStore === true) {
-    return {
-      allows: (uid) => isOwn(uid) || isStoreUser(uid),
-      hint: 'by default, only root, etcd, kvd and this user may run the store. Stop that process ("ss -ltnp" shows it); if it is the store, name its address as the endpoint',
-    }
-  }
-  if (username === undefined) return undefined
+  if (usesLocalStore !== true && username === undefined) return undefined
+  const remedy = username === undefined ? 'name its address as the endpoint' : 'use https:// or unix://'
   return {
-    allows: (uid) => isOwn(uid) || uid < uidMin,
-    hint: 'a password goes only to a server of a system user or of this user. Stop that process ("ss -ltnp" shows it); if it is the store, use https:// or unix://',
+    allows: (uid) => uid === 0 || uid === process.geteuid?.() || isStoreUser(uid),
+    hint: `only root, etcd, kvd and this user may run the store there. Stop that process ("ss -ltnp" shows it); if it is the store, ${remedy}`,
   }
 }
 

@@ -50,6 +50,7 @@ const getWith =
 describe.skipIf(process.getuid?.() !== 0)('a loopback port of another user', () => {
   it.each([
     ['a named endpoint with a password', 65_534, '127.0.0.1', login],
+    ['a named endpoint with a password, where a system user listens', 33, '127.0.0.1', login],
     ['a server on all addresses', 1000, '0.0.0.0', login],
     ['a default endpoint, where a system user listens', 33, '127.0.0.1', { usesLocalStore: true }],
   ])('gets no byte: %s', async (_, uid, host, options) => {
@@ -80,7 +81,7 @@ describe.skipIf(process.getuid?.() !== 0)('a loopback port of another user', () 
   })
 
   it.each([
-    ['a system user gets the password', 33, login, 'Authorization: Basic'],
+    ['root gets the password', 0, login, 'Authorization: Basic'],
     ['any user gets a request without a password', 1000, {}, 'GET /v2/keys'],
   ])('is used if it was named: %s', async (_, uid, options, expected) => {
     expect((await askServerOf(uid, '127.0.0.1', getWith(options))).received).toContain(expected)

@@ -22,11 +22,11 @@ export const accessBugs: readonly PlantedBug[] = [
   },
   {
     name: 'system-user-runs-store',
-    about: 'Any system user may own a default endpoint.',
+    about: 'Any system user may own an endpoint, and gets the password.',
     promise: ['docs/security.md', '[^port-owner]'],
     file: 'libs/kv-client/src/local-store.ts',
     find: '|| isStoreUser(uid)',
-    replace: '|| isStoreUser(uid) || uid < uidMin',
+    replace: '|| isStoreUser(uid) || uid < 1000',
     test: ['libs/kv-client/src/local-store.test.ts'],
   },
   {
