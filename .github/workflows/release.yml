@@ -14,72 +14,57 @@ jobs:
   test:
     uses: ./.github/workflows/nightly.yml
 
-  publish:
+  # This job runs the code of npm packages, so it has no secret and may write nothing.
+  build:
     needs: test
     runs-on: ubuntu-24.04
     timeout-minutes: 60
+    env:
+      npm_config_ignore_scripts: 'true'
+    steps:
+      - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
+        with:
+          node-version: 24
+          package-manager-cache: false
+      - run: npm run release -- --publish
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        with:
+          name: release
+          path: dist/release
+          if-no-files-found: error
+          overwrite: true
+
+  # This job has the keys, so it installs no npm package. site.yml then deploys the apt repository.
+  publish:
+    needs: build
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
     environment: release
     permissions:
       contents: write # the GitHub release
       id-token: write # npm's provenance
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
         with:
-          fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
         with:
           node-version: 24
           package-manager-cache: false
-      - name: Build and publish
-        env:
-          GH_TOKEN: ${{ github.token }}
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+          registry-url: https://registry.npmjs.org
+      - uses: actions/download-artifact@634f93cb2916e3fdff6788551b99b062d0335ce0 # v5.0.0
+        with:
+          name: release
+          path: dist/release
+      - env:
           APT_SIGNING_KEY: ${{ secrets.APT_SIGNING_KEY }}
-          CLUSTER_APT_PASSPHRASE: ${{ secrets.APT_PASSPHRASE }}
-          CLUSTER_APT_KEY: ${{ runner.temp }}/apt-signing-key.asc
-        run: |
-          registry=$(npm config get registry)
-          echo "${registry#https:}:_authToken=\${NPM_TOKEN}" >> ~/.npmrc
-          if [ -n "$APT_SIGNING_KEY" ]; then (umask 077 && printenv APT_SIGNING_KEY > "$CLUSTER_APT_KEY"); fi
-          unset APT_SIGNING_KEY
-          npm run release -- --publish
-      - uses: actions/upload-artifact@v4
-        with:
-          name: apt
-          path: dist/release/apt
-          if-no-files-found: error
-          overwrite: true
-
-  site:
-    needs: publish
-    runs-on: ubuntu-24.04
-    timeout-minutes: 30
-    environment:
-      name: github-pages
-      url: ${{ steps.deploy.outputs.page_url }}
-    permissions:
-      contents: read
-      pages: write
-      id-token: write
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 24
-      - uses: actions/configure-pages@v5
-        id: pages
-      - run: npm run docs -- build --out dist/site --base "$BASE_PATH/"
-        env:
-          BASE_PATH: ${{ steps.pages.outputs.base_path }}
-      - uses: actions/download-artifact@v5
-        with:
-          name: apt
-          path: dist/site/apt
-      - uses: actions/upload-pages-artifact@v4
-        with:
-          path: dist/site
-      - uses: actions/deploy-pages@v4
-        id: deploy
+          APT_PASSPHRASE: ${{ secrets.APT_PASSPHRASE }}
+        run: tools/release/scripts/sign-apt.sh new dist/release/apt
+      - env:
+          GH_TOKEN: ${{ github.token }}
+          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
+        run: tools/release/scripts/publish.sh

@@ -24,7 +24,7 @@ export type WorkspaceCopy = Disposable & {
   readonly remove: (path: string) => void
 }
 
-const folders = ['libs', 'apps', 'tools', 'docs', 'examples']
+const folders = ['libs', 'apps', 'tools', 'docs', 'examples', '.github']
 
 export function copyWorkspace(): WorkspaceCopy {
   const root = mkdtempSync(join(tmpdir(), 'cluster-workspace-'))

@@ -87,6 +87,26 @@ describe.skipIf(!hasApt)('the apt repository (needs apt)', () => {
     await expect(publish('url', '1.0.0', 'amd64', 'apt.example.com')).rejects.toThrow('is not a URL')
   })
 
+  const hasGpg = ['gpg', 'gpgv', 'gpg-agent'].every((program) => spawnSync(program, ['--version']).status === 0)
+  it.skipIf(!hasGpg)('is signed for 30 days by the release, which renews only its own signature', async () => {
+    const { sources } = await publish('release', '1.0.0', 'amd64')
+    const key = await encryptKey({
+      privateKey: await keyNamed('b'),
+      passphrase: 'right',
+      config: { s2kIterationCountByte: 1 },
+    })
+    const env = { ...process.env, APT_SIGNING_KEY: key.armor(), APT_PASSPHRASE: 'right' }
+    const script = join(import.meta.dirname, '../../release/scripts/sign-apt.sh')
+    const sign = (mode: string) => execFileSync(script, [mode, join(folder, 'release')], { env, stdio: 'pipe' })
+    expect(() => sign('renew')).toThrow('signed by another key')
+    sign('new')
+    sign('renew')
+    expect(versionsFor('amd64', sources)).toEqual(['1.0.0'])
+    const signed = readFileSync(join(folder, 'release/dists/stable/InRelease'), 'utf8')
+    const [from = 0, ...until] = (signed.match(/(?<=^(Date|Valid-Until): ).*/gm) ?? []).map(Date.parse)
+    expect(until.map((ms) => Math.round((ms - from) / 86_400_000))).toEqual([30])
+  })
+
   it('takes another key only after its keyring is deleted', async () => {
     await publish('key', '1.0.0', 'amd64')
     const open = async () => openAptRepository(join(folder, 'key'), await keyNamed('b'))

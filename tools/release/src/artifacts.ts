@@ -1,8 +1,10 @@
 /** The files of a release besides the npm tarballs: Debian packages, tarballs, the apt repository, checksums. */
 import { createHash } from 'node:crypto'
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join, relative } from 'node:path'
-import { type Project, pagesUrlOf } from './project.ts'
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { basename, join, relative } from 'node:path'
+import { newestSection, withAbsoluteLinks } from './markdown.ts'
+import type { Tarball } from './pack.ts'
+import { type Project, pagesUrlOf, renameScope } from './project.ts'
 import { run } from './run-program.ts'
 import type { BundledNode } from './sbom.ts'
 
@@ -27,6 +29,19 @@ export async function writeSystemPackages(
     nodes.push(JSON.parse(printed).node)
   }
   return nodes
+}
+
+/** Writes what scripts/publish.sh needs besides the files: the order of the npm tarballs, and the release notes. */
+export function writePublishInputs(
+  { root, version, url, scope }: Project,
+  tarballs: readonly Tarball[],
+  output: string,
+): void {
+  const folder = join(output, 'workflow')
+  const { text } = newestSection(readFileSync(join(root, 'CHANGELOG.md'), 'utf8'))
+  mkdirSync(folder)
+  writeFileSync(join(folder, 'tarballs'), tarballs.map(({ file }) => `${basename(file)}\n`).join(''))
+  writeFileSync(join(folder, 'notes.md'), renameScope(withAbsoluteLinks(text, '.', url, `v${version}`), scope))
 }
 
 /** The files directly in `folder`, sorted. */

@@ -1,6 +1,6 @@
 /** `npm run release`, `npm run registry` and `npm run pack`, for the checkout in the working directory. */
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, rmSync, statSync } from 'node:fs'
+import { mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -67,6 +67,7 @@ async function runRelease(args: string[]): Promise<void> {
   if (destination.kind === 'origin') return print(`Pushed v${version}. The workflow publishes it: ${url}/actions`)
   for (const file of filesIn(output)) print(`${file}  ${(statSync(file).size / 1e6).toFixed(1)} MB`)
   print(`${output}/npm  ${filesIn(join(output, 'npm')).length} packages\n${output}/apt`)
+  if (destination.kind === 'workflow') return print(`Built ${version}. The next job signs and publishes it.`)
   if (destination.kind !== 'none') return print(`Published ${version}.`)
   print(`Dry run of ${version}: nothing was committed, tagged or published. To release it, use --publish.`)
 }
@@ -93,7 +94,6 @@ function destinationOf(flags: {
     kind: 'workflow',
     tag: GITHUB_REF_NAME ?? '',
     repositoryUrl: `${GITHUB_SERVER_URL}/${GITHUB_REPOSITORY}`,
-    hasAptKey: existsSync(process.env['CLUSTER_APT_KEY'] ?? ''),
   }
 }
 

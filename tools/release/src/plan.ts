@@ -8,8 +8,8 @@ export type Destination =
   | { readonly kind: 'none'; readonly isQuick: boolean }
   /** The tag is pushed, and the workflow that it starts publishes. */
   | { readonly kind: 'origin' }
-  /** This run is that workflow: npm with provenance, and a GitHub release. */
-  | { readonly kind: 'workflow'; readonly tag: string; readonly repositoryUrl: string; readonly hasAptKey: boolean }
+  /** This run is that workflow's build: it writes the files that the next job signs and publishes. */
+  | { readonly kind: 'workflow'; readonly tag: string; readonly repositoryUrl: string }
   /** The npm packages go to this registry, and nothing is pushed. */
   | { readonly kind: 'registry'; readonly url: string }
 
@@ -93,10 +93,5 @@ function checkDestination({ version, url, isClean, isTagged }: Checkout, destina
         hint: 'correct it; npm refuses provenance from another repository',
       },
     )
-  }
-  if (!destination.hasAptKey) {
-    throw new ReleaseError('release/bad-setting', 'CLUSTER_APT_KEY names no key for the apt repository', {
-      hint: 'set the secret APT_SIGNING_KEY (docs/releasing.md), and run the job again',
-    })
   }
 }

@@ -5,12 +5,9 @@ import type { Tarball } from './pack.ts'
 import { run, tryRun } from './run-program.ts'
 
 export type Registry = {
-  /** Default: the registry that npm is configured with. */
-  readonly url?: string
+  readonly url: string
   /** Variables for npm. */
   readonly env?: Readonly<Record<string, string>>
-  /** Has npm sign a provenance statement, which works only in a CI job with an OIDC token. */
-  readonly hasProvenance?: boolean
 }
 
 /**
@@ -21,15 +18,15 @@ export type Registry = {
  */
 export async function publishTarballs(
   tarballs: readonly Tarball[],
-  { url, env = {}, hasProvenance = false }: Registry,
+  { url, env = {} }: Registry,
   report: (line: string) => void,
 ): Promise<void> {
   for (const { name, version, commit, file } of tarballs) {
     const spec = `${name}@${version}`
     // A registry that an .npmrc sets for the scope would win over `--registry`.
-    const where = url === undefined ? [] : [`--registry=${url}`, `--${name.split('/')[0]}:registry=${url}`]
+    const where = [`--registry=${url}`, `--${name.split('/')[0]}:registry=${url}`]
     const options = { cwd: dirname(file), env, hint: 'correct this, and run the same command again' }
-    const flags = [`--provenance=${hasProvenance}`, '--loglevel=error', ...where]
+    const flags = ['--provenance=false', '--loglevel=error', ...where]
     try {
       await run('npm', ['publish', file, ...flags], options)
       report(`published ${spec}`)

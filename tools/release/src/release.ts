@@ -6,9 +6,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { filesIn, writeChecksums, writeSystemPackages } from './artifacts.ts'
+import { writeChecksums, writePublishInputs, writeSystemPackages } from './artifacts.ts'
 import { ReleaseError } from './errors.ts'
-import { publishGitHubRelease } from './github-release.ts'
 import { openLoopbackRegistry } from './loopback-registry.ts'
 import { newestSection } from './markdown.ts'
 import { packPackages, type Tarball } from './pack.ts'
@@ -73,7 +72,7 @@ export async function release(root: string, options: ReleaseOptions): Promise<Pr
     }
     const project = readProject(clone)
     report('Installing packages in a temporary clone (npm ci)')
-    await run('npm', ['ci', '--no-audit', '--no-fund'], { cwd: clone })
+    await run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd: clone })
     report(`Building ${project.version}`)
     await run('npm', ['run', 'build'], { cwd: clone })
     if (hasGates) {
@@ -86,7 +85,8 @@ export async function release(root: string, options: ReleaseOptions): Promise<Pr
       await using registry = await openLoopbackRegistry()
       await publishTarballs(tarballs, registry, () => {})
     }
-    if (destination.kind === 'none') return project
+    if (destination.kind === 'workflow') writePublishInputs(project, tarballs, output)
+    if (destination.kind === 'none' || destination.kind === 'workflow') return project
 
     if (plan.kind === 'new') {
       report(`Tagging v${project.version}`)
@@ -94,12 +94,7 @@ export async function release(root: string, options: ReleaseOptions): Promise<Pr
     }
     if (destination.kind === 'origin') return await push({ ...project, root }, report)
     report('Publishing to npm')
-    const registry = destination.kind === 'registry' ? { url: destination.url } : { hasProvenance: true }
-    await publishTarballs(tarballs, registry, report)
-    if (destination.kind === 'workflow') {
-      report('Publishing the GitHub release')
-      await publishGitHubRelease(project, filesIn(output))
-    }
+    await publishTarballs(tarballs, { url: destination.url }, report)
     return project
   } finally {
     rmSync(work, { recursive: true, force: true })
@@ -155,7 +150,8 @@ async function writeFiles(project: Project, work: string, options: ReleaseOption
   report('Packing the npm packages')
   const tarballs = await packPackages(project, { output: join(output, 'npm'), ref: `v${project.version}` })
   report('Making the Debian packages, the tarballs and the apt repository')
-  // `npm run package` generates a missing key below XDG_CONFIG_HOME. Files that stay unpublished get a temporary key.
+  // `npm run package` generates a missing key below XDG_CONFIG_HOME. A temporary key is enough for files that stay
+  // unpublished, and for the workflow, whose next job signs them again.
   const env = destination.kind === 'registry' ? {} : { XDG_CONFIG_HOME: work }
   const isQuick = destination.kind === 'none' && destination.isQuick
   const nodes = await writeSystemPackages(project, { output, isQuick, env })

@@ -13,7 +13,7 @@ describe('planRelease', () => {
   const released = { changelog: under('0.9.0 — 2027-02-01'), isTagged: true }
   const dryRun: Destination = { kind: 'none', isQuick: false }
   const origin: Destination = { kind: 'origin' }
-  const workflow = { kind: 'workflow', tag: 'v0.9.0', repositoryUrl: url, hasAptKey: true } as const
+  const workflow = { kind: 'workflow', tag: 'v0.9.0', repositoryUrl: url } as const
   const placeholder = { url: 'https://github.com/OWNER/cluster' }
 
   it.each<[string, Partial<Checkout>, Destination, string | undefined, string]>([
@@ -51,7 +51,6 @@ describe('planRelease', () => {
       { ...workflow, repositoryUrl: 'https://github.com/fork/x' },
       undefined,
     ],
-    ['no key', released, { ...workflow, hasAptKey: false }, undefined],
   ])('refuses with "%s"', (message, checkout, destination, specifier) => {
     expect(() => planRelease({ ...fresh, ...checkout }, destination, specifier)).toThrow(message)
   })

@@ -132,18 +132,30 @@ it('a release is pushed after origin has moved, and the workflow publishes it wi
     GITHUB_REF_NAME: 'v0.1.0',
     GITHUB_SERVER_URL: 'https://github.com',
     GITHUB_REPOSITORY: 'acme/cluster',
-    CLUSTER_APT_KEY: join(root, 'LICENSE'),
   }
+  expect(await runProgram(repository, 'release --publish', workflow)).toContain('Built 0.1.0')
+  expect(repository.takeCalls()).toEqual([])
+  const publishJob = (more = {}) =>
+    run(join(projectRoot, 'tools/release/scripts/publish.sh'), [], {
+      cwd: root,
+      env: { ...repository.env, ...workflow, ...more },
+    })
   const publish = ['base', 'app'].map((name) => `npm publish acme-${name}-0.1.0.tgz --provenance=true`)
-  const upload = `gh release upload v0.1.0 --clobber SHA256SUMS cluster-0.1.0.cdx.json cluster_0.1.0_amd64.deb cluster_0.1.0_arm64.deb`
-  await expect(runProgram(repository, 'release --publish', { ...workflow, FAIL: 'upload' })).rejects.toThrow('upload')
+  const upload = `gh release upload v0.1.0 --clobber SHA256SUMS apt.tar cluster-0.1.0.cdx.json cluster_0.1.0_amd64.deb cluster_0.1.0_arm64.deb`
+  await expect(publishJob({ FAIL: 'upload' })).rejects.toThrow('code 1')
   const create = 'gh release create v0.1.0 --draft --verify-tag --title 0.1.0'
   expect(repository.takeCalls()).toEqual([...publish, create, upload])
-  await runProgram(repository, 'release --publish', workflow)
+  await publishJob()
   expect(repository.takeCalls()).toEqual([...publish, upload, 'gh release edit v0.1.0 --draft=false'])
   expect(repository.read('../calls.notes')).toBe(
     '- The [first](https://github.com/acme/cluster/blob/v0.1.0/libs/base) of `@acme/base`.',
   )
+
+  const publishConfig = { access: 'public', proxy: 'http://127.0.0.1:1' }
+  repository.write('package/package.json', JSON.stringify({ name: '@acme/app', version: '0.1.0', publishConfig }))
+  await run('tar', ['-czf', 'dist/release/npm/acme-app-0.1.0.tgz', 'package'], { cwd: root })
+  await expect(publishJob()).rejects.toThrow('unexpected package.json')
+  expect(repository.takeCalls()).toEqual([])
 })
 
 it('pack prints a command that installs a library without a registry', async () => {

@@ -41,7 +41,7 @@ const files = {
     },
     nx: { includedScripts: [] },
   }),
-  'package.sh': `echo "$@" > "$3/cluster_\${npm_package_version}_$7.deb"
+  'package.sh': `mkdir -p "$3/apt"; echo "$@" > "$3/cluster_\${npm_package_version}_$7.deb"
     echo '{ "node": { "architecture": "'$7'", "version": "v26.0.0", "origin": "a test" } }'`,
   'nx.json': json({ analytics: false, release: JSON.parse(own('nx.json')).release }),
   'tools/config/version-actions.cjs': own('tools/config/version-actions.cjs'),

@@ -7,6 +7,6 @@ import { projectRoot } from './small-repository.ts'
 
 it('actionlint finds nothing in the workflows', async () => {
   const workflows = filesIn(join(projectRoot, '.github/workflows'))
-  expect(workflows).toHaveLength(3)
+  expect(workflows).toHaveLength(4)
   expect(await run('actionlint', workflows, { cwd: projectRoot })).toBe('')
 })
