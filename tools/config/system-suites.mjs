@@ -91,6 +91,7 @@ export const systemSuites = [
     'members',
     'one-machine',
     'request-cost',
+    'overlay-sources',
     'resources',
     'restore',
     'sandbox',

@@ -123,6 +123,7 @@ export const toFlannelConfig = (config: FlanneldConfig): NonNullable<FlannelOpti
   filterIntervalMs: config.filterResyncMs,
   onLeaseTaken: config.onLeaseLost === 'exit' ? 'stop' : 'reallocate',
   externalDeadlineMs: config.external.waitMs,
+  allowFrom: config.allowFrom,
   checkSources: !config.trustsUdpSenders,
 })
 

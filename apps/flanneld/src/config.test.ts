@@ -116,6 +116,14 @@ it.each<[string, keyof ReturnType<typeof toFlannelConfig>, unknown, unknown]>([
   expect(toFlannelConfig(config([flag]))).toEqual({ ...defaults, [setting]: after })
 })
 
+it('admits the networks of --allow-from, and refuses one with host bits', () => {
+  expect(toFlannelConfig(config(['--allow-from=10.1.0.0/16,10.2.0.9/32'])).allowFrom).toEqual([
+    '10.1.0.0/16',
+    '10.2.0.9/32',
+  ])
+  expect(() => config(['--allow-from=10.2.0.9/3'])).toThrow('--allow-from is not valid')
+})
+
 it('the client logs in with the configured user', async () => {
   using connect = vi.spyOn(await import('@cluster/kv-client'), 'connectEtcd')
   await using _store = await connectStore(config(['--etcd-username=u', '--etcd-password=p']).store, silentLogger)

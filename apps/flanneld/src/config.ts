@@ -2,6 +2,7 @@
 
 import { flagName } from '@cluster/cli'
 import { formatIp4, type Ip4, parseIp4 } from '@cluster/subnet'
+import { findSourceNetworkProblem } from '@cluster/subnet/internal'
 import { usageError } from './errors.ts'
 import type { daemonFlags } from './flag-table.ts'
 import type { FlanneldFlagValues } from './flags.ts'
@@ -32,6 +33,8 @@ export function buildFlanneldConfig(settings: FlanneldFlagValues) {
     const hint = `${placeOf(settings, 'subnetLeaseRenewMargin')} is ${margin}: expected minutes from 1 to 1439`
     throw usageError('Invalid subnet-lease-renew-margin option, out of acceptable range', hint)
   }
+  const sourceProblem = findSourceNetworkProblem(values.allowFrom)
+  if (sourceProblem !== undefined) throw usageError(`${placeOf(settings, 'allowFrom')} is not valid`, sourceProblem)
   const filterResyncMs = inRange('iptablesResync', 1, 86_400) * 1000
   const waitMs = inRange('ifaceWait', 0, 86_400) * 1000
   const port = inRange('healthzPort', 0, 65_535)
@@ -50,6 +53,7 @@ export function buildFlanneldConfig(settings: FlanneldFlagValues) {
     },
     isMasquerading: values.ipMasq,
     isForwarding: values.iptablesForwardRules,
+    allowFrom: values.allowFrom,
     filterResyncMs,
     renewMarginSeconds: margin * 60,
     trustsUdpSenders: values.udpTrustSenders,

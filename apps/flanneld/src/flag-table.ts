@@ -3,7 +3,7 @@
  * ours. `etcdPrefix` is `--etcd-prefix` and FLANNELD_ETCD_PREFIX.
  */
 
-import { booleanFlag, defineFlag, type Flag, integerFlag, repeatedFlag, stringFlag } from '@cluster/cli'
+import { booleanFlag, defineFlag, type Flag, integerFlag, listFlag, repeatedFlag, stringFlag } from '@cluster/cli'
 import { secretFlag } from '@cluster/daemon/flags'
 import { err, ok } from '@cluster/prelude'
 import { defaultNetworkPrefix, defaultSubnetFile, flannelDefaults } from '@cluster/subnet/internal'
@@ -61,6 +61,9 @@ const thisMachine = {
     'where filter rules go: nft, iptables, or auto (iptables if this machine already uses it, otherwise nft)',
   ),
   iptablesForwardRules: toggle(flannelDefaults.forward, 'add rules that allow forwarding for the overlay'),
+  allowFrom: listFlag({
+    help: 'networks that may send into the overlay without a lease, comma separated: 192.168.7.0/24',
+  }),
   iptablesResync: whole(flannelDefaults.filterIntervalMs / 1000, 'seconds between two checks of the filter rules'),
 }
 
@@ -105,7 +108,8 @@ export const subcommandFlags = {
   ...storeFlags,
 }
 
-const { iface, ifaceRegex, ifaceCanReach, publicIp, ipMasq, filter, iptablesForwardRules } = daemonFlags
+const { iface, ifaceRegex, ifaceCanReach, publicIp, ipMasq, filter, iptablesForwardRules, allowFrom, udpTrustSenders } =
+  daemonFlags
 
 /** The daemon's flags that `status`, `check` and `plan` need to inspect the machine when no daemon is running. */
 export const interfaceAndFirewallFlags = {
@@ -116,6 +120,8 @@ export const interfaceAndFirewallFlags = {
   ipMasq,
   filter,
   iptablesForwardRules,
+  allowFrom,
+  udpTrustSenders,
 }
 
 export const environmentPrefix = 'FLANNELD_'

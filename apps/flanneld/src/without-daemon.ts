@@ -61,7 +61,12 @@ export async function queryDaemonOrStore<Answer>(
         subnetFile: createDiskSubnetFile(network),
         findExternal: context.machine.findExternal(config),
         storeAddresses: kv.addresses,
-        config: { masquerade: isMasquerading, forward: config.isForwarding },
+        config: {
+          masquerade: isMasquerading,
+          forward: config.isForwarding,
+          allowFrom: config.allowFrom,
+          checkSources: !config.trustsUdpSenders,
+        },
         clock: systemClock,
         random: systemRandom,
       })

@@ -33,7 +33,7 @@ import type { RescheduleBrakePolicy } from '@cluster/scheduler'
 import { defaultBrakePolicy } from '@cluster/scheduler'
 import { metadataWarnings } from '@cluster/scheduler/internal'
 import { parseNet4 } from '@cluster/subnet'
-import { defaultNetworkPrefix } from '@cluster/subnet/internal'
+import { defaultNetworkPrefix, findSourceNetworkProblem } from '@cluster/subnet/internal'
 import { parseCapacity, renderAmount, renderAmounts } from '@cluster/unit-file/internal'
 import { defaultUnitsDirectory } from '@cluster/unit-manager/internal'
 import { version } from './version.ts'
@@ -244,6 +244,11 @@ const options = {
     help: 'name or address of the interface to other machines; default: the interface of the default route',
   }),
   overlayIpMasq: booleanFlag({ help: 'masquerade packets that leave the overlay', default: true }),
+  overlayAllowFrom: quotedListFlag({
+    help: 'networks that may send into the overlay without a lease, such as 192.168.7.0/24',
+    default: [],
+    validate: findSourceNetworkProblem,
+  }),
   drainOnStop: booleanFlag({ help: 'stop all units when fleetd stops' }),
   reboot: choiceFlag({
     help: 'when fleetd reboots this machine: manual (for "fleetctl reboot"), when-required (also if /run/reboot-required exists), or off',

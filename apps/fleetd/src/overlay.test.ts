@@ -31,6 +31,10 @@ it('no error of the overlay ends fleetd, whatever it is', async () => {
     },
   }
   const around = { kv, storeAddresses: () => [], programFolder: '', log, meter: silentMeter }
-  await runOverlay({ ...options, overlayIface: '', overlayIpMasq: true, publicIp: '' }, around, stop.signal)
+  await runOverlay(
+    { ...options, overlayIface: '', overlayIpMasq: true, overlayAllowFrom: [], publicIp: '' },
+    around,
+    stop.signal,
+  )
   expect(said).toEqual([['the overlay failed', expect.stringContaining('Maximum call stack')]])
 })

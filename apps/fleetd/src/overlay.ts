@@ -27,7 +27,10 @@ export type OverlayOptions = {
   readonly meter: Meter
 }
 
-type OverlayConfig = Pick<FleetdConfig, 'overlay' | 'overlayNetwork' | 'overlayIface' | 'overlayIpMasq' | 'publicIp'>
+type OverlayConfig = Pick<
+  FleetdConfig,
+  'overlay' | 'overlayNetwork' | 'overlayIface' | 'overlayIpMasq' | 'overlayAllowFrom' | 'publicIp'
+>
 
 /** Retries start fast, because at boot the store is often only a moment late, and then back off. */
 const retry = { initialMs: 500, maxMs: 10_000 }
@@ -81,7 +84,7 @@ async function runOnce(
     storeApi: options.external?.api,
     // If another machine has taken the lease, allocate a new subnet. flanneld would exit instead, but fleetd must keep
     // running.
-    config: { masquerade: config.overlayIpMasq, onLeaseTaken: 'reallocate' },
+    config: { masquerade: config.overlayIpMasq, allowFrom: config.overlayAllowFrom, onLeaseTaken: 'reallocate' },
     clock: systemClock,
     random: systemRandom,
     log,

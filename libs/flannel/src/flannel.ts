@@ -120,7 +120,8 @@ export function createFlannel(given: FlannelOptions): Flannel {
       })
     }
     const observed = await kernel.observe(current.ownership(), signal)
-    const filter = { wanted: current.filter, observed: await kernel.filter.observe(current.filter.network, signal) }
+    const wanted = current.filter()
+    const filter = { wanted, observed: await kernel.filter.observe(wanted.network, signal) }
     return {
       local: current.local(),
       decisions: current.peers.decisions(),

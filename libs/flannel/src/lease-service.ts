@@ -3,12 +3,13 @@
  * interface. They end on abort or when the lease is lost.
  */
 
-import type { OverlayFirewallConfig, OwnershipRules } from '@cluster/linux-net/state'
-import { formatNet4 } from '@cluster/subnet'
+import type { OwnershipRules } from '@cluster/linux-net/state'
+import { createTrigger } from '@cluster/prelude/internal'
 import { openUdpTunnelSupervisor } from './backends/udp-tunnel-supervisor.ts'
 import { FlannelError, throwIfProblem } from './errors.ts'
 import type { ExternalInterface } from './external.ts'
 import { createInterfaceTracker } from './interface-tracker.ts'
+import { desiredFilter } from './kernel/desired-filter.ts'
 import { createFirewallReconciler } from './kernel/filter-reconciler.ts'
 import { createKernelReconciler, type KernelReconciler } from './kernel/kernel-reconciler.ts'
 import type { HeldLease } from './leases/acquire-lease.ts'
@@ -30,7 +31,7 @@ export async function createLeaseService(
   const { network } = membership.config
   const own = lease.subnet.v4 ?? network
   const ownKey = lease.key.slice(keyspace.subnets.length + 1)
-  const progress = { isReady: false, takesOver: membership.takesOver }
+  const progress = { isReady: false, isFilterSynced: false, takesOver: membership.takesOver }
   const peers = createPeerCache({ network, backend }, events)
   const link = createInterfaceTracker({
     ...membership,
@@ -65,17 +66,33 @@ export async function createLeaseService(
       peers.look(extractLocalTopology(state, local(), storeAddresses()))
       link.look(state)
     },
+    beforeApply: updateFilter,
   })
   const holder = createLeaseRenewer(membership, lease)
-  const { masquerade, forward } = settings
-  const filter: OverlayFirewallConfig = { network: formatNet4(network), subnet: formatNet4(own), masquerade, forward }
-  const rules = createFirewallReconciler(kernel.filter, filter, events)
+  const { masquerade } = settings
+  let filter = desiredFilter(local(), [], settings)
+  const filterChanged = createTrigger(membership.clock)
+  const rules = createFirewallReconciler(kernel.filter, () => filter, events)
   const write = createSubnetFileWriter(membership.subnetFile, { network, subnet: own, ipMasq: masquerade }, events)
   const writeSubnetFile = (signal: AbortSignal): Promise<void> => write(backend.mtu(link.external().mtu), signal)
   const updateSubnetFile = (signal: AbortSignal): Promise<void> =>
     writeSubnetFile(signal).catch((error: unknown) => {
       if (!signal.aborted) events.subnetFileFailed(error)
     })
+
+  /**
+   * The first rules are written when the peers are known, so that a restart drops none of their packets, and before the
+   * device goes up. Later rules are written beside the routes, which do not wait for them.
+   */
+  async function updateFilter(signal: AbortSignal): Promise<void> {
+    const next = desiredFilter(local(), peers.decisions(), settings)
+    if (progress.isFilterSynced && JSON.stringify(next) === JSON.stringify(filter)) return
+    filter = next
+    if (progress.isFilterSynced) return filterChanged.notify()
+    await rules.sync(signal)
+    await rules.removeFormer(membership.formerNetworks, signal)
+    progress.isFilterSynced = true
+  }
 
   async function checkLink(external: ExternalInterface, signal: AbortSignal): Promise<void> {
     const state = kernel.known() ?? (await kernel.observe(ownership(), signal))
@@ -98,7 +115,8 @@ export async function createLeaseService(
     membership,
     peers,
     progress,
-    filter,
+    filter: () => filter,
+    filterChanged,
     local,
     ownership,
     writeSubnetFile,
@@ -117,7 +135,7 @@ export async function runLeaseService(
   onReady: () => void,
   signal: AbortSignal,
 ): Promise<'stopped' | 'taken'> {
-  const { membership, holder, reconciler, link, tunnel, rules, progress } = service
+  const { membership, holder, reconciler, link, tunnel, progress } = service
   // As in flannel 0.9, the subnet file is written before the filter rules. Readiness waits for both.
   try {
     await service.writeSubnetFile(signal)
@@ -131,10 +149,8 @@ export async function runLeaseService(
   // When one loop ends, stop all: the overlay needs each of them.
   const part = <T>(work: Promise<T>): Promise<T> => work.finally(() => stop.abort())
   const unsubscribe = membership.view.changes.add(({ leasesChanged }) => leasesChanged && reconciler.notify())
-  const filtering = rules.sync(both)
   const holding = part(holder.run(both))
-  const becomingReady = reconciler.programmed(both).then(async (programmed) => {
-    await filtering
+  const becomingReady = reconciler.programmed(both).then((programmed) => {
     if (!programmed || both.aborted) return
     progress.isReady = true
     progress.takesOver = false
@@ -144,7 +160,7 @@ export async function runLeaseService(
   const ends = await Promise.allSettled([
     holding,
     part(reconciler.run(both)),
-    part(filtering.then(() => runPeriodicTasks(service, both))),
+    part(runPeriodicTasks(service, both)),
     part(link.run(both)),
     tunnel && part(tunnel.run(both)),
     becomingReady,
@@ -156,13 +172,12 @@ export async function runLeaseService(
   return await holding
 }
 
-/** Periodically syncs the filter rules, updates the tunnel's metrics, and retries the subnet file. */
+/** Periodically and after a change of peers, syncs the filter rules, updates the tunnel's metrics, and retries the subnet file. */
 async function runPeriodicTasks({ membership, rules, tunnel, ...service }: LeaseService, signal: AbortSignal) {
-  await rules.removeFormer(membership.formerNetworks, signal)
   while (!signal.aborted) {
-    await membership.clock.sleep(membership.settings.filterIntervalMs, signal)
+    await service.filterChanged.wait(membership.settings.filterIntervalMs, signal)
     if (signal.aborted) return
-    await rules.sync(signal)
+    if (service.progress.isFilterSynced) await rules.sync(signal)
     const counters = tunnel?.counters()
     if (counters !== undefined) membership.events.tunnelMetrics(counters)
     if (service.progress.isReady) await service.updateSubnetFile(signal)

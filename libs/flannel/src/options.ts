@@ -31,6 +31,8 @@ export type FlannelConfig = {
   readonly acquireDeadlineMs?: number
   /** For the udp backend: accept packets only from peers, and only with a source in the peer's subnet. Default true. */
   readonly checkSources?: boolean
+  /** IPv4 networks that may send into the overlay without a lease: `192.168.7.0/24`. Default none. */
+  readonly allowFrom?: readonly string[]
 }
 
 /** The options of `createFlannel`: the store, the kernel, and the settings that flanneld takes as flags. */

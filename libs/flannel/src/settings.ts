@@ -1,5 +1,5 @@
 /** `FlannelConfig` with all defaults. */
-import { flannelDefaults } from '@cluster/subnet/internal'
+import { findSourceNetworkProblem, flannelDefaults } from '@cluster/subnet/internal'
 import { FlannelError } from './errors.ts'
 import type { FlannelConfig } from './options.ts'
 
@@ -12,6 +12,7 @@ const defaults: ResolvedFlannelConfig = {
   externalDeadlineMs: 60_000,
   acquireDeadlineMs: 120_000,
   checkSources: true,
+  allowFrom: [],
 }
 
 /** Validates the options and fills in their defaults. @throws FlannelError `flannel/bad-option` */
@@ -24,5 +25,7 @@ export function resolveFlannelConfig(config: FlannelConfig = {}): ResolvedFlanne
       hint: `choose ${min} to ${max} minutes`,
     })
   }
+  const problem = findSourceNetworkProblem(settings.allowFrom)
+  if (problem !== undefined) throw new FlannelError('flannel/bad-option', `allowFrom: ${problem}`)
   return settings
 }

@@ -73,7 +73,8 @@ describe('owned objects are restored within ten seconds, and the repair is logge
   it('the filter rules', async () => {
     const machine = network.start('10.78.0.11', { config: { masquerade: true } })
     await network.clock.advance(1000)
-    const wanted = { network: '10.5.0.0/16', subnet: subnetOf(machine), masquerade: true, forward: true }
+    const ingress = expect.objectContaining({ underlay: 'eth0', tunnel: { port: 8472, vni: 1 } })
+    const wanted = { network: '10.5.0.0/16', subnet: subnetOf(machine), masquerade: true, forward: true, ingress }
     expect(machine.kernel.filters().get('10.5.0.0/16')).toEqual(wanted)
     machine.kernel.dropFilter('10.5.0.0/16')
     await network.clock.advance(5000)

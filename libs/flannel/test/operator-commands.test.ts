@@ -225,7 +225,8 @@ describe('without a daemon', () => {
     expect(lines.filter((line) => !line.startsWith('nft '))).toMatchInlineSnapshot(`
       [
         "ip link add flannel.1 mtu 1450 type vxlan id 1 dev eth0 local 10.78.0.11 dstport 8472 nolearning",
-        "ip link set dev flannel.1 alias cluster-overlay:/coreos.com/network up",
+        "ip link set dev flannel.1 alias cluster-overlay:/coreos.com/network down",
+        "ip link set dev flannel.1 up",
         "ip address replace 10.5.34.0/32 dev flannel.1",
         "bridge fdb replace 02:00:00:00:00:40 dev flannel.1 dst 10.78.0.40 self permanent",
         "ip neighbour replace 10.5.240.0 lladdr 02:00:00:00:00:40 dev flannel.1 nud permanent",

@@ -11,6 +11,7 @@ import {
   firewallTableAndChainNames,
   type ObservedFirewallRules,
   type OverlayFirewallConfig,
+  parseNftListing,
   planFirewallChanges,
   usesIptables,
 } from './state/filter.ts'
@@ -24,8 +25,8 @@ export class HostPacketFilter implements KernelPacketFilter {
   #detection: Promise<FirewallBackend> | undefined
   /** Networks whose leftover rules in the unused firewall backend (nftables or iptables) have already been removed. */
   readonly #tidied = new Set<string>()
-  /** The output of `nft list` after each script was loaded, because some nft versions reformat the rules. */
-  readonly #printed = new Map<string, readonly string[]>()
+  /** Each network's last script and the output of `nft list` after it, because some nft versions reformat the rules. */
+  readonly #printed = new Map<string, string>()
 
   constructor(host: ProgramExecOptions & { readonly filterMode?: FirewallBackend }) {
     this.#host = host
@@ -54,15 +55,22 @@ export class HostPacketFilter implements KernelPacketFilter {
       this.#tidied.clear()
     }
     const mode = await this.mode(signal)
+    const differences = await this.#correct(filter, signal)
+    // The other filter's rules go last, so that the overlay is never without an ingress filter.
     if (!this.#tidied.has(filter.network)) {
       await this.#removeFrom(mode === 'nft' ? 'iptables' : 'nft', filter.network, signal)
       this.#tidied.add(filter.network)
     }
-    const observed = await this.observe(filter.network, signal)
-    const { differences, script } = planFirewallChanges(filter, observed)
-    if (differences.length === 0 || this.#printed.get(script)?.join('\n') === observed.lines.join('\n')) return []
-    await this.#load(mode, filter.network, script, signal)
-    if (mode === 'nft') this.#printed.set(script, await this.#lines(mode, filter.network, signal))
+    return differences
+  }
+
+  async #correct(filter: OverlayFirewallConfig, signal: AbortSignal | undefined): Promise<readonly string[]> {
+    const { network } = filter
+    const { mode, lines } = await this.observe(network, signal)
+    const { differences, script } = planFirewallChanges(filter, { mode, lines })
+    if (differences.length === 0 || this.#printed.get(network) === script + lines.join('\n')) return []
+    await this.#load(mode, network, script, signal)
+    if (mode === 'nft') this.#printed.set(network, script + (await this.#lines(mode, network, signal)).join('\n'))
     return differences
   }
 
@@ -88,7 +96,7 @@ export class HostPacketFilter implements KernelPacketFilter {
     if ((await ignoreErrorCodes(unusable, this.#run(['nft', 'list', 'tables'], { signal }))) !== undefined) return 'nft'
     if (saved !== undefined) return 'iptables'
     throw new LinuxNetError('linux-net/program-missing', 'neither nft nor iptables is there and works', {
-      hint: 'install the package nftables, or run without --ip-masq and forward rules',
+      hint: 'install the package nftables; until then, the overlay accepts packets from any computer',
     })
   }
 
@@ -98,7 +106,7 @@ export class HostPacketFilter implements KernelPacketFilter {
     const { status, stdout, stderr } = await runProgram(['nft', 'list', 'table', family, table], this.#host, { signal })
     if (status !== 0 && /no such file or directory/i.test(stderr)) return []
     if (status !== 0) throw filterError('nft list table', stderr)
-    return stdout.split('\n').flatMap((line) => line.trim() || [])
+    return parseNftListing(stdout)
   }
 
   /** Uses `iptables-save`, which reads only existing tables; `iptables -S` would create them. */
@@ -128,6 +136,6 @@ function filterError(what: string, stderr: string): LinuxNetError {
     return new LinuxNetError('linux-net/no-permission', `${what}: ${stderr.trim()}`, { hint: permissionHint })
   }
   return new LinuxNetError('linux-net/filter', `${what}: ${stderr.trim()}`, {
-    hint: 'the kernel may lack nf_tables, or the modules for masquerading: modprobe nf_tables nft_masq, or choose the other packet filter',
+    hint: 'the kernel may lack nf_tables, or a module for the rules: modprobe -a nf_tables nft_masq nft_ct xt_u32 xt_iprange, or choose the other packet filter',
   })
 }

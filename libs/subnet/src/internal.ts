@@ -4,6 +4,7 @@
  */
 
 export { flannelV09AllocationPolicy } from './allocate.ts'
+export { backendTypes } from './backend-options.ts'
 export { configLengthMax } from './config-fields.ts'
 export { defaultNetworkPrefix, defaultSubnetFile, flannelDefaults } from './defaults.ts'
 export { type DeviceAddress, findBridgeOutsideSubnet } from './engine-bridge.ts'
@@ -22,4 +23,5 @@ export { describeSubnet, leaseTtlSeconds, leaseValueLengthMax, sameSubnet, subne
 export { encodeOwnedLease, foreignLeaseMessage, isLeasableSubnetKey, readLeaseOwner } from './lease-owner.ts'
 export { networkConflicts } from './local-conflicts.ts'
 export { coversWholeNetwork } from './plan-allocation.ts'
+export { findSourceNetworkProblem } from './source-networks.ts'
 export { parseEnvFile, parsePreviousSubnet } from './subnet-env.ts'

@@ -19,7 +19,7 @@ describeOverlay('the filter rules of flanneld', () => {
       for (const host of [one, two]) {
         if (mode === 'iptables') await host.network.run(['iptables', '-P', 'FORWARD', 'DROP'])
       }
-      const flags = ['--ip-masq', `--filter=${mode}`]
+      const flags = ['--ip-masq', `--filter=${mode}`, `--allow-from=${outside}/32`]
       await Promise.all([one.start(flags), two.start(flags)])
       // Whoever is outside finds both subnets behind host 1.
       await lab.router.ip([

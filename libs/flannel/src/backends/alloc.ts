@@ -7,6 +7,7 @@ export function createAllocBackend(): Backend {
   return {
     type: 'alloc',
     leaseType: '',
+    tunnel: undefined,
     mtu: (linkMtu) => linkMtu,
     read: () => ({ kind: 'unusable', cause: 'backend', reason: 'the alloc backend moves no packets' }),
     desired: () => emptyNetworkState,

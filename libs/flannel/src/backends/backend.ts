@@ -46,6 +46,8 @@ export type Backend = {
   readonly device?: string
   /** The UDP port, if packets pass through a TUN device and this process. */
   readonly udpPort?: number
+  /** Where the backend receives encapsulated packets, if it does. The filter rules admit only peers there. */
+  readonly tunnel: { readonly port: number; readonly vni?: number } | undefined
   /** The MTU for containers, given the MTU of the external interface. */
   readonly mtu: (linkMtu: number) => number
   /** The reason why the backend cannot use this external interface, if any. */

@@ -7,6 +7,7 @@ export function createHostGwBackend(): Backend {
   return {
     type: 'host-gw',
     leaseType: 'host-gw',
+    tunnel: undefined,
     mtu: (linkMtu) => linkMtu,
     problemWith: ({ publicIp, interfaceAddress }) =>
       publicIp === interfaceAddress

@@ -14,6 +14,7 @@ export function createUdpBackend({ port }: UdpOptions): Backend {
     type: 'udp',
     leaseType: '',
     udpPort: port,
+    tunnel: { port },
     mtu,
     // Accept every lease: udp leases have no `BackendType`, so there is nothing to compare.
     read: () => ({ kind: 'usable' }),

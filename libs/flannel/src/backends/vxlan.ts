@@ -35,6 +35,7 @@ export function createVxlanBackend(options: VxlanOptions): Backend {
     type: 'vxlan',
     leaseType: 'vxlan',
     device,
+    tunnel: { port, vni },
     mtu,
     data: (mac) => (mac === undefined ? undefined : { VtepMAC: mac }),
     link,

@@ -171,7 +171,6 @@ function checkForwarding({ local, observed }: OverlaySnapshot, { peer }: Accepte
 }
 
 function checkFirewall({ filter }: OverlaySnapshot): Finding {
-  if (!filter.wanted.forward && !filter.wanted.masquerade) return skipped('no rules are needed')
   const [first, ...others] = diffFirewallRules(filter)
   if (first !== undefined)
     return broken(`${first}${others.length === 0 ? '' : ` and ${others.length} more`}`, comesBack)

@@ -1,5 +1,6 @@
 /** A dry run of a start: the kernel changes, and the subnet that the service would request. */
 
+import { commandText, diffNetworkState, emptyNetworkState } from '@cluster/linux-net/state'
 import type { Random } from '@cluster/prelude'
 import { formatNet4, parseIp4, planAllocation } from '@cluster/subnet'
 import { describeSubnet, sameSubnet, unsetIp4 } from '@cluster/subnet/internal'
@@ -37,8 +38,22 @@ export async function planDaemonStart(
   const overlay = await observeOverlay(options, reading, { external, own, ownKey }, signal)
   const problem = findNetworkOverlap(overlay.observed, overlay.local, options.storeAddresses?.() ?? [])
   if (problem !== undefined) return { lines: [], notes: [failure(problem)] }
-  const plan = planKernelChanges(overlay)
+  const plan = planWithNewDevice(overlay)
   return { lines: plan.lines, notes: [...notes, ...tunnelNotes(overlay), ...plan.notes] }
+}
+
+/** A start creates a missing device first, and sets it up only after it has written the filter rules. */
+function planWithNewDevice(overlay: OverlaySnapshot): KernelChangePlan {
+  const { local, observed, ownership } = overlay
+  const link = local.backend.link?.(local.external, local.mac)
+  if (link === undefined || observed.links.some(({ name }) => name === link.name)) return planKernelChanges(overlay)
+  const down = { ...link, up: false, alias: ownership.mark }
+  const { commands } = diffNetworkState({ ...emptyNetworkState, links: [down] }, emptyNetworkState, ownership)
+  const { lines, notes } = planKernelChanges({
+    ...overlay,
+    observed: { ...observed, links: [...observed.links, down] },
+  })
+  return { lines: [...commands.map(commandText), ...lines], notes }
 }
 
 const failure = ({ message, hint }: { readonly message: string; readonly hint?: string }): string =>

@@ -7,6 +7,7 @@ import { validateExternalInterface } from '../await-start.ts'
 import { createBackend } from '../backends/create-backend.ts'
 import { FlannelError } from '../errors.ts'
 import type { ExternalInterface } from '../external.ts'
+import { desiredFilter } from '../kernel/desired-filter.ts'
 import { findStaleVxlanDevices, kernelObjectOwnership } from '../membership.ts'
 import { evaluateLease, extractLocalTopology, type LeaseCheckContext } from '../peers/evaluate-lease.ts'
 import { resolveLeaseConflicts } from '../peers/resolve-conflicts.ts'
@@ -58,7 +59,7 @@ export async function observeOverlay(
   signal: AbortSignal,
 ): Promise<OverlaySnapshot> {
   const { keyspace, leaseCache, previous } = reading
-  const { masquerade, forward } = resolveFlannelConfig(given)
+  const settings = resolveFlannelConfig(given)
   const config = requireConfig(reading)
   const backend = createBackend(config)
   const { network } = config
@@ -88,6 +89,6 @@ export async function observeOverlay(
   const topology = extractLocalTopology(observed, local, storeAddresses?.() ?? [])
   const evaluated = [...leaseCache.leases.values()].flatMap((lease) => evaluateLease(lease, local, topology) ?? [])
   const decisions = resolveLeaseConflicts(evaluated)
-  const wanted = { network: networkText, subnet: formatNet4(own), masquerade, forward }
+  const wanted = desiredFilter(local, decisions, settings)
   return { local, decisions, ownership, observed, filter: { wanted, observed: filter } }
 }

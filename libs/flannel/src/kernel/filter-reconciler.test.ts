@@ -17,7 +17,7 @@ it('logs a failure once and retries; the retry is not logged as a repair', async
       },
       remove: async () => undefined,
     },
-    wanted,
+    () => wanted,
     { filterSet: ({ why }) => told.push(why), filterFailed: (error) => told.push(String(error)) },
   )
   const problems: (string | undefined)[] = []

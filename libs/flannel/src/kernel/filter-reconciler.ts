@@ -5,17 +5,21 @@ import type { FlannelEvents } from '../events.ts'
 
 export function createFirewallReconciler(
   filter: Pick<KernelPacketFilter, 'sync' | 'remove'>,
-  wanted: OverlayFirewallConfig,
+  wanted: () => OverlayFirewallConfig,
   events: Pick<FlannelEvents, 'filterSet' | 'filterFailed'>,
 ) {
   let problem: string | undefined
   let why: 'start' | 'repair' = 'start'
+  let written: OverlayFirewallConfig | undefined
   return {
     /** Checks the rules and corrects them. Never throws. */
     async sync(signal: AbortSignal) {
       try {
-        const differences = await filter.sync(wanted, signal)
-        if (differences.length > 0) events.filterSet({ why })
+        const config = wanted()
+        const differences = await filter.sync(config, signal)
+        // Rules that follow a changed lease are no repair.
+        if (differences.length > 0 && (why === 'start' || config === written)) events.filterSet({ why })
+        written = config
         problem = undefined
         why = 'repair'
       } catch (error) {

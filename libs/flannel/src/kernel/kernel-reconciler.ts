@@ -25,6 +25,8 @@ type KernelReconcilerOptions = OverlayDeps & {
   readonly desired: () => { readonly state: NetworkState; readonly scope?: IncrementalDiffScope | undefined }
   /** Called with the kernel's network state after each full read of it, before `desired` is called. */
   readonly onObserved: (state: NetworkState) => void
+  /** Awaited in each round, after `desired` and before the kernel is changed. */
+  readonly beforeApply: (signal: AbortSignal) => Promise<void>
 }
 
 export type KernelReconciler = ReturnType<typeof createKernelReconciler>
@@ -74,6 +76,7 @@ export function createKernelReconciler(options: KernelReconcilerOptions) {
     const known = startedMs >= lookAtMs ? undefined : kernel.known()
     const state = known ?? (await look(signal))
     const { state: target, scope } = desired()
+    await options.beforeApply(signal)
     // With the cached state, compare only the part that the changed leases affect.
     const isFull = known === undefined || scope === undefined
     const plan = isFull

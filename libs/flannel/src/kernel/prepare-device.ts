@@ -37,7 +37,9 @@ export async function prepareVxlanDevice(
   // Keep the MAC address across restarts and when the device is recreated, so that peers need no update.
   const existing = there?.kind === 'vxlan' ? there.mac : undefined
   const mac = existing === undefined || isMacClaimed(membership, existing, external) ? randomMac(random) : existing
-  const plan = diffNetworkState({ ...emptyNetworkState, links: [backend.link(external, mac)] }, state, ownership)
+  // A new device stays down, with its port closed, until the filter rules are written.
+  const link = { ...backend.link(external, mac), up: there?.up ?? false }
+  const plan = diffNetworkState({ ...emptyNetworkState, links: [link] }, state, ownership)
   const foreign = plan.refusals.find(({ kind }) => kind === 'foreign-device')
   if (foreign !== undefined) {
     const [what, why] = describeOwnershipConflict(foreign)

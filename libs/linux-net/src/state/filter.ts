@@ -1,13 +1,14 @@
 /**
  * The overlay's masquerade and forward rules. They have their own table (nft) or chains (iptables), named after the
  * network, so that several networks can share a machine. They behave like the original flannel's: docs/rules/flannel.md
- * §8.
+ * §8. The ingress filter is our addition.
  */
+import { type IngressFilter, iptablesIngressLines, nftIngressLines } from './ingress-filter.ts'
 
 /** Which packet filter holds the rules: nft, or iptables where the host already uses that. */
 export type FirewallBackend = 'nft' | 'iptables'
 
-/** The desired rules of one network. With both options off, all of its rules are removed. */
+/** The desired rules of one network. With both options off and no `ingress`, all of its rules are removed. */
 export type OverlayFirewallConfig = {
   /** The whole overlay: `10.5.0.0/16`. */
   readonly network: string
@@ -17,6 +18,8 @@ export type OverlayFirewallConfig = {
   readonly masquerade: boolean
   /** Accept forwarded packets from and to the overlay. */
   readonly forward: boolean
+  /** Drop packets for the overlay from all but these senders. Only for an IPv4 network. */
+  readonly ingress?: IngressFilter
 }
 
 /** The current rules of one network, as `nft` or `iptables-save` prints them. */
@@ -49,6 +52,8 @@ export function firewallTableAndChainNames(network: string) {
     table: `cluster-overlay-${name}`,
     masqueradeChain: `CLU-NAT-${name}`,
     forwardChain: `CLU-FWD-${name}`,
+    // Hashed, to leave room for the suffixes of its subchains.
+    ingressChain: `CLU-IN-${hashText(network)}`,
   } as const
 }
 
@@ -61,32 +66,40 @@ export function planFirewallChanges(filter: OverlayFirewallConfig, observed: Obs
   const lines = desiredFirewallRules(filter, observed.mode)
   const differences = lineDifferences(lines, observed.lines)
   if (differences.length === 0) return { differences, script: '' }
-  const script = observed.mode === 'nft' ? nftScript(filter, lines) : iptablesScript(filter, observed)
+  const script = observed.mode === 'nft' ? nftScript(filter, lines) : iptablesScript(lines, observed.lines)
   return { differences, script }
 }
 
 /** The rules of our chains and the jumps to them, from what `iptables-save` prints. */
 export function extractOwnIptablesRules(saved: string, network: string): readonly string[] {
-  const { masqueradeChain, forwardChain } = firewallTableAndChainNames(network)
+  const { masqueradeChain, forwardChain, ingressChain } = firewallTableAndChainNames(network)
+  const isOurs = (word: string): boolean =>
+    word === masqueradeChain || word === forwardChain || word.startsWith(ingressChain)
   const lines: string[] = []
   let table = ''
   for (const line of saved.split('\n')) {
     if (line.startsWith('*')) table = line.slice(1).trim()
-    const chain = table === 'nat' ? masqueradeChain : table === 'filter' ? forwardChain : undefined
-    if (chain === undefined) continue
-    if (line.startsWith(`:${chain} `)) lines.push(`${table} -N ${chain}`)
-    else if (line.startsWith('-A ') && line.split(' ').includes(chain)) lines.push(`${table} ${line.trim()}`)
+    const chain = /^:(\S+) /.exec(line)?.[1]
+    if (chain !== undefined && isOurs(chain)) lines.push(`${table} -N ${chain}`)
+    else if (line.startsWith('-A ') && line.split(' ').some(isOurs)) lines.push(`${table} ${line.trim()}`)
   }
   return lines
 }
+
+/** The lines that `nft list table` prints, with each element of a set on a line of its own. */
+export const parseNftListing = (listing: string): readonly string[] =>
+  listing
+    .replace(/(?<=elements = \{)[^}]*/g, (elements) => `\n${elements.trim().replaceAll(',', ',\n')},\n`)
+    .split('\n')
+    .flatMap((line) => line.trim() || [])
 
 /** Whether the host uses iptables: `iptables-save` shows a rule, a custom chain, or a DROP or REJECT policy. */
 export const usesIptables = (saved: string): boolean =>
   saved.split('\n').some((line) => line.startsWith('-A ') || /^:\S+ (-|DROP|REJECT) /.test(line))
 
-function nftLines({ network, subnet, masquerade, forward }: OverlayFirewallConfig): readonly string[] {
+function nftLines({ network, subnet, masquerade, forward, ingress }: OverlayFirewallConfig): readonly string[] {
   const { family, table } = firewallTableAndChainNames(network)
-  if (!masquerade && !forward) return []
+  if (!masquerade && !forward && ingress === undefined) return []
   const [source, target] = [`${family} saddr`, `${family} daddr`]
   const masqueradeChain = [
     'chain postrouting {',
@@ -104,7 +117,13 @@ function nftLines({ network, subnet, masquerade, forward }: OverlayFirewallConfi
     `${target} ${network} accept`,
     '}',
   ]
-  return [`table ${family} ${table} {`, ...(masquerade ? masqueradeChain : []), ...(forward ? forwardChain : []), '}']
+  return [
+    `table ${family} ${table} {`,
+    ...(ingress === undefined ? [] : nftIngressLines({ network, subnet }, ingress)),
+    ...(masquerade ? masqueradeChain : []),
+    ...(forward ? forwardChain : []),
+    '}',
+  ]
 }
 
 /** nft cannot replace a table, so one transaction creates it if needed, deletes it, and creates it again. */
@@ -117,8 +136,8 @@ function nftScript({ network }: OverlayFirewallConfig, lines: readonly string[])
  * These rules use ACCEPT where the original flannel uses RETURN. It ends the nat table for the packet, as RETURN does
  * in POSTROUTING; in a custom chain, RETURN would continue with other rules.
  */
-function iptablesLines({ network, subnet, masquerade, forward }: OverlayFirewallConfig): readonly string[] {
-  const { family, masqueradeChain, forwardChain } = firewallTableAndChainNames(network)
+function iptablesLines({ network, subnet, masquerade, forward, ingress }: OverlayFirewallConfig): readonly string[] {
+  const { family, masqueradeChain, forwardChain, ingressChain } = firewallTableAndChainNames(network)
   const nat = [
     `nat -N ${masqueradeChain}`,
     `nat -A POSTROUTING -j ${masqueradeChain}`,
@@ -133,55 +152,60 @@ function iptablesLines({ network, subnet, masquerade, forward }: OverlayFirewall
     `filter -A ${forwardChain} -s ${network} -j ACCEPT`,
     `filter -A ${forwardChain} -d ${network} -j ACCEPT`,
   ]
-  return [...(masquerade ? nat : []), ...(forward ? filter : [])]
+  const mangle = ingress === undefined ? [] : iptablesIngressLines({ network, subnet }, ingress, ingressChain)
+  return [...(masquerade ? nat : []), ...(forward ? filter : []), ...mangle]
 }
 
 /**
- * The masquerade jump is inserted first, ahead of Docker's. The forward jump is appended, so that an administrator's
+ * Jumps are inserted first, ahead of Docker's. Only the forward jump is appended, so that an administrator's
  * rules still apply and only the policy (DROP with Docker) is overridden. An existing jump is not moved.
  */
-function iptablesScript(filter: OverlayFirewallConfig, { lines: observed }: ObservedFirewallRules): string {
-  const { masqueradeChain, forwardChain } = firewallTableAndChainNames(filter.network)
-  const wanted = iptablesLines(filter)
-  const section = (table: string, chain: string, jump: string): readonly string[] => {
-    const rules = wanted.filter((line) => line.startsWith(`${table} -A ${chain} `))
-    const target = wanted.find((line) => line.startsWith(`${table} -A `) && line.endsWith(` -j ${chain}`))
-    const jumps = observed.filter(
-      (line) => line.startsWith(`${table} -A `) && !line.startsWith(`${table} -A ${chain} `),
-    )
-    const there = observed.includes(`${table} -N ${chain}`)
-    if (rules.length === 0 && !there) return []
-    const jumpsStay = target !== undefined && jumps.length === 1 && jumps[0] === target
+function iptablesScript(wanted: readonly string[], observed: readonly string[]): string {
+  const section = (table: string): readonly string[] => {
+    const [next, now] = [iptablesTable(wanted, table), iptablesTable(observed, table)]
+    const chains = [...new Set([...next.chains, ...now.chains])]
+    if (chains.length === 0) return []
+    const jumpsStay = next.jumps.join('\n') === now.jumps.join('\n')
+    const added = next.jumps.map((line) => (table === 'filter' ? line : line.replace(/^-A (\S+)/, '-I $1 1')))
     return [
       `*${table}`,
       // Declaring a chain flushes it.
-      `:${chain} - [0:0]`,
-      ...rules.map((line) => line.slice(table.length + 1)),
-      ...(jumpsStay ? [] : jumps.map((line) => line.slice(table.length + 1).replace(/^-A /, '-D '))),
-      ...(jumpsStay || rules.length === 0 ? [] : [jump]),
-      ...(rules.length === 0 ? [`-X ${chain}`] : []),
+      ...chains.map((chain) => `:${chain} - [0:0]`),
+      ...next.rules,
+      ...(jumpsStay ? [] : [...now.jumps.map((line) => line.replace(/^-A /, '-D ')), ...added]),
+      ...now.chains.filter((chain) => !next.chains.includes(chain)).map((chain) => `-X ${chain}`),
       'COMMIT',
     ]
   }
-  return [
-    ...section('nat', masqueradeChain, `-I POSTROUTING 1 -j ${masqueradeChain}`),
-    ...section('filter', forwardChain, `-A FORWARD -j ${forwardChain}`),
-    '',
-  ].join('\n')
+  return [...['nat', 'filter', 'mangle'].flatMap(section), ''].join('\n')
+}
+
+/** Our chains in one table, their rules, and the jumps to them from other chains. */
+function iptablesTable(lines: readonly string[], table: string) {
+  const own = lines.filter((line) => line.startsWith(`${table} `)).map((line) => line.slice(table.length + 1))
+  const chains = own.filter((line) => line.startsWith('-N ')).map((line) => line.slice(3))
+  const appended = own.filter((line) => line.startsWith('-A '))
+  const isRule = (line: string): boolean => chains.includes(line.split(' ')[1] ?? '')
+  return { chains, rules: appended.filter(isRule), jumps: appended.filter((line) => !isRule(line)) }
 }
 
 /** Returns the missing and surplus lines. If only the order within a chain differs, all lines count as missing. */
 function lineDifferences(wanted: readonly string[], observed: readonly string[]): readonly string[] {
   const chainOf = (line: string): string => (/^\w+ -[AN] /.test(line) ? line.split(' ').slice(0, 3).join(' ') : '')
   const byChain = (lines: readonly string[]): string =>
-    lines.toSorted((a, b) => (chainOf(a) < chainOf(b) ? -1 : chainOf(a) > chainOf(b) ? 1 : 0)).join('\n')
+    lines
+      .map((line) => ({ line, chain: chainOf(line) }))
+      .sort((a, b) => (a.chain < b.chain ? -1 : a.chain > b.chain ? 1 : 0))
+      .map(({ line }) => line)
+      .join('\n')
   if (byChain(wanted) === byChain(observed)) return []
   const without = (lines: readonly string[], others: readonly string[]): readonly string[] => {
-    const left = [...others]
+    const left = new Map<string, number>()
+    for (const line of others) left.set(line, (left.get(line) ?? 0) + 1)
     return lines.filter((line) => {
-      const at = left.indexOf(line)
-      if (at >= 0) left.splice(at, 1)
-      return at < 0
+      const count = left.get(line) ?? 0
+      left.set(line, count - 1)
+      return count <= 0
     })
   }
   const lines = [
