@@ -39,9 +39,11 @@ export type FrameServerOptions = {
   /** Accepts or refuses an incoming frame stream, given its request headers. @param close closes the stream */
   readonly receive: (headers: FrameHeaders, close: () => void) => FrameStreamAdmission
   /** Returns the JSON response to a plain GET, or undefined for 404. */
-  readonly answer: (path: string) => { readonly headers: FrameHeaders; readonly body: string } | undefined
+  readonly answer: (path: string) => JsonResponse | undefined | Promise<JsonResponse | undefined>
   readonly log?: Logger | undefined
 }
+
+export type JsonResponse = { readonly headers: FrameHeaders; readonly body: string }
 
 const keepAliveMs = 10_000
 const handshakeTimeoutMs = 10_000
@@ -62,8 +64,8 @@ export async function serveFrameStreams(options: FrameServerOptions): Promise<Ht
       log,
     })
   const sockets = new Set<Duplex>()
-  server.on('request', ({ method, url = '/' }, response) => {
-    const found = method === 'GET' ? answer(url) : undefined
+  server.on('request', async ({ method, url = '/' }, response) => {
+    const found = method === 'GET' ? await answer(url) : undefined
     response.writeHead(found === undefined ? 404 : 200, { 'Content-Type': 'application/json', ...found?.headers })
     response.end(found?.body ?? '404 page not found\n')
   })

@@ -13,6 +13,7 @@ export {
   type FrameHeaders,
   type FrameServerOptions,
   type FrameStreamAdmission,
+  type JsonResponse,
   openFrameStream,
   serveFrameStreams,
 } from './frame-server.ts'

@@ -44,6 +44,13 @@ it('answers a leader of which this member has not heard yet', async () => {
   await expect.poll(talk(late, leader, ping('a1', 'd4')), generous).toMatchObject({ from: 'a1' })
 })
 
+it('lists a member whose addition Raft has not read yet when the request arrives', async () => {
+  const peers = await open()
+  peers.know(newsOf('a1', {}), () => status)
+  peers.onMessage(() => setImmediate(() => peers.know({ ...newsOf('a1', {}), rendered: '["b2"]' }, () => status)))
+  expect(await (await fetch(`${urlOf(peers)}/members`)).json()).toEqual(['b2'])
+})
+
 it('opens streams anew on which nothing comes back, as after a cut', async () => {
   let opened = 0
   const receive = (): FrameStreamAdmission => {

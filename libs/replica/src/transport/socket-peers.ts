@@ -1,6 +1,6 @@
 /** `PeerTransport` over sockets: the peer port, and the streams in both directions. Format: docs/formats/peer.md. */
 import type { HttpListener, ListenAddress, PeerTls } from '@cluster/http'
-import { type FrameServerOptions, openFrameStream, serveFrameStreams } from '@cluster/http/internal'
+import { type FrameServerOptions, type JsonResponse, openFrameStream, serveFrameStreams } from '@cluster/http/internal'
 import { type LogFields, silentLogger } from '@cluster/prelude'
 import type { ProblemsByTopic } from '../problems.ts'
 import { systemTimers } from '../timers.ts'
@@ -53,10 +53,21 @@ export async function openSocketTransport(options: SocketTransportOptions): Prom
     say([message, ...Object.entries(fields).map(([name, value]) => `${name}: ${value}`)].join('; '))
   const log = { ...silentLogger, info: tell, warn: tell }
   const listeners: HttpListener[] = []
-  const shared = { protocol: peerProtocolName, frameBytesMax, receive, answer, log }
+  let wakeRaft = (): void => undefined
+  // The apply thread may have acknowledged a membership change that Raft has not read from the ring yet.
+  const answerAfterStep = async (path: string) => {
+    wakeRaft()
+    await new Promise<void>(systemTimers.nextTurn)
+    return answer(path)
+  }
+  const shared = { protocol: peerProtocolName, frameBytesMax, receive, answer: answerAfterStep, log }
   for (const { address, tls } of listen) listeners.push(await serveFrameStreams({ ...shared, listen: address, tls }))
   return {
     ...peers,
+    onMessage: (callback) => {
+      wakeRaft = callback
+      peers.onMessage(callback)
+    },
     listeners,
     close: async () => {
       close()
@@ -75,7 +86,10 @@ export type StreamTransportOptions = Omit<SocketTransportOptions, 'listen' | 'di
 
 /** The transport without its listeners, which pass incoming streams to `receive` and plain requests to `answer`. */
 export type StreamTransport = PeerTransport &
-  Pick<FrameServerOptions, 'receive' | 'answer'> & { readonly close: () => void }
+  Pick<FrameServerOptions, 'receive'> & {
+    readonly answer: (path: string) => JsonResponse | undefined
+    readonly close: () => void
+  }
 
 export function createStreamTransport(options: StreamTransportOptions): StreamTransport {
   const {
