@@ -71,9 +71,11 @@ const inputs: { readonly [Name in RouteName]: () => readonly Input[] } = {
   getApplication: fixed(),
   getState: fixed(),
   getUnit: fixed(),
+  grantHistory: fixed(),
   health: fixed(),
   listApplications: fixed(),
   listCordons: fixed(),
+  listCredentials: fixed(),
   listEvents: fixed(),
   listHomes: fixed(),
   listJoinTokens: fixed(),
@@ -134,6 +136,7 @@ const inputs: { readonly [Name in RouteName]: () => readonly Input[] } = {
   putUser: manyRoles,
   createLoginCode: manyRoles,
   createSession: fixed({ body: { code: 'a'.repeat(256), token: 'a'.repeat(43) } }),
+  revokeCredential: fixed({ name: '0'.repeat(12) }),
   deleteSession: fixed({ name: hashOf(0) }),
 }
 

@@ -61,6 +61,19 @@ it('every section of docs/security.md cites tests', () => {
   expect([sections.length > 0, bare]).toEqual([true, []])
 })
 
+it('everything that an attacker cannot do cites a test of npm test', () => {
+  const text = texts.get('docs/security.md') ?? ''
+  const cells = [...text.matchAll(/^\| \*\*A .* \| (.*) \|$/gm)].map(([, cannot = '']) => cannot)
+  const untested = cells
+    .flatMap((cell) => cell.split(/(?<=;(?:\[\^[\w-]+\])?) /))
+    .filter((claim) => {
+      const mark = /\[\^[\w-]+\]$/.exec(claim)?.[0]
+      const footnote = text.split('\n').find((line) => line.startsWith(`${mark}:`)) ?? ''
+      return !/(?<!\.system|\.e2e)\.test\.ts\)/.test(footnote)
+    })
+  expect([cells.length, untested]).toEqual([7, []])
+})
+
 it('every footnote is both used and defined', () => {
   expect(documents.flatMap(([path, text]) => unmatchedFootnotes(text).map((name) => `${path}: ${name}`))).toEqual([])
 })

@@ -3,6 +3,24 @@ import type { PlantedBug } from '../planted-bug.ts'
 
 export const accessBugs: readonly PlantedBug[] = [
   {
+    name: 'deployer-manages',
+    about: 'A deployer may manage machines, tokens and users.',
+    promise: ['docs/security.md', '[^route-rights]'],
+    file: 'libs/auth/src/fleet.ts',
+    find: "'submit'], scope",
+    replace: "'submit', 'manage'], scope",
+    test: ['libs/fleet/test/route-rights.test.ts', 'as the guide says'],
+  },
+  {
+    name: 'changes-not-audited',
+    about: 'Only refusals reach the audit log.',
+    promise: ['docs/security.md', '[^audit-changes]'],
+    file: 'libs/fleet/src/api/router.ts',
+    find: ' || mayHaveChanged)',
+    replace: ')',
+    test: ['libs/fleet/test/access.test.ts', 'is audited'],
+  },
+  {
     name: 'store-directory-open',
     about: "Every user can write to the directory of the store's socket.",
     promise: ['docs/security.md', '[^local-socket]'],

@@ -68,7 +68,7 @@ export const secretBugs: readonly PlantedBug[] = [
   {
     name: 'secrets-directory-open',
     about: 'every user can enter the directory of secrets',
-    promise: ['docs/secrets.md', 'Only root can enter it'],
+    promise: ['docs/security.md', '[^secret-files]'],
     file: 'libs/fs/src/secret-set-directory.ts',
     find: '0o700',
     replace: '0o755',
@@ -158,7 +158,7 @@ export const secretBugs: readonly PlantedBug[] = [
   {
     name: 'only-believes-machine',
     about: 'the leader checks --only against the metadata that a machine claims',
-    promise: ['docs/secrets.md', 'count only labels'],
+    promise: ['docs/security.md', '[^secret-placement]'],
     file: 'libs/fleet/src/secrets/grant-writer.ts',
     find: 'view.dynamicMetadata.get(machine)',
     replace: 'view.machines.get(machine)?.metadata',
