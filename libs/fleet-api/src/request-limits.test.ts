@@ -24,10 +24,10 @@ const isLimit = ({ type, requirement }: Shape): boolean =>
 function findUnlimited(shape: Shape | undefined, path: string): readonly string[] {
   if (shape === undefined || ['boolean', 'number', 'literal', 'picklist'].includes(shape.type)) return []
   const { type, entries, options, wrapped, item, key, value } = shape
-  const isFinite = ['object', 'strict_object', 'optional', 'union', 'variant'].includes(type)
+  const isBounded = ['object', 'strict_object', 'optional', 'union', 'variant'].includes(type)
   const parts = [...Object.entries(entries ?? options ?? { wrapped, item, key, value })]
   return [
-    ...(isFinite || stepsOf(shape).some(isLimit) ? [] : [path]),
+    ...(isBounded || stepsOf(shape).some(isLimit) ? [] : [path]),
     ...parts.flatMap(([name, part]) => findUnlimited(part, `${path}.${name}`)),
   ]
 }
