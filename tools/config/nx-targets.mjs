@@ -104,7 +104,8 @@ function digestOf(suite) {
     const text = readFileSync(join(repository, file), 'latin1')
     hash.update(text)
     if (!file.includes('/e2e')) continue
-    for (const [, path] of text.matchAll(/ from '(\.[^']+\.ts)'$/gm)) inputs.add(join(dirname(file), path))
+    for (const [, path] of text.matchAll(/\b(?:from |import[ (])'(\.[^']+\.ts)'/g))
+      inputs.add(join(dirname(file), path))
   }
   return hash.digest('hex')
 }

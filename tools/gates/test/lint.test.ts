@@ -13,20 +13,19 @@ beforeAll(() => {
 })
 afterAll(() => copy[Symbol.dispose]())
 
-const run = (program: string, args: readonly string[]): { readonly status: number | null; readonly output: string } => {
+type LintResult = { readonly status: number | null; readonly output: string }
+
+const run = (cwd: string, program: string, args: readonly string[]): LintResult => {
   const { status, stdout, stderr } = spawnSync(
     process.execPath,
     [join(projectRoot, 'node_modules', program), ...args],
-    {
-      cwd: copy.root,
-      encoding: 'utf8',
-    },
+    { cwd, encoding: 'utf8' },
   )
   return { status, output: stripVTControlCharacters(stdout + stderr) }
 }
 
-const layers = (...paths: readonly string[]): { readonly status: number | null; readonly output: string } =>
-  run('dependency-cruiser/bin/dependency-cruise.mjs', [
+const layers = (...paths: readonly string[]): LintResult =>
+  run(copy.root, 'dependency-cruiser/bin/dependency-cruise.mjs', [
     '--config',
     'tools/config/dependency-cruiser.cjs',
     // The rules look at direct imports, and reading all sources takes a minute.
@@ -34,8 +33,8 @@ const layers = (...paths: readonly string[]): { readonly status: number | null; 
     ...paths,
   ])
 
-const style = (...paths: readonly string[]): { readonly status: number | null; readonly output: string } =>
-  run('@biomejs/biome/bin/biome', ['lint', '--vcs-enabled=false', '--max-diagnostics=none', ...paths])
+const style = (root: string, ...paths: readonly string[]): LintResult =>
+  run(root, '@biomejs/biome/bin/biome', ['lint', '--vcs-enabled=false', '--max-diagnostics=none', ...paths])
 
 /** Rule, file to plant, its text. */
 const layerViolations = [
@@ -81,7 +80,7 @@ const plantedPath = (path: string, index: number): string => path.replace('plant
 
 describe('layers', () => {
   describe('with every rule broken', () => {
-    let seen: { readonly status: number | null; readonly output: string }
+    let seen: LintResult
 
     beforeAll(() => {
       copy.plant('libs/kv/src/planted.test.ts', 'export const planted = 1\n')
@@ -165,17 +164,18 @@ const styleViolations = [
 describe('style and purity', () => {
   describe('with every rule broken', () => {
     const planted = styleViolations.map(([rule, path], index) => [rule, plantedPath(path, index)] as const)
-    let seen: { readonly status: number | null; readonly output: string }
+    let seen: LintResult
 
     beforeAll(() => {
+      using empty = copyWorkspace()
       // Biome infers the types of the whole project, whichever files it checks. The planted files need none of them.
-      for (const folder of glob.sync('{libs,apps,tools}/*/*', { cwd: copy.root, onlyDirectories: true }))
-        if (folder !== 'tools/gates/grit') copy.remove(folder)
-      copy.remove('node_modules')
+      for (const folder of glob.sync('{libs,apps,tools}/*/*', { cwd: empty.root, onlyDirectories: true }))
+        if (folder !== 'tools/gates/grit') empty.remove(folder)
+      empty.remove('node_modules')
       styleViolations.forEach(([, path, text], index) => {
-        copy.plant(plantedPath(path, index), text)
+        empty.plant(plantedPath(path, index), text)
       })
-      seen = style(...planted.map(([, path]) => path))
+      seen = style(empty.root, ...planted.map(([, path]) => path))
     })
 
     it.each(planted)('%s is seen in %s', (rule, path) => {
