@@ -100,9 +100,12 @@ address add fd00::66/64 dev eth0 nodad
 $(for a in 10.78.0.12 10.5.1.2 10.5.2.2 10.89.0.2 10.100.3.200 10.100.3.201; do echo address add $a/32 dev lo; done)
 $(tunnel peer 1 10.78.0.12 10.78.0.11; tunnel other 2 10.78.0.66 10.78.0.11; tunnel six 1 fd00::66 fd00::11)
 END
+ip netns exec $M sh -c 'echo 1 > /proc/sys/net/ipv4/ip_forward'
 ip netns exec $M nft 'add table ip test; add set ip test seen { type inet_service; flags dynamic; }
 add chain ip test in { type filter hook input priority 0; }; add rule ip test in add @seen { udp dport }
-add chain ip test pre { type nat hook prerouting priority -100; }; add rule ip test pre udp dport 9000-9099 dnat to 10.5.1.1'`
+add chain ip test out { type filter hook postrouting priority 0; }; add rule ip test out add @seen { udp dport }
+add chain ip test pre { type nat hook prerouting priority -100; }
+add rule ip test pre ip daddr 10.78.0.11 udp dport 9000-9099 dnat to 10.5.1.1'`
 
 const packets = [
   ['a stranger by a route', false, 'eth0', '10.78.0.66'],
@@ -144,6 +147,10 @@ describe.skipIf(!hasKernel)('a real kernel (needs root, nft, iptables and ping)'
         ip netns exec $M nft list set ip test seen`).includes(String(port))
     expect(packets.map(([name, , device, source]) => [name, arrives(device, source), device, source])).toEqual(packets)
     expect(arrives('eth0', '10.78.0.66', '10.78.0.11'), 'a published port').toBe(true)
+    const isForwarded = (device: string, source: string) => arrives(device, source, '10.78.0.13')
+    expect(isForwarded('overlay0', '10.5.1.2'), 'a container to another machine').toBe(true)
+    for (const source of ['10.5.1.2', '10.5.2.2'])
+      expect(isForwarded('eth0', source), `a stranger as ${source}, to be masqueraded`).toBe(false)
     const ping = 'ip -n $S route replace 10.5.1.1 dev eth0; ip netns exec $M ping -c 1 -I 10.5.1.1 10.78.0.66'
     expect(sh(ping), 'a reply').toContain('1 received')
 

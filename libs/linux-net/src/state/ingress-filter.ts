@@ -2,6 +2,9 @@
  * The rules that keep other computers out of the overlay. They only drop, so the machine's own firewall still applies.
  * Routed packets are checked after connection tracking and before DNAT: a packet for a published port still has the
  * machine's address there, and is not affected.
+ *
+ * A stranger's packet with a source in the overlay is not forwarded either. Masquerading would give it this machine's
+ * address, which the tunnels of all peers admit.
  */
 import { formatIp4, formatNet4, type Net4, parseNet4 } from '@cluster/subnet'
 import { ip4PrefixSize, net4Contains, toIp4 } from '@cluster/subnet/internal'
@@ -43,6 +46,10 @@ export function nftIngressLines({ network, subnet }: Overlay, ingress: IngressFi
     ...trustedDevicePrefixes.map((prefix) => `iifname "${prefix}*" accept`),
     'drop',
     '}',
+    'chain antispoof {',
+    'type filter hook forward priority mangle; policy accept;',
+    `iifname "${underlay}" ip saddr ${network} ip daddr != ${network} ip saddr != @sources drop`,
+    '}',
     ...(tunnel === undefined
       ? []
       : [
@@ -64,7 +71,7 @@ export function iptablesIngressLines(
   chain: string,
 ): readonly string[] {
   const { underlay, trustedDevicePrefixes, tunnel } = ingress
-  const [sources, lookup] = [disjointSources(ingress), `${chain}-SRC`]
+  const [sources, lookup, antispoof] = [disjointSources(ingress), `${chain}-SRC`, `${chain}-FWD`]
   const vni = tunnel?.vni === undefined ? '' : ` -m u32 --u32 "0x0>>0x16&0x3c@0xc>>0x8=0x${tunnel.vni.toString(16)}"`
   const ranges = sources.flatMap((first, index) => {
     if (index % sourcesPerChain !== 0) return []
@@ -81,8 +88,11 @@ export function iptablesIngressLines(
   return [
     `-N ${chain}`,
     `-N ${lookup}`,
+    `-N ${antispoof}`,
     `-A PREROUTING -d ${network} -j ${chain}`,
     ...(tunnel === undefined ? [] : [`-A INPUT -p udp -m udp --dport ${tunnel.port}${vni} -j ${lookup}`]),
+    `-A FORWARD -i ${underlay} -j ${antispoof}`,
+    `-A ${antispoof} -s ${network} ! -d ${network} -g ${lookup}`,
     `-A ${chain} -m conntrack --ctstate ESTABLISHED --ctdir REPLY -j RETURN`,
     `-A ${chain} -m conntrack --ctstate RELATED -j RETURN`,
     `-A ${chain} -i ${underlay} -g ${lookup}`,
