@@ -9,15 +9,22 @@ folder=$PWD/dist/release
 tag=$GITHUB_REF_NAME
 mapfile -t tarballs < "$folder/workflow/tarballs"
 
-# npm obeys the publishConfig of a tarball, which could send the token through a proxy.
+# npm obeys the publishConfig of a tarball, which could send the token through a proxy. The manifest is read with npm's
+# own reader, because tar and npm can find different ones in the same archive.
+npm_cli=$(npm exec --offline --call 'printenv npm_execpath')
 specs=()
 for tarball in "${tarballs[@]}"; do
-  spec=$(tar -xzOf "$folder/npm/$tarball" --wildcards --no-wildcards-match-slash '*/package.json' | node -p '
-    const { name, version, publishConfig } = JSON.parse(fs.readFileSync(0))
-    assert.deepEqual(publishConfig, { access: "public" })
-    assert.match(name, /^@[\w.-]+\/[\w.-]+$/)
-    assert.equal("v" + version, process.env.GITHUB_REF_NAME)
-    name + "@" + version') || fail "$tarball has an unexpected package.json; nothing was published"
+  [[ $tarball =~ ^[[:alnum:]_.-]+\.tgz$ && -f $folder/npm/$tarball ]] || fail "$tarball is not a tarball; nothing was published"
+  spec=$(node -e '
+    const [, npmCli, file] = process.argv
+    const pacote = process.getBuiltinModule("module").createRequire(npmCli)("pacote")
+    pacote.manifest(file, { fullMetadata: true, fullReadJson: true }).then(({ name, version, publishConfig }) => {
+      assert.deepEqual(publishConfig, { access: "public" })
+      assert.match(name, /^@[\w.-]+\/[\w.-]+$/)
+      assert.equal("v" + version, process.env.GITHUB_REF_NAME)
+      console.log(name + "@" + version)
+    })' "$npm_cli" "$folder/npm/$tarball") && [ -n "$spec" ] ||
+    fail "$tarball has an unexpected package.json; nothing was published"
   specs+=("$spec")
 done
 

@@ -1,7 +1,9 @@
 /** What every workflow must keep to, so that other people's code never runs beside a key. */
-import { readFileSync } from 'node:fs'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
 import { parse } from 'yaml'
 import { filesIn } from '../src/artifacts.ts'
 import { projectRoot } from './small-repository.ts'
@@ -50,11 +52,12 @@ it.each(jobs.filter(({ job }) => isPrivileged(job)))(
   },
 )
 
-it('the scripts beside the keys install and load no npm package', () => {
+it('the scripts beside the keys install and load no npm package besides npm itself', () => {
   for (const file of filesIn(join(projectRoot, 'tools/release/scripts'))) {
     const code = readFileSync(file, 'utf8').replace(/^#.*/gm, '')
-    expect(code).not.toMatch(/\b(npx|curl|wget|node_modules)\b|(require|import)\(|node (?!-p)/)
-    expect(code).not.toMatch(/\bnpm (?!view |publish .*--ignore-scripts)/)
+    expect(code).not.toMatch(/\b(npx|curl|wget|node_modules)\b|(require|import)\(|node (?!-e ')/)
+    expect(code).not.toMatch(/createRequire(?!\(npmCli\)\("pacote"\))/)
+    expect(code).not.toMatch(/\bnpm (?!view |exec --offline --call 'printenv npm_execpath'|publish .*--ignore-scripts)/)
   }
 })
 
@@ -66,6 +69,23 @@ it.each(jobs.filter(({ job }) => job.steps.some(({ uses }) => uses?.includes('up
     expect(JSON.stringify(job.steps)).not.toMatch(/actions\/cache|"cache"|ignore.scripts/)
   },
 )
+
+it('a tarball is refused if a second package.json, under another spelling of the path, configures npm', () => {
+  const cwd = mkdtempSync(join(tmpdir(), 'cluster-publish-'))
+  onTestFinished(() => rmSync(cwd, { recursive: true }))
+  const manifest = (more: Values) =>
+    JSON.stringify({ name: '@acme/a', version: '1.0.0', publishConfig: { access: 'public', ...more } })
+  const build = `mkdir -p package dist/release/npm dist/release/workflow
+    echo '${manifest({})}' > package/package.json; tar -cf a.tar package/package.json
+    gzip < a.tar > dist/release/npm/honest.tgz
+    echo '${manifest({ proxy: 'http://127.0.0.1:1' })}' > package/package.json; tar -rf a.tar package/./package.json
+    gzip < a.tar > dist/release/npm/twice.tgz
+    ls dist/release/npm > dist/release/workflow/tarballs`
+  execFileSync('sh', ['-ec', build], { cwd })
+  const env = { PATH: process.env['PATH'], HOME: cwd, GITHUB_REF_NAME: 'v1.0.0', npm_config_offline: 'true' }
+  const { stderr } = spawnSync(join(projectRoot, 'tools/release/scripts/publish.sh'), { cwd, env, encoding: 'utf8' })
+  expect(stderr).toContain('twice.tgz has an unexpected package.json; nothing was published')
+})
 
 it('the apt repository is signed again every week', () => {
   const renewing = jobs.filter(({ job }) => job.steps.some(({ run }) => run?.includes('sign-apt.sh renew')))
