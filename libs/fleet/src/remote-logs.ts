@@ -8,6 +8,7 @@ import type { FleetLogLine } from '@cluster/fleet-api'
 import type { Kv } from '@cluster/kv'
 import type { Clock, Random } from '@cluster/prelude'
 import { describeError, isClusterError } from '@cluster/prelude'
+import { getOrCreate } from '@cluster/prelude/internal'
 import type { JournalEntry } from '@cluster/unit-manager'
 import * as v from 'valibot'
 import { FleetError } from './errors.ts'
@@ -24,6 +25,7 @@ import {
   sanitizeLine,
   utf8Length,
 } from './registry/stored-value.ts'
+import { createSemaphore, type Semaphore, withPermit } from './semaphore.ts'
 
 export type LogQuery = {
   readonly unit: string
@@ -54,6 +56,8 @@ const linesBytesMax = agentValueLimits.logAnswerBytesMax - '{"lines":[]}'.length
 const questionsAtOnceMax = 64
 /** Limit of concurrent journal reads. Further requests queue, and beyond `questionsAtOnceMax` get no reply. */
 const readsAtOnceMax = 8
+/** Limit of one caller's requests to one machine that are not held. Further ones queue, and so leave room for others. */
+const readsPerCallerMax = 4
 /** Shorter than the timeout of API clients, so that they get an error with the reason. */
 const answerTimeoutMs = 8000
 const pollIntervalMs = 50
@@ -117,22 +121,14 @@ export function createRemoteLogs(context: RemoteLogsOptions, readLog: ReadLog) {
 
   const waits = new Set<AbortController>()
   let hasStopped = false
-  let reading = 0
-
-  const readInTurn = async (query: LogQuery): Promise<readonly FleetLogLine[]> => {
-    while (reading >= readsAtOnceMax) await clock.sleep(pollIntervalMs)
-    reading += 1
-    try {
-      return await readHere(query)
-    } finally {
-      reading -= 1
-    }
-  }
+  const reads = createSemaphore(readsAtOnceMax)
+  const readInTurn = (query: LogQuery, cancel: AbortSignal) => withPermit(reads, cancel, () => readHere(query))
 
   /** Reads the log again until it has a line or `waitMs` has passed, unless too many requests wait already. */
   const readHeld = async (query: HeldLogQuery, cancel: AbortSignal): Promise<readonly FleetLogLine[]> => {
     const { waitMs = 0 } = query
-    if (waitMs <= 0 || waits.size >= heldPerMachineMax || hasStopped || cancel.aborted) return await readInTurn(query)
+    if (waitMs <= 0 || waits.size >= heldPerMachineMax || hasStopped || cancel.aborted)
+      return await readInTurn(query, cancel)
     const untilMs = clock.monotonicMs() + Math.min(waitMs, followWaitMs)
     const wait = new AbortController()
     const end = (): void => wait.abort()
@@ -141,7 +137,7 @@ export function createRemoteLogs(context: RemoteLogsOptions, readLog: ReadLog) {
     try {
       // Not `journalctl --follow`: as a child of the packaged fleetd it printed nothing (systemd 252).
       for (; !wait.signal.aborted; await clock.sleep(rereadMs, wait.signal)) {
-        const found = await readInTurn(query)
+        const found = await readInTurn(query, cancel)
         if (found.length > 0 || clock.monotonicMs() >= untilMs) return found
       }
       return []
@@ -237,13 +233,24 @@ export function createRemoteLogs(context: RemoteLogsOptions, readLog: ReadLog) {
     return readAnswer(await whileCounted(openQuestions, from, () => ask(from, query, signal)), query.unit, from)
   }
 
+  const [queues, queueLengths] = [new Map<string, Semaphore>(), new Map<string, number>()]
+  const readQueued = async (from: string, query: LogQuery, caller: string, signal: AbortSignal) => {
+    const key = `${from}/${caller}`
+    const queue = getOrCreate(queues, key, () => createSemaphore(readsPerCallerMax))
+    try {
+      return await whileCounted(queueLengths, key, () => withPermit(queue, signal, () => read(from, query, signal)))
+    } finally {
+      if (!queueLengths.has(key)) queues.delete(key)
+    }
+  }
+
   return {
     /** @throws FleetError `fleet/no-log` when the machine does not answer, or cannot read its log */
-    read: (from: string, query: LogQuery, signal: AbortSignal) => read(from, query, signal),
+    read: readQueued,
     /** Like `read`, but waits up to 20 s for a line, unless the caller or the machine has too many such requests. */
     follow: (from: string, query: LogQuery, caller: string, signal: AbortSignal) =>
       (heldByCaller.get(caller) ?? 0) >= heldPerCallerMax
-        ? read(from, query, signal)
+        ? readQueued(from, query, caller, signal)
         : whileCounted(heldByCaller, caller, () => read(from, { ...query, waitMs: followWaitMs }, signal)),
     /** Answers the held requests now, so that they do not delay a shutdown. */
     stopWaiting(): void {

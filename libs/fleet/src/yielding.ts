@@ -22,15 +22,23 @@ export async function runYielding<T>(work: YieldingComputation<T>, signal?: Abor
   }
 }
 
-/** Calls `act` for each item, and yields after every `size` items. */
+/** Calls `act` for each item, and yields after every `size` items. A costly item counts as `weightOf` items. */
 export function* forEachYielding<T>(
   items: Iterable<T>,
   size: number,
   act: (item: T) => void,
+  weightOf: (item: T) => number = () => 1,
 ): YieldingComputation<void> {
   let count = 0
   for (const item of items) {
     act(item)
-    if (++count % size === 0) yield
+    count += weightOf(item)
+    if (count < size) continue
+    count = 0
+    yield
   }
 }
+
+/** The weight of decoding an entry of the store, for {@link forEachYielding}. */
+export const entryWeight = (entry: { readonly value: string } | undefined): number =>
+  1 + Math.floor((entry?.value.length ?? 0) / 512)

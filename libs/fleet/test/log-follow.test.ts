@@ -66,3 +66,22 @@ it('answers held requests when fleetd stops', async () => {
   await world.wait(world.machine(0).stop())
   expect([await world.countHeld(), (await reply).lines]).toEqual([0, []])
 })
+
+it.each([0, 1])('does not read the log of machine %i for queued requests whose client has gone', async (index) => {
+  let reads = 0
+  const readLog: ReadLog = async function* ({ unit }) {
+    reads += 1
+    await cluster.clock.sleep(3000)
+    yield { timeMs: 1, message: 'late', unit }
+  }
+  await using cluster = await createTestCluster({ machines: [{ ports: { readLog } }, { ports: { readLog } }] })
+  await cluster.wait(cluster.client.putUnit('web.service', { text: '[Service]\nExecStart=/bin/true\n' }))
+  const query = { machineId: cluster.machine(index).id, follow: true }
+  const calls = Array.from({ length: 30 }, () => new AbortController())
+  const replies = Promise.allSettled(calls.map(({ signal }) => cluster.client.readLog('web.service', query, signal)))
+  await cluster.clock.advance(1000)
+  for (const call of calls) call.abort()
+  await cluster.clock.advance(5000)
+  await cluster.wait(replies)
+  expect(reads).toBe(8)
+})

@@ -1,4 +1,11 @@
-import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import {
+  createApiRequest,
+  machineIdAt,
+  readApiResponse,
+  sleepServiceText,
+  startCluster,
+  type TestCluster,
+} from '@cluster/testing/support/api-cluster'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 let cluster: TestCluster
@@ -46,9 +53,19 @@ describe('the log of a unit', () => {
     expect((await cluster.ask('GET', `/fleet/v1/units/${path}`)).json['error']).toEqual({ code: status, message })
   })
 
+  const ask = async (commonName = 'ann') => {
+    const peer = { kind: 'tcp', address: '10.0.0.1', port: 1, certificate: { commonName, fingerprint256: '' } } as const
+    const request = { ...createApiRequest('GET', '/fleet/v1/units/far.service/log'), peer }
+    return await readApiResponse(await cluster.wait(Promise.resolve(cluster.machine(0).fleet().api(request))))
+  }
+
+  it('is not refused because one user has many open requests', async () => {
+    const answers = await Promise.all([...Array.from({ length: 70 }, () => ask('eve')), ask()])
+    expect(answers.filter(({ status }) => status !== 200)).toEqual([])
+  })
+
   it('is refused while a machine has 64 open requests', async () => {
-    const ask = () => cluster.ask('GET', '/fleet/v1/units/far.service/log')
-    const answers = await Promise.all(Array.from({ length: 70 }, ask))
+    const answers = await Promise.all(Array.from({ length: 70 }, (_, at) => ask(`user${at}`)))
     expect(answers.filter(({ text }) => text.includes('has 64 open requests'))).toHaveLength(6)
     expect((await ask()).status).toBe(200)
   })

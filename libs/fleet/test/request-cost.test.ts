@@ -1,14 +1,16 @@
 /** No request delays a heartbeat (docs/security.md, "Overload"). */
 import { EventEmitter, once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { defaultBodyBytesMax, type Route, routes } from '@cluster/fleet-api/internal'
+import { decodeWire, defaultBodyBytesMax, type Route, routes } from '@cluster/fleet-api/internal'
 import type { Handler, HttpRequest } from '@cluster/http/internal/portable'
 import { KvError } from '@cluster/kv'
+import { valueOr } from '@cluster/prelude/internal'
 import { yieldToEventLoop } from '@cluster/prelude/system'
 import { defaultPolicy } from '@cluster/scheduler'
 import { createManualClock, createModelKv, createTestCluster, type TestCluster } from '@cluster/testing'
 import { createApiRequest, readApiResponse, sleepServiceText } from '@cluster/testing/support/api-cluster'
 import { costlyNames, costlyRequests, routeNames } from '@cluster/testing/support/costly-requests'
+import { readOptionsOrEmpty } from '@cluster/unit-file'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { userLimits } from '../src/api/admission.ts'
 import type { AuditEntry } from '../src/api/context.ts'
@@ -151,6 +153,72 @@ describe('the main thread', () => {
   })
 })
 
+describe('stored data', () => {
+  function start() {
+    const clock = createManualClock()
+    const kv = createModelKv({ clock })
+    const context = createStoreContext({ kv, clock, prefix: '/fleet', version: '1', onFailure: () => undefined })
+    const api = createApi(context)
+    const get = async (path: string) => await api(createApiRequest('GET', `/fleet/v1/${path}`))
+    const measure = async (path: string) =>
+      Math.min(await longestTurnMs(() => get(path)), await longestTurnMs(() => get(path)))
+    return { ...context, api, get, measure }
+  }
+  const commit = (texts: readonly string[]) => {
+    const groups = texts.map((text, at) => ({
+      name: `t${at}@.service`,
+      text,
+      targetState: 'launched',
+      replicas: 1,
+      source: 't',
+    }))
+    return createApiRequest('PUT', '/fleet/v1/apps/shop', {
+      revision: { groups, sources: [] },
+      basedOn: 0,
+      isForced: true,
+    })
+  }
+
+  it.each([
+    ['more than 10000 lines', `[Service]\nEnvironment=${'A=1 \\\n'.repeat(10_000)}B=1\n`],
+    ['at most 32768', sleepServiceText(`Conflicts=${'a.service '.repeat(3300)}`)],
+  ])('gets no unit that is costly to parse, by any route: %s', async (message, text) => {
+    const [{ api }, options] = [start(), readOptionsOrEmpty(text)]
+    const put = ({ path, method }: Route, body: object) =>
+      createApiRequest(method, path.replace('{name}', 'a.service'), body)
+    const requests = [
+      putText('a.service', text),
+      put(routes.putUnit, { options }),
+      put(routes.putMachineText, { machineID: 'm', options }),
+      commit([text]),
+    ]
+    for (const request of requests) expect((await api(request)).body).toContain(message)
+  })
+
+  it('of an application with 300 tied templates does not keep the main thread for 100 ms', async () => {
+    const { api, measure } = start()
+    const sidekicks = Array.from({ length: 299 }, () => sleepServiceText('MachineOf=t0@%i.service'))
+    expect(await api(commit([sleepServiceText(), ...sidekicks]))).toMatchObject({ status: 200 })
+    expect(await measure('apps/shop')).toBeLessThan(100)
+  })
+
+  it('of 40,000 events does not keep the main thread for 100 ms, and the newest are listed', async () => {
+    const [{ registry, get, measure }, { signal }] = [start(), new AbortController()]
+    for (let unit = 0; unit < 1000; unit++) {
+      const events = Array.from(
+        { length: 40 },
+        (_, at) => ({ atMs: at * 1000 + unit, kind: 'requested', text: 'start' }) as const,
+      )
+      await registry.eventLog.swap({ subjectKind: 'unit', subject: `w@${unit}.service` }, undefined, { events }, signal)
+    }
+    const { json } = await readApiResponse(await get('events'))
+    const listed = valueOr(decodeWire(routes.listEvents.reply, json), undefined)
+    expect(listed?.events.map(({ atMs }) => atMs)).toEqual(Array.from({ length: 10_000 }, (_, at) => 30_000 + at))
+    expect(listed?.isTruncated).toBe(true)
+    expect(await measure('events')).toBeLessThan(100)
+  })
+})
+
 describe('a worker thread', () => {
   function start(serve?: (port: Port) => void) {
     const clock = createManualClock()
@@ -227,6 +295,21 @@ describe('a worker thread', () => {
     expect(await response).toMatchObject({ status })
     await next
     expect(workers).toHaveLength(2)
+  })
+
+  it('has a queue that holds at most 64 MiB of one user', async () => {
+    const [{ api }, mebibyte] = [start(() => undefined), new Uint8Array(1024 * 1024)]
+    const body = async function* () {
+      yield mebibyte
+    }
+    void api({ ...whatIf(), body: body() })
+    for (let round = 0; round < 2; round++) {
+      const clients = Array.from({ length: 65 }, () => new AbortController())
+      const responses = clients.map(({ signal }) => api({ ...whatIf(), body: body(), signal }))
+      await yieldToEventLoop()
+      for (const client of clients) client.abort()
+      expect((await Promise.all(responses)).filter(({ status }) => status === 429)).toHaveLength(2)
+    }
   })
 
   it('finishes the writes that it has begun when its client goes', async () => {

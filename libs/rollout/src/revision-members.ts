@@ -40,8 +40,11 @@ function findTies({ groups }: Revision): ReadonlyMap<string, readonly string[]> 
     ]
     for (const other of peers.flatMap((peer) => byInstance.get(peer ?? '') ?? [])) {
       if (other.replicas !== replicas || tied.get(name) === tied.get(other.name)) continue
-      const all = [...new Set([name, other.name].flatMap((each) => tied.get(each) ?? []))]
-      for (const each of all) tied.set(each, all)
+      const [own = [], others = []] = [tied.get(name), tied.get(other.name)]
+      // The shorter list joins the longer one, or a chain of templates would take quadratic time.
+      const [longer, shorter] = own.length < others.length ? [others, own] : [own, others]
+      longer.splice(longer === own ? own.length : 0, 0, ...shorter)
+      for (const each of shorter) tied.set(each, longer)
     }
   }
   return tied

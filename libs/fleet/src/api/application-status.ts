@@ -1,7 +1,7 @@
 /** The routes that read applications, an extension of fleet's API: the list, the status of each member, and the history. */
 import type { ApplicationMember, ApplicationStatus } from '@cluster/fleet-api'
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import type { Application, RevisionGroup, RevisionRecord, StoredApplication } from '@cluster/rollout'
+import type { Application, Revision, RevisionGroup, RevisionRecord, StoredApplication } from '@cluster/rollout'
 import {
   changedSources,
   groupOf,
@@ -15,6 +15,7 @@ import { parseFleetName } from '@cluster/unit-file/internal'
 import { type ClusterView, type RegistryUnit, unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
 import type { UnitState } from '../registry/codec.ts'
 import { runOf } from '../rollout/runs.ts'
+import { forEachYielding, runYielding, type YieldingComputation } from '../yielding.ts'
 import type { RouteHandler } from './context.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
@@ -30,7 +31,7 @@ export const listApplications: RouteHandler<'listApplications'> = async (
     const numbers = [wantedRecord(application)?.number]
     const stored = await registry.applications.withRevisions(name, application, { numbers, signal })
     await nextTurn()
-    listed.push(withoutMembers(describeApplication(stored, application, view, nowMs())))
+    listed.push(withoutMembers(await runYielding(describeApplication(stored, application, view, nowMs()), signal)))
   }
   return listed
 }
@@ -48,12 +49,8 @@ export const getApplication: RouteHandler<'getApplication'> = async (
   // The second read throws if the key exists and cannot be decoded.
   const application = view.records.application.get(name) ?? (await registry.applications.read(name, signal)).application
   if (application === undefined) return applicationNotFoundReply()
-  return describeApplication(
-    await registry.applications.withRevisions(name, application, { signal }),
-    application,
-    view,
-    nowMs(),
-  )
+  const stored = await registry.applications.withRevisions(name, application, { signal })
+  return await runYielding(describeApplication(stored, application, view, nowMs()), signal)
 }
 
 export const getApplicationHistory: RouteHandler<'applicationHistory'> = async ({ registry }, { name, signal }) => {
@@ -79,40 +76,52 @@ const toHistoryFields = ({ number, atMs, user, cause, outcome, failure }: Omit<R
 /** The entries of `records.owner` by application, so that many applications need only one pass over all units. */
 const ownedByOwners = new WeakMap<object, ReadonlyMap<string, readonly (readonly [string, string])[]>>()
 
-export function describeApplication(
+/** Members, and groups, that are described between two yields. */
+const [membersPerYield, groupsPerYield] = [256, 32]
+
+export function* describeApplication(
   stored: StoredApplication,
   application: Application,
   view: ClusterView,
   nowMs: number,
-): ApplicationStatus {
+): YieldingComputation<ApplicationStatus> {
   const { state, good, scale, rollbackFailure } = application
   const newest = toHistoryFields(application.revisions.at(-1) ?? { number: 0, atMs: 0, user: '', cause: '' })
   const wanted = wantedRecord(application)?.number ?? newest.number
   const revision = state === 'destroying' ? undefined : wantedRevision(stored)
   const members = revisionMembers(revision, scale)
   const { owner: owners } = view.records
-  const owned = (getOrCreate(ownedByOwners, owners, () => groupBy(owners, ([, owner]) => owner)).get(stored.name) ?? [])
-    .filter(([unit]) => view.units.has(unit) && !parseFleetName(unit)?.isTemplate)
-    .map(([unit]) => unit)
-  const unitsByGroup = groupBy(new Set([...members.keys(), ...owned]), groupOf)
-  const wantedGroups = new Map(revision?.groups.map((group) => [group.name, group]))
+  const owned = getOrCreate(ownedByOwners, owners, () => groupBy(owners, ([, owner]) => owner)).get(stored.name) ?? []
+  const unitsByGroup = new Map<string, string[]>()
+  const add = (unit: string) => getOrCreate(unitsByGroup, groupOf(unit), () => []).push(unit)
+  yield* forEachYielding(members.keys(), membersPerYield, add)
+  yield* forEachYielding(owned, membersPerYield, ([unit]) => {
+    if (!members.has(unit) && view.units.has(unit) && !parseFleetName(unit)?.isTemplate) add(unit)
+  })
+  const wantedGroups = groupsOf(revision)
+  const settings = new Map<string, ReturnType<typeof readFleetSettings>>()
   const settingsOf = (group: string) =>
-    readFleetSettings(group, readOptionsOrEmpty(wantedGroups.get(group)?.text ?? ''))
+    getOrCreate(settings, group, () =>
+      readFleetSettings(group, readOptionsOrEmpty(wantedGroups.get(group)?.text ?? '')),
+    )
+  yield* forEachYielding(wantedGroups.keys(), groupsPerYield, settingsOf)
+  const maxSurges = new Map<readonly string[], number>()
   const isUnderWay = state === 'rolling' || state === 'paused' || state === 'rolling-back'
-  const groups = [...new Set([...wantedGroups.keys(), ...unitsByGroup.keys()])].map((name) => {
+  function* describeGroup(name: string) {
     const group = wantedGroups.get(name)
     const { steps = [], waitsFor } = view.records.steps.get(name) ?? {}
     const { readyTimeoutMs } = settingsOf(name)
     const tied = revision === undefined ? [name] : tiedGroups(revision, name)
-    const maxSurge = Math.max(...tied.map((each) => settingsOf(each).maxSurge))
+    const maxSurge = getOrCreate(maxSurges, tied, () => Math.max(...tied.map((each) => settingsOf(each).maxSurge)))
+    const isDrained = (member: string) => view.cordons.get(view.units.get(member)?.machine ?? '')?.drain === true
+    const mayHaveSpares = isUnderWay || steps.length > 0 || (unitsByGroup.get(name) ?? []).some(isDrained)
     const isSpare = (unit: string): boolean => {
       const above = Number(/@(\d+)\.\w+$/.exec(unit)?.[1]) - (scale[name] ?? group?.replicas ?? Number.NaN)
-      const isDrained = (member: string) => view.cordons.get(view.units.get(member)?.machine ?? '')?.drain === true
-      return above <= maxSurge && (isUnderWay || steps.length > 0 || (unitsByGroup.get(name) ?? []).some(isDrained))
+      return above <= maxSurge && mayHaveSpares
     }
     const isGlobal = unitsByGroup.get(name)?.some((unit) => view.units.get(unit)?.requirements.global) ?? false
     const revisionOf = revisionsByHash(stored, name, wanted)
-    const listed = (unitsByGroup.get(name) ?? []).flatMap((unit) =>
+    const describeUnit = (unit: string) =>
       memberStates(view, unit, group?.targetState).map(
         ({ hash, ...member }): ApplicationMember => ({
           ...member,
@@ -121,8 +130,9 @@ export function describeApplication(
           revision: revisionOf.get(hash ?? ''),
           step: steps.find((step) => step.unit === unit && (!isGlobal || step.machine === member.machine))?.kind,
         }),
-      ),
-    )
+      )
+    const listed: ApplicationMember[] = []
+    yield* forEachYielding(unitsByGroup.get(name) ?? [], membersPerYield, (unit) => listed.push(...describeUnit(unit)))
     const own = listed.filter(({ role }) => role === 'member')
     const ready = own.filter(({ isReady }) => isReady).length
     return {
@@ -136,7 +146,17 @@ export function describeApplication(
       readyTimeoutMs,
       members: listed,
     }
-  })
+  }
+  const groups: ApplicationStatus['groups'][number][] = []
+  let weight = 0
+  for (const name of new Set([...wantedGroups.keys(), ...unitsByGroup.keys()])) {
+    const group = yield* describeGroup(name)
+    groups.push(group)
+    weight += 1 / groupsPerYield + group.members.length / membersPerYield
+    if (weight < 1) continue
+    weight = 0
+    yield
+  }
   const status = { name: stored.name, state, newest, wanted, good, rollbackFailure, groups }
   return { ...status, isStuck: isStuck(status, view, nowMs) || undefined }
 }
@@ -155,6 +175,13 @@ function isStuck({ state, newest, groups }: ApplicationStatus, { states }: Clust
   })
 }
 
+const groupsByRevision = new WeakMap<Revision, ReadonlyMap<string, RevisionGroup>>()
+
+const groupsOf = (revision: Revision | undefined): ReadonlyMap<string, RevisionGroup> =>
+  revision === undefined
+    ? new Map()
+    : getOrCreate(groupsByRevision, revision, () => new Map(revision.groups.map((group) => [group.name, group])))
+
 /** Revisions are cached and never change, so the hashes of their texts are computed once. */
 const hashesByGroup = new WeakMap<RevisionGroup, readonly string[]>()
 
@@ -162,7 +189,7 @@ const hashesByGroup = new WeakMap<RevisionGroup, readonly string[]>()
 function revisionsByHash({ application, revisions }: StoredApplication, name: string, wanted: number) {
   const byHash = new Map<string, number>()
   for (const number of [...[...revisions.keys()].sort((one, other) => one - other), application?.good ?? 0, wanted]) {
-    const group = revisions.get(number)?.groups.find((each) => each.name === name)
+    const group = groupsOf(revisions.get(number)).get(name)
     if (group === undefined) continue
     const texts = [group.text, ...(group.instances ?? []).flatMap(({ text }) => text ?? [])]
     const hashes = getOrCreate(hashesByGroup, group, () => texts.map((text) => hashOptions(readOptionsOrEmpty(text))))

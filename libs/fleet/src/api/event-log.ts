@@ -6,6 +6,7 @@ import { groupOf } from '@cluster/rollout/internal'
 import { checkUnitName, parseFleetName } from '@cluster/unit-file/internal'
 import { lastTimeOf } from '../event-log/fold.ts'
 import type { StoredEventLog } from '../registry/event-store.ts'
+import { forEachYielding, runYielding } from '../yielding.ts'
 import { agentOnlyDenialMessage } from './access.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
@@ -24,14 +25,29 @@ export const listEvents: RouteHandler<'listEvents'> = async (context, { input: q
   const changes =
     after === undefined || after > revision ? undefined : await whileIdle(readChanges(context, after, signal))
   const logs = changes?.logs ?? (await readLogs(context, query, signal))
-  const events = logs.flatMap((log) => selectEvents(log, query)).sort((one, other) => one.atMs - other.atMs)
+  const { events, count } = await runYielding(selectNewest(logs, query), signal)
   const oldestMs = events.at(-(query.limit || listedMax))?.atMs ?? 0
-  const listed = events.filter(({ atMs }) => atMs >= oldestMs).slice(-listedMax)
+  const listed = events.filter(({ atMs }) => atMs >= oldestMs)
   return {
     events: listed,
-    isTruncated: listed.length < events.length || undefined,
+    isTruncated: listed.length < count || undefined,
     cursor: changes?.revision ?? revision,
   }
+}
+
+/** The newest `listedMax` events that match, oldest first, and the count of all that match. No sort has many more. */
+function* selectNewest(logs: readonly StoredEventLog[], query: EventQuery) {
+  const newestOf = (all: RecordedEvent[]) => all.sort((one, other) => one.atMs - other.atMs).slice(-listedMax)
+  let events: RecordedEvent[] = []
+  let count = 0
+  const add = (log: StoredEventLog): void => {
+    const selected = selectEvents(log, query)
+    count += selected.length
+    events.push(...selected)
+    if (events.length > listedMax * 1.5) events = newestOf(events)
+  }
+  yield* forEachYielding(logs, 500, add, (log) => log.events.length)
+  return { events: newestOf(events), count }
 }
 
 async function readLogs({ registry: { eventLog } }: ApiContext, { unit }: EventQuery, signal: AbortSignal) {

@@ -25,7 +25,7 @@ export const readLog: RouteHandler<'readLog'> = async ({ registry, logs }, call)
   try {
     const query = { unit: name, lines: Math.min(lines, logLinesMax), afterMs }
     const found = await call.whileIdle(
-      follow ? logs.follow(machine, query, user, signal) : logs.read(machine, query, signal),
+      follow ? logs.follow(machine, query, user, signal) : logs.read(machine, query, user, signal),
     )
     return { machineId: machine, lines: found }
   } catch (error) {

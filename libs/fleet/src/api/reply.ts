@@ -1,7 +1,8 @@
 /** The results of a route's handler, and their HTTP form. Source: docs/rules/fleet.md §8 "Error body". */
 import { encodeWire, type Route, renderError } from '@cluster/fleet-api/internal'
-import { renderGoJson } from '@cluster/go-text'
 import type { HttpBody, HttpHeaders, HttpResponse } from '@cluster/http/internal/portable'
+import { runYielding } from '../yielding.ts'
+import { renderGoJsonYielding } from './render-json.ts'
 
 /** A reply with an error status. */
 export type ErrorReply = {
@@ -43,7 +44,7 @@ export const errorResponse = ({ status, message, headers }: ErrorReply): HttpRes
 })
 
 /** Encodes a handler's result as its route declares. */
-export function encodeRouteResponse({ reply }: Route, result: unknown): HttpResponse {
+export async function encodeRouteResponse({ reply }: Route, result: unknown): Promise<HttpResponse> {
   if (hasKind<ErrorReply>(result, 'error-reply')) return errorResponse(result)
   const custom = hasKind<CustomReply<unknown>>(result, 'custom-reply') ? result : customReply(result, {})
   const { value, headers = [], status = value === undefined ? 204 : 200 } = custom
@@ -53,5 +54,6 @@ export function encodeRouteResponse({ reply }: Route, result: unknown): HttpResp
   // The cast is safe: if a route declares a media type, its handler's type requires an `HttpBody`.
   if (typeof reply === 'string')
     return { status, headers: [['Content-Type', reply], ...headers], body: value as HttpBody }
-  return { status, headers: [jsonContentType, ...headers], body: renderGoJson(encodeWire(reply, value)) }
+  const body = await runYielding(renderGoJsonYielding(encodeWire(reply, value)))
+  return { status, headers: [jsonContentType, ...headers], body }
 }

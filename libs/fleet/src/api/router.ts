@@ -168,6 +168,11 @@ async function authorizeAndHandle(options: RouterContext, request: HttpRequest, 
 
 type Subject = Pick<Job, 'name' | 'caller' | 'application'>
 
+const tooManyRequests = (rule: string): JobResult => ({
+  rule,
+  response: errorResponse(errorReply(429, `${rule}: send fewer at once`, [['Retry-After', '1']])),
+})
+
 /** Runs a request within its user's limits, and logs it if it is refused as invalid or excessive. Never rejects. */
 async function admitAndRun(context: RouterContext, request: HttpRequest, entry: Entry, subject: Subject) {
   const { peer, signal } = request
@@ -178,10 +183,9 @@ async function admitAndRun(context: RouterContext, request: HttpRequest, entry: 
     [user, address, pathsServedWithoutStore.includes(entry.route.path)].join(),
     signal,
   )
-  const rule = `user ${user} has ${userLimits.openMax} open requests`
   const result: JobResult =
     admitted === undefined
-      ? { rule, response: errorResponse(errorReply(429, `${rule}: send fewer at once`, [['Retry-After', '1']])) }
+      ? tooManyRequests(`user ${user} has ${userLimits.openMax} open requests`)
       : await runAdmitted(context, request, entry, subject, admitted).catch((error: unknown) => ({
           response: failed(error, request, context.events),
         }))
@@ -218,6 +222,8 @@ async function runAdmitted(
 ): Promise<JobResult> {
   const { bodyBytesMax: sizeBytesMax = defaultBodyBytesMax } = route
   const body = route.body === undefined ? new Uint8Array() : await readBytes(stream, { sizeBytesMax })
+  if (!admitted.reserveBody(body.length))
+    return tooManyRequests(`the open requests of a user may have ${userLimits.bodyBytesMax} bytes`)
   const job = { ...subject, routeName, request, query: query.toString(), body }
   const [{ workers }, workerBytesMin] = [context, workerRoutes.get(routeName)]
   if (workers !== undefined && workerBytesMin !== undefined && body.length >= workerBytesMin)
@@ -273,7 +279,7 @@ async function handle(context: ApiContext, { route, handler }: Entry, call: Omit
     const name = route.name === undefined ? ok(call.name) : decodeWire(route.name, call.name)
     const input = name.ok ? await decodeInput(route, call.request) : name
     if (!input.ok) return errorResponse(errorReply(400, input.error))
-    return encodeRouteResponse(route, await handler(context, { ...call, input: input.value }))
+    return await encodeRouteResponse(route, await handler(context, { ...call, input: input.value }))
   } catch (error) {
     return failed(error, call.request, context.events)
   }

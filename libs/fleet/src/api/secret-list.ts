@@ -6,7 +6,7 @@ import { livingKeepers } from '../secrets/keepers.ts'
 import { effectiveVersions, isSettled, secretsOfUnits } from '../secrets/versions.ts'
 import type { RouteHandler } from './context.ts'
 
-export const listSecrets: RouteHandler<'listSecrets'> = async ({ registry, readView }, { signal }) => {
+export const listSecrets: RouteHandler<'listSecrets'> = async ({ registry, readView }, { signal, nextTurn }) => {
   const view = await readView(1, signal)
   // A cluster without secrets works with a user of etcd that has no right to `PREFIX-data`.
   if (!view.records.secretsChanged.has('')) return { key: { state: 'none', keepers: [] }, secrets: [] }
@@ -23,7 +23,8 @@ export const listSecrets: RouteHandler<'listSecrets'> = async ({ registry, readV
       signal,
     })
     for (const [name, { version, atMs, user, only, recipient }] of effectiveVersions(index, stored)) {
-      const units = sortedSet((uses.get(application) ?? []).flatMap((use) => (use.name === name ? [use.unit] : [])))
+      await nextTurn()
+      const units = sortedSet((uses.get(application) ?? []).filter((use) => use.name === name).map(({ unit }) => unit))
       const machines = sortedSet(
         (grants.get(application) ?? []).flatMap((grant) => (grant.names.includes(name) ? grant.machine : [])),
       )

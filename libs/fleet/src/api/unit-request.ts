@@ -97,6 +97,8 @@ export function validateUnitContent(
   )
   const [tooLarge] = checkUnitSize(name, text)
   if (tooLarge !== undefined) return err(errorReply(413, tooLarge.message))
+  const tooCostly = checkParsingCost(name, text, options)
+  if (tooCostly !== undefined) return err(tooCostly)
   const checked = checkUnit(name, [{ path: name, text }])
   const isWhole = checked.ok && firstDifference(grouped(options), checked.value.options) === undefined
   const lost = isWhole ? undefined : firstLostOption(options, text)
@@ -107,6 +109,18 @@ export function validateUnitContent(
   if (!checked.ok) return err(errorReply(400, renderUnitProblem(checked.error)))
   const { options: read, hash, warnings } = checked.value
   return ok({ name, hash, text: isWhole ? text : renderOptions(read), warnings })
+}
+
+const [linesMax, fleetSectionLengthMax] = [10_000, 32 * 1024]
+
+/** Every fleetd parses a stored unit in one piece. That takes time for each line, and for each word of `[X-Fleet]`. */
+function checkParsingCost(name: string, text: string, options: readonly UnitOption[]): ErrorReply | undefined {
+  if (text.trimEnd().split(/[\r\n]/, linesMax + 1).length > linesMax)
+    return errorReply(413, `unit ${name} has more than ${linesMax} lines: keep data out of unit files`)
+  const { length } = renderOptions(options.filter(({ section }) => section === 'X-Fleet'))
+  if (length <= fleetSectionLengthMax) return undefined
+  const problem = `[X-Fleet] of ${name} has ${length} characters, at most ${fleetSectionLengthMax} are stored`
+  return errorReply(413, `${problem}: use one pattern for several names, or one directory for several files`)
 }
 
 /** The first option that does not survive rendering and parsing, under both our rules and those of the original. */

@@ -130,15 +130,18 @@ export function createViewEvents(times: UnitTimes, onEvent: (event: ServerEvent)
     machineIds = [...ids]
   }
 
-  const emitApplication = ({ view, nowMs, applications }: ViewEventsInput, name: string): void => {
+  function* emitApplication({ view, nowMs, applications }: ViewEventsInput, name: string): YieldingComputation<void> {
     const stored = applications.get(name)
-    const status = stored?.application && describeApplication(stored, stored.application, view, nowMs)
+    const status = stored?.application && (yield* describeApplication(stored, stored.application, view, nowMs))
     const [before, after] = [membersOf(statuses.get(name)), membersOf(status)]
     setOrDelete(statuses, name, status)
     emit(status ? { kind: 'application', application: withoutMembers(status) } : { kind: 'application-gone', name })
     for (const [key, { group, member }] of before)
       if (!after.has(key)) emit({ kind: 'member-gone', application: name, group, ...member })
-    for (const { group, member } of after.values()) emit({ kind: 'member', application: name, group, member })
+    for (const { group, member } of after.values()) {
+      emit({ kind: 'member', application: name, group, member })
+      yield* pause()
+    }
   }
 
   function* emitApplications(input: ViewEventsInput, units: ReadonlySet<string>, isAging: boolean) {
@@ -156,7 +159,7 @@ export function createViewEvents(times: UnitTimes, onEvent: (event: ServerEvent)
       ),
     ])
     for (const name of names) {
-      emitApplication(input, name)
+      yield* emitApplication(input, name)
       yield* pause()
     }
   }

@@ -93,7 +93,7 @@ async function* detailedEvents(feed: DetailFeed, client: WatchClient): AsyncGene
 const chunkLengthMax = 64 * 1024
 
 /** Joins events into chunks. A chunk ends with the event that makes it reach the limit. */
-export function* joinIntoChunks(rendered: readonly string[]): Generator<string> {
+export function* joinIntoChunks(rendered: Iterable<string>): Generator<string> {
   let chunk = ''
   for (const event of rendered) {
     chunk += event
@@ -135,9 +135,6 @@ const snapshot = ({ units, states, machines }: ClusterView): readonly ChangedEnt
   ),
 ]
 
-/** Yield to the event loop after this many events: a snapshot has thousands, and heartbeats must not be delayed. */
-const batchSize = 500
-
 type PendingEvent = ChangedEntity | { readonly kind: 'reset' | 'synced' }
 
 /**
@@ -150,14 +147,13 @@ async function* renderBatch(
   idBefore: string,
   { nextTurn }: WatchClient,
 ): AsyncGenerator<string> {
-  const all: readonly PendingEvent[] = [...batch, { kind: 'synced' }]
-  for (let at = 0; at < all.length; at += batchSize) {
-    if (at > 0) await nextTurn()
-    const events = all.slice(at, at + batchSize).map((pending, index) => {
-      const id = at + index === all.length - 1 ? String(view.revision) : idBefore
-      return renderServerSentEvent(eventOf(view, pending), id)
-    })
-    yield events.join('')
+  function* render(): Generator<string> {
+    for (const pending of batch) yield renderServerSentEvent(eventOf(view, pending), idBefore)
+    yield renderServerSentEvent(eventOf(view, { kind: 'synced' }), String(view.revision))
+  }
+  for (const chunk of joinIntoChunks(render())) {
+    yield chunk
+    if (chunk.length >= chunkLengthMax) await nextTurn()
   }
 }
 

@@ -3,8 +3,8 @@ import type { Kv, KvEntry } from '@cluster/kv'
 import type { Clock } from '@cluster/prelude'
 import { yieldToEventLoop } from '@cluster/prelude/system'
 import type { FleetEvents } from '../events.ts'
+import { createSemaphore, withPermit } from '../semaphore.ts'
 import { errorReply, errorResponse } from './reply.ts'
-import { createSemaphore, withPermit } from './semaphore.ts'
 import type { ApiWorker } from './worker-port.ts'
 import {
   decodeError,

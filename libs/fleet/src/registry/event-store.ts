@@ -1,6 +1,6 @@
 /** Reads and writes the keys of the event log. They lie beside the prefix, so no machine's watch receives them. */
 import type { Kv, KvEntry, Precondition, Revision } from '@cluster/kv'
-import { forEachYielding, runYielding } from '../yielding.ts'
+import { entryWeight, forEachYielding, runYielding } from '../yielding.ts'
 import { type EventLog, type EventSubject, eventLogCodec } from './event-codec.ts'
 import type { Keyspace } from './keyspace.ts'
 import { isValidKeySegment, utf8Length } from './stored-value.ts'
@@ -33,7 +33,10 @@ export function createEventStore(kv: Kv, keyspace: Keyspace) {
     async readAll(signal: AbortSignal): Promise<readonly StoredEventLog[]> {
       const { entries } = await kv.range(keyspace.eventLogs, signal)
       const logs: (StoredEventLog | undefined)[] = []
-      await runYielding(forEachYielding(entries, 128, (entry) => logs.push(decode(entry))))
+      await runYielding(
+        forEachYielding(entries, 128, (entry) => logs.push(decode(entry)), entryWeight),
+        signal,
+      )
       return logs.filter((log) => log !== undefined)
     },
     /** The store's current revision, from a read of one small directory. */

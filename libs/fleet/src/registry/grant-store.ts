@@ -1,5 +1,6 @@
 /** Reads and writes of grants. All methods throw the KvErrors of the store. */
-import type { Kv, Revision } from '@cluster/kv'
+import type { Kv, KvEntry, Revision } from '@cluster/kv'
+import { entryWeight, forEachYielding, runYielding } from '../yielding.ts'
 import { atRevision } from './engine-writes.ts'
 import { createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
@@ -25,12 +26,15 @@ export function createGrantStore(kv: Kv, keyspace: Keyspace) {
     read: (machine: string, sha256: string, signal?: AbortSignal) => keys.grant(machine, sha256).get(signal),
     async list(signal?: AbortSignal): Promise<readonly StoredGrant[]> {
       const { entries } = await kv.range(keyspace.allGrants, signal)
-      return entries.flatMap(({ key, value, revision }) => {
+      const grants: StoredGrant[] = []
+      const add = ({ key, value, revision }: KvEntry): void => {
         const [machine, sha256, ...more] = key.slice(keyspace.allGrants.length + 1).split('/')
-        if (machine === undefined || sha256 === undefined || more.length > 0) return []
+        if (machine === undefined || sha256 === undefined || more.length > 0) return
         const decoded = grantCodec.decode(value)
-        return [{ machine, sha256, revision, ...(decoded.ok ? summarizeGrant(decoded.value) : { names: [] }) }]
-      })
+        grants.push({ machine, sha256, revision, ...(decoded.ok ? summarizeGrant(decoded.value) : { names: [] }) })
+      }
+      await runYielding(forEachYielding(entries, 128, add, entryWeight), signal)
+      return grants
     },
     /** Adds a secret to the history of a machine. */
     record: (machine: string, { application, name, version }: SecretId, signal?: AbortSignal) =>

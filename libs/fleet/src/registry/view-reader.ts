@@ -4,7 +4,7 @@
  */
 
 import type { Key, KvEntry, Revision } from '@cluster/kv'
-import { forEachYielding, runSync, type YieldingComputation } from '../yielding.ts'
+import { entryWeight, forEachYielding, runSync, type YieldingComputation } from '../yielding.ts'
 import { type ClusterView, decodeEngineLeaseEntry, type KeyRevision } from './cluster-view.ts'
 import type { Keyspace } from './keyspace.ts'
 import { createMachineKeyDecoder } from './view-machines.ts'
@@ -102,10 +102,11 @@ export function createClusterViewReader(keyspace: Keyspace) {
 
   function* readYielding(entries: Iterable<KvEntry>, revision: Revision): YieldingComputation<ClusterView> {
     const fresh = new Map<Key, KvEntry>()
-    yield* forEachYielding(entries, batchSize, (entry) => {
+    const takeIfChanged = (entry: KvEntry): void => {
       fresh.set(entry.key, entry)
       if (known.get(entry.key) !== entry.value) take(entry.key, entry)
-    })
+    }
+    yield* forEachYielding(entries, batchSize, takeIfChanged, entryWeight)
     const gone = [...known.keys()].filter((key) => !fresh.has(key))
     yield* forEachYielding(gone, batchSize, (key) => take(key, undefined))
     yield* settle()
@@ -117,7 +118,12 @@ export function createClusterViewReader(keyspace: Keyspace) {
     entries: ReadonlyMap<Key, KvEntry>,
     revision: Revision,
   ): YieldingComputation<ClusterView> {
-    yield* forEachYielding(changedKeys, batchSize, (key) => take(key, entries.get(key)))
+    yield* forEachYielding(
+      changedKeys,
+      batchSize,
+      (key) => take(key, entries.get(key)),
+      (key) => entryWeight(entries.get(key)),
+    )
     yield* settle()
     return viewOf(entries, revision)
   }

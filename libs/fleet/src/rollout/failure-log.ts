@@ -52,7 +52,7 @@ async function complete(
   const done = new AbortController()
   const stop = (): void => done.abort()
   signal.addEventListener('abort', stop)
-  const reading = logs.read(machine, { unit, lines }, done.signal).catch(() => undefined)
+  const reading = logs.read(machine, { unit, lines }, 'the leader', done.signal).catch(() => undefined)
   const found = await Promise.race([reading, clock.sleep(timeoutMs, done.signal)])
   signal.removeEventListener('abort', stop)
   stop()
