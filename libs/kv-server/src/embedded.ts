@@ -135,11 +135,19 @@ export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
     throw refusedBy(applied.refusal)
   }
 
+  let lastListingTurn = Promise.resolve()
+  /** One listing continues in each turn of the event loop. Otherwise those that began together would end together. */
+  const nextListingTurn = (): Promise<void> => {
+    lastListingTurn = lastListingTurn.then(() => new Promise<void>((resolve) => setImmediate(resolve)))
+    return lastListingTurn
+  }
+
   return {
     range: async (prefix, signal) => {
       checkPrefix(prefix)
       checkOpen(signal)
-      const reading = replica.store.read(pathOf(prefix), { isRecursive: true, isSorted: false })
+      // The store sorts each directory in slices, which leaves little to do for the sort of whole keys below.
+      const reading = replica.store.read(pathOf(prefix), { isRecursive: true, isSorted: true })
       if (reading.kind === 'refused' && !isNothingThere(reading)) throw refusedBy(reading)
       const revision = toRevision(reading.index)
       // A key that holds a value has no children.
@@ -147,7 +155,7 @@ export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
       const { add, entries } = createCollector(prefix, replica.nowMs())
       try {
         for (add(reading.next()); !reading.isComplete; add(reading.next())) {
-          await new Promise<void>((resolve) => setImmediate(resolve))
+          await nextListingTurn()
           checkOpen(signal)
         }
       } finally {

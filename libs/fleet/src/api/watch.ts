@@ -119,7 +119,7 @@ async function* events(feed: ChangeFeed, client: WatchClient): AsyncGenerator<st
     if (view === undefined) yield away ?? ''
     else if (changes?.length === 0 && hasSynced) yield ': nothing new\n\n'
     else if (changes !== undefined) yield* renderBatch(view, changes, String(seen), client)
-    else yield* renderBatch(view, [{ kind: 'reset' }, ...snapshot(view)], '', client)
+    else yield* renderBatch(view, snapshot(view), '', client)
     seen = view?.revision ?? seen
     hasSynced = view !== undefined
     await clock.sleep(batchIntervalMs, signal)
@@ -127,13 +127,12 @@ async function* events(feed: ChangeFeed, client: WatchClient): AsyncGenerator<st
   }
 }
 
-const snapshot = ({ units, states, machines }: ClusterView): readonly ChangedEntity[] => [
-  ...Array.from(machines.keys(), (machine) => ({ kind: 'machine', machine }) as const),
-  ...Array.from(units.keys(), (unit) => ({ kind: 'unit', unit }) as const),
-  ...[...states].flatMap(([unit, by]) =>
-    Array.from(by.keys(), (machine) => ({ kind: 'state', unit, machine }) as const),
-  ),
-]
+function* snapshot({ units, states, machines }: ClusterView): Generator<PendingEvent> {
+  yield { kind: 'reset' }
+  for (const machine of machines.keys()) yield { kind: 'machine', machine }
+  for (const unit of units.keys()) yield { kind: 'unit', unit }
+  for (const [unit, by] of states) for (const machine of by.keys()) yield { kind: 'state', unit, machine }
+}
 
 type PendingEvent = ChangedEntity | { readonly kind: 'reset' | 'synced' }
 
@@ -143,7 +142,7 @@ type PendingEvent = ChangedEntity | { readonly kind: 'reset' | 'synced' }
  */
 async function* renderBatch(
   view: ClusterView,
-  batch: readonly PendingEvent[],
+  batch: Iterable<PendingEvent>,
   idBefore: string,
   { nextTurn }: WatchClient,
 ): AsyncGenerator<string> {
