@@ -220,7 +220,7 @@ function memberChangeText(member: ApplicationMember, before: ApplicationMember |
   if (phase === 'missing' || phase === 'unplaced' || role === 'leaving') return undefined
   if (!isReady || phase === 'fetching') return memberPhaseText(member)
   // At the first look, a member whose step has just begun still serves with its old text.
-  if (before === undefined && step !== undefined) return undefined
+  if (before === undefined && step !== undefined && role !== 'spare') return undefined
   const isSameRun = before?.isReady === true && before.phase === phase && before.revision === revision
   if (isSameRun && before.step !== undefined && step === undefined) return 'passed'
   // The text of a member that was left alone is that of the good revision too, so its number changes at a rollback.

@@ -88,6 +88,7 @@ export async function* watchApplication(
       .filter(({ change }) => change === 'add' || change === 'restart' || change === 'reload')
       .map(({ unit }) => unit),
   )
+  const added = new Set(planned.filter(({ change }) => change === 'add').map(({ unit }) => unit))
   const lastingWaits = createLastingWaitFinder()
   const seen = new Set(goal.kind === 'destroy' ? goal.units : planned.map(({ unit }) => unit))
   let status: ApplicationStatus | undefined
@@ -100,7 +101,7 @@ export async function* watchApplication(
       const [before, found] = [status, await fleet.getApplication(name, signal)]
       isAnswered = true
       status = found === 'no-such-application' ? undefined : found
-      const events = statusChanges(before, status)
+      const events = statusChanges(before, status, added)
       for (const { unit } of membersOf(status)) seen.add(unit)
       for (const member of goal.kind === 'revision' ? membersOf(status) : []) {
         if (member.step === 'update') changed.add(member.unit)
@@ -186,10 +187,11 @@ async function wasDone({ fleet, signal }: OpsContext, name: string, goal: Applic
   )
 }
 
-/** The events between two statuses. Of the first one, only what is under way is news. */
+/** The events between two statuses. Of the first one, only what is under way or was `added` is news. */
 function statusChanges(
   before: ApplicationStatus | undefined,
   after: ApplicationStatus | undefined,
+  added: ReadonlySet<string>,
 ): readonly ApplicationEvent[] {
   const [old, now] = [byMember(before), byMember(after)]
   const events: ApplicationEvent[] = []
@@ -199,7 +201,7 @@ function statusChanges(
     const earlier = old.get(key)
     const isNews =
       before === undefined
-        ? member.step !== undefined || !member.isReady
+        ? member.step !== undefined || !member.isReady || member.role === 'spare' || added.has(member.unit)
         : JSON.stringify(earlier) !== JSON.stringify(member)
     if (isNews) events.push({ kind: 'member', member, before: earlier })
   }
