@@ -60,10 +60,10 @@ it('every shipped service forbids core dumps, and does not start Node past the h
 })
 
 it.each([
-  ['/home/a', 1000, 0o755, true],
-  ['/home/a', 1001, 0o755, false],
-  ['/home/a/.cache', 1000, 0o775, false],
-  ['/home/a/.cache/cluster/v8', 1000, 0o1777, false],
+  ['/home/ann', 1000, 0o755, true],
+  ['/home/ann', 1001, 0o755, false],
+  ['/home/ann/.cache', 1000, 0o775, false],
+  ['/home/ann/.cache/cluster/v8', 1000, 0o1777, false],
 ])('if %s has the owner %i and the mode %i, the compile cache is used: %s', (place, uid, mode, expected) => {
   let isUsed = false
   const stat = (path: string) => (path === place ? { uid, mode } : { uid: 1000, mode: 0o700 })
@@ -76,7 +76,7 @@ it.each([
       },
     },
   }
-  const user = { geteuid: () => 1000, env: { HOME: '/home/a' } }
+  const user = { geteuid: () => 1000, env: { HOME: '/home/ann' } }
   runInNewContext(starterOf('x.cjs'), { require: (name: string) => modules[name], module: {}, process: user })
   expect(isUsed).toBe(expected)
 })
