@@ -1,6 +1,6 @@
 /** Admission control: limits the requests of each user, and spreads their work over turns of the event loop. */
 import { getOrCreate } from '@cluster/prelude/internal'
-import { yieldToEventLoop } from '@cluster/prelude/system'
+import { allowManyListeners, yieldToEventLoop } from '@cluster/prelude/system'
 import { createSemaphore, type Semaphore, withPermit } from '../semaphore.ts'
 
 /** For each user: requests and watches that are open, the size of all their bodies, and handlers that run at once. */
@@ -36,6 +36,8 @@ export function createAdmission() {
       const user = getOrCreate(users, name, createUser)
       if (user.open >= userLimits.openMax) return undefined
       user.open++
+      // The requests of an in-process client share its signal.
+      allowManyListeners(signal)
       let [isOpen, isRunning, bodyBytes] = [true, false, 0]
       // A user has only one place in the shared queue, so users take turns.
       const nextTurn = (): Promise<void> =>

@@ -8,6 +8,7 @@ import type { RouteResponseBody, Routes } from '@cluster/fleet-api/internal'
 import type { AccessRules, AccessUser, CredentialUsage, UserSession } from '../registry/codec.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
+import type { UsageRecorder } from './usage-port.ts'
 
 export type Credential = Partial<CredentialUsage> & {
   readonly id: string
@@ -85,14 +86,6 @@ export function withUse(user: AccessUser, id: string, nowMs: number, address: st
   const lastUse = { atMs: Math.max(Math.floor(nowMs), before?.lastUse?.atMs ?? before?.createdAtMs ?? 0), address }
   const { createdAtMs = lastUse.atMs, firstUse = lastUse } = before ?? {}
   return { ...user, usage: { ...user.usage, [id]: { createdAtMs, firstUse, lastUse } } }
-}
-
-/** Writes the usage of credentials in the background, so that no request waits for it or fails because of it. */
-export type UsageRecorder = {
-  /** Records the first use, and then one in each hour. A use from another address is recorded after five minutes. */
-  readonly recordUse: (credential: Credential, address: string) => void
-  /** Starts the idle time of credentials that an earlier version has stored without a time. */
-  readonly migrate: (rules: AccessRules) => void
 }
 
 export function createUsageRecorder(

@@ -203,6 +203,7 @@ async function admitAndRun(context: RouterContext, request: HttpRequest, entry: 
     } catch (error) {
       if (!signal.aborted) throw error
     } finally {
+      signal.removeEventListener('abort', admitted.close)
       admitted.close()
     }
   }
