@@ -155,6 +155,7 @@ describe('apply', () => {
        
        [X-Fleet]
 
+      web@3.service (spare) on m3: ready with revision 2
       web@3.service (spare) on m3: removed
       shop: revision 2 failed, and was rolled back to revision 1
         web@3.service on m3: /bin/dies exited with status 7
