@@ -43,6 +43,7 @@ beforeAll(async () => {
   cluster = await openPackagedCluster({ members: 0, spare: 3 })
   const { lab, sh, type } = cluster
   // The first machine leads the store. It gets a small file system, and flushes that a file can delay.
+  // Only NODE_OPTIONS reaches the log's thread. fleetd's shell header removes that variable, so Node starts directly.
   const faults = readFileSync(`${repositoryFolder}/tools/chaos/faults.cjs`, 'utf8')
   await lab.run('m1', ['tee', '/run/faults.cjs'], { input: faults })
   await setFlushMs(0)
@@ -50,7 +51,7 @@ beforeAll(async () => {
     'm1',
     `mkdir -p /var/lib/fleet /run/systemd/system/fleetd.service.d
     mount -t tmpfs -o size=120m,mode=755 small /var/lib/fleet
-    printf '[Service]\\nExecStart=\\nExecStart=/usr/lib/cluster/node/bin/node --require=/run/faults.cjs /usr/bin/fleetd --log-format=journal\\nSyslogIdentifier=fleetd\\nEnvironment=CHAOS_FAULTS=/run/faults.json\\n' > /run/systemd/system/fleetd.service.d/faults.conf
+    printf '[Service]\\nExecStart=\\nExecStart=/usr/lib/cluster/node/bin/node /usr/bin/fleetd --log-format=journal\\nSyslogIdentifier=fleetd\\nEnvironment=NODE_OPTIONS=--require=/run/faults.cjs CHAOS_FAULTS=/run/faults.json\\n' > /run/systemd/system/fleetd.service.d/faults.conf
     systemctl daemon-reload`,
   )
   const line = lastLine(await type('m1', 'first:init'))
