@@ -96,6 +96,15 @@ export const hostBugs: readonly PlantedBug[] = [
     ],
   },
   {
+    name: 'owner-found-by-ports',
+    about: 'The owner of a server is looked up by the ports alone.',
+    promise: ['docs/security.md', '[^port-owner]'],
+    file: 'libs/http/src/server-owner.ts',
+    find: '`${host}:${port.toString(16)',
+    replace: '`[0-9A-F]+:${port.toString(16)',
+    test: ['libs/http/src/server-owner.test.ts', 'does not vouch for a server'],
+  },
+  {
     name: 'inspector-can-listen',
     about: 'The inspector can listen on loopback.',
     promise: ['docs/security.md', '[^no-inspector]'],
