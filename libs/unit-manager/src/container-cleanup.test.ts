@@ -1,5 +1,15 @@
-import { expect, it } from 'vitest'
-import { confinedRestartRecordScript, stripLocalUnitEdits, withContainerCleanup } from './container-cleanup.ts'
+import { spawnSync } from 'node:child_process'
+import { mkdtempSync, rmSync, statSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import {
+  appendedBlockMarker,
+  confinedRestartRecordScript,
+  restartPolicyRecordDirectory,
+  stripLocalUnitEdits,
+  withContainerCleanup,
+} from './container-cleanup.ts'
 import { withContainerDns } from './container-dns.ts'
 import { withDrain } from './drain.ts'
 
@@ -90,4 +100,26 @@ it.each([
 ])('for a confined unit that runs %s, root records the client %s', (client, recorded) => {
   const text = `[Service]\nExecStart=${client} run --restart=always nginx\n`
   expect(confinedRestartRecordScript('a.service', text, () => true)).toContain(`echo ${recorded})`)
+})
+
+function temporaryFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), 'cleanup-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  return folder
+}
+
+/** Runs the commands that were added to a unit, after `setUp` in the same shell. Records go to `folder`/records. */
+function runAddedCommands(lines: string, folder: string, setUp: string): void {
+  const [, added = ''] = guarded(lines).split(appendedBlockMarker)
+  const commands = [...added.matchAll(/^Exec\w+=[-+!]*(.*)/gm)].map(([, command]) => command)
+  expect(commands).not.toEqual([])
+  const script = [setUp, ...commands].join('\n').replaceAll('$$', '$')
+  spawnSync('/bin/sh', ['-c', script.replaceAll(restartPolicyRecordDirectory, join(folder, 'records'))])
+}
+
+it("only root can change the record of a container's client, whatever the unit's UMask= is", () => {
+  const folder = temporaryFolder()
+  runAddedCommands('UMask=0\nExecStart=/missing/docker run --restart=always nginx', folder, 'umask 0')
+  const modes = ['records', 'records/a_x2db.service'].map((path) => statSync(join(folder, path)).mode & 0o777)
+  expect(modes).toEqual([0o755, 0o644])
 })

@@ -92,8 +92,9 @@ const labelOf = (unit: string): string => unit.replaceAll('\\', '_')
 const hasRestartPolicy = (run: ContainerRunCommand): boolean =>
   (containerRunOptionValue(run, 'restart') ?? 'no') !== 'no'
 
+/** Root runs the client that a record names, so the unit's `UMask=` must not make the record writable for others. */
 const recordScript = (client: string, label: string): string =>
-  `mkdir -p ${restartPolicyRecordDirectory}; (cat /proc/sys/kernel/random/boot_id; echo ${client}) > ${restartPolicyRecordDirectory}/${label}`
+  `umask 022; mkdir -p ${restartPolicyRecordDirectory}; (cat /proc/sys/kernel/random/boot_id; echo ${client}) > ${restartPolicyRecordDirectory}/${label}`
 
 /** A script for root that writes a unit's file in `restartPolicyRecordDirectory`, if the unit needs one and is confined. */
 export function confinedRestartRecordScript(unit: string, text: string, isConfined: () => boolean): string | undefined {

@@ -105,6 +105,15 @@ export const hostBugs: readonly PlantedBug[] = [
     test: ['libs/http/src/server-owner.test.ts', 'does not vouch for a server'],
   },
   {
+    name: 'record-has-unit-umask',
+    about: "The record of a container's client is written with the unit's umask.",
+    promise: ['docs/security.md', '[^trusted-client]'],
+    file: 'libs/unit-manager/src/container-cleanup.ts',
+    find: 'umask 022; ',
+    replace: '',
+    test: ['libs/unit-manager/src/container-cleanup.test.ts', 'only root can change the record'],
+  },
+  {
     name: 'inspector-can-listen',
     about: 'The inspector can listen on loopback.',
     promise: ['docs/security.md', '[^no-inspector]'],
