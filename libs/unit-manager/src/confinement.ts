@@ -3,6 +3,7 @@
  * setting of a future systemd counts as a restriction. Pure.
  */
 import { parseUnitFile, type UnitOption } from '@cluster/unit-file'
+import { parseBoolean } from '@cluster/unit-file/internal'
 
 const anyOf = (patterns: string): RegExp => new RegExp(`^(?:${patterns.replace(/\s+/g, '|')})$`)
 
@@ -44,3 +45,22 @@ export const trustedClient = (client: string, isUnitConfined: () => boolean): st
   /^(?:(?:\/usr|\/usr\/local|\/opt|\/snap)?\/s?bin\/)?\w+$/.test(client) || !isUnitConfined()
     ? client
     : client.slice(client.lastIndexOf('/') + 1)
+
+/** How a script that is added to a unit finds its programs: its first command, and the container client to run. */
+export type ScriptPrograms = { readonly setPath: string; readonly client: string }
+
+const setSystemPath = 'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/opt/bin:/snap/bin; '
+
+/**
+ * A script that has more rights than its service runs no program that the service may be able to replace: none from the
+ * unit's `PATH`, and no client that the unit itself runs only in its sandbox.
+ *
+ * @param prefix the script's `+` or `!`, which the unit's own command with this client has too
+ */
+export function scriptPrograms(options: readonly UnitOption[], client: string, prefix = ''): ScriptPrograms {
+  if (prefix !== '') return { setPath: setSystemPath, client }
+  const confinesOnlyStart = options.some(
+    ({ name, value }) => /^(?:Permissions|RootDirectory)StartOnly$/.test(name) && parseBoolean(value) === true,
+  )
+  return { setPath: confinesOnlyStart ? setSystemPath : '', client: trustedClient(client, () => confinesOnlyStart) }
+}

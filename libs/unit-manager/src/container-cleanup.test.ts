@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync, statSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
@@ -122,4 +122,21 @@ it("only root can change the record of a container's client, whatever the unit's
   runAddedCommands('UMask=0\nExecStart=/missing/docker run --restart=always nginx', folder, 'umask 0')
   const modes = ['records', 'records/a_x2db.service'].map((path) => statSync(join(folder, path)).mode & 0o777)
   expect(modes).toEqual([0o755, 0o644])
+})
+
+it.each([
+  ['ExecStartPre=+/missing/nerdctl run --restart=always A', false],
+  ['ExecStart=!nerdctl run --restart=always A', false],
+  ['PermissionsStartOnly=yes\nExecStart=§/nerdctl run --restart=always A', false],
+  ['PermissionsStartOnly=yes\nExecStart=nerdctl run -d A', false],
+  ['PermissionsStartOnly=yes\nExecStart=§/podman run --rm --name fleet-test A', false],
+  ['RootDirectoryStartOnly=yes\nExecStart=§/nerdctl start -a fleet-test', false],
+  ['PermissionsStartOnly=no\nExecStart=§/nerdctl run A', true],
+  ['ExecStart=nerdctl run A', true],
+])('the commands that are added to %j run programs that the service can replace: %s', (lines, expected) => {
+  const folder = temporaryFolder()
+  for (const name of ['nerdctl', 'podman', 'mkdir', 'cat', 'rm', 'sleep'])
+    writeFileSync(join(folder, name), '#!/bin/sh\n: > "$0.ran"', { mode: 0o755 })
+  runAddedCommands(`User=app\n${lines.replace('§', folder)}`, folder, `export PATH=${folder}:$PATH`)
+  expect(readdirSync(folder).some((name) => name.endsWith('.ran'))).toBe(expected)
 })

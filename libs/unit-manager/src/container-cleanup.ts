@@ -6,13 +6,14 @@
  * containers get a label, and an `ExecStopPost=` stops every container with that label. systemd reports the unit as
  * stopped only after that command.
  */
+import type { UnitOption } from '@cluster/unit-file'
 import {
   type ContainerRunCommand,
   containerRunOptionValue,
   findContainerRunCommands,
   readOptions,
 } from '@cluster/unit-file/internal'
-import { readServiceOptions, trustedClient } from './confinement.ts'
+import { readServiceOptions, type ScriptPrograms, scriptPrograms, trustedClient } from './confinement.ts'
 import { imagePullUnitLines } from './image-pull.ts'
 
 /** The comment that starts each block of settings that a unit manager appends to its local copy of a unit file. */
@@ -59,7 +60,7 @@ export function withContainerCleanup(unit: string, text: string): string {
     commands.push(line.replaceAll('\\\n', ' '))
     return line.replace(makesContainer, `$& --label=fleet.unit=${label}`)
   })
-  const lines = [...imagePullUnitLines(options.value), ...cleanupLines(label, commands)]
+  const lines = [...imagePullUnitLines(options.value), ...cleanupLines(label, commands, options.value)]
   // Skip a rewrite that cannot be undone exactly: the unit's hash is later computed from the restored original.
   if (lines.length === 0 || labelled.replace(addedLabel, '') !== text) return text
   return `${labelled}${heading}[Service]\n${lines.join('\n')}\n`
@@ -109,7 +110,7 @@ export function confinedRestartRecordScript(unit: string, text: string, isConfin
     : undefined
 }
 
-function cleanupLines(label: string, commands: readonly string[]): readonly string[] {
+function cleanupLines(label: string, commands: readonly string[], settings: readonly UnitOption[]): readonly string[] {
   const found = (pattern: RegExp) => commands.flatMap((command) => [...command.matchAll(pattern)])
   // A container that `ExecStartPre=` starts by name may be shared with other units, so it is not stopped.
   const starts = found(startsContainer).filter(({ input }) => input.startsWith('ExecStart='))
@@ -118,18 +119,20 @@ function cleanupLines(label: string, commands: readonly string[]): readonly stri
   // A detached container has no client process that could forward systemd's stop signal.
   const isDetached = runs.some(({ options }) => options.some((word) => /^(?:--detach|-[it]*d[it]*)$/.test(word)))
   const atEnd = (command: string) => [...(isDetached ? [`ExecStop=${command}`] : []), `ExecStopPost=${command}`]
-  return [...clients].flatMap((client) => {
+  return [...clients].flatMap((ownClient) => {
     if (runs.some(hasRestartPolicy)) {
-      const [file, end] = [`${restartPolicyRecordDirectory}/${label}`, containerStopScript(client, label)]
       // These commands are privileged only if the unit itself starts its container that way.
-      const own = found(makesContainer).find(([, path]) => path === client)
+      const own = found(makesContainer).find(([, path]) => path === ownClient)
       const prefix = /^\w+=[-@:]*(\+|!*)/.exec(own?.input ?? '')?.[1] ?? ''
+      const { setPath, client } = scriptPrograms(settings, ownClient, prefix)
+      const [file, end] = [`${restartPolicyRecordDirectory}/${label}`, containerStopScript(client, label)]
       return [
         // Stop leftover containers and record this boot in `ExecCondition=`, which runs before the unit's own commands.
-        `ExecCondition=-${prefix}${silentShellCommand(`[ ! -e ${file} ] || (${end}); ${recordScript(client, label)}; exit 0`)}`,
-        ...atEnd(`-${prefix}${silentShellCommand(`${end} && rm -f ${file}`)}`),
+        `ExecCondition=-${prefix}${silentShellCommand(`${setPath}[ ! -e ${file} ] || (${end}); ${recordScript(client, label)}; exit 0`)}`,
+        ...atEnd(`-${prefix}${silentShellCommand(`${setPath}${end} && rm -f ${file}`)}`),
       ]
     }
+    const { setPath, client } = scriptPrograms(settings, ownClient)
     // A container that was started before fleet adopted its unit has no label. It is stopped by name, but only if the
     // client was killed: a client that exited by itself may have failed because an unrelated container has that name.
     const list = `ids=$(${client} ps -q --filter label=fleet.unit=${label}; echo $1; [ "$EXIT_CODE" != killed ] || echo $2)`
@@ -137,8 +140,8 @@ function cleanupLines(label: string, commands: readonly string[]): readonly stri
       (all) => `"${all.filter((name = '') => plainName.test(name)).join(' ')}"`,
     )
     return [
-      ...atEnd(`-${silentShellCommand(`${list}; ${stopScript(client)}`)} sh ${names.join(' ')}`),
-      ...runs.filter((run) => run.client === client).flatMap((run) => removalLines(label, run)),
+      ...atEnd(`-${silentShellCommand(`${setPath}${list}; ${stopScript(client)}`)} sh ${names.join(' ')}`),
+      ...runs.filter((run) => run.client === ownClient).flatMap((run) => removalLines(label, run, { setPath, client })),
     ]
   })
 }
@@ -147,11 +150,13 @@ function cleanupLines(label: string, commands: readonly string[]): readonly stri
  * Completes podman's `--rm`. podman has no daemon: the process that removes the container is in the unit's cgroup, and
  * systemd may end it halfway. The name would then stay taken, and the unit could not start on this machine again.
  */
-function removalLines(label: string, run: ContainerRunCommand): readonly string[] {
+function removalLines(label: string, run: ContainerRunCommand, { setPath, client }: ScriptPrograms): readonly string[] {
   const name = containerRunOptionValue(run, 'name') ?? ''
   if (!run.client.endsWith('podman') || !run.options.includes('--rm') || !plainName.test(name)) return []
-  const list = `${run.client} ps -aq --filter label=fleet.unit=${label} --filter "name=^$1$"`
-  return [`ExecStopPost=-${silentShellCommand(`for id in $(${list}); do ${run.client} rm -fv $id; done`)} sh ${name}`]
+  const list = `${client} ps -aq --filter label=fleet.unit=${label} --filter "name=^$1$"`
+  return [
+    `ExecStopPost=-${silentShellCommand(`${setPath}for id in $(${list}); do ${client} rm -fv $id; done`)} sh ${name}`,
+  ]
 }
 
 /** Wraps a script for `Exec…=` and discards its output, so that the log tail shows the unit's own output. */

@@ -4,6 +4,7 @@
  */
 import type { UnitOption } from '@cluster/unit-file'
 import { type ContainerRunCommand, findContainerRunCommands } from '@cluster/unit-file/internal'
+import { scriptPrograms } from './confinement.ts'
 
 /** Whether a command line fetches an image. */
 export const isImagePullCommand = (command: string): boolean =>
@@ -33,7 +34,7 @@ export function imagePullUnitLines(options: readonly UnitOption[]): readonly str
   const limit = values(/^Timeout(?:Start)?Sec$/).at(-1)
   const isLimited = !canAskForTime && !['0', 'infinity', undefined].includes(limit)
   if (isLimited || values(/^ExecStartPre$/).some(isImagePullCommand)) return []
-  const { client, image } = run
+  const { setPath, client } = scriptPrograms(options, run.client)
   const script = [
     // If the client is missing, succeed here, so that the failure is reported for the unit's own `ExecStart=`.
     `command -v ${client} >/dev/null && ! ${client} image inspect "$1" >/dev/null 2>&1 || exit 0`,
@@ -46,6 +47,6 @@ export function imagePullUnitLines(options: readonly UnitOption[]): readonly str
   const hasTime = canAskForTime || limit !== undefined || values(/^Type$/).at(-1) === 'oneshot'
   return [
     ...(hasTime ? [] : [`TimeoutStartSec=${pullTimeoutSeconds}`]),
-    `ExecStartPre=/bin/sh -c '${script.replaceAll('$', '$$$$')}' sh ${image}`,
+    `ExecStartPre=/bin/sh -c '${setPath}${script.replaceAll('$', '$$$$')}' sh ${run.image}`,
   ]
 }

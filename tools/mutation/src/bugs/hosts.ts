@@ -100,8 +100,8 @@ export const hostBugs: readonly PlantedBug[] = [
     about: 'The owner of a server is looked up by the ports alone.',
     promise: ['docs/security.md', '[^port-owner]'],
     file: 'libs/http/src/server-owner.ts',
-    find: '`${host}:${port.toString(16)',
-    replace: '`[0-9A-F]+:${port.toString(16)',
+    find: "const host =\n    address === '::1'",
+    replace: "const host = address ? '[0-9A-F]+' : address === '::1'",
     test: ['libs/http/src/server-owner.test.ts', 'does not vouch for a server'],
   },
   {
@@ -112,6 +112,15 @@ export const hostBugs: readonly PlantedBug[] = [
     find: 'umask 022; ',
     replace: '',
     test: ['libs/unit-manager/src/container-cleanup.test.ts', 'only root can change the record'],
+  },
+  {
+    name: 'privileged-script-has-unit-path',
+    about: "A privileged cleanup looks its programs up in the unit's PATH.",
+    promise: ['docs/security.md', '[^added-commands]'],
+    file: 'libs/unit-manager/src/confinement.ts',
+    find: '{ setPath: setSystemPath, client }',
+    replace: "{ setPath: '', client }",
+    test: ['libs/unit-manager/src/container-cleanup.test.ts', 'run programs that the service can replace'],
   },
   {
     name: 'inspector-can-listen',
