@@ -1,6 +1,7 @@
 /** Runs units as plain processes, without systemd (`unit_manager = process`). */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { nodeCommand } from '@cluster/daemon/system'
 import { FleetError } from '@cluster/fleet'
 import type { Clock, Logger } from '@cluster/prelude'
 import { createProcessUnitManager, type ProcessUnitManager } from '@cluster/supervisor'
@@ -26,11 +27,9 @@ export async function openProcessSupervisor(
   { processDir, processEnvironment, hostName }: Pick<FleetdConfig, 'processDir' | 'processEnvironment' | 'hostName'>,
   { id, programFolder, log, clock }: ProcessSupervisorSettings,
 ): Promise<ProcessUnitManager> {
-  // The flags with which the header of this program has started Node.
-  const flags = process.execArgv.filter((flag) => /^--(?:inspect-port=|no-)/.test(flag))
   const units = await createProcessUnitManager({
     directory: processDir,
-    supervisorCommand: [process.execPath, ...flags, join(programFolder, 'fleetd-supervisor.cjs')],
+    supervisorCommand: [...nodeCommand(), join(programFolder, 'fleetd-supervisor.cjs')],
     identity: { machineId: id, hostName: hostName === '' ? undefined : hostName },
     environment: Object.fromEntries(processEnvironment),
     log,

@@ -3,5 +3,6 @@
  * @packageDocumentation
  */
 
+export { nodeCommand } from './node-command.ts'
 export { findPublicIp } from './public-ip.ts'
 export { isSystemdRestartingService, isSystemdShuttingDown } from './stop-reason.ts'

@@ -4,6 +4,7 @@ import { execFile } from 'node:child_process'
 import { lookup, Resolver } from 'node:dns/promises'
 import { readFile, statfs } from 'node:fs/promises'
 import { hostname } from 'node:os'
+import { nodeCommand } from '@cluster/daemon/system'
 import { nameServerName, statusName } from '@cluster/dns/internal/host'
 import { nameServerAddress } from '@cluster/dns/internal/zone'
 import type { FleetClient } from '@cluster/fleet-api'
@@ -22,6 +23,15 @@ async function withFleet<T>(context: CommandContext, ask: (fleet: FleetClient) =
   await using fleet = await context.openFleet(context)
   return await ask(fleet)
 }
+
+/** Whether a name server answers in the network namespace of a process. */
+export const resolvesInContainer: HostProbe['resolvesInContainer'] = (pid, server) =>
+  new Promise((resolve) => {
+    const script = `const resolver = new dns.promises.Resolver({ timeout: 2000, tries: 1 })
+        resolver.setServers([process.argv[1]]); resolver.resolve4('${nameServerName}')`
+    const args = ['--target', pid, '--net', ...nodeCommand(), '-e', script, '--', server]
+    execFile('nsenter', args, { timeout: 20_000 }, (error) => resolve(error === null))
+  })
 
 /** Creates a probe of the local machine. */
 export const createLocalHostProbe = (context: CommandContext): HostProbe => ({
@@ -42,13 +52,7 @@ export const createLocalHostProbe = (context: CommandContext): HostProbe => ({
     resolver.setServers([nameServerAddress])
     return orUndefined(resolver.resolveTxt(statusName).then(([strings = []]) => JSON.parse(strings.join(''))))
   },
-  resolvesInContainer: (pid, server) =>
-    new Promise((resolve) => {
-      const script = `const resolver = new dns.promises.Resolver({ timeout: 2000, tries: 1 })
-        resolver.setServers([process.argv[1]]); resolver.resolve4('${nameServerName}')`
-      const args = ['--target', pid, '--net', process.execPath, '-e', script, '--', server]
-      execFile('nsenter', args, { timeout: 20_000 }, (error) => resolve(error === null))
-    }),
+  resolvesInContainer,
   freeBytes: async (path) => {
     const found = await orUndefined(statfs(path))
     return found && found.bavail * found.bsize
