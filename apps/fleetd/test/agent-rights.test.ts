@@ -272,3 +272,35 @@ it('fleetd and flanneld run on v3 with the certificate of an agent', async () =>
     new Set(['/v3/keys/_coreos.com', '/v3/keys/coreos.com', `/v3/keys${subnet(1)}`]),
   )
 }, 60_000)
+
+it.each(['v2', 'v3'] as const)("an agent cannot give a lease another machine's hardware address: %s", async (api) => {
+  await using store = await openAgentStore()
+  const [member, agent] = [store.connect('member', api), store.connect('agent', api)]
+  const vxlan = (address: string, data: object, owner?: string): string =>
+    JSON.stringify({ PublicIP: address, BackendType: 'vxlan', BackendData: data, MachineID: owner })
+  const write = async (number: number, data: object) => {
+    const before = await agent.get(subnet(number))
+    const onlyIf = before ? ({ kind: 'revision', revision: before.revision } as const) : ({ kind: 'absent' } as const)
+    return await agent.put(subnet(number), vxlan(agentAddress, data), { onlyIf, ttlSeconds: 60 }).then(
+      ({ ok }) => ok,
+      (error: unknown) => String(error),
+    )
+  }
+  const macOf = (last: string): string => `02:00:00:00:00:${last}`
+  await member.put(`${overlay}/config`, network)
+  // The agent's lease is the oldest, so it would win each conflict.
+  expect(await write(1, { VtepMAC: macOf('01') })).toBe(true)
+  await member.put(subnet(2), vxlan('10.78.0.3', { VtepMAC: macOf('aa') }))
+  await member.put(subnet(3), vxlan('10.78.0.4', { VtepMAC: macOf('bb') }, agentId))
+  await member.put(subnet(4), vxlan(agentAddress, { VtepMAC: macOf('cc') }, 'predecessor'))
+
+  const refusal = expect.stringContaining('hardware address')
+  expect(await write(1, { VtepMAC: macOf('aa') })).toEqual(refusal)
+  expect(await write(1, { VtepMAC: macOf('01'), vtepmac: macOf('AA') })).toEqual(refusal)
+  expect(await write(5, { VtepMAC: macOf('aa') })).toEqual(refusal)
+  // A new device, its own lease from a former address, and a lease with its own address.
+  for (const last of ['02', 'bb', 'cc']) expect(await write(1, { VtepMAC: macOf(last) })).toBe(true)
+  // Copying the agent's hardware address does not stop its renewals.
+  await member.put(subnet(6), vxlan('10.78.0.6', { VtepMAC: macOf('cc') }))
+  expect(await write(1, { VtepMAC: macOf('cc') })).toBe(true)
+})

@@ -4,6 +4,7 @@
  */
 
 export { flannelV09AllocationPolicy } from './allocate.ts'
+export { readBackendField, readVtepMac } from './backend-data.ts'
 export { backendTypes } from './backend-options.ts'
 export { configLengthMax } from './config-fields.ts'
 export { defaultNetworkPrefix, defaultSubnetFile, flannelDefaults } from './defaults.ts'

@@ -12,7 +12,13 @@ import { follow, type Kv } from '@cluster/kv'
 import { type ByteString, byteStringOf, type Clock, decodeUtf8ByteString } from '@cluster/prelude'
 import { allowManyListeners } from '@cluster/prelude/system'
 import { formatIp4, type LeaseAttributes, parseLeaseAttributes } from '@cluster/subnet'
-import { encodeOwnedLease, foreignLeaseMessage, isLeasableSubnetKey, readLeaseOwner } from '@cluster/subnet/internal'
+import {
+  encodeOwnedLease,
+  foreignLeaseMessage,
+  isLeasableSubnetKey,
+  readLeaseOwner,
+  readVtepMac,
+} from '@cluster/subnet/internal'
 import type { TrustAuditEntry } from './audit.ts'
 
 /** The options of `createAgentAuthorizer`. */
@@ -67,6 +73,42 @@ export function createAgentAuthorizer({ rights, fleetPrefix, overlayPrefix, cloc
     return v3Quota
   }
 
+  let v3LeaseKeys: Set<ByteString> | undefined
+  /** The keys of all leases. v3 has no directories, so its keys are followed. */
+  function leaseKeysOf(store: StoreReader): readonly ByteString[] {
+    const subnets = `${overlay}/subnets`
+    if (store.api === 'v2') return (store.childrenAt(subnets) ?? []).map((name) => `${subnets}/${name}`)
+    if (v3LeaseKeys === undefined) {
+      const keys = new Set<ByteString>()
+      store.follow(subnets, (key, value) => (value === undefined ? keys.delete(key) : keys.add(key)))
+      v3LeaseKeys = keys
+    }
+    return [...v3LeaseKeys]
+  }
+
+  /**
+   * Whether a write claims the hardware address in another machine's lease. Peers give such an address to the older key,
+   * so an agent could otherwise cut off every machine that has joined after it.
+   */
+  function takesForeignMac(
+    lease: LeaseAttributes,
+    replaces: ByteString | undefined,
+    machine: string,
+    store: StoreReader,
+  ) {
+    const [mac, before] = [readVtepMac(lease.backendData), replaces === undefined ? undefined : parseLease(replaces)]
+    if (mac === undefined || (before?.publicIp === lease.publicIp && readVtepMac(before.backendData) === mac))
+      return false
+    return leaseKeysOf(store).some((key) => {
+      const value = store.valueAt(key)
+      // Parsing every lease would be slow, and neither flannel nor this gate writes an address with escapes.
+      if (value === undefined || !value.toLowerCase().includes(mac)) return false
+      const other = parseLease(value)
+      const isRival = other?.publicIp !== lease.publicIp && readLeaseOwner(decodeUtf8ByteString(value)) !== machine
+      return isRival && readVtepMac(other?.backendData) === mac
+    })
+  }
+
   function gate({ peer, method }: { readonly peer: HttpPeer; readonly method: string }): Authorize | undefined {
     if (peer.kind !== 'tcp' || peer.certificate?.role?.role !== 'agent') return undefined
     const { role, addresses = [] } = peer.certificate
@@ -89,6 +131,8 @@ export function createAgentAuthorizer({ rights, fleetPrefix, overlayPrefix, cloc
       if (request.kind !== 'put') return undefined
       // The store records the owner of a lease, so that a machine cannot name another one, and flanneld need not know.
       const lease = isLease ? parseLease(request.value) : undefined
+      if (lease !== undefined && takesForeignMac(lease, request.replaces, machine, store))
+        return refuse('the hardware address is in the lease of another machine')
       const value = lease === undefined ? decodeUtf8ByteString(request.value) : encodeOwnedLease(lease, machine)
       const room = quotaOf(store).admit(
         machine,

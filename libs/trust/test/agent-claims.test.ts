@@ -21,7 +21,7 @@ it('every field of a trust report and of a lease is classified', () => {
     publicIp: 'checked',
     publicIpv6: 'unused',
     backendType: 'checked',
-    backendData: 'own',
+    backendData: 'checked',
     backendV6Data: 'unused',
   }
   const value = { PublicIP: '10.0.0.2', PublicIPv6: '::1', BackendType: 'vxlan', BackendData: {}, BackendV6Data: {} }

@@ -2,11 +2,11 @@
  * The vxlan backend: the kernel's VXLAN device reaches each peer through a route, a neighbour entry and an FDB entry.
  * docs/rules/flannel.md §7.2
  */
-import { isJsonObject } from '@cluster/go-text'
 import { emptyNetworkState, type ForwardingEntry, type Link, type NetworkState } from '@cluster/linux-net/state'
 import type { JsonValue } from '@cluster/prelude'
 import type { VxlanOptions } from '@cluster/subnet'
 import { formatIp4 } from '@cluster/subnet'
+import { readBackendField, readVtepMac } from '@cluster/subnet/internal'
 import type { ExternalInterface } from '../external.ts'
 import type { Backend, Peer, PeerBackendDataResult } from './backend.ts'
 
@@ -73,18 +73,11 @@ function peerState(device: string, peers: readonly Peer[]): NetworkState {
 }
 
 function readVtep(data: JsonValue | undefined, vni: number): PeerBackendDataResult {
-  const members = isJsonObject(data) ? Object.entries(data) : []
-  const memberOf = (name: string): JsonValue | undefined =>
-    members.findLast(([key]) => key.toLowerCase() === name.toLowerCase())?.[1]
-  const mac = memberOf('VtepMAC')
-  if (typeof mac !== 'string' || !isUnicastMac(mac))
-    return { kind: 'unusable', cause: 'data', reason: 'its BackendData has no VtepMAC' }
-  const theirs = memberOf('VNI')
+  const mac = readVtepMac(data)
+  if (mac === undefined) return { kind: 'unusable', cause: 'data', reason: 'its BackendData has no VtepMAC' }
+  const theirs = readBackendField(data, 'VNI')
   if (typeof theirs === 'number' && theirs !== vni) {
     return { kind: 'unusable', cause: 'vni', reason: `it uses VNI ${theirs}, this machine ${vni}` }
   }
-  return { kind: 'usable', mac: mac.toLowerCase() }
+  return { kind: 'usable', mac }
 }
-
-const isUnicastMac = (text: string): boolean =>
-  /^[0-9a-f][02468ace](:[0-9a-f]{2}){5}$/i.test(text) && !/^[0:]+$/.test(text)
