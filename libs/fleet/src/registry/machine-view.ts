@@ -2,6 +2,7 @@
  * During an update, `job/N/text-MACHINE` gives a global unit another text on one machine. These functions apply that
  * key, so that other code finds the right text in `units`. Pure.
  */
+import { readPlacementSettings } from '@cluster/scheduler/internal'
 import { readRequirements } from '@cluster/unit-file/internal'
 import type { ClusterView, RegistryUnit } from './cluster-view.ts'
 
@@ -17,7 +18,10 @@ export function unitOnMachine(view: TextsView, name: string, machine: string): R
   const hash = machineTextHash(view, name, machine)
   if (unit === undefined || hash === undefined || hash === unit.hash) return unit
   const text = view.unitTexts.get(hash)
-  return text && { ...unit, ...text, hash, requirements: { ...readRequirements(name, text.options), global: true } }
+  if (text === undefined) return undefined
+  const requirements = { ...readRequirements(name, text.options), global: true }
+  const settings = readPlacementSettings(name, text.options)
+  return { ...unit, ...text, hash, requirements, settings, needs: settings?.needs }
 }
 
 /**

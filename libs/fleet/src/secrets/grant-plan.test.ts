@@ -71,6 +71,15 @@ describe('the secret of a global unit', () => {
     expect(grantsOf(keys)).toEqual(['m2 password@1'])
   })
 
+  it('follows the MachineLabel= of the text that an update gives a machine', () => {
+    const updated = {
+      ...everywhere,
+      ...machineTextKeys('edge.service', 'm2', boundText(2, 'Global=true', 'MachineLabel=edge=true')),
+    }
+    expect(grantsOf(updated)).toEqual(['m1 password@1'])
+    expect(grantsOf({ ...updated, 'machines/m2/metadata/edge': 'true' })).toEqual(['m1 password@1', 'm2 password@2'])
+  })
+
   it('stays granted while a machine is not registered', () =>
     expect(grantsOf({ ...everywhere, 'machines/m2/object': undefined })).toEqual(['m1 password@1', 'm2 password@1']))
 
