@@ -78,7 +78,7 @@ const querySchema = caseInsensitiveObjectSchema({
 })
 
 const logLineSchema = v.object({
-  timeMs: v.fallback(v.number(), 0),
+  timeMs: v.fallback(v.pipe(v.number(), v.finite()), 0),
   message: v.fallback(v.string(), ''),
   program: v.optional(sanitizedLineSchema),
   pid: v.optional(nonNegativeIntegerSchema),
@@ -86,7 +86,13 @@ const logLineSchema = v.object({
 })
 /** The reply is untrusted, like every value in the store. */
 export const answerSchema = caseInsensitiveObjectSchema({
-  lines: absentIfInvalid(v.array(v.fallback(logLineSchema, { timeMs: 0, message: '' }))),
+  // The count comes first: a reply has room for 100,000 empty lines, whose validation would delay heartbeats.
+  lines: v.pipe(
+    v.unknown(),
+    v.check((lines) => !Array.isArray(lines) || lines.length <= logLinesMax, `it sent more than ${logLinesMax} lines`),
+    v.transform((lines) => (Array.isArray(lines) ? lines : undefined)),
+    v.optional(v.array(v.fallback(logLineSchema, { timeMs: 0, message: '' }))),
+  ),
   problem: sanitizedLineSchema,
 })
 

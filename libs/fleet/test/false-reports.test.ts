@@ -1,5 +1,6 @@
 /** What a hostile or revoked machine has reported about a unit must not keep the unit from running elsewhere. */
 import { hasAgentAcceptedOrder } from '@cluster/fleet-api'
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
 import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { createKeyspace } from '../src/index.ts'
@@ -22,6 +23,7 @@ beforeEach(async () => {
 afterEach(() => cluster[Symbol.asyncDispose]())
 
 const idIn = (aheadMs: number): string => String(Math.floor(cluster.clock.nowMs() + aheadMs)).padStart(13, '0')
+const connect = () => createFleetClient('test', createInProcessTransport(cluster.machine(0).fleet().api))
 const invocation = () => cluster.machine(0).systemd.runtimeOf(unit)?.invocationId
 
 async function reportEnd(order?: string): Promise<void> {
@@ -107,3 +109,39 @@ it.each([
   expect([await cluster.value(`job/${unit}/target`), invocation()]).toEqual([honest, undefined])
   await expectOrdersToWork()
 })
+
+it('a report with an infinite start time does not end the watches of clients', async () => {
+  await cluster.store.put(keyspace.unitState(unit, hostile), '{"activeState":"active","report":{"startedAtMs":1e999}}')
+  await cluster.clock.advance(100)
+  const readSnapshot = async () => {
+    const kinds: string[] = []
+    for await (const { kind } of connect().watch({ withDetails: true })) {
+      kinds.push(kind)
+      if (kind === 'synced' || kind === 'disconnected') break
+    }
+    return kinds
+  }
+  expect(await cluster.wait(readSnapshot())).toEqual(expect.arrayContaining(['state', 'synced']))
+})
+
+/** Asks for the log of the hostile machine, which replies with these lines. */
+async function readFalseLog(lines: string) {
+  const reading = connect()
+    .readLog(unit, { machineId: hostile, lines: 10 })
+    .catch((error: unknown) => error)
+  const directory = keyspace.logQuestions(hostile)
+  await cluster.clock.advance(100)
+  for (const { key } of (await cluster.store.range(directory)).entries)
+    await cluster.store.put(keyspace.logAnswer(key.slice(directory.length + 1)), `{"lines":[${lines}]}`)
+  return await cluster.wait(reading)
+}
+
+it('a log with more lines than any machine sends is refused', async () => {
+  expect(await readFalseLog(Array(1000).fill('{}').join())).toMatchObject({ lines: { length: 1000 } })
+  expect(await readFalseLog(Array(1001).fill('{}').join())).toMatchObject({
+    message: expect.stringContaining('more than 1000 lines'),
+  })
+})
+
+it('a log line with an infinite time is still readable', async () =>
+  expect(await readFalseLog('{"timeMs":1e999,"message":"x"}')).toMatchObject({ lines: [{ timeMs: 0, message: 'x' }] }))

@@ -152,7 +152,8 @@ function sanitizeUnitReport({
     isOutdated,
     machineText: lineOf(machineText),
     ports: ports && Object.fromEntries(Object.entries(ports).map(([name, port]) => [sanitizeLine(name), port])),
-    startedAtMs,
+    // `JSON.parse` reads 1e999 as Infinity, which the API would send as `null`, and no client could decode.
+    startedAtMs: Number.isFinite(startedAtMs) ? startedAtMs : undefined,
     timer,
     invocation: lineOf(invocation),
     job: job && { kind: job.kind, result: sanitizeLine(job.result) },
