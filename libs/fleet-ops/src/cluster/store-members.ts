@@ -54,10 +54,13 @@ export function findStoreMembers(
   machines: MachinesById,
 ): readonly FleetStoreMember[] {
   const machine = findMachine(wanted, machines)
-  const words = machine.ok ? [wanted, machine.value.id, machine.value.primaryIp, ...hostNames(machine.value)] : [wanted]
+  const words = machine.ok ? [wanted, machine.value.id, machine.value.primaryIp] : [wanted]
+  const claimed = machine.ok ? hostNames(machine.value) : []
   return members.filter(({ id, name, peerUrls }) => {
+    // A machine chooses its host name, so that does not count for a member that is named after a machine's ID.
+    const known = /^[\da-f]{32}$/.test(name) ? words : [...words, ...claimed]
     const places = peerUrls.flatMap((url) => [url, new URL(url).host, new URL(url).hostname.replace(/^\[|\]$/g, '')])
     const isBeginning = /^[\da-f]{4,}$/.test(wanted) && name.startsWith(wanted)
-    return isBeginning || [id, name, ...places].some((one) => one !== '' && words.includes(one))
+    return isBeginning || [id, name, ...places].some((one) => one !== '' && known.includes(one))
   })
 }
