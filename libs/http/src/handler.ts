@@ -87,20 +87,21 @@ export async function readBytes(
   body: AsyncIterable<Uint8Array>,
   { sizeBytesMax = 16 * 1024 * 1024 }: ReadBodyOptions = {},
 ): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = []
+  // Chunks are copied at once: the sender chooses their size, and a chunk of one byte takes hundreds in memory.
+  let buffer = new Uint8Array(0)
   let sizeBytes = 0
   for await (const chunk of body) {
-    sizeBytes += chunk.length
-    if (sizeBytes > sizeBytesMax) throw bodyTooLarge(sizeBytesMax)
-    chunks.push(chunk)
+    const wanted = sizeBytes + chunk.length
+    if (wanted > sizeBytesMax) throw bodyTooLarge(sizeBytesMax)
+    if (wanted > buffer.length) {
+      const grown = new Uint8Array(Math.min(Math.max(wanted, buffer.length * 2), sizeBytesMax))
+      grown.set(buffer)
+      buffer = grown
+    }
+    buffer.set(chunk, sizeBytes)
+    sizeBytes = wanted
   }
-  const whole = new Uint8Array(sizeBytes)
-  let at = 0
-  for (const chunk of chunks) {
-    whole.set(chunk, at)
-    at += chunk.length
-  }
-  return whole
+  return sizeBytes === buffer.length ? buffer : buffer.slice(0, sizeBytes)
 }
 
 /**

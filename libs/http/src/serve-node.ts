@@ -1,6 +1,6 @@
 /** Runs a `Handler` on Node's HTTP server. */
 
-import { createServer as createHttpServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import { createServer as createHttpServer, IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { type Duplex, Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
@@ -76,6 +76,7 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
     keepAliveInitialDelay: 30_000,
     connectionsCheckingInterval: 1000,
     insecureHTTPParser: false,
+    IncomingMessage: withChunkLimit(refusals),
   }
   const contextAt = (address: ListenAddress): AnswerContext => {
     const guard = createHostOriginCheck(listen, address, tls !== undefined, access)
@@ -146,6 +147,27 @@ type AnswerContext = Required<Pick<ServeOptions, 'capacity' | 'log' | 'onError'>
   readonly limits: Required<ServeLimits>
   readonly refusals: RefusedConnectionLog
   readonly forced: AbortSignal
+}
+
+/** A connection is closed if more chunks of its bodies arrive in one turn of the event loop, which reads up to 2 MiB. */
+const chunksPerTurnMax = 2048
+
+/** The class of a listener's requests. Node's parser calls `push` for each chunk of a read, without a pause. */
+function withChunkLimit(refusals: RefusedConnectionLog): typeof IncomingMessage {
+  const counts = new Map<Socket, number>()
+  return class extends IncomingMessage {
+    override push(chunk: unknown, encoding?: BufferEncoding): boolean {
+      if (chunk === null && (counts.get(this.socket) ?? 0) <= chunksPerTurnMax) return super.push(chunk)
+      if (counts.size === 0) setImmediate(() => counts.clear())
+      const count = (counts.get(this.socket) ?? 0) + 1
+      counts.set(this.socket, count)
+      if (count <= chunksPerTurnMax) return super.push(chunk, encoding)
+      // The end of the body is dropped too, so that no handler takes a part for the whole.
+      if (!this.socket.destroyed) refusals.add('too many small chunks', this.socket.remoteAddress)
+      this.socket.destroy()
+      return false
+    }
+  }
 }
 
 /** A connection with more unanswered requests is closed. */

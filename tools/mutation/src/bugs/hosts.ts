@@ -366,6 +366,15 @@ export const hostBugs: readonly PlantedBug[] = [
     test: ['libs/fleet/test/request-cost.test.ts', 'costliest requests for putBlob'],
   },
   {
+    name: 'unlimited-chunks',
+    about: 'A body may arrive in any number of chunks at once.',
+    promise: ['docs/security.md', '[^request-cost]'],
+    file: 'libs/http/src/serve-node.ts',
+    find: 'chunksPerTurnMax = 2048',
+    replace: 'chunksPerTurnMax = Infinity',
+    test: ['libs/http/test/small-chunks.test.ts', 'a flood of tiny chunks'],
+  },
+  {
     name: 'unlimited-reboot-list',
     about: 'A list of a request has no limit.',
     promise: ['docs/security.md', '[^request-limits]'],
