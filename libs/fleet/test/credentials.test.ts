@@ -1,6 +1,12 @@
 /** Every kind of credential is listed, expires, and can be ended alone. The compiler asks for a row for each new kind. */
 import { readFileSync } from 'node:fs'
-import { createApiRequest, readApiResponse, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
+import {
+  createApiRequest,
+  readApiResponse,
+  sleepServiceText,
+  startCluster,
+  type TestCluster,
+} from '@cluster/testing/support/api-cluster'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { createSecret } from '../src/api/access.ts'
 import type { Credential } from '../src/api/credentials.ts'
@@ -144,6 +150,24 @@ it('an open watch ends with its login', async () => {
   await cluster.client.revokeCredential((await first()).id)
   await cluster.clock.advance(21_000)
   expect(isOpen).toBe(false)
+})
+
+it('a request whose body arrives after the end of its login changes nothing', async () => {
+  await cluster.client.setRoles('ann', ['deployer'])
+  const unit = { text: sleepServiceText(), desiredState: 'launched' }
+  const request = createApiRequest('PUT', '/fleet/v1/units/a.service/text', unit, [['Authorization', await logIn()]])
+  async function* lateBody() {
+    await cluster.clock.sleep(30_000)
+    yield* request.body
+  }
+  const peer = { kind: 'tcp', address: '10.0.0.9', port: 1, isSecure: true } as const
+  const { api } = cluster.machine(0).fleet()
+  const response = api({ ...request, peer, body: lateBody() })
+  await cluster.clock.advance(1000)
+  await cluster.client.revokeCredential((await first()).id)
+  await cluster.clock.advance(30_000)
+  expect(await response).toMatchObject({ status: 401 })
+  expect((await cluster.ask('GET', '/fleet/v1/units/a.service')).status).toBe(404)
 })
 
 it('only an admin sees the credentials of other users', async () => {

@@ -312,6 +312,35 @@ describe('a worker thread', () => {
     }
   })
 
+  it.each([
+    ['its user is removed', 401, 'DELETE', undefined],
+    ['its token is replaced', 401, 'PUT', { token: true }],
+    ['its role is taken away', 401, 'PUT', { roles: ['viewer'] }],
+    ['its user gains a role', 202, 'PUT', { roles: ['viewer', 'deployer'] }],
+  ])('checks a queued request again when %s', async (_, status, method, change) => {
+    const jobs = new EventEmitter()
+    const { api, clock, audited } = start((port) => port.on('message', () => jobs.emit('job', port)))
+    const answer = (port: Port) => port.postMessage({ type: 'result', result: { response: { status: 202 } } })
+    const { json } = await readApiResponse(
+      await api(createApiRequest('PUT', '/fleet/v1/access/dora', { roles: ['deployer'], token: true })),
+    )
+    const asDora = (request: HttpRequest): HttpRequest => ({
+      ...request,
+      peer: { kind: 'tcp', address: '10.0.0.1', port: 1, isSecure: true },
+      headers: [['Authorization', `Bearer ${json['token']}`]],
+    })
+    void api(asDora(whatIf()))
+    const [busy] = await once(jobs, 'job')
+    const queued = api(asDora(putText('a.service', largeText)))
+    await yieldToEventLoop()
+    await api(createApiRequest(method, '/fleet/v1/access/dora', change))
+    await clock.advance(5000)
+    jobs.on('job', answer)
+    answer(busy)
+    expect(await queued).toMatchObject({ status })
+    expect(audited.at(-1)).toMatchObject({ user: 'dora', status })
+  })
+
   it('finishes the writes that it has begun when its client goes', async () => {
     const [{ api, kv }, client] = [start(), new AbortController()]
     const put = kv.put.bind(kv)

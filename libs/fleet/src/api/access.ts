@@ -51,6 +51,9 @@ export async function authenticate(context: ApiContext, request: HttpRequest): P
   return name === '' ? { kind: 'guest' } : { kind: 'user', name, roles: rules.users.get(name)?.roles ?? [] }
 }
 
+/** A request or a watch that is open for this long is authenticated again before it goes on. */
+export const reauthorizeEveryMs = 5000
+
 /** Checks `Bearer TOKEN`, or `Basic` with the user's password or token. */
 async function authenticateByHeader(
   { logins, agent, nowMs, usageRecorder, isServing }: ApiContext,

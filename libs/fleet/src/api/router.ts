@@ -33,6 +33,7 @@ import {
   denialReply,
   isAccessDenied,
   principalName,
+  reauthorizeEveryMs,
 } from './access.ts'
 import { type Admission, type AdmittedRequest, createAdmission, userLimits } from './admission.ts'
 import type { AccessCheck, ApiContext, RouteRequest } from './context.ts'
@@ -213,14 +214,33 @@ async function admitAndRun(context: RouterContext, request: HttpRequest, entry: 
 /** The most JSON values and `\u` escapes in the body of a route that has no worker thread. They take longest to parse. */
 const jsonValuesMax = 4096
 
+/**
+ * Returns the check that a request passes just before its handler runs. The client decides how long a request waits, by
+ * a slow body or by its own queue, so the caller may have lost the credential or a role meanwhile.
+ */
+function createReauthorization(context: ApiContext, request: HttpRequest, { caller }: Subject) {
+  const admittedAtMs = context.nowMs()
+  return async (): Promise<JobResult | undefined> => {
+    // The clock may have been set back.
+    if (caller.kind !== 'user' || Math.abs(context.nowMs() - admittedAtMs) < reauthorizeEveryMs) return undefined
+    const current = await authenticate(context, request)
+    if (current.kind === 'user' && caller.roles.every((role) => current.roles.includes(role))) return undefined
+    const rule = 'the credential or a role has ended while the request waited'
+    const stranger = { ...current, kind: 'stranger', why: rule } as const
+    return { rule, response: errorResponse(denialReply(stranger, { action: 'read' }, rule)) }
+  }
+}
+
 /** Reads the body, and runs the handler on this thread or in a worker. */
 async function runAdmitted(
   context: RouterContext,
-  { body: stream, query, signal, ...request }: HttpRequest,
+  whole: HttpRequest,
   { route, routeName }: Entry,
   subject: Subject,
   admitted: AdmittedRequest,
 ): Promise<JobResult> {
+  const { body: stream, query, signal, ...request } = whole
+  const reauthorize = createReauthorization(context, whole, subject)
   const { bodyBytesMax: sizeBytesMax = defaultBodyBytesMax } = route
   const body = route.body === undefined ? new Uint8Array() : await readBytes(stream, { sizeBytesMax })
   if (!admitted.reserveBody(body.length))
@@ -228,12 +248,12 @@ async function runAdmitted(
   const job = { ...subject, routeName, request, query: query.toString(), body }
   const [{ workers }, workerBytesMin] = [context, workerRoutes.get(routeName)]
   if (workers !== undefined && workerBytesMin !== undefined && body.length >= workerBytesMin)
-    return await admitted.runExclusively(() => workers.run(job, signal))
+    return await admitted.runExclusively(() => workers.run(job, signal, reauthorize))
   return await admitted.run(async () =>
     workerBytesMin === undefined &&
     new TextDecoder().decode(body).split(/[,[{]|\\u/, jsonValuesMax + 1).length > jsonValuesMax
       ? { response: errorResponse(errorReply(413, `the body has more than ${jsonValuesMax} values: send fewer`)) }
-      : await runJob(context, job, signal, admitted),
+      : ((await reauthorize()) ?? (await runJob(context, job, signal, admitted))),
   )
 }
 

@@ -9,7 +9,7 @@ import { renderServerSentEvent, type ServerEvent } from '@cluster/fleet-api/inte
 import { getHeader } from '@cluster/http/internal/portable'
 import { describeError } from '@cluster/prelude'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import { authenticate } from './access.ts'
+import { authenticate, reauthorizeEveryMs } from './access.ts'
 import type { ChangedEntity, ChangeFeed } from './change-feed.ts'
 import type { ApiContext, DetailFeed, RouteHandler } from './context.ts'
 import { batchIntervalMs } from './detail-feed.ts'
@@ -22,9 +22,6 @@ import { toFleetUnit } from './units.ts'
 const keepAliveMs = 15_000
 /** With details, `synced` takes their place. It is more frequent, because it tells a client how old its data is. */
 const syncedEveryMs = 5000
-
-/** How often the caller's right is checked again. The stream ends when the right is revoked. */
-const reauthorizeEveryMs = 5000
 
 export const watchCluster: RouteHandler<'watch'> = (context, { input, request, signal, nextTurn }) => {
   const { feeds, nowMs } = context

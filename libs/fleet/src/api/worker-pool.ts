@@ -114,8 +114,12 @@ export function createWorkerPool({ startWorker, settings, kv, clock, events }: P
   }
 
   return {
-    /** Runs a job when a thread is free. Rejects if the thread fails, or if the signal fires before the first write. */
-    run: (job: Job, signal: AbortSignal): Promise<JobResult> => withPermit(threads, signal, () => runJob(job, signal)),
+    /**
+     * Runs a job when a thread is free, unless `findRefusal` then gives a result. Rejects if the thread fails, or if the
+     * signal fires before the first write.
+     */
+    run: (job: Job, signal: AbortSignal, findRefusal: () => Promise<JobResult | undefined>): Promise<JobResult> =>
+      withPermit(threads, signal, async () => (await findRefusal()) ?? (await runJob(job, signal))),
     /** Ends the idle threads now, and the others after their jobs. */
     close(): void {
       isClosed = true

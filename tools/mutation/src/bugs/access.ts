@@ -420,6 +420,15 @@ export const accessBugs: readonly PlantedBug[] = [
     test: ['libs/fleet/test/sessions.test.ts', 'a user can end own sessions only'],
   },
   {
+    name: 'queued-request-outlives-credential',
+    about: 'A queued request runs after its credential has ended.',
+    promise: ['docs/security.md', '[^credential-end]'],
+    file: 'libs/fleet/src/api/worker-pool.ts',
+    find: '(await findRefusal()) ?? ',
+    replace: '',
+    test: ['libs/fleet/test/request-cost.test.ts', 'checks a queued request again'],
+  },
+  {
     name: 'revoked-user-kept',
     about: 'A user with a session is not removed.',
     promise: ['docs/security.md', '[^login-revoke]'],
