@@ -3,7 +3,7 @@ import type { DecodedValue, Schema } from './wire.ts'
 
 /**
  * What the caller must be allowed to do. `run` is checked for the unit in the path, `manage-machine` for the machine in
- * the path; `own-session` is open to every role, and audited; `none` needs no authentication. `run-some` and
+ * the path; `own-session` is open to every role, and its changes are audited; `none` needs no authentication. `run-some` and
  * `submit-some` need that right for at least one unit, and the handler checks it for each unit that is affected.
  */
 export type RoutePermission =

@@ -180,3 +180,18 @@ it('a new user is only a viewer, unless the login code names roles', async () =>
   const { json } = await ask('PUT', 'sessions', { body: { code: await invite('ann'), token: padded('a') } })
   expect(json).toEqual({ user: 'ann', roles: ['viewer'] })
 })
+
+it.each([
+  ['a logout of no session', () => ask('DELETE', `sessions/${hashOf('b')}`, { token: 'a' })],
+  ['a repeated login', (code: string) => ask('PUT', 'sessions', { body: { code, token: padded('a') } })],
+])('a viewer writes neither to the store nor to the audit log by %s', async (_, send) => {
+  const code = await invite('ann')
+  await redeem(code, 'a')
+  const written = async () => ({
+    revision: (await cluster.store.get('/_coreos.com/fleet/access/rules'))?.revision,
+    lines: cluster.machine(0).audited.length,
+  })
+  const before = await written()
+  expect((await send(code)).status).toBeLessThan(300)
+  expect(await written()).toEqual(before)
+})

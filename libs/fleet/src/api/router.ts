@@ -158,7 +158,8 @@ async function authorizeAndHandle(options: RouterContext, request: HttpRequest, 
       { atMs, kind: 'requested', text: `${action} requested by ${user}`, user },
     )
   // A request that failed with 5xx, or whose client hung up, may have changed the store all the same.
-  const mayHaveChanged = entry.route.right !== 'read' && (status < 400 || status >= 500)
+  const isWrite = entry.route.right === 'own-session' ? change !== undefined : entry.route.right !== 'read'
+  const mayHaveChanged = isWrite && (status < 400 || status >= 500)
   if (isAccessDenied(status) || mayHaveChanged) {
     const { method, path, peer } = request
     const address = peer.kind === 'tcp' ? peer.address : undefined

@@ -6,7 +6,7 @@
 
 import { validateFleetRole } from '@cluster/auth'
 import type { AccessRules, AccessUser, UserSession } from '../registry/codec.ts'
-import { agentOnlyDenialMessage, authenticate, createSecret, denialReply, hashOf, stranger } from './access.ts'
+import { agentOnlyDenialMessage, createSecret, denialReply, hashOf, stranger } from './access.ts'
 import type { RouteHandler } from './context.ts'
 import { changeCredentials, sessionId, validCredentialsOf, withUse } from './credentials.ts'
 import { errorReply } from './reply.ts'
@@ -59,8 +59,9 @@ export const createSession: RouteHandler<'createSession'> = async (context, { in
     )
 
   let owner = ownerIn(await readAccess())
-  // A repeated request writes nothing.
-  if (owner?.[1].sessions?.some((one) => isUsable(one) && one.tokenHash === undefined)) {
+  // A repeated request writes nothing, not even to the audit log, which any user could fill in that way.
+  const isFirstUse = owner?.[1].sessions?.some((one) => isUsable(one) && one.tokenHash === undefined)
+  if (isFirstUse) {
     await changeCredentials(context, (rules) => {
       // Another client may have used the code since it was read.
       owner = ownerIn(rules)
@@ -78,18 +79,22 @@ export const createSession: RouteHandler<'createSession'> = async (context, { in
     return denial
   }
   const [user, { roles }] = owner
-  audit?.({ user, address, method, path, change: 'new session', status: 200, rule: 'a login code' })
+  if (isFirstUse) audit?.({ user, address, method, path, change: 'new session', status: 200, rule: 'a login code' })
   return { user, roles }
 }
 
 /** Deletes a session of the caller. The sessions of other users are left alone. */
-export const deleteSession: RouteHandler<'deleteSession'> = async (context, { name: tokenHash, request }) => {
-  const caller = await authenticate(context, request)
+export const deleteSession: RouteHandler<'deleteSession'> = async (context, call) => {
+  const { name: tokenHash, user: name, noteChange } = call
+  // Every role may send this request, so it must write nothing unless it ends a session.
+  const { users } = await context.readAccess()
+  if (!users.get(name)?.sessions?.some((one) => one.tokenHash === tokenHash)) return undefined
+  noteChange('end of session')
   await changeCredentials(context, (rules) => {
-    const user = caller.kind === 'user' ? rules.users.get(caller.name) : undefined
-    if (caller.kind !== 'user' || user === undefined) return rules
+    const user = rules.users.get(name)
+    if (user === undefined) return rules
     const sessions = user.sessions?.filter((session) => session.tokenHash !== tokenHash)
-    return { ...rules, users: new Map(rules.users).set(caller.name, { ...user, sessions }) }
+    return { ...rules, users: new Map(rules.users).set(name, { ...user, sessions }) }
   })
   return undefined
 }
