@@ -38,6 +38,18 @@ it('the audit log records every change, and denied requests cannot flood it', as
   expect(statSync(path).mode & 0o777).toBe(0o600)
 })
 
+it('failed requests with long paths do not displace the entry of a change', async () => {
+  const path = join(folder, 'audit.log')
+  const { record: audit, flush } = createAuditLog(path, createManualClock(), silentLogger)
+  const long = '"'.repeat(16_000)
+  // One user's open requests, whose clients hang up together.
+  for (let count = 0; count < 256; count++) audit({ user: 'ann', method: 'PUT', path: long, status: 500, rule: long })
+  const longestPath = `/fleet/v1/units/${'%61'.repeat(247)}.service/machine-text`
+  audit({ user: 'ann', method: 'PUT', path: longestPath, status: 204, rule: 'role deployer may submit' })
+  await flush()
+  expect(readFileSync(path, 'utf8').includes(longestPath)).toBe(true)
+})
+
 const fullBytes = 10 * 2 ** 20
 const changeBy = (user: string) => ({ user, method: 'DELETE', path: '/a', status: 204, rule: 'an admin may' })
 
@@ -73,7 +85,7 @@ it('a file that blocks delays neither callers nor the shutdown, and the queue ke
   const clock = createManualClock()
   const errors: string[] = []
   const { record, flush } = createAuditLog(path, clock, { ...silentLogger, error: (text) => void errors.push(text) })
-  for (let count = 0; count < 100; count++) record({ ...changeBy(String(count)), rule: 'x'.repeat(100_000) })
+  for (let count = 0; count < 100; count++) record({ ...changeBy(String(count)), change: 'x'.repeat(100_000) })
   await Promise.all([flush(), clock.advance(5000)])
 
   // Also open for writing, so that the pipe does not end between two batches.

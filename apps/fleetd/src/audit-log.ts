@@ -14,6 +14,8 @@ import { excerpt } from '@cluster/prelude/internal'
 const refusalsPerMinuteMax = 60
 /** The reason for an access decision is cut to this length, because it may contain a unit name from the request. */
 const ruleLengthMax = 300
+/** Enough for the longest name with every character escaped. A request that fails can have a path of 16 KiB. */
+const pathLengthMax = 1024
 
 /** A file of this size is renamed to `NAME.1`, the previous `NAME.1` to `NAME.2`, and so on. The oldest is deleted. */
 const sizeBytesMax = 10 * 2 ** 20
@@ -94,15 +96,11 @@ export function createAuditLog(path: string, clock: Pick<Clock, 'nowMs' | 'sleep
   }
   const record = (entry: AuditEntry): void => {
     const { user, status } = entry
-    if (!isAccessDenied(status)) return void write(entry)
+    const rule = entry.rule.slice(0, ruleLengthMax)
+    if (!isAccessDenied(status)) return void write({ ...entry, path: entry.path.slice(0, pathLengthMax), rule })
     const count = countRefusal(user)
     if (count <= refusalsPerMinuteMax)
-      write({
-        ...entry,
-        method: excerpt(entry.method),
-        path: excerpt(entry.path),
-        rule: entry.rule.slice(0, ruleLengthMax),
-      })
+      write({ ...entry, method: excerpt(entry.method), path: excerpt(entry.path), rule })
     else if (count === refusalsPerMinuteMax + 1) write({ user, status, leftOut: 'all further refusals of this minute' })
   }
   async function flush(): Promise<void> {
