@@ -131,6 +131,18 @@ describe('the main thread', () => {
     expect(large.map(([name]) => name).filter((name) => !workerRoutes.has(name))).toEqual([])
   })
 
+  it('logs nothing for a client that hangs up in the middle of its body', async () => {
+    const [client, { log }] = [new AbortController(), cluster.machine(0)]
+    const body = async function* () {
+      yield Buffer.from('{')
+      client.abort()
+      throw Object.assign(new Error('aborted'), { code: 'ECONNRESET' })
+    }
+    const before = log.length
+    await api({ ...createApiRequest('POST', '/fleet/v1/what-if'), body: body(), signal: client.signal })
+    expect(JSON.stringify(log.slice(before))).not.toContain('request failed')
+  })
+
   it('refuses and logs the requests of a user with too many open ones, until one ends', async () => {
     const clients = Array.from({ length: userLimits.openMax }, () => new AbortController())
     await Promise.all(

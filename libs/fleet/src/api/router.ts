@@ -243,7 +243,9 @@ async function runAdmitted(
   const { body: stream, query, signal, ...request } = whole
   const reauthorize = createReauthorization(context, whole, subject)
   const { bodyBytesMax: sizeBytesMax = defaultBodyBytesMax } = route
-  const body = route.body === undefined ? new Uint8Array() : await readBytes(stream, { sizeBytesMax })
+  // A client that hangs up is not a failure of fleetd. Logging it would let any caller flood the journal.
+  const onError = (error: unknown) => Promise.reject(signal.aborted ? signal.reason : error)
+  const body = route.body === undefined ? new Uint8Array() : await readBytes(stream, { sizeBytesMax }).catch(onError)
   if (!admitted.reserveBody(body.length))
     return tooManyRequests(`the open requests of a user may have ${userLimits.bodyBytesMax} bytes`)
   const job = { ...subject, routeName, request, query: query.toString(), body }
