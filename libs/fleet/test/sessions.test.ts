@@ -2,9 +2,14 @@
 import { createHash } from 'node:crypto'
 import { setImmediate } from 'node:timers/promises'
 import { type Route, routes } from '@cluster/fleet-api/internal'
+import { createManualClock, createModelKv } from '@cluster/testing'
 import { createApiRequest, readApiResponse, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { createAccessReader } from '../src/api/access.ts'
+import { userLimits } from '../src/api/admission.ts'
+import { createApi } from '../src/api/router.ts'
+import { createStoreContext } from '../src/api/store-api.ts'
+import type { AccessRules } from '../src/registry/codec.ts'
 
 let cluster: TestCluster
 beforeEach(async () => {
@@ -194,4 +199,48 @@ it.each([
   const before = await written()
   expect((await send(code)).status).toBeLessThan(300)
   expect(await written()).toEqual(before)
+})
+
+describe('while a read of the users is slow', () => {
+  /** Sends requests with a wrong token. The read of the users lasts until `finishRead` is called. */
+  function start() {
+    const clock = createManualClock()
+    const kv = createModelKv({ clock })
+    const context = createStoreContext({ kv, clock, prefix: '/fleet', version: '1', onFailure: () => undefined })
+    let finishRead = (): void => undefined
+    const rules = new Promise<AccessRules>((resolve) => {
+      finishRead = () => resolve({ isOn: true, users: new Map() })
+    })
+    const api = createApi({ ...context, readAccess: () => rules })
+    const answered: string[] = []
+    const send = async (address: string): Promise<void> => {
+      const request = createApiRequest('GET', '/fleet/v1/units', undefined, [['Authorization', 'Bearer wrong']])
+      await api({ ...request, peer: { kind: 'tcp', address, port: 1, isSecure: true } })
+      answered.push(address)
+    }
+    return { send, answered, finishRead }
+  }
+
+  it('the credentials that have piled up are checked a few in each turn, and addresses take turns', async () => {
+    const { send, answered, finishRead } = start()
+    const sent = [...Array.from({ length: 200 }, () => send('10.0.0.9')), send('10.0.0.10')]
+    finishRead()
+    await setImmediate()
+    expect(answered.length).toBeLessThan(10)
+    await Promise.all(sent)
+    expect(answered.indexOf('10.0.0.10')).toBeLessThan(10)
+  })
+
+  it.each([
+    ['an address', () => '10.0.0.9'],
+    ['an IPv6 network', (at: number) => `2001:db8::${at + 1}`],
+  ])('only a limited number of requests wait for %s', async (_, addressAt) => {
+    const { send, answered, finishRead } = start()
+    const sent = Array.from({ length: userLimits.openMax + 5 }, (_, at) => send(addressAt(at)))
+    sent.push(send('10.0.0.10'))
+    await setImmediate()
+    expect(answered).toHaveLength(5)
+    finishRead()
+    await Promise.all(sent)
+  })
 })

@@ -3,7 +3,7 @@
  * handler and encodes the reply. Redirects and the texts of 405 are those of the original: docs/rules/fleet.md §8.
  */
 
-import { decideAccess, type FleetAccess, fleetAccessRules } from '@cluster/auth'
+import { decideAccess, type FleetAccess, fleetAccessRules, rateLimitKeyForAddress } from '@cluster/auth'
 import {
   decodeWire,
   defaultBodyBytesMax,
@@ -128,6 +128,24 @@ function createGuard(
   return { guard, lastRule: () => rule }
 }
 
+/**
+ * Identifies the caller; `undefined` if too many requests from its address wait for that. Requests pile up during a read
+ * of the users, and the TLS listener cannot schedule the work after it. So clients without a certificate take turns here.
+ */
+async function authenticateInTurn(context: RouterContext, request: HttpRequest) {
+  const { peer, signal } = request
+  if (peer.kind !== 'tcp' || peer.isSecure !== true || peer.certificate !== undefined)
+    return await authenticate(context, request)
+  const admitted = context.admission.admit(`credentials from ${rateLimitKeyForAddress(peer.address)}`, signal)
+  if (admitted === undefined) return undefined
+  const readAccess = async () => {
+    const rules = await context.readAccess()
+    await admitted.nextTurn()
+    return rules
+  }
+  return await authenticate({ ...context, readAccess }, request).finally(admitted.close)
+}
+
 /** Runs the handler if the caller has the route's right. Changes and denials go to the audit log. */
 async function authorizeAndHandle(options: RouterContext, request: HttpRequest, entry: Entry, name: string) {
   const atMs = options.nowMs()
@@ -135,7 +153,11 @@ async function authorizeAndHandle(options: RouterContext, request: HttpRequest, 
   if (needed === undefined)
     return (await admitAndRun(options, request, entry, { name, caller: { kind: 'guest' }, application: undefined }))
       .response
-  const caller = await authenticate(options, request)
+  const caller = await authenticateInTurn(options, request)
+  if (caller === undefined) {
+    options.events.apiRefused({ user: 'stranger', route: entry.routeName, status: 429 })
+    return tooManyRequests(`${userLimits.openMax} requests from this address wait for authentication`).response
+  }
   const roles = caller.kind === 'user' ? caller.roles : []
   // Only a role such as `operator:shop/` needs the owner of the unit in the path, which costs a read.
   const needsOwner = entry.route.right === 'run' && roles.some((role) => role.endsWith('/'))

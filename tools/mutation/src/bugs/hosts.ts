@@ -411,6 +411,15 @@ export const hostBugs: readonly PlantedBug[] = [
     test: ['libs/http/test/costly-handshakes.test.ts', 'lets the event loop run'],
   },
   {
+    name: 'credentials-checked-at-once',
+    about: 'All requests that have waited for the users are authenticated in one turn.',
+    promise: ['docs/security.md', '[^stranger-turns]'],
+    file: 'libs/fleet/src/api/router.ts',
+    find: 'await admitted.nextTurn()',
+    replace: 'await undefined',
+    test: ['libs/fleet/test/sessions.test.ts', 'the credentials that have piled up'],
+  },
+  {
     name: 'smallest-address-evicted',
     about: 'The address with the fewest connections loses one first.',
     promise: ['docs/security.md', '[^fair-share]'],
