@@ -1,5 +1,6 @@
 /** The join endpoint: a machine presents a token, has its ports checked, and gets a certificate. */
 
+import { rateLimitKeyForAddress } from '@cluster/auth'
 import { type Handler, type HttpResponse, jsonResponse, readJson, textResponse } from '@cluster/http'
 import { probeTcpPort } from '@cluster/http/internal'
 import { joinPem } from '@cluster/pki/internal'
@@ -37,10 +38,19 @@ type Call = {
   readonly record: (user: string, status: number, rule: string) => void
 }
 
+/**
+ * The most requests in progress, from one address and in all. They wait in line for the store, also after their clients
+ * have gone, so the listener's limits on connections and memory do not cover them.
+ */
+const openLimits = { perAddressMax: 32, totalMax: 512 } as const
+
 /** The HTTP handler for `POST /join` and `/join/check`. Serve it over TLS without client authentication, with the CA in the server's chain. */
-export const createJoinHandler =
-  (options: JoinHandlerOptions): Handler =>
-  async ({ method, path, peer, body }) => {
+export function createJoinHandler(options: JoinHandlerOptions): Handler {
+  const open = new Set<{ readonly source: string }>()
+  const isFullFor = (source: string): boolean =>
+    open.size >= openLimits.totalMax ||
+    [...open].filter((one) => one.source === source).length >= openLimits.perAddressMax
+  return async ({ method, path, peer, body }) => {
     if (method !== 'POST' || ![joinPath, checkPath].includes(path) || peer.kind !== 'tcp')
       return textResponse(404, 'machines join here, by "fleetctl cluster join"')
     // The certificate is for the source address of the connection, so a machine cannot claim another machine's address.
@@ -48,6 +58,9 @@ export const createJoinHandler =
     const record: Call['record'] = (user, status, rule) =>
       options.audit?.({ user, address, method, path, status, rule })
     const call = { json: await readJson(body, { sizeBytesMax: 16 * 1024 }), address, record }
+    const slot = { source: rateLimitKeyForAddress(address) }
+    if (isFullFor(slot.source)) return textResponse(429, 'too many requests to join at once\npaste the line again')
+    open.add(slot)
     try {
       return await (path === joinPath ? admit : check)(options, call)
     } catch (error) {
@@ -57,8 +70,11 @@ export const createJoinHandler =
       const status = error.code === 'trust/key-refused' ? keyRefusedStatus : 403
       record('stranger', status, lines[0] ?? '')
       return textResponse(status, lines.join('\n'))
+    } finally {
+      open.delete(slot)
     }
   }
+}
 
 async function check(options: JoinHandlerOptions, { json, address }: Call): Promise<HttpResponse> {
   const { authority, listMembers, clock, probePort = probeTcpPort } = options

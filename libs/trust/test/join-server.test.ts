@@ -14,6 +14,7 @@ import { threeFreePorts } from '@cluster/testing/support/free-port'
 import { checkJoinNetwork, createJoinHandler, type JoinMember, joinCluster, type TrustAuditEntry } from '@cluster/trust'
 import { createMachineCsr, foundCluster } from '@cluster/trust/files'
 import { expect, it, onTestFinished } from 'vitest'
+import { refusal } from '../src/admission.ts'
 import { createTestCluster, tokenOf } from './test-cluster.ts'
 
 const machine = '1a000000000000000000000000000001'
@@ -129,4 +130,43 @@ it('a machine that joins gets the earlier revocations', async () => {
   const { pem } = await createCsr({ subject: 'next', key: await createKey() })
   const { revoked } = await joinCluster(await token('agent'), { machine: '2'.repeat(32), request: pem })
   expect(readRevocationLists(revoked)[0]?.revoked.has(readCertificate(stolen.certificate).serial)).toBe(true)
+})
+
+it.each([
+  ['one address', () => '10.0.0.9', 32, 403],
+  ['one IPv6 network', (at: number) => `2001:db8::${at + 1}`, 32, 403],
+  ['many addresses', (at: number) => `10.1.${at >> 8}.${at & 255}`, 512, 429],
+])('only a limited number of requests wait for the store, from %s', async (_, addressAt, waitingMax, statusOfOther) => {
+  let waiting = 0
+  let finishRead = (): void => undefined
+  const read = new Promise<void>((resolve) => {
+    finishRead = resolve
+  })
+  const refuse = async (): Promise<never> => {
+    waiting++
+    await read
+    throw refusal('the token is not of this cluster', '')
+  }
+  const handler = createJoinHandler({
+    authority: { admit: refuse, verifyToken: refuse, revocationLists: refuse },
+    listMembers: async () => [],
+    clock: { nowMs: () => 0 },
+  })
+  const send = async (address: string, path = '/join'): Promise<number> => {
+    async function* body() {
+      yield Buffer.from(JSON.stringify({ machine: 'a'.repeat(32), secret: 'wrong', ports: [] }))
+    }
+    const head = { method: 'POST', target: path, path, query: new URLSearchParams(), headers: [] }
+    // The client has gone, so no limit on connections counts its request.
+    const signal = AbortSignal.abort()
+    return (await handler({ ...head, body: body(), peer: { kind: 'tcp', address, port: 1 }, signal })).status
+  }
+  const flood = Array.from({ length: 600 }, (_, at) => send(addressAt(at), at % 2 === 0 ? '/join' : '/join/check'))
+  await new Promise(setImmediate)
+  expect(waiting).toBe(waitingMax)
+  const other = send('10.0.0.10')
+  await new Promise(setImmediate)
+  finishRead()
+  expect([new Set(await Promise.all(flood)), await other]).toEqual([new Set([403, 429]), statusOfOther])
+  expect(await send(addressAt(0))).toBe(403)
 })

@@ -420,6 +420,15 @@ export const hostBugs: readonly PlantedBug[] = [
     test: ['libs/fleet/test/sessions.test.ts', 'the credentials that have piled up'],
   },
   {
+    name: 'join-queue-unlimited',
+    about: 'Any number of requests to join wait for the store.',
+    promise: ['docs/security.md', '[^join-limit]'],
+    file: 'libs/trust/src/join-server.ts',
+    find: 'if (isFullFor(slot.source))',
+    replace: 'if (false)',
+    test: ['libs/trust/test/join-server.test.ts', 'only a limited number of requests wait'],
+  },
+  {
     name: 'smallest-address-evicted',
     about: 'The address with the fewest connections loses one first.',
     promise: ['docs/security.md', '[^fair-share]'],
