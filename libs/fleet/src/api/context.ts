@@ -14,10 +14,10 @@ import type { RemoteLogs } from '../remote-logs.ts'
 import type { Vault } from '../secrets/vault.ts'
 import type { AuthorityPort } from './authority-port.ts'
 import type { ChangeFeed } from './change-feed.ts'
-import type { UsageRecorder } from './usage-port.ts'
 import type { createEventTable } from './event-table.ts'
 import type { LoginLimiter } from './logins.ts'
 import type { CustomReply, ErrorReply } from './reply.ts'
+import type { UsageRecorder } from './usage-port.ts'
 
 /** The source of watches with details; see `detail-feed.ts`. */
 export type DetailFeed = {
