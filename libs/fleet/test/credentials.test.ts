@@ -170,10 +170,16 @@ it('a request whose body arrives after the end of its login changes nothing', as
   expect((await cluster.ask('GET', '/fleet/v1/units/a.service')).status).toBe(404)
 })
 
-it('only an admin sees the credentials of other users', async () => {
+it.each([
+  ['viewer', ['ann']],
+  ['operator', ['ann']],
+  ['deployer', ['ann']],
+  ['admin', ['ann', 'bob']],
+])('only an admin sees the credentials of other users: %s', async (role, users) => {
+  await cluster.client.setRoles('ann', [role])
   await logIn('bob')
   const { json } = await readApiResponse(await get(await logIn(), 'credentials'))
-  expect(json).toMatchObject({ credentials: [{ user: 'ann' }] })
+  expect(json).toMatchObject({ credentials: users.map((user) => ({ user })) })
 })
 
 it('a login that is in use is not displaced by newer ones', async () => {

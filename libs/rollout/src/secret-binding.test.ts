@@ -35,6 +35,12 @@ describe('binding', () => {
     expect(bind().groups[0]?.text).toContain(`ExecStart=/bin/db ${secretSetsDirectory}/${secretSet}\n`)
   })
 
+  it('requires the --only labels of every secret of a unit', () => {
+    const versions = new Map([...password(1, 'role=db'), ['token', { version: 1, only: ['zone=a'] }]])
+    const bound = bindSecrets(content(textOf('db', 'Secret=password', 'Secret=token')), 'shop', versions)
+    expect(settingsOf(bound).secretOnly).toEqual(['role=db', 'zone=a'])
+  })
+
   it('leaves nothing of an earlier binding', () =>
     expect(bindSecrets(bind(), 'shop', password(2))).toEqual(bindSecrets(unbound, 'shop', password(2))))
 
