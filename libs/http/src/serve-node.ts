@@ -1,6 +1,6 @@
 /** Runs a `Handler` on Node's HTTP server. */
 
-import { createServer as createHttpServer, IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import { createServer as createHttpServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { type Duplex, Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
@@ -25,6 +25,7 @@ import { listenerBaseUrl, startListening } from './listen-on.ts'
 import type { MemoryBudgetConsumer } from './memory-budget.ts'
 import { tooManyLargeRequests } from './parse-head.ts'
 import { identifySocketPeer } from './peer.ts'
+import { readInTurns } from './read-scheduler.ts'
 import { createRefusedConnectionLog, type RefusedConnectionLog } from './refusal-log.ts'
 import { mayHaveBody, renderErrorBody, renderErrorResponse } from './write-response.ts'
 
@@ -64,7 +65,11 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
   } = serveOptions
   const limits = { ...defaultServeLimits, ...serveOptions.limits }
   const refusals = createRefusedConnectionLog(log, () => renderListenAddress(listen))
-  const forced = new AbortController()
+  const openRequests = new Set<AbortController>()
+  const pipelined = new Set<ServerResponse>()
+  const abortRequests = (): void => {
+    for (const request of openRequests) request.abort()
+  }
   let isClosing = false
   const options = {
     maxHeaderSize: limits.headerSizeBytesMax,
@@ -76,21 +81,25 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
     keepAliveInitialDelay: 30_000,
     connectionsCheckingInterval: 1000,
     insecureHTTPParser: false,
-    IncomingMessage: withChunkLimit(refusals),
   }
   const contextAt = (address: ListenAddress): AnswerContext => {
     const guard = createHostOriginCheck(listen, address, tls !== undefined, access)
-    return { guard, isUnix: address.kind !== 'tcp', limits, capacity, refusals, forced: forced.signal, log, onError }
+    const isUnix = address.kind !== 'tcp'
+    return { guard, isUnix, limits, capacity, refusals, openRequests, pipelined, log, onError }
   }
   // Set before listening, because a request can arrive before `listenOn` resolves.
   let context = contextAt(listen)
   const onRequest = (incoming: IncomingMessage, outgoing: ServerResponse): void => {
-    // Node parses all requests of a read in one piece, so an unlimited pipeline would keep the thread.
     if (incoming.socket.destroyed) return
-    if ((closeListeners.get(incoming.socket)?.size ?? 0) >= pipelinedMax) {
+    const unanswered = closeListeners.get(incoming.socket)?.size ?? 0
+    if (
+      unanswered >= pipelineLimits.connectionMax ||
+      (unanswered > 0 && pipelined.size >= pipelineLimits.listenerMax)
+    ) {
       refusals.add('too many pipelined requests', incoming.socket.remoteAddress)
       return void incoming.socket.destroy()
     }
+    if (unanswered > 0) pipelined.add(outgoing)
     // During shutdown, a keep-alive connection would otherwise delay `close` until its idle timeout.
     outgoing.on('close', () => {
       if (isClosing) setImmediate(() => server.closeIdleConnections())
@@ -108,6 +117,9 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
     }
     capacity.enter(evictable)
     socket.once('close', () => capacity.leave(evictable))
+    // TLS clients without a certificate already take turns, within the share of their address.
+    const peer = identifySocketPeer(socket, context.isUnix)
+    if (peer.kind !== 'tcp' || peer.isSecure !== true || peer.certificate !== undefined) readInTurns(socket)
   })
   const endHandshakes =
     tls &&
@@ -130,13 +142,13 @@ export async function serve(handler: Handler, serveOptions: ServeOptions): Promi
     const closed = new Promise<void>((resolve) => server.close(() => resolve()))
     server.closeIdleConnections()
     const timer = setTimeout(() => {
-      forced.abort()
+      abortRequests()
       server.closeAllConnections()
       endHandshakes?.()
     }, graceMs)
     await closed
     clearTimeout(timer)
-    forced.abort()
+    abortRequests()
   }
   return { address, url: listenerBaseUrl(address, tls !== undefined), close, [Symbol.asyncDispose]: () => close(1000) }
 }
@@ -146,32 +158,17 @@ type AnswerContext = Required<Pick<ServeOptions, 'capacity' | 'log' | 'onError'>
   readonly isUnix: boolean
   readonly limits: Required<ServeLimits>
   readonly refusals: RefusedConnectionLog
-  readonly forced: AbortSignal
+  /** The requests that a forced shutdown aborts. */
+  readonly openRequests: Set<AbortController>
+  /** The open responses to requests that arrived before the previous answer of their connection. */
+  readonly pipelined: Set<ServerResponse>
 }
 
-/** A connection is closed if more chunks of its bodies arrive in one turn of the event loop, which reads up to 2 MiB. */
-const chunksPerTurnMax = 2048
-
-/** The class of a listener's requests. Node's parser calls `push` for each chunk of a read, without a pause. */
-function withChunkLimit(refusals: RefusedConnectionLog): typeof IncomingMessage {
-  const counts = new Map<Socket, number>()
-  return class extends IncomingMessage {
-    override push(chunk: unknown, encoding?: BufferEncoding): boolean {
-      if (chunk === null && (counts.get(this.socket) ?? 0) <= chunksPerTurnMax) return super.push(chunk)
-      if (counts.size === 0) setImmediate(() => counts.clear())
-      const count = (counts.get(this.socket) ?? 0) + 1
-      counts.set(this.socket, count)
-      if (count <= chunksPerTurnMax) return super.push(chunk, encoding)
-      // The end of the body is dropped too, so that no handler takes a part for the whole.
-      if (!this.socket.destroyed) refusals.add('too many small chunks', this.socket.remoteAddress)
-      this.socket.destroy()
-      return false
-    }
-  }
-}
-
-/** A connection with more unanswered requests is closed. */
-const pipelinedMax = 128
+/**
+ * The most unanswered requests of a connection, and the most pipelined ones of all connections. A connection that exceeds
+ * a limit is closed. The requests of connections that close together are aborted in one turn of the event loop.
+ */
+const pipelineLimits = { connectionMax: 128, listenerMax: 512 } as const
 /** For each connection, one listener for each unanswered request. */
 const closeListeners = new WeakMap<Socket, Set<() => void>>()
 
@@ -195,13 +192,13 @@ async function answer(
   handler: Handler,
   incoming: IncomingMessage,
   outgoing: ServerResponse,
-  { guard, isUnix, limits, capacity, refusals, forced, log, onError }: AnswerContext,
+  { guard, isUnix, limits, capacity, refusals, openRequests, pipelined, log, onError }: AnswerContext,
 ): Promise<void> {
   const gone = new AbortController()
-  const onForced = (): void => gone.abort()
-  forced.addEventListener('abort', onForced, { once: true })
+  openRequests.add(gone)
   onResponseClosed(incoming.socket, outgoing, () => {
-    forced.removeEventListener('abort', onForced)
+    openRequests.delete(gone)
+    pipelined.delete(outgoing)
     if (!outgoing.writableFinished) gone.abort()
     capacity.incoming.leave(body)
     capacity.outgoing.leave(unread)
