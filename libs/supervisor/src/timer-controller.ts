@@ -1,10 +1,8 @@
-/** A running timer: waits until it elapses, then starts its unit. timer-machine.ts and calendar.ts compute the time. */
+/** A running timer: waits until it elapses, then starts its unit. */
 
 import type { Random } from '@cluster/prelude'
-import type { UnitDefinition } from '@cluster/unit-manager/internal'
-import { hasKnownTimeZone, nextCalendarTime } from './calendar.ts'
+import { hasKnownTimeZone, nextCalendarTime, nextElapse, type UnitDefinition } from '@cluster/unit-manager/internal'
 import { initialSavedState, type SavedUnitState } from './saved-state.ts'
-import { nextElapse } from './timer-machine.ts'
 import { msSinceBoot, newInvocationId, type UnitController, type UnitControllerDeps } from './unit-controller.ts'
 
 export type TimerController = UnitController & {

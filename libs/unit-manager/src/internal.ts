@@ -28,6 +28,7 @@ export { isImagePullCommand } from './image-pull.ts'
 export { lastLogLines, toPublishedLine } from './log-tail.ts'
 export { requireManageableName, unitTypeOf } from './manageable-name.ts'
 export { canReload, unitReloadError } from './reload.ts'
+export { hasKnownTimeZone, nextCalendarTime } from './rules/calendar.ts'
 export {
   describeCondition,
   type OutputTarget,
@@ -45,9 +46,12 @@ export {
   type ExecKey,
   type ExitStatusSet,
   execKeys,
+  isCleanMainExit,
   restartPolicies,
   type ServiceLifecycleSettings,
+  shouldRestart,
 } from './rules/service-rules.ts'
+export { nextElapse } from './rules/timer-machine.ts'
 export { noDependencies, type UnitGraph } from './rules/transaction.ts'
 export { findUnitImages, providesOwnImages, pullMissingImage } from './unit-images.ts'
 export { portsAndHealthCheck } from './unit-ports.ts'

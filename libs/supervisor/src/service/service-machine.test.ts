@@ -1,7 +1,13 @@
-import { type ExecKey, execKeys, restartPolicies, type ServiceLifecycleSettings } from '@cluster/unit-manager/internal'
+import {
+  type ExecKey,
+  execKeys,
+  restartPolicies,
+  type ServiceLifecycleSettings,
+  shouldRestart,
+} from '@cluster/unit-manager/internal'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { type ServiceEffect, type ServiceEvent, shouldRestart, stepService } from './service-machine.ts'
+import { type ServiceEffect, type ServiceEvent, stepService } from './service-machine.ts'
 import {
   initialServiceState,
   type ProcessExit,

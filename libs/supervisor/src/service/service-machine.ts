@@ -3,7 +3,12 @@
  * execute. States, results and their order follow systemd.service(5) and systemd's service.c.
  */
 
-import type { ExecKey, ExitStatusSet, ServiceLifecycleSettings } from '@cluster/unit-manager/internal'
+import {
+  type ExecKey,
+  isCleanMainExit,
+  type ServiceLifecycleSettings,
+  shouldRestart,
+} from '@cluster/unit-manager/internal'
 import {
   type ExecCommandRef,
   initialServiceState,
@@ -252,7 +257,7 @@ function onMainExited(step: Step, exit: ProcessExit): Step {
   if (place === undefined) return step
   const { rules } = step
   const ignored = rules.commands[place.key][place.index]?.ignoreFailure === true
-  const result = ignored ? 'success' : resultOf(exit, isCleanMain(rules, exit))
+  const result = ignored ? 'success' : resultOf(exit, isCleanMainExit(rules, exit))
   const isLater = result !== 'success' && place.index > 0 && step.state.result === 'success'
   set(step, { mainPid: undefined, mainCommand: undefined, mainExit: exit })
   if (isLater) set(step, { failedCommand: { place, exit } })
@@ -357,35 +362,5 @@ function onDeadline(step: Step): Step {
   }
 }
 
-/** SIGHUP, SIGINT, SIGPIPE and SIGTERM, which systemd counts as a clean exit of a daemon. */
-const cleanExitSignals: ReadonlySet<number> = new Set([1, 2, 13, 15])
-
-const includes = ({ statuses, signals }: ExitStatusSet, exit: ProcessExit): boolean =>
-  exit.kind === 'exited' ? statuses.has(exit.status) : exit.kind === 'killed' && signals.has(exit.signal)
-
-function isCleanMain({ type, successExits }: ServiceLifecycleSettings, exit: ProcessExit): boolean {
-  if (includes(successExits, exit)) return true
-  if (exit.kind === 'exited') return exit.status === 0
-  return exit.kind === 'killed' && type !== 'oneshot' && cleanExitSignals.has(exit.signal)
-}
-
 const resultOf = (exit: ProcessExit, isClean: boolean): ServiceResult =>
   isClean ? 'success' : exit.kind === 'killed' ? 'signal' : exit.kind === 'unstarted' ? 'resources' : 'exit-code'
-
-/** Whether `Restart=` and the related exit status lists call for a restart after this result. */
-export function shouldRestart(rules: ServiceLifecycleSettings, { result, mainExit }: ServiceState): boolean {
-  if (result === 'start-limit-hit') return false
-  if (mainExit !== undefined && includes(rules.restartPreventExits, mainExit)) return false
-  if (mainExit !== undefined && includes(rules.restartForceExits, mainExit)) return true
-  const isFailure = result !== 'success' && result !== 'exec-condition'
-  return {
-    no: false,
-    // There is no watchdog here, because it needs sd_notify.
-    'on-watchdog': false,
-    always: result !== 'exec-condition',
-    'on-success': result === 'success',
-    'on-failure': isFailure,
-    'on-abnormal': isFailure && result !== 'exit-code',
-    'on-abort': result === 'signal',
-  }[rules.restart]
-}

@@ -1,4 +1,5 @@
 /** The `[Service]` settings that control the lifecycle of a service. */
+import type { UnitExit } from '../unit-manager.ts'
 
 /** The commands of a service, by their key in `[Service]`. */
 export const execKeys = [
@@ -48,4 +49,41 @@ export type ServiceLifecycleSettings = {
   readonly restartForceExits: ExitStatusSet
   /** The commands of each key in order. The state machine only needs to know whether they have the `-` prefix. */
   readonly commands: Readonly<Record<ExecKey, readonly { readonly ignoreFailure: boolean }[]>>
+}
+
+/** How a main process ended, if there was one and that is known. */
+type ProcessExit = UnitExit | { readonly kind: 'unstarted' | 'unknown' }
+
+/** SIGHUP, SIGINT, SIGPIPE and SIGTERM, which systemd counts as a clean exit of a daemon. */
+const cleanExitSignals: ReadonlySet<number> = new Set([1, 2, 13, 15])
+
+const includes = ({ statuses, signals }: ExitStatusSet, exit: ProcessExit): boolean =>
+  exit.kind === 'exited' ? statuses.has(exit.status) : exit.kind === 'killed' && signals.has(exit.signal)
+
+/** Whether this end of the main process counts as a success. */
+export function isCleanMainExit({ type, successExits }: ServiceLifecycleSettings, exit: ProcessExit): boolean {
+  if (includes(successExits, exit)) return true
+  if (exit.kind === 'exited') return exit.status === 0
+  return exit.kind === 'killed' && type !== 'oneshot' && cleanExitSignals.has(exit.signal)
+}
+
+/** Whether `Restart=` and the related exit status lists call for a restart after this result. */
+export function shouldRestart(
+  rules: ServiceLifecycleSettings,
+  { result, mainExit }: { readonly result: string; readonly mainExit?: ProcessExit | undefined },
+): boolean {
+  if (result === 'start-limit-hit') return false
+  if (mainExit !== undefined && includes(rules.restartPreventExits, mainExit)) return false
+  if (mainExit !== undefined && includes(rules.restartForceExits, mainExit)) return true
+  const isFailure = result !== 'success' && result !== 'exec-condition'
+  return {
+    no: false,
+    // There is no watchdog here, because it needs sd_notify.
+    'on-watchdog': false,
+    always: result !== 'exec-condition',
+    'on-success': result === 'success',
+    'on-failure': isFailure,
+    'on-abnormal': isFailure && result !== 'exit-code',
+    'on-abort': result === 'signal',
+  }[rules.restart]
 }

@@ -1,6 +1,6 @@
-import type { TimerBase } from '@cluster/unit-manager/internal'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
+import type { TimerBase } from './definition.ts'
 import { nextElapse, type TimerBaseTimes } from './timer-machine.ts'
 
 const fresh: TimerBaseTimes = {

@@ -2,7 +2,7 @@
  * When does a timer elapse next? Computed from monotonic milliseconds since boot, with the rules of systemd.timer(5)
  * for monotonic triggers. Pure.
  */
-import type { TimerSettings, TimerTrigger } from '@cluster/unit-manager/internal'
+import type { TimerSettings, TimerTrigger } from './definition.ts'
 
 /** The reference times of the `On…Sec=` triggers, in milliseconds since boot; undefined if the event never happened. */
 export type TimerBaseTimes = {
