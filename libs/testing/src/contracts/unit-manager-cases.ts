@@ -80,8 +80,101 @@ const hasCode =
     return true
   }
 
+/** A case about one service with these lines in `[Service]`, which has been asked to start. */
+const serviceCase = (
+  name: string,
+  unit: string,
+  lines: readonly string[],
+  story: (units: UnitManager, unit: string) => Promise<void>,
+): ContractCase => ({
+  name,
+  run: (open) =>
+    withUnits(open, [unit], async (units) => {
+      await units.load(unit, loadableUnit(`[Service]\n${lines.join('\n')}\n`))
+      await units.reload()
+      await units.start(unit)
+      await story(units, unit)
+    }),
+})
+
+/** The cases in which a program takes time, or ends by itself. */
+const processCases: readonly ContractCase[] = [
+  serviceCase(
+    'a oneshot is activating while it works, and fails if it is stopped meanwhile',
+    'contract-long.service',
+    ['Type=oneshot', 'ExecStart=/bin/sleep infinity'],
+    async (units, unit) => {
+      const working = await waitForUnitState(units, unit, 'at work', ({ mainPid }) => mainPid !== undefined)
+      deepStrictEqual([working.activeState, working.subState, working.job?.result], ['activating', 'start', 'running'])
+      await units.stop(unit)
+      const { activeState, result, exit } = await untilDone(units, unit, 'stop')
+      deepStrictEqual([activeState, result, exit], ['failed', 'signal', { kind: 'killed', signal: 15 }])
+    },
+  ),
+  serviceCase(
+    'a oneshot is terminated after TimeoutStartSec=',
+    'contract-late.service',
+    ['Type=oneshot', 'ExecStart=/bin/sleep infinity', 'TimeoutStartSec=100ms'],
+    async (units, unit) => {
+      const { activeState, result, job } = await untilDone(units, unit, 'start')
+      deepStrictEqual([activeState, result, job?.result], ['failed', 'timeout', 'failed'])
+    },
+  ),
+  serviceCase(
+    'a process that survives its stop signal is killed after TimeoutStopSec=',
+    'contract-stubborn.service',
+    ['ExecStart=/bin/sleep infinity', 'KillSignal=SIGWINCH', 'TimeoutStopSec=1'],
+    async (units, unit) => {
+      await waitForUnitState(units, unit, 'running', isRunning)
+      await units.stop(unit)
+      const { activeState, result, exit } = await untilDone(units, unit, 'stop')
+      deepStrictEqual([activeState, result, exit], ['failed', 'timeout', { kind: 'killed', signal: 9 }])
+    },
+  ),
+  serviceCase(
+    'a service that has crashed waits for RestartSec=, and a stop ends the wait',
+    'contract-crashed.service',
+    ['ExecStart=/bin/false', 'Restart=on-failure', 'RestartSec=1h'],
+    async (units, unit) => {
+      const seen = await waitForUnitState(units, unit, 'waiting', ({ subState }) => subState === 'auto-restart')
+      deepStrictEqual([seen.activeState, seen.result, seen.mainPid], ['activating', 'exit-code', undefined])
+      await units.stop(unit)
+      ok(hasEnded((await untilDone(units, unit, 'stop')).activeState))
+    },
+  ),
+  serviceCase(
+    'a service that keeps crashing is restarted until it reaches its start limit',
+    'contract-looping.service',
+    ['ExecStart=/bin/false', 'Restart=always', '[Unit]', 'StartLimitBurst=3', 'StartLimitIntervalSec=1h'],
+    async (units, unit) => {
+      const hasGivenUp = ({ subState, restarts = 0 }: UnitRuntimeState) => subState === 'failed' && restarts >= 2
+      strictEqual((await waitForUnitState(units, unit, 'failed', hasGivenUp)).result, 'exit-code')
+    },
+  ),
+  ...['OnActiveSec=100ms', 'OnCalendar=*:*:*'].map((trigger) => ({
+    name: `a timer with ${trigger} starts its service, which outlives it`,
+    run: (open: OpenUnitManager) =>
+      withUnits(open, ['contract-due.timer', 'contract-due.service'], async (units) => {
+        await units.load('contract-due.service', sleeper('due'))
+        await units.load('contract-due.timer', loadableUnit(`[Timer]\n${trigger}\nAccuracySec=1ms\n`))
+        await units.reload()
+        await units.start('contract-due.timer')
+        await waitForUnitState(units, 'contract-due.service', 'running', isRunning)
+        await waitForUnitState(
+          units,
+          'contract-due.timer',
+          'elapsed',
+          ({ timer }) => timer?.lastTriggerMs !== undefined,
+        )
+        await units.unload('contract-due.timer')
+        ok(isRunning(present((await units.list()).get('contract-due.service'))))
+      }),
+  })),
+]
+
 /** Every case; run them one after the other. */
 export const contractCases: readonly ContractCase[] = [
+  ...processCases,
   {
     name: 'a unit that was never loaded is not listed, and stopping or unloading it does nothing',
     run: (open) =>

@@ -1,19 +1,32 @@
 /** The state of the fake systemd's machine, and the lifecycle of its units: jobs, starts, stops and exits. */
 import type { Clock } from '@cluster/prelude'
 import type { FleetSettings, UnitEvaluation } from '@cluster/unit-file'
-import { hasEnded, type LoadableUnit, SystemdError, type UnitExit, type UnitPorts } from '@cluster/unit-manager'
+import {
+  hasEnded,
+  type LoadableUnit,
+  SystemdError,
+  type UnitExit,
+  type UnitPorts,
+  type UnitRuntimeState,
+} from '@cluster/unit-manager'
 import {
   createFencer,
   createJobQueue,
   createUnitChangeEmitter,
   describeCondition,
+  isCleanMainExit,
+  nextCalendarTime,
+  nextElapse,
   noDependencies,
+  type ServiceLifecycleSettings,
   serviceAlreadyActiveMessage,
+  shouldRestart,
   triggerNotLoadedMessage,
   type UnitDefinition,
   type UnitGraph,
   unitTypeOf,
 } from '@cluster/unit-manager/internal'
+import type { FakeHost, FakeProcess } from './fake-host.ts'
 
 export type FakeUnit = {
   file: LoadableUnit
@@ -35,6 +48,16 @@ export type FakeUnit = {
   unmetCondition: string | undefined
   /** Of a timer: when it last elapsed since its start. */
   lastTriggerMs?: number | undefined
+  nextElapseMs?: number | undefined
+  /** The main process, if the host runs it, and the settings of its start. */
+  main?: { readonly process: FakeProcess; readonly rules: ServiceLifecycleSettings } | undefined
+  previousRun?: UnitRuntimeState['previousRun']
+  /** The starts in the current `StartLimitIntervalSec=`. */
+  starts?: { readonly sinceMs: number; readonly count: number } | undefined
+  /** Cancels the timeout of the current substate. */
+  timeout?: AbortController | undefined
+  leftInactiveMs?: number
+  enteredInactiveMs?: number
 }
 
 export type ParsedFakeUnitFile = {
@@ -47,7 +70,8 @@ export type ParsedFakeUnitFile = {
 export type FakeMachine = ReturnType<typeof createFakeMachine>
 
 /** Creates a machine without units. Fencing deadlines are measured on `clock`. */
-export function createFakeMachine(clock: Clock) {
+export function createFakeMachine(clock: Clock, host?: FakeHost) {
+  const hasPath = host?.hasPath ?? ((path) => !path.startsWith('/nonexistent'))
   const units = new Map<string, FakeUnit>()
   /** The paths of the host's own units, by name. */
   const machineUnits = new Map<string, string>()
@@ -72,6 +96,7 @@ export function createFakeMachine(clock: Clock) {
   const stopWaiters = new Set<() => void>()
   let graph: UnitGraph = new Map()
   let invocations = 0
+  let bootMs = clock.nowMs()
 
   const jobs = createJobQueue({
     graph: () => graph,
@@ -101,13 +126,61 @@ export function createFakeMachine(clock: Clock) {
 
   function change(name: string, unit: FakeUnit, to: Partial<FakeUnit>): void {
     const was = unit.activeState
+    if (to.subState !== undefined) unit.timeout?.abort('left')
     Object.assign(unit, to)
+    const hasCrossed = hasEnded(was) !== hasEnded(unit.activeState)
+    if (hasCrossed) unit[hasEnded(was) ? 'leftInactiveMs' : 'enteredInactiveMs'] = clock.nowMs()
     if (unit.activeState === 'active' && was !== 'active' && was !== 'reloading') unit.startedAtMs = clock.nowMs()
     hub.announce([name])
     if (unit.activeState !== was) {
       jobs.changed(name, { was, is: unit.activeState, hasFailed: unit.activeState === 'failed' })
     }
     wakeStopWaiters()
+    if (unit.activeState !== was && host !== undefined) for (const [timer, each] of units) armTimer(timer, each)
+  }
+
+  /** Calls `act` if the unit is still in its current substate after this time. */
+  function setStateTimeout(unit: FakeUnit, ms: number, act: () => void): void {
+    unit.timeout?.abort('replaced')
+    if (ms === Number.POSITIVE_INFINITY) return
+    unit.timeout = new AbortController()
+    const { signal } = unit.timeout
+    void clock.sleep(ms, signal).then(() => signal.aborted || act())
+  }
+
+  /** As in systemd, a timer does not elapse while its unit runs. */
+  function armTimer(name: string, unit: FakeUnit): void {
+    const definition = unit.read?.definition
+    if (definition?.kind !== 'timer') return
+    const { rules } = definition.timer
+    const target = units.get(definition.timer.unit)
+    const { startedAtMs = bootMs, lastTriggerMs } = unit
+    const sinceBoot = (atMs: number | undefined) => atMs && atMs - bootMs
+    const monotonicMs = nextElapse(rules, {
+      activeMs: startedAtMs - bootMs,
+      startupMs: 0,
+      lastTriggerMs: sinceBoot(lastTriggerMs),
+      unitActiveMs: sinceBoot(target?.leftInactiveMs),
+      unitInactiveMs: sinceBoot(target?.enteredInactiveMs),
+    })
+    const fromMs = lastTriggerMs ?? (rules.isPersistent ? timerStamps.get(name) : undefined) ?? startedAtMs
+    const onCalendar = rules.calendars.flatMap((expression) => nextCalendarTime(expression, fromMs) ?? [])
+    const isWaiting = unit.activeState === 'active' && hasEnded(target?.activeState ?? 'inactive')
+    const nextMs = isWaiting ? Math.min(bootMs + (monotonicMs ?? Infinity), ...onCalendar) : Infinity
+    if (nextMs === (unit.nextElapseMs ?? Infinity)) return
+    unit.nextElapseMs = nextMs === Infinity ? undefined : nextMs
+    hub.announce([name])
+    setStateTimeout(unit, nextMs - clock.nowMs(), () => elapse(name, unit))
+  }
+
+  function elapse(name: string, unit: FakeUnit): void {
+    const definition = unit.read?.definition
+    unit.lastTriggerMs = clock.nowMs()
+    timerStamps.set(name, unit.lastTriggerMs)
+    hub.announce([name])
+    if (definition?.kind === 'timer' && units.get(definition.timer.unit)?.read !== undefined)
+      jobs.pull(definition.timer.unit)
+    if (host !== undefined) armTimer(name, unit)
   }
 
   function wakeStopWaiters(): void {
@@ -122,7 +195,7 @@ export function createFakeMachine(clock: Clock) {
     if (definition === undefined) return void jobs.finish(name, 'invalid')
     if (!fencer.admit(name)) return void jobs.finish(name, 'dependency')
     const unmet = [...definition.conditions, ...definition.asserts].find(
-      ({ parameter, negate }) => parameter.startsWith('/nonexistent') !== negate,
+      ({ parameter, negate }) => hasPath(parameter) === negate,
     )
     change(name, unit, { unmetCondition: unmet === undefined ? undefined : describeCondition(unmet) })
     if (unmet !== undefined) return void jobs.finish(name, definition.asserts.includes(unmet) ? 'assert' : 'skipped')
@@ -133,13 +206,58 @@ export function createFakeMachine(clock: Clock) {
     logs.delete(name)
     unit.lastTriggerMs = undefined
     unit.startedText = unit.file.text
+    if (restarts === 0) Object.assign(unit, { previousRun: undefined, starts: { sinceMs: clock.nowMs(), count: 1 } })
     change(name, unit, { invocationId, restarts, exit: undefined, wasStopped: false, result: 'success' })
     const start = startOf(name, definition)
     if (faults.failNextStart.delete(name)) return void end(name, unit, { kind: 'exited', status: 1 })
     if (start.failure !== undefined) return void end(name, unit, start.failure)
     const mainPid = unitTypeOf(name) === 'service' ? 1000 + invocations : undefined
-    if (faults.slowStart.has(name)) change(name, unit, { activeState: 'activating', subState: 'start', mainPid })
-    else settle(name, unit, definition, mainPid)
+    unit.main = spawn(name, unit, definition)
+    const isAtWork = unit.main?.rules.type === 'oneshot'
+    if (!isAtWork && !faults.slowStart.has(name)) return void settle(name, unit, definition, mainPid)
+    change(name, unit, { activeState: 'activating', subState: 'start', mainPid })
+    setStateTimeout(unit, unit.main?.rules.startTimeoutMs ?? Infinity, () => {
+      unit.result = 'timeout'
+      terminate(name, unit)
+    })
+  }
+
+  function spawn(name: string, unit: FakeUnit, definition: UnitDefinition): FakeUnit['main'] {
+    if (definition.kind !== 'service') return undefined
+    const { commands, rules } = definition.service
+    const exit = (how: UnitExit): void => {
+      if (unit.main !== undefined && unit.main.process === process) end(name, unit, how)
+    }
+    const process = host?.spawn({ unit: name, argv: commands.ExecStart[0]?.argv ?? [], text: unit.file.text, exit })
+    return process && { process, rules }
+  }
+
+  /** Handles the end of a process of the host: the service is done, has failed, or waits for `RestartSec=`. */
+  function reap(name: string, unit: FakeUnit, { process, rules }: NonNullable<FakeUnit['main']>, exit: UnitExit): void {
+    const failure = exit.kind === 'killed' ? 'signal' : 'exit-code'
+    const result = unit.result !== 'success' || isCleanMainExit(rules, exit) ? unit.result : failure
+    Object.assign(unit, { main: undefined, mainPid: undefined, result, exit })
+    process.onEnded?.()
+    const { wasStopped, invocationId } = unit
+    if (!wasStopped && result === 'success' && rules.remainAfterExit)
+      return void change(name, unit, { activeState: 'active', subState: 'exited' })
+    // systemd also passes through the final state before `auto-restart`, which ends jobs and stops bound units.
+    change(name, unit, result === 'success' ? isDead : hasFailed)
+    if (wasStopped || unit.invocationId !== invocationId || !shouldRestart(rules, { result, mainExit: exit })) return
+    change(name, unit, { activeState: 'activating', subState: 'auto-restart' })
+    setStateTimeout(unit, rules.restartMs, () => restart(name, unit, rules))
+  }
+
+  function restart(name: string, unit: FakeUnit, { startLimit }: ServiceLifecycleSettings): void {
+    const { starts, invocationId, result, exit } = unit
+    const isFresh = starts === undefined || starts.sinceMs + startLimit.intervalMs < clock.nowMs()
+    unit.starts = isFresh ? { sinceMs: clock.nowMs(), count: 1 } : { ...starts, count: starts.count + 1 }
+    if (startLimit.burst > 0 && unit.starts.count > startLimit.burst)
+      return void change(name, unit, { ...hasFailed, result: result === 'success' ? 'start-limit-hit' : result })
+    unit.previousRun = result === 'success' ? undefined : { invocationId, result, exit }
+    change(name, unit, isDead)
+    jobs.autoRestart(name)
+    launch(name, unit, unit.restarts + 1)
   }
 
   /** Completes a start: the unit is active, or a oneshot has finished. */
@@ -154,18 +272,21 @@ export function createFakeMachine(clock: Clock) {
 
   /** @param failure how the main process ended, if that caused the failure */
   function end(name: string, unit: FakeUnit, failure: UnitExit | undefined): void {
+    if (unit.main !== undefined) return void reap(name, unit, unit.main, failure ?? { kind: 'exited', status: 0 })
     const before = unit.activeState
     if (hasEnded(before)) change(name, unit, { activeState: 'activating', subState: 'start' })
     const exit = failure ?? (unitTypeOf(name) === 'service' ? { kind: 'exited', status: 0 } : undefined)
     const result = failure === undefined ? 'success' : failure.kind === 'killed' ? 'signal' : 'exit-code'
-    const states = failure === undefined ? { activeState: 'inactive', subState: 'dead' } : hasFailed
+    const states = failure === undefined ? isDead : hasFailed
     change(name, unit, { ...states, result, exit, mainPid: undefined })
   }
 
   function halt(name: string, unit: FakeUnit): void {
     if (faults.refuseStop.has(name)) return void jobs.finish(name, 'failed')
     unit.wasStopped = true
-    if (isDraining(unit)) return
+    if (unit.subState === 'auto-restart') return void change(name, unit, isDead)
+    if (isDraining(unit) || (unit.main !== undefined && unit.activeState === 'deactivating')) return
+    unit.main?.process.onStop?.()
     const { invocationId, settings } = unit
     const drains = settings.drainMs > 0 && unitTypeOf(name) === 'service' && unit.activeState === 'active'
     if (!drains || fencer.stateOf(name)?.wasInterrupted === true) return void terminate(name, unit)
@@ -177,8 +298,33 @@ export function createFakeMachine(clock: Clock) {
 
   /** Sends the stop signal. */
   function terminate(name: string, unit: FakeUnit): void {
-    if (faults.slowStop.has(name)) change(name, unit, { activeState: 'deactivating', subState: 'stop-sigterm' })
-    else end(name, unit, undefined)
+    const { main } = unit
+    if (main === undefined && !faults.slowStop.has(name)) return void end(name, unit, undefined)
+    change(name, unit, { activeState: 'deactivating', subState: 'stop-sigterm' })
+    if (main === undefined) return
+    // The unit managers add `DrainSec=` to `TimeoutStopSec=`.
+    setStateTimeout(unit, main.rules.stopTimeoutMs + unit.settings.drainMs, () => {
+      unit.result = 'timeout'
+      end(name, unit, { kind: 'killed', signal: 9 })
+    })
+    main.process.terminate()
+  }
+
+  function reboot(): void {
+    const before = [...units]
+    for (const [name] of before) fencer.define(name, undefined)
+    units.clear()
+    logs.clear()
+    updateGraph()
+    for (const [name, unit] of before) {
+      unit.timeout?.abort('reboot')
+      unit.main?.process.onEnded?.()
+      unit.main = undefined
+      jobs.forget(name)
+    }
+    bootMs = clock.nowMs()
+    wakeStopWaiters()
+    hub.announce(before.map(([name]) => name))
   }
 
   function requireUnit(name: string): FakeUnit {
@@ -196,7 +342,7 @@ export function createFakeMachine(clock: Clock) {
   }
 
   const state = { units, machineUnits, hub, calls, logs, timerStamps, faults, bus, pulls, stopWaiters, jobs, fencer }
-  return { ...state, launch, settle, end, requireUnit, updateGraph, wakeStopWaiters }
+  return { ...state, launch, settle, end, elapse, reboot, requireUnit, updateGraph }
 }
 
 type Units = { readonly units: ReadonlyMap<string, FakeUnit>; readonly machineUnits: ReadonlyMap<string, string> }
@@ -219,6 +365,7 @@ function triggerRefusal(
 /** Whether the unit waits for the end of `DrainSec=`. */
 const isDraining = ({ subState }: FakeUnit): boolean => subState === 'stop'
 
+const isDead = { activeState: 'inactive', subState: 'dead' } as const
 const hasFailed = { activeState: 'failed', subState: 'failed' } as const
 
 /** The unit that a timer, path or socket triggers; none for a socket with `Accept=yes`. */
@@ -241,7 +388,7 @@ type Start = {
   readonly failure?: UnitExit | undefined
 }
 
-const ended = { activeState: 'inactive', subState: 'dead', hasProcess: false } as const
+const ended = { ...isDead, hasProcess: false } as const
 
 function startOf(name: string, definition: UnitDefinition): Start {
   if (definition.kind === 'service') {

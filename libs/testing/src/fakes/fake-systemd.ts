@@ -1,13 +1,14 @@
 /**
  * One machine's systemd in memory, for tests and simulations. As in real systemd, a start needs a reload, unit files
  * are parsed by systemd's rules, jobs have results, propagate along dependencies and are skipped by conditions, and
- * units keep running when the manager is closed. Paths below `/nonexistent` do not exist; all others do. Timers elapse
- * only when a test says so, and drop-ins are not read.
+ * units keep running when the manager is closed. Drop-ins are not read. Without a `FakeHost`, paths below
+ * `/nonexistent` do not exist while all others do, and timers elapse only when a test says so.
  */
 import type { Clock } from '@cluster/prelude'
 import { systemClock } from '@cluster/prelude/system'
 import { hasEnded, type UnitExit, type UnitManager, type UnitRuntimeState } from '@cluster/unit-manager'
 
+import type { FakeHost } from './fake-host.ts'
 import { createFakeMachine } from './fake-machine.ts'
 import { openFakeUnitManager, readFakeUnitState } from './fake-unit-manager.ts'
 
@@ -73,10 +74,16 @@ export type FakeSystemd = {
   readonly reboot: () => void
 }
 
-/** Creates a machine without units. Fencing deadlines are measured on `clock`. */
-export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Clock } = {}): FakeSystemd {
-  const machine = createFakeMachine(clock)
-  const { units, machineUnits, hub, calls, logs, faults, bus, jobs, fencer, launch, settle, end, requireUnit } = machine
+/** Creates a machine without units. Its timeouts are measured on `clock`, and `host` runs its programs. */
+export function createFakeSystemd({
+  clock = systemClock,
+  host,
+}: {
+  readonly clock?: Clock
+  readonly host?: FakeHost | undefined
+} = {}): FakeSystemd {
+  const machine = createFakeMachine(clock, host)
+  const { units, machineUnits, hub, calls, logs, faults, bus, jobs, launch, settle, end, requireUnit } = machine
   return {
     open: () => openFakeUnitManager(machine),
     runtimeOf: (name) => {
@@ -103,7 +110,8 @@ export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Cl
     },
     crash: (name, exit = { kind: 'exited', status: 1 }) => {
       const unit = requireUnit(name)
-      if (hasEnded(unit.activeState)) return
+      if (hasEnded(unit.activeState) || unit.subState === 'auto-restart') return
+      if (unit.main !== undefined) return end(name, unit, exit)
       end(name, unit, exit)
       const definition = unit.read?.definition
       const restart = definition?.kind === 'service' ? definition.service.rules.restart : 'no'
@@ -114,14 +122,7 @@ export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Cl
       requireUnit(name)
       jobs.pull(name)
     },
-    elapse: (name) => {
-      const unit = requireUnit(name)
-      const definition = unit.read?.definition
-      unit.lastTriggerMs = clock.nowMs()
-      machine.timerStamps.set(name, unit.lastTriggerMs)
-      hub.announce([name])
-      if (definition?.kind === 'timer' && units.has(definition.timer.unit)) jobs.pull(definition.timer.unit)
-    },
+    elapse: (name) => machine.elapse(name, requireUnit(name)),
     timerStampOf: (name) => machine.timerStamps.get(name),
     say: (name, line) => void logs.set(name, [...(logs.get(name) ?? []), line]),
     refuse: (name) => void faults.refuse.add(name),
@@ -149,15 +150,6 @@ export function createFakeSystemd({ clock = systemClock }: { readonly clock?: Cl
       bus.isConnected = true
       hub.announce(units.keys())
     },
-    reboot: () => {
-      const names = [...units.keys()]
-      for (const name of names) fencer.define(name, undefined)
-      units.clear()
-      logs.clear()
-      machine.updateGraph()
-      for (const name of names) jobs.forget(name)
-      machine.wakeStopWaiters()
-      hub.announce(names)
-    },
+    reboot: machine.reboot,
   }
 }

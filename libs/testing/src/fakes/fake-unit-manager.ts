@@ -225,11 +225,14 @@ export function readFakeUnitState(
     ...(unit.restarts > 0 && { restarts: unit.restarts }),
     ...(unit.activeState === 'active' && { startedAtMs: unit.startedAtMs }),
     ...portsAndHealthCheck(unit.settings, unit.ports),
+    ...(unit.previousRun !== undefined && { previousRun: unit.previousRun }),
     job,
     exit: unit.exit,
     ...(unit.wasStopped && hasEnded(unit.activeState) && { wasStopped: true }),
     unmetCondition: unit.unmetCondition,
-    ...(unitTypeOf(name) === 'timer' && { timer: { lastTriggerMs: unit.lastTriggerMs } }),
+    ...(unitTypeOf(name) === 'timer' && {
+      timer: { lastTriggerMs: unit.lastTriggerMs, nextElapseMs: unit.nextElapseMs },
+    }),
     atMostOne: fencer.stateOf(name),
   }
 }
