@@ -171,8 +171,11 @@ export function readSettingValues<Key extends FleetSettingKey>(
  */
 export function readFleetSettings(unitName: string, options: readonly UnitOption[]): FleetSettings {
   const own = options.filter(({ section }) => section === 'X-Fleet')
+  const present = new Set(own.map(({ name }) => name))
   const all = <Key extends FleetSettingKey>(key: Key): readonly ValueOf<Key>[] =>
-    readSettingValues(unitName, own, key).flatMap(({ value }) => (value === undefined ? [] : [value]))
+    present.has(key)
+      ? readSettingValues(unitName, own, key).flatMap(({ value }) => (value === undefined ? [] : [value]))
+      : []
   const last = <Key extends FleetSettingKey>(key: Key) => all(key).at(-1)
   const ports = all('Port')
   const needs = { ...Object.fromEntries(all('Resource')), memory: last('Memory'), cpu: last('CPU') }
