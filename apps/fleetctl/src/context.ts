@@ -14,6 +14,8 @@ import type { GlobalFlagSources, GlobalFlagValues } from './global-flags.ts'
 type Host = {
   /** `machine_id` of fleet.conf, or else the text of /etc/machine-id; `undefined` when there is none. */
   readonly machineId: () => Promise<string | undefined>
+  /** The kernel's boot ID, 32 hex digits; `''` if it cannot be read. */
+  readonly bootId: () => Promise<string>
   /** The user's home directory. */
   readonly homeFolder: string
   /** Whether stdin and stdout are both a terminal. */

@@ -41,6 +41,7 @@ const surroundings = (settings: GlobalFlagValues, settingSources: GlobalFlagSour
   },
   host: {
     machineId: async () => (await computer()).readOwnMachineId(),
+    bootId: async () => (await computer()).readOwnBootId(),
     homeFolder: homedir(),
     hasTerminal: async () => (await computer()).hasTerminal(),
     readPipedInput: async (...given) => (await import('./prompt.ts')).readPipedInput(...given),

@@ -3,7 +3,7 @@
 import { basename } from 'node:path'
 import { memoryIo, runCommandLine } from '@cluster/cli'
 import type { FileReadResult, UnitFileReader } from '@cluster/fleet-ops'
-import { err, ok } from '@cluster/prelude'
+import { type Clock, err, ok } from '@cluster/prelude'
 import { buildRevision, createSourceTree, type SourceProblem } from '@cluster/rollout'
 import type { JournalEntry } from '@cluster/unit-manager'
 import type { HostUnit } from '@cluster/unit-manager/internal'
@@ -71,10 +71,40 @@ export async function fleetctlWith(
   argv: readonly string[],
   options: FleetctlOptions & { readonly passTime: (ms: number) => Promise<void> },
 ): Promise<Outcome> {
-  const { interruptAfterMs = 600_000, env = {}, isTerminal = false, stdin = '', lookMs = 0 } = options
-  const io = memoryIo({ env, isTerminal, stdin })
+  const { interruptAfterMs = 600_000, lookMs = 0 } = options
   const interruption = new AbortController()
   let nowMs = 0
+  const clock: Clock = {
+    nowMs: () => Date.UTC(2026, 0, 2) + nowMs,
+    monotonicMs: () => {
+      nowMs += lookMs
+      return nowMs
+    },
+    sleep: async (ms, signal) => {
+      let leftMs = ms
+      do {
+        const stepMs = Math.min(leftMs, sleepStepMs)
+        leftMs -= stepMs
+        nowMs += stepMs
+        await options.passTime(stepMs)
+        if (nowMs >= interruptAfterMs) interruption.abort()
+      } while (leftMs > 0 && signal?.aborted !== true)
+    },
+  }
+  return { ...(await runFleetctl(world, argv, { ...options, clock, interruption })), elapsedMs: nowMs }
+}
+
+/** Runs fleetctl on a clock that the caller advances. Aborting `interruption` is Ctrl-C. */
+export async function runFleetctl(
+  world: AnyWorld,
+  argv: readonly string[],
+  options: Omit<FleetctlOptions, 'interruptAfterMs' | 'lookMs'> & {
+    readonly clock: Clock
+    readonly interruption: AbortController
+  },
+): Promise<Omit<Outcome, 'elapsedMs'>> {
+  const { env = {}, isTerminal = false, stdin = '', clock, interruption } = options
+  const io = memoryIo({ env, isTerminal, stdin })
   const files: UnitFileReader = {
     exists: async (path) => world.files.has(path),
     isFolder: async (path) => [...world.files.keys()].some((file) => file.startsWith(`${path}/`)),
@@ -120,25 +150,10 @@ export async function fleetctlWith(
     settings,
     settingSources,
     files,
-    clock: {
-      nowMs: () => Date.UTC(2026, 0, 2) + nowMs,
-      monotonicMs: () => {
-        nowMs += lookMs
-        return nowMs
-      },
-      sleep: async (ms, signal) => {
-        let leftMs = ms
-        do {
-          const stepMs = Math.min(leftMs, sleepStepMs)
-          leftMs -= stepMs
-          nowMs += stepMs
-          await options.passTime(stepMs)
-          if (nowMs >= interruptAfterMs) interruption.abort()
-        } while (leftMs > 0 && signal?.aborted !== true)
-      },
-    },
+    clock,
     host: {
       machineId: async () => world.machineId,
+      bootId: async () => '',
       homeFolder: '/home/core',
       hasTerminal: async () => isTerminal,
       readPipedInput: async () => (isTerminal ? undefined : Buffer.from(stdin, 'latin1')),
@@ -187,5 +202,5 @@ export async function fleetctlWith(
     openFleet: world.openFleet,
   })
   const exit = await runCommandLine(fleetctl, argv, io, surroundings)
-  return { exit, ...io.written, elapsedMs: nowMs }
+  return { exit, ...io.written }
 }

@@ -1,5 +1,4 @@
 /** `fleetctl reboot`: shows the reboot queue, adds machines to it, or takes them out. Not in the original. */
-import { readFile } from 'node:fs/promises'
 import { booleanFlag, exitCodes, type FlagValues, numberFlag, outputFlag, printJson, printTable } from '@cluster/cli'
 import { type FleetReboot, isFleetApiError } from '@cluster/fleet-api'
 import { type MachineDetails, type MachinesById, runOperation } from '@cluster/fleet-ops'
@@ -159,7 +158,7 @@ async function cancel(call: Call, queue: readonly FleetReboot[], ids: readonly s
 async function reboot(call: Call, targets: readonly MachineDetails[]): Promise<number> {
   const { context, flags } = call
   const { io, fleet, signal, ask } = context
-  const ownBootId = (await readFile('/proc/sys/kernel/random/boot_id', 'utf8').catch(() => '')).replaceAll(/[-\n]/g, '')
+  const ownBootId = await context.host.bootId()
   const own = targets.find(({ bootId }) => bootId === ownBootId)?.id
   // This machine goes as late as possible, so that the command sees most of the reboots.
   const ids = targets.map(({ id }) => id).sort((one, other) => Number(one === own) - Number(other === own))
