@@ -17,6 +17,8 @@ export type RunUnitStepsOptions = {
   readonly units: UnitManager
   /** Returns the unit file to write for a load. */
   readonly content: (unit: string) => LoadableUnit | undefined
+  /** Whether the registry has moved or removed the unit since the round was planned. */
+  readonly isWithdrawn: (unit: string) => boolean
   readonly onDone: (step: AgentStep | ReloadTask) => void
   readonly onFailed: (step: AgentStep | ReloadTask, error: unknown) => void
   /** Called when an unload outlasts its timeout. It continues in the background until the promise resolves. */
@@ -35,7 +37,17 @@ const unloadTimeoutMs = 500
 /** Resolves when all steps except slow unloads are done, and tells whether a reload is still needed. Never rejects. */
 export async function runUnitSteps(
   steps: readonly AgentStep[],
-  { units, content, onDone, onFailed, onSlow, beginUnitReload, isReloadPending, clock }: RunUnitStepsOptions,
+  {
+    units,
+    content,
+    isWithdrawn,
+    onDone,
+    onFailed,
+    onSlow,
+    beginUnitReload,
+    isReloadPending,
+    clock,
+  }: RunUnitStepsOptions,
 ): Promise<{ readonly isReloadPending: boolean }> {
   const skipped = new Set<string>()
   const triggersFirst = triggersThenOthers(steps).flat()
@@ -88,6 +100,8 @@ export async function runUnitSteps(
     }
   }
   await each(of('stop'), ({ unit }) => units.stop(unit))
+  // A reload can take seconds. The unit's next machine has seen no state of it here, and so does not wait for its stop.
+  for (const { unit } of starts) if (isWithdrawn(unit)) skipped.add(unit)
   const start = ({ kind, unit }: AgentStep): Promise<void> =>
     kind === 'restart' ? units.restart(unit) : units.start(unit)
   // systemd refuses to start a socket whose service is running, so sockets, timers and paths start first.

@@ -16,7 +16,10 @@ import { unitHashAndTarget } from './observe.ts'
 import { type AgentStep, isStartOrRestart } from './round-plan.ts'
 import { stepBackOffKey, type UnitEvent } from './unit-fsm.ts'
 
-export type StepRunnerOptions = Pick<ControllerContext, 'units' | 'runtimeCache' | 'checkpointer' | 'events'> & {
+export type StepRunnerOptions = Pick<
+  ControllerContext,
+  'units' | 'observed' | 'runtimeCache' | 'checkpointer' | 'events'
+> & {
   readonly managed: ManagedUnits
   /** Called after every step, because the state to publish may have changed. */
   readonly onActed: () => void
@@ -111,6 +114,8 @@ export function createStepRunner(options: StepRunnerOptions) {
     const outcome = await runUnitSteps(ready, {
       units,
       content: (unit) => view.units.get(unit),
+      isWithdrawn: (unit) =>
+        (options.observed.view() ?? view).units.get(unit)?.machine !== view.units.get(unit)?.machine,
       onDone(step) {
         if (step.kind === 'reload') reloadBackOff = undefined
         else if (step.kind !== 'reload-unit')
