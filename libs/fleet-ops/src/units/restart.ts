@@ -59,7 +59,7 @@ export async function* restartUnits(
   for (const [index, stored] of units.entries()) {
     const { name, options, currentState } = stored
     const [global, wasRunning] = [isGlobalUnit(name, options), isRunning(stored)]
-    if (!wasRunning && onlyIfRunning?.has(name) === true) continue
+    if ((!wasRunning || stored.targetState === 'loaded') && onlyIfRunning?.has(name) === true) continue
     if (!wasRunning && currentState !== 'loaded') {
       yield { kind: 'not-restartable', unit: name, stored }
       hasFailed = true
@@ -68,6 +68,9 @@ export async function* restartUnits(
     const statesBefore = await findUnitStates(context.fleet, [name], context.signal)
     const unit: StartingUnit = { name, options, isGlobal: global, source: sourceOf(stored), statesBefore }
     yield { kind: 'restart-begun', unit: name, stored, remaining: units.slice(index + 1).map((other) => other.name) }
+    // A stop is still under way. Without this, the unit would run again while its target state says that it should not.
+    if (wasRunning && stored.targetState === 'loaded')
+      await context.fleet.setTargetState(name, 'launched', context.signal)
     const members = groups.get(groupOf(stored.name)) ?? []
     const place = { isOneOfSeveral: members.length > 1, isFollowed: members.length > 1 && members.at(-1) !== stored }
     const restart = global ? restartGlobal : wasRunning ? restartMember : startLoaded
