@@ -230,7 +230,7 @@ module.exports = {
       name: 'tests-are-not-imported',
       severity: 'error',
       from: { path: sources(...layers), pathNot: tests },
-      // tools/vectors replays recorded dialogues against fleetctl in its own process.
+      // tools/vectors and tools/simulate run fleetctl in their own process.
       to: {
         path: '(\\.test\\.ts$|^(libs|apps|tools)/[^/]+/(test|e2e)/)',
         pathNot: '^apps/fleetctl/test/in-process\\.ts$',

@@ -3,6 +3,7 @@ import { accessBugs } from './bugs/access.ts'
 import { guideBugs } from './bugs/guides.ts'
 import { hostBugs } from './bugs/hosts.ts'
 import { invariantBugs } from './bugs/invariants.ts'
+import { operatorBugs } from './bugs/operator.ts'
 import { replicationBugs } from './bugs/replication.ts'
 import { rolloutBugs } from './bugs/rollout.ts'
 import { secretBugs } from './bugs/secrets.ts'
@@ -24,6 +25,7 @@ export const plantedBugs = Object.entries({
   access: accessBugs,
   'stolen-machine': stolenMachineBugs,
   hosts: hostBugs,
+  operator: operatorBugs,
   rollout: simulated(rolloutBugs, '## Rollouts', 'rollouts violate no invariant'),
   replication: simulated(replicationBugs, '## Invariants', 'clusters violate no invariant'),
 }).flatMap(([topic, bugs]) => bugs.map((bug) => ({ ...bug, topic })))

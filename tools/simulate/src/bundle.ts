@@ -5,16 +5,22 @@ import { type Mutation, plant } from '@cluster/mutation'
 import { build } from 'esbuild'
 
 /** @param root of the repository: the sources are built as they are now */
-export async function bundleSimulation(root: string, bug: Mutation | undefined): Promise<string> {
+export async function bundleSimulation(
+  root: string,
+  bug: Mutation | undefined,
+  worker: 'seed' | 'script' = 'seed',
+): Promise<string> {
   const { outputFiles } = await build({
-    entryPoints: [join(root, 'tools/simulate/src/seed-worker.ts')],
+    entryPoints: [join(root, `tools/simulate/src/${worker}-worker.ts`)],
     bundle: true,
     write: false,
     platform: 'node',
     format: 'cjs',
     target: 'node20',
     conditions: ['@cluster/source'],
-    logLevel: 'warning',
+    // Optional dependencies of the commands that work on the local machine, which the simulation never runs.
+    external: ['x11', 'usocket', 'koffi'],
+    logLevel: 'error',
     plugins: [
       {
         name: 'plant',

@@ -1,71 +1,82 @@
-import { expect, it } from 'vitest'
-import type { ScenarioName } from '../src/store/scenarios.ts'
-import { type StoreSimOptions, simulateStore } from '../src/store/simulate-store.ts'
+/** The simulated operator: its first seeds, the scripts of known failures, and scripts that must keep every promise. */
+import { readdirSync, readFileSync } from 'node:fs'
+import { sampleSeeds } from '@cluster/testing/support/sample-size'
+import { projectRoot } from '@cluster/testing/support/workspace-copy'
+import { afterAll, expect, it } from 'vitest'
+import { bundleSimulation } from '../src/bundle.ts'
+import { drawScript } from '../src/operator/draw-script.ts'
+import { scriptLines } from '../src/operator/script.ts'
+import { knownFailures } from '../src/oracle/known-failures.ts'
+import { failureKey } from '../src/oracle/promises.ts'
+import { openScriptRunner } from '../src/run-operator.ts'
 
-const timeout = 300_000
-const seedsMax = 60
+const bundle = await bundleSimulation(projectRoot, undefined, 'script')
+const runner = openScriptRunner(bundle)
+afterAll(() => runner[Symbol.asyncDispose]())
 
-/**
- * Runs seeds until each situation has occurred, and expects no violation. A pinned seed would stop reaching its situation
- * with any change of the code.
- */
-async function reach(situations: readonly string[], options: StoreSimOptions): Promise<void> {
-  const missing = new Set(situations)
-  for (let seed = 1; seed <= seedsMax && missing.size > 0; seed += 1) {
-    const { violation, reached } = await simulateStore(seed, options)
-    expect([seed, violation]).toEqual([seed, undefined])
-    for (const situation of reached) missing.delete(situation)
-  }
-  expect([...missing]).toEqual([])
+const knownFolder = `${import.meta.dirname}/known-failures`
+const fileOf = (key: string): string => `${key.replace('/', '.')}.txt`
+
+/** Runs a script that must keep every promise. */
+async function expectNoFailure(script: string) {
+  const outcome = await runner.run(scriptLines(script))
+  expect(outcome.failures, outcome.transcript.join('\n')).toEqual([])
+  return outcome
 }
 
-it.each<[string, ScenarioName, string]>([
-  ['a member with an empty disk is refused', 'emptied-disk', 'a member exits with kv-server/lost-log'],
-  ['the first member of a grown cluster is refused', 'emptied-first-member', 'a handshake is refused with 412'],
-  ['a cluster that is founded twice keeps its histories apart', 'double-founding', 'a handshake is refused with 412'],
-  ['members with swapped disks do not start', 'swapped-disks', 'a member exits with kv-server/other-member'],
-  ['a member with an old copy of its disk is refused', 'old-copy', 'a member exits with kv-server/lost-log'],
-  ['a restored backup grows into a cluster', 'restore', 'the members API answers a POST with 201'],
-  ['a force flag that is left on acts once', 'force-after-loss', 'a member restarts with the flag left on'],
-  ['a member of a working cluster is not forced', 'force-by-mistake', 'a member exits with replica/cluster-alive'],
-  ['one wrong clock does not set the time', 'wrong-clock', 'all members start with a wrong clock among them'],
-  ['a removal that costs the majority is refused', 'unsafe-removal', 'the members API answers a DELETE with 409'],
-  ['a write that waited in a socket past its deadline is refused', 'stalled-stream', 'a call fails with timeout'],
-  ['a stream for the former member at an address is refused', 'reused-address', 'a handshake is refused with 412'],
-  [
-    'a follower gets its snapshot soon although a late request has restarted the transfer',
-    'restarted-transfer',
-    'a late request restarts a snapshot transfer',
-  ],
-  [
-    'a member closes although its unfinished snapshot cannot be removed',
-    'stop-during-transfer',
-    'an unfinished snapshot cannot be removed',
-  ],
-])('%s', { timeout }, (_, scenario, situation) => reach([situation], { scenario }))
+it.each(sampleSeeds(120))('seed %i has only known failures', async (seed) => {
+  const unknown = (await runner.run(drawScript(seed))).failures.filter((each) => !(failureKey(each) in knownFailures))
+  expect(unknown, `npm run simulate -- --operator --seed ${seed}`).toEqual([])
+})
 
-it('a member survives crashes and disk faults around snapshots and membership changes', { timeout }, () =>
-  reach(
-    [
-      'a member crashes right after a membership change',
-      "a member starts with a leader's snapshot that its log has not recorded",
-      'the snapshot of the leader cannot be stored',
-      'a leader stops while it sends a snapshot',
-      'a member is paused while it starts',
-      'a sync fails',
-    ],
-    {
-      scenario: 'membership-changes',
-      faults: {
-        founders: 3,
-        snapshotEvery: 8,
-        entriesKept: 0,
-        tornWrites: 0.7,
-        crashEveryMs: 4_000,
-        changeEveryMs: 3_000,
-        pauseEveryMs: 4_000,
-        transferEveryMs: 500,
-      },
-    },
-  ),
-)
+it.each(Object.keys(knownFailures))('the known failure %s still occurs', async (key) => {
+  const { failures } = await runner.run(scriptLines(readFileSync(`${knownFolder}/${fileOf(key)}`, 'utf8')), key)
+  expect(failures.map(failureKey), 'if it is fixed, delete its row, and move its script into this file').toContain(key)
+})
+
+it('the list of known failures only shrinks', () => {
+  expect(Object.keys(knownFailures), 'fix a new failure; lower this number with each fix').toHaveLength(23)
+  expect(readdirSync(knownFolder).sort()).toEqual(Object.keys(knownFailures).map(fileOf).sort())
+})
+
+it('a seed gives the same run in a new worker as in one that has run others', async () => {
+  await using fresh = openScriptRunner(bundle)
+  const outcome = await fresh.run(drawScript(5))
+  expect(outcome.transcript.length).toBeGreaterThan(30)
+  expect(await runner.run(drawScript(5))).toEqual(outcome)
+})
+
+it('a database waits for its machine through a drain and a power cut', async () => {
+  const { succeeded } = await expectNoFailure(`
+    write shop/db.service StateDirectory=shop Port=5432 replay=5
+    fleetctl apply --yes shop/
+    fleetctl drain --yes @db
+    power-off @db
+    sleep 30
+    settle
+    fleetctl status
+  `)
+  expect(succeeded).toEqual(['apply', 'uncordon', 'status'])
+})
+
+it('a unit that moves while its machine loads it starts only at its new place', () =>
+  expectNoFailure(`
+    write shop/web@.service Replicas=3 DrainSec=1
+    fleetctl apply --yes shop/ &
+    timeout 0.055 fleetctl reboot --yes --all
+    fleetctl drain --yes m3
+  `))
+
+it('a restart that overtakes a stop leaves the unit running', async () => {
+  const { succeeded } = await expectNoFailure(`
+    write shop/web.service Port=auto
+    fleetctl apply --yes shop/
+    cut @web
+    fleetctl stop --no-block web
+    fleetctl restart web &
+    sleep 0.5
+    settle
+    fleetctl status shop/
+  `)
+  expect(succeeded).toEqual(['apply', 'stop', 'restart', 'status'])
+})

@@ -53,11 +53,4 @@ export const rolloutBugs: readonly Mutation[] = [
     find: 'goal !== undefined && blockedBy === undefined',
     replace: 'goal !== undefined',
   },
-  {
-    name: 'home-ignored',
-    about: 'the scheduler moves a sticky unit off a lost machine',
-    file: 'libs/scheduler/src/rules/constraints.ts',
-    find: 'if (home !== undefined) homes.set(unit.name, home)',
-    replace: '',
-  },
 ]

@@ -14,8 +14,7 @@ const drainMs = 1000
 const isUp = ({ phase }: Process): boolean => phase === 'starting' || phase === 'ready' || phase === 'draining'
 const isJob = (unit: string): boolean => unit === 'migrate.service'
 
-/** @param onStart called before each start of a process */
-export function createAgent(world: World, machine: SimMachine, onStart: (unit: string, machine: SimMachine) => void) {
+export function createAgent(world: World, machine: SimMachine) {
   const { timeline, registry, between } = world
   const { id, processes } = machine
   const published = new Map<string, string>()
@@ -44,7 +43,6 @@ export function createAgent(world: World, machine: SimMachine, onStart: (unit: s
   }
 
   function run(name: string, process: Process): void {
-    onStart(name, machine)
     Object.assign(process, { phase: 'starting', invocation: ++invocations })
     const [behaviour] = process.version.split('-')
     later(between(100, 1500), name, process, () => {

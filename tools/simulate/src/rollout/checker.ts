@@ -8,7 +8,7 @@ import type { Application, Step, Write } from '@cluster/rollout'
 import type { EngineTask } from '@cluster/scheduler'
 import { violated } from '@cluster/testing/internal/sim'
 import { minReadyMs, type Shape } from './applications.ts'
-import { type SimMachine, textOn, versionOf, type World } from './world.ts'
+import { textOn, versionOf, type World } from './world.ts'
 
 export type Checker = ReturnType<typeof createChecker>
 
@@ -21,7 +21,6 @@ const isGood = (version: string): boolean => version.startsWith('good')
 const companions = ['web@1.service', 'side.service']
 
 export function createChecker(world: World, shape: Shape) {
-  let home: string | undefined
   let hasBeenSick = false
   const applicationOf = (view: ClusterView) => view.records.application.get('shop')
   const groupsOf = (application: Application | undefined, number: number | undefined) =>
@@ -150,12 +149,6 @@ export function createChecker(world: World, shape: Shape) {
   return {
     noteSickness(): void {
       hasBeenSick = true
-    },
-    beforeStart(unit: string, { id }: SimMachine): void {
-      if (unit !== 'db.service') return
-      home ??= id
-      if (id !== home)
-        violated('a sticky unit never leaves its home', `${unit} starts on ${id}, and its data is on ${home}`)
     },
     beforeTask({ kind, unit, machine }: EngineTask): void {
       const view = world.view()

@@ -29,7 +29,7 @@ export async function simulateRollout(seed: number): Promise<SimOutcome> {
     })),
   )
   const checker = createChecker(world, shape)
-  const agents = world.machines.map((machine) => createAgent(world, machine, checker.beforeStart))
+  const agents = world.machines.map((machine) => createAgent(world, machine))
   const faults = { deposeRate: pick([0, 0.01, 0.05]) ?? 0 }
   const leader = createLeader(world, checker, faults)
   world.onChange(({ keys }) => {

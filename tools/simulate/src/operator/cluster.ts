@@ -1,0 +1,265 @@
+/** The simulated machines with their real fleetd, the store's quorum, and the faults of both. */
+import type { FleetStoreMember } from '@cluster/fleet-api'
+import { createFleetClient, createInProcessTransport } from '@cluster/fleet-api/internal'
+import { waitForPendingYields } from '@cluster/prelude/system'
+import {
+  createFakeSystemd,
+  createManualClock,
+  createModelKv,
+  createTestMachine,
+  type FakeSystemd,
+  type ModelKv,
+  type TestMachine,
+} from '@cluster/testing'
+import { isListening, type ObservedMachine, type Process } from '../oracle/observation.ts'
+import { interceptWrite } from './intercept-write.ts'
+import type { MachineFault, Settings, Step } from './script.ts'
+import { spawnWorkload, type WorkloadHost } from './workload.ts'
+
+export type Cluster = ReturnType<typeof createCluster>
+
+type Machine = ObservedMachine & {
+  readonly daemon: TestMachine
+  isCut: boolean
+  /** The fault that has ended its fleetd. */
+  outage: ObservedMachine['outage']
+  disconnectedMs: number
+  unreachableMs: number
+  /** Set after a crash of its fleetd: when systemd starts it again. */
+  restartAtMs?: number | undefined
+}
+
+const daemonReloadMs = 500
+const watchBatchMs = 50
+const requestMs = 10
+const writesAtOnceMax = 1000
+
+/**
+ * Machines `m1`, `m2`, … that are not started yet. All have the metadata `pool=a`, and every other one has the file
+ * `/etc/odd`. The first `members` of them keep the store; with 0 it is external.
+ */
+export function createCluster(settings: Settings, onEvent: WorkloadHost['onEvent']) {
+  const { machines: count = 3, members: memberCount = 3, ttl = 5, view } = settings
+  const clock = createManualClock(undefined, waitForPendingYields)
+  const store = createModelKv({ clock })
+  const processes: Process[] = []
+  const cancelCrashes: (() => void)[] = []
+  let isStoreStopped = false
+
+  const machines = Array.from({ length: Number(count) }, (_, index) => createMachine(index))
+  const members = machines.slice(0, Number(memberCount))
+  const isReachable = ({ daemon, isCut, outage }: Machine): boolean =>
+    daemon.isRunning() && !isCut && outage === undefined
+  const hasQuorum = (): boolean =>
+    !isStoreStopped && (members.length === 0 || members.filter(isReachable).length > members.length / 2)
+
+  function createMachine(index: number): Machine {
+    const name = `m${index + 1}`
+    const host: WorkloadHost = {
+      clock,
+      machine: name,
+      disk: new Map(),
+      secretsOf: (text) =>
+        [...daemon.secrets.sets].flatMap(([id, files]) =>
+          text.includes(id) ? Array.from(files.values(), (value) => Buffer.from(value).toString()) : [],
+        ),
+      onEvent(event, process) {
+        if (event === 'start') processes.push(process)
+        onEvent(event, process)
+      },
+    }
+    const hasPath = (path: string): boolean => (path === '/etc/odd' ? index % 2 === 0 : path !== '/etc/missing')
+    const systemd = createFakeSystemd({ clock, host: { spawn: (request) => spawnWorkload(host, request), hasPath } })
+    const isAgent = index >= (Number(memberCount) || 3)
+    const refuse = () => Promise.reject(new Error('the membership of the simulated store is fixed'))
+    const membership = { list: listMembers, add: refuse, remove: refuse }
+    const daemon: TestMachine = createTestMachine({
+      clock,
+      kv: connect(),
+      index,
+      systemd: { ...systemd, open: () => withSlowReload(systemd.open()) },
+      hostName: name,
+      metadata: { pool: 'a' },
+      config: { isAgent, agentTtlSeconds: Number(ttl), ...(isAgent && view === 'slice' && { agentView: view }) },
+      health: ({ unit }) =>
+        processes.findLast((each) => each.unit === unit && each.machine === name && isListening(each))
+          ? undefined
+          : 'connection refused',
+      ports: {
+        ...(Number(memberCount) > 0 && { [isAgent ? 'remoteStore' : 'store']: membership }),
+        readLog: async function* () {},
+      },
+    })
+    const { id, zoneText } = daemon
+    return {
+      name,
+      id,
+      address: `10.0.0.${index + 1}`,
+      systemd,
+      zoneText,
+      daemon,
+      isCut: false,
+      outage: undefined,
+      disconnectedMs: 0,
+      unreachableMs: 0,
+    }
+  }
+
+  /** A connection whose watches deliver in batches, so that a daemon may act on a view that is a moment old. */
+  function connect(): ModelKv {
+    const connection = store.connect()
+    const watch = connection.watch.bind(connection)
+    async function* watchInBatches(...args: Parameters<typeof watch>) {
+      for await (const events of watch(...args)) {
+        yield events
+        await clock.sleep(watchBatchMs)
+      }
+    }
+    return Object.assign(connection, { watch: watchInBatches })
+  }
+
+  /** Without this delay, a loop between the leader and an agent would keep virtual time from passing. */
+  function withSlowReload(units: ReturnType<FakeSystemd['open']>): typeof units {
+    return { ...units, reload: () => clock.sleep(daemonReloadMs).then(units.reload) }
+  }
+
+  async function listMembers(): Promise<readonly FleetStoreMember[]> {
+    return members.map((member, index) => ({
+      id: `e${index}`,
+      name: member.id,
+      peerUrls: [`https://${member.address}:2380`],
+      votes: true,
+      leads: hasQuorum() && member === members.find(isReachable),
+      behind: isReachable(member) && !isStoreStopped ? 0 : undefined,
+    }))
+  }
+
+  const unavailable = new Map<Machine, boolean>()
+  function updateConnections(): void {
+    for (const machine of machines) {
+      const isUnavailable = !hasQuorum() || !isReachable(machine)
+      if (isUnavailable) machine.disconnectedMs = clock.nowMs()
+      if (!isReachable(machine)) machine.unreachableMs = clock.nowMs()
+      // Each call wakes all watchers.
+      if (unavailable.get(machine) !== isUnavailable) machine.daemon.kv.setUnavailable(isUnavailable)
+      unavailable.set(machine, isUnavailable)
+    }
+  }
+
+  async function startFleetd(machine: Machine): Promise<void> {
+    const wasEnded = machine.outage !== undefined
+    Object.assign(machine, { outage: undefined, restartAtMs: undefined })
+    machine.daemon.kv.setUnavailable(true)
+    unavailable.delete(machine)
+    if (!wasEnded) return
+    await machine.daemon.kill()
+    machine.daemon.kv.setUnavailable(true)
+    await machine.daemon.start()
+  }
+
+  /** All the machines get the fault at the same moment. */
+  async function inject(fault: MachineFault, targets: readonly Machine[]): Promise<void> {
+    const isGraceful = fault === 'shut-down' || fault === 'stop-fleetd'
+    const hit = targets.filter(({ outage }) => outage === undefined || !(isGraceful || fault === 'kill-fleetd'))
+    for (const machine of hit) {
+      if (fault === 'cut' || fault === 'repair') machine.isCut = fault === 'cut'
+      else
+        Object.assign(machine, {
+          outage: fault,
+          restartAtMs: undefined,
+          disconnectedMs: clock.nowMs(),
+          unreachableMs: clock.nowMs(),
+        })
+    }
+    if (!isGraceful) updateConnections()
+    for (const machine of hit) {
+      const { daemon } = machine
+      if (fault === 'repair') await startFleetd(machine)
+      else if (fault === 'stop-fleetd') await daemon.stop()
+      else if (fault === 'kill-fleetd') await daemon.kill()
+      else if (fault === 'power-off') await daemon.powerOff()
+      else if (fault === 'shut-down') await Promise.all([daemon.shutDown(), daemon.stop()])
+    }
+    updateConnections()
+  }
+
+  /** Kills the fleetd of this machine at one of its next writes. */
+  function crashAtWrite(machine: Machine, step: Extract<Step, { kind: 'crash-leader' }>): void {
+    for (const cancel of cancelCrashes.splice(0)) cancel()
+    const crash = (): void => {
+      if (machine.outage === undefined)
+        Object.assign(machine, { outage: 'kill-fleetd', restartAtMs: clock.nowMs() + step.downSeconds * 1000 })
+      updateConnections()
+    }
+    cancelCrashes.push(interceptWrite({ connection: machine.daemon.kv, store, clock, ...step, crash }))
+  }
+
+  /** Like a login with all members, it uses the first one that works. */
+  const transport = createInProcessTransport(async (request) => {
+    const reachable = (members.length > 0 ? members : machines.slice(0, 3)).filter(isReachable)
+    const serving = reachable.find(({ daemon }) => daemon.fleet().isServing()) ?? reachable[0]
+    return (await serving?.daemon.fleet().api(request)) ?? { status: 503 }
+  })
+  const clientOf = (send: typeof transport) => ({
+    ...createFleetClient('the simulated cluster', send, { clock }),
+    async [Symbol.asyncDispose]() {},
+  })
+
+  return {
+    clock,
+    machines,
+    processes,
+    ttlMs: Number(ttl) * 1000,
+    hasQuorum,
+    inject,
+    crashAtWrite,
+    /** Answers in no time, so that the oracle sees one moment. */
+    client: clientOf(transport),
+    /** Its requests take time, so that commands interleave, and Ctrl-C can come between two requests. */
+    operatorClient: clientOf(async (request) => {
+      await clock.sleep(requestMs)
+      request.signal?.throwIfAborted()
+      return await transport(request)
+    }),
+    /**
+     * Resolves to the keys of a loop of writes during which no virtual time passes. Such a loop would hang the
+     * simulation, so the store is frozen for the rest of the run.
+     */
+    async findLivelock(): Promise<readonly string[]> {
+      let [atMs, keys]: [number, string[]] = [0, []]
+      for await (const events of store.watch('/_coreos.com', store.revision(), new AbortController().signal)) {
+        if (atMs !== clock.nowMs()) [atMs, keys] = [clock.nowMs(), []]
+        if (keys.push(...events.map(({ key }) => key)) > writesAtOnceMax) break
+      }
+      store.freeze()
+      return [...new Set(keys.slice(-20))]
+    },
+    async start(): Promise<void> {
+      for (const { daemon } of machines) await daemon.start()
+      await clock.advance(100)
+    },
+    setStoreStopped(isStopped: boolean): void {
+      isStoreStopped = isStopped
+      updateConnections()
+    },
+    async endFaults(): Promise<void> {
+      for (const cancel of cancelCrashes.splice(0)) cancel()
+      isStoreStopped = false
+      await inject('repair', machines)
+    },
+    async advance(ms: number): Promise<void> {
+      await clock.advance(ms)
+      for (const machine of machines) {
+        if (machine.restartAtMs === undefined) continue
+        if (machine.restartAtMs <= clock.nowMs()) await startFleetd(machine)
+        else if (machine.daemon.isRunning()) await machine.daemon.kill()
+      }
+      updateConnections()
+    },
+    async [Symbol.asyncDispose](): Promise<void> {
+      for (const { daemon } of machines) daemon.kv.setUnavailable(true)
+      for (const { daemon } of machines) await daemon.kill()
+      await store[Symbol.asyncDispose]()
+    },
+  }
+}

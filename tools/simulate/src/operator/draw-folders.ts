@@ -1,0 +1,204 @@
+/** Draws the operator's folders of unit files, and edits of them. Times are seconds, shorter than real ones. */
+import type { Draw } from './draw.ts'
+import { stemOf } from './unit-files.ts'
+
+type Kind = 'server' | 'database' | 'job' | 'other'
+export type UnitFile = { path: string; readonly kind: Kind; readonly settings: string }
+
+export type Folder = {
+  /** With its slash. */
+  readonly name: string
+  /** How the operator deploys it: `apply DIR/`, `start DIR/`, or `start` with the names of units. */
+  readonly deployment: 'apply' | 'start-folder' | 'start-units'
+  files: readonly UnitFile[]
+}
+
+const file = (path: string, kind: Kind, ...settings: readonly string[]): UnitFile => ({
+  path,
+  kind,
+  settings: settings.join(' '),
+})
+
+/** One or two folders. */
+export function drawFolders(draw: Draw): readonly Folder[] {
+  const [first, second] = [0, 1].map(() =>
+    draw.pick(application, application, application, quadletFolder, quadletFolder, plainUnits),
+  )
+  return [...new Set([first, draw.chance(0.25) ? second : first])].flatMap((create) => create?.(draw) ?? [])
+}
+
+const serverSettings = ({ maybe }: Draw): string =>
+  [
+    maybe(0.6, 'start=1', 'start=3', 'start=8'),
+    maybe(0.3, 'stop=1', 'stop=4', 'stop=4', 'stop=40', 'stop=40 TimeoutStopSec=5'),
+    maybe(0.8, 'Restart=always', 'Restart=always RestartSec=3', 'Restart=on-failure'),
+    maybe(0.9, 'ReadyTimeoutSec=20'),
+    maybe(0.6, 'DrainSec=1', 'DrainSec=1', 'DrainSec=1', 'DrainSec=0', 'DrainSec=0', 'DrainSec=30'),
+    maybe(0.5, 'MinReadySec=2'),
+    maybe(0.15, 'Recover=no', 'Recover=restart'),
+    maybe(0.4, 'MachineMetadata=pool=a'),
+    maybe(0.15, 'Memory=5G'),
+    maybe(0.05, 'crash=70'),
+  ].join(' ')
+
+const databaseSettings = ({ maybe }: Draw): string =>
+  `Restart=always ${maybe(0.8, 'replay=5', 'replay=45')} ${maybe(0.9, 'ReadyTimeoutSec=20')} ${maybe(0.5, 'stop=3')} ${maybe(0.6, 'DrainSec=0')}`
+
+const updateSettings = ({ maybe, pick }: Draw): string =>
+  [
+    `Replicas=${pick(1, 2, 2, 3, 3, 4)}`,
+    maybe(0.35, 'MaxUnavailable=2', 'MaxUnavailable=50%', 'MaxUnavailable=0 MaxSurge=1', 'MaxSurge=0', 'MaxSurge=2'),
+    maybe(0.15, 'Canary=1'),
+    maybe(0.1, 'AutoRollback=no'),
+    maybe(0.1, 'Spread=pool'),
+  ].join(' ')
+
+const timedJob = ({ maybe, pick }: Draw, stem: string, suffix: string): readonly UnitFile[] => [
+  file(`${stem}.${suffix}`, 'job', `work=${pick(2, 25, 50)}`, maybe(0.3, 'MachineMetadata=pool=a')),
+  file(
+    `${stem}.timer`,
+    'other',
+    pick('OnCalendar=*:*:5/20 Persistent=true', 'OnCalendar=03:00', 'OnActiveSec=5 OnUnitInactiveSec=20'),
+  ),
+]
+
+const sidekick = (path: string, main: string): UnitFile =>
+  file(path, 'server', ...['BindsTo', 'After', 'MachineOf'].map((key) => `${key}=${main}@%i.service`))
+
+function application(draw: Draw): Folder {
+  const { chance, maybe, pick } = draw
+  const [hasDatabase, hasMigration] = [chance(0.55), chance(0.3)]
+  const after = hasMigration ? 'StartAfter=migrate.service' : maybe(hasDatabase ? 0.3 : 0, 'StartAfter=db.service')
+  const secret = maybe(0.3, 'Secret=password')
+  const port = pick('Port=auto', 'Port=auto', 'Port=auto', 'Port=8080')
+  const files = [
+    file(
+      'shop/web@.service',
+      'server',
+      port,
+      updateSettings(draw),
+      serverSettings(draw),
+      after,
+      secret,
+      maybe(0.5, 'ExecReload=/bin/true'),
+    ),
+    hasDatabase &&
+      file('shop/db.service', 'database', 'StateDirectory=shop Port=5432', databaseSettings(draw), maybe(0.5, secret)),
+    hasMigration &&
+      file(
+        'shop/migrate.service',
+        'job',
+        `work=${pick(1, 8, 40)} ReadyTimeoutSec=20`,
+        maybe(0.3, 'RemainAfterExit=yes'),
+      ),
+    chance(0.3) && timedJob(draw, 'shop/dump', 'service'),
+    chance(0.2) && sidekick('shop/side@.service', 'web'),
+    chance(0.2) &&
+      file(
+        'shop/edge.service',
+        'server',
+        'Global=true Port=80',
+        serverSettings(draw),
+        maybe(0.3, 'ConditionPathExists=/etc/odd'),
+      ),
+    chance(0.12) &&
+      file(
+        'shop/queue@.service',
+        'database',
+        `Replicas=${pick(2, 4)} Port=auto StateDirectory=${pick('q', 'q-%i', 'q-%i')}`,
+        databaseSettings(draw),
+      ),
+  ]
+  return { name: 'shop/', deployment: 'apply', files: files.flatMap((each) => each || []) }
+}
+
+function quadletFolder(draw: Draw): Folder {
+  const { chance, pick } = draw
+  const deployment = pick('apply', 'apply', 'start-folder')
+  const install = 'WantedBy=multi-user.target'
+  const volume = pick('notes', 'notes', 'disk.volume')
+  const port = (number: number) => `PublishPort=${number}:80 Port=${number}`
+  const files = [
+    deployment === 'apply' && chance(0.5)
+      ? file('notes/app@.container', 'server', port(8081), updateSettings(draw), serverSettings(draw))
+      : file('notes/app.container', 'server', port(8081), install, serverSettings(draw)),
+    chance(0.7) &&
+      file('notes/pg.container', 'database', `Volume=${volume}:/data`, port(5433), install, databaseSettings(draw)),
+    volume.endsWith('.volume') && file(`notes/${volume}`, 'other'),
+    chance(0.5) && file('notes/wipe.container', 'job', 'work=3 manual=1'),
+    chance(0.2) && timedJob(draw, 'notes/sync', 'container'),
+  ]
+  return { name: 'notes/', deployment, files: files.flatMap((each) => each || []) }
+}
+
+function plainUnits(draw: Draw): Folder {
+  const { chance, maybe } = draw
+  const files = [
+    file(
+      'units/api@.service',
+      'server',
+      'Port=auto',
+      maybe(0.8, 'MaxUnavailable=1'),
+      maybe(0.4, 'Conflicts=api@*.service'),
+      serverSettings(draw),
+      'ExecReload=/bin/true',
+    ),
+    chance(0.3) && sidekick('units/announce@.service', 'api'),
+    chance(0.4) &&
+      file('units/ledger.service', 'database', 'StateDirectory=ledger Sticky=yes Port=7000', databaseSettings(draw)),
+    chance(0.3) && file('units/lock.service', 'server', 'AtMostOne=true TimeoutStopSec=2 Restart=always'),
+    chance(0.3) &&
+      file('units/monitor.service', 'server', 'Global=true Restart=always', maybe(0.3, 'ConditionPathExists=/etc/odd')),
+    chance(0.3) && file('units/import.service', 'job', `work=${draw.pick(2, 30)}`),
+    chance(0.2) && timedJob(draw, 'units/report', 'service'),
+  ]
+  return { name: 'units/', deployment: 'start-units', files: files.flatMap((each) => each || []) }
+}
+
+/** The settings that make a version bad. A good version clears them. */
+const defects: Readonly<Record<Kind, readonly string[]>> = {
+  server: ['crash=0.2', 'crash=2', 'crash=12', 'crash=20', 'hang=1', 'ConditionPathExists=/etc/missing'],
+  database: ['crash=2', 'hang=1'],
+  job: ['status=1'],
+  other: [],
+}
+
+/** Draws the lines of one edit, and notes renamed and removed files in the folders. */
+export function drawEdit(draw: Draw, folder: Folder, all: readonly Folder[], version: number): readonly string[] {
+  const { pick, weighted } = draw
+  const target = pick(...folder.files.filter(({ kind }) => kind !== 'other'))
+  const { path, kind } = target
+  const others = folder.files.filter((each) => each !== target)
+  const cleared = [...new Set(defects[kind].map((defect) => defect.replace(/=.*/, '=')))].join(' ')
+  const edit = (settings: string) => () => [`edit ${path} ${settings}`]
+  const moveTo = (to: string): readonly string[] => {
+    target.path = to
+    return [`mv ${path} ${to}`]
+  }
+  const isReferenced = others.some(
+    (each) => each.settings.includes(`=${stemOf(path)}`) || stemOf(each.path) === stemOf(path),
+  )
+  const mayLeave = !isReferenced && others.some((each) => each.kind !== 'other')
+  const neighbour = all.find((each) => each !== folder && each.deployment === 'apply')
+  return weighted([
+    [8, edit(`version=${version} ${cleared}`)],
+    [kind === 'server' ? 8 : 2, edit(`version=${version} ${pick(...defects[kind])}`)],
+    [target.settings.includes('Replicas=') ? 2 : 0, edit(`Replicas=${pick(1, 2, 3, 5)}`)],
+    [1, edit(pick('MachineMetadata=pool=a', 'MachineMetadata=pool=b', 'MachineMetadata=', 'Memory=5G'))],
+    [kind === 'job' ? 2 : 0, edit(`version=${version} work=${pick(1, 40)}`)],
+    [
+      target.settings.includes('StateDirectory=') ? 1 : 0,
+      edit(`StateDirectory=data${version}${path.includes('@') ? '-%i' : ''}`),
+    ],
+    [isReferenced ? 0 : 2, () => moveTo(path.replace(/\d*(?=@?\.)/, `${version}`))],
+    [
+      mayLeave ? 1 : 0,
+      () => {
+        folder.files = others
+        if (neighbour === undefined) return [`rm ${path}`]
+        neighbour.files = [...neighbour.files, target]
+        return moveTo(path.replace(folder.name, neighbour.name))
+      },
+    ],
+  ])()
+}

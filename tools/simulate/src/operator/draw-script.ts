@@ -1,0 +1,95 @@
+/** Draws the script of a seed: a cluster, folders, their deployment, and then edits, commands and faults. Pure. */
+import { createDraw } from './draw.ts'
+import { createVocabulary, drawnCommands, drawPrediction, type Vocabulary } from './draw-commands.ts'
+import { drawEdit, drawFolders, type Folder } from './draw-folders.ts'
+import { writeFates } from './script.ts'
+
+export function drawScript(seed: number): readonly string[] {
+  const draw = createDraw(seed)
+  const { pick, maybe, weighted } = draw
+  const machineCount = pick(1, 2, 2, 3, 3, 3, 3, 4, 4, 5)
+  const members = machineCount < 3 ? pick(1, 1, 0) : pick(3, 3, 0)
+  const folders = drawFolders(draw)
+  const wordsOf = (folder: Folder) => createVocabulary(draw, folder, machineCount)
+  const lines = [
+    `cluster machines=${machineCount} members=${members} ${maybe(0.3, 'view=slice')}`,
+    ...folders.flatMap((folder) => setUp(folder, wordsOf(folder))),
+  ]
+  // Swarm testing: each seed has its own mix, so that some have no faults and others hardly anything else.
+  const [edits, commands, faults] = [pick(1, 3, 6), pick(2, 6, 9), pick(0, 2, 5)]
+  const rounds = pick(3, 5, 8)
+  for (let version = 2; version < 2 + rounds; version++) {
+    const folder = pick(...folders)
+    const words = wordsOf(folder)
+    const update = () => [
+      ...Array.from({ length: pick(1, 1, 2, 3) }, () => drawEdit(draw, folder, folders, version)).flat(),
+      ...(folder.deployment === 'apply' && draw.chance(0.2)
+        ? [`verify fleetctl diff ${folder.name}`]
+        : disturb(words, deploy(words, '--replace'), faults)),
+    ]
+    const round = weighted([
+      [edits, update],
+      [commands, () => disturb(words, drawCommand(words), faults)],
+      [faults, () => drawFault(words)],
+      [1, () => [`verify fleetctl ${drawPrediction(words)}`]],
+      [1, () => ['remedy']],
+    ])
+    lines.push(...round(), maybe(0.3, 'sleep 1', 'sleep 5', 'sleep 20'), maybe(0.25, 'check'))
+  }
+  return [...lines, 'settle'].map((line) => line.replace(/ +/g, ' ').trim()).filter((line) => line !== '')
+}
+
+function setUp({ files, name, deployment }: Folder, words: Vocabulary): readonly string[] {
+  const hasSecret = files.some(({ settings }) => settings.includes('Secret='))
+  return [
+    ...files.map(({ path, settings }) => `write ${path} ${settings}`),
+    ...(hasSecret ? ['fleetctl secret init', `echo first | fleetctl secret set ${name}password`] : []),
+    deployment === 'start-units' && words.timedFiles() !== '' ? `fleetctl load ${words.timedFiles()}` : '',
+    `fleetctl ${deploy(words, '')}`,
+  ]
+}
+
+const deploy = ({ deployment, folder, launchedFiles }: Vocabulary, startFlag: string): string =>
+  deployment === 'apply'
+    ? `apply --yes --prune ${folder}`
+    : `start ${startFlag} ${deployment === 'start-folder' ? folder : launchedFiles()}`
+
+const drawCommand = (words: Vocabulary): string =>
+  words.weighted(
+    Object.entries(drawnCommands).map(([name, [weight, operands, needs]]) => [
+      needs === undefined || words.deployment === 'apply' ? weight : 0,
+      () => `${name} ${operands(words)}`,
+    ]),
+  )()
+
+/** Types the command: to its end, interrupted, beside the next steps, or while the leader crashes. */
+function disturb({ pick, weighted }: Vocabulary, command: string, faultWeight: number): readonly string[] {
+  const input = command.startsWith('secret set') ? `echo ${pick('second', 'third', 'wrong')} |` : ''
+  const line = `${input} fleetctl ${command}`
+  return weighted([
+    [12, [line]],
+    [2, [`${input} timeout ${pick(0.025, 0.055, 0.095, 3, 10)} fleetctl ${command}`]],
+    [4, [`${line} &`, pick('', 'sleep 1', 'sleep 7')]],
+    [
+      faultWeight,
+      [`crash-leader ${pick(...Array(pick(8, 40)).keys()) + 1} ${pick(...writeFates)} ${pick(1, 15)}`, line],
+    ],
+  ])
+}
+
+/** A fault, and mostly its end. Sometimes the operator acts or looks meanwhile. */
+function drawFault(words: Vocabulary): readonly string[] {
+  const { pick, maybe, weighted, machine, hostName, unit } = words
+  const meanwhile = [
+    `sleep ${pick(1, 8, 20, 20, 30)}`,
+    maybe(0.5, 'check'),
+    maybe(0.3, `timeout 20 fleetctl ${drawCommand(words)}`),
+  ]
+  const fault = pick('power-off', 'power-off', 'cut', 'cut', 'stop-fleetd', 'kill-fleetd', 'shut-down')
+  const victim = unit()
+  return weighted([
+    [7, [`${fault} ${machine()} ${maybe(0.15, hostName())}`, ...meanwhile, maybe(0.7, 'repair m1 m2 m3 m4 m5')]],
+    [1, ['stop-store', ...meanwhile, 'start-store']],
+    [3, Array.from({ length: pick(1, 1, 4) }, () => [`kill ${victim}`, `sleep ${pick(3, 8)}`]).flat()],
+  ])
+}

@@ -1,0 +1,211 @@
+/** Carries out a script on a simulated cluster, with the real fleetctl, while the oracle watches. */
+import { openSession } from '@cluster/cluster-view'
+import { createComputer, runFleetctl } from '@cluster/fleetctl/in-process'
+import type { Clock } from '@cluster/prelude'
+import { getOrCreate } from '@cluster/prelude/internal'
+import { match } from 'ts-pattern'
+import { checkAgreement } from '../oracle/agreement.ts'
+import { checkBudget } from '../oracle/budget.ts'
+import { createDataCheck } from '../oracle/data.ts'
+import type { Command, Observation, Operator, Process, ProcessEvent } from '../oracle/observation.ts'
+import { checkOutcome } from '../oracle/outcomes.ts'
+import { queryJson } from '../oracle/outputs.ts'
+import { verifyPrediction } from '../oracle/predictions.ts'
+import { type Failure, failureKey } from '../oracle/promises.ts'
+import { checkSettles, typeRemedies } from '../oracle/settling.ts'
+import { checkStart } from '../oracle/starts.ts'
+import { checkVersions } from '../oracle/versions.ts'
+import { checkServerStop, checkWork } from '../oracle/work.ts'
+import { type Cluster, createCluster } from './cluster.ts'
+import { type CommandStep, parseScript, type Settings, type Step } from './script.ts'
+import { renderUnitFile, stemOf } from './unit-files.ts'
+
+export type ScriptOutcome = {
+  /** The first failure of each promise and cause, with the index of the line during which it was found. */
+  readonly failures: readonly (Failure & { readonly line: number })[]
+  /** The steps, the output of commands, and what the processes did. */
+  readonly transcript: readonly string[]
+  /** The commands that have exited with 0, such as `machine label`. */
+  readonly succeeded: readonly string[]
+}
+
+const tickMs = 500
+/** Waiting commands poll no more often than this, as over a slow link. Their requests would take most of a run. */
+const pollMsMin = 1500
+const waitMsMax = 3_600_000
+/** The operator presses Ctrl-C after this time, unless the step has a `timeout`. */
+const commandTimeoutSeconds = 75
+
+/**
+ * @param until the key of a failure after which the run may end
+ * @throws Error if a line is not a step
+ */
+export async function runScript(lines: readonly string[], until?: string): Promise<ScriptOutcome> {
+  const steps = parseScript(lines)
+  if (!steps.ok) throw new Error(`this line is not a step: ${steps.error}`)
+  const run = createRun(steps.value.find((step) => step.kind === 'cluster')?.settings ?? {})
+  const failures: ScriptOutcome['failures'][number][] = []
+  await run.cluster.start()
+  void run.cluster
+    .findLivelock()
+    .then((keys) => run.operator.report('settling', 'livelock', `the daemons keep writing ${keys.join(' ')}`))
+  for (const [line, step] of steps.value.entries()) {
+    run.log(`$ ${lines[line]}`)
+    await runStep(run, step)
+    failures.push(...run.operator.failures.slice(failures.length).map((failure) => ({ ...failure, line })))
+    if (failures.some((failure) => failureKey(failure) === until || failure.cause === 'livelock')) break
+  }
+  const succeeded = run.operator.commands.flatMap(({ name, exit }) => (exit === 0 ? name : []))
+  const outcome = { failures, transcript: [...run.transcript], succeeded }
+  await run.cluster[Symbol.asyncDispose]()
+  return outcome
+}
+
+function createRun(settings: Settings) {
+  const cluster = createCluster(settings, onProcessEvent)
+  const { clock } = cluster
+  const commandClock: Clock = { ...clock, sleep: (ms, signal) => clock.sleep(ms && Math.max(ms, pollMsMin), signal) }
+  const beganMs = clock.nowMs()
+  const computer = { ...createComputer(), machineId: undefined }
+  const files = new Map<string, Settings>()
+  const folders = new Map<string, Set<string>>()
+  const [commands, failures, transcript]: [Command[], Failure[], string[]] = [[], [], []]
+  const checkData = createDataCheck()
+  const log = (line: string): void =>
+    void transcript.push(`${((clock.nowMs() - beganMs) / 1000).toFixed(1).padStart(6)} ${line}`)
+
+  function onProcessEvent(event: ProcessEvent, process: Process): void {
+    const { machine, unit, flags, status } = process
+    log(`    ${machine} ${unit} v${flags.version ?? 0} ${event}${event === 'end' ? ` (${status ?? 'killed'})` : ''}`)
+    checkData(operator, event, process)
+    if (event === 'start') checkStart(operator, process)
+    if (event !== 'stop') return
+    checkWork(operator, process)
+    checkServerStop(operator, process)
+    void checkBudget(operator, process)
+  }
+
+  async function execute(
+    client: Cluster['client'],
+    { argv, stdin = '', timeoutSeconds = commandTimeoutSeconds }: Omit<CommandStep, 'kind'>,
+  ) {
+    const [interruption, ended] = [new AbortController(), new AbortController()]
+    void clock.sleep(timeoutSeconds * 1000, ended.signal).then(() => ended.signal.aborted || interruption.abort())
+    return await runFleetctl({ ...computer, openFleet: async () => client }, argv, {
+      stdin,
+      clock: commandClock,
+      interruption,
+    }).finally(() => ended.abort('ended'))
+  }
+
+  async function type(step: Omit<CommandStep, 'kind'>, origin: Command['origin']): Promise<Command> {
+    const argv = step.argv.map(resolveMachine)
+    const name = argv.slice(0, /^(machine|secret)$/.test(argv[0] ?? '') ? 2 : 1).join(' ')
+    const command: Command = { name, argv, origin, startMs: clock.nowMs(), files: new Map(files) }
+    commands.push(command)
+    if (origin !== 'script') log(`  $ fleetctl ${argv.join(' ')}`)
+    const { exit, stdout, stderr } = await execute(cluster.operatorClient, { ...step, argv })
+    Object.assign(command, { exit, stdout, endMs: clock.nowMs() })
+    for (const line of `${stdout}${stderr}`.split('\n')) if (line !== '') log(`  | ${line}`)
+    log(`  | ${name} exits with ${exit}`)
+    await Promise.all([checkOutcome(operator, command), checkVersions(operator, command)])
+    return command
+  }
+
+  /** `@db` is the machine on which that unit has last started. */
+  const resolveMachine = (word: string): string =>
+    word.startsWith('@')
+      ? (cluster.processes.findLast(({ unit }) => unit.startsWith(word.slice(1)))?.machine ?? 'm1')
+      : word
+
+  async function wait<Value>(work: Promise<Value>): Promise<Value> {
+    let isOver = false
+    const ended = work.finally(() => {
+      isOver = true
+    })
+    await cluster.advance(0)
+    for (const endMs = clock.nowMs() + waitMsMax; !isOver; await cluster.advance(tickMs))
+      if (clock.nowMs() > endMs)
+        throw new Error(`a step does not end:\n${transcript.findLast((line) => line.includes('$'))}`)
+    return await ended
+  }
+
+  const observation: Observation = {
+    nowMs: clock.nowMs,
+    machines: cluster.machines,
+    processes: cluster.processes,
+    hasQuorum: cluster.hasQuorum,
+    detectionMs: 2 * cluster.ttlMs + 8000,
+    commands,
+    failures,
+    foldersOf: (unit) => [...(folders.get(stemOf(unit)) ?? [])],
+    query: (argv) => execute(cluster.client, { argv }),
+    openConsole: () => openSession({ fleet: cluster.client, clock }),
+    report(promise, cause, detail) {
+      if (failures.some((each) => (each.promise === promise && each.cause === cause) || each.cause === 'livelock'))
+        return
+      failures.push({ promise, cause, detail })
+      log(`! ${failureKey({ promise, cause })}: ${detail}`)
+    },
+  }
+  const operator: Operator = {
+    ...observation,
+    wait,
+    sleep: (ms) => wait(clock.sleep(ms)),
+    type: (argv, origin, stdin = '') => wait(type({ argv, stdin }, origin)),
+    inject: (fault, names) =>
+      cluster.inject(
+        fault,
+        cluster.machines.filter(({ name }) => names.map(resolveMachine).includes(name)),
+      ),
+  }
+
+  function setFile(path: string, content: Settings | undefined): void {
+    if (content === undefined) return void [files.delete(path), computer.files.delete(path)]
+    files.set(path, content)
+    computer.files.set(path, renderUnitFile(path, content))
+    getOrCreate(folders, stemOf(path), () => new Set()).add(path.replace(/[^/]*$/, ''))
+  }
+
+  return { cluster, operator, files, transcript, log, type, setFile, resolveMachine }
+}
+
+/** A step whose file, unit or machine does not exist does nothing, so that any line can be removed from a script. */
+const runStep = (
+  { cluster, operator, files, type, setFile, resolveMachine }: ReturnType<typeof createRun>,
+  step: Step,
+): unknown =>
+  match(step)
+    .with({ kind: 'cluster' }, () => undefined)
+    .with({ kind: 'write' }, ({ path, settings }) => setFile(path, settings))
+    .with(
+      { kind: 'edit' },
+      ({ path, settings }) => files.has(path) && setFile(path, { ...files.get(path), ...settings }),
+    )
+    .with({ kind: 'rm' }, ({ path }) => setFile(path, undefined))
+    .with({ kind: 'mv' }, ({ path, to }) => {
+      setFile(to, files.get(path))
+      setFile(path, undefined)
+    })
+    .with({ kind: 'fleetctl', isBackground: true }, (command) => void type(command, 'script'))
+    .with({ kind: 'fleetctl' }, (command) => operator.wait(type(command, 'script')))
+    .with({ kind: 'verify' }, ({ argv }) => verifyPrediction(operator, argv.map(resolveMachine)))
+    .with({ kind: 'sleep' }, ({ seconds }) => operator.sleep(seconds * 1000))
+    .with({ kind: 'fault' }, ({ fault, machines }) => operator.inject(fault, machines))
+    .with({ kind: 'kill' }, ({ unit }) => {
+      const process = cluster.processes.find((each) => each.unit.startsWith(unit) && each.endMs === undefined)
+      cluster.machines
+        .find(({ name }) => name === process?.machine)
+        ?.systemd.crash(process?.unit ?? '', { kind: 'killed', signal: 9 })
+    })
+    .with({ kind: 'crash-leader' }, async (crash) => {
+      const engine = await operator.wait(queryJson(operator, 'engine'))
+      const leader = cluster.machines.find(({ id }) => id === engine?.machine)
+      if (leader !== undefined) cluster.crashAtWrite(leader, crash)
+    })
+    .with({ kind: 'stop-store' }, () => cluster.setStoreStopped(true))
+    .with({ kind: 'start-store' }, () => cluster.setStoreStopped(false))
+    .with({ kind: 'check' }, () => checkAgreement(operator))
+    .with({ kind: 'remedy' }, () => typeRemedies(operator))
+    .with({ kind: 'settle' }, () => cluster.endFaults().then(() => checkSettles(operator)))
+    .exhaustive()

@@ -1,0 +1,50 @@
+/** Renders the settings of a `write` step as a unit file or a Quadlet file. */
+import { groupBy } from '@cluster/prelude/internal'
+import type { Settings } from './script.ts'
+
+/** The one simulated program. Its flags, the settings in lower case, say how it behaves. */
+export const programPath = '/usr/bin/workload'
+
+/** Keys that are not listed belong to `[X-Fleet]`. */
+const keysBySection = {
+  Unit: ['After', 'BindsTo', 'ConditionPathExists'],
+  Service: [
+    'ExecStart',
+    'ExecReload',
+    'RemainAfterExit',
+    'Restart',
+    'RestartSec',
+    'StateDirectory',
+    'TimeoutStopSec',
+    'Type',
+  ],
+  Container: ['Exec', 'Image', 'PublishPort', 'Volume'],
+  Timer: ['OnActiveSec', 'OnCalendar', 'OnUnitInactiveSec', 'Persistent'],
+  Install: ['WantedBy'],
+}
+
+export function renderUnitFile(path: string, settings: Settings): string {
+  if (path.endsWith('.volume')) return '[Volume]\n'
+  const given = Object.entries(settings).filter(([, value]) => value !== '')
+  const isFlag = ([key]: readonly string[]): boolean => /^[a-z]/.test(key ?? '')
+  const command = [programPath, ...given.filter(isFlag).map(([key, value]) => `--${key}=${value}`)].join(' ')
+  const implied = {
+    ...(path.endsWith('.service') && { ExecStart: command }),
+    ...(path.endsWith('.container') && { Image: 'example.org/workload:1', Exec: command }),
+    ...(settings['work'] !== undefined && { Type: 'oneshot' }),
+  }
+  const sections = groupBy(
+    [...Object.entries(implied), ...given.filter((entry) => !isFlag(entry))],
+    ([key]) => Object.entries(keysBySection).find(([, keys]) => keys.includes(key))?.[0] ?? 'X-Fleet',
+  )
+  return [...sections]
+    .map(([name, lines]) => `[${name}]\n${lines.map((line) => line.join('=')).join('\n')}\n`)
+    .join('\n')
+}
+
+/** The last value of a key in the text of a unit. */
+export const readSetting = (text: string, key: string): string | undefined =>
+  text.split(`\n${key}=`).slice(1).at(-1)?.split('\n', 1)[0]
+
+/** The part that a file, its template and its instances share: `web` for `shop/web@.container` and `web@1.service`. */
+export const stemOf = (name: string): string => name.replace(/^.*\/|[@.][^/]*$/g, '')

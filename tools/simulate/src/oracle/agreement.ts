@@ -1,0 +1,257 @@
+/**
+ * Asks every report for the state of the cluster at one moment. Reports must agree with each other at once, and with
+ * the machines about every fact that is older than `detectionMs`.
+ */
+import type { QueryOf, Session, ValueOf, ViewName } from '@cluster/cluster-view'
+import { programPath, readSetting, stemOf } from '../operator/unit-files.ts'
+import {
+  commandsSince,
+  findMachine,
+  isConnected,
+  isGlobal,
+  isServing,
+  isSkipped,
+  lastChangeMs,
+  type Observation,
+  type ObservedMachine,
+  type Operator,
+} from './observation.ts'
+import { isUpdating, queryApplication, queryJson } from './outputs.ts'
+
+type Reports = NonNullable<Awaited<ReturnType<typeof readReports>>>
+
+export async function checkAgreement(operator: Operator): Promise<void> {
+  await operator.sleep(0)
+  const reports = await operator.wait(readReports(operator))
+  if (reports === undefined) return
+  for (const check of [checkStatus, checkUnitList, checkApplications, checkNames]) check(operator, reports)
+  await checkConsole(operator, reports)
+}
+
+/** `undefined` if the cluster cannot answer at once. */
+async function readReports(observation: Observation) {
+  const { nowMs, machines, hasQuorum, report } = observation
+  const askedMs = nowMs()
+  const hadQuorum = hasQuorum()
+  const status = await queryJson(observation, 'status')
+  if (!hadQuorum && !hasQuorum() && status?.troubles.length === 0)
+    report('agreement', 'status-without-quorum', 'status reports nothing')
+  if (!machines.some((machine) => isConnected(observation, machine))) return undefined
+  const [units, files, listed, names] = await Promise.all([
+    queryJson(observation, 'list-units'),
+    queryJson(observation, 'list-unit-files'),
+    queryJson(observation, 'list-apps'),
+    queryJson(observation, 'names'),
+  ])
+  const applications = await Promise.all((listed ?? []).map(({ name }) => queryApplication(observation, `${name}/`)))
+  if (!status || !units || !files || !listed || !names || nowMs() !== askedMs) return undefined
+  return { status, units, files, listed, names, applications: applications.filter((each) => each !== undefined) }
+}
+
+/** Whether a server serves on the machine; `undefined` for other units, and if the cluster need not know yet. */
+function servesOn(observation: Observation, unit: string, machine: ObservedMachine | undefined): boolean | undefined {
+  const { processes, nowMs, detectionMs } = observation
+  const text = machine?.systemd.textOf(unit) ?? ''
+  if (!isConnected(observation, machine) || !text.includes(programPath) || text.includes('--work=')) return undefined
+  const last = processes.findLast((each) => each.unit === unit && each.machine === machine?.name)
+  if (last === undefined) return false
+  if (nowMs() - lastChangeMs(last) < detectionMs) return undefined
+  // The registry is ahead of the machine for a moment after a command.
+  if (commandsSince(observation, nowMs() - 2000, 'stop', 'unload', 'destroy').length > 0) return undefined
+  // Without a port there is no health check, so the cluster cannot tell that a process hangs.
+  return readSetting(last.text, 'Port') === undefined ? (last.stopMs ?? last.endMs) === undefined : isServing(last)
+}
+
+function checkStatus(observation: Observation, { status, files, listed }: Reports): void {
+  const { machines, processes, nowMs, report } = observation
+  for (const { kind, about = '' } of status.troubles) {
+    const places = machines.filter(({ systemd }) => systemd.textOf(about) !== undefined)
+    const serves = places.length > 0 && places.every((machine) => servesOn(observation, about, machine))
+    if (
+      serves &&
+      ['failed', 'not-ready', 'stopped', 'starting'].includes(kind) &&
+      machines.every((each) => isConnected(observation, each))
+    )
+      report('agreement', 'status-false-alarm', `status reports ${about} as ${kind}, but it serves`)
+  }
+  if (status.troubles.length + status.inProgress.length > 0 || listed.some(isUpdating)) return
+  for (const { unit, machine } of processes.filter(isServing)) {
+    const isWanted = files.some((each) => each.unit === unit && each.targetState !== 'inactive')
+    if (!isWanted && servesOn(observation, unit, findMachine(observation, machine)))
+      report(
+        'agreement',
+        'status-misses-stray',
+        `status reports nothing, but ${unit} runs on ${machine} and is in no list`,
+      )
+  }
+  for (const { unit, global } of files.filter(({ targetState }) => targetState === 'launched')) {
+    const places = machines.filter(({ systemd }) => systemd.textOf(unit) !== undefined)
+    const isDown = (machine: ObservedMachine): boolean =>
+      servesOn(observation, unit, machine) === false && !(global && machine.systemd.runtimeOf(unit)?.unmetCondition)
+    if (places.some(isDown))
+      report(
+        'agreement',
+        isSkipped(observation, unit) ? 'skipped-service' : 'status-misses-outage',
+        `status reports nothing, but ${unit} does not serve`,
+      )
+    const isLooping = (machine: ObservedMachine): boolean =>
+      isConnected(observation, machine) &&
+      (machine.systemd.runtimeOf(unit)?.restarts ?? 0) >= 3 &&
+      processes.filter(
+        (each) => each.unit === unit && each.startMs > Math.max(machine.disconnectedMs, nowMs() - 50_000),
+      ).length > 3
+    if (places.some(isLooping))
+      report('agreement', 'status-misses-restarts', `status reports nothing, but ${unit} keeps crashing`)
+  }
+}
+
+function checkUnitList(observation: Observation, { units }: Reports): void {
+  for (const machine of observation.machines) {
+    for (const unit of new Set([...units, ...observation.processes].map((each) => each.unit))) {
+      const isListedReady = units.some((each) => each.unit === unit && each.machine === machine.id && each.ready)
+      if (servesOn(observation, unit, machine) === !isListedReady)
+        observation.report(
+          'agreement',
+          'list-units',
+          `list-units wrongly shows ${unit} on ${machine.name} as ${isListedReady ? '' : 'not '}ready`,
+        )
+    }
+  }
+}
+
+function checkApplications(observation: Observation, { status, listed, applications }: Reports): void {
+  const { report } = observation
+  for (const { name, state, exit, groups } of applications) {
+    const members = groups.flatMap((group) => group.members).filter(({ role }) => role === 'member')
+    const row = listed.find((each) => each.name === name)
+    if (
+      row?.state !== state ||
+      row.size !== members.length ||
+      row.ready !== members.filter(({ isReady }) => isReady).length
+    )
+      report('agreement', 'list-apps', `list-apps and status ${name}/ differ`)
+    for (const { unit, machine: id, isReady, phase } of members) {
+      const machine = findMachine(observation, id)
+      const trouble = status.troubles.find(({ about, kind }) => about === unit && kind !== 'stray')
+      if (trouble !== undefined && exit === 0 && state === 'done')
+        report(
+          'agreement',
+          isSkipped(observation, unit) ? 'skipped-service' : `application-hides-${trouble.kind}`,
+          `status ${name}/ exits with 0, but status says: ${trouble.message}`,
+        )
+      if (
+        servesOn(observation, unit, machine) !== !isReady ||
+        (phase === 'skipped' && isGlobal(machine?.systemd.textOf(unit) ?? ''))
+      )
+        continue
+      report(
+        'agreement',
+        isSkipped(observation, unit) ? 'skipped-service' : 'application-readiness',
+        `status ${name}/ wrongly counts ${unit} as ${isReady ? '' : 'not '}ready`,
+      )
+    }
+  }
+}
+
+type Zone = Readonly<Record<string, readonly { readonly addresses: readonly string[]; readonly isReady: boolean }[]>>
+
+function checkNames(observation: Observation, { names, files }: Reports): void {
+  const { machines, processes, nowMs, detectionMs, report } = observation
+  const isSteady = (name: string): boolean =>
+    processes.every((each) => stemOf(each.unit) !== name || nowMs() - lastChangeMs(each) >= detectionMs)
+  const servingIn = (name: string) =>
+    names.find((each) => stemOf(each.name) === name)?.members.filter((each) => each.isServing) ?? []
+  for (const { unit, machine: place, text, data } of processes.filter(isServing)) {
+    const [name, machine] = [stemOf(unit), findMachine(observation, place)]
+    const isWanted = files.some((each) => each.unit === unit && each.targetState === 'launched')
+    if (readSetting(text, 'Port') === undefined || !isSteady(name) || !isWanted) continue
+    if (servingIn(name).some((each) => each.unit === unit && each.machineId === machine?.id)) continue
+    const detail = `${unit} serves on ${place}, but is not in its name`
+    if (isConnected(observation, machine)) report('agreement', 'name-lacks-instance', detail)
+    else if (machine?.outage?.endsWith('fleetd') && data !== undefined && servingIn(name).length === 0)
+      report('agreement', 'name-without-fleetd', detail)
+  }
+  for (const name of names.map((each) => stemOf(each.name)).filter(isSteady)) {
+    const serving = servingIn(name).map(({ unit, machineId }) => ({
+      unit,
+      machine: findMachine(observation, machineId),
+    }))
+    for (const { unit, machine } of serving) {
+      // docs/names.md: the last instance stays in its name while it is being stopped.
+      const isAlive = processes.some(
+        (each) =>
+          each.unit === unit &&
+          each.machine === machine?.name &&
+          each.readyMs !== undefined &&
+          each.endMs === undefined,
+      )
+      if (isConnected(observation, machine) && !isAlive)
+        report('agreement', 'name-has-dead-instance', `${unit} on ${machine?.name} is in its name, but does not listen`)
+    }
+    if (!machines.every((each) => isConnected(observation, each))) continue
+    for (const machine of machines) {
+      const zone: Zone = JSON.parse(machine.zoneText() ?? '{"names":{}}').names
+      const answer = (zone[name] ?? []).flatMap(({ addresses, isReady }) => (isReady ? addresses : []))
+      if (
+        answer.sort().join() !==
+        serving
+          .map((each) => each.machine?.address)
+          .sort()
+          .join()
+      )
+        report('agreement', 'zone-file', `${machine.name} resolves ${name} to [${answer}], unlike "fleetctl names"`)
+    }
+  }
+}
+
+/** fleetd sends the console its changes in batches, so a difference counts only if it lasts for several looks. */
+async function checkConsole(operator: Operator, first: Reports): Promise<void> {
+  const session = operator.openConsole()
+  const overview = subscribe(session, 'overview', { limit: 100, explains: false })
+  const units = subscribe(session, 'units', { window: { start: 0, end: 0, isHeld: false } })
+  const views = new Map(first.listed.map(({ name }) => [name, subscribe(session, 'application', { name })]))
+  function* compare({ status, applications }: Reports): Generator<[subject: string, shown: unknown, printed: unknown]> {
+    if (status.troubles.length > 0) yield ['a problem', (overview()?.rows.length ?? 0) > 0, true]
+    for (const state of ['running', 'failed', 'restarting', 'stopped'])
+      yield [
+        `${state} units`,
+        units()?.states.find(({ term }) => term === `state:${state}`)?.count ?? 0,
+        status.unitsByState[state],
+      ]
+    for (const { name, groups } of applications) {
+      const rows = views
+        .get(name)?.()
+        ?.application?.groups.flatMap(({ members }) => members)
+      for (const { unit, machine, isReady, phase, step } of groups.flatMap(({ members }) => members)) {
+        const row = rows?.find((each) => each.unit === unit && each.machine && each.machine.id === machine)
+        if (step === undefined && ['ready', 'not-ready', 'failed'].includes(phase))
+          yield [`${unit} as ready`, row && row.status.tone === 'ok', isReady]
+      }
+    }
+  }
+  const differencesFrom = (reports: Reports | undefined): readonly string[] =>
+    [...(reports ? compare(reports) : [])].flatMap(([subject, shown, printed]) =>
+      shown === printed ? [] : `${subject}: the console has ${shown}, and fleetctl ${printed}`,
+    )
+  await operator.sleep(1500)
+  let lasting = differencesFrom(first)
+  for (let look = 0; look < 5 && lasting.length > 0; look++) {
+    await operator.sleep(1500)
+    lasting = differencesFrom(await operator.wait(readReports(operator))).filter((each) => lasting.includes(each))
+  }
+  for (const difference of lasting) operator.report('agreement', 'console', difference)
+  await operator.wait(Promise.resolve(session[Symbol.asyncDispose]()))
+}
+
+/** Returns the function that gives the latest value of a view. */
+function subscribe<Name extends ViewName>(
+  session: Session,
+  name: Name,
+  query: QueryOf<Name>,
+): () => ValueOf<Name> | undefined {
+  let latest: ValueOf<Name> | undefined
+  session.subscribe(name, query, (update) => {
+    latest = 'value' in update ? update.value : undefined
+  })
+  return () => latest
+}

@@ -1,0 +1,102 @@
+/** Counts the instances that still serve whenever the cluster stops a ready one. */
+import { readSetting, stemOf } from '../operator/unit-files.ts'
+import {
+  affects,
+  commandsSince,
+  findMachine,
+  isConnected,
+  isGlobal,
+  isServing,
+  isSkipped,
+  type Observation,
+  type Process,
+} from './observation.ts'
+import { queryApplication, queryJson } from './outputs.ts'
+
+export async function checkBudget(observation: Observation, stopped: Process): Promise<void> {
+  const { processes, detectionMs, nowMs, report } = observation
+  const { unit, machine, text } = stopped
+  const budget = readSetting(text, 'MaxUnavailable')
+  if (budget === undefined || !(unit.includes('@') || isGlobal(text)) || isExcused(observation, stopped)) return
+  const stopMs = nowMs()
+  // The cluster may not know yet of an instance that has just died.
+  const hasJustDied = (each: Process): boolean =>
+    each.readyMs !== undefined && each.stopMs === undefined && (each.endMs ?? 0) > stopMs - detectionMs
+  const group = processes.filter((each) => stemOf(each.unit) === stemOf(unit))
+  const serving = new Set(
+    group
+      .filter((each) => isServing(each) || hasJustDied(each))
+      .map((each) => (isGlobal(text) ? each.machine : each.unit)),
+  )
+  if (serving.has(unit)) return
+  const wanted = await readWantedInstances(observation, stopped)
+  const allowed = budget.endsWith('%')
+    ? Math.max(1, Math.floor((wanted.length * Number.parseInt(budget, 10)) / 100))
+    : Number(budget)
+  if (!wanted.includes(unit) || serving.size >= wanted.length - allowed) return
+  const cause =
+    wanted.some((each) => isSkipped(observation, each)) && !isGlobal(text)
+      ? 'skipped-instance'
+      : causeOf(observation, stopMs)
+  report(
+    'budget',
+    cause,
+    `${unit} is stopped on ${machine}, which leaves ${serving.size} of ${wanted.length} with MaxUnavailable=${budget}`,
+  )
+}
+
+/** Whether the stop is not a planned action on a ready instance, or the operator has overridden the budget. */
+function isExcused(observation: Observation, stopped: Process): boolean {
+  const { machines, commands, processes, nowMs, detectionMs } = observation
+  const { readyMs = Infinity, startMs, isFaulty, text, unit } = stopped
+  // The first health check needs a moment.
+  if (readyMs > nowMs() - 2000 || isFaulty || !isConnected(observation, findMachine(observation, stopped.machine)))
+    return true
+  // systemd stops a sidekick with its main unit, whose stop is checked.
+  if (readSetting(text, 'BindsTo') !== undefined) return true
+  // docs/reboots.md: a cluster of one machine ignores budgets.
+  if (machines.length === 1 && commands.some(({ name }) => name === 'reboot')) return true
+  if (commands.some(({ argv }) => argv.includes('--force'))) return true
+  // An instance in a restart loop is not ready.
+  if (
+    processes.filter(
+      (each) => each.unit === unit && each.stopMs === undefined && (each.endMs ?? 0) > startMs - detectionMs,
+    ).length > 1
+  )
+    return true
+  return commandsSince(observation, startMs, 'stop', 'unload', 'destroy', 'restart').some((command) => {
+    // apps/fleetctl/README.md: the restart of a single unit works at once.
+    const isRolling =
+      command.name === 'restart' && (command.argv.length > 2 || command.argv.some((word) => word.endsWith('*')))
+    return !isRolling && affects(observation, command, stopped)
+  })
+}
+
+/** The instances of the unit's group that are meant to run, without spares; a global unit once for each machine. */
+async function readWantedInstances(observation: Observation, { unit, text }: Process): Promise<readonly string[]> {
+  const files = await queryJson(observation, 'list-unit-files')
+  const launched = (files ?? []).flatMap((each) =>
+    stemOf(each.unit) === stemOf(unit) && each.targetState === 'launched' ? each.unit : [],
+  )
+  if (!launched.includes(unit)) return []
+  for (const folder of observation.foldersOf(unit)) {
+    const group = (await queryApplication(observation, folder))?.groups.find(
+      ({ name }) => stemOf(name) === stemOf(unit),
+    )
+    if (group === undefined) continue
+    const counted = group.members.filter(
+      ({ role, phase }) => role === 'member' && !(isGlobal(text) && phase === 'skipped'),
+    )
+    return counted.map((each) => each.unit).filter((each) => launched.includes(each))
+  }
+  return launched
+}
+
+function causeOf(observation: Observation, stopMs: number): string {
+  const sinceMs = stopMs - observation.detectionMs
+  if (commandsSince(observation, sinceMs, 'machine label').length > 0) return 'label'
+  const isReplaced = commandsSince(observation, sinceMs, 'start', 'submit').some(({ argv }) =>
+    argv.includes('--replace'),
+  )
+  return isReplaced ? 'replace' : 'step'
+}

@@ -1,0 +1,30 @@
+/**
+ * The promises that the product still breaks, by promise and cause. The simulator counts these failures, and stops at
+ * any other. Each has a script in test/known-failures, which must keep failing: whoever fixes the cause has to delete
+ * its row. A test refuses new rows.
+ */
+export const knownFailures: Readonly<Record<string, string>> = {
+  'data/renamed-unit': 'a home belongs to the name of a unit, so a renamed unit starts without its data',
+  'data/two-units-one-directory': 'nothing compares the data of two units, so both run on one directory',
+  'data/downgrade-by-remedy': 'the rollback that `status` advises also takes a database back',
+  'data/downgrade-by-rollback': '`rollback` takes a database back without asking',
+  'budget/label': 'the scheduler moves units at once when a label changes, not in steps',
+  'budget/replace': '`--replace` writes the new text itself, and does not ask the leader for a step',
+  'budget/skipped-instance': 'an instance that a condition has skipped does not count as unavailable',
+  'work/job-moved': 'a drain, a reboot, a move or a label moves a running job like a server',
+  'work/job-deadline': '`ReadyTimeoutSec=` applies to a running oneshot',
+  'work/job-updated': 'an update or a rollback does not let a running oneshot end',
+  'work/replay-deadline': '`Recover=` restarts a database that is not ready after `ReadyTimeoutSec=`',
+  'starts/restart-folder': '`restart DIR/` starts the units that are only loaded',
+  'versions/late-crash': 'crashes are counted for each instance, and only until it has passed',
+  'versions/slow-stop': '`ReadyTimeoutSec=` counts the stop of the old process',
+  'versions/long-work': '`ReadyTimeoutSec=` fails a migration or the replay of a log',
+  'agreement/skipped-service': 'a service that a condition has skipped counts as ready',
+  'agreement/application-hides-restarting': '`status APP/` derives readiness again, without restart loops',
+  'agreement/name-without-fleetd': 'a running database leaves its name when only its fleetd is away',
+  'predictions/no-quorum': '`what-if` does not know the quorum',
+  'predictions/brake': '`what-if` does not know the brake',
+  'predictions/drain-destination': '`what-if drain` does not know that spares and budgets decide where a unit goes',
+  'predictions/plan-omits-companion': 'the preview of `apply` omits the units that restart with a changed one',
+  'settling/skipped-spare': 'a spare that a condition skips is replaced for ever',
+}

@@ -1,0 +1,64 @@
+/** Compares the success of a command with the machines. This is a part of the promise `agreement`. */
+import { match, P } from 'ts-pattern'
+import { stemOf } from '../operator/unit-files.ts'
+import {
+  type Command,
+  findMachine,
+  hasFaultSince,
+  isGlobal,
+  isServing,
+  isSkipped,
+  namesExactly,
+  type Observation,
+  type Process,
+  ranAlone,
+} from './observation.ts'
+import { queryApplication } from './outputs.ts'
+
+export async function checkOutcome(observation: Observation, command: Command): Promise<void> {
+  const { name, argv, exit, startMs } = command
+  if (
+    exit !== 0 ||
+    argv.includes('--no-block') ||
+    !ranAlone(observation, command) ||
+    hasFaultSince(observation, startMs)
+  )
+    return
+  const alive = observation.processes.filter(({ endMs }) => endMs === undefined)
+  const named = alive.filter(({ unit }) => namesExactly(command, unit))
+  const older = (each: Process): boolean => each.startMs < startMs
+  const destination = findMachine(observation, argv.at(-1))?.name
+  const wrong = await match(name)
+    .with(P.union('stop', 'unload', 'destroy', 'restart'), () => describe(named.find(older)))
+    .with('drain', () => describe(alive.find(({ machine, text }) => argv.includes(machine) && !isGlobal(text))))
+    .with('move', () =>
+      describe(named.find((each) => (destination === undefined ? older(each) : each.machine !== destination))),
+    )
+    .with('apply', () => findUnappliedFile(observation, command, alive))
+    .otherwise(() => undefined)
+  if (wrong !== undefined)
+    observation.report('agreement', `${name}-not-done`, `"${argv.join(' ')}" has succeeded, but ${wrong}`)
+}
+
+const describe = (process: Process | undefined): string | undefined =>
+  process && `version ${process.flags.version ?? 0} of ${process.unit} still runs on ${process.machine}`
+
+async function findUnappliedFile(
+  observation: Observation,
+  { argv, files }: Command,
+  alive: readonly Process[],
+): Promise<string | undefined> {
+  const folder = argv.at(-1) ?? ''
+  const application = await queryApplication(observation, folder)
+  const members = application?.state === 'done' ? application.groups.flatMap((group) => group.members) : []
+  for (const { unit } of members.filter(({ role }) => role === 'member')) {
+    const [, file] = [...files].find(([path]) => path.startsWith(folder) && stemOf(path) === stemOf(unit)) ?? []
+    if (file?.['Port'] === undefined || isSkipped(observation, unit)) continue
+    const own = alive.filter((each) => each.unit === unit)
+    const outdated = own.find((each) => isServing(each) && (each.flags.version ?? 0) !== Number(file['version'] ?? 0))
+    if (outdated !== undefined) return describe(outdated)
+    if (!observation.processes.some((each) => each.unit === unit && each.readyMs !== undefined))
+      return `${unit} has never been ready`
+  }
+  return undefined
+}

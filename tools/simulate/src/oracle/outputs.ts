@@ -1,0 +1,59 @@
+/** The parts of fleetctl's JSON output that the oracle reads, as apps/fleetctl/README.md documents them. */
+import type { ApplicationPlan, ApplicationStatus } from '@cluster/fleet-api'
+import type { Observation } from './observation.ts'
+
+export type Trouble = {
+  readonly kind: string
+  readonly about?: string
+  readonly message: string
+  readonly next: string
+}
+export type Move = { readonly unit: string; readonly from: string | null; readonly to: string }
+
+export type Outputs = {
+  readonly status: {
+    readonly troubles: readonly Trouble[]
+    readonly inProgress: readonly unknown[]
+    readonly unitsByState: Readonly<Record<string, number>>
+  }
+  readonly 'list-apps': readonly (ApplicationStatus & { readonly ready: number; readonly size: number })[]
+  readonly 'list-units': readonly { readonly unit: string; readonly machine: string; readonly ready: boolean | null }[]
+  readonly 'list-unit-files': readonly {
+    readonly unit: string
+    readonly targetState: string
+    readonly global: boolean
+  }[]
+  readonly names: readonly {
+    readonly name: string
+    readonly members: readonly { readonly unit: string; readonly machineId: string; readonly isServing: boolean }[]
+  }[]
+  readonly engine: { readonly machine: string | null }
+  readonly brake: { readonly held: number | boolean }
+  readonly reboot: readonly { readonly waitsFor?: string }[]
+  readonly diff: ApplicationPlan
+  readonly rebalance: { readonly moves: readonly Move[] }
+  readonly 'what-if': {
+    readonly consequences: { readonly moves: readonly Move[] }
+  }
+}
+
+/** `undefined` if the command has printed nothing, for example because the store is unavailable. */
+export async function queryJson<Name extends keyof Outputs>(
+  { query }: Observation,
+  name: Name,
+  ...operands: readonly string[]
+): Promise<Outputs[Name] | undefined> {
+  const { stdout } = await query([name, '--output=json', ...operands])
+  return stdout === '' ? undefined : JSON.parse(stdout)
+}
+
+export type ApplicationReport = ApplicationStatus & { readonly exit: number }
+
+/** `status APP/`; `undefined` if the folder is no application. */
+export async function queryApplication({ query }: Observation, folder: string): Promise<ApplicationReport | undefined> {
+  const { exit, stdout } = await query(['status', '--output=json', folder])
+  return stdout.startsWith('{') ? { ...JSON.parse(stdout), exit } : undefined
+}
+
+export const isUpdating = ({ state }: ApplicationStatus): boolean =>
+  ['rolling', 'rolling-back', 'destroying'].includes(state)

@@ -1,0 +1,118 @@
+/** Asks for a prediction in a cluster at rest, makes the change, and compares the machines with the prediction. */
+import { match, P } from 'ts-pattern'
+import { findMachine, type Operator, type Process } from './observation.ts'
+import { type Move, queryJson } from './outputs.ts'
+import { waitForRest } from './settling.ts'
+
+/** The change is made even if the cluster is not at rest; it is then only one more step of the script. */
+export async function verifyPrediction(operator: Operator, argv: readonly string[]): Promise<void> {
+  const type = (...words: readonly string[]) => operator.type(words, 'prediction').then(({ exit }) => exit !== 130)
+  const whatIf = async () => (await queryJson(operator, 'what-if', ...argv.slice(1)))?.consequences
+  const rest = P.array(P.string)
+  await match(argv.flatMap((word) => word.split(' ')))
+    .with(['diff', P.string], ([, folder]) => verifyPlan(operator, folder))
+    .with(['what-if', 'lose', ...rest], ([, kind, ...machines]) =>
+      verifyMoves(operator, kind, whatIf, async () => {
+        await operator.inject('power-off', machines)
+        await operator.sleep(2 * operator.detectionMs)
+        return true
+      }),
+    )
+    .with(['what-if', 'drain', ...rest], ([, kind, ...machines]) =>
+      verifyMoves(operator, kind, whatIf, () => type('drain', '--yes', ...machines)),
+    )
+    .with(['what-if', 'remove', ...rest], ([, kind, ...units]) =>
+      verifyMoves(operator, kind, whatIf, () => type('destroy', ...units)),
+    )
+    .with(['what-if', 'all', 'relabel', ...rest], ([, , kind, ...words]) =>
+      verifyMoves(operator, kind, whatIf, () => type('machine', 'label', '--yes', ...words)),
+    )
+    .with(['rebalance', '--dry-run'], ([kind, flag]) =>
+      verifyMoves(
+        operator,
+        kind,
+        () => queryJson(operator, kind, flag),
+        () => type(kind, '--yes'),
+      ),
+    )
+    .otherwise(() => type(...argv))
+}
+
+/** Whether nothing but the predicted change will move or restart a unit. */
+async function isPredictable(operator: Operator): Promise<boolean> {
+  if (operator.machines.some(({ disconnectedMs }) => disconnectedMs === operator.nowMs())) return false
+  if (
+    !(await waitForRest(operator, 20_000)) ||
+    operator.processes.some(({ isFaulty, endMs }) => isFaulty && endMs === undefined)
+  )
+    return false
+  const status = await operator.wait(queryJson(operator, 'status'))
+  return status?.troubles.length === 0
+}
+
+async function verifyMoves(
+  operator: Operator,
+  kind: string,
+  predict: () => Promise<{ readonly moves: readonly Move[] } | undefined>,
+  change: () => Promise<boolean>,
+): Promise<void> {
+  const { machines, wait, report, nowMs } = operator
+  const prediction = (await isPredictable(operator)) ? await wait(predict()) : undefined
+  const placesOf = (unit: string): readonly string[] =>
+    machines.flatMap(({ name, systemd }) => (systemd.textOf(unit) === undefined ? [] : name))
+  const files = (prediction && (await wait(queryJson(operator, 'list-unit-files')))) ?? []
+  const before = new Map(files.filter(({ global }) => !global).map(({ unit }) => [unit, placesOf(unit)]))
+  const beganMs = nowMs()
+  if (!(await change()) || prediction === undefined || (kind !== 'lose' && !(await waitForRest(operator, 60_000))))
+    return
+  if (
+    machines.some(({ disconnectedMs, outage }) => disconnectedMs >= beganMs && outage !== 'power-off') &&
+    operator.hasQuorum()
+  )
+    return
+  for (const [unit, from] of before) {
+    const expected = findMachine(operator, prediction.moves.findLast((move) => move.unit === unit)?.to)?.name
+    const actual = placesOf(unit).find((place) => !from.includes(place))
+    if (expected === actual) continue
+    const cause =
+      actual === undefined
+        ? await whyNotMoved(operator, kind)
+        : expected === undefined
+          ? `${kind}-moves-more`
+          : `${kind}-destination`
+    report(
+      'predictions',
+      cause,
+      `${unit} was to move to ${expected ?? 'no machine'}, and has moved to ${actual ?? 'none'}`,
+    )
+  }
+}
+
+async function whyNotMoved(operator: Operator, kind: string): Promise<string> {
+  if (!operator.hasQuorum()) return 'no-quorum'
+  const brake = await operator.wait(queryJson(operator, 'brake'))
+  if (brake === undefined) return 'no-engine'
+  return brake.held ? 'brake' : `${kind}-moves-less`
+}
+
+/** A successful `apply` stops exactly the servers that `diff` has said it would restart or remove. */
+async function verifyPlan(operator: Operator, folder: string): Promise<void> {
+  const plan = (await isPredictable(operator)) ? await operator.wait(queryJson(operator, 'diff', folder)) : undefined
+  const servers = operator.processes.filter(({ endMs, isJob }) => endMs === undefined && !isJob)
+  const { exit, startMs } = await operator.type(['apply', '--yes', '--prune', folder], 'prediction')
+  if (plan?.groups === undefined || exit !== 0 || plan.groups.some(({ canary }) => canary)) return
+  if (operator.machines.some(({ disconnectedMs }) => disconnectedMs >= startMs)) return
+  const changes = new Map(plan.groups.flatMap(({ members }) => members.map(({ unit, change }) => [unit, change])))
+  const isTied = ({ text }: Process): boolean => /^(BindsTo|Requires|MachineOf)=/m.test(text)
+  for (const server of servers) {
+    const change = changes.get(server.unit) ?? 'none'
+    const wasStopped = server.stopMs !== undefined
+    if (wasStopped === (change === 'restart' || change === 'remove')) continue
+    const cause = !wasStopped ? 'plan-not-carried-out' : isTied(server) ? 'plan-omits-companion' : `plan-says-${change}`
+    operator.report(
+      'predictions',
+      cause,
+      `the plan for ${server.unit} is "${change}", but it was ${wasStopped ? '' : 'not '}stopped`,
+    )
+  }
+}

@@ -1,0 +1,114 @@
+/** Waits for the cluster to come to rest after the faults, and tries the remedies that `status` prints. */
+import { splitWords } from '../operator/script.ts'
+import { checkAgreement } from './agreement.ts'
+import { isConnected, lastChangeMs, type Operator, readyTimeoutMs } from './observation.ts'
+import { isUpdating, queryJson, type Trouble } from './outputs.ts'
+
+const pollMs = 6000
+/** Longer than any update or series of reboots that a script can ask for. */
+const settleMsMax = 900_000
+/** A cluster whose `status` has reported a problem for this long says why it does not settle. */
+const troubledMsMax = 30_000
+
+/** Waits until no command runs, no server starts or stops, and no update, step or reboot is under way. */
+export async function waitForRest(operator: Operator, timeoutMs: number): Promise<boolean> {
+  const { nowMs, processes, machines, commands, wait } = operator
+  for (const endMs = nowMs() + timeoutMs; ; await operator.sleep(pollMs)) {
+    const isChanging = processes.some(
+      (each) =>
+        !each.isJob &&
+        (nowMs() - lastChangeMs(each) < pollMs ||
+          (each.endMs === undefined && (each.stopMs !== undefined || (each.readyMs === undefined && !each.isFaulty)))),
+    )
+    if (
+      !isChanging &&
+      commands.every(({ endMs = Infinity }) => endMs < nowMs()) &&
+      machines.every((each) => isConnected(operator, each))
+    ) {
+      const [applications, reboots] = await wait(
+        Promise.all([queryJson(operator, 'list-apps'), queryJson(operator, 'reboot')]),
+      )
+      const isBusy = applications?.some((each) => isUpdating(each) || each.groups.some(({ steps }) => steps > 0))
+      if (isBusy === false && reboots?.length === 0) return true
+    }
+    if (nowMs() >= endMs) return false
+  }
+}
+
+const readTroubles = async (operator: Operator): Promise<readonly Trouble[]> =>
+  (await operator.wait(queryJson(operator, 'status')))?.troubles ?? []
+
+export async function checkSettles(operator: Operator): Promise<void> {
+  const isAtRest = await settle(operator)
+  await checkAgreement(operator)
+  const treated = await typeRemedies(operator)
+  if (treated.length > 0 ? !(await settle(operator)) : !isAtRest) return
+  if (treated.length > 0) await checkAgreement(operator)
+  for (const { kind, about = '', message, next } of await readTroubles(operator)) {
+    // No remedy repairs a defect of the workload, or the damage of a failure that has been reported.
+    const folders = [about, ...operator.foldersOf(about)]
+    const hasDefect = operator.processes.some(
+      ({ unit, isFaulty }) => isFaulty && operator.foldersOf(unit).some((folder) => folders.includes(folder)),
+    )
+    const isUnchanged = treated.some((each) => each.message === message && each.next === next)
+    if (isAtRest && isUnchanged && !(hasDefect && kind !== 'application'))
+      operator.report('settling', `remedy-for-${kind}`, `after "${next}", status still says: ${message}`)
+    // These are the states between two steps of a healthy cluster.
+    if (['not-loaded', 'outdated', 'stray', 'stale', 'engine', 'away', 'unanswered', 'unreadable'].includes(kind))
+      operator.report('settling', `stays-${kind}`, `without any fault, status still says: ${message}`)
+  }
+}
+
+/** Gives whether the cluster has come to rest. If it has not, `status` must report a problem. */
+async function settle(operator: Operator): Promise<boolean> {
+  const { nowMs, processes, commands, wait, report } = operator
+  const beganMs = nowMs()
+  while (!(await waitForRest(operator, troubledMsMax))) {
+    if ((await readTroubles(operator)).length > 0) return false
+    const changedMs = Math.max(beganMs, ...processes.filter(({ isJob }) => !isJob).map(lastChangeMs))
+    const deadlineMs = Math.max(60_000, ...processes.map((each) => (each.isJob ? 0 : 1.5 * readyTimeoutMs(each))))
+    if (nowMs() - changedMs < deadlineMs && nowMs() - beganMs < settleMsMax) continue
+    // docs/reboots.md: the queue says what a reboot waits for, and `status` only after 30 minutes.
+    if ((await wait(queryJson(operator, 'reboot')))?.some(({ waitsFor }) => waitsFor !== undefined)) return false
+    const hasCondition = commands.some(({ files }) =>
+      [...files.values()].some((file) => file['ConditionPathExists'] === '/etc/missing'),
+    )
+    report(
+      'settling',
+      hasCondition ? 'skipped-spare' : 'silent',
+      `the cluster is busy after ${(nowMs() - beganMs) / 1000} s, and status reports nothing`,
+    )
+    return false
+  }
+  return true
+}
+
+/** The commands that a remedy names to explain a problem, not to end it. */
+const explaining = /^(status|why|list-\S+|engine|brake$|reboot$|store$|journal|events)/
+
+/** The remedy for a halted update asks to correct the cause first, and the operator does not. */
+async function isRefusedForItsFiles(operator: Operator, line: string): Promise<boolean> {
+  const [name, ...words] = splitWords(line)
+  if (name !== 'apply') return false
+  const plan = await operator.wait(queryJson(operator, 'diff', ...words.slice(-1)))
+  return (
+    plan?.refusals === undefined || plan.pruned.length > 0 || plan.refusals.some(({ kind }) => kind !== 'failed-before')
+  )
+}
+
+/** Types the remedy of each problem. Gives the problems whose remedy was meant to end them. */
+export async function typeRemedies(operator: Operator): Promise<readonly Trouble[]> {
+  const treated: Trouble[] = []
+  const typed = new Set<string>()
+  for (const trouble of (await readTroubles(operator)).slice(0, 4)) {
+    // ClusterProblem.next: a command, alone or after a text that ends in a colon.
+    for (const line of /(?:^|: )fleetctl (.*)/.exec(trouble.next)?.[1]?.split(' && fleetctl ') ?? []) {
+      if (!explaining.test(line) && !(await isRefusedForItsFiles(operator, line))) treated.push(trouble)
+      if (typed.has(line)) continue
+      typed.add(line)
+      const { exit } = await operator.type(splitWords(line.replace(' < FILE', '')), 'remedy', 'correct')
+      if (exit === 2) operator.report('settling', 'remedy-is-no-command', trouble.next)
+    }
+  }
+  return treated
+}

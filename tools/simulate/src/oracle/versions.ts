@@ -1,0 +1,58 @@
+/** Compares the verdict of each `apply` with what the new processes have done. */
+import { readSetting } from '../operator/unit-files.ts'
+import {
+  type Command,
+  hasFaultSince,
+  isSkipped,
+  type Observation,
+  type Process,
+  ranAlone,
+  readyTimeoutMs,
+} from './observation.ts'
+import { type ApplicationReport, queryApplication } from './outputs.ts'
+
+export async function checkVersions(observation: Observation, command: Command): Promise<void> {
+  const { name, argv, startMs } = command
+  if (name !== 'apply') return
+  const folder = argv.at(-1) ?? ''
+  const own = observation.processes.filter(({ unit }) => observation.foldersOf(unit).includes(folder))
+  const application = await queryApplication(observation, folder)
+  if (application === undefined || application.newest.atMs < startMs || !ranAlone(observation, command)) return
+  if (application.state === 'done') checkAccepted(observation, application, own)
+  else checkRejected(observation, application, own)
+}
+
+function checkAccepted({ report }: Observation, { newest }: ApplicationReport, processes: readonly Process[]): void {
+  const isNew = ({ flags }: Process): boolean =>
+    processes.every((each) => each.flags.version !== flags.version || each.startMs >= newest.atMs)
+  const crashes = processes.filter((each) => each.flags.crash !== undefined && each.status === 4 && isNew(each))
+  const [first, second] = crashes
+  if (first === undefined || second === undefined) return
+  const { unit, text, readyMs = Infinity, endMs = 0 } = first
+  const hasPassed = endMs - readyMs >= 1000 * Number(readSetting(text, 'MinReadySec') ?? 5)
+  report(
+    'versions',
+    hasPassed ? 'late-crash' : 'early-crash',
+    `revision ${newest.number} is the good one, although the new ${unit} and its siblings have crashed ${crashes.length} times`,
+  )
+}
+
+function checkRejected(observation: Observation, { newest }: ApplicationReport, processes: readonly Process[]): void {
+  const { failure, atMs, number } = newest
+  // Without a machine, the unit has fitted nowhere.
+  if (failure?.machine === undefined || hasFaultSince(observation, atMs) || isSkipped(observation, failure.unit)) return
+  const nowMs = observation.nowMs()
+  const involved = processes.filter(({ endMs = Infinity }) => endMs >= atMs)
+  const wasKilled = ({ endMs, stopMs, status }: Process): boolean =>
+    endMs !== undefined && stopMs === undefined && status !== 0
+  const last = processes.findLast(({ unit, startMs }) => unit === failure.unit && startMs < atMs)
+  if ([...involved, ...(last ? [last] : [])].some((each) => each.isFaulty || wasKilled(each))) return
+  const isSlow = (each: Process, fromMs: number | undefined, toMs = nowMs): boolean =>
+    fromMs !== undefined && toMs - fromMs >= readyTimeoutMs(each)
+  const stopsSlowly = involved.some((each) =>
+    isSlow(each, each.stopMs, each.endMs && each.endMs + 1000 * (each.flags.start ?? 0)),
+  )
+  const worksLong = involved.some((each) => isSlow(each, each.startMs, each.readyMs ?? each.endMs))
+  const cause = stopsSlowly ? 'slow-stop' : worksLong ? 'long-work' : 'rejected'
+  observation.report('versions', cause, `revision ${number} has no defect, but fails: ${failure.unit}: ${failure.text}`)
+}

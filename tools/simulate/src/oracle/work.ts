@@ -1,0 +1,62 @@
+/** Looks for the command that justifies each stop of a process. */
+import {
+  affects,
+  type Command,
+  commandsSince,
+  findMachine,
+  isConnected,
+  type Observation,
+  type Process,
+  readyTimeoutMs,
+} from './observation.ts'
+
+/** A healthy server on a healthy machine stops only because of a command, whatever happens to the store and to others. */
+export function checkServerStop(
+  observation: Observation,
+  { unit, machine, text, startMs, readyMs = Infinity, isFaulty }: Process,
+): void {
+  const { commands, nowMs, detectionMs, report } = observation
+  // The spare of a canary leaves after `apply` has ended.
+  const isTied = /^(AtMostOne|Canary|BindsTo|Requires|MachineOf)=/m.test(text)
+  if (
+    isFaulty ||
+    isTied ||
+    readyMs > nowMs() - 5000 ||
+    (findMachine(observation, machine)?.unreachableMs ?? 0) > startMs - detectionMs
+  )
+    return
+  const isOver = ({ name, argv, exit, endMs = Infinity }: Command): boolean =>
+    ['diff', 'what-if', 'why', 'status', 'cordon', 'secret init', 'secret rotate-key'].includes(name) ||
+    (exit === 0 && !argv.includes('--no-block') && endMs < nowMs() - 5000 && name !== 'machine label')
+  if (commands.every(isOver))
+    report('work', 'unprovoked-stop', `${unit} is stopped on ${machine}, although no command is in effect`)
+}
+
+/** Checks the stop of a job that is at work, or of a database that replays its log. */
+export function checkWork(observation: Observation, process: Process): void {
+  const { unit, machine, startMs, isJob, isReplaying, isFaulty } = process
+  if (!(isJob || (isReplaying && !isFaulty)) || !isConnected(observation, findMachine(observation, machine))) return
+  const named = (sinceMs: number, ...names: string[]) =>
+    commandsSince(observation, sinceMs, ...names).filter((command) => affects(observation, command, process))
+  if (named(startMs, 'stop', 'unload', 'destroy', 'restart').length > 0) return
+  if (named(startMs, 'start', 'submit').some(({ argv }) => argv.includes('--replace'))) return
+  const ageMs = observation.nowMs() - startMs
+  const isOverdue = ageMs >= readyTimeoutMs(process)
+  const updates = ['apply', 'rollback', 'secret set']
+  const moves = commandsSince(observation, 0, 'drain', 'reboot', 'move', 'machine label')
+  const detail = `${unit} is stopped on ${machine} after ${ageMs / 1000} s of its work`
+  if (isJob) {
+    const move = moves.findLast(({ endMs = Infinity }) => endMs >= startMs) ?? (isOverdue ? undefined : moves.at(-1))
+    if (move?.argv.includes('--force')) return
+    const update = named(0, ...updates).at(-1)
+    const byUpdate =
+      update === undefined ? 'job-stopped' : isOverdue && update.startMs <= startMs ? 'job-deadline' : 'job-updated'
+    observation.report('work', move === undefined ? byUpdate : 'job-moved', detail)
+  } else if (
+    isOverdue &&
+    named(startMs, ...updates, 'move').length + commandsSince(observation, startMs, 'reboot').length === 0
+  ) {
+    // A replay begins again without harm after a restart that the operator has asked for.
+    observation.report('work', 'replay-deadline', detail)
+  }
+}
