@@ -1,6 +1,6 @@
-/** The program as it is shipped: bundled, in a process of its own, under both names. */
-import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+/** The program as `npm run build` has bundled it, in a process of its own, under both names. */
+import { spawnSync } from 'node:child_process'
+import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -8,13 +8,11 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { version } from '../src/version.ts'
 
 const packageFolder = fileURLToPath(new URL('..', import.meta.url))
-const root = fileURLToPath(new URL('../../..', import.meta.url))
 let folder = ''
 
 beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'cactl-program-'))
-  const tsup = join(root, 'node_modules/tsup/dist/cli-default.js')
-  execFileSync(process.execPath, [tsup, '--config', 'tsup.config.ts', '--out-dir', folder], { cwd: packageFolder })
+  cpSync(join(packageFolder, 'dist'), folder, { recursive: true })
 })
 afterAll(() => rmSync(folder, { recursive: true }))
 

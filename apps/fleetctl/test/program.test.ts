@@ -1,6 +1,6 @@
-/** The program as it is shipped: bundled, in a process of its own, against a server on a real socket. */
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+/** The program as `npm run build` has bundled it, in a process of its own, against a server on a real socket. */
+import { type ChildProcess, spawn } from 'node:child_process'
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, type RequestListener, type Server } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,14 +9,12 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { version } from '../src/version.ts'
 
 const packageFolder = fileURLToPath(new URL('..', import.meta.url))
-const root = fileURLToPath(new URL('../../..', import.meta.url))
 let folder = ''
 let server: Server | undefined
 
 beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'fleetctl-'))
-  const tsup = join(root, 'node_modules/tsup/dist/cli-default.js')
-  execFileSync(process.execPath, [tsup, '--config', 'tsup.config.ts', '--out-dir', folder], { cwd: packageFolder })
+  cpSync(join(packageFolder, 'dist'), folder, { recursive: true })
 })
 afterAll(() => rmSync(folder, { recursive: true }))
 afterEach(() => {

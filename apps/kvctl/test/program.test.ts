@@ -1,6 +1,6 @@
-/** The program as it is shipped: bundled, in a process of its own, against a store on a real socket. */
+/** The program as `npm run build` has bundled it, in a process of its own, against a store on a real socket. */
 import { execFileSync, spawn } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -10,13 +10,11 @@ import { startFakeStore } from './fake-store.ts'
 import { timeoutFlags } from './run-kvctl.ts'
 
 const packageFolder = fileURLToPath(new URL('..', import.meta.url))
-const root = fileURLToPath(new URL('../../..', import.meta.url))
 let folder = ''
 
 beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'kvctl-program-'))
-  const tsup = join(root, 'node_modules/tsup/dist/cli-default.js')
-  execFileSync(process.execPath, [tsup, '--config', 'tsup.config.ts', '--out-dir', folder], { cwd: packageFolder })
+  cpSync(join(packageFolder, 'dist'), folder, { recursive: true })
   symlinkSync(join(folder, 'kvctl.cjs'), join(folder, 'etcdctl'))
 })
 afterAll(() => rmSync(folder, { recursive: true }))
