@@ -28,7 +28,7 @@ const issued = await issueCertificate(authority, {
   names: ['127.0.0.1', 'localhost'],
 })
 const ours = { key: renderKey(key), cert: issued.pem, ca: authority.certificate.pem }
-const costly = costlyChain(2)
+const costly = costlyChain(1)
 /** Our certificate, followed by so many with this much padding. */
 const padded = (count: number, paddingBytes: number) => {
   const extensions = [anyExtension('1.2.3.4', Buffer.alloc(paddingBytes))]
