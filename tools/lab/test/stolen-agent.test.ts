@@ -124,6 +124,9 @@ const reads = ['', '/', '?recursive=true', '?quorum=true', '?wait=true&waitIndex
 const guide = readFileSync(join(import.meta.dirname, '../../../docs/security.md'), 'utf8')
 const [, table = ''] = /\| A stolen agent cannot .*\n.*\n((?:.+\n)+)/.exec(guide) ?? []
 
+/** The requests that the store has refused. The keys of the table share most of their directories. */
+const refusedRequests = new Set<string>()
+
 it.each(
   table
     .trim()
@@ -136,10 +139,13 @@ it.each(
     for (let depth = parts.length; depth >= 3; depth--) {
       for (const [method = '', query, body] of what.startsWith('read') ? [...writes, ...reads] : writes) {
         const path = `${parts.slice(0, depth).join('/')}${query}`
+        const line = `${method} ${path} ${body}`
+        if (refusedRequests.has(line)) continue
         const status = await statusOf(method, path, body)
         // It may replace and release its own claim, and has none.
         const expected = /\/claims\/db.service\/0+2\b/.test(path) && status === 404 ? 404 : 401
-        expect(status, `${method} ${path} ${body}`).toBe(expected)
+        expect(status, line).toBe(expected)
+        refusedRequests.add(line)
       }
     }
   }
