@@ -13,7 +13,11 @@ type MachineOptions = Exclude<TestClusterOptions['machines'], number | undefined
 
 /** Three machines, of which the first leads, with the secret `shop/pw`. */
 async function openShop(more: readonly Partial<MachineOptions>[] = []) {
-  const cluster = await createTestCluster({ machines: machines.map((machine, at) => ({ ...machine, ...more[at] })) })
+  const cluster = await createTestCluster({
+    // Frequent heartbeats would take most of the processor time of a test that waits.
+    config: { agentTtlSeconds: 15, engineIntervalMs: 3000 },
+    machines: machines.map((machine, at) => ({ ...machine, ...more[at] })),
+  })
   onTestFinished(() => cluster[Symbol.asyncDispose]())
   const world = worldAround(cluster)
   const run = async (line: string, stdin = '') => {
@@ -267,13 +271,15 @@ it('a failover does not wait behind the grants of a global unit on a thousand ma
   const model = JSON.parse((await cluster.store.get(keyspace.machine(ids[1] ?? '')))?.value ?? '')
   // Eight at once: ten milliseconds for each.
   sleep = () => cluster.clock.sleep(80)
-  for (let at = 0; at < 1000; at++) {
+  // All at once, or each daemon would run a round for each machine.
+  const registrations = Array.from({ length: 1000 }, (_, at) => {
     const [ID, Recipient] = [`${at}`.padStart(32, '0'), at === 0 ? invalid : fakeAgeKey(`n${at}`).recipient]
-    await cluster.store.put(
+    return cluster.store.put(
       keyspace.machine(ID),
       JSON.stringify({ ...model, ID, Recipient, Metadata: { edge: 'true' } }),
     )
-  }
+  })
+  await Promise.all(registrations)
   await advance(world, 500)
   await succeed(`machine label ${ids[from]} az=none`)
   await until(world, () => cluster.runsOn('db.service').includes(3 - from), 100)
