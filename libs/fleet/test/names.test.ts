@@ -34,7 +34,10 @@ async function countWrites({ store }: TestCluster): Promise<() => Promise<number
 }
 
 it('every machine, also an agent that sees a slice, has the members with their ports', async () => {
-  await using world = await startShop({ machines: [{}, {}, { config: { agentView: 'slice', isAgent: true } }] })
+  await using world = await startShop({
+    config: { agentTtlSeconds: 30, engineIntervalMs: 6000 },
+    machines: [{}, {}, { config: { agentView: 'slice', isAgent: true } }],
+  })
   const ports = [{ name: 'main', protocol: 'tcp', port: 20_000 }]
   const members = ['1', '2', '3'].map((label) => {
     return { label, addresses: [addressOf(world.runsOn(`web@${label}.service`)[0])], ports, isReady: true }
@@ -129,7 +132,8 @@ it('a member leaves when the loss of its machine is confirmed, but not while the
 
   await world.powerOn(spare)
   for (let at = 0; at < 12; at++) await start(world, `u${at}.service`, 'Spread=machine')
-  await world.clock.advance(600_000)
+  // The first loss leaves the brake's window of a minute.
+  await world.clock.advance(90_000)
   await Promise.all([2, 3, 4, 5].map((index) => world.powerOff(index)))
   await world.clock.advance(30_000)
   const { brake, units } = await world.registry.readView()
