@@ -57,6 +57,19 @@ const exportsAsValues: Plugin = {
 const changesWorker = /\bvi\.(mock|doMock|useFakeTimers|stub\w+)\(|process\.(chdir|umask)\(|process\.env\[.*\] =/
 
 /**
+ * With its defaults, the V8 of Node 20 spends a quarter of a run in background threads, mostly to optimize code that a
+ * test soon leaves. Later versions have no `--interrupt-budget`.
+ */
+const throughputFlags = process.versions.v8.startsWith('11.')
+  ? ['--interrupt-budget=500000', '--min-semi-space-size=32', '--max-semi-space-size=32', '--no-parallel-scavenge']
+  : []
+
+/** Those flags make turns of the event loop longer, so a file that measures them runs without. */
+const measuresTurns = /thread-self\/schedstat/
+
+const needsOwnWorker = (source: string): boolean => changesWorker.test(source) || measuresTurns.test(source)
+
+/**
  * The vitest projects for the packages in these folders, from the repository's root. Test files share their workers,
  * because importing the sources again for each file costs more than most tests do. Files that mock modules or change
  * globals get a worker each.
@@ -68,8 +81,9 @@ export function projectsOf(folders: readonly string[], mode = 'test'): TestProje
     const test = {
       ...testDefaults,
       name: isolate ? 'isolated' : 'shared',
-      include: files.filter((file) => changesWorker.test(readFileSync(`${repository}/${file}`, 'utf8')) === isolate),
+      include: files.filter((file) => needsOwnWorker(readFileSync(`${repository}/${file}`, 'utf8')) === isolate),
       isolate,
+      execArgv: isolate ? [] : throughputFlags,
       experimental,
       env: process.env['CLUSTER_TEST_DOWNLOADS'] ? {} : offline,
       setupFiles: [`${repository}/libs/testing/support/property-seed.ts`],
