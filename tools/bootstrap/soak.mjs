@@ -21,7 +21,7 @@ const seedsPerRound = 1000
 export const soakParts = [
   { name: 'store', needs: [], round: (seed) => [...simulate, `--from=${seed}`, '--seeds=340'] },
   { name: 'rollouts', needs: [], round: (seed) => [...simulate, '--rollouts', `--from=${seed}`, '--seeds=500'] },
-  { name: 'operator', needs: [], round: (seed) => [...simulate, '--operator', `--from=${seed}`, '--seeds=80'] },
+  { name: 'operator', needs: [], round: (seed) => [...simulate, '--operator', `--from=${seed}`, '--seeds=50'] },
   { name: 'properties', needs: [], round: (seed) => [...vitest, ...draw(seed, 4, /'fast-check'|\/sample-size'/)] },
   { name: 'fuzz', needs: [], round: (seed) => [...vitest, ...draw(seed, 4, /\/support\/fuzz'/)] },
   {

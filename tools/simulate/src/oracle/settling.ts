@@ -35,6 +35,9 @@ export async function waitForRest(operator: Operator, timeoutMs: number): Promis
   }
 }
 
+/** The problems that a cluster without faults has only between two steps. */
+const transientKinds = ['not-loaded', 'outdated', 'stray', 'stale', 'engine', 'away', 'unanswered', 'unreadable']
+
 const readTroubles = async (operator: Operator): Promise<readonly Trouble[]> =>
   (await operator.wait(queryJson(operator, 'status')))?.troubles ?? []
 
@@ -53,8 +56,8 @@ export async function checkSettles(operator: Operator): Promise<void> {
     const isUnchanged = treated.some((each) => each.message === message && each.next === next)
     if (isAtRest && isUnchanged && !(hasDefect && kind !== 'application'))
       operator.report('settling', `remedy-for-${kind}`, `after "${next}", status still says: ${message}`)
-    // These are the states between two steps of a healthy cluster.
-    if (['not-loaded', 'outdated', 'stray', 'stale', 'engine', 'away', 'unanswered', 'unreadable'].includes(kind))
+    // `Recover=` keeps taking steps for a unit with a defect.
+    if (transientKinds.includes(kind) && !hasDefect)
       operator.report('settling', `stays-${kind}`, `without any fault, status still says: ${message}`)
   }
 }
@@ -64,7 +67,7 @@ async function settle(operator: Operator): Promise<boolean> {
   const { nowMs, processes, commands, wait, report } = operator
   const beganMs = nowMs()
   while (!(await waitForRest(operator, troubledMsMax))) {
-    if ((await readTroubles(operator)).length > 0) return false
+    if (await hasLastingTrouble(operator)) return false
     const changedMs = Math.max(beganMs, ...processes.filter(({ isJob }) => !isJob).map(lastChangeMs))
     const deadlineMs = Math.max(60_000, ...processes.map((each) => (each.isJob ? 0 : 1.5 * readyTimeoutMs(each))))
     if (nowMs() - changedMs < deadlineMs && nowMs() - beganMs < settleMsMax) continue
@@ -79,6 +82,15 @@ async function settle(operator: Operator): Promise<boolean> {
       `the cluster is busy after ${(nowMs() - beganMs) / 1000} s, and status reports nothing`,
     )
     return false
+  }
+  return true
+}
+
+/** A problem that comes and goes with each step does not explain why the steps never end. */
+async function hasLastingTrouble(operator: Operator): Promise<boolean> {
+  for (let look = 0; look < 3; look++) {
+    if ((await readTroubles(operator)).length === 0) return false
+    await operator.sleep(500)
   }
   return true
 }
