@@ -105,7 +105,7 @@ function createRun(settings: Settings) {
     commands.push(command)
     if (origin !== 'script') log(`  $ fleetctl ${argv.join(' ')}`)
     const { exit, stdout, stderr } = await execute(cluster.operatorClient, { ...step, argv })
-    Object.assign(command, { exit, stdout, endMs: clock.nowMs() })
+    Object.assign(command, { exit, endMs: clock.nowMs() })
     for (const line of `${stdout}${stderr}`.split('\n')) if (line !== '') log(`  | ${line}`)
     log(`  | ${name} exits with ${exit}`)
     await Promise.all([checkOutcome(operator, command), checkVersions(operator, command)])

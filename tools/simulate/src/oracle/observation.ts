@@ -50,7 +50,7 @@ export type ObservedMachine = {
   readonly unreachableMs: number
 }
 
-/** A command that the operator has typed. The last three fields are absent while it runs. */
+/** A command that the operator has typed. The last two fields are absent while it runs. */
 export type Command = {
   /** `drain`, `machine label` */
   readonly name: string
@@ -61,7 +61,6 @@ export type Command = {
   readonly startMs: number
   readonly endMs?: number
   readonly exit?: number
-  readonly stdout?: string
 }
 
 export type Observation = {

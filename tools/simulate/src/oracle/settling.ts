@@ -7,7 +7,7 @@ import { isUpdating, queryJson, type Trouble } from './outputs.ts'
 const pollMs = 6000
 /** Longer than any update or series of reboots that a script can ask for. */
 const settleMsMax = 900_000
-/** A cluster whose `status` has reported a problem for this long says why it does not settle. */
+/** A cluster that is still busy after this time is asked for its problems. */
 const troubledMsMax = 30_000
 
 /** Waits until no command runs, no server starts or stops, and no update, step or reboot is under way. */
@@ -48,7 +48,7 @@ export async function checkSettles(operator: Operator): Promise<void> {
   if (treated.length > 0 ? !(await settle(operator)) : !isAtRest) return
   if (treated.length > 0) await checkAgreement(operator)
   for (const { kind, about = '', message, next } of await readTroubles(operator)) {
-    // No remedy repairs a defect of the workload, or the damage of a failure that has been reported.
+    // No remedy repairs a defect of the workload.
     const folders = [about, ...operator.foldersOf(about)]
     const hasDefect = operator.processes.some(
       ({ unit, isFaulty }) => isFaulty && operator.foldersOf(unit).some((folder) => folders.includes(folder)),
