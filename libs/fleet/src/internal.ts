@@ -4,8 +4,9 @@
  */
 export { isAccessDenied } from './api/access.ts'
 export { createStoreApi, type StoreApiOptions } from './api/store-api.ts'
-export { homesBeforeTask, planDataRecords } from './engine/data-records.ts'
-export { createIncrementalPlan } from './engine/incremental-plan.ts'
+export { homesBeforeTask, planDataRecords } from './leader/placement/data-records.ts'
+export { createIncrementalPlan } from './leader/placement/incremental-plan.ts'
+export { createRolloutTerm, type RolloutTerm } from './leader/rollout/rollout-planner.ts'
 export {
   type CopyResult,
   copyStoreKeys,
@@ -20,5 +21,4 @@ export { storeCertifiedAddresses } from './registry/machine-address.ts'
 export { type RemainingClaim, type RemoveMachineOptions, removeMachineRecords } from './registry/remove-machine.ts'
 export { registryLimits } from './registry/stored-value.ts'
 export { createClusterViewReader } from './registry/view-reader.ts'
-export { createRolloutTerm, type RolloutTerm } from './rollout/term.ts'
 export { runSync } from './yielding.ts'

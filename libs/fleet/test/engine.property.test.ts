@@ -3,8 +3,8 @@ import { defaultPolicy, planCluster } from '@cluster/scheduler'
 import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { sampleSeeds } from '@cluster/testing/support/sample-size'
 import { expect, it } from 'vitest'
-import { schedulableClusterState } from '../src/engine/incremental-plan.ts'
 import { createKeyspace, createRegistry } from '../src/index.ts'
+import { schedulableClusterState } from '../src/leader/placement/incremental-plan.ts'
 
 const names = ['a@1.service', 'a@2.service', 'b.service', 'c.service', 'd.service', 'e.service']
 const texts = [[], ['Conflicts=a@*.service'], ['MachineOf=b.service'], ['MachineMetadata=disk=ssd'], ['Global=true']]

@@ -2,7 +2,7 @@
 import { defaultPolicy, unitFromText } from '@cluster/scheduler'
 import { machineIdAt, sleepServiceText, startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { canMove, canPlace, companionsOf } from '../src/engine/placement-queries.ts'
+import { canMove, canPlace, companionsOf } from '../src/leader/placement/placement-queries.ts'
 import { createKeyspace } from '../src/registry/keyspace.ts'
 import { createRegistry } from '../src/registry/registry.ts'
 

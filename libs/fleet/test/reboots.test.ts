@@ -1,7 +1,7 @@
 /** Reboots in turn on the real engine and agents. More is in reboot-faults.test.ts. */
 import { storeMember } from '@cluster/testing/support/api-cluster'
 import { expect, it } from 'vitest'
-import { locateStoreMembers } from '../src/reboot/store-members.ts'
+import { locateStoreMembers } from '../src/leader/reboots/store-members.ts'
 import type { ClusterView } from '../src/registry/cluster-view.ts'
 import { createRebootWorld } from './reboot-world.ts'
 import { service, web } from './rollout-world.ts'

@@ -7,8 +7,8 @@ import { expect, it } from 'vitest'
 const byStore = 'agents cannot write its key in the store: tools/lab/test/stolen-agent.test.ts'
 
 const authentication = {
-  'libs/fleet/src/secrets/keeper-loop.ts': byStore,
-  'libs/fleet/src/secrets/open-grant.ts': byStore,
+  'libs/fleet/src/leader/secrets/keeper-loop.ts': byStore,
+  'libs/fleet/src/agent/open-grant.ts': byStore,
   'libs/fleet/src/secrets/vault.ts': byStore,
   'libs/trust/src/age-cipher.ts': 'left to its callers, which are in this table',
   'libs/trust/src/backup.ts': 'a MAC',

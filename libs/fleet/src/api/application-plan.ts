@@ -21,7 +21,8 @@ import { type ExplainOptions, explain, type Planner, type Unit } from '@cluster/
 import { createPlannerYielding, matchesMetadata, verdictText } from '@cluster/scheduler/internal'
 import { readFleetSettings } from '@cluster/unit-file'
 import { findImpliedNeeds, renderAmount } from '@cluster/unit-file/internal'
-import { canPlace, planViewYielding } from '../engine/placement-queries.ts'
+import { canPlace, planViewYielding } from '../leader/placement/placement-queries.ts'
+import { runOf } from '../leader/rollout/runs.ts'
 import {
   type ClusterView,
   type RegistryUnit,
@@ -29,7 +30,6 @@ import {
   toSchedulerState,
   unitStatesOnLiveMachines,
 } from '../registry/cluster-view.ts'
-import { runOf } from '../rollout/runs.ts'
 import { forEachYielding, runYielding } from '../yielding.ts'
 import { checkRuleLimits } from './check-revision.ts'
 import type { ApiContext } from './context.ts'

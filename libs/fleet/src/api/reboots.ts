@@ -2,7 +2,7 @@
 import type { FleetReboot } from '@cluster/fleet-api'
 import type { RebootRequest, RebootSlot } from '@cluster/rollout'
 import { isSlotOf, rebootQueue } from '@cluster/rollout/internal'
-import { locateStoreMembers } from '../reboot/store-members.ts'
+import { locateStoreMembers } from '../leader/reboots/store-members.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
 import { errorReply } from './reply.ts'

@@ -3,7 +3,7 @@
 import { secretBytesMax } from '@cluster/fleet-api/internal'
 import { revisionSecrets } from '@cluster/rollout/internal'
 import { blob as base64 } from '../registry/application-codecs.ts'
-import { addVersion, deleteVersions, listVersions } from '../secrets/values.ts'
+import { addVersion, deleteVersions, listVersions } from '../registry/secret-values.ts'
 import { effectiveVersions, secretsInUse } from '../secrets/versions.ts'
 import { checkSecretChange, commitSecretChange } from './application-commands.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'

@@ -5,7 +5,6 @@
  */
 import type { Key, Kv, KvEntry, Revision } from '@cluster/kv'
 import type { UnitText, Write } from '@cluster/rollout'
-import { deleteAllVersions } from '../secrets/values.ts'
 import { orderTtlSeconds } from './api-writes.ts'
 import type { ClusterView } from './cluster-view.ts'
 import { decodeJobObject, decodeUnitCommand, encodeJobObject, encodeUnitCommand, encodeUnitText } from './codec.ts'
@@ -13,6 +12,7 @@ import { atRevision } from './engine-writes.ts'
 import { type Codec, registryKeys } from './keys.ts'
 import type { Keyspace } from './keyspace.ts'
 import { createSecretStore } from './secret-store.ts'
+import { deleteAllVersions } from './secret-values.ts'
 
 /**
  * Returns a function that makes the writer for the plans of one view. The writer resolves to the revision of its write,

@@ -96,7 +96,7 @@ export const guideBugs: readonly PlantedBug[] = [
     name: 'unready-member-in-name',
     about: 'a member whose health check fails stays in its name',
     promise: ['docs/names.md', 'its machine reports it as not ready'],
-    file: 'libs/fleet/src/names/name-term.ts',
+    file: 'libs/fleet/src/leader/names/name-planner.ts',
     find: "state.activeState !== 'inactive' && isUnitReady(state)",
     replace: "(state.activeState === 'active' || isUnitReady(state))",
     test: ['libs/fleet/test/names.test.ts', 'a member is out of its name'],

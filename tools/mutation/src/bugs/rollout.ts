@@ -35,14 +35,14 @@ export const rolloutBugs: readonly Mutation[] = [
   {
     name: 'missing-is-lost',
     about: 'a global unit gets its new text while machines have not registered again yet after an outage',
-    file: 'libs/fleet/src/rollout/observation.ts',
+    file: 'libs/fleet/src/leader/rollout/observation.ts',
     find: '...missingMachines()].sort()',
     replace: '].sort()',
   },
   {
     name: 'no-deadline-alarm',
     about: 'the leader does not wake up at a deadline',
-    file: 'libs/fleet/src/rollout/term.ts',
+    file: 'libs/fleet/src/leader/rollout/rollout-planner.ts',
     find: 'Math.min(wakeAtMs, nextLossAtMs)',
     replace: 'nextLossAtMs',
   },

@@ -238,7 +238,7 @@ export const stolenMachineBugs: readonly PlantedBug[] = [
     name: 'secret-key-not-replaced',
     about: 'the key for secrets does not follow a new key of the backups',
     promise: ['docs/security.md', '[^secret-key]'],
-    file: 'libs/fleet/src/secrets/keeper-loop.ts',
+    file: 'libs/fleet/src/leader/secrets/keeper-loop.ts',
     find: 'const [backupKey] =',
     replace: 'const [, backupKey] =',
     test: ['apps/fleetctl/test/secret.test.ts', 'is the key of the backups'],

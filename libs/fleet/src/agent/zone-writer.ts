@@ -1,0 +1,73 @@
+/**
+ * Keeps the names in a file, from which the name server answers also while fleetd or the store is away. The file is
+ * written only from a complete read of the store.
+ */
+import type { ZoneMember } from '@cluster/dns/internal/zone'
+import { createTrigger, getOrCreate } from '@cluster/prelude/internal'
+import type { NameRecord } from '@cluster/rollout'
+import { servesName } from '@cluster/rollout'
+import * as v from 'valibot'
+import type { ControllerContext } from '../controller.ts'
+import type { NameMirror } from '../name-mirror.ts'
+import { runReconcileLoop } from '../reconcile-loop.ts'
+import { objectAsMapSchema, parseStoredJson } from '../registry/stored-value.ts'
+import type { CheckpointStorage } from './checkpoint.ts'
+
+/** The file is compared with the names this often, in case it was changed or removed. */
+const checkEveryMs = 60_000
+/** The shortest time between two writes. */
+const pauseMs = 50
+
+const fileSchema = v.object({ names: objectAsMapSchema(v.unknown()) })
+
+/** Writes the zone file until the signal fires. */
+export function createZoneWriter(context: ControllerContext, mirror: NameMirror, file: CheckpointStorage) {
+  const { checkpointer, events, clock, random } = context
+  const trigger = createTrigger(clock)
+  const rendered = new WeakMap<NameRecord, string>()
+  let latest = checkpointer.record().presenceRevision ?? 0
+  let hasRead = false
+  let hasStoreLostData = false
+  /** The names that a wiped or restored store lacks. Their units keep running: see `data-loss-guard.ts`. */
+  const kept = new Map<string, string>()
+  mirror.onChange(({ revision, resync }) => {
+    hasStoreLostData ||= resync && revision < latest
+    latest = revision
+    hasRead = true
+    trigger.notify()
+  })
+
+  const round = async (signal: AbortSignal): Promise<number> => {
+    if (!hasRead) return checkEveryMs
+    const before = await file.read()
+    if (hasStoreLostData) {
+      const parsed = parseStoredJson(fileSchema, before ?? '', Number.POSITIVE_INFINITY)
+      for (const [name, members] of parsed.ok ? parsed.value.names : []) kept.set(name, JSON.stringify(members))
+      hasStoreLostData = false
+    }
+    const current = mirror.table.names().flatMap((name) => {
+      const record = mirror.table.get(name)
+      kept.delete(name)
+      return record ? [[name, getOrCreate(rendered, record, () => JSON.stringify(toZoneMembers(record)))] as const] : []
+    })
+    const entries = [...current, ...kept].map(([name, members]) => `${JSON.stringify(name)}:${members}`)
+    const text = `{"names":{${entries.join(',')}}}\n`
+    if (text !== before) {
+      await file.write(text)
+      await clock.sleep(pauseMs, signal)
+    }
+    events.zoneIsCurrent({ names: entries.length })
+    return checkEveryMs
+  }
+
+  return (signal: AbortSignal): Promise<void> =>
+    runReconcileLoop({ trigger, round, onFailure: events.zoneNotWritten, random }, signal)
+}
+
+function toZoneMembers({ members }: NameRecord): readonly ZoneMember[] {
+  const isServing = servesName(members)
+  return members.map((member) => {
+    const { label, addresses, ports } = member
+    return { label, addresses, ports, isReady: isServing(member) }
+  })
+}

@@ -1,0 +1,76 @@
+import type { NameRecord } from '@cluster/rollout'
+import { expect, it } from 'vitest'
+import { type Keys, unitKeys, viewOf } from '../../../test/secret-views.ts'
+import { machineKeys, stateKeys } from '../../../test/view-keys.ts'
+import { runSync } from '../../yielding.ts'
+import { createNameTerm } from './name-planner.ts'
+
+const unit = 'web.service'
+const placed = { ...machineKeys('m1'), ...unitKeys(unit, '[X-Fleet]\nPort=80\n'), [`job/${unit}/target`]: 'm1' }
+const stored: NameRecord = {
+  groups: [unit],
+  members: [{ label: '1', unit, machine: 'm1', addresses: ['10.0.0.1'], ports: [], status: 'ready' }],
+}
+
+/** A new leader finds a ready member in the store. `plan` gives the members, or `undefined` if the name is not due. */
+function beginTerm(keys: Keys) {
+  const first = viewOf({ ...placed, ...keys })
+  const term = createNameTerm(first, ['web'])
+  const plan = (nowMs: number, { view = first, isLost = false } = {}) =>
+    runSync(term.plan({ view, nowMs, storedOf: () => stored, isLost: () => isLost })).get('web')?.members
+  return { ...term, plan }
+}
+
+it('a member stays for 30 s while its registered machine reports nothing', () => {
+  const { plan, nextWakeAtMs } = beginTerm({})
+  expect(plan(0)).toMatchObject([{ status: 'ready' }])
+  expect(nextWakeAtMs()).toBe(30_000)
+  expect(plan(30_000)).toMatchObject([{ status: 'unready' }])
+})
+
+it.each<[string, Keys]>([
+  ['its machine cannot publish states', machineKeys('m1', { isStale: true })],
+  ['its unit cannot be read', { [`job/${unit}/object`]: '{' }],
+])('a member stays as it is while %s', (_, keys) => {
+  const { plan, wake } = beginTerm({ ...stateKeys(unit, { activeState: 'failed' }), ...keys })
+  plan(0)
+  wake('web')
+  expect(plan(60_000)).toMatchObject([{ status: 'ready' }])
+})
+
+it('a oneshot that has ended serves nothing', () => {
+  const { plan } = beginTerm(stateKeys(unit, { activeState: 'inactive', report: { hasEnded: true } }))
+  expect(plan(0)).toMatchObject([{ status: 'unready' }])
+})
+
+it('a member leaves when its loss is confirmed, although no key changes', () => {
+  const { plan, awaitsLoss } = beginTerm({ 'machines/m1/object': undefined })
+  expect(plan(0)).toMatchObject([{ status: 'ready' }])
+  expect(awaitsLoss()).toBe(true)
+  expect(plan(1, { isLost: true })).toMatchObject([{ status: 'unready' }])
+})
+
+it('a member gets the new address of its machine', () => {
+  const { plan, note } = beginTerm(stateKeys(unit))
+  plan(0)
+  expect(note({ keys: [{ kind: 'machine', machine: 'm1' }], units: new Set() })).toBe(true)
+  const view = viewOf({ ...placed, ...stateKeys(unit), ...machineKeys('m1', { publicIp: 'fd00::1' }) })
+  expect(plan(1, { view })).toMatchObject([{ addresses: ['fd00::1'] }])
+})
+
+it.each<[string, Keys, number]>([
+  ['it may run it', machineKeys('m1', { metadata: { role: 'edge' } }), 1],
+  ['it lacks the metadata', {}, 0],
+  [
+    'the unit is inactive',
+    { ...machineKeys('m1', { metadata: { role: 'edge' } }), [`job/${unit}/target-state`]: 'inactive' },
+    0,
+  ],
+])('a report of a global unit adds a machine to the name only if the unit belongs there: %s', (_, keys, count) => {
+  const text = '[X-Fleet]\nPort=80\nGlobal=true\nMachineMetadata=role=edge\n'
+  const view = viewOf({ ...machineKeys('m1'), ...unitKeys(unit, text), ...stateKeys(unit), ...keys })
+  const plans = runSync(
+    createNameTerm(view, []).plan({ view, nowMs: 0, storedOf: () => undefined, isLost: () => false }),
+  )
+  expect(plans.get('web')?.members).toHaveLength(count)
+})

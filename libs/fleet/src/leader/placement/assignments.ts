@@ -1,0 +1,216 @@
+/**
+ * A machine with `agent_view = slice` does not watch the whole registry. The leader writes it an assignment: the units
+ * that it must read, each with the revision of its last change. Followers track these revisions too, so that a new
+ * leader does not make all machines read everything again.
+ *
+ * @see docs/decisions/021-machines-that-see-their-slice.md
+ */
+
+import { createTrigger, getOrCreate } from '@cluster/prelude/internal'
+import { groupOf } from '@cluster/rollout/internal'
+import type { ControllerContext } from '../../controller.ts'
+import { forEachLimited } from '../../for-each-limited.ts'
+import type { RegistryChange } from '../../observed-cluster.ts'
+import { runReconcileLoop } from '../../reconcile-loop.ts'
+import type { ClusterView } from '../../registry/cluster-view.ts'
+import { encodeMachineAssignment, type MachineAssignment } from '../../registry/codec.ts'
+import type { EngineWrites } from '../../registry/engine-writes.ts'
+import { keyWakesWatcher } from '../../registry/keys.ts'
+import { unitOnMachine } from '../../registry/machine-view.ts'
+import { readyMembersOf, startAfterOf } from '../../registry/ready-members.ts'
+import { setOrDelete } from '../../registry/snapshot-map.ts'
+
+/** The revision of the last change of each unit and machine. One without an entry has not changed after `since`. */
+type Changes = {
+  readonly since: number
+  readonly units: Map<string, number>
+  readonly machines: Map<string, number>
+  /** By unit and machine: the changes of `text-MACHINE`, for which only that machine reads the unit again. */
+  readonly machineTexts: Map<string, Map<string, number>>
+  /** The names in `StartAfter=` of the units that these machines have. */
+  readonly awaited: Set<string>
+  /** By `UNIT/MACHINE`: the changes of the states of their members. */
+  readonly states: Map<string, number>
+}
+
+const noChanges = (since: number): Changes => ({
+  since,
+  units: new Map(),
+  machines: new Map(),
+  machineTexts: new Map(),
+  awaited: new Set(),
+  states: new Map(),
+})
+
+const writesAtOnce = 16
+/** How often the leader checks that the store still has the per-machine unit lists (assignments) that it wrote. */
+const checkEveryMs = 60_000
+
+/** On the leader, keeps a list of units for each machine that watches only its own, until the signal fires. */
+export function runAssignmentWriter(context: ControllerContext, signal: AbortSignal): Promise<void> {
+  const { observed, events, clock, random } = context
+  const [{ machine }, registry] = [context.here, context.registry.engine]
+  const trigger = createTrigger(clock)
+  let revision = observed.view()?.revision ?? Number.POSITIVE_INFINITY
+  let changes = noChanges(revision)
+  let stored: Awaited<ReturnType<EngineWrites['readAssignments']>> = new Map()
+  let checkAtMs = 0
+  let before: ClusterView | undefined
+
+  observed.onChange((change) => {
+    const view = observed.view()
+    if (view === undefined) return
+    // This is the first view, or the store was restored to an older revision.
+    if (view.revision < revision) changes = noChanges(view.revision)
+    revision = view.revision
+    if (change.resync || view.lease?.machine !== machine) checkAtMs = 0
+    const news = change.resync ? newsOfResync(change, before, view) : change
+    before = view
+    if (noteChanges(changes, news, view) || checkAtMs === 0) trigger.notify()
+  })
+
+  const round = async (): Promise<number> => {
+    const view = observed.view()
+    if (view?.lease?.machine !== machine) return checkEveryMs
+    const startedMs = clock.monotonicMs()
+    const wanted = assignmentsOf(view, changes)
+    const busyMs = clock.monotonicMs() - startedMs
+    if (wanted.size + stored.size === 0) return checkEveryMs
+    if (startedMs >= checkAtMs) {
+      stored = await registry.readAssignments(signal)
+      checkAtMs = startedMs + checkEveryMs
+    }
+    const due = [...new Set([...wanted.keys(), ...stored.keys()])].filter(
+      (id) => wanted.get(id) !== stored.get(id)?.value,
+    )
+    await forEachLimited(due, writesAtOnce, async (id) => {
+      const value = wanted.get(id)
+      const written = await registry.swapAssignment(id, stored.get(id)?.revision, value, signal)
+      if (!written.ok) checkAtMs = 0
+      else if (value === undefined) stored.delete(id)
+      else stored.set(id, { value, revision: written.value })
+    })
+    // Pause so that changes are batched and most of the CPU is left to the engine.
+    await clock.sleep(10 + Math.min(500, 4 * busyMs), signal)
+    return checkAtMs === 0 ? 500 : checkEveryMs
+  }
+  return runReconcileLoop({ trigger, round, onFailure: events.engineFailed, random }, signal)
+}
+
+/** A full re-read of the registry reports all keys and no deletions, so derive the real changes from the views. */
+function newsOfResync(change: RegistryChange, before: ClusterView | undefined, view: ClusterView): RegistryChange {
+  const { states, records } = view
+  const keys = change.keys.filter(({ kind }) =>
+    ['order', 'unit-state', 'log-question', 'reboot-request'].includes(kind),
+  )
+  for (const unit of change.units) keys.push({ kind: 'job-object', unit })
+  for (const machine of change.machines) keys.push({ kind: 'machine', machine })
+  for (const path of new Set([...(before?.records.machineText.keys() ?? []), ...records.machineText.keys()])) {
+    if (before?.records.machineText.get(path) !== records.machineText.get(path)) keys.push(machineTextKey(path))
+  }
+  for (const [unit, byMachine] of before?.states ?? []) {
+    for (const machine of byMachine.keys()) {
+      if (states.get(unit)?.has(machine) !== true) keys.push({ kind: 'unit-state', unit, machine })
+    }
+  }
+  return { ...change, keys }
+}
+
+/** @param path a key of `view.records.machineText` */
+function machineTextKey(path: string) {
+  const [unit = '', machine = ''] = path.split('/')
+  return { kind: 'machine-text', unit, machine } as const
+}
+
+/** Records the revision of each changed unit and machine. Returns whether a machine's unit list may change. */
+function noteChanges(
+  changes: Changes,
+  { keys, units: touched, machines: touchedMachines }: RegistryChange,
+  view: ClusterView,
+): boolean {
+  const units = new Set(keys.some(({ kind }) => kind === 'unit-text') ? touched : [])
+  const machines = new Set<string>()
+  let hasAwaitedChanged = false
+  const machineTexts = keys.filter((key) => key.kind === 'machine-text')
+  for (const key of keys) {
+    if (!keyWakesWatcher(key, 'assignments') || key.kind === 'machine-text') continue
+    if (key.kind === 'unit-text') {
+      for (const [path, hash] of view.records.machineText)
+        if (hash === key.hash) machineTexts.push(machineTextKey(path))
+    }
+    if (key.kind === 'unit-state') {
+      // Skip state changes that no agent needs to reread: those that the unit's own machine has published, and those of
+      // global units, whose starts never wait for another machine.
+      const unit = view.units.get(key.unit)
+      const isOwn = unit?.machine === key.machine && view.states.get(key.unit)?.has(key.machine) === true
+      if (!isOwn && unit?.requirements.global !== true) units.add(key.unit)
+      const { awaited, states } = changes
+      const isAwaited = awaited.size > 0 && (awaited.has(key.unit) || awaited.has(groupOf(key.unit)))
+      const isThere = view.states.get(key.unit)?.has(key.machine) === true
+      setOrDelete(states, `${key.unit}/${key.machine}`, isAwaited && isThere ? view.revision : undefined)
+      hasAwaitedChanged ||= isAwaited
+    } else if (key.kind === 'reboot-slots') for (const id of touchedMachines) machines.add(id)
+    else if ('unit' in key) units.add(key.unit)
+    else if ('machine' in key) machines.add(key.machine)
+  }
+  for (const unit of units) {
+    if (view.units.has(unit)) changes.units.set(unit, view.revision)
+    else changes.units.delete(unit)
+    // Every machine reads this unit again anyway.
+    changes.machineTexts.delete(unit)
+  }
+  for (const { unit, machine } of machineTexts) {
+    if (view.units.has(unit)) getOrCreate(changes.machineTexts, unit, () => new Map()).set(machine, view.revision)
+  }
+  for (const id of machines) changes.machines.set(id, view.revision)
+  return units.size + machines.size + machineTexts.length > 0 || hasAwaitedChanged
+}
+
+/**
+ * For each machine with `agent_view = slice`, the encoded list of units to read: those scheduled on it, those that it
+ * still reports, those that will follow one of its units by `MachineOf=`, and global units.
+ */
+function assignmentsOf(view: ClusterView, changes: Changes): ReadonlyMap<string, string> {
+  const { since, units, machines, machineTexts } = changes
+  const slices = new Map<string, Map<string, number>>()
+  for (const { id, seesSlice } of view.machines.values()) if (seesSlice) slices.set(id, new Map())
+  if (slices.size === 0) return new Map()
+  for (const { name, machine, requirements } of view.units.values()) {
+    const changedAt = units.get(name) ?? since
+    if (requirements.global) {
+      for (const [id, slice] of slices) slice.set(name, machineTexts.get(name)?.get(id) ?? changedAt)
+      continue
+    }
+    const holders = [machine ?? '', ...(view.states.get(name)?.keys() ?? [])]
+    for (const id of [...holders, ...requirements.machineOf.map((peer) => view.units.get(peer)?.machine ?? '')]) {
+      // Another machine's state of the unit counts only while that machine is registered, so its changes matter too.
+      const others = holders.map((other) => (other === id ? 0 : (machines.get(other) ?? 0)))
+      slices.get(id)?.set(name, Math.max(changedAt, ...others))
+    }
+  }
+  // An unreadable unit stays on its machine, which must still notice when it is destroyed.
+  for (const { name, machine } of view.unreadableUnits.values()) slices.get(machine ?? '')?.set(name, since)
+  const statesFor = createAwaitedStateFinder(view, changes)
+  const encode = (id: string, units: MachineAssignment['units']): string =>
+    encodeMachineAssignment({ machine: machines.get(id) ?? since, units, states: statesFor(id, units.keys()) })
+  return new Map(Array.from(slices, ([id, slice]) => [id, encode(id, slice)]))
+}
+
+/** Returns a function that lists, for a machine's units, one ready member of each name in their `StartAfter=`. */
+function createAwaitedStateFinder(view: ClusterView, { since, machines, states, awaited }: Changes) {
+  const members = new Map<string, readonly (readonly [path: string, changedAt: number])[]>()
+  const memberOf = (name: string) => {
+    const [member] = readyMembersOf(view, name)
+    const [path, id] = [`${member?.unit}/${member?.state.machine}`, member?.state.machine]
+    // The machines have read nothing of a name that is new, so its earlier changes do not matter.
+    awaited.add(name)
+    return id === undefined ? [] : [[path, Math.max(states.get(path) ?? since, machines.get(id) ?? since)] as const]
+  }
+  awaited.clear()
+  return (id: string, units: Iterable<string>): MachineAssignment['states'] =>
+    new Map(
+      [...units]
+        .flatMap((unit) => startAfterOf(unitOnMachine(view, unit, id)))
+        .flatMap((name) => getOrCreate(members, name, () => memberOf(name))),
+    )
+}

@@ -1,0 +1,111 @@
+/**
+ * Answers the questions of the rollout controller and the API about placement, with dry runs of the rules that the engine
+ * follows. The first question about a view plans the whole cluster; further ones take O(n) cheap steps. Pure.
+ */
+import { type ClusterChange, machineLossChanges, type Planner, type Policy, type Unit } from '@cluster/scheduler'
+import { createPlannerYielding, deriveConstraints, indexCompanions } from '@cluster/scheduler/internal'
+import type { ClusterView } from '../../registry/cluster-view.ts'
+import { type NamedMove, placementFactsOf, requestedDestinations } from '../../registry/view-constraints.ts'
+import { runSync, type YieldingComputation } from '../../yielding.ts'
+import { schedulableClusterState } from './incremental-plan.ts'
+
+/** Where a move may lead. */
+export type MoveOptions = { readonly to?: string | undefined; readonly avoid?: readonly string[] | undefined }
+
+const companions = new WeakMap<ClusterView['units'], ReturnType<typeof indexCompanions>>()
+const planners = new WeakMap<ClusterView, Planner>()
+const changesAhead = new WeakMap<Planner, readonly ClusterChange[]>()
+
+/** The other units that are tied to this one by `MachineOf=`, in either direction and transitively. They move with it. */
+export function companionsOf({ units }: ClusterView, unit: string): readonly string[] {
+  const groupOf = companions.get(units) ?? indexCompanions(units)
+  companions.set(units, groupOf)
+  return groupOf(unit).filter((name) => name !== unit)
+}
+
+/**
+ * Whether the engine would carry out a move step: another machine fits the unit and all its companions. A unit with a
+ * home moves only to the machine that `move --leave-data` has named.
+ */
+export function canMove(view: ClusterView, policy: Policy, unit: string, options: MoveOptions = {}): boolean {
+  const { stepRequest, steps } = view.records
+  const hasHome = plannerOf(view, policy).unitByName(unit)?.constraints?.home !== undefined
+  const mayLeaveHome = (): boolean =>
+    stepRequest.get(unit)?.leavesData === true ||
+    [...steps.values()].some((group) => group.steps.some((step) => step.unit === unit && step.to === options.to))
+  return (!hasHome || mayLeaveHome()) && findMoveDestination(view, policy, unit, options) !== undefined
+}
+
+/** The machine to which a move step would take a unit; `undefined` if none fits, or the unit is on no live machine. */
+export function findMoveDestination(view: ClusterView, policy: Policy, unit: string, { to, avoid }: MoveOptions) {
+  const from = view.units.get(unit)?.machine
+  if (from === undefined || !view.machines.has(from)) return undefined
+  const planner = plannerOf(view, policy)
+  const { moves } = planner.attempt(changesForMoves(view, planner, [{ unit, from, to, avoid }]))
+  const destination = moves.find((move) => move.unit === unit)?.to ?? planner.placeOf(unit)
+  return destination === from || (to !== undefined && destination !== to) ? undefined : destination
+}
+
+/**
+ * Whether a spare finds a machine that no other unit needs: one that is held on a draining machine, is on a lost
+ * machine, or waits for a requested move.
+ * @param unit from `unitFromText`, so that its ports and its other settings count
+ * @param companions the units that would be created with it
+ */
+export function canPlace(view: ClusterView, policy: Policy, unit: Unit, companions: readonly Unit[] = []): boolean {
+  const planner = plannerOf(view, policy)
+  const added = [unit, ...companions]
+  const move = { avoid: requestedDestinations(view) }
+  const spare = (machine: string | undefined): readonly ClusterChange[] =>
+    added.map((each) => ({
+      kind: 'put-unit',
+      unit: { ...each, targetState: 'launched', machine, constraints: { isSpare: true, move } },
+    }))
+  const machine = planner.attempt(spare(undefined)).moves.find((move) => move.unit === unit.name)?.to
+  const place = machine ?? planner.placeOf(unit.name)
+  if (place === undefined) return false
+  const ahead = changesAhead.get(planner) ?? findChangesAhead(view, planner)
+  changesAhead.set(planner, ahead)
+  if (ahead.length === 0) return true
+  const countMoves = (changes: readonly ClusterChange[]): number =>
+    planner.attempt(changes).moves.filter((move) => added.every(({ name }) => name !== move.unit)).length
+  return countMoves([...ahead, ...spare(place)]) >= countMoves(ahead)
+}
+
+/** The moves and machine losses that have precedence over a spare. */
+function findChangesAhead(view: ClusterView, planner: Planner): readonly ClusterChange[] {
+  const { units, unconfirmedMachines = [] } = planner.state()
+  const held = units.flatMap(({ name, machine: from, constraints }) =>
+    constraints?.isHeld && constraints.move?.from !== from ? { unit: name, from } : [],
+  )
+  const requested = [...view.records.stepRequest].flatMap(([name, { kind, machine: from, to }]) =>
+    kind === 'move' ? { unit: name, from, to } : [],
+  )
+  return [...changesForMoves(view, planner, [...held, ...requested]), ...machineLossChanges(unconfirmedMachines)]
+}
+
+const plannerOf = (view: ClusterView, policy: Policy): Planner => runSync(planViewYielding(view, policy))
+
+/**
+ * The cluster after the engine's next plan. Units stay on unregistered machines, because the brake may hold them. Later
+ * questions about the view reuse the result.
+ */
+export function* planViewYielding(view: ClusterView, policy: Policy): YieldingComputation<Planner> {
+  const known = planners.get(view)
+  if (known?.policy === policy) return known
+  const absent = [...view.units.values()].flatMap(({ machine }) =>
+    machine === undefined || view.machines.has(machine) ? [] : machine,
+  )
+  const planner = yield* createPlannerYielding(schedulableClusterState(view, new Set(absent)), policy)
+  planners.set(view, planner)
+  return planner
+}
+
+function changesForMoves(view: ClusterView, planner: Planner, moves: readonly NamedMove[]): readonly ClusterChange[] {
+  if (moves.length === 0) return []
+  const derived = deriveConstraints(view.units, placementFactsOf(view, moves))
+  return [...new Set(moves.flatMap(({ unit }) => [unit, ...companionsOf(view, unit)]))].flatMap((name) => {
+    const unit = planner.unitByName(name)
+    return unit === undefined ? [] : { kind: 'put-unit' as const, unit: { ...unit, constraints: derived.get(name) } }
+  })
+}

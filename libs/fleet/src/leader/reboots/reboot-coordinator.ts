@@ -1,0 +1,115 @@
+/** The leader's part of coordinated reboots. It runs in the rollout controller's loop, so steps and reboots share one view of each budget. */
+import type { FleetStoreMember } from '@cluster/fleet-api'
+import type { Revision } from '@cluster/kv'
+import { SetMultimap } from '@cluster/prelude/internal'
+import { planReboots, type RebootObservation, type RebootWrite, type Round } from '@cluster/rollout'
+import { activeRescheduleBrake } from '../../api/brake.ts'
+import type { ControllerContext } from '../../controller.ts'
+import type { ClusterView } from '../../registry/cluster-view.ts'
+import { locateStoreMembers } from './store-members.ts'
+
+/** Timers and the health of the store change without an event, so a reboot that is under way is planned this often. */
+const replanMs = 1000
+/** How long an answer about the store's members is used. */
+const membersMaxAgeMs = 1500
+const never = Number.POSITIVE_INFINITY
+
+/** @param notify asks the loop for another round */
+export function createRebootLeader(context: ControllerContext, notify: () => void) {
+  const { config, registry, eventWriter, events, clock, listStoreMembers } = context
+  /** The last answer. `members` is `undefined` if the request failed. */
+  let answer: { readonly members: readonly FleetStoreMember[] | undefined; readonly atMs: number } | undefined
+  let asking: object | undefined
+  let notBeforeMs = 0
+
+  const askForMembers = (list: NonNullable<typeof listStoreMembers>): void => {
+    if (asking !== undefined) return
+    const request = {}
+    asking = request
+    void list()
+      .catch(() => undefined)
+      .then((members) => {
+        if (asking === request) [answer, asking] = [{ members, atMs: clock.monotonicMs() }, undefined]
+        notify()
+      })
+  }
+
+  /** `undefined` if the plan needs the members of the store, which are being read. */
+  const plan = (view: ClusterView, round: Round): readonly RebootWrite[] | undefined => {
+    let isComplete = true
+    let located: ReturnType<RebootObservation['storeMembers']>
+    const storeMembers = (): typeof located => {
+      if (listStoreMembers === undefined) return []
+      if (answer !== undefined && round.nowMs - answer.atMs <= membersMaxAgeMs) {
+        located ??= answer.members && locateStoreMembers(view, answer.members)
+        return located
+      }
+      isComplete = false
+      askForMembers(listStoreMembers)
+      return undefined
+    }
+    const writes = planReboots(round, { ...observeReboots(view), slotsMax: config.rebootSlots, storeMembers })
+    return isComplete ? writes : undefined
+  }
+
+  return {
+    /**
+     * Plans and writes. Resolves to the revision of the last write, and to the time until the next call is due.
+     * @param mayWrite whether this machine still leads
+     */
+    async round(view: ClusterView, roundOf: () => Round, mayWrite: () => boolean, signal: AbortSignal) {
+      const { rebootRequest, rebootSlots } = view.records
+      const startMs = clock.monotonicMs()
+      let revision: Revision | undefined
+      if (rebootRequest.size + rebootSlots.size === 0) return { revision, waitMs: never }
+      if (startMs < notBeforeMs) return { revision, waitMs: notBeforeMs - startMs }
+      const writes = plan(view, roundOf())
+      // In a large, busy cluster the plans take at most a fifth of the time.
+      notBeforeMs = startMs + 5 * (clock.monotonicMs() - startMs)
+      for (const write of writes ?? []) {
+        // What was known of the store before a machine's change of state must not decide the next one.
+        if (write.events.some(({ kind }) => kind !== 'reboot-waits')) [answer, asking] = [undefined, undefined]
+        const written = mayWrite() ? await registry.reboots.execute(write, signal) : undefined
+        if (written === undefined) break
+        revision = written
+        for (const { machine, ...event } of write.events) {
+          events.rebootChanged({ machine, ...event })
+          eventWriter.record({ subjectKind: 'machine', subject: machine }, { atMs: clock.nowMs(), ...event })
+        }
+      }
+      return { revision, waitMs: rebootSlots.size > 0 || writes?.length !== 0 ? replanMs : never }
+    },
+  }
+}
+
+function observeReboots(view: ClusterView): Omit<RebootObservation, 'slotsMax' | 'storeMembers'> {
+  const { machines, records } = view
+  let index: ReturnType<typeof indexUnits> | undefined
+  const lookUp = (kind: 'on' | 'from') => (machine: string) => {
+    index ??= indexUnits(view)
+    return [...index[kind].get(machine)].sort()
+  }
+  return {
+    requests: records.rebootRequest,
+    stored: records.rebootSlots.get(''),
+    leader: view.lease?.machine,
+    registered: (id) => machines.get(id),
+    isOnlyMachine: (id) => machines.size === 1 && [...records.machineRecord.keys()].every((other) => other === id),
+    isBrakeHeld: activeRescheduleBrake(view) !== undefined,
+    rollingApplication: [...records.application].find(
+      ([, { state }]) => state === 'rolling' || state === 'rolling-back' || state === 'destroying',
+    )?.[0],
+    unitsOn: lookUp('on'),
+    unitsFrom: lookUp('from'),
+  }
+}
+
+function indexUnits({ units, states }: ClusterView) {
+  const [on, from] = [new SetMultimap<string, string>(), new SetMultimap<string, string>()]
+  for (const { name, machine, cameFrom } of units.values()) {
+    if (machine !== undefined) on.add(machine, name)
+    if (cameFrom !== undefined) from.add(cameFrom, name)
+    for (const id of states.get(name)?.keys() ?? []) on.add(id, name)
+  }
+  return { on, from }
+}

@@ -1,0 +1,58 @@
+/** Indexes of the registry by group and by application. They are updated for changed units only. Pure. */
+import { getOrCreate, SetMultimap } from '@cluster/prelude/internal'
+import { groupOf } from '@cluster/rollout/internal'
+import { listedUnits } from '@cluster/unit-file/internal'
+import type { ClusterView, RegistryUnit } from '../../registry/cluster-view.ts'
+import { setOrDelete } from '../../registry/snapshot-map.ts'
+
+export type GroupIndex = ReturnType<typeof createGroupIndex>
+
+/** systemd restarts a unit when it restarts one that these keys name. */
+const restartKeys = ['Requires', 'Requisite', 'BindsTo', 'PartOf']
+
+const needsSteps = ({ options }: RegistryUnit): boolean =>
+  options.some(({ section, name }) => section === 'X-Fleet' && (name === 'MaxUnavailable' || name === 'Recover'))
+
+/** Creates empty indexes. */
+export function createGroupIndex() {
+  const units = new SetMultimap<string, string>()
+  const stepped = new SetMultimap<string, string>()
+  const owned = new SetMultimap<string, string>()
+  const dependents = new SetMultimap<string, string>()
+  const machineTexts = new Map<string, Map<string, string>>()
+  const links = new Map<string, { readonly owner: string | undefined; readonly required: readonly string[] }>()
+
+  return {
+    /** Brings one unit up to date, and returns the applications that have gained or lost it. */
+    updateUnit({ records, ...view }: ClusterView, name: string): readonly string[] {
+      const [unit, owner, group] = [view.units.get(name), records.owner.get(name), groupOf(name)]
+      const isRequested = records.stepRequest.has(name)
+      units[unit !== undefined || owner !== undefined || isRequested ? 'add' : 'delete'](group, name)
+      stepped[isRequested || (unit !== undefined && needsSteps(unit)) ? 'add' : 'delete'](group, name)
+      const before = links.get(name)
+      const required = unit === undefined ? [] : listedUnits(name, unit.options, 'Unit', restartKeys)
+      for (const other of before?.required ?? []) dependents.delete(other, name)
+      for (const other of required) dependents.add(other, name)
+      setOrDelete(links, name, owner === undefined && required.length === 0 ? undefined : { owner, required })
+      if (before?.owner === owner) return []
+      if (before?.owner !== undefined) owned.delete(before.owner, name)
+      if (owner !== undefined) owned.add(owner, name)
+      return [before?.owner, owner].filter((application) => application !== undefined)
+    },
+    /** Brings one `text-MACHINE` key up to date. `path` is `UNIT/MACHINE`. */
+    updateMachineText({ records }: ClusterView, path: string): void {
+      const [unit = '', machine = ''] = path.split('/')
+      const texts = getOrCreate(machineTexts, unit, () => new Map())
+      setOrDelete(texts, machine, records.machineText.get(path))
+      if (texts.size === 0) machineTexts.delete(unit)
+    },
+    unitsOf: (group: string): ReadonlySet<string> => units.get(group),
+    groupsOf: (application: string): ReadonlySet<string> => new Set(Array.from(owned.get(application), groupOf)),
+    dependentsOf: (unit: string): ReadonlySet<string> => dependents.get(unit),
+    machineTextsOf: (unit: string): ReadonlyMap<string, string> => machineTexts.get(unit) ?? noTexts,
+    /** Whether a unit of the group has a budget, `Recover=` or a request. Other groups are never planned. */
+    mayNeedSteps: (group: string): boolean => stepped.get(group).size > 0,
+  }
+}
+
+const noTexts: ReadonlyMap<string, string> = new Map()

@@ -1,0 +1,182 @@
+/**
+ * Presents a view of the registry to `@cluster/rollout`. Every lookup notes the topic that it depends on, so that a plan
+ * is made again only when something that it has read changes. Pure.
+ */
+import { getOrCreate, groupBy } from '@cluster/prelude/internal'
+import type { Observation, ObservedMachine, StoredUnit } from '@cluster/rollout'
+import { groupOf } from '@cluster/rollout/internal'
+import { computeTargetUnits, type Policy, unitFromText } from '@cluster/scheduler'
+import { matchesMetadata } from '@cluster/scheduler/internal'
+import { matchGlob } from '@cluster/unit-file/internal'
+import {
+  type ClusterView,
+  rebootSlotOf,
+  toSchedulerMachine,
+  unitStatesOnLiveMachines,
+} from '../../registry/cluster-view.ts'
+import type { ParsedKey } from '../../registry/keyspace.ts'
+import { nextOrderId } from '../../registry/order-id.ts'
+import { canMove, canPlace, companionsOf } from '../placement/placement-queries.ts'
+import type { GroupIndex } from './group-index.ts'
+import { runOf } from './runs.ts'
+
+/** `placement` is whatever the scheduler reads. */
+export type Topic =
+  | `group ${string}`
+  | `application ${string}`
+  | `machine ${string}`
+  | 'machines'
+  | 'steps'
+  | 'placement'
+
+/** The topics that a changed key belongs to. */
+export function topicsOf(key: ParsedKey): readonly Topic[] {
+  if (key.kind === 'application') return [`application ${key.application}`]
+  if (key.kind === 'steps') return [`group ${key.group}`, 'steps', 'placement']
+  if (key.kind === 'reboot-request') return [`machine ${key.machine}`]
+  if (key.kind === 'reboot-slots') return ['machines', 'placement']
+  if (!('unit' in key)) return 'machine' in key ? [`machine ${key.machine}`, 'machines', 'placement'] : []
+  const isRunState =
+    key.kind === 'unit-state' || key.kind === 'order' || key.kind === 'ended' || key.kind === 'machine-text'
+  return isRunState ? [`group ${groupOf(key.unit)}`] : [`group ${groupOf(key.unit)}`, 'placement']
+}
+
+export type ObservationInput = {
+  readonly view: ClusterView
+  /** The first view since the last change of `placement`. The scheduler's answers are cached for each view. */
+  readonly placementView: ClusterView
+  readonly index: GroupIndex
+  readonly policy: Policy
+  /** Whether a machine that is not registered is lost for certain. */
+  readonly isLost: (machine: string) => boolean
+  readonly machineTtlMs: number
+  readonly wallMs: number
+  readonly onRead: (topic: Topic) => void
+}
+
+/** A store removes an expired key, and tells its watchers, within this time. */
+const expiryDelayMs = 1000
+
+const answers = new WeakMap<ClusterView, Map<string, boolean>>()
+const rivals = new WeakMap<ClusterView, Map<string, ReadonlyMap<string | undefined, readonly StoredUnit[]>>>()
+
+/** Creates the observation of one view. */
+export function createObservation({
+  view,
+  placementView,
+  index,
+  policy,
+  isLost,
+  machineTtlMs,
+  wallMs,
+  onRead,
+}: ObservationInput): Observation {
+  const { records, machines } = view
+  /** Returns `value`, after noting what it depends on. */
+  const of = <Value>(topic: Topic, value: Value): Value => {
+    onRead(topic)
+    return value
+  }
+  const ofUnit = <Value>(unit: string, value: Value): Value => of(`group ${groupOf(unit)}`, value)
+  const ask = (question: readonly unknown[], answer: () => boolean): boolean =>
+    of(
+      'placement',
+      getOrCreate(
+        getOrCreate(answers, placementView, () => new Map()),
+        JSON.stringify(question),
+        answer,
+      ),
+    )
+
+  let missing: readonly string[] | undefined
+  const missingMachines = (): readonly string[] => {
+    missing ??= [...records.machineRecord.keys()].filter((id) => !machines.has(id) && !isLost(id))
+    return of('machines', missing)
+  }
+
+  const machineOf = (id: string): ObservedMachine => {
+    const listed = machines.get(id)
+    const name = (listed ?? records.machineRecord.get(id))?.hostName ?? id.slice(0, 8)
+    const isRebooting = rebootSlotOf(view, id)?.state === 'cleared'
+    if (listed === undefined) return { name, status: isLost(id) ? 'lost' : 'missing', metadata: {}, isRebooting }
+    const { cordon, shutdown, isLeavingForReboot, effectiveMetadata: metadata, apiMetadata } = listed
+    // The units of a machine that shuts down move without a step.
+    return {
+      name,
+      status: (cordon?.drain || isLeavingForReboot) && shutdown !== 'draining' ? 'draining' : 'up',
+      metadata,
+      apiMetadata,
+      isRebooting,
+      drainCause: isLeavingForReboot ? 'reboot' : 'drain',
+      isDrainForced: cordon?.isForced || (isLeavingForReboot && records.rebootRequest.get(id)?.isForced),
+    }
+  }
+
+  /** Whether the machine's agent leaves a global unit out because of `Conflicts=`. */
+  const isKeptOff = (unit: StoredUnit, id: string): boolean => {
+    const conflicts = (one: StoredUnit, other: StoredUnit) =>
+      one.requirements.conflicts.some((glob) => matchGlob(glob, other.name))
+    const isRival = (other: StoredUnit) =>
+      other.name !== unit.name && (conflicts(unit, other) || conflicts(other, unit))
+    const byMachine = getOrCreate(
+      getOrCreate(rivals, placementView, () => new Map()),
+      unit.name,
+      () =>
+        groupBy([...view.units.values()].filter(isRival), ({ machine, requirements }) =>
+          requirements.global ? undefined : machine,
+        ),
+    )
+    const [machine, others] = [machines.get(id), [id, undefined].flatMap((key) => byMachine.get(key) ?? [])]
+    if (of('placement', machine === undefined || others.length === 0) || machine === undefined) return false
+    const { refused } = computeTargetUnits(
+      { machines: [], units: [unit, ...others] },
+      toSchedulerMachine(machine),
+      policy,
+    )
+    return refused.some((each) => each.unit === unit.name)
+  }
+
+  return {
+    application: (name) => of(`application ${name}`, records.application.get(name)),
+    unit: (name) => ofUnit(name, view.units.get(name)),
+    owner: (unit) => ofUnit(unit, records.owner.get(unit)),
+    unitsOf: (group) => of(`group ${group}`, index.unitsOf(group)),
+    groupsOf: (application) => of(`application ${application}`, index.groupsOf(application)),
+    machineTexts: index.machineTextsOf,
+    // The states of a machine that cannot publish them are no data.
+    run(unit, machine) {
+      const state = view.states.get(unit)?.get(machine)
+      return state === undefined || machines.get(machine)?.isStale ? undefined : runOf(state)
+    },
+    isLoaded: (unit) => of('machines', ofUnit(unit, unitStatesOnLiveMachines(view, unit).length > 0)),
+    steps: (group) => of(`group ${group}`, records.steps.get(group)),
+    allSteps: () => of('steps', records.steps),
+    request: (unit) => records.stepRequest.get(unit),
+    order: (unit, machine) => view.orders.get(unit)?.findLast((order) => order.machine === machine)?.id,
+    nextOrder: (unit) => nextOrderId(unit, view, wallMs),
+    machine: (id) => of(`machine ${id}`, machineOf(id)),
+    lossDelayMs: () => machineTtlMs + expiryDelayMs,
+    isAnyMachineMissing: () => missingMachines().length > 0,
+    machinesOf(unit) {
+      const states = view.states.get(unit.name)
+      const listed = [...machines.values()].filter(
+        ({ id, effectiveMetadata: metadata, apiMetadata }) =>
+          matchesMetadata(unit, { metadata, apiMetadata }) && (states?.has(id) || !isKeptOff(unit, id)),
+      )
+      return [...listed.map(({ id }) => id), ...missingMachines()].sort()
+    },
+    home: (unit) => records.home.get(unit),
+    canMove: (unit, where) => ask([unit, where.to, where.avoid], () => canMove(placementView, policy, unit, where)),
+    canPlace: (name, { hash, text }, companions = []) =>
+      ask([name, hash, ...companions.map((each) => [each.name, each.text.hash])], () =>
+        canPlace(
+          placementView,
+          policy,
+          unitFromText(name, text),
+          companions.map((each) => unitFromText(each.name, each.text.text)),
+        ),
+      ),
+    companionsOf: (unit) => of('placement', companionsOf(placementView, unit)),
+    dependentsOf: (unit) => of('placement', index.dependentsOf(unit)),
+  }
+}

@@ -1,0 +1,44 @@
+import type { AgentUnitReport } from '@cluster/fleet-api'
+import type { Run } from '@cluster/rollout'
+import { expect, it } from 'vitest'
+import { runningState } from '../../../test/view-keys.ts'
+import { runOf } from './runs.ts'
+
+const because = (kind: string) => ({ reason: { kind, text: kind } })
+const failedStart = { start: { status: 'failed' } } as const
+const stopJob = { job: { kind: 'stop', result: 'done' } } as const
+
+it.each<[string, AgentUnitReport, Run['status']]>([
+  ['active', { health: { status: 'starting' } }, 'unready'],
+  ['activating', { ...failedStart, ...because('exited') }, 'unready'],
+  ['inactive', because('start-after'), 'held'],
+  ['inactive', { start: { status: 'succeeded', outcome: 'skipped' } }, 'skipped'],
+  ['inactive', because('stopped'), 'stopped'],
+  ['inactive', { reason: { kind: 'stopped', text: '', about: 'db.service' } }, 'unready'],
+  ['inactive', { ...stopJob, order: '1' }, 'stopped'],
+  ['inactive', stopJob, 'unready'],
+  ['inactive', { start: { status: 'succeeded', outcome: 'ended' } }, 'succeeded'],
+  ['failed', { start: { status: 'succeeded', outcome: 'ended' }, ...because('exited') }, 'failed'],
+  ['failed', { start: { status: 'pending' } }, 'unready'],
+  ['inactive', { ...failedStart, ...because('missing-dependency') }, 'unready'],
+  ['inactive', { ...failedStart, ...because('exited'), hasEnded: true }, 'failed'],
+])('a unit that is %s and reports %j is %s', (activeState, report, status) =>
+  expect(runOf({ ...runningState, activeState, report }).status).toBe(status),
+)
+
+it.each<[AgentUnitReport, Partial<Run>]>([
+  [{ isOutdated: true }, { isOutdated: true, pending: undefined }],
+  [{ job: { kind: 'restart', result: 'running' } }, { isOutdated: true }],
+  [{ job: { kind: 'stop', result: 'running' } }, { isOutdated: true }],
+  [because('start-after'), { isHeld: true }],
+  [because('fetching'), { isHeld: true }],
+  [because('secret-withheld'), { isHeld: true }],
+  [{ fetch: { hash: 'next', ...because('pull') } }, { pending: { hash: 'next', problem: { text: 'pull' } } }],
+  [
+    { isOutdated: true, ...because('reload-failed') },
+    { pending: { hash: runningState.hash, problem: { text: 'reload-failed' } } },
+  ],
+  [because('reload-failed'), { pending: undefined }],
+])('a serving unit that reports %j has %j', (report, run) =>
+  expect(runOf({ ...runningState, report })).toMatchObject(run),
+)
