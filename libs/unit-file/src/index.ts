@@ -20,7 +20,6 @@ export {
   type UnitTextChange,
 } from './fleet/settings.ts'
 export { hashOptions } from './fleet/unit-hash.ts'
-export { enableUnits, linkUnits, maskUnits, unitFileStates } from './install/install.ts'
 
 export { type LintId, type LintSeverity, lintCatalogue } from './lint/catalogue.ts'
 export type { OmittedFindings } from './lint/collector.ts'

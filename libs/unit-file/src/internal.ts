@@ -22,6 +22,7 @@ export {
 } from './fleet/fleet-options.ts'
 export { expandFleetSpecifiers } from './fleet/fleet-specifiers.ts'
 export { matchGlob } from './fleet/go-glob.ts'
+export { installOptions, unitsListedInInstallKey } from './fleet/install-section.ts'
 export { listedUnits } from './fleet/listed-units.ts'
 export { findLocalData, type LocalData } from './fleet/local-data.ts'
 export { findPublishedPorts } from './fleet/published-ports.ts'
@@ -43,7 +44,6 @@ export {
 export { findStartAfterCycles } from './fleet/start-order.ts'
 export { triggeredUnitName } from './fleet/triggered-unit.ts'
 export { hashRenderedUnit, shortHash } from './fleet/unit-hash.ts'
-export { installOptions, unitsListedInInstallKey } from './install/install-section.ts'
 export { type CatalogueEntry, quadletCatalogue } from './lint/catalogue.ts'
 export { describeOmittedFindings } from './lint/omission-text.ts'
 export {

@@ -1,16 +1,7 @@
-/** Units in trees of files: loading, drop-ins, enable and its like. The recorded cases run in tools/vectors. */
+/** Units in trees of files: loading and drop-ins. The recorded cases run in tools/vectors. */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import {
-  createUnitTree,
-  enableUnits,
-  type LoadedUnit,
-  linkUnits,
-  loadUnit,
-  maskUnits,
-  type UnitTreeEntry,
-  unitFileStates,
-} from '../src/index.ts'
+import { createUnitTree, type LoadedUnit, loadUnit, type UnitTreeEntry } from '../src/index.ts'
 import { machine } from './machine.ts'
 
 const specifiers = { ...machine, hostName: 'node1.example.org', osRelease: {} }
@@ -86,108 +77,6 @@ describe('loadUnit', () => {
   })
 })
 
-describe('enableUnits', () => {
-  const enable = (name: string, ...entries: readonly UnitTreeEntry[]) =>
-    enableUnits(createUnitTree(entries), [name], options)
-
-  it('does not recreate existing symlinks', () => {
-    const unit = { path: `${usr}/a.service`, content: service('a', '[Install]\nWantedBy=x.target\nAlias=b.service\n') }
-    const first = enable('a', unit)
-    expect(first.links).toHaveLength(2)
-    const again = enable('a', unit, ...first.links.map(({ path, to }) => ({ path, link: to })))
-    expect(again).toMatchObject({ exit: 0, links: [], messages: [] })
-  })
-
-  it('leaves a foreign alias alone, also one that leads nowhere', () => {
-    const unit = { path: `${usr}/a.service`, content: service('a', '[Install]\nAlias=b.service\n') }
-    const other = { path: `${usr}/c.service`, content: service('c') }
-    expect(enable('a', unit, other, { path: `${etc}/b.service`, link: `${usr}/c.service` })).toMatchObject({
-      exit: 1,
-      links: [],
-      messages: [`Failed to enable unit: File ${etc}/b.service already exists and is a symlink to ${usr}/c.service.`],
-    })
-    expect(enable('a', unit, { path: `${etc}/b.service`, link: '/gone' })).toMatchObject({ exit: 1, links: [] })
-    const sameName = { path: `${etc}/b.service`, link: '/usr/local/lib/systemd/system/a.service' }
-    expect(enable('a', unit, sameName)).toMatchObject({ exit: 0, links: [] })
-  })
-
-  it('names units that links lead to though they do not exist', () => {
-    const unit = { path: `${usr}/a.service`, content: service('a', '[Install]\nWantedBy=x.target\n') }
-    expect(enable('a', unit).absentUnits).toEqual(['x.target'])
-  })
-
-  it('terminates on an Also= cycle', () => {
-    const also = (name: string, other: string): UnitTreeEntry => ({
-      path: `${usr}/${name}.service`,
-      content: service(name, `[Install]\nAlso=${other}.service\nWantedBy=x.target\n`),
-    })
-    expect(enable('a', also('a', 'b'), also('b', 'a')).links).toHaveLength(2)
-  })
-
-  it('leaves generated units to their generator', () => {
-    const path = '/run/systemd/generator/a.service'
-    expect(enable('a', { path, content: service('a') })).toMatchObject({
-      exit: 1,
-      messages: [`Failed to enable unit: Unit ${path} is transient or generated.`],
-    })
-  })
-})
-
-describe('linkUnits and maskUnits', () => {
-  it('refuse to replace a file', () => {
-    const tree = createUnitTree([
-      { path: '/opt/a.service', content: service('a') },
-      { path: `${etc}/a.service`, content: service('mine') },
-    ])
-    const messages = (verb: string): readonly string[] => [
-      `Failed to ${verb} unit: File ${etc}/a.service already exists.`,
-    ]
-    expect(linkUnits(tree, ['/opt/a.service'], options)).toMatchObject({ exit: 1, messages: messages('link') })
-    expect(maskUnits(tree, ['a'], options)).toMatchObject({ exit: 1, messages: messages('mask') })
-  })
-
-  it('mask a missing unit, with a warning', () => {
-    expect(maskUnits(createUnitTree([]), ['a'], { specifiers, lifetime: 'runtime' })).toMatchObject({
-      exit: 0,
-      links: [{ path: '/run/systemd/system/a.service', to: '/dev/null' }],
-      messages: ['Unit a.service does not exist, proceeding anyway.'],
-    })
-  })
-})
-
-describe('unitFileStates', () => {
-  const unit = { path: `${usr}/a.service`, content: service('a', '[Install]\nWantedBy=x.target\nAlias=b.service\n') }
-  const target = `${usr}/a.service`
-
-  it.each([
-    ['nothing', [], 'disabled'],
-    ['a wants link', [{ path: `${etc}/x.target.wants/a.service`, link: target }], 'enabled'],
-    ['its alias', [{ path: `${etc}/b.service`, link: target }], 'enabled'],
-    ['an alias of another name', [{ path: `${etc}/z.service`, link: target }], 'indirect'],
-    ['a runtime link', [{ path: '/run/systemd/system/x.target.wants/a.service', link: target }], 'enabled-runtime'],
-    ['a mask', [{ path: `${etc}/a.service`, link: '/dev/null' }], 'masked'],
-    [
-      'a file of a generator above it',
-      [{ path: '/run/systemd/generator/a.service', content: service('g') }],
-      'generated',
-    ],
-    ['a transient file above it', [{ path: '/run/systemd/transient/a.service', content: service('t') }], 'transient'],
-  ] as const)('with %s the unit is %s', (_, entries, state) => {
-    expect(unitFileStates(createUnitTree([unit, ...entries]), ['a'], options).states).toEqual([state])
-  })
-
-  it('tells linked units and aliases apart', () => {
-    const tree = createUnitTree([
-      unit,
-      { path: `${etc}/b.service`, link: target },
-      { path: '/opt/l.service', content: service('l') },
-      { path: `${etc}/l.service`, link: '/opt/l.service' },
-    ])
-    expect(unitFileStates(tree, ['b', 'l'], options)).toEqual({ exit: 0, states: ['alias', 'linked'], messages: [] })
-    expect(unitFileStates(tree, ['l', 'none'], options)).toMatchObject({ exit: 1, states: ['linked'] })
-  })
-})
-
 it('no tree makes anything throw', () => {
   const name = fc.constantFrom(
     'a.service',
@@ -224,10 +113,6 @@ it('no tree makes anything throw', () => {
     fc.property(fc.array(entry, { maxLength: 8 }), name, (entries, unit) => {
       const tree = createUnitTree(entries)
       loadUnit(tree, unit, options)
-      enableUnits(tree, [unit], options)
-      maskUnits(tree, [unit], options)
-      linkUnits(tree, [`/opt/${unit}`], options)
-      unitFileStates(tree, [unit], options)
     }),
     { numRuns: 500 },
   )

@@ -53,7 +53,7 @@ export function findDependencyLinks(
  * Whether systemd accepts a symlink `name` to `target` without a warning: the same name, the instance's template, or
  * the same template if the instance is propagated.
  */
-export function isValidDependencySymlink(name: string, target: string, handsOnInstance: boolean): boolean {
+function isValidDependencySymlink(name: string, target: string, handsOnInstance: boolean): boolean {
   const [link, file] = [parseUnitName(name), parseUnitName(target)]
   if (!link.ok) return false
   if (link.value.kind !== 'template' && name === target) return true
@@ -80,7 +80,7 @@ function findEntries(
 }
 
 /** The paths of the files in some directories, sorted by file name. For equal names, the first directory wins. */
-export function listFilesSortedByName(tree: UnitTree, folders: readonly string[], suffix: string): readonly string[] {
+function listFilesSortedByName(tree: UnitTree, folders: readonly string[], suffix: string): readonly string[] {
   const found = new Map<string, string>()
   for (const folder of folders) {
     for (const file of tree.list(folder)) {
@@ -114,7 +114,7 @@ const backupSuffixes =
   /\.(rpmnew|rpmsave|rpmorig|dpkg-(old|new|tmp|dist|bak|backup|remove)|ucf-(new|old|dist)|swp|bak|old|new)$/
 
 /** Whether systemd skips this file name: hidden files, and backups made by editors and package managers. */
-export const isHiddenOrBackupFile = (name: string): boolean =>
+const isHiddenOrBackupFile = (name: string): boolean =>
   name.startsWith('.') ||
   name.endsWith('~') ||
   backupSuffixes.test(name) ||

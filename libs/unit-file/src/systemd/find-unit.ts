@@ -37,7 +37,7 @@ export type FoundUnit = {
 
 const aliasHopsMax = 8
 /** The types of units that can have aliases. */
-export const aliasableTypes: ReadonlySet<string> = new Set(['service', 'socket', 'target', 'device', 'timer', 'path'])
+const aliasableTypes: ReadonlySet<string> = new Set(['service', 'socket', 'target', 'device', 'timer', 'path'])
 
 /** Lists the unit files on the search path. If several directories have a name, the highest-priority one wins. */
 export function indexUnitFiles(tree: UnitTree, { directories }: UnitSearchPath): UnitFileIndex {
@@ -68,7 +68,7 @@ export type LinkTarget =
   | { readonly kind: 'refused'; readonly reason: InvalidAliasReason['kind']; readonly message?: string }
 
 /** Classifies a symlink in a unit directory. */
-export function classifyUnitSymlink(
+function classifyUnitSymlink(
   tree: UnitTree,
   directories: readonly string[],
   directory: string,
@@ -91,7 +91,7 @@ export type InvalidAliasReason = {
 }
 
 /** Returns the reason why `name` cannot be an alias of `target`, or undefined if it can. */
-export function validateAlias(name: string, target: string): InvalidAliasReason | undefined {
+function validateAlias(name: string, target: string): InvalidAliasReason | undefined {
   const badName = (message: string): InvalidAliasReason => ({ kind: 'bad-name', message: `${name}: ${message}` })
   const mismatch = (message: string): InvalidAliasReason => ({ kind: 'mismatch', message: `${name}${message}` })
   const from = parseUnitName(name)

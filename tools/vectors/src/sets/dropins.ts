@@ -1,34 +1,17 @@
-/** Recorded from systemd 252: a tree of files → the merged unit, or what `systemctl enable` and its like make of it. */
-import { assert } from '@cluster/prelude/internal'
-import {
-  createUnitTree,
-  enableUnits,
-  linkUnits,
-  loadUnit,
-  maskUnits,
-  type UnitTree,
-  type UnitTreeEntry,
-  unitFileStates,
-} from '@cluster/unit-file'
+import { createUnitTree, loadUnit, type UnitTree, type UnitTreeEntry } from '@cluster/unit-file'
 import { differences } from '../differences.ts'
 import { objectIn, objectsIn, type RecordedCase, recordedFiles, textIn } from '../recorded-cases.ts'
-import type { Difference, VectorFolder, VectorSet } from '../vector-set.ts'
+import type { Difference, VectorSet } from '../vector-set.ts'
 import { toSpecifierContext } from './specifiers.ts'
 
-/** Files of the folder whose cases have `files`, and a `command` or a `unit` with what was `expected` of it. */
+/** Files of the folder whose cases have `files`, and a `unit` with what was `expected` of it. */
 export const dropins: VectorSet = {
   name: 'dropins',
-  cases: (folder) => [...casesOf(folder, 'expected', compareUnit), ...casesOf(folder, 'command', compareCommand)],
+  cases: (folder) =>
+    recordedFiles(folder, ['files', 'expected']).flatMap(({ file, cases }) =>
+      cases.map((recorded) => ({ name: `${file}: ${textIn(recorded, 'name')}`, run: () => compareUnit(recorded) })),
+    ),
 }
-
-const casesOf = (
-  folder: VectorFolder,
-  field: string,
-  compare: (recorded: RecordedCase) => readonly Difference[],
-): ReturnType<VectorSet['cases']> =>
-  recordedFiles(folder, ['files', field]).flatMap(({ file, cases }) =>
-    cases.map((recorded) => ({ name: `${file}: ${textIn(recorded, 'name')}`, run: () => compare(recorded) })),
-  )
 
 const treeOf = (recorded: RecordedCase): UnitTree => createUnitTree(objectsIn(recorded, 'files').map(entryOf))
 
@@ -39,7 +22,7 @@ function entryOf(file: RecordedCase): UnitTreeEntry {
   return { path, content: typeof bytes === 'string' ? Buffer.from(bytes, 'base64') : textIn(file, 'text') }
 }
 
-/** The machine on which all commands and units were recorded. */
+/** The machine on which all units were recorded. */
 const specifiers = toSpecifierContext({
   scope: 'system',
   architecture: 'x86-64',
@@ -102,49 +85,3 @@ function compareUnit(recorded: RecordedCase): readonly Difference[] {
         )),
   ]
 }
-
-function compareCommand(recorded: RecordedCase): readonly Difference[] {
-  const outcome = runCommand(treeOf(recorded), textIn(recorded, 'command'))
-  const messages = recorded['messages'] ?? []
-  return [
-    ...differences(recorded['exit'], outcome.exit, 'exit'),
-    ...differences(recorded['links'] ?? [], 'links' in outcome ? outcome.links : [], 'links'),
-    ...differences(recorded['output'] ?? [], 'states' in outcome ? outcome.states : [], 'output'),
-    ...differences(messages, outcome.messages.map(shortenedLike(messages)), 'messages'),
-  ]
-}
-
-/** Long messages were cut by the recorder, which marks them with ` …`. */
-const shortenedLike =
-  (recorded: unknown) =>
-  (message: string, index: number): string => {
-    const expected: unknown = Array.isArray(recorded) ? recorded[index] : undefined
-    if (typeof expected !== 'string' || !expected.endsWith(' …')) return message
-    return message.startsWith(expected.slice(0, -2)) ? expected : message
-  }
-
-function runCommand(
-  tree: UnitTree,
-  command: string,
-): ReturnType<typeof enableUnits> | ReturnType<typeof unitFileStates> {
-  const [program, verb, ...rest] = shellWords(command)
-  assert(program === 'systemctl', `the command begins with systemctl: ${command}`)
-  const names = rest.filter((word) => !word.startsWith('--'))
-  const options = { specifiers, lifetime: rest.includes('--runtime') ? 'runtime' : 'permanent' } as const
-  switch (verb) {
-    case 'enable':
-      return enableUnits(tree, names, options)
-    case 'link':
-      return linkUnits(tree, names, options)
-    case 'mask':
-      return maskUnits(tree, names, options)
-    case 'is-enabled':
-      return unitFileStates(tree, names, options)
-    default:
-      throw new Error(`systemctl ${verb ?? ''} is not recorded in any known set`)
-  }
-}
-
-/** Words of a shell command, single and double quotes undone. */
-const shellWords = (command: string): readonly string[] =>
-  (command.match(/(?:'[^']*'|"[^"]*"|[^\s'"])+/g) ?? []).map((word) => word.replace(/'([^']*)'|"([^"]*)"/g, '$1$2'))

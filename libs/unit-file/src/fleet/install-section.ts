@@ -1,9 +1,9 @@
 /** Reads the `[Install]` section of a single unit file. */
 import { valueOr } from '@cluster/prelude/internal'
-import { readOptionsOrEmpty } from '../fleet/read-options.ts'
 import { expandInstallSpecifiers, placeholderSpecifierContext } from '../names/specifiers.ts'
 import type { UnitOption } from '../syntax/unit-option.ts'
 import { splitWords, unquotedWordSyntax } from '../syntax/words.ts'
+import { readOptionsOrEmpty } from './read-options.ts'
 
 /** The options in the `[Install]` section. */
 export const installOptions = (text: string): readonly UnitOption[] =>
