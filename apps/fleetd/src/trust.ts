@@ -26,7 +26,6 @@ import {
   TrustError,
 } from '@cluster/trust'
 import { createBackupDirectory, openTrustManager, resolveTrustDirectoryPaths } from '@cluster/trust/files'
-import { joinUrlBeside } from '@cluster/trust/internal'
 import { certificatesOf, createAuthorityPort } from './authority.ts'
 import { badConfigError, type FleetdConfig } from './config.ts'
 import {
@@ -223,8 +222,7 @@ async function serveJoinPort(
   wiring: LifecycleAndLoggers,
 ): Promise<string | undefined> {
   const { onClose, log } = wiring
-  // The members of an earlier version have no `join_listen`.
-  const url = config.joinListen || (config.peerAddress.startsWith('https://') ? joinUrlBeside(config.peerAddress) : '')
+  const url = config.joinListen
   if (url === '') return undefined
   const { isSecure, ...listen } = parseListener('join_listen', url, config)
   if (isSecure !== true) throw badConfigError('join_listen does not begin with https://', 'write https://ADDRESS:2381')

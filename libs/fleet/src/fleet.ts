@@ -307,7 +307,6 @@ function createApis(
   observed.onChange(() => {
     pageView = undefined
     lastSeenAccess = observed.view()?.records.access.get('')
-    if (lastSeenAccess !== undefined) usageRecorder?.migrate(lastSeenAccess)
   })
   const readView = async (page: number, signal: AbortSignal): Promise<ClusterView> => {
     if (page > 1 && pageView !== undefined && clock.monotonicMs() - pageView.readMs < pageViewMs) return pageView.view

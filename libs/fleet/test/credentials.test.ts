@@ -189,13 +189,3 @@ it('a login that is in use is not displaced by newer ones', async () => {
   for (let count = 0; count < 15; count++) await logIn()
   expect([await accepts(used), await accepts(idle)]).toEqual([true, false])
 })
-
-it('a login of an earlier version stays valid, and expires although nobody uses the API', async () => {
-  const login = await logIn()
-  await rewrite((key, value) => (key === 'usage' ? undefined : value))
-  await cluster.clock.advance(1000)
-  await age(30 * dayMs)
-  expect(await accepts(login)).toBe(false)
-  await age(-dayMs)
-  expect(await accepts(login)).toBe(true)
-})

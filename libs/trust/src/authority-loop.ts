@@ -157,7 +157,7 @@ async function runPass(loop: Loop, pass: Pass): Promise<boolean> {
   await rotate(loop, pass)
   let present: ReadonlySet<string> | undefined
   const tasks = await planMachines(loop, pass)
-  // The ledger of a new or upgraded cluster is complete only after the reported certificates have been imported.
+  // The ledger of a new cluster is complete only after the reported certificates have been imported.
   if (pass.records.has(loop.machine) && tasks.every(([machine]) => pass.records.has(machine)))
     await loop.publishAddresses?.(certifiedAddresses(pass.records), loop.signal)
   const endMs = loop.clock.monotonicMs() + passMs
@@ -280,10 +280,7 @@ async function runTask(loop: Loop, pass: Pass, machine: string, task: MachineTas
     if (JSON.stringify(record) !== planned) return undefined
     if (task.kind === 'import') return importedRecord(loop, pass, machine, task.reported)
     const issuance = await issueRenewal(pass.keyring, readCertificate(task.from), time)
-    const reported = parseReport(pass.entries.get(tables.keys.report(machine))?.value)
-    // A machine that joined under an earlier version gets its host name here.
-    const holder = record?.current && { ...record.current, hostName: record.current.hostName ?? reported?.hostName }
-    return issuance && record && holder && withCertificate(record, holder, issuance)
+    return issuance && record?.current && withCertificate(record, record.current, issuance)
   }
   await tables.machines.update(machine, change, { signal })
 }

@@ -206,16 +206,14 @@ export function createClusterAuthority(options: ClusterAuthorityOptions): Cluste
   }
 }
 
-/** The CA in the store. A store without one, as that of a new cluster or of an earlier version, gets this member's copy. */
+/** The CA in the store. A store without one, as that of a new cluster, gets this member's copy. */
 export async function readOrSeedCa(
-  { ca, machines }: TrustTables,
+  { ca }: TrustTables,
   storage: MachineCredentialStorage,
   signal?: AbortSignal,
 ): Promise<CaRecord | undefined> {
   const stored = await ca.get(caRecordName, signal)
   const local = stored === undefined ? await storage.readAuthority() : undefined
-  for (const [machine, record] of Object.entries(local?.ledger ?? {}))
-    await machines.update(machine, (old) => old ?? record, { signal })
   return local === undefined ? stored : await ca.update(caRecordName, (raced) => raced ?? local.ca, { signal })
 }
 

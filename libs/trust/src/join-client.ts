@@ -57,7 +57,7 @@ export async function checkJoinNetwork(target: JoinTarget, ports: readonly numbe
       const reason = await probeTcpPort(urlHostname(one), Number(port), { localAddress: target.localAddress })
       return reason === undefined ? [] : [`this machine cannot connect to port ${port} of ${host} (${reason})`]
     })
-    // A member of an earlier version has no join endpoint, and so cannot call back.
+    // The machine needs only one join endpoint. A member whose endpoint does not answer cannot call back.
     const asked = () => post({ ...target, url }, checkPath, { ports }, checkResponseSchema).catch(() => undefined)
     const answer = url === target.url ? first : ports.length === 0 ? undefined : await asked()
     const incoming = (answer?.blocked ?? []).map(

@@ -1,6 +1,6 @@
 /** The interface through which a machine's key and certificates are stored. `files.ts` implements it on disk. */
 import * as v from 'valibot'
-import { caRecordSchema, machineRecordSchema } from './records.ts'
+import { caRecordSchema } from './records.ts'
 
 /** The public credentials of a machine as PEM text. */
 export type MachineCredentials = {
@@ -18,8 +18,6 @@ export const localAuthoritySchema = v.object({
   isRestored: v.optional(v.literal(true)),
   /** Set from an interim certificate until the member has reached the store again. */
   isInterim: v.optional(v.literal(true)),
-  /** The ledger of an earlier version's CA, by machine ID, until it is in the store. */
-  ledger: v.optional(v.record(v.string(), machineRecordSchema)),
 })
 
 /** A member's copy of the CA, which works without the store. Its keys are encrypted, as they are in the store. */

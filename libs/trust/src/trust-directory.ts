@@ -5,8 +5,6 @@ import { readdir, readFile, rename, rm, statfs } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { ensureDirectoryAsync, isAtomicWriteTempName, writeFileAtomic } from '@cluster/fs'
 import {
-  authorityFromCertificate,
-  type Certificate,
   createCsr,
   createKey,
   readCertificate,
@@ -15,20 +13,17 @@ import {
   readKey,
   renderKey,
 } from '@cluster/pki'
-import { hasIssuerName, isMachineRole, joinPem } from '@cluster/pki/internal'
+import { joinPem } from '@cluster/pki/internal'
 import type { ClusterBackup } from './backup.ts'
 import type { BackupDirectory } from './backup-schedule.ts'
-import { revokedRecord } from './cluster-authority.ts'
 import { TrustError } from './errors.ts'
 import { type Founder, issueFounderCredentials } from './founding.ts'
 import { issueInterim } from './issue.ts'
-import { createBackupKey, createKeyring, type Keyring, openKeyring, sealKeyring } from './keyring.ts'
-import { emptyRecord, withCertificate } from './ledger.ts'
+import { createKeyring, type Keyring, openKeyring } from './keyring.ts'
 import { readMachineCredentials, readMachineKey } from './machine-trust.ts'
-import { type MachineRecord, parseRecord } from './records.ts'
+import { parseRecord } from './records.ts'
 import { localAuthoritySchema, type MachineCredentialStorage, type MachineCredentials } from './storage.ts'
 import type { JoinToken } from './token.ts'
-import { signTrustBundle } from './trust-bundle.ts'
 import { createTrustManager, type TrustManager, type TrustManagerOptions } from './trust-manager.ts'
 
 /** The paths in a trust directory. */
@@ -158,7 +153,7 @@ export async function isTokenForOtherCluster(
 /**
  * Checks a trust directory, and returns its trust manager.
  *
- * @throws `trust/not-joined`, `trust/foreign-authority`; PkiError for files that cannot be used
+ * @throws `trust/not-joined`; PkiError for files that cannot be used
  */
 export async function openTrustManager(
   directory: string,
@@ -177,67 +172,7 @@ export async function openTrustManager(
     const hint = 'was the disk copied? To join as a machine of its own, paste the line of "fleetctl token create" here'
     throw new TrustError('trust/not-joined', message, { hint })
   }
-  await convertAuthorityFolder(join(directory, 'authority'), storage)
   return await createTrustManager({ ...options, storage })
-}
-
-/**
- * Converts the folder in which the first machine kept the CA in clear before all members had it.
- */
-async function convertAuthorityFolder(folder: string, storage: MachineCredentialStorage): Promise<void> {
-  if (!existsSync(folder)) return
-  const names = await readdir(folder)
-  const generationOf = (name: string): number => Number(/\d+/.exec(name) ?? 1)
-  const stems = names
-    .flatMap((name) => /^ca(?:-\d+)?(?=\.crt$)/.exec(name) ?? [])
-    .sort((one, other) => generationOf(one) - generationOf(other))
-  const read = async (stem: string) =>
-    authorityFromCertificate(
-      readCertificate(await readFile(join(folder, `${stem}.crt`))),
-      await readKey(await readFile(join(folder, `${stem}.key`), 'utf8')),
-    )
-  const [first, next] = await Promise.all(stems.map(read))
-  if (first !== undefined && (await storage.readAuthority()) === undefined) {
-    const authorities: Keyring['authorities'] = next === undefined ? [first] : [first, next]
-    const signer = next !== undefined && names.includes(`${stems[1]}.signs`) ? next : first
-    if (!(await storage.read('authorities')).includes(signer.certificate.pem)) {
-      const hint = 'use a copy that was made after the last "fleetctl cluster rotate-ca", or remove the folder'
-      throw new TrustError('trust/foreign-authority', `${folder} is not the authority of this cluster`, { hint })
-    }
-    const trustBundle = signTrustBundle(
-      authorities.map(({ certificate }) => certificate),
-      first.key,
-    )
-    const keyring = { authorities, signer, trustBundle, backupKey: await createBackupKey() }
-    await storage.writeAuthority({
-      ca: await sealKeyring(keyring, [await readMachineKey(storage)]),
-      ledger: await readEarlierLedger(folder, keyring),
-    })
-  }
-  await rm(folder, { recursive: true })
-}
-
-/** The records of the certificates in `issued/SERIAL.crt`, with the revoked keys in `revoked/KEYID.crt`. All are due. */
-async function readEarlierLedger(folder: string, { authorities }: Keyring): Promise<Record<string, MachineRecord>> {
-  const list = async (name: string) =>
-    (await readdir(join(folder, name)).catch(() => [])).filter((file) => /^[0-9a-f]+\.crt$/.test(file))
-  const revoked = new Set(await list('revoked'))
-  const certificates: Certificate[] = []
-  for (const file of await list('issued'))
-    certificates.push(readCertificate(await readFile(join(folder, 'issued', file))))
-  const ledger: Record<string, MachineRecord> = {}
-  for (const certificate of certificates.sort((one, other) => +one.notBefore - +other.notBefore)) {
-    const { role, holder = '' } = readCertificateRole(certificate) ?? {}
-    const ca = authorities.find((one) => hasIssuerName(certificate, one.certificate))?.certificate
-    if (ca === undefined || !isMachineRole(role)) continue
-    const before = ledger[holder] ?? emptyRecord
-    const origin = { role, joinedAtMs: before.current?.joinedAtMs ?? +certificate.notBefore }
-    const record = withCertificate(before, origin, { certificate, ca, nowMs: 0, lifetimeMs: 0 })
-    ledger[holder] = revoked.has(`${record.current?.keyId}.crt`)
-      ? revokedRecord(record, 'nothing')
-      : { ...record, cleanup: undefined }
-  }
-  return ledger
 }
 
 /** A backup leaves this much room, which the store's log needs if it is on the same file system. */

@@ -121,7 +121,7 @@ export async function readTrustStatus(
 /** A certificate that the ledger lacks is overdue with a quarter of the default lifetime left. */
 const usualLifetimeMs = 30 * 24 * 3_600_000
 
-/** The machines that only their reports show, as while no member has the CA after an upgrade. */
+/** The machines that only their reports show, as the first member before the ledger has imported it. */
 function* unrecordedMachines(
   entries: readonly KvEntry[],
   keys: TrustTables['keys'],

@@ -1,9 +1,9 @@
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { createAuthority, createKey, issueCertificate, readCertificate, renderKey } from '@cluster/pki'
-import { computeKeyIdentifier, joinPem } from '@cluster/pki/internal'
+import { createAuthority, createKey, issueCertificate, renderKey } from '@cluster/pki'
+import { joinPem } from '@cluster/pki/internal'
 import { applyTrustUpdate, type TrustUpdate } from '@cluster/trust'
-import { isTokenForOtherCluster, readdressMember, readLocalKeyring } from '@cluster/trust/files'
+import { isTokenForOtherCluster, readdressMember } from '@cluster/trust/files'
 import { expect, it } from 'vitest'
 import { createTestCluster, dayMs, prefix, type TestCluster, type TestMachine, tokenOf, until } from './test-cluster.ts'
 
@@ -254,37 +254,6 @@ it("a report with another machine's certificate, a foreign one or too much text 
     await cluster.kv.put(`${prefix}/machines/${id}`, text)
   await renewed([first], first.authority.renewAll)
   expect((await cluster.status(first)).certificates.map(({ machineId }) => machineId)).toEqual(['m1'])
-})
-
-it('the folder of an earlier version becomes the shared CA, with its machines and its revocations', async () => {
-  const earlier = createTestCluster()
-  const first = await earlier.found()
-  const [kept, revoked] = [await earlier.add('a', 'agent', first.member), await earlier.add('b', 'agent', first.member)]
-  await revoked.stop()
-  await first.authority.revoke('b', 'nothing')
-  await earlier.settle(first)
-  await Promise.all([first.stop(), kept.stop()])
-  const cluster = createTestCluster()
-  const upgraded = cluster.machine('m1')
-  cpSync(first.directory, upgraded.directory, { recursive: true })
-  const { signer } = (await readLocalKeyring(upgraded.files)) ?? expect.unreachable()
-  const folder = join(upgraded.directory, 'authority')
-  mkdirSync(folder)
-  writeFileSync(join(folder, 'ca.crt'), signer.certificate.pem)
-  writeFileSync(join(folder, 'ca.key'), renderKey(signer.key))
-  rmSync(upgraded.files.authorityFile)
-  for (const name of ['issued', 'revoked']) mkdirSync(join(folder, name))
-  for (const { held } of [first, kept, revoked]) {
-    const { serial, pem } = (await held()).certificate
-    writeFileSync(join(folder, `issued/${serial}.crt`), pem)
-  }
-  writeFileSync(join(folder, `revoked/${computeKeyIdentifier((await revoked.held()).certificate.publicKey)}.crt`), '')
-
-  const member = await upgraded.start()
-  await until(async () => (await cluster.status(upgraded)).certificates.length === 2 && cluster.removed.length > 0)
-  expect([existsSync(folder), cluster.removed[0]]).toEqual([false, 'b nothing'])
-  const { certificate } = await cluster.machine('c').join(member, (await tokenOf(member)).secret)
-  expect(certificate.issuer).toEqual(readCertificate(await kept.storage.read('certificate')).issuer)
 })
 
 it('a trust directory that was copied from another machine is refused', async () => {

@@ -111,10 +111,6 @@ export function createUsageRecorder(
       const dueAtMs = lastUse ? lastUse.atMs + (lastUse.address === address ? hourMs : writeIntervalMs) : 0
       if (nowMs() >= dueAtMs && mayAttempt(id)) write((user) => withUse(user, id, nowMs(), address))
     },
-    migrate(rules) {
-      const lacksTimes = (user: AccessUser) => user.usage === undefined && credentialsOf(user, 0).length > 0
-      if ([...rules.users.values()].some(lacksTimes) && mayAttempt('migration')) write((user) => user)
-    },
   }
 }
 
