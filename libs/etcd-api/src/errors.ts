@@ -89,6 +89,9 @@ export function etcdError(name: EtcdErrorName): GrpcError {
   return new GrpcError(code, details, { details })
 }
 
-/** Whether a call failed with this error. Only the text counts, because statuses differ between etcd's releases. */
+/**
+ * Whether a call failed with this error. Only the text counts, because statuses differ between etcd's releases. A server
+ * may add a reason after a colon, as kvd does for the requests of agents.
+ */
 export const isEtcdError = (error: unknown, name: EtcdErrorName): boolean =>
-  isClusterError(error) && 'details' in error && error.details === etcdErrors[name][1]
+  isClusterError(error) && 'details' in error && `${error.details}:`.startsWith(`${etcdErrors[name][1]}:`)

@@ -4,8 +4,6 @@ import { ClusterError } from '@cluster/prelude'
 export type TrustErrorCode =
   /** The machine has no certificate, or one that was issued for another machine ID. */
   | 'trust/not-joined'
-  /** The CA on this machine is not one that the machine trusts, for example a copy from before a rotation. */
-  | 'trust/foreign-authority'
   /** The join endpoint is not the one that the token names, refused the request, or cannot be reached in both directions. */
   | 'trust/join-failed'
   /** The CA does not do what was asked: the token is not valid, the machine is unknown, or its ID is taken. */

@@ -1,6 +1,6 @@
 import { GrpcError } from '@cluster/grpc'
 import { expect, it } from 'vitest'
-import { classifyFailure } from './classify-failure.ts'
+import { classifyFailure, isRefusal } from './classify-failure.ts'
 
 // Codes and words as etcd has them.
 it.each([
@@ -28,4 +28,13 @@ it.each([
 ] as const)('%s "%s" is %s, %s, and a write may have happened: %s', (code, details, kind, kvCode, mayHaveExecuted) => {
   const classified = classifyFailure(new GrpcError(code, 'it failed', { details }), 'http://m1:2379')
   expect(classified).toMatchObject({ kind, mayHaveExecuted, error: { code: kvCode } })
+})
+
+it.each([
+  ['etcdserver: permission denied', true],
+  ['etcdserver: permission denied: the key belongs to another machine', true],
+  ['etcdserver: lease already exists', false],
+])('"%s" is a refusal for lack of a right: %s', (details, expected) => {
+  const { error } = classifyFailure(new GrpcError('grpc/unknown', 'it failed', { details }), 'http://m1:2379')
+  expect(isRefusal(error, 'permissionDenied')).toBe(expected)
 })

@@ -3,6 +3,7 @@
  * @see docs/rules/etcd-v3.md §7
  */
 
+import { type EtcdErrorName, isEtcdError } from '@cluster/etcd-api'
 import type { GrpcError, GrpcErrorCode } from '@cluster/grpc'
 import { KvError, type KvErrorCode } from '@cluster/kv'
 import { isClusterError } from '@cluster/prelude'
@@ -50,9 +51,9 @@ const codes: readonly (readonly [words: string, code: GrpcErrorCode])[] = [
 const codeByMessage = (details: string): GrpcErrorCode =>
   codes.find(([words]) => details.includes(words))?.[1] ?? 'grpc/unknown'
 
-/** Whether the store has refused a request because the client lacks a right. */
-export const isPermissionDenied = (error: unknown): boolean =>
-  isClusterError(error, 'kv/refused') && error.message.includes('permission denied')
+/** Whether the store has refused a request with this error of etcd. */
+export const isRefusal = (error: unknown, name: EtcdErrorName): boolean =>
+  isClusterError(error, 'kv/refused') && isEtcdError(error, name)
 
 /** Classifies the failure of a call to `endpoint`. */
 export function classifyFailure(failure: GrpcError, endpoint: string): ClassifiedFailure {
@@ -60,7 +61,8 @@ export function classifyFailure(failure: GrpcError, endpoint: string): Classifie
   const code = failure.code === 'grpc/unknown' ? codeByMessage(details) : failure.code
   const said = details === '' ? failure.message : details
   const classified = (kind: ClassifiedFailure['kind'], kvCode: KvErrorCode, message: string, remedy = hint) => {
-    const error = new KvError(kvCode, message, { hint: remedy, cause })
+    // `isEtcdError` reads `details`.
+    const error = Object.assign(new KvError(kvCode, message, { hint: remedy, cause }), { details })
     return { error, kind, mayHaveExecuted: kind !== 'final' && failure.mayHaveArrived }
   }
   const refusal = refusals.find(([words]) => details.includes(words))

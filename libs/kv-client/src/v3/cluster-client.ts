@@ -3,6 +3,7 @@
  * change is a delay and not an outage.
  */
 
+import { etcdMethods, isEtcdError } from '@cluster/etcd-api'
 import { createGrpcClient, type GrpcClient, GrpcError, type Metadata, type Method } from '@cluster/grpc'
 import { isClusterError } from '@cluster/prelude'
 import { getOrCreate } from '@cluster/prelude/internal'
@@ -12,7 +13,7 @@ import { abortedError } from '../errors.ts'
 import { allEndpointsFailedError, type EndpointAttempt, failOver } from '../failover.ts'
 import { responseSizeBytesMax } from '../limits.ts'
 import { type ClassifiedFailure, classifyFailure } from './classify-failure.ts'
-import { authenticateRpc, rangeRpc } from './messages.ts'
+import { encodeUtf8 } from './utf8.ts'
 
 type MemberCallOptions = {
   readonly signal?: AbortSignal | undefined
@@ -51,10 +52,10 @@ export function createClusterClient(context: EtcdClientState) {
     try {
       // Checking a password takes the server about 100 ms of CPU time, and much longer under load.
       const timeoutMs = Math.max(5000, requestTimeoutMs)
-      return (await client.call(authenticateRpc, { name, password }, { timeoutMs })).token
+      return (await client.call(etcdMethods.authenticate, { name, password }, { timeoutMs })).token
     } catch (error) {
       token = undefined
-      if (error instanceof GrpcError && error.details.includes('authentication is not enabled')) return undefined
+      if (isEtcdError(error, 'authNotEnabled')) return undefined
       throw error
     }
   }
@@ -124,8 +125,8 @@ export function createClusterClient(context: EtcdClientState) {
       // that the member is up.
       const metadata = metadataWith(await token?.catch(() => undefined))
       try {
-        const request = { key: '/any', countOnly: true }
-        await clientOf(endpoint).call(rangeRpc, request, { metadata, idleTimeoutMs: requestTimeoutMs })
+        const request = { key: encodeUtf8('/any'), countOnly: true }
+        await clientOf(endpoint).call(etcdMethods.range, request, { metadata, idleTimeoutMs: requestTimeoutMs })
       } catch (failure) {
         const error = failure instanceof GrpcError ? classifyFailure(failure, endpoint).error : failure
         if (!isClusterError(error, 'kv/refused')) throw error

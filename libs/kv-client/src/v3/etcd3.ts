@@ -4,6 +4,7 @@
  * @see docs/rules/etcd-v3.md §4
  */
 
+import { type CompareInit, etcdMethods, type KeyValue, type RequestOpInit } from '@cluster/etcd-api'
 import { type Conflict, type Key, type Kv, type KvEntry, type PutOptions, type Revision, toRevision } from '@cluster/kv'
 import {
   ancestorKeys,
@@ -19,11 +20,11 @@ import { err, isClusterError, ok, type Result } from '@cluster/prelude'
 import type { EtcdClientState } from '../connect-options.ts'
 import { ancestorIsValueError } from '../errors.ts'
 import { unlessAborted } from '../unless-aborted.ts'
-import { isPermissionDenied } from './classify-failure.ts'
+import { isRefusal } from './classify-failure.ts'
 import type { ClusterClient } from './cluster-client.ts'
 import { keyAbsentCompare, keyPresentCompare, preconditionToCompares } from './comparisons.ts'
 import { createLeaseManager, type LeaseId, type TtlByLease } from './leases.ts'
-import { type Compare, type KeyValue, rangeRpc, type TxnRequestOp, txnRpc } from './messages.ts'
+import { decodeUtf8, encodeUtf8 } from './utf8.ts'
 import { watchLoop } from './watch-loop.ts'
 
 /** The page size of a range. All pages are read at the same revision. */
@@ -46,13 +47,13 @@ export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState):
   let mayReadAncestors = true
 
   const onWire = (key: Key): string => (key === '/' ? base : base + key)
-  const fromWire = (key: string): Key => key.slice(base.length)
+  const fromWire = (key: Uint8Array): Key => decodeUtf8(key).slice(base.length)
   /** The key range below a prefix; `0` is the character after `/`. */
-  const below = (prefix: Key) => ({ key: `${onWire(prefix)}/`, rangeEnd: `${onWire(prefix)}0` })
+  const below = (prefix: Key) => ({ key: encodeUtf8(`${onWire(prefix)}/`), rangeEnd: encodeUtf8(`${onWire(prefix)}0`) })
 
   const entryOf = ({ key, value, modRevision, createRevision, lease }: KeyValue, left: TtlByLease): KvEntry => ({
     key: fromWire(key),
-    value,
+    value: decodeUtf8(value),
     revision: toRevision(modRevision),
     ...(createRevision === modRevision ? {} : { createdRevision: toRevision(createRevision) }),
     ...(lease === 0n ? {} : { ttlSeconds: left.get(lease) ?? 0 }),
@@ -64,18 +65,22 @@ export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState):
   const conflict = async (key: Key, found: KeyValue | undefined): Promise<Result<Revision, Conflict>> =>
     err({ kind: 'conflict', key, found: await readEntry(found) })
 
-  const write = async (key: Key, compare: readonly Compare[], operation: TxnRequestOp, signal?: AbortSignal) => {
+  const write = async (key: Key, compare: readonly CompareInit[], operation: RequestOpInit, signal?: AbortSignal) => {
     const above = mayReadAncestors ? ancestorKeys(key).slice(-directoriesMax).map(onWire) : []
     const compares = [...above.map(keyAbsentCompare), ...compare]
     const request = {
       compare: compares,
       success: [operation],
       // A write that cannot fail reads nothing, so it needs no right to read the key.
-      failure: compares.length === 0 ? [] : [onWire(key), ...above].map((key) => ({ range: { key } })),
+      failure:
+        compares.length === 0 ? [] : [onWire(key), ...above].map((key) => ({ requestRange: { key: encodeUtf8(key) } })),
     }
-    const { succeeded, header, responses } = await members.call(txnRpc, request, { isIdempotent: false, signal })
+    const { succeeded, header, responses } = await members.call(etcdMethods.txn, request, {
+      isIdempotent: false,
+      signal,
+    })
     if (succeeded) return ok(toRevision(header?.revision ?? 0))
-    const [found, ...blocking] = responses.map((response) => response.range?.kvs[0])
+    const [found, ...blocking] = responses.map((response) => response.responseRange?.kvs[0])
     const blocked = blocking.find((value) => value !== undefined)
     if (blocked === undefined) return conflict(key, found)
     throw ancestorIsValueError(key, fromWire(blocked.key))
@@ -91,7 +96,8 @@ export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState):
     }
     const lease: LeaseId = ttlSeconds === undefined ? 0n : await unlessAborted(leases.take(ttlSeconds), signal)
     const compare = onlyIf === undefined ? [] : preconditionToCompares(wire, onlyIf)
-    const written = await write(key, compare, { put: { key: wire, value, lease } }, signal).catch((error: unknown) => {
+    const requestPut = { key: encodeUtf8(wire), value: encodeUtf8(value), lease }
+    const written = await write(key, compare, { requestPut }, signal).catch((error: unknown) => {
       if (ttlSeconds !== undefined) leases.mayHaveWritten(wire, ttlSeconds)
       throw error
     })
@@ -115,7 +121,8 @@ export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState):
     async get(key, signal) {
       checkKey(key)
       validateAbortSignal(signal)
-      const { kvs } = await members.call(rangeRpc, { key: onWire(key) }, { isIdempotent: true, signal })
+      const request = { key: encodeUtf8(onWire(key)) }
+      const { kvs } = await members.call(etcdMethods.range, request, { isIdempotent: true, signal })
       return readEntry(kvs[0])
     },
 
@@ -127,10 +134,9 @@ export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState):
       try {
         return await putOnce(key, text, given)
       } catch (error) {
-        if (!isClusterError(error, 'kv/refused')) throw error
         // Retry once if the lease expired before the put, or if the ancestor check was denied. Neither wrote anything.
-        const isLeaseLost = error.message.includes('lease not found')
-        const isAboveForbidden = checksAncestors && isPermissionDenied(error)
+        const isLeaseLost = isRefusal(error, 'leaseNotFound')
+        const isAboveForbidden = checksAncestors && isRefusal(error, 'permissionDenied')
         if (!isLeaseLost && !isAboveForbidden) throw error
         if (isAboveForbidden) mayReadAncestors = false
         return putOnce(key, text, given)
@@ -142,11 +148,14 @@ export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState):
       const wire = onWire(key)
       const request = {
         compare: [keyPresentCompare(wire), ...(onlyIf === undefined ? [] : preconditionToCompares(wire, onlyIf))],
-        success: [{ delete: { key: wire } }],
-        failure: [{ range: { key: wire } }],
+        success: [{ requestDeleteRange: { key: encodeUtf8(wire) } }],
+        failure: [{ requestRange: { key: encodeUtf8(wire) } }],
       }
-      const { succeeded, header, responses } = await members.call(txnRpc, request, { isIdempotent: false, signal })
-      if (!succeeded) return conflict(key, responses[0]?.range?.kvs[0])
+      const { succeeded, header, responses } = await members.call(etcdMethods.txn, request, {
+        isIdempotent: false,
+        signal,
+      })
+      if (!succeeded) return conflict(key, responses[0]?.responseRange?.kvs[0])
       leases.forget(wire)
       return ok(toRevision(header?.revision ?? 0))
     },
@@ -154,9 +163,9 @@ export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState):
     async deletePrefix(prefix, signal) {
       checkPrefix(prefix)
       validateAbortSignal(signal)
-      const itself = prefix === '/' ? [] : [{ delete: { key: onWire(prefix) } }]
-      const success = [...itself, { delete: below(prefix) }]
-      const { header } = await members.call(txnRpc, { success }, { isIdempotent: false, signal })
+      const itself = prefix === '/' ? [] : [{ requestDeleteRange: { key: encodeUtf8(onWire(prefix)) } }]
+      const success = [...itself, { requestDeleteRange: below(prefix) }]
+      const { header } = await members.call(etcdMethods.txn, { success }, { isIdempotent: false, signal })
       return toRevision(header?.revision ?? 0)
     },
 
@@ -172,12 +181,12 @@ export function createEtcd3Kv(members: ClusterClient, context: EtcdClientState):
 /** Reads the range [first, end) page by page, at one revision. */
 async function readRange(
   members: ClusterClient,
-  first: string,
-  end: string,
+  first: Uint8Array,
+  end: Uint8Array,
   signal?: AbortSignal,
 ): Promise<RangeResult> {
-  const readPage = (key: string, revision: number) =>
-    members.call(rangeRpc, { key, rangeEnd: end, revision, limit: pageSize }, { isIdempotent: true, signal })
+  const readPage = (key: Uint8Array, revision: number) =>
+    members.call(etcdMethods.range, { key, rangeEnd: end, revision, limit: pageSize }, { isIdempotent: true, signal })
   const found: KeyValue[] = []
   let page = await readPage(first, 0)
   const revision = toRevision(page.header?.revision ?? 0)
@@ -186,7 +195,7 @@ async function readRange(
     const last = page.kvs.at(-1)
     if (!page.more || last === undefined) return { revision, clusterId: page.header?.clusterId, found }
     try {
-      page = await readPage(`${last.key}\0`, revision)
+      page = await readPage(Uint8Array.from([...last.key, 0]), revision)
     } catch (error) {
       // If the revision was compacted between two pages, start again.
       if (!isClusterError(error, 'kv/compacted')) throw error

@@ -1,34 +1,45 @@
 import { setImmediate } from 'node:timers/promises'
+import { type EtcdErrorName, etcdError, etcdMethods } from '@cluster/etcd-api'
 import { KvError, toRevision } from '@cluster/kv'
 import { seededRandom } from '@cluster/prelude'
 import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
+import { classifyFailure } from './classify-failure.ts'
 import type { ClusterClient } from './cluster-client.ts'
 import { createLeaseManager } from './leases.ts'
+import { decodeUtf8, encodeUtf8 } from './utf8.ts'
+
+const refusal = (name: EtcdErrorName): KvError => classifyFailure(etcdError(name), 'http://m1:2379').error
 
 /** Leases that never end and keys that stay as they were written; tells what it was asked. */
 function start({ taken = 0, lostDeletes = 0, isDeleteDenied = false } = {}) {
   const asked: string[] = []
   const clock = createManualClock()
   let takenIds = taken
-  let granted = '7'
+  let granted = 7n
   let deletesToLose = lostDeletes
   const members: Pick<ClusterClient, 'call'> = {
     async call(method, request) {
       const name = method.path.replace(/.*\//, '')
-      const text = JSON.stringify(request, (_, value) => (typeof value === 'bigint' ? String(value) : value))
-      asked.push(text.includes('"delete"') ? 'Delete' : name)
-      if (text.includes('"delete"') && deletesToLose-- > 0) throw new KvError('kv/timeout', 'no answer')
-      if (text.includes('"delete"') && isDeleteDenied) throw new KvError('kv/refused', 'etcdserver: permission denied')
-      if (name === 'LeaseGrant' && takenIds-- > 0) throw new KvError('kv/refused', 'etcdserver: lease already exists')
-      const { id = '7' } = JSON.parse(text)
-      if (name === 'LeaseGrant') granted = id
-      const [key = ''] = /"key":"([^"]*)"/.exec(text)?.slice(1) ?? []
-      const found = `{"range":{"kvs":[{"key":"${key}","modRevision":3}]}}`
-      const kvs = `[{"value":"x","modRevision":3,"lease":"${key === '/foreign' ? 1 : granted}"}]`
-      return JSON.parse(`{"id":${JSON.stringify(id)},"ttl":10,"responses":[${found}],"kvs":${kvs}}`, (name, value) =>
-        name === 'id' || name === 'lease' ? BigInt(value) : value,
-      )
+      const bytes = method.request.encode(request)
+      const [operation] = name === 'Txn' ? etcdMethods.txn.request.decode(bytes).success : []
+      const isDelete = operation?.requestDeleteRange !== undefined
+      asked.push(isDelete ? 'Delete' : name)
+      if (isDelete && deletesToLose-- > 0) throw new KvError('kv/timeout', 'no answer')
+      if (isDelete && isDeleteDenied) throw refusal('permissionDenied')
+      if (name === 'LeaseGrant' && takenIds-- > 0) throw refusal('leaseExists')
+      if (name === 'LeaseGrant') granted = etcdMethods.leaseGrant.request.decode(bytes).id
+      if (name === 'Txn') {
+        const responseRange = { kvs: [{ key: operation?.requestRange?.key, modRevision: 3 }] }
+        return method.response.decode(etcdMethods.txn.response.encode({ responses: [{ responseRange }] }))
+      }
+      if (name === 'Range') {
+        const lease = decodeUtf8(etcdMethods.range.request.decode(bytes).key) === '/foreign' ? 1n : granted
+        const kvs = [{ value: encodeUtf8('x'), modRevision: 3, lease }]
+        return method.response.decode(etcdMethods.range.response.encode({ kvs }))
+      }
+      // All responses of the Lease service have these two fields.
+      return method.response.decode(etcdMethods.leaseGrant.response.encode({ id: granted, ttl: 10 }))
     },
   }
   const leases = createLeaseManager(members, clock, seededRandom(1))

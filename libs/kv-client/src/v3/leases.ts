@@ -2,12 +2,14 @@
  * Implements per-key TTLs with etcd v3 leases. Keys with the same TTL share one lease, so refreshing a hundred keys
  * costs one keep-alive and one read, and no write.
  */
+
+import { etcdMethods } from '@cluster/etcd-api'
 import { type Key, type Revision, toRevision } from '@cluster/kv'
-import { type Clock, isClusterError, type Random } from '@cluster/prelude'
-import { isPermissionDenied } from './classify-failure.ts'
+import { type Clock, type Random } from '@cluster/prelude'
+import { isRefusal } from './classify-failure.ts'
 import type { ClusterClient } from './cluster-client.ts'
 import { modRevisionCompare } from './comparisons.ts'
-import { leaseGrantRpc, leaseKeepAliveRpc, leaseTimeToLiveRpc, rangeRpc, txnRpc } from './messages.ts'
+import { decodeUtf8, encodeUtf8 } from './utf8.ts'
 
 export type LeaseId = bigint
 export type TtlByLease = ReadonlyMap<LeaseId, number>
@@ -70,11 +72,13 @@ export function createLeaseManager(members: Pick<ClusterClient, 'call'>, clock: 
     const nowMs = clock.monotonicMs()
     if (group.lease !== undefined) {
       const options = { isIdempotent: true, endsAfterAnswer: true }
-      const { ttl } = await members.call(leaseKeepAliveRpc, { id: group.lease }, options).catch((error: unknown) => {
-        // The lease has a key that this client may not refresh. That key must expire, and the others need a new lease.
-        if (isPermissionDenied(error)) return { ttl: 0 }
-        throw error
-      })
+      const { ttl } = await members
+        .call(etcdMethods.leaseKeepAlive, { id: group.lease }, options)
+        .catch((error: unknown) => {
+          // The lease has a key that this client may not refresh. That key must expire, and the others need a new lease.
+          if (isRefusal(error, 'permissionDenied')) return { ttl: 0 }
+          throw error
+        })
       if (ttl > 0) {
         await removeOverdue(group, nowMs)
         await adoptUnconfirmed(group, nowMs)
@@ -95,10 +99,10 @@ export function createLeaseManager(members: Pick<ClusterClient, 'call'>, clock: 
     // With ID 0, the server chooses the ID.
     const id = ttl <= shortTtlSecondsMax ? (mark << 44n) | (BigInt(ttl) << 32n) | randomBits : 0n
     try {
-      return (await members.call(leaseGrantRpc, { ttl, id }, { isIdempotent: true })).id
+      return (await members.call(etcdMethods.leaseGrant, { ttl, id }, { isIdempotent: true })).id
     } catch (error) {
       // The ID is taken by another machine, or by an earlier attempt whose response was lost. Try a new one.
-      if (isClusterError(error) && error.message.includes('lease already exists')) return grant(ttl)
+      if (isRefusal(error, 'leaseExists')) return grant(ttl)
       throw error
     }
   }
@@ -108,7 +112,7 @@ export function createLeaseManager(members: Pick<ClusterClient, 'call'>, clock: 
     const waiting = [...new Set(leases)].filter((id) => id !== 0n)
     const ask = async (): Promise<void> => {
       for (let id = waiting.pop(); id !== undefined; id = waiting.pop()) {
-        const { ttl } = await members.call(leaseTimeToLiveRpc, { id }, { isIdempotent: true })
+        const { ttl } = await members.call(etcdMethods.leaseTimeToLive, { id }, { isIdempotent: true })
         if (ttl >= 0) left.set(id, ttl)
       }
     }
@@ -129,12 +133,13 @@ export function createLeaseManager(members: Pick<ClusterClient, 'call'>, clock: 
     const remove = async ([key, member]: readonly [Key, Member]): Promise<void> => {
       // Forget the key before the delete, so that a concurrent refresh writes it again.
       keys.delete(key)
-      const request = { compare: [modRevisionCompare(key, member.revision)], success: [{ delete: { key } }] }
+      const success = [{ requestDeleteRange: { key: encodeUtf8(key) } }]
+      const request = { compare: [modRevisionCompare(key, member.revision)], success }
       try {
-        await members.call(txnRpc, request, { isIdempotent: true })
+        await members.call(etcdMethods.txn, request, { isIdempotent: true })
       } catch (error) {
         // Retry at the next renewal, without failing the refresh of the other keys.
-        if (!keys.has(key) && !isPermissionDenied(error)) keys.set(key, member)
+        if (!keys.has(key) && !isRefusal(error, 'permissionDenied')) keys.set(key, member)
       }
     }
     await Promise.all(overdue.map(remove))
@@ -147,13 +152,15 @@ export function createLeaseManager(members: Pick<ClusterClient, 'call'>, clock: 
   const adoptUnconfirmed = async (group: Group, nowMs: number): Promise<void> => {
     const due = [...group.unconfirmed].filter(([, askedMs]) => nowMs - askedMs > group.ttlSeconds * 1000)
     const adopt = async ([key, askedMs]: readonly [Key, number]): Promise<void> => {
+      const request = { key: encodeUtf8(key) }
       // After a failure, the next renewal reads again.
-      const answer = await members.call(rangeRpc, { key }, { isIdempotent: true }).catch(() => undefined)
+      const answer = await members.call(etcdMethods.range, request, { isIdempotent: true }).catch(() => undefined)
       if (answer === undefined || group.unconfirmed.get(key) !== askedMs) return
       group.unconfirmed.delete(key)
       const [found] = answer.kvs
       if (found === undefined || found.lease !== group.lease) return
-      const { value, lease, modRevision } = found
+      const { lease, modRevision } = found
+      const value = decodeUtf8(found.value)
       group.members.set(key, { value, lease, revision: toRevision(modRevision), askedMs: clock.monotonicMs() })
     }
     await Promise.all(due.map(adopt))
@@ -168,12 +175,12 @@ export function createLeaseManager(members: Pick<ClusterClient, 'call'>, clock: 
     )
     const answers = await Promise.all(
       chunks.map((chunk) => {
-        const success = chunk.map((key) => ({ range: { key, keysOnly: true } }))
-        return members.call(txnRpc, { success }, { isIdempotent: true })
+        const success = chunk.map((key) => ({ requestRange: { key: encodeUtf8(key), keysOnly: true } }))
+        return members.call(etcdMethods.txn, { success }, { isIdempotent: true })
       }),
     )
-    const found = answers.flatMap(({ responses }) => responses.flatMap((response) => response.range?.kvs ?? []))
-    return new Map(found.map(({ key, modRevision }) => [key, modRevision]))
+    const found = answers.flatMap(({ responses }) => responses.flatMap((response) => response.responseRange?.kvs ?? []))
+    return new Map(found.map(({ key, modRevision }) => [decodeUtf8(key), modRevision]))
   })
 
   const forget = (key: Key): void => {

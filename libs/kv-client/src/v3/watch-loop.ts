@@ -3,6 +3,7 @@
  * @see docs/rules/etcd-v3.md §5
  */
 
+import { type EtcdResponse, etcdMethods, type WatchEvent } from '@cluster/etcd-api'
 import { GrpcError } from '@cluster/grpc'
 import { type Key, KvError, type KvEvent, type Revision, toRevision } from '@cluster/kv'
 import { jitteredBackoffMs } from '@cluster/prelude'
@@ -12,15 +13,15 @@ import { watchRetryPolicy } from '../failover.ts'
 import { classifyFailure } from './classify-failure.ts'
 import type { ClusterClient } from './cluster-client.ts'
 import type { LeaseId, LeaseManager } from './leases.ts'
-import { rangeRpc, type WatchEvent, type WatchResponse, watchRpc } from './messages.ts'
+import { decodeUtf8 } from './utf8.ts'
 
 type WatchOptions = Omit<EtcdClientState, 'members'> & {
   readonly members: ClusterClient
   readonly leases: LeaseManager
   /** The watched range is [first, end). */
-  readonly first: string
-  readonly end: string
-  readonly keyOf: (key: string) => Key
+  readonly first: Uint8Array
+  readonly end: Uint8Array
+  readonly keyOf: (key: Uint8Array) => Key
   readonly after: Revision
   /** The ID of the cluster that `after` belongs to, if known. */
   readonly clusterId: bigint | undefined
@@ -44,8 +45,9 @@ export async function* watchLoop(options: WatchOptions): AsyncGenerator<readonly
     try {
       await checkHistory(options, next - 1)
       ;[endpoint = ''] = endpoints.inOrder()
-      const stream = await members.open(endpoint, watchRpc, signal)
-      stream.send({ create: { key: first, rangeEnd: end, startRevision: next, progressNotify: true, prevKv: true } })
+      const stream = await members.open(endpoint, etcdMethods.watch, signal)
+      const createRequest = { key: first, rangeEnd: end, startRevision: next, progressNotify: true, prevKv: true }
+      stream.send({ createRequest })
       for await (const response of stream) {
         if (response.canceled) throw cancelled(response, endpoint, members)
         if (clusterId !== undefined && response.header?.clusterId !== clusterId) {
@@ -85,11 +87,11 @@ const isFinal = ({ code }: KvError): boolean => code === 'kv/compacted' || code 
  */
 async function checkHistory({ members, first, signal }: WatchOptions, revision: number): Promise<void> {
   if (revision === 0) return
-  await members.call(rangeRpc, { key: first, revision, countOnly: true }, { isIdempotent: true, signal })
+  await members.call(etcdMethods.range, { key: first, revision, countOnly: true }, { isIdempotent: true, signal })
 }
 
 function cancelled(
-  { compactRevision, cancelReason }: WatchResponse,
+  { compactRevision, cancelReason }: EtcdResponse<'watch'>,
   endpoint: string,
   members: ClusterClient,
 ): KvError {
@@ -115,9 +117,11 @@ async function readEvents(
   events: readonly WatchEvent[],
   { leases, keyOf, needsExpiry }: WatchOptions,
 ): Promise<readonly KvEvent[]> {
-  const leaseOf = ({ type, kv, prevKv }: WatchEvent): LeaseId => (type === 0 ? kv : prevKv)?.lease ?? 0n
-  const written = events.filter(({ type }) => type === 0).map(leaseOf)
-  const inDoubt = new Set(events.filter(({ type, kv }) => type !== 0 && kv !== undefined && needsExpiry(keyOf(kv.key))))
+  const leaseOf = ({ type, kv, prevKv }: WatchEvent): LeaseId => (type === 'PUT' ? kv : prevKv)?.lease ?? 0n
+  const written = events.filter(({ type }) => type === 'PUT').map(leaseOf)
+  const inDoubt = new Set(
+    events.filter(({ type, kv }) => type !== 'PUT' && kv !== undefined && needsExpiry(keyOf(kv.key))),
+  )
   const [lifetimes, left] = await Promise.all([
     leases.lifetimes(written),
     leases.secondsLeft([...inDoubt].map(leaseOf)),
@@ -130,8 +134,8 @@ async function readEvents(
     const lease = leaseOf(event)
     // The leader may still list an expired lease, with a TTL of 0.
     const hasEnded = lease !== 0n && (left.get(lease) ?? 0) === 0
-    if (type !== 0) return [{ type: 'delete', key, revision, expired: inDoubt.has(event) && hasEnded }]
-    const put = { type: 'put', key, value: kv.value, revision } as const
+    if (type !== 'PUT') return [{ type: 'delete', key, revision, expired: inDoubt.has(event) && hasEnded }]
+    const put = { type: 'put', key, value: decodeUtf8(kv.value), revision } as const
     return [lease === 0n ? put : { ...put, ttlSeconds: lifetimes.get(lease) ?? 0 }]
   })
 }
