@@ -146,9 +146,6 @@ export interface Server extends AsyncDisposable {
   readonly close: (graceMs: number) => Promise<void>
 }
 
-/** The password thread starts after this delay, so that it does not slow down the server's start. */
-const prepareAfterMs = 1000
-
 /**
  * Opens the data directory, restores the store, publishes the member and starts listening.
  *
@@ -416,8 +413,6 @@ function openHasher(options: ServerOptions, onClose: (close: () => PromiseLike<v
   const spawn = (): Worker => new Worker(file, { workerData: { role: 'passwords' }, name: 'passwords', execArgv: [] })
   const hasher = createWorkerHasher({ spawn })
   onClose(() => hasher[Symbol.asyncDispose]())
-  // Without a listener no client can log in, so the password hashing thread is not started.
-  if (options.listen.length > 0) onClose(systemTimers.after(prepareAfterMs, hasher.prepare))
   return hasher
 }
 

@@ -11,19 +11,11 @@ export type WorkerHasherOptions = {
   readonly queueMax?: number
 }
 
-export interface WorkerPasswordHasher extends PasswordHasher, AsyncDisposable {
-  /**
-   * Starts the hashing thread early. Otherwise the first login would wait for the thread's start-up, which takes twice
-   * as long as the hash itself.
-   */
-  readonly prepare: () => void
-}
-
 type Waiter = { readonly resolve: (result: string | boolean) => void; readonly reject: (error: Error) => void }
 type Thread = { readonly worker: Worker; readonly waiters: Map<number, Waiter> }
 
-/** Creates a hasher that works in a thread. Disposing of it ends the thread, and rejects the pending tasks. */
-export function createWorkerHasher({ spawn, queueMax = 512 }: WorkerHasherOptions): WorkerPasswordHasher {
+/** Creates a hasher whose thread starts with the first password. Disposal ends it, and rejects the pending tasks. */
+export function createWorkerHasher({ spawn, queueMax = 512 }: WorkerHasherOptions): PasswordHasher & AsyncDisposable {
   let thread: Thread | undefined
   let lastId = 0
   let isClosed = false
@@ -71,9 +63,6 @@ export function createWorkerHasher({ spawn, queueMax = 512 }: WorkerHasherOption
   }
 
   return {
-    prepare: () => {
-      if (!isClosed) thread ??= start()
-    },
     hash: async (password) => String(await ask((id) => ({ id, kind: 'hash', password }))),
     verify: async (password, hash) => (await ask((id) => ({ id, kind: 'verify', password, hash }))) === true,
     async [Symbol.asyncDispose]() {

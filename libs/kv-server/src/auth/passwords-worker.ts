@@ -10,12 +10,8 @@ export type PasswordTask =
 /** The worker's answer: a hash, or whether the password matches. */
 export type PasswordTaskResult = { readonly id: number; readonly result: string | boolean }
 
-/** bcrypt's lowest cost, which is enough to warm up the JIT compiler. */
-const warmingCost = 4
-
 /** Serves tasks until the thread ends. */
 export function runPasswordsWorker(port: MessagePort): void {
-  hashPassword('', warmingCost)
   port.on('message', (task: PasswordTask) =>
     port.postMessage({ id: task.id, result: resultOf(task) } satisfies PasswordTaskResult),
   )

@@ -46,18 +46,6 @@ const hash = hashPassword('pw', 4)
 const codeOf = (failure: unknown): unknown => (isClusterError(failure) ? failure.code : failure)
 
 describe('the thread that hashes passwords', () => {
-  it('can be there before the first password, which then only waits for its hash', async () => {
-    const { hasher, workers } = createCase()
-    hasher.prepare()
-    hasher.prepare()
-    expect(workers).toHaveLength(1)
-    await hasher.hash('pw')
-    expect(workers).toHaveLength(1)
-    await hasher[Symbol.asyncDispose]()
-    hasher.prepare()
-    expect(workers).toHaveLength(1)
-  })
-
   it('is one, started when it is needed', async () => {
     const { hasher, workers } = createCase()
     await using _ = hasher
