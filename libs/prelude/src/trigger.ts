@@ -11,23 +11,27 @@ export type Trigger = {
 /** Creates a trigger whose timeouts use the given clock. */
 export function createTrigger(clock: Clock): Trigger {
   let isNotified = false
-  let wake: (() => void) | undefined
+  let isSleeping = false
+  // An AbortController is costly to create, so it is kept until it has been used.
+  let stopSleeping = new AbortController()
+  const wake = (): void => {
+    // Passing a reason avoids creating a DOMException.
+    if (isSleeping) stopSleeping.abort('woken')
+  }
   return {
     notify() {
       isNotified = true
-      wake?.()
+      wake()
     },
     async wait(ms, signal) {
       if (!isNotified && !signal.aborted && ms > 0) {
-        const stopSleeping = new AbortController()
-        // Passing a reason avoids creating a DOMException. `AbortSignal.any` is not used because it leaks memory on
-        // Node 20.
-        const stop = (): void => stopSleeping.abort('woken')
-        wake = stop
-        signal.addEventListener('abort', stop)
+        if (stopSleeping.signal.aborted) stopSleeping = new AbortController()
+        isSleeping = true
+        // `AbortSignal.any` is not used because it leaks memory on Node 20.
+        signal.addEventListener('abort', wake)
         await clock.sleep(ms, stopSleeping.signal)
-        signal.removeEventListener('abort', stop)
-        wake = undefined
+        signal.removeEventListener('abort', wake)
+        isSleeping = false
       }
       isNotified = false
     },
