@@ -1,6 +1,7 @@
+import { type ClusterDetails } from '@cluster/fleet-ops/internal'
 import { defaultPolicy } from '@cluster/scheduler'
 import { expect, it } from 'vitest'
-import { type ClusterDetails, createClusterReader } from './cluster.ts'
+import { createClusterReader } from './cluster.ts'
 import { splitRemedy } from './remedy.ts'
 
 const [up, missing] = ['a'.repeat(32), 'b'.repeat(32)]

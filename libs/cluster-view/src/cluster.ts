@@ -1,43 +1,26 @@
 /** The read model of a cluster at one revision. Everything derived is computed at its first use, and once. */
-import type { FleetKnownMachine, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
+import type { FleetUnit } from '@cluster/fleet-api/browser'
 import {
   assessCluster,
-  type ClusterFacts,
   type ClusterStatus,
   type FleetSnapshot,
   type MachinesById,
   toClusterSnapshot,
 } from '@cluster/fleet-ops'
-import { classifyUnits, isMachineUp, machineLabel, machinesById, withMachineLabels } from '@cluster/fleet-ops/internal'
+import {
+  type ClusterData,
+  type ClusterDetails,
+  classifyUnits,
+  compareNames,
+  createSharedPlanner,
+  isMachineUp,
+  machineLabel,
+  machinesById,
+  withMachineLabels,
+} from '@cluster/fleet-ops/internal'
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import type { Planner, Policy, RescheduleBrakePolicy } from '@cluster/scheduler'
-import { createSharedPlanner } from './shared-planner.ts'
+import type { Planner } from '@cluster/scheduler'
 import { toUnitStatus, type UnitStatus, worstHealth } from './status.ts'
-
-/** The facts about a cluster besides its units, their states and its machines. Applications have their members. */
-export type ClusterDetails = Omit<ClusterFacts, 'nowMs' | 'machines' | 'knownMachines' | 'units' | 'states'> & {
-  readonly name: string
-  /** The ID of the machine whose fleetd answers. */
-  readonly servedBy: string | undefined
-  /** The version of that fleetd. */
-  readonly version: string | undefined
-  /** The version of the leader's fleetd. If it differs from `version`, the engine may decide differently. */
-  readonly leaderVersion?: string | undefined
-  readonly policy: Policy
-  readonly brakePolicy: RescheduleBrakePolicy | 'off'
-  /** The IDs of machines that are missing and whose loss is not confirmed yet. The engine leaves their units alone. */
-  readonly unconfirmedMachines: readonly string[]
-}
-
-/** The data of a {@link Cluster}. The maps are never changed afterwards. */
-export type ClusterData = {
-  readonly units: ReadonlyMap<string, FleetUnit>
-  /** By unit. A state has `sinceMs`, and a unit without a machine `waitingSinceMs`, if the time is known. */
-  readonly states: ReadonlyMap<string, readonly FleetUnitState[]>
-  /** By ID, also those that are down. A cordoned one has `cordonedBy` and `cordonedAtMs`. */
-  readonly machines: ReadonlyMap<string, FleetKnownMachine>
-  readonly details: ClusterDetails
-}
 
 export type Cluster = ClusterData & {
   /** The server's time in milliseconds since the Unix epoch. Ages are computed from it, because a laptop's clock may be wrong. */
@@ -156,9 +139,6 @@ function rankMachines(machines: ClusterData['machines']): ReadonlyMap<string, nu
   ranksByMachines.set(machines, ranks)
   return ranks
 }
-
-/** Orders names as people expect: `web@2` before `web@10`. */
-export const compareNames: (one: string, other: string) => number = new Intl.Collator('en', { numeric: true }).compare
 
 function once<Value>(compute: () => Value): () => Value {
   let known: { readonly value: Value } | undefined

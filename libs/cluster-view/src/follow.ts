@@ -6,11 +6,11 @@ import {
   isTransientError,
   type WatchCursor,
 } from '@cluster/fleet-api/browser'
+import { createEventMirror } from '@cluster/fleet-ops/internal'
 import { type Clock, describeError } from '@cluster/prelude'
 import { createTrigger } from '@cluster/prelude/internal'
 import type { Connection } from './connection.ts'
 import { isStoreAway } from './read-error.ts'
-import { createReplica } from './replica.ts'
 
 type FollowOptions = {
   readonly fleet: FleetClient
@@ -27,7 +27,7 @@ const catchUpMs = 1000
 
 /** Nothing is sent before `run` is called. */
 export function createFollower({ fleet, clock, onChange }: FollowOptions) {
-  const replica = createReplica()
+  const replica = createEventMirror()
   const resumed = createTrigger(clock)
   let connection: Connection = { kind: 'loading' }
   let lastLiveAtMs: number | undefined

@@ -1,7 +1,8 @@
 /** How much of a machine's capacity its units have reserved. It is what they declare, and no measurement. */
+
+import { compareNames } from '@cluster/fleet-ops/internal'
 import type { Amounts } from '@cluster/scheduler'
 import { renderAmount } from '@cluster/unit-file/internal'
-import { compareNames } from './cluster.ts'
 
 export type Gauge = {
   /** `memory`, `cpu`, or a name of `Resource=`. */

@@ -5,10 +5,10 @@ import {
   predictPlacementImpact,
   type UnplacedUnit,
 } from '@cluster/fleet-ops'
-import { groupBy, joinTruncated, type QuestionScenario } from '@cluster/fleet-ops/internal'
+import { compareNames, groupBy, joinTruncated, type QuestionScenario } from '@cluster/fleet-ops/internal'
 import type { Planner } from '@cluster/scheduler'
 import { matchesMetadata } from '@cluster/scheduler/internal'
-import { type Cluster, compareNames } from './cluster.ts'
+import type { Cluster } from './cluster.ts'
 import { type DrainStep, findDrainSteps } from './drain-steps.ts'
 import {
   brakeEffect,

@@ -1,9 +1,9 @@
 /** What a reboot does beyond the drain with which it begins, and what its cancellation does. */
 import { isFleetApiError } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '@cluster/fleet-ops'
-import { joinTruncated } from '@cluster/fleet-ops/internal'
+import { compareNames, joinTruncated } from '@cluster/fleet-ops/internal'
 import { predictAction } from './action-prediction.ts'
-import { type Cluster, compareNames } from './cluster.ts'
+import type { Cluster } from './cluster.ts'
 import { type Effect, leaderEffect, storeEffect } from './loss-effects.ts'
 import { requestReboots } from './request-reboots.ts'
 import { holdsRebootSlot } from './status.ts'

@@ -21,24 +21,15 @@ export {
   toClusterSnapshot,
 } from './cluster/cluster-snapshot.ts'
 export { type DrainEvent, type DrainOptions, type DrainResult, drain, previewDrain } from './cluster/drain.ts'
-export type { DrainProgress } from './cluster/drain-progress.ts'
 export { followEvents } from './cluster/follow-events.ts'
 export type { MachineDetails, MachinesById } from './cluster/machine-label.ts'
 export { type FleetSnapshot, readSnapshot } from './cluster/read-snapshot.ts'
 export type { OpsContext } from './context.ts'
+export type { DrainProgress } from './effects/drain.ts'
 export { FleetOpsError, type FleetOpsErrorCode } from './errors.ts'
 export type { MachineStartResult, OperationEvents, RestartEvent, StartEvent, StopEvent, SubmitEvent } from './events.ts'
-export {
-  type ClusterLoadSummary,
-  type PlacementImpact,
-  predictPlacementImpact,
-  type UnplacedUnit,
-  type WhatIfScenario,
-} from './explain/consequences.ts'
 export type { MachinePlacementReason, PlacementReasonGroup } from './explain/machine-reasons.ts'
-export type { Question } from './explain/questions.ts'
 export type { UnprotectedUnit } from './explain/unit-data.ts'
-export { planWhatIf, type WhatIfError, type WhatIfPlan, type WhatIfQuestion } from './explain/what-if.ts'
 export {
   explainStoredUnit,
   type PlacementDiagnosis,
@@ -60,6 +51,15 @@ export { type ClusterFacts, readClusterFacts } from './health/facts.ts'
 export type { ClusterProblem, ProblemKind } from './health/problem.ts'
 export { readClusterStatus } from './health/status.ts'
 export type { UnitHealth, UnitHealthState } from './health/unit-health.ts'
+export {
+  type ClusterLoadSummary,
+  type PlacementImpact,
+  predictPlacementImpact,
+  type UnplacedUnit,
+  type WhatIfScenario,
+} from './predict/predict.ts'
+export type { Question } from './predict/questions.ts'
+export { planWhatIf, type WhatIfError, type WhatIfPlan, type WhatIfQuestion } from './predict/what-if.ts'
 export { type MoveEvent, type MoveOptions, type MoveResult, moveUnit } from './units/move.ts'
 export { type RestartOptions, restartUnits } from './units/restart.ts'
 export { type ActivateOptions, activateUnits } from './units/start.ts'

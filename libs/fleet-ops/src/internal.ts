@@ -24,7 +24,6 @@ export {
   rolesOffText,
 } from './cluster/check-access.ts'
 export { isGlobalUnit } from './cluster/cluster-snapshot.ts'
-export { drainProgress } from './cluster/drain-progress.ts'
 export { filterMachines, findMachine, findMachines, findUpMachine } from './cluster/find-machine.ts'
 export { findUnitOrMachine, type UnitOrMachine } from './cluster/find-unit-or-machine.ts'
 export { type InventoryMachine, readInventory } from './cluster/inventory.ts'
@@ -64,16 +63,13 @@ export {
   isNameServerEnabled,
 } from './doctor/check-name-server.ts'
 export type { HostCheckResult, HostProbe, HostProblemKind } from './doctor/host-probe.ts'
+export { drainProgress } from './effects/drain.ts'
 export { failureEventToError } from './errors.ts'
 export type { ReplaceEvent } from './events.ts'
-export { predictMachineLossImpact } from './explain/consequences.ts'
 export { explainUnit } from './explain/explain-unit.ts'
 export { expandPlacementReasons, groupBy, groupPlacementReasons } from './explain/machine-reasons.ts'
-export { planQuestions, type QuestionScenario } from './explain/plan-questions.ts'
-export { parseQuestions, renderQuestions } from './explain/questions.ts'
 export { renderFailureDetails, renderFailureReasons } from './explain/reason-text.ts'
 export { isRebooting, rebootingMachineIds, waitForRebootText } from './explain/rebooting.ts'
-export { runCooperatively } from './explain/run-cooperatively.ts'
 export {
   adviseOnData,
   findUnitsWithData,
@@ -81,7 +77,6 @@ export {
   stickyRemedy,
   unprotectedText,
 } from './explain/unit-data.ts'
-export { renderWhatIfQuestion, whatIfErrorLines } from './explain/what-if.ts'
 export { leaveDataFix } from './explain/why.ts'
 export { isQuadletArgument, quadletSuffix, quadletTypes } from './files/quadlet-types.ts'
 export { expandFileGlobs } from './files/read-unit-files.ts'
@@ -94,7 +89,14 @@ export { explainedUnitsMax } from './health/status.ts'
 export { classifyUnits, unitHealthStates } from './health/unit-health.ts'
 export { findLogHost, formatJournalShort, journalFormats, type UnitLogLine } from './logs/journal-formats.ts'
 export { type LogLocation, type LogLocations, locateLogs } from './logs/locate-logs.ts'
-export { joinTruncated, pluralize, shellQuoted } from './text.ts'
+export { type ClusterData, type ClusterDetails, createEventMirror } from './mirror/event-mirror.ts'
+export { createSharedPlanner } from './mirror/shared-planner.ts'
+export { planQuestions, type QuestionScenario } from './predict/plan-questions.ts'
+export { predictMachineLossImpact } from './predict/predict.ts'
+export { parseQuestions, renderQuestions } from './predict/questions.ts'
+export { runCooperatively } from './predict/run-cooperatively.ts'
+export { renderWhatIfQuestion, whatIfErrorLines } from './predict/what-if.ts'
+export { compareNames, joinTruncated, pluralize, shellQuoted } from './text.ts'
 export { type AdoptionCandidate, describeUnitFileDrift, planAdoption } from './units/adoption.ts'
 export {
   compileUnitGlob,

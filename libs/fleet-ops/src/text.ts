@@ -10,3 +10,12 @@ export const joinTruncated = (names: readonly string[], max: number): string =>
 /** Quotes an argument for a POSIX shell, if necessary. */
 export const shellQuoted = (word: string): string =>
   /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
+
+/** Created at its first use, because loading the locale's data would slow the start of every command. */
+let collator: Intl.Collator | undefined
+
+/** Orders names as people expect: `web@2` before `web@10`. */
+export function compareNames(one: string, other: string): number {
+  collator ??= new Intl.Collator('en', { numeric: true })
+  return collator.compare(one, other)
+}

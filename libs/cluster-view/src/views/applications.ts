@@ -1,8 +1,8 @@
 /** The applications, and how far the update of each has come. */
 import type { ApplicationStatus } from '@cluster/fleet-api/browser'
-import { countReady, haltedRemedy, membersOf, pluralize, shellQuoted } from '@cluster/fleet-ops/internal'
+import { compareNames, countReady, haltedRemedy, membersOf, pluralize, shellQuoted } from '@cluster/fleet-ops/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
-import { type Cluster, compareNames } from '../cluster.ts'
+import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import { listView } from '../list-view.ts'
 import { describeCause, phases, progressOf, stageOf, stages } from '../rollout-progress.ts'

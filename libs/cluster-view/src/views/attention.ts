@@ -4,10 +4,10 @@
  */
 import type { ApplicationStatus } from '@cluster/fleet-api/browser'
 import type { ClusterProblem, ProblemKind } from '@cluster/fleet-ops'
-import { countReady, joinTruncated, membersOf } from '@cluster/fleet-ops/internal'
+import { compareNames, countReady, joinTruncated, membersOf } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
-import { type Cluster, compareNames } from '../cluster.ts'
+import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import { rebootText } from '../reboot-text.ts'
 import { progressOf, type RolloutProgress } from '../rollout-progress.ts'

@@ -1,8 +1,8 @@
 /** The event log, newest first: one page of it, which follows new events. */
 import type { RecordedEvent } from '@cluster/fleet-api/browser'
 import { followEvents } from '@cluster/fleet-ops'
-import { machineArgument, shellQuoted } from '@cluster/fleet-ops/internal'
-import { type Cluster, compareNames } from '../cluster.ts'
+import { compareNames, machineArgument, shellQuoted } from '@cluster/fleet-ops/internal'
+import type { Cluster } from '../cluster.ts'
 import { shortUnitName } from '../text.ts'
 import type { View } from '../view.ts'
 import { type EventRow, eventKey, toEventRow } from './event-row.ts'

@@ -1,7 +1,7 @@
 /** Whether any one machine may be lost: each machine that is up, lost alone. */
-import { renderQuestions } from '@cluster/fleet-ops/internal'
+import { compareNames, renderQuestions } from '@cluster/fleet-ops/internal'
 import { type DryRun, machineLossChanges } from '@cluster/scheduler'
-import { type Cluster, compareNames } from '../cluster.ts'
+import type { Cluster } from '../cluster.ts'
 import { brakeEffect, plannerWithBrake, storeEffect } from '../loss-effects.ts'
 import { machineName } from '../machine-name.ts'
 import type { Status } from '../status.ts'

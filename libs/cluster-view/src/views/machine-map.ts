@@ -3,9 +3,9 @@
  * only, never on its state. Global units are not on the map, because they would be on every card.
  */
 import type { FleetKnownMachine } from '@cluster/fleet-api/browser'
-import { findStoreMembers, isMachineUp, joinTruncated } from '@cluster/fleet-ops/internal'
+import { compareNames, findStoreMembers, isMachineUp, joinTruncated } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
-import { type Cluster, compareNames } from '../cluster.ts'
+import type { Cluster } from '../cluster.ts'
 import { machineStatus, type Status } from '../status.ts'
 import { countOf, formatCount, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'

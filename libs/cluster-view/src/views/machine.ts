@@ -2,6 +2,7 @@
 import type { FleetKnownMachine } from '@cluster/fleet-api/browser'
 import type { DrainProgress, FleetSnapshot } from '@cluster/fleet-ops'
 import {
+  compareNames,
   deriveUnitFailureReason,
   drainProgress,
   findMachine,
@@ -11,7 +12,7 @@ import {
   shellQuoted,
 } from '@cluster/fleet-ops/internal'
 import { readFleetSettings } from '@cluster/unit-file'
-import { type Cluster, compareNames } from '../cluster.ts'
+import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import { amountText, type Gauge, toGauges } from '../gauge.ts'
 import { storeEffect } from '../loss-effects.ts'

@@ -1,9 +1,9 @@
 /** The list of machines, with what can be done to a selection. */
 import type { FleetKnownMachine } from '@cluster/fleet-api/browser'
-import { isMachineUp } from '@cluster/fleet-ops/internal'
+import { compareNames, isMachineUp } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import type { Action } from '../actions.ts'
-import { type Cluster, compareNames } from '../cluster.ts'
+import type { Cluster } from '../cluster.ts'
 import { compileFilter } from '../filter.ts'
 import { formatAge } from '../format-age.ts'
 import { type Gauge, shareOf, toGauges } from '../gauge.ts'

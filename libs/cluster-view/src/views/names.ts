@@ -1,6 +1,7 @@
 /** The DNS names of the cluster, and the members that each resolves to. */
 import type { ClusterName } from '@cluster/fleet-api/browser'
-import { type Cluster, compareNames } from '../cluster.ts'
+import { compareNames } from '@cluster/fleet-ops/internal'
+import type { Cluster } from '../cluster.ts'
 import { compileFilter } from '../filter.ts'
 import type { Status } from '../status.ts'
 import { countOf, formatCount, shortUnitName } from '../text.ts'

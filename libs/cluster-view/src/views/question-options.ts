@@ -1,8 +1,8 @@
 /** Completes what a person types into a what-if question. */
 import type { Question } from '@cluster/fleet-ops'
-import { isMachineUp, isTemplate, parseQuestions } from '@cluster/fleet-ops/internal'
+import { compareNames, isMachineUp, isTemplate, parseQuestions } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
-import { type Cluster, compareNames } from '../cluster.ts'
+import type { Cluster } from '../cluster.ts'
 import { machineName } from '../machine-name.ts'
 import { countOf, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'

@@ -1,9 +1,9 @@
 /** The moves that would even out the load, or those of the rebalance that is under way. fleetd makes the plan. */
 import type { FleetRebalancePlan } from '@cluster/fleet-api/browser'
-import { defaultRebalanceMoves, isMachineUp } from '@cluster/fleet-ops/internal'
+import { compareNames, defaultRebalanceMoves, isMachineUp } from '@cluster/fleet-ops/internal'
 import { openMovesOf, waitsOfMoves } from '../action-effects.ts'
 import type { Action } from '../actions.ts'
-import { type Cluster, compareNames } from '../cluster.ts'
+import type { Cluster } from '../cluster.ts'
 import { rebalanceCommand } from '../describe-action.ts'
 import { toGauges } from '../gauge.ts'
 import { toPredictedMoves } from '../prediction.ts'

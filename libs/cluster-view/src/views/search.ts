@@ -1,8 +1,8 @@
 /** What the palette finds for a text: `web`, `why search`, `drain fra-b1`. */
-import { isMachineUp } from '@cluster/fleet-ops/internal'
+import { compareNames, isMachineUp } from '@cluster/fleet-ops/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import type { Action } from '../actions.ts'
-import { type Cluster, compareNames } from '../cluster.ts'
+import type { Cluster } from '../cluster.ts'
 import { machineStatus, type Status } from '../status.ts'
 import { shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'

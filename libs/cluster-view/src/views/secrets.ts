@@ -1,7 +1,8 @@
 /** The names of secrets, and where they go. The API has no route that returns a value. */
 import type { FleetSecrets } from '@cluster/fleet-api/browser'
+import { compareNames } from '@cluster/fleet-ops/internal'
 import { groupOf } from '@cluster/rollout/internal'
-import { type Cluster, compareNames } from '../cluster.ts'
+import type { Cluster } from '../cluster.ts'
 import { compileFilter } from '../filter.ts'
 import { formatAge } from '../format-age.ts'
 import { guides } from '../guides.ts'

@@ -1,6 +1,7 @@
 /** The dry runs for one unit: what would give it a machine, or where it would go. They follow the quicker `unitWhy`. */
 import type { Question } from '@cluster/fleet-ops'
 import {
+  createSharedPlanner,
   joinTruncated,
   leaveDataFix,
   machineArgument,
@@ -13,7 +14,6 @@ import type { Action } from '../actions.ts'
 import { blockedDrainOf } from '../blocked-drain.ts'
 import type { Cluster } from '../cluster.ts'
 import { brakeEffect, plannerWithBrake, storeEffect } from '../loss-effects.ts'
-import { createSharedPlanner } from '../shared-planner.ts'
 import type { Tone } from '../status.ts'
 import { capitalize, countOf, shortUnitName } from '../text.ts'
 import { polledView, type View } from '../view.ts'

@@ -2,6 +2,7 @@
 import type { FleetUnit } from '@cluster/fleet-api/browser'
 import type { UnitHealthState } from '@cluster/fleet-ops'
 import {
+  compareNames,
   deriveUnitFailureReason,
   findSimilarUnitNames,
   groupBy,
@@ -20,7 +21,7 @@ import {
   triggeredUnitName,
   withDefaultServiceSuffix,
 } from '@cluster/unit-file/internal'
-import { type Cluster, compareNames } from '../cluster.ts'
+import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import type { Status, UnitStatus } from '../status.ts'
 import { capitalize, countOf, formatCount, shortUnitName } from '../text.ts'

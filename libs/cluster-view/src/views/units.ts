@@ -1,9 +1,9 @@
 /** The list of units: instances under their template, and a global unit as one row. */
-import { unitHealthStates } from '@cluster/fleet-ops/internal'
+import { compareNames, unitHealthStates } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import { groupOf } from '@cluster/rollout/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
-import { type Cluster, compareNames } from '../cluster.ts'
+import type { Cluster } from '../cluster.ts'
 import { compileFilter } from '../filter.ts'
 import { formatAge } from '../format-age.ts'
 import { listView } from '../list-view.ts'

@@ -1,6 +1,7 @@
 /** The answer to a stack of what-if questions, with remedies for the units that would have no place. */
 import type { Question } from '@cluster/fleet-ops'
 import {
+  compareNames,
   joinTruncated,
   parseQuestions,
   planQuestions,
@@ -12,7 +13,7 @@ import {
 import { findRemedies } from '@cluster/scheduler'
 import { createPlannerYielding } from '@cluster/scheduler/internal'
 import type { Action } from '../actions.ts'
-import { type Cluster, compareNames } from '../cluster.ts'
+import type { Cluster } from '../cluster.ts'
 import { describeAction } from '../describe-action.ts'
 import { toLabelAction } from '../label-action.ts'
 import { plannerWithBrake } from '../loss-effects.ts'

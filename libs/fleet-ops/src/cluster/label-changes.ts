@@ -3,7 +3,7 @@ import type { MetadataChange } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
 import { createPlanner, explain, type Machine, type Planner } from '@cluster/scheduler'
 import { plannerAfterChanges } from '@cluster/scheduler/internal'
-import { type PlacementImpact, predictPlacementImpact } from '../explain/consequences.ts'
+import { type PlacementImpact, predictPlacementImpact } from '../predict/predict.ts'
 import type { ClusterSnapshot } from './cluster-snapshot.ts'
 
 export type LabelImpact = PlacementImpact & {

@@ -1,9 +1,9 @@
 /** Moves a unit, with its companions, to another machine as a step, and waits until it is ready there. */
 import { isClusterError } from '@cluster/prelude'
-import { createArrivalCheck, type DrainArrivals } from '../cluster/drain-arrivals.ts'
 import { type FleetSnapshot, readSnapshot } from '../cluster/read-snapshot.ts'
 import { readSteps, stepWaitsOf, unitsInMoveSteps } from '../cluster/step-progress.ts'
 import type { OpsContext } from '../context.ts'
+import { createArrivalCheck, type DrainArrivals } from '../effects/arrivals.ts'
 import { poll } from '../wait/poll.ts'
 
 /** The options of `moveUnit`. */

@@ -1,7 +1,7 @@
 /** Computes the progress of a drain. The scheduling rule is `withoutDrainedMachines` in @cluster/scheduler. */
 import { type ClusterChange, planCluster, type Unit, withConstraints } from '@cluster/scheduler'
 import { machineDrainChanges, withoutDrainedMachines } from '@cluster/scheduler/internal'
-import { type ClusterSnapshot, toPlacementFacts } from './cluster-snapshot.ts'
+import { type ClusterSnapshot, toPlacementFacts } from '../cluster/cluster-snapshot.ts'
 
 /** The units that remain on drained machines, by name. */
 export type DrainProgress = {

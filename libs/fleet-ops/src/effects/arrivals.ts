@@ -1,8 +1,8 @@
 /** Checks whether the units that a drain or a move has moved are ready on their new machines. */
 import { type FleetUnitState, isUnitReady } from '@cluster/fleet-api/browser'
 import { readFleetSettings } from '@cluster/unit-file'
+import type { FleetSnapshot } from '../cluster/read-snapshot.ts'
 import { createStartOutcomeChecker, type StartOutcome, type StartOutcomeChecker } from '../wait/start-outcome.ts'
-import type { FleetSnapshot } from './read-snapshot.ts'
 
 export type DrainArrivals = {
   /** Moved units whose start has no result yet, or that are not ready yet. */

@@ -1,4 +1,4 @@
-/** Turns the events of a watch with details into read models. A batch counts only when it is complete, at its `synced`. */
+/** Turns the events of a watch with details into the data of a cluster. A batch counts only when it is complete, at its `synced`. */
 import type {
   ApplicationMember,
   ApplicationStatus,
@@ -8,9 +8,36 @@ import type {
   FleetUnitState,
 } from '@cluster/fleet-api/browser'
 import { getOrCreate } from '@cluster/prelude/internal'
-import { type ClusterData, type ClusterDetails, compareNames } from './cluster.ts'
+import type { Policy, RescheduleBrakePolicy } from '@cluster/scheduler'
+import type { ClusterFacts } from '../health/facts.ts'
+import { compareNames } from '../text.ts'
 
-export type Replica = {
+/** The facts about a cluster besides its units, their states and its machines. Applications have their members. */
+export type ClusterDetails = Omit<ClusterFacts, 'nowMs' | 'machines' | 'knownMachines' | 'units' | 'states'> & {
+  readonly name: string
+  /** The ID of the machine whose fleetd answers. */
+  readonly servedBy: string | undefined
+  /** The version of that fleetd. */
+  readonly version: string | undefined
+  /** The version of the leader's fleetd. If it differs from `version`, the engine may decide differently. */
+  readonly leaderVersion?: string | undefined
+  readonly policy: Policy
+  readonly brakePolicy: RescheduleBrakePolicy | 'off'
+  /** The IDs of machines that are missing and whose loss is not confirmed yet. The engine leaves their units alone. */
+  readonly unconfirmedMachines: readonly string[]
+}
+
+/** A cluster at one revision. The maps are never changed afterwards. */
+export type ClusterData = {
+  readonly units: ReadonlyMap<string, FleetUnit>
+  /** By unit. A state has `sinceMs`, and a unit without a machine `waitingSinceMs`, if the time is known. */
+  readonly states: ReadonlyMap<string, readonly FleetUnitState[]>
+  /** By ID, also those that are down. A cordoned one has `cordonedBy` and `cordonedAtMs`. */
+  readonly machines: ReadonlyMap<string, FleetKnownMachine>
+  readonly details: ClusterDetails
+}
+
+type EventMirror = {
   /** Takes one event. Events about unknown names are no error. */
   readonly take: (event: FleetEvent) => void
   /** Drops the events since the last `synced`. Call it before a new watch, which sends them again. */
@@ -22,7 +49,7 @@ export type Replica = {
   readonly data: () => ClusterData | undefined
 }
 
-export function createReplica(): Replica {
+export function createEventMirror(): EventMirror {
   let store = createStore()
   let batch: FleetEvent[] = []
   const dropBatch = (): void => {

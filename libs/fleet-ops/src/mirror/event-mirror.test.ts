@@ -1,7 +1,7 @@
 import type { ApplicationMember, ApplicationStatus, FleetEvent } from '@cluster/fleet-api/browser'
 import { defaultPolicy } from '@cluster/scheduler'
 import { expect, it } from 'vitest'
-import { createReplica } from './replica.ts'
+import { createEventMirror } from './event-mirror.ts'
 
 const synced: FleetEvent = { kind: 'synced' }
 const snapshotStart: readonly FleetEvent[] = [
@@ -25,7 +25,7 @@ const snapshotStart: readonly FleetEvent[] = [
 const unit = (name: string): FleetEvent => ({ kind: 'unit', unit: { name, options: [] } })
 
 function replicaOf(...events: readonly FleetEvent[]) {
-  const replica = createReplica()
+  const replica = createEventMirror()
   const take = (...more: readonly FleetEvent[]) => {
     for (const event of more) replica.take(event)
     return replica.data()

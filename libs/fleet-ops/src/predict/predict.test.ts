@@ -3,8 +3,8 @@ import { createPlanner } from '@cluster/scheduler'
 import { readOptionsOrEmpty } from '@cluster/unit-file'
 import { expect, it } from 'vitest'
 import { toClusterSnapshot } from '../cluster/cluster-snapshot.ts'
-import { drainChanges } from '../cluster/drain-progress.ts'
-import { predictPlacementImpact } from './consequences.ts'
+import { drainChanges } from '../effects/drain.ts'
+import { predictPlacementImpact } from './predict.ts'
 
 const onFirstMachine = (name: string, line = ''): FleetUnit => ({
   name,

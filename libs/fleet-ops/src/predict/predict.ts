@@ -9,10 +9,10 @@ import {
   type Unit,
 } from '@cluster/scheduler'
 import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
-import { drainChanges } from '../cluster/drain-progress.ts'
+import { drainChanges } from '../effects/drain.ts'
+import { groupPlacementReasons, listPlacementReasons, type PlacementReasonGroup } from '../explain/machine-reasons.ts'
+import { findUnitsWithData, type UnprotectedUnit } from '../explain/unit-data.ts'
 import { createUnitSourceLookup, type UnitSource, type UnitSourceLookup } from '../files/unit-source.ts'
-import { groupPlacementReasons, listPlacementReasons, type PlacementReasonGroup } from './machine-reasons.ts'
-import { findUnitsWithData, type UnprotectedUnit } from './unit-data.ts'
 
 /** A unit that no machine could run, with the reasons. */
 export type UnplacedUnit = {
