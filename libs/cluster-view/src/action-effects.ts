@@ -127,7 +127,7 @@ export const moved =
     const status = unitStatuses(name).find(({ state }) => state !== undefined && state.machineId === unit.machineId)
     if (unit.machineId === from || status?.state === undefined) {
       const group = details.steps?.groups.find(({ group }) => group === groupOf(name))
-      return group?.waitsFor === undefined ? asked() : asked(`${name} waits: ${group.waitsFor}`)
+      return group?.waitsFor === undefined ? asked() : asked(`${name} waits: ${group.waitsFor.message}`)
     }
     if (status.tone === 'failed') return failureOf('has moved, but does not run', status.state)
     if (unitStatuses(name).some(({ health, machineId }) => health === 'stray' && machineId === from))
@@ -195,7 +195,9 @@ export const openMovesOf = ({ details: { steps } }: Cluster): ReturnType<typeof 
 export function waitsOfMoves(cluster: Cluster): readonly string[] {
   const groups = new Set(openMovesOf(cluster).map(({ unit }) => groupOf(unit)))
   return (cluster.details.steps?.groups ?? []).flatMap(({ group, waitsFor }) =>
-    waitsFor !== undefined && groups.has(group) ? cluster.withLabels(`${shortUnitName(group)} waits: ${waitsFor}`) : [],
+    waitsFor !== undefined && groups.has(group)
+      ? cluster.withLabels(`${shortUnitName(group)} waits: ${waitsFor.message}`)
+      : [],
   )
 }
 

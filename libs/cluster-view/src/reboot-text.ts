@@ -20,5 +20,5 @@ export function rebootText(cluster: Cluster, { state, problem, waitsFor, windowO
   if (problem !== undefined) return sentence(cluster, problem)
   if (waitsFor === undefined) return rebootStages[state].meaning
   const opens = windowOpensAtMs === undefined ? '' : `, and opens in ${formatAge(windowOpensAtMs - cluster.nowMs)}`
-  return `Waits: ${cluster.withLabels(waitsFor)}${opens}`
+  return `Waits: ${cluster.withLabels(waitsFor.message)}${opens}`
 }

@@ -46,5 +46,5 @@ export function progressOf(members: readonly ApplicationMember[], application: A
 }
 
 /** How a revision came about: `applied by ann`, `rollback to 7 by ann`. */
-export const describeCause = ({ cause, user }: { readonly cause: string; readonly user: string }): string =>
-  `${cause === 'apply' ? 'applied' : cause} by ${user}`
+export const describeCause = ({ cause, user }: ApplicationStatus['newest']): string =>
+  `${cause.kind === 'apply' && !cause.isRestart && !cause.isRetry ? 'applied' : cause.message} by ${user}`

@@ -103,7 +103,10 @@ async function placesAtRest(playground: Playground): Promise<Places> {
   let [before, places]: [Places | undefined, Places] = [undefined, await placesOf(playground)]
   const isBusy = async (): Promise<boolean> =>
     (await playground.fleet.listSteps()).groups.some(
-      ({ steps, waitsFor = '' }) => steps.length > 0 || /spare|not ready|starting/.test(waitsFor),
+      ({ steps, waitsFor }) =>
+        steps.length > 0 ||
+        waitsFor?.kind.startsWith('spare') ||
+        (waitsFor && 'blocker' in waitsFor && waitsFor.blocker?.state === 'unready'),
     )
   for (let round = 0; round < 30 && (!isDeepStrictEqual(before, places) || (await isBusy())); round++) {
     await wait(playground, 2)

@@ -2,9 +2,11 @@
  * The entities of applications, which the original fleet does not have. `@cluster/rollout` documents the fields of
  * revisions and plans; the compiler checks in the handlers that both agree.
  */
+
+import { instanceFailureSchema, revisionCauseSchema, stepWaitSchema } from '@cluster/rollout/internal/schemas'
 import * as v from 'valibot'
 import { limitedArray, limitedString, unitText } from './request-limits.ts'
-import { type DecodedValue, wireObject, withOpenApiDescription } from './wire.ts'
+import { type DecodedValue, wireObject, withMessage, withOpenApiDescription } from './wire.ts'
 
 const text = v.string()
 const optionalText = v.optional(text)
@@ -116,9 +118,18 @@ export const plan = wireObject({
 /** Extension: what an `apply`, a rollback or a change of a count does to each unit, and why it is refused, if it is. */
 export type ApplicationPlan = DecodedValue<typeof plan>
 
-export const failure = v.optional(v.object({ unit: text, machine: optionalText, text, log: optionalTexts }))
+const failure = v.optional(
+  v.object({ unit: text, machine: optionalText, reason: withMessage(instanceFailureSchema), log: optionalTexts }),
+)
 
-const recordFields = { number: count, atMs: v.number(), user: text, cause: text, outcome: optionalText, failure }
+const recordFields = {
+  number: count,
+  atMs: v.number(),
+  user: text,
+  cause: withMessage(revisionCauseSchema),
+  outcome: optionalText,
+  failure,
+}
 
 export const historyEntry = wireObject({ ...recordFields, isGood: flag, sources: sourceChanges })
 
@@ -158,7 +169,7 @@ export const status = wireObject({
       size: withOpenApiDescription('Its members, without spares', count),
       ready: count,
       steps: count,
-      waitsFor: withOpenApiDescription('Why its next step has to wait', optionalText),
+      waitsFor: withOpenApiDescription('Why its next step has to wait', v.optional(withMessage(stepWaitSchema))),
       readyTimeoutMs: count,
       members: withOpenApiDescription('Empty in the list of applications', v.array(member)),
     }),

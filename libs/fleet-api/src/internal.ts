@@ -6,7 +6,6 @@
 
 export { type RouteName, type Routes, routes } from './all-routes.ts'
 export {
-  failure as updateFailureSchema,
   fileEntries as fileEntriesSchema,
   revision as revisionSchema,
   sha256 as sha256Schema,

@@ -3,6 +3,8 @@
  * document. Fields of fleet's original entities are declared in the order of their wire names, as fleetd writes them.
  * Source: docs/rules/fleet.md §8. "Extension" marks an entity or field that the original fleet does not have.
  */
+
+import { stepCauseSchema, stepWaitSchema, waitSchema } from '@cluster/rollout/internal/schemas'
 import type { Explanation, PlacementVerdict } from '@cluster/scheduler'
 import { verdictText } from '@cluster/scheduler/internal'
 import * as v from 'valibot'
@@ -12,6 +14,7 @@ import {
   type Schema,
   stringRecordOf,
   wireObject,
+  withMessage,
   withOpenApiDescription,
   withWireConversion,
   withWireName,
@@ -274,7 +277,7 @@ export const rebootFields = {
   ),
   isOverdue: withWireName('overdue', v.optional(v.boolean()), 'It has held its slot for 30 minutes'),
   windowOpensAtMs: withOpenApiDescription('Present while its reboot_window is closed', v.optional(v.number())),
-  waitsFor: withOpenApiDescription('Why the next state has not begun', optionalString),
+  waitsFor: withOpenApiDescription('Why the next state has not begun', v.optional(withMessage(waitSchema))),
   problem: withOpenApiDescription('Why its fleetd could not reboot it', optionalString),
   units: withOpenApiDescription('The units that stay on it, and are down while it reboots', v.optional(stringArray)),
 }
@@ -391,12 +394,14 @@ const stepFields = {
   to: optionalString,
 }
 
+const cause = withMessage(stepCauseSchema)
+
 export const steps = wireObject({
   groups: v.array(
     wireObject({
       group: withOpenApiDescription('A template, or a single unit', v.string()),
-      steps: v.array(wireObject({ kind: v.picklist(['update', 'move', 'restart']), ...stepFields, cause: v.string() })),
-      waitsFor: withOpenApiDescription("Why the group's next step waits", optionalString),
+      steps: v.array(wireObject({ kind: v.picklist(['update', 'move', 'restart']), ...stepFields, cause })),
+      waitsFor: withOpenApiDescription("Why the group's next step waits", v.optional(withMessage(stepWaitSchema))),
     }),
   ),
   requests: withOpenApiDescription(
@@ -405,9 +410,7 @@ export const steps = wireObject({
   ),
   transitions: withOpenApiDescription(
     'Units that a move or restart took away while they were ready, and new spares and instances, until ReadyTimeoutSec=',
-    v.optional(
-      v.array(wireObject({ unit: v.string(), machineId: stepFields.machineId, cause: v.string(), ageMs: v.number() })),
-    ),
+    v.optional(v.array(wireObject({ unit: v.string(), machineId: stepFields.machineId, cause, ageMs: v.number() }))),
   ),
 })
 

@@ -101,6 +101,11 @@ export function withWireConversion<Of extends Schema, Value>(
   return Object.assign(decoding, { toWire: encodeValue })
 }
 
+/** A fact as replies have it: with `message`, its sentence. Clients can show that even for a kind that they do not know. */
+export const withMessage = <Fact>(fact: Schema<Fact>) =>
+  // The compiler cannot resolve the output type of an intersection with a generic part.
+  v.intersect([fact, v.object({ message: v.string() })]) as Schema as Schema<Fact & { readonly message: string }>
+
 /** An object of strings. `v.record` drops `prototype`, `constructor` and `__proto__`, which are valid metadata keys. */
 export function stringRecordOf(text: v.GenericSchema<string>): Schema<Record<string, string>> {
   const plainRecord = v.record(text, text)

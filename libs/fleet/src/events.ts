@@ -4,6 +4,7 @@ import { createStoreOutageLog } from '@cluster/kv/internal'
 import { type Clock, describeError, isClusterError, type LogFields, type Logger, type Meter } from '@cluster/prelude'
 import { createLogLimiter } from '@cluster/prelude/internal'
 import type { RebootEvent, Step } from '@cluster/rollout'
+import { describeStepCause } from '@cluster/rollout'
 import type { EngineTask, MachineTask } from '@cluster/scheduler'
 import { migrationEngineVersion } from './registry/codec.ts'
 
@@ -176,7 +177,7 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
       log.info('application changed its state', fields),
     stepBegan({ kind, unit, machine, cause }: Step): void {
       tasks.add({ type: `${kind}-step` })
-      log.info('step began', { kind, unit, machine, cause })
+      log.info('step began', { kind, unit, machine, cause: describeStepCause(cause) })
     },
     agentTask(task: AgentTask): void {
       agentTasks.add({ type: task.kind })

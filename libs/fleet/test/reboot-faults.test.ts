@@ -47,19 +47,20 @@ describe('budgets', () => {
   })
 
   it.each([
-    ['two members', web('v1', [onlyOn(1)], 2), 'the reboot would take 2 of web@.service down, and MaxUnavailable=1'],
+    ['two members', web('v1', [onlyOn(1)], 2), { needed: 2, group: 'web@.service', limit: { count: 1 } }],
     [
       'a member with MaxUnavailable=0',
       web('v1', [onlyOn(1), 'MaxUnavailable=0'], 1),
-      'the reboot would take 1 of web@.service down, and MaxUnavailable=0',
+      { needed: 1, group: 'web@.service', limit: { count: 0 } },
     ],
-  ])('a machine with %s that cannot leave waits for --force, and holds up no other', async (_, group, reason) => {
+  ])('a machine with %s that cannot leave waits for --force, and holds up no other', async (_, group, waitsFor) => {
     await using world = await createRebootWorld()
     await world.apply([group])
     await world.request([0, 1, 2])
     await world.until(async () => world.machine(0).rebootCount() === 1 && (await world.slots()).length === 0)
     await world.clock.advance(5000)
-    expect([await world.queue(), world.rebootCounts()]).toEqual([[`m1 wanted: ${reason}`], [1, 0, 1]])
+    expect(await world.client.listReboots()).toMatchObject([{ hostName: 'm1', state: 'wanted', waitsFor }])
+    expect(world.rebootCounts()).toEqual([1, 0, 1])
     await world.request([1], true)
     expect(await world.untilDone()).toEqual([1])
   })
@@ -86,7 +87,7 @@ describe('budgets', () => {
     await world.request([1, 2])
     await world.until(() => world.machine(2).rebootCount() === 1)
     await world.clock.advance(40_000)
-    expect(await world.queue()).toEqual(['m1 wanted: logger.service on m2 is not ready, and MaxUnavailable=1'])
+    expect(await world.queue()).toEqual(['m1 wanted: budget logger.service unready'])
     world.machine(2).failCheck('logger.service', undefined)
     expect(await world.untilDone()).toEqual([1])
   })
@@ -104,7 +105,10 @@ describe('budgets', () => {
     await world.commit([cache('v2')])
     await world.clock.advance(30_000)
     expect(others()).toEqual(before)
-    expect((await world.stepsOf('cache@.service'))?.waitsFor).toMatch(/is on m1, which reboots, and MaxUnavailable=1/)
+    expect((await world.stepsOf('cache@.service'))?.waitsFor).toMatchObject({
+      kind: 'budget',
+      blocker: { state: 'rebooting' },
+    })
     await world.fleetLock(1, 'steady-state')
     expect(await world.outcome()).toBe('done')
   })
@@ -128,7 +132,10 @@ describe('budgets', () => {
     await world.until(() => !world.machine(1).isRunning())
     world.machine(1).failCheck('db.service', 'connection refused')
     await world.clock.advance(60_000)
-    expect((await world.queue())[0]).toMatch(/^m1 settling: db.service is not ready: .*connection refused/)
+    expect((await world.client.listReboots())[0]).toMatchObject({
+      state: 'settling',
+      waitsFor: { blocker: { unit: 'db.service' }, failure: { detail: expect.stringContaining('connection refused') } },
+    })
     await world.client.cancelReboot(world.machine(1).id)
     expect(await world.untilDone()).toEqual([2])
   })
@@ -141,11 +148,11 @@ describe('conditions for a slot', () => {
     await world.request([1], true)
     await world.request([3])
     await world.clock.advance(10_000)
-    expect(await world.queue()).toEqual([1, 3].map((at) => `m${at} wanted: the store member m2 is not healthy`))
+    expect(await world.queue()).toEqual([1, 3].map((at) => `m${at} wanted: store-member-unhealthy m2`))
     await world.request([2])
     await world.untilState(2, 'settling')
     await world.clock.advance(10_000)
-    expect((await world.queue())[0]).toBe('m2 settling: its member of the store is not healthy')
+    expect((await world.queue())[0]).toBe('m2 settling: own-store-member')
     world.unhealthy.clear()
     expect((await world.untilDone()).toSorted()).toEqual([1, 3])
   })
@@ -161,7 +168,7 @@ describe('conditions for a slot', () => {
     await world.clock.advance(60_000)
     await world.client.cancelReboot(world.machine(1).id)
     await world.clock.advance(20_000)
-    expect(await world.queue()).toEqual(['m2 wanted: the store member m1 is not healthy'])
+    expect(await world.queue()).toEqual(['m2 wanted: store-member-unhealthy m1'])
   })
 
   it('an update is finished first', async () => {
@@ -170,7 +177,7 @@ describe('conditions for a slot', () => {
     await world.commit([web('v2')])
     await world.request([1])
     await world.clock.advance(2000)
-    expect(await world.queue()).toEqual(['m1 wanted: the application shop is rolling'])
+    expect(await world.queue()).toEqual(['m1 wanted: rollout'])
     expect(await world.untilDone()).toEqual([1])
   })
 
@@ -187,7 +194,7 @@ describe('conditions for a slot', () => {
     await world.clock.advance(20_000)
     await world.request([2])
     await world.clock.advance(2000)
-    expect(await world.queue()).toEqual(['m2 wanted: the brake holds'])
+    expect(await world.queue()).toEqual(['m2 wanted: brake'])
   })
 
   it.each([1, 2])('warns that a store of %i members is away, and reboots them', async (members) => {
@@ -226,9 +233,7 @@ describe('the machine', () => {
       machine.requireReboot()
     }
     await world.clock.advance(20_000)
-    expect(new Set((await world.queue()).map((line) => line.slice(3)))).toEqual(
-      new Set(['wanted: its reboot_window is closed']),
-    )
+    expect(new Set((await world.queue()).map((line) => line.slice(3)))).toEqual(new Set(['wanted: window']))
     const leader = world.machines.indexOf(await world.leader())
     expect((await world.untilDone()).at(-1)).toBe(leader)
     await world.clock.advance(20_000)
@@ -240,7 +245,7 @@ describe('the machine', () => {
     world.unhealthy.add(0)
     for (const machine of world.machines) machine.requireReboot()
     await world.clock.advance(10_000)
-    expect(await world.queue()).toEqual(['m1 wanted: the store member m0 is not healthy'])
+    expect(await world.queue()).toEqual(['m1 wanted: store-member-unhealthy m0'])
     await world.client.cancelReboot(world.machine(1).id)
     await world.clock.advance(30_000)
     expect(await world.queue()).toEqual([])

@@ -1,5 +1,6 @@
 /** A test cluster whose first machines are members of the store, with helpers for the reboot queue. */
 import type { FleetStoreMember } from '@cluster/fleet-api'
+import type { Wait } from '@cluster/rollout'
 import { type TestClusterOptions, testMachineId } from '@cluster/testing'
 import { createApiRequest, readApiResponse, storeMember } from '@cluster/testing/support/api-cluster'
 import type { FleetConfig } from '../src/index.ts'
@@ -43,9 +44,11 @@ export async function createRebootWorld({ size = 3, members = size, config, mach
     rebootCounts,
     request: (machines: readonly number[], isForced = false) =>
       world.client.requestReboots({ machineIds: machines.map(testMachineId), isForced }),
-    /** The queue as lines: `m1 wanted: m0 has the slot`. */
+    /** The queue as lines: `m1 wanted: slots-taken m0`. */
     queue: async () =>
-      (await world.client.listReboots()).map(({ hostName, state, waitsFor }) => `${hostName} ${state}: ${waitsFor}`),
+      (await world.client.listReboots()).map(
+        ({ hostName, state, waitsFor }) => `${hostName} ${state}: ${waitsFor && summarize(waitsFor)}`,
+      ),
     untilState: (at: number, state: string) =>
       world.until(async () =>
         (await slots()).some((slot) => slot.machine === testMachineId(at) && slot.state === state),
@@ -71,4 +74,12 @@ export async function createRebootWorld({ size = 3, members = size, config, mach
       return status === 200 ? status : { status, ...JSON.parse(text) }
     },
   }
+}
+
+/** The kind of a wait, and what it is about. */
+function summarize(wait: Wait): string {
+  const nameOf = (id: string | undefined) => `m${[0, 1, 2, 3, 4].findIndex((at) => testMachineId(at) === id)}`
+  if ('blocker' in wait && wait.blocker) return `${wait.kind} ${wait.blocker.unit} ${wait.blocker.state}`
+  if ('member' in wait) return `${wait.kind} ${nameOf(wait.machine)}`
+  return wait.kind === 'slots-taken' ? `${wait.kind} ${wait.machines.map(nameOf)}` : wait.kind
 }

@@ -13,7 +13,7 @@ it('a machine that does not come back keeps the slot until it is forgotten', asy
   world.machine(1).failNextBoot()
   await world.request([1, 2])
   await world.clock.advance(60_000)
-  expect(await world.queue()).toEqual(['m1 cleared: it has yet to come back', 'm2 wanted: m1 has the slot'])
+  expect(await world.queue()).toEqual(['m1 cleared: boot', 'm2 wanted: slots-taken m1'])
   expect((await world.store.get('/_coreos.com/fleet/reboot/slots'))?.ttlSeconds).toBeUndefined()
   await world.client.forgetMachine(world.machine(1).id)
   expect(await world.untilDone()).toEqual([2])
@@ -23,7 +23,11 @@ it('FleetLock says yes again to the holder of the slot, and leaves the reboot to
   await using world = await createRebootWorld()
   expect(await world.fleetLock(1, 'steady-state')).toBe(200)
   expect([await world.fleetLock(1, 'pre-reboot'), await world.fleetLock(1, 'pre-reboot')]).toEqual([200, 200])
-  expect(await world.fleetLock(2, 'pre-reboot')).toEqual({ status: 409, kind: 'no_slot', value: 'm1 has the slot' })
+  expect(await world.fleetLock(2, 'pre-reboot')).toEqual({
+    status: 409,
+    kind: 'no_slot',
+    value: expect.stringContaining('m1'),
+  })
   await world.powerOff(1)
   await world.powerOn(1)
   await world.untilState(2, 'cleared')
@@ -48,7 +52,7 @@ it('a slot is reported after 30 minutes, and is still held after a year', async 
     const slots = (await world.slots()).map((slot) => ({ ...slot, sinceMs: world.clock.nowMs() - minutes * 60_000 }))
     await world.registry.engine.keys.rebootSlots().put({ slots })
     await world.clock.advance(3000)
-    expect(await world.queue()).toEqual(['m1 cleared: it has yet to come back', 'm2 wanted: m1 has the slot'])
+    expect(await world.queue()).toEqual(['m1 cleared: boot', 'm2 wanted: slots-taken m1'])
     return (await world.slots())[0]
   }
   expect((await holderAfter(29))?.isOverdue).toBeUndefined()
@@ -63,7 +67,7 @@ it('a machine is not cleared if another member of the store fails during its dra
   await world.untilState(1, 'leaving')
   world.unhealthy.add(2)
   await world.clock.advance(30_000)
-  expect(await world.queue()).toEqual(['m1 leaving: the store member m2 is not healthy'])
+  expect(await world.queue()).toEqual(['m1 leaving: store-member-unhealthy m2'])
   expect(await world.fleetLock(1, 'pre-reboot')).toMatchObject({ status: 409, kind: 'draining' })
   expect(world.rebootCounts()).toEqual([0, 0, 0])
 })
@@ -87,7 +91,7 @@ it('a closed reboot_window holds FleetLock back, but not an operator', async () 
   await world.clock.advance(1000)
   expect(await world.fleetLock(1, 'pre-reboot')).toMatchObject({ status: 409, kind: 'outside_window' })
   await world.clock.advance(5000)
-  expect(await world.queue()).toEqual(['m1 wanted: its reboot_window is closed'])
+  expect(await world.queue()).toEqual(['m1 wanted: window'])
   // The request has to wait, so that the machine sees it without a slot.
   world.unhealthy.add(2)
   await world.request([1])
@@ -137,7 +141,7 @@ it('no machine gets a slot during a rollback', async () => {
   await world.commit([web('v1')], { state: 'rolling-back' })
   await world.request([1])
   await world.clock.advance(2000)
-  expect(await world.queue()).toEqual(['m1 wanted: the application shop is rolling'])
+  expect(await world.queue()).toEqual(['m1 wanted: rollout'])
 })
 
 it('the last machine that is up keeps to the budgets, unlike a cluster of one machine', async () => {
@@ -147,5 +151,5 @@ it('the last machine that is up keeps to the budgets, unlike a cluster of one ma
   await world.clock.advance(15_000)
   await world.request([0])
   await world.clock.advance(2000)
-  expect(await world.queue()).toEqual(['m0 wanted: the reboot would take 2 of web@.service down, and MaxUnavailable=1'])
+  expect(await world.queue()).toEqual(['m0 wanted: budget'])
 })

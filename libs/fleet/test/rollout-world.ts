@@ -92,7 +92,7 @@ export async function createWorld(options: TestClusterOptions = {}) {
     const sha256 = createHash('sha256').update(bytes).digest('hex')
     await keys.blob(sha256).put(bytes)
     const { revisions = [], good, scale = {} } = (await application(name)) ?? {}
-    const record = { number: revisions.length + 1, sha256, atMs: 0, user: 'test', cause: 'apply' }
+    const record = { number: revisions.length + 1, sha256, atMs: 0, user: 'test', cause: { kind: 'apply' } as const }
     await keys.application(name).put({ state: 'rolling', revisions: [...revisions, record], good, scale, ...more })
   }
 

@@ -37,7 +37,7 @@ describe('an update', () => {
     expect(world.invocations()).toEqual(before)
     expect((await world.application())?.revisions[1]?.failure).toMatchObject({
       unit: 'web@4.service',
-      text: 'not ready after 20 s: GET /: 500',
+      reason: { kind: 'ready-timeout', timeoutMs: 20_000, detail: 'GET /: 500' },
       log: ['no column "tax"'],
     })
   })
@@ -55,7 +55,7 @@ describe('an update', () => {
     expect(await world.apply([web('v2')], crash)).toBe('rolled-back')
     await world.clock.advance(2000)
     expect(world.invocations()).toEqual(before)
-    expect((await world.application())?.revisions[1]?.failure?.text).toMatch(/^ended 3 times/)
+    expect((await world.application())?.revisions[1]?.failure?.reason).toMatchObject({ kind: 'exits', count: 3 })
   })
 
   it('goes on under the next leader, and after an outage in which all states expire', async () => {
@@ -181,7 +181,7 @@ describe('an application that is done', () => {
 describe('the leader', () => {
   it('goes on with other applications while the revision of one is missing', async () => {
     await using world = await createWorld()
-    const revisions = [{ number: 1, sha256: '0'.repeat(64), atMs: 0, user: 'test', cause: 'apply' }]
+    const revisions = [{ number: 1, sha256: '0'.repeat(64), atMs: 0, user: 'test', cause: { kind: 'apply' } as const }]
     await world.registry.api.keys.application('broken').put({ state: 'rolling', revisions, scale: {} })
     expect(await world.apply([web('v1')])).toBe('done')
     expect((await world.leader()).log).toContainEqual(

@@ -20,7 +20,7 @@ it('an engine neither places nor unschedules a unit that another engine has plac
 it.each<Write>([
   { kind: 'owner', unit, before: undefined, after: 'shop' },
   { kind: 'target-state', unit, before: undefined, after: 'launched' },
-  { kind: 'steps', group: unit, before: undefined, after: { steps: [], waitsFor: 'a budget' } },
+  { kind: 'steps', group: unit, before: undefined, after: { steps: [], waitsFor: { kind: 'machines-missing' } } },
 ])('only one of several leaders makes a planned write of the kind $kind', async (write) => {
   const registry = createRegistry(createModelKv(), keyspace)
   const execute = registry.rollout(await registry.readView(), signal)

@@ -1,4 +1,6 @@
 /** The stored state of an application. A commit and every change of state is one compare-and-set of this value. */
+import type { RevisionCause } from './facts/cause.ts'
+import type { InstanceFailure } from './facts/failure.ts'
 
 /** All states of an application. `done`, `rolled-back` and `halted` last until the next commit. */
 export const applicationStates = [
@@ -22,8 +24,7 @@ export const isUpdating = (state: ApplicationState | undefined): boolean =>
 export type UpdateFailure = {
   readonly unit: string
   readonly machine?: string | undefined
-  /** One sentence: "not ready after 120 s: GET /healthz: 500". */
-  readonly text: string
+  readonly reason: InstanceFailure
   /** The unit's last log lines, oldest first. */
   readonly log?: readonly string[] | undefined
 }
@@ -36,8 +37,7 @@ export type RevisionRecord = {
   /** Milliseconds since 1970. */
   readonly atMs: number
   readonly user: string
-  /** `apply`, `apply --restart`, `rollback to 7`, `secret db-password`. */
-  readonly cause: string
+  readonly cause: RevisionCause
   /** Absent while it is under way. `superseded`: a newer revision took over first. */
   readonly outcome?: 'done' | 'rolled-back' | 'halted' | 'superseded' | undefined
   readonly failure?: UpdateFailure | undefined

@@ -26,7 +26,7 @@ const web = (version: number, replicas = 2, ...fleet: string[]) =>
   group('web@.service', textOf(`web${version}`, ...fleet), { replicas })
 const mail = group('mail.service', textOf('mail'))
 const content = (...groups: RevisionGroup[]): Revision => ({ groups, sources: [] })
-const failure = { unit: 'web@3.service', text: 'it has failed' }
+const failure = { unit: 'web@3.service', reason: { kind: 'failed' } } as const
 
 /** An application and its units, with a leader that ends each update as it is told. */
 function createShop() {
@@ -149,7 +149,7 @@ describe('a commit', () => {
     const shop = createShop()
     shop.deploy(content(web(1)))
     shop.fail(content(web(1)), { isRestart: true })
-    expect(shop.propose(content(web(1)))).toMatchObject({ refusals: [], proposal: { cause: 'apply' } })
+    expect(shop.propose(content(web(1)))).toMatchObject({ refusals: [], proposal: { cause: { kind: 'apply' } } })
     expect(changesOf(shop.plan(content(web(1))))).toEqual({ 'web@1': 'none', 'web@2': 'none' })
   })
 
@@ -218,7 +218,7 @@ describe('a rollback', () => {
     shop.deploy(content(web(1, 2)))
     shop.fail(content(web(2, 2)))
     shop.deploy(content(web(3, 4)))
-    expect(shop.rollback()).toMatchObject({ cause: 'rollback to 1', revision: content(web(1, 4)) })
+    expect(shop.rollback()).toMatchObject({ cause: { kind: 'rollback', to: 1 }, revision: content(web(1, 4)) })
     shop.scale(6)
     expect(shop.commit(shop.rollback())).toMatchObject({ isPromoted: true, scale: { 'web@.service': 6 } })
   })
@@ -253,7 +253,7 @@ describe('an application with a good revision', () => {
     expect(shop.rollback(1).cause).toBeUndefined()
     shop.commit(shop.propose(content(web(2))).proposal)
     shop.end('paused')
-    expect(shop.rollback(2).cause).toBe('rollback to 2')
+    expect(shop.rollback(2).cause).toEqual({ kind: 'rollback', to: 2 })
   })
 
   it('is forced by a repeated apply only while an update is under way', () => {
@@ -296,7 +296,7 @@ it('promote ends a pause, and is refused in other states', () => {
 
 it('a promotion does not carry over to the next revision', () => {
   const promoted: Application = { state: 'rolling', revisions: [], scale: {}, isPromoted: true }
-  const proposal: Proposal = { revision: content(web(2, 2, 'Canary=1')), scale: {}, cause: 'apply' }
+  const proposal: Proposal = { revision: content(web(2, 2, 'Canary=1')), scale: {}, cause: { kind: 'apply' } }
   expect(commitProposal(promoted, proposal, { sha256: '', atMs: 0, user: 'ann' }).isPromoted).toBeUndefined()
 })
 

@@ -6,6 +6,8 @@ import { err, ok, type Result } from '@cluster/prelude'
 import { readFleetSettings, readOptionsOrEmpty, renderOptions, type UnitOption } from '@cluster/unit-file'
 import { classifyUnitChange } from '@cluster/unit-file/internal'
 import type { Application, RevisionRecord } from './application.ts'
+import type { RevisionCause } from './facts/cause.ts'
+import { describeInstanceFailure } from './facts/failure.ts'
 import type { Revision, RevisionGroup } from './revision.ts'
 import { groupMembers, tiedGroups, wantedRecord } from './revision-members.ts'
 import { bindSecrets, revisionSecrets, type SecretVersions } from './secret-binding.ts'
@@ -48,8 +50,7 @@ export type Proposal = {
   /** Set if `scale` adds instances to a group that had `above` of them. */
   readonly scaledUp?: { readonly group: string; readonly above: number } | undefined
   /** The cause of a new revision. Absent: `revision` is the wanted one already, and no new one is made. */
-  readonly cause?: string | undefined
-  readonly isRollback?: true | undefined
+  readonly cause?: RevisionCause | undefined
 }
 
 /** The units that the cluster has, by name. */
@@ -103,7 +104,8 @@ export function proposeApply(
     refusals.push({ kind: 'other-directory', text, hint })
   }
   if (failed !== undefined && !isRetry) {
-    const reason = failed.failure === undefined ? '' : `: ${failed.failure.unit}: ${failed.failure.text}`
+    const reason =
+      failed.failure === undefined ? '' : `: ${failed.failure.unit}: ${describeInstanceFailure(failed.failure.reason)}`
     const text = `this content has failed as revision ${failed.number}${reason}`
     refusals.push({ kind: 'failed-before', text, hint: 'change it, or add --retry to try it again' })
   }
@@ -114,7 +116,7 @@ export function proposeApply(
   // A member can have a higher generation than the next number if it has outlived an application of the same name.
   const generationOf = (group: string) =>
     isRestart ? Math.max(next, (generations.get(group) ?? 0) + 1) : generations.get(group)
-  const cause = `apply${isRestart ? ' --restart' : ''}${failed === undefined ? '' : ' --retry'}`
+  const cause: RevisionCause = { kind: 'apply', isRestart: isRestart || undefined, isRetry: failed && true }
   return { proposal: { revision: withGenerations(content, generationOf), scale, cause }, refusals }
 }
 
@@ -128,7 +130,7 @@ export function proposeRollback(
   const { name, application, revisions } = stored
   const number = to ?? application?.revisions.slice(0, -1).findLast(({ outcome }) => outcome === 'done')?.number
   const old = revisions.get(number ?? 0)
-  if (old === undefined) {
+  if (number === undefined || old === undefined) {
     const text = to === undefined ? `${name} has no earlier successful revision` : `${name} has no revision ${to}`
     return notPossible(text, `choose one for --to: fleetctl history ${name}/`)
   }
@@ -145,7 +147,7 @@ export function proposeRollback(
   // A paused revision is not current: its rollback must not wait for `promote`.
   const isThere = application?.state !== 'paused' && isCurrent(stored, revision)
   if (isThere) return ok({ revision: wantedRevision(stored) ?? revision, scale })
-  return ok({ revision, scale, cause: `rollback to ${number}`, isRollback: true })
+  return ok({ revision, scale, cause: { kind: 'rollback', to: number } })
 }
 
 /** The proposal of `secret set`: what the application has, with the secrets that hold now. `undefined` if no unit names `secret`. */
@@ -165,7 +167,7 @@ export function proposeSecretChange(
   if (named.every(({ version }) => version === secrets.get(secret)?.version)) return { revision: wanted, scale }
   const generations = restartGenerations(stored, units)
   const revision = withGenerations(bindSecrets(present, name, secrets), (group) => generations.get(group))
-  return { revision, scale, cause: `secret ${secret}` }
+  return { revision, scale, cause: { kind: 'secret', name: secret } }
 }
 
 /** A rollback leaves some groups with the failed text, such as a database. A new secret must not downgrade or remove them. */
@@ -230,7 +232,7 @@ export type CommitFacts = Pick<RevisionRecord, 'sha256' | 'atMs' | 'user'> & {
 /** The application after a proposal. `sha256` is that of the proposal's revision. */
 export function commitProposal(
   application: Application | undefined,
-  { scale, scaledUp, cause, isRollback }: Proposal,
+  { scale, scaledUp, cause }: Proposal,
   { isForced, stopped = [], ...record }: CommitFacts,
 ): Application {
   if (application !== undefined && cause === undefined) {
@@ -245,13 +247,16 @@ export function commitProposal(
   }
   const good = application?.state === 'destroying' ? undefined : application?.good
   const earlier = (application?.revisions ?? []).map((each) => ({ ...each, outcome: each.outcome ?? 'superseded' }))
-  const all = [...earlier, { number: newestNumber(application) + 1, ...record, cause: cause ?? 'apply' }]
+  const all: RevisionRecord[] = [
+    ...earlier,
+    { number: newestNumber(application) + 1, ...record, cause: cause ?? { kind: 'apply' } },
+  ]
   return {
     state: 'rolling',
     revisions: all.filter(({ number }, at) => at >= all.length - historyLength || number === good),
     good,
     scale,
-    isPromoted: isRollback,
+    isPromoted: cause?.kind === 'rollback' || undefined,
     isForced: isForced ? true : undefined,
   }
 }

@@ -18,6 +18,9 @@ export {
   type Refusal,
   type StoredApplication,
 } from './commit.ts'
+export { describeRevisionCause, describeStepCause, type RevisionCause, type StepCause } from './facts/cause.ts'
+export { describeInstanceFailure, type InstanceFailure } from './facts/failure.ts'
+export { type Blocker, describeWait, type StepWait, type Wait } from './facts/wait.ts'
 export {
   type MemberReport,
   type NamedUnit,

@@ -14,6 +14,7 @@ export {
   proposeSecretChange,
   wantedRevision,
 } from './commit.ts'
+export { factKey } from './facts/fact.ts'
 export { declaredPorts, findNameConflict, hasName, hostLabel, joinName, nameOfUnit, splitName } from './names.ts'
 export { changedSources, foreignUnitRefusals, isMemberAffected, sharedResourceRefusals } from './plan.ts'
 export { activeRecords } from './planner/plan-application.ts'

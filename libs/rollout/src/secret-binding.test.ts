@@ -75,7 +75,13 @@ describe('a new value', () => {
 
   /** Revision 1 is the good one, and runs `old`. Revision 2 runs `new`. */
   function shop(state: Application['state'], autoRollback?: string): StoredApplication {
-    const records = [1, 2].map((number) => ({ number, sha256: '', atMs: 0, user: 'ann', cause: 'apply' }))
+    const records = [1, 2].map((number) => ({
+      number,
+      sha256: '',
+      atMs: 0,
+      user: 'ann',
+      cause: { kind: 'apply' } as const,
+    }))
     const revisions = new Map(['old', 'new'].map((program, at) => [at + 1, release(program, 1, autoRollback)]))
     return { name: 'shop', application: { state, revisions: records, good: 1, scale: {} }, revisions }
   }
@@ -83,7 +89,7 @@ describe('a new value', () => {
   it('makes a revision only once', () => {
     const causeOf = (version: number) =>
       proposeSecretChange(shop('rolling'), new Map(), 'password', password(version))?.cause
-    expect(causeOf(2)).toBe('secret password')
+    expect(causeOf(2)).toEqual({ kind: 'secret', name: 'password' })
     expect(causeOf(1)).toBeUndefined()
   })
 

@@ -1,5 +1,7 @@
 /** A step makes one member of a group unavailable on purpose, and lasts until that member has passed. */
 import { parseFleetName } from '@cluster/unit-file/internal'
+import type { StepCause } from './facts/cause.ts'
+import type { StepWait } from './facts/wait.ts'
 
 /** One step. The leader stores it before it acts, so the next leader can finish it. */
 export type Step = {
@@ -17,8 +19,7 @@ export type Step = {
   readonly to?: string | undefined
   /** `move`: further machines that the unit must not go to, because it has failed there. */
   readonly avoid?: readonly string[] | undefined
-  /** For events and progress: `revision 8`, `drain of m2`, `Recover=move: not ready for 120 s`. */
-  readonly cause: string
+  readonly cause: StepCause
   /** `move`, `restart`: when the step took a ready member away, in milliseconds since the Unix epoch. Absent if it was not ready. */
   readonly interruptedAtMs?: number | undefined
 }
@@ -40,8 +41,7 @@ export type Recovery = {
 /** The stored state of a group: its steps, and why its next step has to wait. Absent if there is nothing to store. */
 export type GroupSteps = {
   readonly steps: readonly Step[]
-  /** One sentence: "web@3 is not ready, and MaxUnavailable=1". */
-  readonly waitsFor?: string | undefined
+  readonly waitsFor?: StepWait | undefined
   /** The instances above the group's count. The scheduler does not count them for `Spread=`. */
   readonly spares?: readonly string[] | undefined
   /** When the newest of `spares` was created, in milliseconds since the Unix epoch. */

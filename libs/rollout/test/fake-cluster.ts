@@ -4,6 +4,7 @@
  */
 import { assert } from '@cluster/prelude/internal'
 import { unitFromText } from '@cluster/scheduler'
+import type { RevisionCause } from '../src/facts/cause.ts'
 import {
   type Application,
   type GroupSteps,
@@ -222,7 +223,11 @@ export function createFakeCluster() {
 
   function commit(
     groups: readonly RevisionGroup[],
-    { name = 'shop', cause = 'apply', ...more }: Partial<Application> & { name?: string; cause?: string } = {},
+    {
+      name = 'shop',
+      cause = { kind: 'apply' },
+      ...more
+    }: Partial<Application> & { name?: string; cause?: RevisionCause } = {},
   ): void {
     const { revisions: history, good, scale } = application(name)
     const record = { number: history.length + 1, sha256: `${revisions.size}`, atMs: 0, user: 'test', cause }

@@ -52,7 +52,7 @@ it('no reboot, forced or not, takes the quorum from a store of three or more tha
         isHealthy,
       }))
       const holders = others.flatMap(({ hasSlot }, at) => (hasSlot ? `m${at + 1}` : []))
-      const objection = storeObjection(members, { machine: 'm0', holders, isForced }, ({ name }) => name)
+      const objection = storeObjection(members, { machine: 'm0', holders, isForced })
       const left = others.filter(({ isHealthy, hasSlot }) => isHealthy && !hasSlot).length
       if (left === others.length) expect(objection).toBeUndefined()
       else if (!isForced || 2 * left <= members.length) expect(objection).toBeDefined()
@@ -64,12 +64,12 @@ it('members of the store that cannot be told apart do not all count as the own m
   const objection = (unhealthy: string, holders: readonly string[], isForced = false) => {
     const machines = ['m0', 'm1', 'm2']
     const members = ['a', 'b', 'c'].map((name) => ({ name, machines, votes: true, isHealthy: name !== unhealthy }))
-    return storeObjection(members, { machine: 'm0', holders, isForced }, ({ name }) => name)
+    return storeObjection(members, { machine: 'm0', holders, isForced })
   }
   expect(objection('', [])).toBeUndefined()
-  expect(objection('', ['m1'])).toBe('the store member a has a slot')
-  expect(objection('b', [])).toBe('the store member b is not healthy')
-  expect(objection('b', [], true)).toBe('the store member b is not healthy')
+  expect(objection('', ['m1'])).toMatchObject({ kind: 'store-member-rebooting', member: 'a' })
+  expect(objection('b', [])).toMatchObject({ kind: 'store-member-unhealthy', member: 'b' })
+  expect(objection('b', [], true)).toMatchObject({ kind: 'store-member-unhealthy', member: 'b' })
 })
 
 it.each([
@@ -84,11 +84,11 @@ it.each([
     votes: state !== 'learner',
     isHealthy: state !== 'down',
   }))
-  const objection = storeObjection(members, { machine: 'm0', holders: [], isForced: true }, ({ name }) => name)
-  expect(objection).toBe(isAllowed ? undefined : `the store member m${others.length} is not healthy`)
+  const objection = storeObjection(members, { machine: 'm0', holders: [], isForced: true })
+  expect(objection?.kind).toBe(isAllowed ? undefined : 'store-member-unhealthy')
 })
 
 it('a reboot waits while the members of the store cannot be read', () => {
   const question = { machine: 'm0', holders: [], isForced: false }
-  expect(storeObjection(undefined, question, ({ name }) => name)).toBe('the members of the store cannot be read')
+  expect(storeObjection(undefined, question)).toEqual({ kind: 'store-unreadable' })
 })

@@ -42,10 +42,11 @@ describe('a drain', () => {
     cluster.sick.add('web@2.service')
     cluster.pass(1)
     cluster.machines.set('m1', 'draining')
-    expect([cluster.pass(200), cluster.waitsFor('web@')]).toEqual([
-      ['stop web@2', 'start web@2 v1'],
-      'web@2.service is not ready, and MaxUnavailable=0',
-    ])
+    expect(cluster.pass(200)).toEqual(['stop web@2', 'start web@2 v1'])
+    expect(cluster.waitsFor('web@')).toMatchObject({
+      kind: 'budget',
+      blocker: { unit: 'web@2.service', state: 'unready' },
+    })
   })
 
   it('obeys the budget of a follower, and takes no step for a sticky unit', () => {
@@ -54,10 +55,11 @@ describe('a drain', () => {
     cluster.put('side@2', group('side@', 'bad'), { machine: 'm2' })
     cluster.pass(10)
     cluster.machines.set('m1', 'draining')
-    expect([cluster.pass(30), cluster.waitsFor('web@')]).toEqual([
-      [],
-      'side@2.service is not ready, and MaxUnavailable=1',
-    ])
+    expect(cluster.pass(30)).toEqual([])
+    expect(cluster.waitsFor('web@')).toMatchObject({
+      kind: 'budget',
+      blocker: { unit: 'side@2.service', state: 'unready' },
+    })
   })
 })
 

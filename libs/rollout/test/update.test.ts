@@ -45,7 +45,12 @@ describe('an update', () => {
     cluster.state.hasRoom = false
     expect(cluster.apply(web('v2', 'MaxSurge=1'))).toEqual(starts('v2', 1, 2, 3))
     expect(cluster.apply(web('v3', 'MaxSurge=1', 'MaxUnavailable=0'))).toEqual([])
-    expect(cluster.waitsFor('web@')).toBe('the step would take 1 of web@.service down, and MaxUnavailable=0')
+    expect(cluster.waitsFor('web@')).toMatchObject({
+      kind: 'budget',
+      limit: { count: 0 },
+      needed: 1,
+      blocker: undefined,
+    })
   })
 
   it('keeps no spare of a superseded revision, however many follow each other', () => {
@@ -131,10 +136,11 @@ describe('an update', () => {
     const cluster = clusterWith(web('v1'))
     cluster.machines.set('m3', 'lost')
     cluster.apply(web('v2'))
-    expect([cluster.application().state, cluster.waitsFor('web@')]).toEqual([
-      'rolling',
-      'web@3.service is on m3, which is lost, and MaxUnavailable=1',
-    ])
+    expect(cluster.application().state).toEqual('rolling')
+    expect(cluster.waitsFor('web@')).toMatchObject({
+      kind: 'budget',
+      blocker: { unit: 'web@3.service', state: 'lost' },
+    })
     cluster.change({ isForced: true })
     const ready: number[] = []
     expect(cluster.pass(60, () => ready.push(cluster.readyCount('web')))).toEqual(starts('v2', 1, 2))
@@ -147,7 +153,11 @@ describe('an update', () => {
     cluster.pass(2)
     cluster.machines.set('m1', 'lost')
     cluster.pass(30)
-    expect([cluster.application().good, cluster.waitsFor('mail')]).toEqual([1, 'mail.service is on m1, which is lost'])
+    expect(cluster.application().good).toEqual(1)
+    expect(cluster.waitsFor('mail')).toMatchObject({
+      kind: 'instance',
+      blocker: { unit: 'mail.service', state: 'lost' },
+    })
   })
 
   it('neither fails nor takes a step while the states are missing', () => {
@@ -164,18 +174,19 @@ describe('an update', () => {
     cluster.put('api@1', group('api@', 'v1', '[Unit]\nRequires=db.service', 'MachineOf=db.service'))
     cluster.put('api@2', group('api@', 'bad'))
     cluster.pass(5)
-    expect([cluster.apply(group('db', 'v2')), cluster.waitsFor('db')]).toEqual([
-      [],
-      'api@2.service is not ready, and MaxUnavailable=1',
-    ])
+    expect(cluster.apply(group('db', 'v2'))).toEqual([])
+    expect(cluster.waitsFor('db')).toMatchObject({
+      kind: 'budget',
+      blocker: { unit: 'api@2.service', state: 'unready' },
+    })
   })
 })
 
 describe('a failed update', () => {
   it.each([
-    ['bad', { text: 'not ready after 120 s: GET /: 500' }],
-    ['dies', { text: 'exited with status 1', log: ['out of luck'] }],
-    ['unfetchable', { text: 'no such image' }],
+    ['bad', { reason: { kind: 'ready-timeout', timeoutMs: 120_000, detail: 'GET /: 500' } }],
+    ['dies', { reason: { kind: 'failed', detail: 'exited with status 1' }, log: ['out of luck'] }],
+    ['unfetchable', { reason: { kind: 'not-prepared', detail: 'no such image' } }],
   ])('of version %s ends on the spare, with its reason', (version, failure) => {
     const cluster = clusterWith(web('v1', 'MaxSurge=1'))
     expect(cluster.apply(web(version, 'MaxSurge=1')).filter((line) => !line.includes('web@4'))).toEqual([])
@@ -265,7 +276,7 @@ describe('a failed update', () => {
     expect(cluster.apply(job('dies'), web('v2', 'StartAfter=migrate.service'))).toEqual(['start migrate dies'])
     expect(cluster.units.get('migrate.service')?.text).toContain('v1')
     cluster.apply(job('v3'))
-    cluster.commit([job('v1')], { cause: 'rollback to 1', isPromoted: true })
+    cluster.commit([job('v1')], { cause: { kind: 'rollback', to: 1 }, isPromoted: true })
     expect([cluster.pass(10), cluster.application().state]).toEqual([[], 'done'])
   })
 
@@ -362,7 +373,11 @@ describe('scale', () => {
     cluster.sick.add('web@1.service').add('web@3.service')
     cluster.pass(1)
     cluster.change({ scale: { 'web@.service': 1 } })
-    expect([cluster.pass(30), cluster.waitsFor('web@')]).toEqual([['stop web@3'], 'web@1.service is not ready'])
+    expect(cluster.pass(30)).toEqual(['stop web@3'])
+    expect(cluster.waitsFor('web@')).toMatchObject({
+      kind: 'instance',
+      blocker: { unit: 'web@1.service', state: 'unready' },
+    })
     cluster.sick.clear()
     expect(cluster.pass(10)).toEqual(['stop web@2'])
   })
@@ -394,7 +409,7 @@ it('of two applications that claim one unit, the second halts and the first keep
   expect(cluster.pass(60)).toEqual(['start db v1'])
   expect(cluster.application('blog')).toMatchObject({
     state: 'halted',
-    revisions: [{ failure: { text: 'it belongs to the application shop' } }],
+    revisions: [{ failure: { reason: { kind: 'foreign-unit', application: 'shop' } } }],
   })
   cluster.applications.set('blog', { ...cluster.application('blog'), state: 'destroying' })
   expect([cluster.pass(10), [...cluster.applications.keys()]]).toEqual([[], ['shop']])

@@ -103,7 +103,7 @@ systemctl restart fleetd`,
   await setWindow('+2 days')
   await cluster.sh(agent, 'touch /run/reboot-required')
   const queue = await untilQueue('the request', ({ length }) => length > 0)
-  expect(queue).toMatchObject([{ state: 'wanted', source: 'reboot-required', waitsFor: 'its reboot_window is closed' }])
+  expect(queue).toMatchObject([{ state: 'wanted', source: 'reboot-required', waitsFor: { kind: 'window' } }])
 
   await setWindow('-5 minutes')
   await untilQueue('the end of the reboot', ({ length }) => length === 0)
@@ -117,7 +117,7 @@ it('FleetLock clears a machine, also when asked again, and leaves the reboot to 
   await until(() => attempt(agent, 'fleetctl list-units'), { what: 'fleetd', timeoutMs: 60_000, is: Boolean })
   await cluster.type(agent, 'reboot:pre-reboot', page)
   await cluster.type(agent, 'reboot:pre-reboot', page)
-  await untilQueue('the wait for the client', ([first]) => first?.waitsFor?.includes('FleetLock client') === true)
+  await untilQueue('the wait for the client', ([first]) => first?.waitsFor?.kind === 'fleetlock')
   expect(await bootIdOf(agent)).toBe(before)
   await cluster.sh(agent, page.get('reboot:pre-reboot')?.replace('pre-reboot', 'steady-state') ?? 'false')
   await untilQueue('the freed slot', ({ length }) => length === 0)
@@ -132,8 +132,8 @@ printf '[Unit]\\nSuccessAction=poweroff-force\\n' > /run/systemd/system/systemd-
 systemctl daemon-reload`,
   )
   await cluster.sh('m1', 'fleetctl reboot --no-block node4 && fleetctl reboot --no-block node2')
-  const queue = await untilQueue('the absence', ([first]) => first?.waitsFor === 'it has yet to come back')
-  expect(queue).toMatchObject([{ state: 'cleared' }, { state: 'wanted', waitsFor: 'node4 has the slot' }])
+  const queue = await untilQueue('the absence', ([first]) => first?.waitsFor?.kind === 'boot')
+  expect(queue).toMatchObject([{ state: 'cleared' }, { state: 'wanted', waitsFor: { kind: 'slots-taken' } }])
   expect(await cluster.sh('m1', 'fleetctl status')).toContain('node4: reboot (cleared)')
   await cluster.sh('m1', 'fleetctl reboot --cancel node2 && fleetctl machine revoke --yes node4')
   await untilQueue('the freed slot', ({ length }) => length === 0)

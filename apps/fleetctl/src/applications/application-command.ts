@@ -177,7 +177,7 @@ function progressText(status: ApplicationStatus | undefined): string {
   if (status.state === 'destroying') return 'removing units'
   const reason = status.groups.some(({ steps }) => steps > 0)
     ? undefined
-    : status.groups.find(({ waitsFor }) => waitsFor)?.waitsFor
+    : status.groups.find(({ waitsFor }) => waitsFor)?.waitsFor?.message
   return escapeControlCharacters(`${ready} of ${size} ready${reason === undefined ? '' : `; ${reason}`}`)
 }
 

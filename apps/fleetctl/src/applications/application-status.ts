@@ -43,7 +43,7 @@ export async function printApplicationStatus(
       return [unit, machineLabel(machine, machines), `${revision ?? '-'}`, text]
     })
     const waits = groups.flatMap((group) =>
-      group.waitsFor === undefined ? [] : [`${group.name} waits: ${group.waitsFor}`],
+      group.waitsFor === undefined ? [] : [`${group.name} waits: ${group.waitsFor.message}`],
     )
     io.stdout.write(
       renderLines([...forTerminal([heading, ...[...details, ...waits].map((line) => `  ${line}`)], machines), '']),

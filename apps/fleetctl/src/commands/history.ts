@@ -45,7 +45,7 @@ export const command = defineFleetCommand({
           timeOf(entry),
           entry.user,
           outcomeOf(entry),
-          `${entry.cause}${files && `: ${files}`}`,
+          `${entry.cause.message}${files && `: ${files}`}`,
         ]
       })
       printTable(io, flags.output, {
@@ -64,7 +64,7 @@ export const command = defineFleetCommand({
       )
     if (flags.output === 'json') printJson(io, entry)
     else {
-      const heading = `${name}: revision ${entry.number}, ${entry.cause} by ${entry.user} at ${timeOf(entry)}: ${outcomeOf(entry)}`
+      const heading = `${name}: revision ${entry.number}, ${entry.cause.message} by ${entry.user} at ${timeOf(entry)}: ${outcomeOf(entry)}`
       const lines = [heading, ...renderUpdateFailure(entry.failure).map((line) => `  ${line}`)]
       io.stdout.write(renderLines(forTerminal(lines, await readKnownMachinesOrNone(context))))
       const style = { ...detectTextStyle(context, 'stdout'), linesMax: Infinity }

@@ -97,11 +97,13 @@ const labelsOf = (call: Call, ids: readonly string[]): string =>
 const utcMinute = (atMs: number): string => formatUtcMinute(new Date(atMs).toISOString())
 
 const waitText = ({ problem, waitsFor, windowOpensAtMs }: FleetReboot): string | undefined =>
-  problem ?? (windowOpensAtMs === undefined ? waitsFor : `${waitsFor} until ${utcMinute(windowOpensAtMs)}`)
+  problem ??
+  (windowOpensAtMs === undefined ? waitsFor?.message : `${waitsFor?.message} until ${utcMinute(windowOpensAtMs)}`)
 
 /** The remedy for a reboot that a budget holds up. */
-function forceHint({ machines }: Call, { machineId, waitsFor = '', isForced }: FleetReboot): string | undefined {
-  if (isForced || !waitsFor.includes('MaxUnavailable=')) return undefined
+function forceHint({ machines }: Call, { machineId, waitsFor, isForced }: FleetReboot): string | undefined {
+  const wait = waitsFor?.kind === 'move' ? waitsFor.waitsFor : waitsFor
+  if (isForced || wait?.kind !== 'budget') return undefined
   return `If that does not change, go beyond the budget: fleetctl reboot --force ${machineArgument(machineId, machines)}`
 }
 
@@ -196,9 +198,9 @@ async function watch(call: Call, targets: readonly MachineDetails[], own: string
   const print = (event: RebootEvent): void => {
     if (event.kind === 'unavailable') printStderr(context, 'The cluster does not answer; waiting for it')
     else if (event.kind === 'changed') {
-      const { machineId, state, waitsFor = '' } = event.reboot
+      const { machineId, state, waitsFor } = event.reboot
       // It is the normal course that the others wait for the one with the slot.
-      if (state === 'wanted' && /^$|ha(s|ve) the slot/.test(waitsFor)) return
+      if (state === 'wanted' && (waitsFor === undefined || waitsFor.kind === 'slots-taken')) return
       const line = [labelOf(call, machineId), state, waitText(event.reboot)].filter(Boolean).join(': ')
       printOnce(line, state === 'wanted' ? forceHint(call, event.reboot) : undefined)
     } else if (flags.output !== 'json') context.io.stdout.write(`${labelOf(call, event.machineId)}: ${event.kind}\n`)

@@ -70,7 +70,9 @@ function describe(application: ApplicationStatus, cluster: Cluster) {
         ? []
         : {
             title: `${title}: ${shortUnitName(failure.unit)}${failure.machine === undefined ? '' : ` on ${cluster.label(failure.machine)}`}`,
-            text: cluster.withLabels(failure.text.replace(/^not /, capitalize)),
+            text: cluster.withLabels(
+              failure.reason.kind === 'ready-timeout' ? capitalize(failure.reason.message) : failure.reason.message,
+            ),
             log: failure.log ?? [],
           },
     ),
@@ -103,7 +105,7 @@ function describeGroup(group: Group, application: ApplicationStatus, rowsMax: nu
     isGlobal,
     summary: source === undefined ? 'is being removed' : done + readiness,
     progress,
-    waitsFor: waitsFor && `The next step waits: ${cluster.withLabels(waitsFor)}`,
+    waitsFor: waitsFor && `The next step waits: ${cluster.withLabels(waitsFor.message)}`,
     /** Present if `scale` can change it. */
     replicas: isScalable && (replicas > 0 || size === 0) ? replicas : undefined,
     members: shown.map(({ member, machine }) => ({
@@ -149,8 +151,8 @@ function summarize(application: ApplicationStatus, cluster: Cluster) {
   }
   const failure = state === 'done' ? undefined : newest.failure
   const reason = failure
-    ? `${shortUnitName(failure.unit)}: ${failure.text}`
-    : groups.find(({ waitsFor }) => waitsFor)?.waitsFor
+    ? `${shortUnitName(failure.unit)}: ${failure.reason.message}`
+    : groups.find(({ waitsFor }) => waitsFor)?.waitsFor?.message
   return {
     name,
     status: statusOf(application),

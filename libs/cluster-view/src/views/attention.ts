@@ -289,7 +289,9 @@ function updateRow(cluster: Cluster, application: ApplicationStatus): AttentionR
         ? `The canary of revision ${wanted} runs. Promote it, or roll back`
         : `${verb} to revision ${wanted}: ${counts} done`,
     details:
-      state === 'paused' || waitsFor === undefined || progress.progress > 0 ? [] : [cluster.withLabels(waitsFor)],
+      state === 'paused' || waitsFor === undefined || progress.progress > 0
+        ? []
+        : [cluster.withLabels(waitsFor.message)],
     age: ageOf(cluster, [newest.atMs]),
     progress,
     next: { text: state === 'paused' ? 'Review' : 'Follow', to: { screen: 'application', name } },

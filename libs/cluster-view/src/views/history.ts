@@ -97,7 +97,7 @@ function toRevisionRow(entry: ApplicationHistoryEntry, wanted: number | undefine
     age: formatAge(cluster.nowMs - atMs),
     summary: capitalize(describeCause(entry)),
     files: joinTruncated(paths, 3),
-    failure: failure && cluster.withLabels(`${failure.unit}: ${failure.text}`),
+    failure: failure && cluster.withLabels(`${failure.unit}: ${failure.reason.message}`),
     /** The members have it, or are to get it. */
     isWanted: number === wanted,
   }

@@ -273,7 +273,7 @@ function notesOf(cluster: Cluster, { unit: name, situation, summary }: Explanati
   else if (down !== undefined && unit?.constraints?.home === undefined && planner.isUnplaced(name))
     note('waiting', `Its machine ${down.id} is ${machineStatus(down).word.toLowerCase()}, and no other one can run it`)
   const waitsFor = steps?.groups.find(({ group }) => group === groupOf(name))?.waitsFor
-  if (waitsFor !== undefined) note('progress', 'The next step of its group waits', waitsFor)
+  if (waitsFor !== undefined) note('progress', 'The next step of its group waits', waitsFor.message)
   const found = unit && findUnitsWithData({ ...snapshot, state: { machines: [], units: [unit] } }).get(name)
   const advice = found && adviseOnData(found, cluster.machines)
   if (advice !== undefined) note('waiting', advice.message, ...(advice.reasons ?? []), advice.next)

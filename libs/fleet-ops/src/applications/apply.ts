@@ -57,7 +57,7 @@ export async function awaitUpdate(
     case 'rolled-back':
     case 'halted': {
       const failure = status?.newest.failure
-      const cause = failure === undefined ? '' : `: ${failure.unit}: ${failure.text}`
+      const cause = failure === undefined ? '' : `: ${failure.unit}: ${failure.reason.message}`
       throw new FleetOpsError(`fleet-ops/${kind}`, `${update} was ${kind === 'halted' ? kind : 'rolled back'}${cause}`)
     }
     case 'superseded':

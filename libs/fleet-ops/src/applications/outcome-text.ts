@@ -6,17 +6,16 @@ import { type ApplicationOutcome, isAbsent, membersOf } from './watch-applicatio
 /** Why an update or a rollback has failed: the member, the reason, and its last log lines. */
 export function renderUpdateFailure(failure: ApplicationStatus['rollbackFailure']): readonly string[] {
   if (failure === undefined) return []
-  const { unit, machine, text, log = [] } = failure
-  const heading = `${unit}${machine === undefined ? '' : ` on ${machine}`}: ${text}`
+  const { unit, machine, reason, log = [] } = failure
+  const heading = `${unit}${machine === undefined ? '' : ` on ${machine}`}: ${reason.message}`
   return [heading, ...(log.length === 0 ? [] : ['last lines of its log:', ...log.map((line) => `  ${line}`)])]
 }
 
 /** The command that ends a halted update. Without a good revision there is nothing to roll back to. */
 export const haltedRemedy = ({ name, newest, good, rollbackFailure }: ApplicationStatus): string => {
   // `rollback` keeps the secrets that hold now, so it cannot undo a new value.
-  const [, secret] = /^secret (.+)/.exec(newest.cause) ?? []
-  if (secret !== undefined)
-    return `set the earlier value again, or a correct one: fleetctl secret set ${name}/${secret} < FILE`
+  if (newest.cause.kind === 'secret')
+    return `set the earlier value again, or a correct one: fleetctl secret set ${name}/${newest.cause.name} < FILE`
   return good === undefined || rollbackFailure !== undefined
     ? `correct the cause, then apply it again; if no file changes: fleetctl apply --retry ${name}/`
     : `apply a corrected version, or go back to revision ${good}: fleetctl rollback ${name}/`
@@ -53,7 +52,7 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
       return [
         `${revision} failed, and was rolled back to revision ${good}`,
         ...renderUpdateFailure(newest.failure),
-        ...(newest.cause.startsWith('secret ') ? [`the new value of the ${newest.cause} is discarded`] : []),
+        ...(newest.cause.kind === 'secret' ? [`the new value of the secret ${newest.cause.name} is discarded`] : []),
         ...(kept.length === 0 ? [] : [remedy]),
       ]
     }

@@ -217,7 +217,8 @@ const briefWaitMs = 7000
 function createLastingWaitFinder() {
   const waits = new Map<string, { readonly reason: string | undefined; readonly dueMs: number }>()
   return (status: ApplicationStatus | undefined, nowMs: number): readonly ApplicationEvent[] =>
-    (status?.groups ?? []).flatMap(({ name: group, waitsFor: reason }) => {
+    (status?.groups ?? []).flatMap(({ name: group, waitsFor }) => {
+      const reason = waitsFor?.message
       const before = waits.get(group)
       if (before === undefined || before.reason !== reason) waits.set(group, { reason, dueMs: nowMs + briefWaitMs })
       if (reason === undefined || before?.reason !== reason || nowMs < before.dueMs) return []

@@ -26,7 +26,8 @@ export type RebalanceEvent =
 
 /** The moves of a rebalance that are under way or still to come. */
 export function openRebalanceMoves({ groups, requests }: FleetSteps): readonly Move[] {
-  const open = [...groups.flatMap(({ steps }) => steps), ...requests].filter(({ cause }) => cause === rebalanceCause)
+  const underWay = groups.flatMap(({ steps }) => steps).filter(({ cause }) => cause.kind === rebalanceCause)
+  const open = [...underWay, ...requests.filter(({ cause }) => cause === rebalanceCause)]
   return [...new Map(open.map(({ unit, machineId = '', to = '' }) => [unit, { unit, from: machineId, to }])).values()]
 }
 

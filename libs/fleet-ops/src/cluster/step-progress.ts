@@ -12,7 +12,7 @@ export async function readSteps({ fleet, signal }: OpsContext): Promise<FleetSte
 /** Why the next steps of these units' groups wait, one line for each group. */
 export function stepWaitsOf({ groups }: FleetSteps, units: readonly string[]): readonly string[] {
   const asked = new Set(units.map(groupOf))
-  return groups.flatMap(({ group, waitsFor }) => (asked.has(group) && waitsFor ? `${group}: ${waitsFor}` : []))
+  return groups.flatMap(({ group, waitsFor }) => (asked.has(group) && waitsFor ? `${group}: ${waitsFor.message}` : []))
 }
 
 /** The units whose move steps are under way. Such a step lasts until its unit has been ready for `MinReadySec=`. */

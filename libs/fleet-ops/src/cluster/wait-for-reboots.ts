@@ -63,7 +63,7 @@ export async function* waitForReboots(
       yield { kind, machineId }
     }
     for (const reboot of reboots) {
-      const [before, now] = [pending.get(reboot.machineId), `${reboot.state} ${reboot.waitsFor}`]
+      const [before, now] = [pending.get(reboot.machineId), `${reboot.state} ${reboot.waitsFor?.message}`]
       if (before === undefined || before === now) continue
       pending.set(reboot.machineId, now)
       yield { kind: 'changed', reboot }

@@ -72,6 +72,8 @@ function problemOf(application: ApplicationStatus): ClusterProblem | undefined {
     return problem(`revision ${newest.number} failed, and was rolled back`, reasons, next)
   }
   if (!application.isStuck) return undefined
-  const waits = groups.flatMap((group) => (group.waitsFor === undefined ? [] : [`${group.name}: ${group.waitsFor}`]))
+  const waits = groups.flatMap((group) =>
+    group.waitsFor === undefined ? [] : [`${group.name}: ${group.waitsFor.message}`],
+  )
   return problem(`the update to revision ${application.wanted} is waiting`, waits, `fleetctl status ${name}/`)
 }

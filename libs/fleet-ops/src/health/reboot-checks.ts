@@ -22,7 +22,7 @@ export function rebootProblem(
   const repair = state === 'cleared' ? 'start or reboot it' : 'remove that cause'
   return {
     ...about,
-    message: `${id} has held a reboot slot for over 30 minutes (${state}): ${waitsFor ?? 'the leader makes no progress'}`,
+    message: `${id} has held a reboot slot for over 30 minutes (${state}): ${waitsFor?.message ?? 'the leader makes no progress'}`,
     reasons: ['no other machine gets this slot meanwhile'],
     next: `${repair}, or free its slot: ${cancel}`,
   }
@@ -47,7 +47,9 @@ export function explainByReboots({ knownMachines, store, engine }: ClusterFacts)
     notes:
       next === undefined
         ? []
-        : [`${pluralize(waiting.length, 'reboot')} queued; ${next.id} waits: ${next.waitsFor ?? 'for the leader'}`],
+        : [
+            `${pluralize(waiting.length, 'reboot')} queued; ${next.id} waits: ${next.waitsFor?.message ?? 'for the leader'}`,
+          ],
     /** A unit that has failed is a problem in any case. */
     explainsUnit: ({ name, machineId, health }: UnitHealth): boolean =>
       !['unreadable', 'failed', 'restarting'].includes(health) &&

@@ -29,7 +29,7 @@ export function separateTransitions(
   const lines = new Set<string>()
   const others = units.filter((unit) => {
     const transition = byUnit.get(unit.name)?.find((each) => isExplainedBy(unit, each))
-    if (transition !== undefined) lines.add(`${unit.name}: ${transition.cause}`)
+    if (transition !== undefined) lines.add(`${unit.name}: ${transition.cause.message}`)
     return transition === undefined
   })
   return { others, inProgress: [...lines] }

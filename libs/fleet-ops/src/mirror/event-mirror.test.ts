@@ -74,7 +74,7 @@ it('gives an application its members in natural order, and follows one that move
   const status: ApplicationStatus = {
     name: application,
     state: 'done',
-    newest: { number: 1, atMs: 0, user: 'ann', cause: 'apply' },
+    newest: { number: 1, atMs: 0, user: 'ann', cause: { kind: 'apply', message: 'apply' } },
     wanted: 1,
     groups: [{ name: group, size: 2, ready: 2, steps: 0, readyTimeoutMs: 0, members: [] }],
   }

@@ -50,7 +50,8 @@ export async function* requestRestartStep(
       misses = [...requests, ...(group?.steps ?? [])].some((each) => each.unit === name) ? 0 : misses + 1
       // The states were read before the steps, so after one miss the restart may just have happened.
       if (misses > 1) return { isDone: true, events: [refused('it was stopped, or has left its machine')] }
-      const text = group?.steps.length === 0 && group.waitsFor !== waitsFor ? group.waitsFor : undefined
+      const text =
+        group?.steps.length === 0 && group.waitsFor?.message !== waitsFor ? group.waitsFor?.message : undefined
       waitsFor = text ?? waitsFor
       return { isDone: false, events: text === undefined ? [] : [{ kind: 'step-waits', unit: name, text }] }
     },

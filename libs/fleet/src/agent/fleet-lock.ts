@@ -6,8 +6,10 @@
  */
 import { getHeader, type Handler, type HttpResponse, readText } from '@cluster/http/internal/portable'
 import { describeError, isClusterError } from '@cluster/prelude'
+import { describeWait } from '@cluster/rollout'
 import * as v from 'valibot'
 import type { ControllerContext } from '../controller.ts'
+import { machineNamer } from '../registry/cluster-view.ts'
 import { parseStoredJson } from '../registry/stored-value.ts'
 import { windowOpensAtMs } from './reboot-agent.ts'
 
@@ -26,7 +28,7 @@ const refusal = (status: number, kind: string, value: string): HttpResponse => (
 
 /** Creates the handler. It authenticates nobody, so serve it on loopback only. */
 export function createFleetLockHandler(
-  context: Pick<ControllerContext, 'config' | 'here' | 'registry' | 'registration' | 'clock'>,
+  context: Pick<ControllerContext, 'config' | 'here' | 'registry' | 'registration' | 'clock' | 'observed'>,
 ): Handler {
   const [{ machine, bootId }, { reboots }, { clock }] = [context.here, context.registry, context]
 
@@ -44,8 +46,13 @@ export function createFleetLockHandler(
       const opensAtMs = slot === undefined && request.source !== 'operator' ? windowOpensAtMs(context) : undefined
       if (opensAtMs !== undefined)
         return refusal(409, 'outside_window', `reboot_window opens at ${new Date(opensAtMs).toISOString()}`)
+      const view = context.observed.view()
       if (clock.monotonicMs() >= untilMs || signal.aborted)
-        return refusal(409, slot === undefined ? 'no_slot' : 'draining', waitsFor ?? 'the leader has not decided yet')
+        return refusal(
+          409,
+          slot === undefined ? 'no_slot' : 'draining',
+          waitsFor ? describeWait(waitsFor, view && machineNamer(view)) : 'the leader has not decided yet',
+        )
       await clock.sleep(pollMs, signal)
     }
   }

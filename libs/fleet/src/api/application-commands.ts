@@ -7,6 +7,7 @@ import { err, ok, type Result } from '@cluster/prelude'
 import {
   type Application,
   commitProposal,
+  describeRevisionCause,
   type Plan,
   type Proposal,
   proposeApply,
@@ -243,7 +244,11 @@ async function commitCommand(
     const objection =
       authorizePlan(call, command, planned.value) ?? (refusals.length > 0 ? refusalReply(refusals) : undefined)
     if (objection !== undefined) return err(objection)
-    call.noteChange(proposal.cause === undefined ? 'no new revision' : `revision ${newest + 1}: ${proposal.cause}`)
+    call.noteChange(
+      proposal.cause === undefined
+        ? 'no new revision'
+        : `revision ${newest + 1}: ${describeRevisionCause(proposal.cause)}`,
+    )
     const isWritten = await writeProposal(context, call, planned.value, command)
     if (!isWritten.ok) return isWritten
     if (isWritten.value) return planned

@@ -2,6 +2,7 @@
 import type { ApplicationMember, ApplicationStatus } from '@cluster/fleet-api'
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
 import type { Application, Revision, RevisionGroup, RevisionRecord, StoredApplication } from '@cluster/rollout'
+import { describeInstanceFailure, describeRevisionCause, describeWait, type UpdateFailure } from '@cluster/rollout'
 import {
   changedSources,
   groupOf,
@@ -17,6 +18,7 @@ import { type ClusterView, type RegistryUnit, unitStatesOnLiveMachines } from '.
 import type { UnitState } from '../registry/codec.ts'
 import { forEachYielding, runYielding, type YieldingComputation } from '../yielding.ts'
 import type { RouteHandler } from './context.ts'
+import { described } from './fact-message.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 
 export const applicationNotFoundReply = (): ErrorReply => errorReply(404, 'application does not exist')
@@ -68,10 +70,13 @@ const toHistoryFields = ({ number, atMs, user, cause, outcome, failure }: Omit<R
   number,
   atMs,
   user,
-  cause,
+  cause: described(cause, describeRevisionCause),
   outcome,
-  failure,
+  failure: toFailure(failure),
 })
+
+const toFailure = (failure: UpdateFailure | undefined) =>
+  failure && { ...failure, reason: described(failure.reason, describeInstanceFailure) }
 
 /** The entries of `records.owner` by application, so that many applications need only one pass over all units. */
 const ownedByOwners = new WeakMap<object, ReadonlyMap<string, readonly (readonly [string, string])[]>>()
@@ -86,7 +91,9 @@ export function* describeApplication(
   nowMs: number,
 ): YieldingComputation<ApplicationStatus> {
   const { state, good, scale, rollbackFailure } = application
-  const newest = toHistoryFields(application.revisions.at(-1) ?? { number: 0, atMs: 0, user: '', cause: '' })
+  const newest = toHistoryFields(
+    application.revisions.at(-1) ?? { number: 0, atMs: 0, user: '', cause: { kind: 'unknown' } },
+  )
   const wanted = wantedRecord(application)?.number ?? newest.number
   const revision = state === 'destroying' ? undefined : wantedRevision(stored)
   const members = revisionMembers(revision, scale)
@@ -142,7 +149,7 @@ export function* describeApplication(
       size: own.length,
       ready,
       steps: steps.length,
-      waitsFor,
+      waitsFor: waitsFor && described(waitsFor, describeWait, view),
       readyTimeoutMs,
       members: listed,
     }
@@ -157,7 +164,7 @@ export function* describeApplication(
     weight = 0
     yield
   }
-  const status = { name: stored.name, state, newest, wanted, good, rollbackFailure, groups }
+  const status = { name: stored.name, state, newest, wanted, good, rollbackFailure: toFailure(rollbackFailure), groups }
   return { ...status, isStuck: isStuck(status, view, nowMs) || undefined }
 }
 

@@ -4,6 +4,7 @@
  */
 import { getOrCreate } from '@cluster/prelude/internal'
 import type { StepRequest } from '@cluster/rollout'
+import { describeWait } from '@cluster/rollout'
 import { groupOf, isUpdating, rebalanceCause } from '@cluster/rollout/internal'
 import { planRebalanceYielding } from '@cluster/scheduler/internal'
 import { schedulableClusterState } from '../leader/placement/incremental-plan.ts'
@@ -94,9 +95,8 @@ export const cancelRebalance: RouteHandler<'cancelRebalance'> = async ({ readVie
 }
 
 const isRebalancing = ({ records }: ClusterView): boolean =>
-  [...records.stepRequest.values(), ...[...records.steps.values()].flatMap(({ steps }) => steps)].some(
-    ({ cause }) => cause === rebalanceCause,
-  )
+  [...records.stepRequest.values()].some(({ cause }) => cause === rebalanceCause) ||
+  [...records.steps.values()].some(({ steps }) => steps.some(({ cause }) => cause.kind === rebalanceCause))
 
 /** Returns a function that says why a rebalance must leave a unit where it is; `undefined` if it may move. */
 function createObjections(view: ClusterView): (unit: string) => string | undefined {
@@ -133,6 +133,6 @@ export function rebalanceLines({ records }: ClusterView, name: string): readonly
   const { cause, to, after } = records.stepRequest.get(name) ?? {}
   if (cause !== rebalanceCause) return []
   const wait = records.steps.get(groupOf(name))?.waitsFor
-  const when = wait === undefined ? after && `, after ${after}` : `, but ${wait}`
+  const when = wait === undefined ? after && `, after ${after}` : `, but ${describeWait(wait)}`
   return [`a rebalance will move it to ${to}${when ?? ''}; to keep it here: fleetctl rebalance --cancel`]
 }

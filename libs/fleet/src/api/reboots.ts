@@ -1,10 +1,12 @@
 /** The `reboots` routes, an extension of fleet's API. They write only requests; the leader gives the slots. */
 import type { FleetReboot } from '@cluster/fleet-api'
 import type { RebootRequest, RebootSlot } from '@cluster/rollout'
+import { describeWait, type Wait } from '@cluster/rollout'
 import { isSlotOf, rebootQueue } from '@cluster/rollout/internal'
 import { locateStoreMembers } from '../leader/reboots/store-members.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { ApiContext, RouteHandler, RouteRequest } from './context.ts'
+import { described } from './fact-message.ts'
 import { errorReply } from './reply.ts'
 
 const nameOf = ({ machines, records }: ClusterView, id: string): string | undefined =>
@@ -20,6 +22,12 @@ export function toReboots(view: ClusterView): readonly FleetReboot[] {
     user: request?.user,
     isForced: request?.isForced,
   })
+  const toWait = (wait: Wait | undefined) => wait && described(wait, describeWait, view)
+  const waitInQueue = (machine: string, { windowOpensAtMs }: RebootRequest): Wait | undefined => {
+    if (!view.machines.has(machine)) return { kind: 'machine-down' }
+    if (windowOpensAtMs !== undefined) return { kind: 'window' }
+    return stored?.waits?.find((wait) => wait.machine === machine)?.waitsFor ?? stored?.waitsFor
+  }
   const ofSlot = (slot: RebootSlot): FleetReboot => {
     const request = requests.get(slot.machine)
     return {
@@ -28,7 +36,7 @@ export function toReboots(view: ClusterView): readonly FleetReboot[] {
       requestedAtMs: slot.requestedAtMs,
       slotSinceMs: slot.sinceMs,
       isOverdue: slot.isOverdue,
-      waitsFor: slot.waitsFor,
+      waitsFor: toWait(slot.waitsFor),
       units: slot.units?.map(({ unit }) => unit),
       problem: isSlotOf(slot, request) ? request?.problem : undefined,
     }
@@ -39,11 +47,7 @@ export function toReboots(view: ClusterView): readonly FleetReboot[] {
       state: 'wanted',
       requestedAtMs: request.atMs,
       windowOpensAtMs: request.windowOpensAtMs,
-      waitsFor: !view.machines.has(machine)
-        ? 'it is down'
-        : request.windowOpensAtMs !== undefined
-          ? 'its reboot_window is closed'
-          : (stored?.waits?.find((wait) => wait.machine === machine)?.waitsFor ?? stored?.waitsFor),
+      waitsFor: toWait(waitInQueue(machine, request)),
     }),
   )
   return [...(stored?.slots.map(ofSlot) ?? []), ...queue]

@@ -1,12 +1,14 @@
 /** `steps` and `units/N/step-request`, extensions of fleet's API: the leader's steps, and an operator's requests for one. */
 import type { FleetSteps } from '@cluster/fleet-api'
 import type { StepRequest } from '@cluster/rollout'
+import { describeStepCause, describeWait, type StepCause } from '@cluster/rollout'
 import { instanceName } from '@cluster/rollout/internal'
 import { readFleetSettings } from '@cluster/unit-file'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { swapDataRecord } from '../registry/key-client.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { RouteHandler } from './context.ts'
+import { described } from './fact-message.ts'
 import { planMove } from './plan-move.ts'
 import { type ErrorReply, errorReply } from './reply.ts'
 import { requireReadableUnit, unitNotFoundReply } from './units.ts'
@@ -23,8 +25,14 @@ export function toSteps(view: ClusterView, nowMs: number): FleetSteps {
     transitions: transitions.length === 0 ? undefined : transitions,
     groups: byKey(records.steps).map(([group, { steps, waitsFor }]) => ({
       group,
-      steps: steps.map(({ kind, unit, machine, to, cause }) => ({ kind, unit, machineId: machine, to, cause })),
-      waitsFor,
+      steps: steps.map(({ kind, unit, machine, to, cause }) => ({
+        kind,
+        unit,
+        machineId: machine,
+        to,
+        cause: described(cause, describeStepCause, view),
+      })),
+      waitsFor: waitsFor && described(waitsFor, describeWait, view),
     })),
     requests: byKey(records.stepRequest).map(([unit, { kind, machine, to, cause }]) => ({
       kind,
@@ -37,21 +45,22 @@ export function toSteps(view: ClusterView, nowMs: number): FleetSteps {
 }
 
 /** The units that may be unavailable on purpose, each for at most its `ReadyTimeoutSec=`. */
-function listTransitions({ records, units }: ClusterView, nowMs: number) {
-  const since = (atMs: number | undefined, names: readonly string[], cause: string, machineId?: string) =>
+function listTransitions(view: ClusterView, nowMs: number) {
+  const { records, units } = view
+  const since = (atMs: number | undefined, names: readonly string[], cause: StepCause, machineId?: string) =>
     names.flatMap((name) => {
       const unit = units.get(name)
       if (atMs === undefined || unit === undefined) return []
       const ageMs = nowMs - atMs
       // The time comes from another machine's clock, which may be ahead.
       const isRecent = Math.abs(ageMs) < readFleetSettings(name, unit.options).readyTimeoutMs
-      return isRecent ? [{ unit: name, machineId, cause, ageMs }] : []
+      return isRecent ? [{ unit: name, machineId, cause: described(cause, describeStepCause, view), ageMs }] : []
     })
   const ofSteps = byKey(records.steps).flatMap(([, { steps, spares = [], spareCreatedAtMs }]) => [
     ...steps.flatMap(({ unit, interrupts = [], machine, cause, interruptedAtMs }) =>
       since(interruptedAtMs, [unit, ...interrupts], cause, machine),
     ),
-    ...since(spareCreatedAtMs, spares, 'start as a spare'),
+    ...since(spareCreatedAtMs, spares, { kind: 'spare' }),
   ])
   const ofScale = byKey(records.application).flatMap(([, { scaledUp }]) => {
     if (scaledUp === undefined) return []
@@ -59,7 +68,7 @@ function listTransitions({ records, units }: ClusterView, nowMs: number) {
     const added = []
     // Instances have consecutive numbers and one timeout, so the first that is absent or too old ends the list.
     for (let number = above + 1; ; number++) {
-      const [found] = since(atMs, [instanceName(group, number)], 'scale-up')
+      const [found] = since(atMs, [instanceName(group, number)], { kind: 'scale-up' })
       if (found === undefined) return added
       added.push(found)
     }

@@ -1,10 +1,16 @@
 /** Codecs for the values of applications, steps and blobs. None of them is in fleet. */
 
-import { fileEntriesSchema, revisionSchema, sha256Schema, updateFailureSchema } from '@cluster/fleet-api/internal'
+import { fileEntriesSchema, revisionSchema, sha256Schema } from '@cluster/fleet-api/internal'
 import { err, ok, type Result } from '@cluster/prelude'
 import { portableLatin1Codec } from '@cluster/prelude/internal'
 import type { Application, GroupSteps, Revision, StepRequest } from '@cluster/rollout'
 import { applicationStates, type FileSet, rebalanceCause, revisionLimits } from '@cluster/rollout/internal'
+import {
+  instanceFailureSchema,
+  revisionCauseSchema,
+  stepCauseSchema,
+  stepWaitSchema,
+} from '@cluster/rollout/internal/schemas'
 import * as v from 'valibot'
 import { type DecodeError, parseStoredJson } from './stored-value.ts'
 
@@ -18,6 +24,14 @@ export const jsonCodec = <Value>(schema: v.GenericSchema<unknown, Value>) => ({
 const optionalText = v.optional(v.string())
 const flag = v.optional(v.literal(true))
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
+const updateFailure = v.optional(
+  v.object({
+    unit: v.string(),
+    machine: optionalText,
+    reason: instanceFailureSchema,
+    log: v.optional(v.array(v.string())),
+  }),
+)
 
 export const application = jsonCodec<Application>(
   v.object({
@@ -28,10 +42,10 @@ export const application = jsonCodec<Application>(
         sha256: sha256Schema,
         atMs: v.number(),
         user: v.string(),
-        cause: v.string(),
+        cause: revisionCauseSchema,
         outcome: v.optional(v.picklist(['done', 'rolled-back', 'halted', 'superseded'])),
         takenOver: v.optional(v.array(v.string())),
-        failure: updateFailureSchema,
+        failure: updateFailure,
       }),
     ),
     good: v.optional(count),
@@ -40,7 +54,7 @@ export const application = jsonCodec<Application>(
     isPromoted: flag,
     isForced: flag,
     unitsToStart: v.optional(v.array(v.string())),
-    rollbackFailure: updateFailureSchema,
+    rollbackFailure: updateFailure,
   }),
 )
 
@@ -56,11 +70,11 @@ export const groupSteps = jsonCodec<GroupSteps>(
         interrupts: v.optional(v.array(v.string())),
         to: optionalText,
         avoid: v.optional(v.array(v.string())),
-        cause: v.string(),
+        cause: stepCauseSchema,
         interruptedAtMs: v.optional(v.number()),
       }),
     ),
-    waitsFor: optionalText,
+    waitsFor: v.optional(stepWaitSchema),
     spares: v.optional(v.array(v.string())),
     spareCreatedAtMs: v.optional(v.number()),
     recoveries: v.optional(

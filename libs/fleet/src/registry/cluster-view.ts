@@ -196,3 +196,9 @@ export const placementsOfMissingUnits = ({ leftovers }: ClusterView): readonly P
 /** Decodes the entry of the engine lease, if there is one. */
 export const decodeEngineLeaseEntry = (entry: KvEntry | undefined): RegistryEngineLease | undefined =>
   entry && { ...decodeLease(entry.value), revision: entry.revision, ttlSeconds: entry.ttlSeconds }
+
+/** Returns a function that names a machine in a message: by its host name, or else by the start of its ID. */
+export const machineNamer =
+  ({ machines, records }: ClusterView) =>
+  (id: string): string =>
+    (machines.get(id) ?? records.machineRecord.get(id))?.hostName ?? id.slice(0, 8)

@@ -1,6 +1,7 @@
 /** Codecs for the values of coordinated reboots. None of them is in fleet. */
 import type { RebootRequest, RebootSlots } from '@cluster/rollout'
 import { rebootSlotStates, rebootSources } from '@cluster/rollout/internal'
+import { waitSchema } from '@cluster/rollout/internal/schemas'
 import * as v from 'valibot'
 import { jsonCodec } from './application-codecs.ts'
 import { epochMsSchema, sanitizeLine } from './stored-value.ts'
@@ -32,11 +33,11 @@ export const rebootSlots = jsonCodec<RebootSlots>(
         sinceMs: epochMsSchema,
         units: v.optional(v.array(v.object({ unit: line, invocation: v.optional(v.string()) }))),
         isOverdue: v.optional(v.literal(true)),
-        waitsFor: v.optional(line),
+        waitsFor: v.optional(waitSchema),
       }),
     ),
-    waitsFor: v.optional(line),
-    waits: v.optional(v.array(v.object({ machine: line, waitsFor: line, sinceMs: epochMsSchema }))),
+    waitsFor: v.optional(waitSchema),
+    waits: v.optional(v.array(v.object({ machine: line, waitsFor: waitSchema, sinceMs: epochMsSchema }))),
     deferred: v.optional(v.array(line)),
   }),
 )

@@ -11,7 +11,7 @@ const seen = unitKeys(unit, '[Service]\nExecStart=/bin/serve\n')
 const view = viewOf(seen)
 const text: UnitText = { hash: view.units.get(unit)?.hash ?? '', text: '', options: [] }
 const otherObject = encodeJobObject({ name: unit, hash: 'b'.repeat(40) })
-const revisions = [{ number: 1, sha256: '0'.repeat(64), atMs: 0, user: 'ann', cause: 'apply' }]
+const revisions = [{ number: 1, sha256: '0'.repeat(64), atMs: 0, user: 'ann', cause: { kind: 'apply' } as const }]
 const rolling: Application = { state: 'rolling', revisions, scale: {} }
 
 it.each<[Write, string, string]>([

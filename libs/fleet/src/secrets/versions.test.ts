@@ -13,7 +13,13 @@ const password = (current: number | undefined, versions = [1, 2, 3, 4]): Indexed
 
 /** Three revisions, of which the second is the good one. Revision N names version N. */
 function shop(state: Application['state'], ...lines: readonly string[]): StoredApplication {
-  const records = [1, 2, 3].map((number) => ({ number, sha256: '', atMs: 0, user: 'ann', cause: 'apply' }))
+  const records = [1, 2, 3].map((number) => ({
+    number,
+    sha256: '',
+    atMs: 0,
+    user: 'ann',
+    cause: { kind: 'apply' } as const,
+  }))
   const revision = (number: number): Revision => ({
     groups: [{ name: 'db.service', text: boundText(number, ...lines), targetState: 'launched', source: 'db.service' }],
     sources: [],

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { createFakeCluster, group } from '../../test/fake-cluster.ts'
+import type { StepWait } from '../facts/wait.ts'
 import type { Step } from '../steps.ts'
 import { admitSteps } from './admission.ts'
 import { observeMembers } from './members.ts'
@@ -14,7 +15,7 @@ type Facts = {
   readonly isForced?: boolean
   /** web@3 is a spare. */
   readonly hasSpare?: boolean
-  readonly spareWait?: string
+  readonly spareWait?: StepWait
   /** The steps of db.service: in the store, and planned earlier in this round. */
   readonly stored?: readonly Step[]
   readonly planned?: readonly Step[]
@@ -43,7 +44,7 @@ function admit({ budget = '1', isForced, hasSpare, spareWait, stored = [], plann
   const members = [...observeMembers(round, 'web@.service')]
   const spares = hasSpare ? members.splice(2) : []
   const candidates = members.slice(0, 2).map((member) => {
-    const step: Step = { kind: 'restart', unit: member.unit.name, machine: member.machine, cause: 'restart' }
+    const step: Step = { kind: 'restart', unit: member.unit.name, machine: member.machine, cause: { kind: 'restart' } }
     return { member, step, isForced }
   })
   const input = { group: 'web@.service', members, steps: [], spares, spareWait }
@@ -51,7 +52,7 @@ function admit({ budget = '1', isForced, hasSpare, spareWait, stored = [], plann
 }
 
 const interrupting = (unit: string, kind: Step['kind'] = 'restart'): readonly Step[] => [
-  { kind, unit: 'db.service', interrupts: [unit], cause: kind },
+  { kind, unit: 'db.service', interrupts: [unit], cause: { kind: 'restart' } },
 ]
 
 describe('another member', () => {
@@ -92,7 +93,8 @@ describe('a spare', () => {
     ['a step interrupts it', { stored: interrupting('web@3.service') }],
   ])('stands in for no member while %s', (_, facts) => expect(admit({ ...spare, ...facts })).toEqual([]))
 
-  it('is awaited although the budget allows a step', () => expect(admit({ spareWait: 'it starts' })).toEqual([]))
+  it('is awaited although the budget allows a step', () =>
+    expect(admit({ spareWait: { kind: 'spare-starting' } })).toEqual([]))
 })
 
 it('a member that moves with another unit takes no step of its own', () =>

@@ -1,9 +1,9 @@
 /** Decides which of the wanted steps the budgets allow. A step counts in every group that it interrupts. */
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
-import type { MaxUnavailable } from '@cluster/unit-file'
 import { fitsBudget } from '../budget.ts'
+import type { Blocker, StepWait } from '../facts/wait.ts'
 import { groupOf, type Step } from '../steps.ts'
-import { describeMember, isDown, type Member, observeMembers } from './members.ts'
+import { asBlocker, isDown, type Member, observeMembers } from './members.ts'
 import type { Round } from './round.ts'
 
 /** A step that a member should take. `isForced`: members that are unavailable already do not count. */
@@ -17,7 +17,7 @@ export type AdmissionInput = {
   readonly steps: readonly Step[]
   readonly spares: readonly Member[]
   /** Set while a spare has not passed: only members that are down take a step then. */
-  readonly spareWait: string | undefined
+  readonly spareWait: StepWait | undefined
   /** The instances above the count of another group, if the caller knows them better than that group's stored `spares`. */
   readonly surplusOf?: ((group: string) => readonly string[] | undefined) | undefined
 }
@@ -39,7 +39,7 @@ export type Ledger = {
 export function admitSteps(round: Round, input: AdmissionInput, candidates: readonly Candidate[]) {
   const { group, spareWait } = input
   const admitted: Candidate[] = []
-  let waitsFor: string | undefined
+  let waitsFor: StepWait | undefined
   if (candidates.length === 0) return { admitted, waitsFor }
 
   const others = [...stepsOfOtherGroups(round, group)]
@@ -56,22 +56,22 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
     })
 
   /** Why the budget of a group does not allow a step that interrupts these members of it. */
-  const objection = (name: string, hit: readonly Member[], isForced = false): string | undefined => {
+  const objection = (name: string, hit: readonly Member[], isForced = false): StepWait | undefined => {
     const ledger = ledgerOf(name)
     const { away, inStep, size, passedSpares } = ledger
     const serving = hit.filter((member) => !isDown(member))
     const { maxUnavailable } = serving[0]?.settings ?? {}
-    if (serving.length === 0 || (isForced && inStep.size === 0)) return undefined
+    if (maxUnavailable === undefined || (isForced && inStep.size === 0)) return undefined
     const added = serving.filter(({ key }) => !away.has(key)).length
     if (fitsBudget(maxUnavailable, { size, away: away.size, passedSpares }, added)) return undefined
     const [first] = away
-    const why = describeAway(round, ledger, first ?? '') ?? `the step would take ${added} of ${name} down`
-    return `${why}, and ${renderBudget(maxUnavailable)}`
+    const blocker = blockerIn(round, ledger, first ?? '')
+    return { kind: 'budget', group: name, limit: maxUnavailable, action: 'step', needed: added, blocker }
   }
 
-  const tryToAdmit = ({ member, step, isForced }: Candidate): string | undefined => {
-    if (input.steps.length + admitted.length >= stepsMax) return `${stepsMax} steps are under way`
-    if (moving.has(member.key)) return `${member.unit.name} moves with another unit`
+  const tryToAdmit = ({ member, step, isForced }: Candidate): StepWait | undefined => {
+    if (input.steps.length + admitted.length >= stepsMax) return { kind: 'step-limit', count: stepsMax }
+    if (moving.has(member.key)) return { kind: 'companion', unit: member.unit.name }
     const own = isDown(member) ? undefined : (spareWait ?? objection(group, [member], isForced))
     if (own !== undefined) return own
     const interrupts = interruptedUnits(round, member, step)
@@ -93,10 +93,11 @@ export function admitSteps(round: Round, input: AdmissionInput, candidates: read
 }
 
 /** Why a member of a ledger is away; `undefined` if the ledger has no such member. */
-export function describeAway(round: Round, { members, inStep }: Ledger, key: string): string | undefined {
+export function blockerIn(round: Round, { members, inStep }: Ledger, key: string): Blocker | undefined {
   const member = members.get(key)
   if (member === undefined) return undefined
-  return inStep.has(key) && !member.isRebooting ? `${member.unit.name} is in a step` : describeMember(round, member)
+  const blocker = asBlocker(round, member)
+  return inStep.has(key) && !member.isRebooting ? { ...blocker, state: 'in-step' } : blocker
 }
 
 /** Broken members first. Members without data last, because their step cannot end until they report again. */
@@ -166,7 +167,3 @@ function interruptedUnits({ cluster }: Round, { unit, machine }: Member, { kind 
   }
   return [...found].slice(1)
 }
-
-/** A budget as its line in a unit file. */
-export const renderBudget = (budget: MaxUnavailable | undefined): string =>
-  `MaxUnavailable=${budget !== undefined && 'percent' in budget ? `${budget.percent}%` : budget?.count}`

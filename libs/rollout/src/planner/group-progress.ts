@@ -2,7 +2,8 @@
 import { hasMetadata, hasRequiredLabels } from '@cluster/scheduler/internal'
 import { readFleetSettings } from '@cluster/unit-file'
 import type { Application, UpdateFailure } from '../application.ts'
-import { describeMember, keepTimers, type Member, observeMembers } from './members.ts'
+import type { StepCause } from '../facts/cause.ts'
+import { keepTimers, type Member, observeMembers, waitForInstance } from './members.ts'
 import type { UnitText } from './observation.ts'
 import type { GroupSpec } from './parsed-revision.ts'
 import type { Round } from './round.ts'
@@ -18,8 +19,8 @@ export type ApplicationContext = {
   readonly isUpdating: boolean
   /** The members go back to earlier texts, automatically or by `rollback`. */
   readonly isRollback: boolean
-  /** The cause of its steps: `revision 8`. */
-  readonly cause: string
+  /** The cause of its steps. */
+  readonly cause: StepCause
 }
 
 /** One group in the revisions that matter. */
@@ -118,6 +119,7 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
       (stored.targetState === goal?.targetState || !application.unitsToStart?.includes(unit))
     )
   })
+  const awaited = isUpdating ? (unproven ?? starting) : undefined
   const hasOutdated = outdated.some(({ member }) => member.availability !== 'stopped')
   return {
     name,
@@ -141,10 +143,8 @@ export function observeGroup(round: Round, context: ApplicationContext, specs: G
     isProven: unproven === undefined,
     /** Whether the groups that come after this one may begin. */
     isUpdated: isStored && !hasOutdated && unproven === undefined && canarySize === 0,
-    /** The member that keeps the update from ending, in words. */
-    waitsFor: isUpdating
-      ? [unproven, starting].flatMap((member) => (member === undefined ? [] : describeMember(round, member)))[0]
-      : undefined,
+    /** The instance that keeps the update from ending. */
+    waitsFor: awaited && waitForInstance(round, awaited),
   }
 }
 
@@ -158,9 +158,5 @@ function isLeaving({ cluster }: Round, { unit, machine, hash }: Member, text: Un
   return status !== 'missing' && !(hasLabels && hasMetadata(requirementsOf(unit.name, text).metadata, metadata))
 }
 
-const failureOf = ({ unit, machine, failure }: Member): UpdateFailure => ({
-  unit: unit.name,
-  machine,
-  text: failure?.text ?? '',
-  log: failure?.log,
-})
+const failureOf = ({ unit, machine, failure }: Member): UpdateFailure | undefined =>
+  failure && { unit: unit.name, machine, reason: failure.reason, log: failure.log }

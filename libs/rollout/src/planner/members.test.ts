@@ -47,7 +47,7 @@ describe('MinReadySec=', () => {
     { kind: 'move' },
   ])('does not count for the run from before a step: $kind', (step) => {
     const { at, steps } = createMember()
-    steps.set(api.name, { steps: [{ ...step, unit: api.name, machine: 'm1', cause: 'test' }] })
+    steps.set(api.name, { steps: [{ ...step, unit: api.name, machine: 'm1', cause: { kind: 'restart' } }] })
     at(0, { order: '1' })
     expect(at(10, { order: '1' })?.hasPassed).toBe(false)
   })
@@ -81,7 +81,7 @@ describe('ReadyTimeoutSec=', () => {
     expect(at(100, changes)).toMatchObject({ failing: undefined })
     at(100, unready)
     expect(at(119.999, unready)).toMatchObject({ failing: undefined, changesAtMs: 120_000 })
-    expect(at(120, unready)?.failing?.text).toBe('not ready after 20 s')
+    expect(at(120, unready)?.failing?.reason).toEqual({ kind: 'ready-timeout', timeoutMs: 20_000 })
   })
 
   it('begins again on another machine', () => {
@@ -124,7 +124,7 @@ it('the third exit since the beginning of an update fails it', () => {
   at(0, { restarts: 0 }, 'first')
   at(1, { restarts: 7 }, 'second')
   expect(at(10, { restarts: 9 }, 'second')).toMatchObject({ failure: undefined })
-  expect(at(20, { restarts: 10 }, 'second')?.failure?.text).toBe('ended 3 times')
+  expect(at(20, { restarts: 10 }, 'second')?.failure?.reason).toEqual({ kind: 'exits', count: 3 })
 })
 
 it('a member in a restart loop is unavailable until it has passed', () => {
@@ -137,7 +137,7 @@ it('a member in a restart loop is unavailable until it has passed', () => {
 it('a server that exits with status 0 fails an update', () => {
   const { at, put } = createMember()
   put('api', api, { ended: { machine: 'm1' } })
-  expect(at(0, { status: 'succeeded' })?.failure?.text).toBe('exited with status 0 instead of serving')
+  expect(at(0, { status: 'succeeded' })?.failure?.reason).toEqual({ kind: 'quit' })
 })
 
 it('a failed check does not hide the log of the crash before it', () => {

@@ -1,5 +1,7 @@
 /** The members of a group as the planner sees them: available or not, passed or not, failing or not. */
 import type { FleetSettings } from '@cluster/unit-file'
+import type { InstanceFailure } from '../facts/failure.ts'
+import type { Blocker, StepWait } from '../facts/wait.ts'
 import type { Step } from '../steps.ts'
 import { type MemberTimer, nextMemberTimer } from './member-timer.ts'
 import type { ObservedMachine, Problem, Run, StoredUnit } from './observation.ts'
@@ -11,6 +13,9 @@ import { settingsOf } from './unit-text.ts'
  * members do not count at all.
  */
 type Availability = 'ready' | 'unready' | 'unplaced' | 'unknown' | 'lost' | 'stopped'
+
+/** A failure with the unit's last log lines. */
+type Failure = { readonly reason: InstanceFailure; readonly log?: Problem['log'] }
 
 /** A scheduled unit, or a global unit on one machine. */
 export type Member = {
@@ -31,9 +36,9 @@ export type Member = {
   readonly isStuck: boolean
   readonly hasPassed: boolean
   /** Set if systemd has given it up, or it has not passed within `ReadyTimeoutSec=`. */
-  readonly failing: (Problem & { readonly sinceMs: number }) | undefined
+  readonly failing: (Failure & { readonly sinceMs: number }) | undefined
   /** Why it would fail an update: it is `failing`, or one of the reasons that count only in an update. */
-  readonly failure: Problem | undefined
+  readonly failure: Failure | undefined
   readonly timer: MemberTimer | undefined
   /** When time alone changes one of the above. */
   readonly changesAtMs: number
@@ -119,9 +124,9 @@ function observeMember(
         })
       : undefined
   const hasPassed = timer?.readySinceMs !== undefined && timer.notPassedSinceMs === undefined
-  const problem = run === undefined ? { text: 'no machine can run it' } : (pending?.problem ?? timer?.problem)
+  const problem = run && (pending?.problem ?? timer?.problem)
   const graceMs = isUpdating && run !== undefined ? cluster.lossDelayMs() : 0
-  const failing = timer && failingOf(timer, settings, problem, { nowMs, graceMs })
+  const failing = timer && failingOf(timer, settings, problem, { nowMs, graceMs, isPlaced: run !== undefined })
   const { now = 0, atPass = 0, atUpdate = 0 } = timer?.restarts ?? {}
   const isReady = (run?.status === 'ready' || run?.status === 'succeeded') && now - atPass < exitsMax
   const hasQuit =
@@ -142,10 +147,10 @@ function observeMember(
     failing,
     failure:
       timer &&
-      (pending?.problem ??
+      ((pending?.problem && withProblem({ kind: 'not-prepared' }, pending.problem)) ??
         failing ??
-        (now - atUpdate >= exitsMax ? withPrefix(`ended ${exitsMax} times`, problem) : undefined) ??
-        (hasQuit ? { text: 'exited with status 0 instead of serving' } : undefined)),
+        (now - atUpdate >= exitsMax ? withProblem({ kind: 'exits', count: exitsMax }, problem) : undefined) ??
+        (hasQuit ? { reason: { kind: 'quit' } } : undefined)),
     timer,
     changesAtMs: earliestAfter(nowMs, [
       plus(hasPassed ? undefined : timer?.readySinceMs, settings.minReadyMs),
@@ -184,39 +189,40 @@ function failingOf(
   timer: MemberTimer,
   settings: FleetSettings,
   problem: Problem | undefined,
-  { nowMs, graceMs }: { readonly nowMs: number; readonly graceMs: number },
+  { nowMs, graceMs, isPlaced }: { readonly nowMs: number; readonly graceMs: number; readonly isPlaced: boolean },
 ): Member['failing'] {
   const { failedSinceMs, notPassedSinceMs, readySinceMs, fetchingSinceMs, invokedAtMs } = timer
-  if (failedSinceMs !== undefined) return { text: 'it has failed', ...problem, sinceMs: failedSinceMs }
+  if (failedSinceMs !== undefined) return { ...withProblem({ kind: 'failed' }, problem), sinceMs: failedSinceMs }
   const fetchDeadlineMs = plus(fetchingSinceMs, fetchTimeoutMs)
-  if (nowMs >= fetchDeadlineMs)
-    return { text: 'its files or image were not fetched within an hour', sinceMs: fetchDeadlineMs }
+  if (nowMs >= fetchDeadlineMs) return { reason: { kind: 'fetch-timeout' }, sinceMs: fetchDeadlineMs }
   const deadlineMs = plus(notPassedSinceMs, settings.readyTimeoutMs)
   // A run that became ready in time may complete its `MinReadySec=`.
   if (readySinceMs !== undefined && readySinceMs <= deadlineMs) return undefined
   // A run that becomes ready too late shows that its machine was alive at the deadline.
   const hasOutlivedDeadline = readySinceMs !== undefined && invokedAtMs <= deadlineMs
   if (nowMs < deadlineMs + graceMs && !hasOutlivedDeadline) return undefined
-  return { ...withPrefix(`not ready after ${settings.readyTimeoutMs / 1000} s`, problem), sinceMs: deadlineMs }
+  const kind = isPlaced ? 'ready-timeout' : 'unplaced'
+  return { ...withProblem({ kind, timeoutMs: settings.readyTimeoutMs }, problem), sinceMs: deadlineMs }
 }
 
 const plus = (atMs: number | undefined, ms: number): number => (atMs ?? Number.POSITIVE_INFINITY) + ms
 
-const withPrefix = (prefix: string, problem: Problem | undefined): Problem =>
-  problem === undefined ? { text: prefix } : { text: `${prefix}: ${problem.text}`, log: problem.log }
+const withProblem = (reason: InstanceFailure, problem: Problem | undefined): Failure => ({
+  reason: { ...reason, ...(problem && { detail: problem.text }) },
+  log: problem?.log,
+})
 
-/** Why a member is not available or has not passed, for `waitsFor`: "web@3.service is not ready". */
-export function describeMember({ cluster }: Round, { unit, machine, availability, run, isRebooting }: Member): string {
-  const machineName = cluster.machine(machine ?? cluster.home(unit.name) ?? '').name
-  if (isRebooting) return `${unit.name} is on ${machineName}, which reboots`
-  const name = unit.requirements.global ? `${unit.name} on ${machineName}` : unit.name
-  const phrases: Readonly<Record<Availability, string>> = {
-    ready: 'has not passed yet',
-    unready: run?.status === 'held' ? 'waits for StartAfter=' : 'is not ready',
-    unplaced: 'has no machine',
-    unknown: 'has not reported its state',
-    lost: `is on ${machineName}, which is lost`,
-    stopped: 'is stopped',
-  }
-  return `${name} ${phrases[availability]}`
+/** Why an instance is not available, or has not passed. */
+export function asBlocker({ cluster }: Round, { unit, machine, availability, run, isRebooting }: Member): Blocker {
+  const isGlobal = unit.requirements.global || undefined
+  const instance = { unit: unit.name, machine: machine ?? cluster.home(unit.name), isGlobal }
+  if (isRebooting) return { ...instance, state: 'rebooting' }
+  if (availability === 'unready' && run?.status === 'held') return { ...instance, state: 'held' }
+  return { ...instance, state: availability === 'ready' ? 'not-passed' : availability }
 }
+
+/** The wait for an instance to pass. */
+export const waitForInstance = (round: Round, member: Member): StepWait => ({
+  kind: 'instance',
+  blocker: asBlocker(round, member),
+})

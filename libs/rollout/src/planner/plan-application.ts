@@ -141,11 +141,10 @@ function contextOf(name: string, application: Application): ApplicationContext {
   const isRolling = state === 'rolling' || state === 'paused'
   const isUpdating = isRolling || state === 'rolling-back'
   const last = revisions.at(-1)
-  const isRollback = state === 'rolling-back' || (isRolling && last?.cause.startsWith('rollback') === true)
-  const revision = `revision ${isBack(application) ? good : last?.number}`
-  const cause =
-    state === 'rolling-back' ? `rollback to ${revision}` : isUpdating ? revision : `differs from ${revision}`
-  return { name, application, isRolling, isUpdating, isRollback, cause }
+  const isRollback = state === 'rolling-back' || (isRolling && last?.cause.kind === 'rollback')
+  const revision = (isBack(application) ? good : last?.number) ?? 0
+  const kind = state === 'rolling-back' ? 'rollback' : isUpdating ? 'update' : 'drift'
+  return { name, application, isRolling, isUpdating, isRollback, cause: { kind, revision } }
 }
 
 /** The groups that the application is to have. Its other groups are removed. */
@@ -181,7 +180,7 @@ function foreignUnit({ cluster }: Round, application: string, group: GroupSpecs)
   for (const unit of namesOf(group)) {
     const owner = cluster.owner(unit)
     if (owner === undefined || owner === application || cluster.application(owner) === undefined) continue
-    return [{ unit, text: `it belongs to the application ${owner}` }]
+    return [{ unit, reason: { kind: 'foreign-unit', application: owner } }]
   }
   return []
 }

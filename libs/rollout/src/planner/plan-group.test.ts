@@ -8,7 +8,9 @@ function clusterInStep(step: Pick<Step, 'kind' | 'order' | 'hash'>) {
   const cluster = createFakeCluster()
   cluster.put('api', group('api', 'v1'))
   cluster.pass(2)
-  cluster.steps.set('api.service', { steps: [{ ...step, unit: 'api.service', machine: 'm1', cause: 'test' }] })
+  cluster.steps.set('api.service', {
+    steps: [{ ...step, unit: 'api.service', machine: 'm1', cause: { kind: 'restart' } }],
+  })
   return cluster
 }
 

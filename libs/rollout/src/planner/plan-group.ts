@@ -3,6 +3,8 @@
  * step follows from the stored step, so any leader can finish it.
  */
 
+import { factKey } from '../facts/fact.ts'
+import type { StepWait } from '../facts/wait.ts'
 import { type GroupSteps, groupOf, type Step } from '../steps.ts'
 import { type AdmissionInput, admitSteps, type Candidate } from './admission.ts'
 import { isDown, keepTimers, type Member, observeMembers } from './members.ts'
@@ -26,7 +28,7 @@ export type GroupDemands = {
   /** Whether a failure of the member fails the update, instead of being recovered. */
   readonly isJudged: (member: Member) => boolean
   readonly planSpares: (need: SpareNeed) => SparesPlan
-  readonly waitsFor?: string | undefined
+  readonly waitsFor?: StepWait | undefined
 }
 
 /** Plans a group that no application updates: its requests, drains and recoveries. */
@@ -199,7 +201,7 @@ function isSame(one: GroupSteps | undefined, other: GroupSteps | undefined): boo
 
 const summaryOf = ({ waitsFor, spares, recoveries = [] }: GroupSteps): string =>
   JSON.stringify([
-    waitsFor,
+    factKey(waitsFor),
     spares,
     recoveries.map(({ member, attempts, failedOn }) => [member, attempts, failedOn.length]),
   ])

@@ -1,5 +1,7 @@
 /** `Recover=`: a member that keeps failing is restarted or moved, with growing pauses. */
 import { type Backoff, backoffMs } from '@cluster/prelude'
+import type { StepCause } from '../facts/cause.ts'
+import { briefFailure } from '../facts/failure.ts'
 import type { Recovery, Step } from '../steps.ts'
 import type { Candidate } from './admission.ts'
 import type { Member } from './members.ts'
@@ -64,7 +66,8 @@ export function planRecovery(
 
 function recover(round: Round, member: Member, before: Recovery | undefined): RecoveryCandidate {
   const { unit, machine = '', settings, run, failing } = member
-  const cause = `Recover=${settings.recover}: ${failing?.text.slice(0, 200)}`
+  const failure = briefFailure(failing?.reason ?? { kind: 'failed' })
+  const cause: StepCause = { kind: 'recovery', mode: settings.recover, failure }
   const record = {
     failedOn: [],
     ...before,

@@ -1,6 +1,7 @@
 /** The steps that operators ask for: by a request to move or restart a unit, and by draining a machine. */
 import { groupBy } from '@cluster/prelude/internal'
 import { isUpdating } from '../application.ts'
+import type { StepCause } from '../facts/cause.ts'
 import { groupOf, rebalanceCause, type Step, type StepRequest } from '../steps.ts'
 import type { Candidate } from './admission.ts'
 import type { Member } from './members.ts'
@@ -10,7 +11,7 @@ import type { Round, Write } from './round.ts'
 export const restartStep = (
   { cluster }: Round,
   { unit, machine }: Member,
-  cause: string,
+  cause: StepCause,
   order = cluster.nextOrder(unit.name),
 ): Step => ({
   kind: 'restart',
@@ -29,12 +30,12 @@ export function drainCandidates({ cluster }: Round, members: readonly Member[]):
   return members.flatMap((member) => {
     const { unit, machine, settings, step } = member
     if (unit.requirements.global || machine === undefined || settings.maxUnavailable === undefined) return []
-    const { status, name, isDrainForced, drainCause = 'drain' } = cluster.machine(machine)
+    const { status, isDrainForced, drainCause = 'drain' } = cluster.machine(machine)
     if (status !== 'draining' || step?.kind === 'move' || !cluster.canMove(unit.name, {})) return []
     return [
       {
         member,
-        step: { kind: 'move', unit: unit.name, machine, cause: `${drainCause} of ${name}` },
+        step: { kind: 'move', unit: unit.name, machine, cause: { kind: drainCause, machine } },
         isForced: isDrainForced,
       },
     ]
@@ -65,8 +66,8 @@ export function planRequests(round: Round, group: string, members: readonly Memb
         const { kind, to, order, isForced, cause = 'move' } = before
         const step: Step =
           kind === 'move'
-            ? { kind, unit, machine: member.machine, to, cause }
-            : restartStep(round, member, 'restart', order)
+            ? { kind, unit, machine: member.machine, to, cause: { kind: cause } }
+            : restartStep(round, member, { kind }, order)
         if (kind === 'restart' || round.cluster.canMove(unit, { to })) candidates.push({ member, step, isForced })
       }
     }
@@ -80,7 +81,7 @@ function isQueued({ cluster }: Round, { after }: StepRequest, group: string, goi
   const steps = groupOf(after) === group ? going : (cluster.steps(groupOf(after))?.steps ?? [])
   return (
     cluster.request(after)?.cause === rebalanceCause ||
-    steps.some(({ unit, cause }) => unit === after && cause === rebalanceCause)
+    steps.some(({ unit, cause }) => unit === after && cause.kind === rebalanceCause)
   )
 }
 

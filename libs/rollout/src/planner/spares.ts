@@ -4,8 +4,9 @@
  */
 
 import { parseFleetName } from '@cluster/unit-file/internal'
+import type { StepWait } from '../facts/wait.ts'
 import { instanceName } from '../revision-members.ts'
-import { describeMember, isDown, type Member } from './members.ts'
+import { asBlocker, isDown, type Member, waitForInstance } from './members.ts'
 import type { UnitText } from './observation.ts'
 import type { GroupSpec } from './parsed-revision.ts'
 import type { Round, Write } from './round.ts'
@@ -38,9 +39,9 @@ export type SparesPlan = {
   readonly spares: readonly Member[]
   readonly writes: readonly Write[]
   /** Set while steps must wait for a spare. */
-  readonly spareWait?: string | undefined
+  readonly spareWait?: StepWait | undefined
   /** Set while instances must wait for their removal. */
-  readonly removalWait?: string | undefined
+  readonly removalWait?: StepWait | undefined
 }
 
 /** The writes that create a unit of an application. The owner comes first, so that no unit is ever without it. */
@@ -80,7 +81,7 @@ export function planSpares(round: Round, input: SparesInput, need: SpareNeed): S
     ? surplus.findLast((each) => each.machine !== undefined && each.availability !== 'lost')
     : undefined
   if (yielding !== undefined)
-    return { spares: [], writes: [destroy(yielding)], spareWait: `${yielding.unit.name} gives up its machine` }
+    return { spares: [], writes: [destroy(yielding)], spareWait: { kind: 'spare-yields', unit: yielding.unit.name } }
 
   const needed = members.find(({ availability, hasPassed }) => availability !== 'stopped' && !hasPassed)
   const doAllServe = needed === undefined && !isMemberInStep && [...input.memberNames].every(cluster.unit)
@@ -93,20 +94,20 @@ export function planSpares(round: Round, input: SparesInput, need: SpareNeed): S
     doAllServe && text !== undefined
       ? unwanted.filter((each) => each.hash !== text.hash && !removed.includes(each))
       : []
-  const removalWait = needed && removed.length < unwanted.length ? describeMember(round, needed) : undefined
+  const removalWait = needed && removed.length < unwanted.length ? waitForInstance(round, needed) : undefined
   const completions = spares.flatMap(({ unit }) => createCompanions(round, input, unit.name))
   const plan = { spares, writes: [...[...removed, ...superseded].map(destroy), ...completions], removalWait }
 
   // A failing spare fails an update. Other steps go on without it.
   const pending = spares.find(({ hasPassed, failing }) => !hasPassed && failing === undefined)
-  const spareWait = pending && `the spare ${describeMember(round, pending)}`
+  const spareWait: StepWait | undefined = pending && { kind: 'spare', blocker: asBlocker(round, pending) }
   if (text === undefined || !doStepsWait || spares.length >= count || isMemberStranded) return { ...plan, spareWait }
   // One change at a time: the next round sees which names and machines are free.
   if (removed.length > 0 || spares.some(({ machine }) => machine === undefined))
-    return { ...plan, spareWait: spareWait ?? 'a spare is being started' }
+    return { ...plan, spareWait: spareWait ?? { kind: 'spare-starting' } }
   const name = freeInstanceName(round, input)
   if (!cluster.canPlace(name, text, missingCompanions(round, input, name)))
-    return { ...plan, spareWait: spareWait ?? (isSure ? undefined : 'machines have not registered again yet') }
+    return { ...plan, spareWait: spareWait ?? (isSure ? undefined : { kind: 'machines-missing' }) }
   return {
     ...plan,
     writes: [
@@ -114,7 +115,7 @@ export function planSpares(round: Round, input: SparesInput, need: SpareNeed): S
       ...createCompanions(round, input, name),
       ...createUnit(round, input.application, name, text, 'launched'),
     ],
-    spareWait: `the spare ${name} is being started`,
+    spareWait: { kind: 'spare-starting', unit: name },
   }
 }
 

@@ -67,7 +67,8 @@ export function updateGroup(
     goalOf: group.goalOf,
     isJudged: group.isJudged,
     candidates: [...updates, ...starts.candidates],
-    waitsFor: blockedBy !== undefined && !group.isUpdated ? `${blockedBy} is updated first` : group.waitsFor,
+    waitsFor:
+      blockedBy !== undefined && !group.isUpdated ? { kind: 'earlier-group', group: blockedBy } : group.waitsFor,
     planSpares: (need) => planSpares(round, instances, need),
   })
   return {

@@ -1,8 +1,10 @@
 /** What a reboot means for the units of a machine: whether their budgets allow it, whether they have left, and are back. */
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
 import { unavailableLimit } from '../budget.ts'
-import { describeAway, keysOf, openLedger, renderBudget } from '../planner/admission.ts'
-import { describeMember, isDown, keepTimers, type Member, observeMembers } from '../planner/members.ts'
+import { briefFailure } from '../facts/failure.ts'
+import type { Blocker, Wait } from '../facts/wait.ts'
+import { blockerIn, keysOf, openLedger } from '../planner/admission.ts'
+import { asBlocker, isDown, keepTimers, type Member, observeMembers, waitForInstance } from '../planner/members.ts'
 import type { Round } from '../planner/round.ts'
 import { groupOf } from '../steps.ts'
 import type { RebootSlot } from './reboot.ts'
@@ -28,6 +30,8 @@ export type BudgetQuestion = {
 const awaitedUnitsMax = 200
 
 const invocationOf = ({ run }: Member): string | undefined => run?.invocation?.slice(-8)
+
+const waitForUnit = (unit: string, state: Blocker['state']): Wait => ({ kind: 'instance', blocker: { unit, state } })
 
 /** Creates the checks for one plan. Call `keepTimers` at its end. */
 export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMachine) {
@@ -56,15 +60,13 @@ export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMa
   const canLeave = ({ unit }: Member): boolean => !unit.requirements.global && cluster.canMove(unit.name, {})
 
   /** The members of a group that other reboots have taken down. A ledger lacks those of global units on absent machines. */
-  const downByReboots = (group: string, slots: readonly RebootSlot[]): ReadonlyMap<string, string> =>
+  const downByReboots = (group: string, slots: readonly RebootSlot[]): ReadonlyMap<string, Blocker> =>
     new Map(
       slots.flatMap(({ machine, units = [] }) =>
         units.flatMap(({ unit: name }) => {
           const unit = groupOf(name) === group ? cluster.unit(name) : undefined
           const key = unit?.requirements.global ? `${name}/${machine}` : unit?.machine === machine ? name : undefined
-          return key === undefined
-            ? []
-            : [[key, `${name} is on ${cluster.machine(machine).name}, which reboots`] as const]
+          return key === undefined ? [] : [[key, { unit: name, machine, state: 'rebooting' }] as const]
         }),
       ),
     )
@@ -85,8 +87,8 @@ export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMa
     const staying = away.length < limitOfMoves ? serving.filter(stays) : serving
     if (staying.length === 0 || away.length + staying.length <= limit) return undefined
     const [key] = away
-    const why = key === undefined ? undefined : (rebooting.get(key) ?? describeAway(round, ledger, key))
-    return `${why ?? `the reboot would take ${staying.length} of ${group} down`}, and ${renderBudget(maxUnavailable)}`
+    const blocker = key === undefined ? undefined : (rebooting.get(key) ?? blockerIn(round, ledger, key))
+    return { kind: 'budget', group, limit: maxUnavailable, action: 'reboot', needed: staying.length, blocker } as const
   }
 
   return {
@@ -99,7 +101,7 @@ export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMa
     isMovingOff: (machine: string): boolean => steps.some((step) => step.kind === 'move' && step.machine === machine),
 
     /** Why a budget does not allow the machine's reboot. A member that is down already needs no budget. */
-    budgetObjection(question: BudgetQuestion): string | undefined {
+    budgetObjection(question: BudgetQuestion): Wait | undefined {
       const serving = membersOn(question.machine).filter((member) => !isDown(member))
       for (const [group, members] of groupBy(serving, ({ unit }) => groupOf(unit.name))) {
         const objection = groupObjection(group, members, question)
@@ -109,16 +111,14 @@ export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMa
     },
 
     /** Why the drain of the machine is not over: a unit has yet to leave it, or to run on its next machine. */
-    drainWait(machine: string): string | undefined {
+    drainWait(machine: string): Wait | undefined {
       const step = steps.find((each) => each.machine === machine && each.kind !== 'restart')
-      if (step !== undefined) return `${step.unit} is ${step.kind === 'move' ? 'moving' : 'being updated'}`
+      if (step !== undefined) return waitForUnit(step.unit, step.kind === 'move' ? 'moving' : 'updating')
       const leaving = membersOn(machine).find(canLeave)?.unit.name
-      if (leaving !== undefined) {
-        const why = cluster.steps(groupOf(leaving))?.waitsFor
-        return `${leaving} has yet to move${why === undefined ? '' : `: ${why}`}`
-      }
+      if (leaving !== undefined)
+        return { kind: 'move', unit: leaving, waitsFor: cluster.steps(groupOf(leaving))?.waitsFor }
       const stopping = membersOf(unitsOn(machine), machine).find((member) => member.machine !== machine)
-      if (stopping !== undefined) return `${stopping.unit.name} has yet to stop`
+      if (stopping !== undefined) return waitForUnit(stopping.unit.name, 'stopping')
       // The store may be away during the reboot, and a unit that has not started by then could not.
       const starting = membersOf(unitsFrom(machine), machine).find(
         ({ machine: place, availability, failing, run }) =>
@@ -126,8 +126,8 @@ export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMa
           (availability === 'unknown' ||
             (availability === 'unready' && failing === undefined && run?.status !== 'held')),
       )
-      if (starting !== undefined) return describeMember(round, starting)
-      return cluster.isAnyMachineMissing() ? 'machines have not registered again yet' : undefined
+      if (starting !== undefined) return waitForInstance(round, starting)
+      return cluster.isAnyMachineMissing() ? { kind: 'machines-missing' } : undefined
     },
 
     /** The units that are ready on the machine, those with a budget first. One that has run to its end is left out. */
@@ -141,15 +141,16 @@ export function createUnitChecks(round: Round, { unitsOn, unitsFrom }: UnitsByMa
         .map((member) => ({ unit: member.unit.name, invocation: invocationOf(member) })),
 
     /** Why a unit that was ready before the reboot is not back. */
-    settleWait({ machine, units = [] }: RebootSlot): string | undefined {
-      const waits = units.flatMap(({ unit, invocation }) => {
+    settleWait({ machine, units = [] }: RebootSlot): Wait | undefined {
+      const waits = units.flatMap(({ unit, invocation }): Wait | readonly [] => {
         const member = memberOf(unit, machine)
         if (member?.unit.targetState !== 'launched') return []
         // A state from before the reboot, ready or stopped, may outlive it by some seconds.
         if (invocation !== undefined && invocationOf(member) === invocation && member.run?.status !== 'succeeded')
-          return `${unit} has not reported its state`
+          return waitForUnit(unit, 'unknown')
         if (member.hasPassed || member.availability === 'stopped') return []
-        return `${describeMember(round, member)}${member.failing === undefined ? '' : `: ${member.failing.text}`}`
+        const failure = member.failing && briefFailure(member.failing.reason)
+        return { kind: 'instance', blocker: asBlocker(round, member), failure }
       })
       return waits[0]
     },

@@ -137,7 +137,9 @@ describe('the budget of a group', () => {
 
   it('refuses a forced reboot while another member is in a step', () => {
     const cluster = clusterWith(['m1', 'm2'], sticky)
-    cluster.steps.set('web@.service', { steps: [{ kind: 'restart', unit: 'web@2.service', machine: 'm2', cause: '' }] })
+    cluster.steps.set('web@.service', {
+      steps: [{ kind: 'restart', unit: 'web@2.service', machine: 'm2', cause: { kind: 'restart' } }],
+    })
     expect(slotsAfter({ cluster, ...forced })).toEqual([])
   })
 
@@ -205,7 +207,9 @@ describe('a machine whose units leave', () => {
 
   it('keeps its slot, and is not cleared, during the step of a move', () => {
     const cluster = clusterWith(['m3'])
-    cluster.steps.set('web@.service', { steps: [{ kind: 'move', unit: 'web@1.service', machine: 'm1', cause: '' }] })
+    cluster.steps.set('web@.service', {
+      steps: [{ kind: 'move', unit: 'web@1.service', machine: 'm1', cause: { kind: 'move' } }],
+    })
     expect(slotsAfter({ ...leaving, ...bothAsk, cluster, wallMs: 300_000 })).toEqual(['m1 leaving'])
   })
 
@@ -284,13 +288,16 @@ describe('a machine with a new boot ID', () => {
 describe('beside an unhealthy store member, a reboot', () => {
   const four = [member('m1'), member('m2', false), member('m3'), member('m4')]
   const objection = (members: readonly ObservedStoreMember[], isForced: boolean) =>
-    storeObjection(members, { machine: 'm1', holders: [], isForced }, ({ name }) => name)
+    storeObjection(members, { machine: 'm1', holders: [], isForced })
 
   it('needs --force, even if a majority remains', () => {
-    expect(objection([...four, member('m5')], false)).toBe('the store member m2 is not healthy')
+    expect(objection([...four, member('m5')], false)).toMatchObject({ kind: 'store-member-unhealthy', member: 'm2' })
     expect(objection([...four, member('m5')], true)).toBeUndefined()
   })
 
   it('does not count a learner toward that majority', () =>
-    expect(objection([...four, member('m5', true, false)], true)).toBe('the store member m2 is not healthy'))
+    expect(objection([...four, member('m5', true, false)], true)).toMatchObject({
+      kind: 'store-member-unhealthy',
+      member: 'm2',
+    }))
 })

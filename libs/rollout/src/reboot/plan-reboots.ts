@@ -3,6 +3,10 @@
  * of at most one machine, and depends on nothing but the store and the timers of `MinReadySec=`. So a new leader goes on
  * from any write.
  */
+
+import { factKey } from '../facts/fact.ts'
+import { quoteLengthMax } from '../facts/failure.ts'
+import { describeWait, type Wait } from '../facts/wait.ts'
 import type { Round } from '../planner/round.ts'
 import { createUnitChecks, type UnitsByMachine } from './machine-units.ts'
 import {
@@ -51,7 +55,7 @@ type Context = RebootObservation & {
   readonly units: ReturnType<typeof createUnitChecks>
   readonly nameOf: (machine: string) => string
 }
-type Wait = NonNullable<RebootSlots['waits']>[number]
+type QueuedWait = NonNullable<RebootSlots['waits']>[number]
 type Candidate = ReturnType<typeof rebootQueue>[number]
 
 /** The leader waits this long before it takes a slot, because other machines may be asking at the same moment. */
@@ -118,25 +122,22 @@ function advance(context: Context, slot: RebootSlot): RebootSlot | readonly Rebo
       { ...stored, slots: (stored?.slots ?? []).flatMap((each) => (each === slot ? (next ?? []) : each)) },
       events.map((event) => ({ ...event, machine })),
     )
-  const waiting = (reason: string): RebootSlot | readonly RebootWrite[] => {
-    const next = { ...slot, waitsFor: storedText(reason) }
+  const waiting = (reason: Wait): RebootSlot | readonly RebootWrite[] => {
+    const next = { ...slot, waitsFor: reason }
     if (slot.isOverdue || context.round.wallMs - slot.sinceMs < overdueAfterMs) return next
-    const text = `reboot: it has held its slot for 30 minutes: ${reason}`
+    const text = `reboot: it has held its slot for 30 minutes: ${describeWait(reason, context.nameOf)}`
     return replace({ ...next, isOverdue: true }, { kind: 'reboot-overdue', text })
   }
 
   // A request for the next boot does not cancel this one.
   if (request === undefined || (request.bootId === slot.bootId && !isSlotOf(slot, request)))
     return replace(undefined, { kind: 'reboot-cancelled', text: `reboot: its slot is freed in the state ${state}` })
-  if (registered(machine) === undefined) return waiting(state === 'cleared' ? 'it has yet to come back' : 'it is down')
+  if (registered(machine) === undefined) return waiting({ kind: state === 'cleared' ? 'boot' : 'machine-down' })
   if (state !== 'settling' && hasRebooted(context, machine, slot)) {
     const next = { ...slot, state: 'settling', waitsFor: undefined } as const
     return replace(next, { kind: 'reboot-settling', text: 'reboot: it is back with a new boot ID' })
   }
-  if (state === 'cleared')
-    return waiting(
-      request.source === 'fleetlock' ? 'its FleetLock client has yet to reboot it' : 'it has yet to go down',
-    )
+  if (state === 'cleared') return waiting({ kind: request.source === 'fleetlock' ? 'fleetlock' : 'shutdown' })
   if (state === 'settling') {
     const wait = units.settleWait(slot) ?? ownMemberWait(context, machine)
     if (wait !== undefined) return waiting(wait)
@@ -155,19 +156,19 @@ function advance(context: Context, slot: RebootSlot): RebootSlot | readonly Rebo
   return replace({ ...slot, state: 'cleared', units: ready, waitsFor: undefined }, { kind: 'reboot-cleared', text })
 }
 
-function ownMemberWait({ storeMembers, requests }: Context, machine: string): string | undefined {
+function ownMemberWait({ storeMembers, requests }: Context, machine: string): Wait | undefined {
   const members = storeMembers()
-  if (members === undefined)
-    return requests.get(machine)?.isForced ? undefined : 'the members of the store cannot be read'
+  if (members === undefined) return requests.get(machine)?.isForced ? undefined : { kind: 'store-unreadable' }
   const isBack = members.every(({ machines, isHealthy }) => isHealthy || !machines.includes(machine))
-  return isBack ? undefined : 'its member of the store is not healthy'
+  return isBack ? undefined : { kind: 'own-store-member' }
 }
 
-const brakeWait = ({ isBrakeHeld }: Context): string | undefined => (isBrakeHeld ? 'the brake holds' : undefined)
+const brakeWait = ({ isBrakeHeld }: Context): Wait | undefined => (isBrakeHeld ? { kind: 'brake' } : undefined)
 
 /** Why no machine gets a slot now. */
-const clusterWait = (context: Context): string | undefined =>
-  brakeWait(context) ?? (context.rollingApplication && `the application ${context.rollingApplication} is rolling`)
+const clusterWait = (context: Context): Wait | undefined =>
+  brakeWait(context) ??
+  (context.rollingApplication ? { kind: 'rollout', application: context.rollingApplication } : undefined)
 
 /** Why the store or a budget does not allow this machine's reboot, beside the slots of other machines. */
 function objection(
@@ -175,15 +176,13 @@ function objection(
   { machine, request }: Pick<Candidate, 'machine' | 'request'>,
   slots: readonly RebootSlot[],
   stays: Parameters<Context['units']['budgetObjection']>[0]['stays'],
-): string | undefined {
-  const { registered, storeMembers, units, nameOf } = context
+): Wait | undefined {
+  const { registered, storeMembers, units } = context
   const refusal = request.source === 'fleetlock' ? undefined : registered(machine)?.rebootRefusal
-  if (refusal !== undefined) return `fleetd does not reboot it, because ${refusal}`
+  if (refusal !== undefined) return { kind: 'refused', detail: refusal.slice(0, quoteLengthMax) }
   const question = { machine, isForced: request.isForced === true }
-  const memberName = ({ name, machines: [id, another] }: ObservedStoreMember): string =>
-    id === undefined || another !== undefined ? name : nameOf(id)
   return (
-    storeObjection(storeMembers(), { ...question, holders: slots.map((slot) => slot.machine) }, memberName) ??
+    storeObjection(storeMembers(), { ...question, holders: slots.map((slot) => slot.machine) }) ??
     // No budget can ever be kept on a single machine.
     (context.isOnlyMachine(machine) ? undefined : units.budgetObjection({ ...question, slots, stays }))
   )
@@ -197,11 +196,11 @@ function planFreeSlot(context: Context, base: RebootSlots, candidates: readonly 
   const { stored, leader, round } = context
   const waitsFor = candidates.length === 0 ? undefined : clusterWait(context)
   if (waitsFor !== undefined) return store(context, { ...base, waitsFor })
-  const waits: Wait[] = []
+  const waits: QueuedWait[] = []
   const events: RebootEvent[] = []
   const storedWait = (machine: string) => stored?.waits?.find((wait) => wait.machine === machine)
   // The stored time may come from another machine's clock.
-  const isYoung = (wait: Wait | undefined, ageMs: number): boolean =>
+  const isYoung = (wait: QueuedWait | undefined, ageMs: number): boolean =>
     wait === undefined || Math.abs(round.wallMs - wait.sinceMs) < ageMs
   let isAnyLeftOut = false
   for (const candidate of candidates) {
@@ -210,7 +209,7 @@ function planFreeSlot(context: Context, base: RebootSlots, candidates: readonly 
     const isLast =
       machine === leader && (isYoung(before, leaderDelayMs) || waits.some((wait) => isYoung(wait, overtakeAfterMs)))
     const objected = objectionToSlot(context, candidate, base.slots)
-    const reason = objected ?? (isLast ? 'it is the leader, and goes last' : undefined)
+    const reason: Wait | undefined = objected ?? (isLast ? { kind: 'leader-last' } : undefined)
     if (reason === undefined) {
       const { bootId, atMs: requestedAtMs, source } = request
       const slot = { machine, state: 'leaving', bootId, requestedAtMs, sinceMs: round.wallMs } as const
@@ -221,12 +220,15 @@ function planFreeSlot(context: Context, base: RebootSlots, candidates: readonly 
       isAnyLeftOut = true
       continue
     }
-    waits.push({ machine, waitsFor: storedText(reason), sinceMs: before?.sinceMs ?? round.wallMs })
-    if (objected !== undefined && before?.waitsFor !== storedText(objected))
-      events.push({ machine, kind: 'reboot-waits', text: `its reboot waits: ${objected}` })
+    waits.push({ machine, waitsFor: reason, sinceMs: before?.sinceMs ?? round.wallMs })
+    if (objected !== undefined && factKey(before?.waitsFor) !== factKey(objected))
+      events.push({
+        machine,
+        kind: 'reboot-waits',
+        text: `its reboot waits: ${describeWait(objected, context.nameOf)}`,
+      })
   }
-  const general = isAnyLeftOut ? 'a budget or the store does not allow it' : undefined
-  return store(context, { ...base, waits, waitsFor: general }, events)
+  return store(context, { ...base, waits, waitsFor: isAnyLeftOut ? { kind: 'budget-or-store' } : undefined }, events)
 }
 
 /** Only a machine that is up and not cleared ever gives its slot back. */
@@ -245,15 +247,12 @@ function planFullSlots(context: Context, base: RebootSlots, candidates: readonly
     !deferred.includes(candidate.machine) && objectionToSlot(context, candidate, others) === undefined
   if (stalled !== undefined && clusterWait(context) === undefined && candidates.some(mayGo)) {
     const { machine, waitsFor } = stalled
-    const text = `reboot: it gives its slot back, and goes last: ${waitsFor}`
+    const text = `reboot: it gives its slot back, and goes last: ${waitsFor && describeWait(waitsFor, nameOf)}`
     const after = { slots: others, deferred: [...new Set([...deferred, machine])] }
     return store(context, after, [{ machine, kind: 'reboot-deferred', text }])
   }
-  const names = slots
-    .slice(0, 5)
-    .map(({ machine }) => nameOf(machine))
-    .join(', ')
-  const waitsFor = slots.length === 1 ? `${names} has the slot` : `${slots.length} machines have the slots: ${names}`
+  const machines = slots.slice(0, 5).map(({ machine }) => machine)
+  const waitsFor: Wait = { kind: 'slots-taken', machines, count: slots.length }
   return store(context, { ...base, waitsFor: candidates.length === 0 ? undefined : waitsFor })
 }
 
@@ -265,18 +264,11 @@ function store(
 ): readonly RebootWrite[] {
   const nonEmpty = <Item>(items: readonly Item[] | undefined) => (items?.length === 0 ? undefined : items)
   const more = {
-    waitsFor: value.waitsFor && storedText(value.waitsFor),
+    waitsFor: value.waitsFor,
     waits: nonEmpty(value.waits),
     deferred: nonEmpty(value.deferred),
   }
   const isEmpty = value.slots.length === 0 && Object.values(more).every((field) => field === undefined)
   const after = isEmpty ? undefined : { slots: value.slots, ...more }
-  return summaryOf(before) === summaryOf(after) ? [] : [{ kind: 'slots', before, after, events }]
+  return factKey(before) === factKey(after) ? [] : [{ kind: 'slots', before, after, events }]
 }
-
-/** A reason as one short line, which reads back from the store unchanged. */
-const storedText = (text: string): string => text.replaceAll(/[^ -~]/g, '?').slice(0, 400)
-
-/** The fields that can change, in a fixed order. */
-const summaryOf = (value: RebootSlots | undefined): string =>
-  JSON.stringify(value ?? null, ['slots', 'machine', 'state', 'sinceMs', 'isOverdue', 'waitsFor', 'waits', 'deferred'])

@@ -2,6 +2,7 @@
  * The stored state of coordinated reboots. A request waits (`wanted`) until the leader gives its machine a slot, which
  * goes through `leaving`, `cleared` and `settling`. A slot has no TTL: only the end of its request frees it.
  */
+import type { Wait } from '../facts/wait.ts'
 
 /** Who asks for a reboot. For `fleetlock`, the client reboots the machine; otherwise fleetd does. */
 export const rebootSources = ['operator', 'reboot-required', 'fleetlock'] as const
@@ -41,16 +42,16 @@ export type RebootSlot = {
   /** It has been held for 30 minutes. The leader decides that, so that the clock of a client plays no part. */
   readonly isOverdue?: true | undefined
   /** Why the next state has not begun. */
-  readonly waitsFor?: string | undefined
+  readonly waitsFor?: Wait | undefined
 }
 
 /** What the leader has decided about reboots. Absent while no machine wants one. */
 export type RebootSlots = {
   readonly slots: readonly RebootSlot[]
   /** Why the requests without a slot wait, unless `waits` has a reason of their own. */
-  readonly waitsFor?: string | undefined
+  readonly waitsFor?: Wait | undefined
   readonly waits?:
-    | readonly { readonly machine: string; readonly waitsFor: string; readonly sinceMs: number }[]
+    | readonly { readonly machine: string; readonly waitsFor: Wait; readonly sinceMs: number }[]
     | undefined
   /** Machines that have given their slot back because their units could not leave. They go last. */
   readonly deferred?: readonly string[] | undefined

@@ -1,4 +1,5 @@
 /** Decides whether the store can do without a machine. */
+import type { Wait } from '../facts/wait.ts'
 
 /** A member of the store, as the reboot planner sees it. */
 export type ObservedStoreMember = {
@@ -27,19 +28,23 @@ export type StoreQuestion = {
 export function storeObjection(
   members: readonly ObservedStoreMember[] | undefined,
   { machine, holders, isForced }: StoreQuestion,
-  nameOf: (member: ObservedStoreMember) => string,
-): string | undefined {
-  if (members === undefined) return isForced ? undefined : 'the members of the store cannot be read'
+): Wait | undefined {
+  if (members === undefined) return isForced ? undefined : { kind: 'store-unreadable' }
   const own = members.filter(({ machines }) => machines.includes(machine))
   // If several members may be its own, each of them may also be another machine's.
   const isAmbiguous = own.length > 1 && own.some(({ machines }) => machines.length > 1)
   const others = isAmbiguous ? members : members.filter((member) => !own.includes(member))
   const holdsSlot = ({ machines }: ObservedStoreMember): boolean => machines.some((id) => holders.includes(id))
   const rebooting = own.length > 0 ? others.find(holdsSlot) : undefined
-  if (rebooting !== undefined) return `the store member ${nameOf(rebooting)} has a slot`
+  if (rebooting !== undefined) return { kind: 'store-member-rebooting', ...identify(rebooting) }
   const unhealthy = others.find((member) => !member.isHealthy && !holdsSlot(member))
   if (unhealthy === undefined) return undefined
   const remaining = others.filter((member) => member.votes && member.isHealthy && !holdsSlot(member))
   const keepsQuorum = 2 * (remaining.length - Number(isAmbiguous)) > members.filter(({ votes }) => votes).length
-  return isForced && keepsQuorum ? undefined : `the store member ${nameOf(unhealthy)} is not healthy`
+  return isForced && keepsQuorum ? undefined : { kind: 'store-member-unhealthy', ...identify(unhealthy) }
 }
+
+const identify = ({ name, machines }: ObservedStoreMember) => ({
+  member: name,
+  machine: machines.length === 1 ? machines[0] : undefined,
+})

@@ -29,7 +29,7 @@ export async function countGlobalUpdate(machines: number): Promise<{ writes: num
     await keys.blob(sha256).put(bytes)
     let application: Application | undefined = commitProposal(
       await key.get(),
-      { revision, scale: {}, cause: 'apply' },
+      { revision, scale: {}, cause: { kind: 'apply' } },
       { sha256, atMs: 0, user: 'bench' },
     )
     await key.put(application)

@@ -29,7 +29,7 @@ export type Outputs = {
   }[]
   readonly engine: { readonly machine: string | null }
   readonly brake: { readonly held: number | boolean }
-  readonly reboot: readonly { readonly waitsFor?: string }[]
+  readonly reboot: readonly { readonly waitsFor?: object }[]
   readonly diff: ApplicationPlan
   readonly rebalance: { readonly moves: readonly Move[] }
   readonly 'what-if': {

@@ -54,5 +54,9 @@ function checkRejected(observation: Observation, { newest }: ApplicationReport, 
   )
   const worksLong = involved.some((each) => isSlow(each, each.startMs, each.readyMs ?? each.endMs))
   const cause = stopsSlowly ? 'slow-stop' : worksLong ? 'long-work' : 'rejected'
-  observation.report('versions', cause, `revision ${number} has no defect, but fails: ${failure.unit}: ${failure.text}`)
+  observation.report(
+    'versions',
+    cause,
+    `revision ${number} has no defect, but fails: ${failure.unit}: ${failure.reason.message}`,
+  )
 }

@@ -101,7 +101,7 @@ export function createChecker(world: World, shape: Shape) {
   }
 
   function checkNewStep(view: ClusterView, steps: readonly Step[], step: Step): void {
-    world.reached.add(step.cause.startsWith('Recover') ? `recover-${step.kind}` : step.kind)
+    world.reached.add(step.cause.kind === 'recovery' ? `recover-${step.kind}` : step.kind)
     const hit = step.kind === 'move' && companions.includes(step.unit) ? companions : [step.unit]
     for (const unit of hit.filter(
       (name) => numberOf(name) <= countOf(view) && isServing(view, { unit: name, machine: step.machine }),
@@ -131,10 +131,10 @@ export function createChecker(world: World, shape: Shape) {
 
   function checkFailure(view: ClusterView, { before, after }: Extract<Write, { kind: 'application' }>): void {
     const failure = before.state === 'rolling-back' ? after?.rollbackFailure : after?.revisions.at(-1)?.failure
-    if (failure === undefined || after?.state === before.state || hasBeenSick || failure.text.includes('no machine'))
+    if (failure === undefined || after?.state === before.state || hasBeenSick || failure.reason.kind === 'unplaced')
       return
     if (isGood(versionOf(textOn(view, failure.unit, failure.machine ?? '').text))) {
-      violated('missing data fails no update', `${failure.unit}: ${failure.text}`)
+      violated('missing data fails no update', `${failure.unit}: ${JSON.stringify(failure.reason)}`)
     }
   }
 
@@ -214,7 +214,7 @@ export function createChecker(world: World, shape: Shape) {
       if (!this.hasEnded()) {
         const reason = [...view.records.steps.values()].find(({ waitsFor }) => waitsFor !== undefined)?.waitsFor
         if (reason === undefined) violated('every run ends, or waits with a reason', `${state} without one`)
-        if (!mayWait) violated('without faults, every update ends', `${state}: ${reason}`)
+        if (!mayWait) violated('without faults, every update ends', `${state}: ${JSON.stringify(reason)}`)
         world.reached.add('waiting')
       }
       // The delayed write of a deposed leader can leave an object without a target state, which no machine loads.

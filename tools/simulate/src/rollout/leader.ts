@@ -172,8 +172,10 @@ function describe(write: Write): string {
   if (write.kind === 'application')
     return `${write.name} is ${write.after?.state ?? 'gone'} ${JSON.stringify(write.after?.rollbackFailure ?? write.after?.revisions.at(-1)?.failure) ?? ''}`
   if (write.kind === 'steps') {
-    const steps = write.after?.steps.map(({ kind, unit, machine, cause }) => `${kind} ${unit} ${machine} (${cause})`)
-    return `steps of ${write.group}: ${steps?.join(', ') || 'none'}; ${write.after?.waitsFor ?? ''}`
+    const steps = write.after?.steps.map(
+      ({ kind, unit, machine, cause }) => `${kind} ${unit} ${machine} (${cause.kind})`,
+    )
+    return `steps of ${write.group}: ${steps?.join(', ') || 'none'}; ${JSON.stringify(write.after?.waitsFor) ?? ''}`
   }
   return `${write.kind} ${write.unit} ${'machine' in write ? write.machine : ''}`
 }

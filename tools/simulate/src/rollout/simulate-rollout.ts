@@ -112,7 +112,7 @@ function createOperator(world: World, shape: Shape) {
       const sha256 = `${number}`.padStart(64, '0')
       world.revisions.set(sha256, revisionOf(shape, versions, { replicas, note }))
       say(`apply revision ${number}: ${JSON.stringify(versions)}, Replicas=${replicas}, note ${note}`)
-      const record = { number, sha256, atMs: 0, user: 'operator', cause: 'apply' }
+      const record = { number, sha256, atMs: 0, user: 'operator', cause: { kind: 'apply' } as const }
       void registry.api.keys
         .application('shop')
         .put({ state: 'rolling', revisions: [...revisions, record], good, scale: isRecounted ? {} : scale })

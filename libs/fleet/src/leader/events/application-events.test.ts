@@ -2,9 +2,12 @@ import type { Application, ApplicationState, RevisionRecord } from '@cluster/rol
 import { expect, it } from 'vitest'
 import { deriveApplicationEvents } from './application-events.ts'
 
-const first: RevisionRecord = { number: 1, sha256: '', atMs: 0, user: 'anna', cause: 'apply' }
+const first: RevisionRecord = { number: 1, sha256: '', atMs: 0, user: 'anna', cause: { kind: 'apply' } }
 const second = { ...first, number: 2, user: 'ben' }
-const failed = { ...second, failure: { unit: 'web@4.service', text: 'not ready after 120 s' } }
+const failed = {
+  ...second,
+  failure: { unit: 'web@4.service', reason: { kind: 'ready-timeout', timeoutMs: 120_000 } as const },
+}
 const at = (state: ApplicationState, ...revisions: RevisionRecord[]): Application => ({ state, revisions, scale: {} })
 
 it('tells who committed each revision, each state, and a failure once', () => {

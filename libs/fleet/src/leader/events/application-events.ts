@@ -1,5 +1,7 @@
 /** Derives events from two values of an application's key, and from two values of a group's steps. Pure. */
 import type { Application, ApplicationState, GroupSteps, Step } from '@cluster/rollout'
+import { describeInstanceFailure, describeRevisionCause } from '@cluster/rollout'
+import { factKey } from '@cluster/rollout/internal'
 import type { DerivedEvent } from './run-events.ts'
 
 const stateTexts: Readonly<Record<ApplicationState, string>> = {
@@ -22,7 +24,7 @@ export function deriveApplicationEvents(
   const events = added.map(
     ({ number, user, cause }): DerivedEvent => ({
       kind: 'revision',
-      text: `revision ${number} by ${user}: ${cause}`,
+      text: `revision ${number} by ${user}: ${describeRevisionCause(cause)}`,
       user,
     }),
   )
@@ -32,13 +34,13 @@ export function deriveApplicationEvents(
   const last = after.revisions.at(-1)
   const isNewFailure = state === 'halted' || state === 'rolling-back' || before?.state !== 'rolling-back'
   const failure = isNewFailure ? (rollbackFailure ?? last?.failure) : undefined
-  const text = `revision ${last?.number ?? 0} ${stateTexts[state]}${failure ? `: ${failure.unit}: ${failure.text}` : ''}`
+  const text = `revision ${last?.number ?? 0} ${stateTexts[state]}${failure ? `: ${failure.unit}: ${describeInstanceFailure(failure.reason)}` : ''}`
   return [...events, { kind: state, text, machineId: failure?.machine, lastLine: failure?.log?.at(-1) }]
 }
 
 /** The steps that have begun. */
 export function findNewSteps(before: GroupSteps | undefined, after: GroupSteps | undefined): readonly Step[] {
-  const idOf = ({ kind, unit, machine, cause }: Step): string => `${kind} ${unit} ${machine} ${cause}`
+  const idOf = ({ kind, unit, machine, cause }: Step): string => `${kind} ${unit} ${machine} ${factKey(cause)}`
   const known = new Set(before?.steps.map(idOf))
   return after?.steps.filter((step) => !known.has(idOf(step))) ?? []
 }

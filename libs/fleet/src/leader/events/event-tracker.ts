@@ -4,7 +4,8 @@
  */
 import { getOrCreate } from '@cluster/prelude/internal'
 import type { Application, GroupSteps } from '@cluster/rollout'
-import { groupOf, rebalanceCause } from '@cluster/rollout/internal'
+import { describeStepCause, describeWait } from '@cluster/rollout'
+import { factKey, groupOf, rebalanceCause } from '@cluster/rollout/internal'
 import { renderBrakeReason } from '@cluster/scheduler/internal'
 import type { RegistryChange } from '../../observed-cluster.ts'
 import { type ClusterView, type RegistryUnit, rebootSlotOf } from '../../registry/cluster-view.ts'
@@ -112,9 +113,9 @@ export function createEventTracker(record: (subject: EventSubject, event: Stored
     if (machine === undefined) return machines.get(id)?.isShuttingDown ? `${id} has shut down` : `${id} is lost`
     if (machine.shutdown !== undefined) return `${id} shuts down`
     const step = records.steps.get(groupOf(unit))?.steps.find((each) => each.kind === 'move' && each.unit === unit)
-    if (step?.cause === 'move') return 'as requested'
-    if (machine.isLeavingForReboot) return step?.cause ?? `${id} reboots`
-    return step?.cause ?? (machine.cordon?.drain ? `${id} is drained` : undefined)
+    if (step !== undefined) return step.cause.kind === 'move' ? 'as requested' : describeStepCause(step.cause)
+    if (machine.isLeavingForReboot) return `${id} reboots`
+    return machine.cordon?.drain ? `${id} is drained` : undefined
   }
 
   const observePlacement = (seen: Observation, unit: RegistryUnit, before: UnitMemory | undefined) => {
@@ -212,11 +213,16 @@ export function createEventTracker(record: (subject: EventSubject, event: Stored
     const [before, after] = [steps.get(group), seen.view.records.steps.get(group)]
     for (const { kind, unit, machine, cause } of findNewSteps(before, after)) {
       const machineId = machine ?? seen.view.units.get(unit)?.machine
-      emitUnit(seen, unit, { kind: 'step', text: `${kind}: ${cause === kind ? 'as requested' : cause}`, machineId })
+      emitUnit(seen, unit, {
+        kind: 'step',
+        text: `${kind}: ${cause.kind === 'move' || cause.kind === 'restart' ? 'as requested' : describeStepCause(cause)}`,
+        machineId,
+      })
     }
     // A step that waits for another step is the normal course of an update.
     if (after?.waitsFor === undefined || after.steps.length > 0 || isBaseline) blockedGroups.delete(group)
-    else if (after.waitsFor !== before?.waitsFor || before.steps.length > 0) blockedGroups.set(group, seen.atMs)
+    else if (factKey(after.waitsFor) !== factKey(before?.waitsFor) || before?.steps.length !== 0)
+      blockedGroups.set(group, seen.atMs)
     setOrDelete(steps, group, after)
   }
 
@@ -226,7 +232,9 @@ export function createEventTracker(record: (subject: EventSubject, event: Stored
     const [request, to, machineId] = [records.stepRequest.get(name), rebalanced.get(name), listed.get(name)?.machine]
     setOrDelete(rebalanced, name, request?.cause === rebalanceCause ? request.to : undefined)
     if (to === undefined || request !== undefined || machineId === undefined || machineId === to) return
-    if (records.steps.get(groupOf(name))?.steps.some(({ unit, cause }) => unit === name && cause === rebalanceCause))
+    if (
+      records.steps.get(groupOf(name))?.steps.some(({ unit, cause }) => unit === name && cause.kind === rebalanceCause)
+    )
       return
     const text = `rebalance: no move to ${to}: it no longer fits there, is busy, or the rebalance was cancelled`
     emitUnit(seen, name, { kind: 'dropped', text, machineId })
@@ -285,7 +293,10 @@ export function createEventTracker(record: (subject: EventSubject, event: Stored
       confirmLosses(view, nowMs, isLost)
       for (const [group, atMs] of blockedGroups) {
         if (nowMs - atMs < blockedMsMin) continue
-        emitUnit({ view, atMs }, group, { kind: 'waits', text: `its next step waits: ${steps.get(group)?.waitsFor}` })
+        emitUnit({ view, atMs }, group, {
+          kind: 'waits',
+          text: `its next step waits: ${describeWait(steps.get(group)?.waitsFor ?? { kind: 'unknown' })}`,
+        })
         blockedGroups.delete(group)
       }
     },

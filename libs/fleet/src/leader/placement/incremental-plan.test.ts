@@ -148,7 +148,7 @@ function carryOut(
       write(keyspace.home(what.name), what.value ?? undefined)
       break
     case 'step': {
-      const steps = [{ kind: 'move', unit: what.name, machine: what.from, to: what.to, cause: '' }]
+      const steps = [{ kind: 'move', unit: what.name, machine: what.from, to: what.to, cause: { kind: 'move' } }]
       write(keyspace.steps(what.name), what.from === null ? undefined : JSON.stringify({ steps }))
       break
     }

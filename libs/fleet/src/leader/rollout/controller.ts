@@ -5,6 +5,7 @@
 import type { Revision as StoreRevision } from '@cluster/kv'
 import { createTrigger } from '@cluster/prelude/internal'
 import type { Write } from '@cluster/rollout'
+import { describeInstanceFailure } from '@cluster/rollout'
 import type { Controller, ControllerContext } from '../../controller.ts'
 import { forEachLimited } from '../../for-each-limited.ts'
 import { runReconcileLoop } from '../../reconcile-loop.ts'
@@ -54,7 +55,7 @@ export function createRolloutController(context: ControllerContext, holdsLease: 
       events.applicationChanged({
         application: write.name,
         state,
-        reason: failure && `${failure.unit}: ${failure.text}`,
+        reason: failure && `${failure.unit}: ${describeInstanceFailure(failure.reason)}`,
       })
     }
   }

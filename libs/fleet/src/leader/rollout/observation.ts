@@ -10,6 +10,7 @@ import { matchesMetadata } from '@cluster/scheduler/internal'
 import { matchGlob } from '@cluster/unit-file/internal'
 import {
   type ClusterView,
+  machineNamer,
   rebootSlotOf,
   toSchedulerMachine,
   unitStatesOnLiveMachines,
@@ -96,7 +97,7 @@ export function createObservation({
 
   const machineOf = (id: string): ObservedMachine => {
     const listed = machines.get(id)
-    const name = (listed ?? records.machineRecord.get(id))?.hostName ?? id.slice(0, 8)
+    const name = machineNamer(view)(id)
     const isRebooting = rebootSlotOf(view, id)?.state === 'cleared'
     if (listed === undefined) return { name, status: isLost(id) ? 'lost' : 'missing', metadata: {}, isRebooting }
     const { cordon, shutdown, isLeavingForReboot, effectiveMetadata: metadata, apiMetadata } = listed

@@ -1,0 +1,10 @@
+/** Renders the facts in replies. */
+import { type ClusterView, machineNamer } from '../registry/cluster-view.ts'
+import { sanitizeLine } from '../registry/stored-value.ts'
+
+/** A fact with its sentence as `message`. With `view`, the sentence shows machines by host name. */
+export const described = <Fact extends object>(
+  fact: Fact,
+  describe: (fact: NoInfer<Fact>, nameOf?: (id: string) => string) => string,
+  view?: ClusterView,
+) => ({ ...fact, message: sanitizeLine(describe(fact, view && machineNamer(view))) })

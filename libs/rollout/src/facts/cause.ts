@@ -1,0 +1,65 @@
+/** What has caused a revision or a step. */
+import * as v from 'valibot'
+import { fact, factUnion, type MachineNamer, unknownFactText } from './fact.ts'
+import { describeInstanceFailure, instanceFailureSchema } from './failure.ts'
+
+const flag = v.optional(v.literal(true))
+
+export const revisionCauseSchema = factUnion(
+  fact(['apply'], { isRestart: flag, isRetry: flag }),
+  fact(['rollback'], { to: v.number() }),
+  fact(['secret'], { name: v.string() }),
+)
+
+/** The command that has made a revision. */
+export type RevisionCause = v.InferOutput<typeof revisionCauseSchema>
+
+/** The cause of a revision in a few words: "apply --restart", "rollback to 7". */
+export function describeRevisionCause(cause: RevisionCause): string {
+  switch (cause.kind) {
+    case 'apply':
+      return `apply${cause.isRestart ? ' --restart' : ''}${cause.isRetry ? ' --retry' : ''}`
+    case 'rollback':
+      return `rollback to ${cause.to}`
+    case 'secret':
+      return `secret ${cause.name}`
+    case 'unknown':
+      return unknownFactText
+  }
+}
+
+export const stepCauseSchema = factUnion(
+  fact(['update', 'rollback', 'drift'], { revision: v.number() }),
+  fact(['drain', 'reboot'], { machine: v.string() }),
+  fact(['recovery'], { mode: v.string(), failure: instanceFailureSchema }),
+  fact(['move', 'restart', 'rebalance', 'spare', 'scale-up'], {}),
+)
+
+/**
+ * Why an instance is unavailable on purpose. `drift`: its text was changed outside its application. `move` and
+ * `restart` are an operator's requests. `spare` and `scale-up` explain a first start, which needs no step.
+ */
+export type StepCause = v.InferOutput<typeof stepCauseSchema>
+
+/** The cause of a step in a few words: "revision 8", "drain of m2". By default, machines are shown by ID. */
+export function describeStepCause(cause: StepCause, nameOf: MachineNamer = String): string {
+  switch (cause.kind) {
+    case 'update':
+      return `revision ${cause.revision}`
+    case 'rollback':
+      return `rollback to revision ${cause.revision}`
+    case 'drift':
+      return `differs from revision ${cause.revision}`
+    case 'drain':
+    case 'reboot':
+      return `${cause.kind} of ${nameOf(cause.machine)}`
+    case 'recovery':
+      return `Recover=${cause.mode}: ${describeInstanceFailure(cause.failure)}`
+    case 'spare':
+      return 'start as a spare'
+    case 'unknown':
+      return unknownFactText
+    default:
+      return cause.kind
+  }
+}

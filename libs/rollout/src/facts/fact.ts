@@ -1,0 +1,30 @@
+/**
+ * A fact is a `kind` with fields. One schema gives its type, its stored form and its form in the API, and one function
+ * renders it (docs/decisions/037-facts-are-data.md).
+ */
+import * as v from 'valibot'
+
+/** Gives the name under which a message shows the machine with this ID. */
+export type MachineNamer = (id: string) => string
+
+/** The schema of facts of these kinds, which have the same fields. */
+export const fact = <const Kind extends string, Fields extends v.ObjectEntries>(kinds: Kind[], fields: Fields) =>
+  v.object({ kind: v.picklist(kinds), ...fields })
+
+/** A union of facts. One from a newer version decodes as `unknown`, so that the record around it stays readable. */
+export function factUnion<const Options extends v.VariantOptions<'kind'>>(
+  ...options: Options
+): v.GenericSchema<unknown, Readonly<v.InferOutput<Options[number]> | { kind: 'unknown' }>> {
+  return v.fallback(v.variant('kind', [...options, fact(['unknown'], {})]), { kind: 'unknown' })
+}
+
+/** The rendering of the kind `unknown`. */
+export const unknownFactText = 'a reason that this version does not know'
+
+/** A text that is equal for equal facts, whatever the order of their fields. */
+export const factKey = (value: object | undefined): string =>
+  JSON.stringify(value ?? null, (_, field: unknown) =>
+    typeof field === 'object' && field !== null
+      ? Object.fromEntries(Object.entries(field).sort(([one], [other]) => (one < other ? -1 : 1)))
+      : field,
+  )

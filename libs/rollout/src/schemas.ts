@@ -1,0 +1,8 @@
+/**
+ * The schemas of waits, causes and failures, for the store's codecs and the API. This entry does not load the planner.
+ * These names may change in any release.
+ * @packageDocumentation
+ */
+export { revisionCauseSchema, stepCauseSchema } from './facts/cause.ts'
+export { instanceFailureSchema } from './facts/failure.ts'
+export { stepWaitSchema, waitSchema } from './facts/wait.ts'
