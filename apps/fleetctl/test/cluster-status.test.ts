@@ -32,7 +32,7 @@ it.each([
   ['missing-trigger', ['failed']],
   ['at-most-one', ['waiting']],
   ['condition', []],
-])('status of a unit that its machine has not started: %s', async (kind, kinds) => {
+] as const)('status of a unit that its machine has not started: %s', async (kind, kinds) => {
   const world = await readOnlyRunningWorld()
   const state = { loadState: 'loaded', activeState: 'inactive', subState: 'dead' }
   const report = { reason: { kind, text: 'why' } }

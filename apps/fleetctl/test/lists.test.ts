@@ -103,7 +103,7 @@ describe('list-units tells why a unit is in trouble', () => {
   const troubled = async (): Promise<World> => {
     const running = await readOnlyRunningWorld()
     const reason = {
-      kind: 'exit',
+      kind: 'exited' as const,
       text: 'it ended with code 7',
       line: 'line 2: ExecStart=/bin/web',
       hint: 'read its log',
@@ -139,7 +139,7 @@ describe('list-units tells why a unit is in trouble', () => {
     const { lines } = await list(await troubled(), 'list-units', 'unit,reason', 'a', 'b')
     expect(lines).toEqual(['a.service\tit ended with code 7', 'b.service\t-'])
     const { stdout, stderr } = await fleetctlIn(await troubled(), ['list-units', '--output=json', 'a'])
-    expect(JSON.parse(stdout)).toMatchObject([{ unit: 'a.service', reason: { kind: 'exit' } }])
+    expect(JSON.parse(stdout)).toMatchObject([{ unit: 'a.service', reason: { kind: 'exited' } }])
     expect(stderr).toBe('')
   })
 })

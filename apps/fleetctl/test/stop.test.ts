@@ -80,7 +80,7 @@ describe('stop', () => {
   it.each([
     ['a unit that its machine could not start anew', 'bad-setting'],
     ['a unit that ends and is started over and over', 'exited'],
-  ])('of %s succeeds despite that reason', async (_, kind) => {
+  ] as const)('of %s succeeds despite that reason', async (_, kind) => {
     const world = await started({ 'a.service': service() })
     const reason = { kind, text: 'it is not well' }
     const [state] = await world.cluster.client.listStates()

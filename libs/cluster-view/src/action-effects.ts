@@ -88,7 +88,7 @@ export function started(name: string, { hash, order }: { hash: string; order?: s
     if (own.length === 0) return planner().isUnplaced(name) ? noPlace(name) : asked()
     const request = { targetState: 'launched', options, expectedHash: hash, order, originalTimeoutMs } as const
     // The first machine to report a global unit does not speak for the others.
-    let isOpen = isGlobal && unitStatuses(name).some(({ health }) => health === 'not-loaded')
+    let isOpen = isGlobal && unitStatuses(name).some(({ kind }) => kind === 'not-loaded')
     for (const state of own) {
       const outcome = getOrCreate(checkers, state.machineId, () => createStartOutcomeChecker(request))(state, elapsedMs)
       if (outcome?.kind === 'failed') return failureOf('did not start', state, outcome.reason)
@@ -130,7 +130,7 @@ export const moved =
       return group?.waitsFor === undefined ? asked() : asked(`${name} waits: ${group.waitsFor.message}`)
     }
     if (status.tone === 'failed') return failureOf('has moved, but does not run', status.state)
-    if (unitStatuses(name).some(({ health, machineId }) => health === 'stray' && machineId === from))
+    if (unitStatuses(name).some(({ kind, machineId }) => kind === 'stray' && machineId === from))
       return asked(`${name} has yet to stop on ${from}`)
     return status.tone === 'ok' || status.tone === 'idle' ? done : asked()
   }

@@ -42,9 +42,9 @@ export function findDrainSteps(
   const placed = new Set(moves.map(({ unit }) => unit))
   const stranded = new Set(unplaced.flatMap(({ unit }) => (isDraining(placeOf(unit)) ? [] : unit)))
   const isUnavailable = (unit: string): boolean => {
-    const { tone, health } = unitStatuses(unit)[0] ?? {}
+    const { tone, kind } = unitStatuses(unit)[0] ?? {}
     if (held.has(unit) || stranded.has(unit)) return true
-    return health === 'waiting' ? !placed.has(unit) : health !== 'stopped' && (tone === 'failed' || tone === 'waiting')
+    return kind === 'waiting' ? !placed.has(unit) : kind !== 'stopped' && (tone === 'failed' || tone === 'waiting')
   }
   const unavailable = new Map<string, readonly string[]>()
 

@@ -1,27 +1,6 @@
 /** How far the members of an application have come in an update. */
 import type { ApplicationMember, ApplicationStatus } from '@cluster/fleet-api/browser'
-import type { Status, Tone } from './status.ts'
-
-/** The status of a member, by its phase. */
-export const phases: ReadonlyMap<string, Status> = new Map(
-  (
-    [
-      ['missing', 'progress', 'Not created'],
-      ['unplaced', 'waiting', 'No machine'],
-      ['lost', 'failed', 'Machine lost'],
-      ['stopped', 'waiting', 'Stopped'],
-      ['fetching', 'progress', 'Fetching'],
-      ['stopping', 'progress', 'Stopping'],
-      ['starting', 'progress', 'Starting'],
-      ['not-ready', 'waiting', 'Not ready'],
-      ['failed', 'failed', 'Failed'],
-      ['loaded', 'idle', 'Loaded'],
-      ['skipped', 'idle', 'Skipped'],
-      ['finished', 'ok', 'Finished'],
-      ['ready', 'ok', 'Ready'],
-    ] as const
-  ).map(([phase, tone, word]): [string, Status] => [phase, { tone, word }]),
-)
+import { unitStatuses } from './status.ts'
 
 /** By the attention that they need. `pending`: ready, with another revision than the wanted one. */
 export const stages = ['failed', 'waiting', 'progress', 'pending', 'done'] as const
@@ -30,8 +9,8 @@ export const stages = ['failed', 'waiting', 'progress', 'pending', 'done'] as co
 export type RolloutProgress = Readonly<Record<(typeof stages)[number], number>> & { readonly isUnderWay: boolean }
 
 /** How far one member has come. */
-export function stageOf({ isReady, step, revision, phase, role }: ApplicationMember, { wanted }: ApplicationStatus) {
-  const tone: Tone = phases.get(phase)?.tone ?? 'waiting'
+export function stageOf({ isReady, step, revision, status, role }: ApplicationMember, { wanted }: ApplicationStatus) {
+  const { tone } = unitStatuses[status.kind]
   if (!isReady && (tone === 'failed' || (tone === 'waiting' && step === undefined))) return tone
   if (!isReady || step !== undefined || role !== 'member') return 'progress'
   return revision === wanted ? 'done' : 'pending'

@@ -1,6 +1,6 @@
 /** The one word for the state of a unit or a machine, from the same classification as `fleetctl status`. */
-import type { MachineDetails, UnitHealth, UnitHealthState } from '@cluster/fleet-ops'
-import { unitHealthStates } from '@cluster/fleet-ops/internal'
+import { type UnitStatusKind, unitStatusKinds } from '@cluster/fleet-api/browser'
+import type { MachineDetails, UnitHealth } from '@cluster/fleet-ops'
 
 /** How much attention a state needs. Each tone has its own shape, and `ok` and `idle` have no colour. */
 export type Tone = 'failed' | 'waiting' | 'progress' | 'ok' | 'idle'
@@ -14,7 +14,8 @@ export type StateCount = Status & { readonly count: number; readonly term: strin
 /** The state of a unit on the machine where it is worst. */
 export type UnitStatus = Status & UnitHealth
 
-const unitStatuses: Readonly<Record<UnitHealthState, Status>> = {
+/** How each kind of status is shown. */
+export const unitStatuses: Readonly<Record<UnitStatusKind, Status>> = {
   unreadable: { tone: 'failed', word: 'Unreadable' },
   failed: { tone: 'failed', word: 'Failed' },
   restarting: { tone: 'failed', word: 'Restarting' },
@@ -24,6 +25,7 @@ const unitStatuses: Readonly<Record<UnitHealthState, Status>> = {
   outdated: { tone: 'progress', word: 'Outdated' },
   'not-loaded': { tone: 'progress', word: 'Not loaded' },
   unknown: { tone: 'waiting', word: 'Unknown' },
+  stopping: { tone: 'progress', word: 'Stopping' },
   starting: { tone: 'progress', word: 'Starting' },
   pulling: { tone: 'progress', word: 'Pulling' },
   waiting: { tone: 'waiting', word: 'Waiting' },
@@ -34,19 +36,14 @@ const unitStatuses: Readonly<Record<UnitHealthState, Status>> = {
   inactive: { tone: 'idle', word: 'Inactive' },
 }
 
-/** The status of a unit on one machine. A health check that has not passed for the first time is not a failure. */
-export function toUnitStatus(health: UnitHealth): UnitStatus {
-  const isWarmingUp = health.health === 'not-ready' && health.state?.report?.health?.status === 'starting'
-  return { ...health, ...unitStatuses[isWarmingUp ? 'starting' : health.health] }
-}
+/** Adds the tone and the word to the status of a unit on one machine. */
+export const toUnitStatus = (health: UnitHealth): UnitStatus => ({ ...health, ...unitStatuses[health.kind] })
 
 /** The worst of a unit's entries; a global unit has one for each machine. */
 export const worstHealth = (healths: readonly UnitHealth[]): UnitHealth | undefined =>
   healths.reduce<UnitHealth | undefined>(
     (worst, each) =>
-      worst === undefined || unitHealthStates.indexOf(each.health) < unitHealthStates.indexOf(worst.health)
-        ? each
-        : worst,
+      worst === undefined || unitStatusKinds.indexOf(each.kind) < unitStatusKinds.indexOf(worst.kind) ? each : worst,
     undefined,
   )
 

@@ -2,10 +2,11 @@
  * The entities of applications, which the original fleet does not have. `@cluster/rollout` documents the fields of
  * revisions and plans; the compiler checks in the handlers that both agree.
  */
-
 import { instanceFailureSchema, revisionCauseSchema, stepWaitSchema } from '@cluster/rollout/internal/schemas'
 import * as v from 'valibot'
 import { limitedArray, limitedString, unitText } from './request-limits.ts'
+import { unitReason } from './schema.ts'
+import { unitStatusKinds } from './unit-status.ts'
 import { type DecodedValue, wireObject, withMessage, withOpenApiDescription } from './wire.ts'
 
 const text = v.string()
@@ -140,14 +141,19 @@ export const member = wireObject({
   unit: text,
   machine: optionalText,
   role: v.picklist(['member', 'spare', 'leaving']),
-  phase: withOpenApiDescription(
-    'missing, unplaced, lost, stopped, fetching, stopping, starting, not-ready, failed, loaded, skipped, finished or ready',
-    text,
-  ),
-  detail: withOpenApiDescription('Why it is not ready', optionalText),
+  status: wireObject({
+    kind: v.fallback(v.picklist(unitStatusKinds), 'unknown'),
+    isReady: v.boolean(),
+    isServing: v.boolean(),
+    endedBy: v.optional(v.picklist(['operator', 'failure'])),
+    reason: v.optional(unitReason),
+  }),
   revision: withOpenApiDescription('The revision whose text it runs', optionalCount),
   step: withOpenApiDescription('update, move or restart, until the member has passed', optionalText),
-  isReady: v.boolean(),
+  isReady: withOpenApiDescription(
+    'It is ready, or need not run: it is skipped, or only meant to be loaded',
+    v.boolean(),
+  ),
 })
 
 /** Extension: one unit of an application; for a global unit, that unit on one machine. */

@@ -28,7 +28,6 @@ export {
 } from './errors.ts'
 export { hasAgentAcceptedOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'
-export { isUnitReady } from './readiness.ts'
 export type { FleetReboot } from './reboot-routes.ts'
 export type {
   AgentUnitReport,
@@ -63,6 +62,18 @@ export type {
   WhatIfResult,
 } from './schema.ts'
 export type { FleetSecrets } from './secret-routes.ts'
+export {
+  describeUnitStatus,
+  isHealthyStatus,
+  isUnitReady,
+  isUnitRunning,
+  statusWithoutRun,
+  type UnitStatus,
+  type UnitStatusInput,
+  type UnitStatusKind,
+  unitStatusKinds,
+  unitStatusOf,
+} from './unit-status.ts'
 export type { FleetEvent, WatchCursor, WatchOptions } from './watch.ts'
 
 /** The options of `createFetchFleetClient`. `fetch` replaces the global one, for example to add headers. */

@@ -29,7 +29,6 @@ export type { EventQuery, RecordedEvent } from './event-log-schema.ts'
 export type { ClusterName } from './name-routes.ts'
 export { hasAgentAcceptedOrder } from './order.ts'
 export type { UnitChange } from './put-unit.ts'
-export { isUnitReady } from './readiness.ts'
 export type { FleetRebalancePlan } from './rebalance-routes.ts'
 export type { FleetReboot } from './reboot-routes.ts'
 export type {
@@ -65,4 +64,16 @@ export type {
   WhatIfResult,
 } from './schema.ts'
 export type { FleetSecrets } from './secret-routes.ts'
+export {
+  describeUnitStatus,
+  isHealthyStatus,
+  isUnitReady,
+  isUnitRunning,
+  statusWithoutRun,
+  type UnitStatus,
+  type UnitStatusInput,
+  type UnitStatusKind,
+  unitStatusKinds,
+  unitStatusOf,
+} from './unit-status.ts'
 export type { FleetEvent, WatchCursor, WatchOptions } from './watch.ts'

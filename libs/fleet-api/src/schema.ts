@@ -3,10 +3,10 @@
  * document. Fields of fleet's original entities are declared in the order of their wire names, as fleetd writes them.
  * Source: docs/rules/fleet.md §8. "Extension" marks an entity or field that the original fleet does not have.
  */
-
 import { stepCauseSchema, stepWaitSchema, waitSchema } from '@cluster/rollout/internal/schemas'
 import type { Explanation, PlacementVerdict } from '@cluster/scheduler'
 import { verdictText } from '@cluster/scheduler/internal'
+import { unitFailureKinds } from '@cluster/unit-file'
 import * as v from 'valibot'
 import { limitedArray, limitedString, unitText } from './request-limits.ts'
 import {
@@ -96,10 +96,13 @@ export type PutUnitResult = DecodedValue<typeof putUnitResultSchema>
 
 const nonEmpty = <Item>(items: readonly Item[] | undefined) => (items?.length === 0 ? undefined : items)
 
-const unitReason = wireObject({
+export const unitReason = wireObject({
   about: withOpenApiDescription('The other unit that is missing on the machine, or conflicts', optionalString),
   hint: withOpenApiDescription('The remedy', optionalString),
-  kind: withOpenApiDescription('A stable code; programs match on it, not on the text', v.string()),
+  kind: withOpenApiDescription(
+    'A stable code; programs match on it, not on the text',
+    v.fallback(v.picklist(unitFailureKinds), 'unknown'),
+  ),
   line: withOpenApiDescription('The line of the unit file: "line 4: ExecStart=/usr/bin/web"', optionalString),
   log: withOpenApiDescription(
     "The unit's last log lines, oldest first",

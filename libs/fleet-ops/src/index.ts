@@ -49,8 +49,9 @@ export { type CallOptions, createFleetOps, type FleetOps, type FleetOpsEvent, ty
 export { assessCluster, type ClusterStatus } from './health/assess.ts'
 export { type ClusterFacts, readClusterFacts } from './health/facts.ts'
 export type { ClusterProblem, ProblemKind } from './health/problem.ts'
+export { readUnitStatuses } from './health/read-unit-statuses.ts'
 export { readClusterStatus } from './health/status.ts'
-export type { UnitHealth, UnitHealthState } from './health/unit-health.ts'
+export type { UnitHealth } from './health/unit-health.ts'
 export {
   type ClusterLoadSummary,
   type PlacementImpact,

@@ -86,7 +86,7 @@ export { formatUtcMinute } from './health/certificate-checks.ts'
 export { recordHealthMetrics } from './health/metrics.ts'
 export { problemKinds } from './health/problem.ts'
 export { explainedUnitsMax } from './health/status.ts'
-export { classifyUnits, unitHealthStates } from './health/unit-health.ts'
+export { classifyUnits } from './health/unit-health.ts'
 export { findLogHost, formatJournalShort, journalFormats, type UnitLogLine } from './logs/journal-formats.ts'
 export { type LogLocation, type LogLocations, locateLogs } from './logs/locate-logs.ts'
 export { type ClusterData, type ClusterDetails, createEventMirror } from './mirror/event-mirror.ts'
@@ -131,10 +131,4 @@ export { systemdStates } from './units/systemd-states.ts'
 export { pollUnits } from './wait/poll-units.ts'
 export { createStartOutcomeChecker, hasRestartJobFailed } from './wait/start-outcome.ts'
 export { checkStopOutcome } from './wait/stop-outcome.ts'
-export {
-  deriveUnitFailureReason,
-  isActiveOrChanging,
-  isUnitRunning,
-  notReadyReason,
-  primaryUnitState,
-} from './wait/unit-status.ts'
+export { deriveUnitFailureReason, isActiveOrChanging, primaryUnitState } from './wait/unit-status.ts'

@@ -7,6 +7,7 @@
  */
 
 export { UnitFileError, type UnitFileErrorCode } from './errors.ts'
+export { type UnitFailureKind, unitFailureKinds } from './fleet/failure-kinds.ts'
 export type { FleetRequirements } from './fleet/fleet-options.ts'
 export { readOptionsOrEmpty, type UnitParserDialect } from './fleet/read-options.ts'
 export { checkUnit, type ParsedFleetUnit, readUnit, type UnitFileText, type UnitProblem } from './fleet/read-unit.ts'

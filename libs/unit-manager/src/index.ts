@@ -8,7 +8,7 @@
  * @packageDocumentation
  */
 export { diagnose, diagnoseError } from './diagnose/diagnose.ts'
-export type { UnitFailureReason, UnitFailureReasonKind } from './diagnose/unit-reason.ts'
+export type { UnitFailureReason } from './diagnose/unit-reason.ts'
 export { SystemdError, type SystemdErrorCode } from './errors.ts'
 export type { HealthProbe, HealthProber, ProbingUnitManager } from './health-probe.ts'
 export type { JournalEntry } from './journal-entry.ts'

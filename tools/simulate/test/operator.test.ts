@@ -35,7 +35,7 @@ it.each(Object.keys(knownFailures))('the known failure %s still occurs', async (
 })
 
 it('the list of known failures only shrinks', () => {
-  expect(Object.keys(knownFailures), 'fix a new failure; lower this number with each fix').toHaveLength(23)
+  expect(Object.keys(knownFailures), 'fix a new failure; lower this number with each fix').toHaveLength(22)
   expect(readdirSync(knownFolder).sort()).toEqual(Object.keys(knownFailures).map(fileOf).sort())
 })
 
@@ -58,6 +58,14 @@ it('a database waits for its machine through a drain and a power cut', async () 
   `)
   expect(succeeded).toEqual(['apply', 'uncordon', 'status'])
 })
+
+it('all reports agree about a unit that keeps crashing', () =>
+  expectNoFailure(`
+    write shop/web.service Restart=always crash=12
+    fleetctl apply --yes shop/
+    sleep 35
+    check
+  `))
 
 it('a unit that moves while its machine loads it starts only at its new place', () =>
   expectNoFailure(`

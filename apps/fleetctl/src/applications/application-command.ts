@@ -1,4 +1,5 @@
 /** What the commands of applications share: flags, refusals, and the progress and the end of an update. */
+
 import {
   booleanFlag,
   choiceFlag,
@@ -17,6 +18,7 @@ import {
   isFleetApiError,
   isTransientError,
 } from '@cluster/fleet-api'
+import { describeUnitStatus, isHealthyStatus } from '@cluster/fleet-api/browser'
 import {
   type ApplicationEvent,
   type ApplicationGoal,
@@ -33,7 +35,7 @@ import {
   renderUpdateFailure,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
-import { escapeControlCharacters, nearestWord } from '@cluster/prelude/internal'
+import { escapeControlCharacters, getOrCreate, nearestWord } from '@cluster/prelude/internal'
 import type { SourceProblem } from '@cluster/rollout'
 import type { FleetContext } from '../context.ts'
 import { noBlockFlag } from '../flags.ts'
@@ -181,25 +183,15 @@ function progressText(status: ApplicationStatus | undefined): string {
   return escapeControlCharacters(`${ready} of ${size} ready${reason === undefined ? '' : `; ${reason}`}`)
 }
 
-/** A member's phase, with the reason if it is not ready. */
-export function memberPhaseText({ phase, detail, unit }: ApplicationMember): string {
-  const texts: Readonly<Record<string, string>> = {
-    missing: 'not created yet',
-    unplaced: `waits for a machine (fleetctl why ${unit})`,
-    lost: 'its machine is lost',
-    fetching: 'fetching its secrets, files or image',
-    'not-ready': 'not ready',
-  }
-  return `${texts[phase] ?? phase}${detail === undefined ? '' : `: ${detail}`}`
-}
-
 /** Gives a line for each change that an operator cares about, and none for a change that would read the same again. */
 function createEventDescriber(machines: MachinesById) {
-  const lastTexts = new Map<string, string>()
+  /** The lines of each instance since its step or the rollback began. A crash loop goes through the same ones again. */
+  const printed = new Map<string, Set<string>>()
   return (event: Exclude<ApplicationEvent, { kind: 'application-progress' | 'waiting' }>): readonly string[] => {
     if (event.kind === 'group-waits') return [`${event.group} waits: ${event.reason}`]
     if (event.kind === 'rolling-back') {
       const { name, newest, good } = event.status
+      printed.clear()
       return [
         `${name}: rolling back to revision ${good}: ${renderUpdateFailure(newest.failure)[0] ?? 'a member has failed'}`,
       ]
@@ -208,22 +200,33 @@ function createEventDescriber(machines: MachinesById) {
     const spare = member.role === 'spare' ? ' (spare)' : ''
     const subject = `${member.unit}${spare}${member.machine === undefined ? '' : ` on ${machineLabel(member.machine, machines)}`}`
     const text = event.kind === 'member-removed' ? 'removed' : memberChangeText(member, event.before)
-    if (text === undefined || lastTexts.get(subject) === text) return []
-    lastTexts.set(subject, text)
+    if (event.kind === 'member' && member.step !== undefined && event.before?.step === undefined)
+      printed.delete(subject)
+    const texts = getOrCreate(printed, subject, () => new Set())
+    if (text === undefined || texts.has(text)) return []
+    texts.add(text)
     return [`${subject}: ${text}`]
   }
 }
 
 function memberChangeText(member: ApplicationMember, before: ApplicationMember | undefined): string | undefined {
-  const { phase, step, revision, isReady, role } = member
+  const { status, step, revision, isReady, role } = member
+  const { kind, reason } = status
   // Every new unit is without a machine for a moment. If that lasts, its group says what it waits for.
-  if (phase === 'missing' || phase === 'unplaced' || role === 'leaving') return undefined
-  if (!isReady || phase === 'fetching') return memberPhaseText(member)
+  if (reason?.kind === 'not-created' || reason?.kind === 'no-machine' || role === 'leaving') return undefined
+  // These last only until the agent's next round.
+  if (reason === undefined && (kind === 'outdated' || (kind === 'stopped' && step !== undefined))) return undefined
+  if (kind === 'not-loaded') return 'starting'
+  // The reason of a restart loop changes with each restart.
+  if (kind === 'restarting' && before?.status.kind === kind) return undefined
+  if (!isReady || !isHealthyStatus(status)) return describeUnitStatus(status)
   // At the first look, a member whose step has just begun still serves with its old text.
   if (before === undefined && step !== undefined && role !== 'spare') return undefined
-  const isSameRun = before?.isReady === true && before.phase === phase && before.revision === revision
+  const isSameRun = before?.isReady === true && before.status.kind === kind && before.revision === revision
   if (isSameRun && before.step !== undefined && step === undefined) return 'passed'
   // The text of a member that was left alone is that of the good revision too, so its number changes at a rollback.
   const isLeftAlone = before?.isReady === true && step === undefined && before.step === undefined
-  return isSameRun || isLeftAlone || revision === undefined ? undefined : `${phase} with revision ${revision}`
+  return isSameRun || isLeftAlone || revision === undefined
+    ? undefined
+    : `${describeUnitStatus({ ...status, reason: undefined })} with revision ${revision}`
 }

@@ -1,5 +1,7 @@
 /** `fleetctl status shop/`: the state of an application, and each of its members. */
+
 import { exitCodes, printJson, renderLines, renderTable } from '@cluster/cli'
+import { describeUnitStatus, isHealthyStatus } from '@cluster/fleet-api/browser'
 import {
   countReady,
   machineLabel,
@@ -8,7 +10,7 @@ import {
   renderApplicationOutcome,
 } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
-import { askAbout, forTerminal, memberPhaseText } from './application-command.ts'
+import { askAbout, forTerminal } from './application-command.ts'
 
 /** Returns exit code 1 if the last update has failed or is stuck, or if a member is not ready while no update is under way. */
 export async function printApplicationStatus(
@@ -23,7 +25,12 @@ export async function printApplicationStatus(
   ])
   const { state, newest, good, groups } = status
   const { ready, size } = countReady(status)
-  const isWell = state === 'done' ? ready === size : state !== 'halted' && state !== 'rolled-back' && !status.isStuck
+  // An instance goes on serving after a failed reload or fetch.
+  const hasProblem = membersOf(status).some(
+    (each) => each.role === 'member' && !isHealthyStatus(each.status) && each.status.reason !== undefined,
+  )
+  const isWell =
+    state === 'done' ? ready === size && !hasProblem : state !== 'halted' && state !== 'rolled-back' && !status.isStuck
   if (form === 'json') printJson(io, status)
   else {
     const verbs = {
@@ -36,10 +43,11 @@ export async function printApplicationStatus(
         : renderApplicationOutcome(name, { kind: state === 'destroying' ? 'destroyed' : state, status })
     const rows = membersOf(status).map((member) => {
       const { unit, machine, revision, role, step } = member
-      const notes = [role === 'member' ? undefined : role, step && `${step} under way`].filter(
+      const hint = member.status.reason?.kind === 'no-machine' ? `fleetctl why ${unit}` : undefined
+      const notes = [hint, role === 'member' ? undefined : role, step && `${step} under way`].filter(
         (note) => note !== undefined,
       )
-      const text = `${memberPhaseText(member)}${notes.length === 0 ? '' : ` (${notes.join(', ')})`}`
+      const text = `${describeUnitStatus(member.status)}${notes.length === 0 ? '' : ` (${notes.join(', ')})`}`
       return [unit, machineLabel(machine, machines), `${revision ?? '-'}`, text]
     })
     const waits = groups.flatMap((group) =>

@@ -1,23 +1,17 @@
 /** `fleetctl list-units`: lists systemd's state of each unit on each machine, and the reasons for failures. */
 
 import { printTable, renderLines } from '@cluster/cli'
-import { type FleetUnitState, isUnitReady } from '@cluster/fleet-api/browser'
-import type { MachinesById } from '@cluster/fleet-ops'
-import {
-  machineLabel,
-  notReadyReason,
-  readKnownMachines,
-  renderFailureReasons,
-  systemdStates,
-} from '@cluster/fleet-ops/internal'
+import { type FleetUnitState, type UnitStatus, unitStatusOf } from '@cluster/fleet-api/browser'
+import { type MachinesById, readUnitStatuses } from '@cluster/fleet-ops'
+import { machineLabel, readKnownMachines, renderFailureReasons, systemdStates } from '@cluster/fleet-ops/internal'
 import { shortHash } from '@cluster/unit-file/internal'
 import type { FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'
-import { hasPortsOrCheck, isOnlyLoaded, renderPorts, renderReady, renderUptime } from '../print/readiness.ts'
+import { hasPortsOrCheck, renderPorts, renderReady, renderUptime } from '../print/readiness.ts'
 import { machineFormatFor } from '../print/text-style.ts'
 import { buildListTable, defineListCommand, filterUnitRows, type ListColumns, unitListFlags } from '../shared/lists.ts'
 
-const reasonOf = (state: FleetUnitState) => state.report?.reason ?? state.report?.restartLoop ?? notReadyReason(state)
+type Row = FleetUnitState & { readonly status: UnitStatus }
 
 const originalFields = ['unit', 'machine', 'active', 'sub']
 const readinessFields = ['ready', 'ports', 'uptime', 'restarts']
@@ -27,7 +21,7 @@ type ColumnStyle = { readonly full?: boolean; readonly format?: typeof machineLa
 const columnsFor = (
   machines: MachinesById,
   { full = false, format = machineLabel, nowMs = 0 }: ColumnStyle,
-): ListColumns<FleetUnitState> => ({
+): ListColumns<Row> => ({
   unit: ({ name }) => name,
   machine: ({ machineId }) => format(machineId, machines, { full }),
   host: ({ machineId }) => machines.get(machineId)?.hostName ?? '-',
@@ -36,11 +30,11 @@ const columnsFor = (
   active: ({ activeState }) => activeState || '-',
   sub: ({ subState }) => subState || '-',
   hash: ({ hash }) => (full ? hash : shortHash(hash)) || '-',
-  ready: renderReady,
+  ready: ({ status }) => renderReady(status),
   ports: renderPorts,
   uptime: (state) => renderUptime(state, nowMs),
   restarts: ({ report }) => String(report?.restarts ?? 0),
-  reason: (state) => reasonOf(state)?.text ?? '-',
+  reason: ({ status }) => status.reason?.text ?? '-',
 })
 
 export const command = defineListCommand({
@@ -64,7 +58,14 @@ export const command = defineListCommand({
   run: async (context, invocation) => {
     const { io, fleet, signal } = context
     const { flags, given } = invocation
-    const [all, machines] = await Promise.all([fleet.listStates({}, signal), readKnownMachines(context)])
+    const [states, machines] = await Promise.all([fleet.listStates({}, signal), readKnownMachines(context)])
+    // The four columns of the original need no unit files, which are most of a large cluster's data.
+    const needsUnits =
+      flags.output === 'json' || given.fields || given.state || io.stdout.isTerminal || states.some(hasPortsOrCheck)
+    const isOurs = states.some(({ report }) => report !== undefined)
+    const statuses = needsUnits && isOurs ? await readUnitStatuses(context, states) : []
+    const byState = new Map(statuses.map((status) => [status.state, status]))
+    const all = states.map((state): Row => ({ ...state, status: byState.get(state) ?? unitStatusOf({ state }) }))
     const { rows, exitCode } = filterUnitRows(context, invocation, all, {
       command: 'list-units',
       machines,
@@ -73,7 +74,7 @@ export const command = defineListCommand({
         state.loadState,
         state.activeState,
         state.subState,
-        ...(isOnlyLoaded(state) ? [] : [isUnitReady(state) ? 'ready' : 'not-ready']),
+        ...(state.status.kind === 'loaded' ? [] : [state.status.isReady ? 'ready' : 'not-ready']),
       ],
       missing: (unit) => `No machine has ${unit}`,
     })
@@ -98,13 +99,14 @@ export const command = defineListCommand({
         active: state.activeState,
         sub: state.subState,
         hash: state.hash,
-        ready: isUnitReady(state),
-        health: isOnlyLoaded(state) ? null : (state.report?.health ?? null),
+        status: state.status.kind,
+        ready: state.status.isReady,
+        health: state.status.kind === 'loaded' ? null : (state.report?.health ?? null),
         ports: state.report?.ports ?? {},
         // `toJSON` gives null for an absent or impossible time.
         startedAt: new Date(state.report?.startedAtMs ?? Number.NaN).toJSON(),
         restarts: state.report?.restarts ?? 0,
-        reason: reasonOf(state) ?? null,
+        reason: state.status.reason ?? null,
       })),
     })
     if (flags.output === 'table' && !flags.noLegend && !fields.includes('reason')) printReasons(context, rows, machines)
@@ -116,11 +118,11 @@ export const command = defineListCommand({
 const troubledMax = 10
 
 /** Prints failure reasons to stderr, not in a new column, because scripts rely on the original fleetctl's columns. */
-function printReasons({ io }: FleetContext, states: readonly FleetUnitState[], machines: MachinesById): void {
+function printReasons({ io }: FleetContext, states: readonly Row[], machines: MachinesById): void {
   const troubled = new Map<string, FleetUnitState[]>()
   for (const state of states) {
-    const reported = reasonOf(state)
-    if (reported === undefined) continue
+    const reported = state.status.reason
+    if (reported === undefined || state.report === undefined) continue
     const { log: _, ...reason } = reported
     troubled.set(state.name, [...(troubled.get(state.name) ?? []), { ...state, report: { reason } }])
   }

@@ -3,9 +3,9 @@
  * others, prints their published state, and falls back to `systemctl status` over SSH.
  */
 
-import { choiceFlag, exitCodes, type Invocation, renderLines } from '@cluster/cli'
-import { catchUnsupportedRoute, type FleetUnit } from '@cluster/fleet-api'
-import type { UnitArgument } from '@cluster/fleet-ops'
+import { choiceFlag, exitCodes, type Invocation, printJson, renderLines } from '@cluster/cli'
+import { catchUnsupportedRoute, type FleetUnit, isUnitRunning } from '@cluster/fleet-api'
+import { readUnitStatuses, type UnitArgument } from '@cluster/fleet-ops'
 import {
   machineLabel,
   machinesWithUnit,
@@ -14,11 +14,13 @@ import {
   suggestUnitNames,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
+import { groupBy } from '@cluster/prelude/internal'
 import type { FleetContext } from '../context.ts'
 import { sshPortFlag, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import {
   findSupervisorDir,
+  notActive,
   printReportedUnitStatus,
   readinessRows,
   renderUnitFailureReason,
@@ -27,6 +29,7 @@ import { runOnMachine } from '../machines/run-on-machine.ts'
 import { fetchUnitLogViaApi } from '../machines/unit-log.ts'
 import { printClusterStatus } from '../print/cluster-status.ts'
 import { printErrorLines, printFailure, printHint, printStderr } from '../print/messages.ts'
+import { unitStatusJson } from '../print/readiness.ts'
 import { readTimerRows } from '../print/timers.ts'
 import { createDataDescriber } from '../shared/homes.ts'
 
@@ -35,7 +38,7 @@ const statusFlags = {
     choices: ['text', 'json'],
     default: 'text',
     placeholder: 'FORM',
-    help: 'Output format without a unit, or for an application: text or json',
+    help: 'Output format: text or json',
   }),
   sshPort: sshPortFlag,
 }
@@ -73,6 +76,7 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof sta
   }
   const { units, unmatched, byPattern } = await resolveUnits(context, args)
   const exits = unmatched.map((pattern) => printErrorLines(context, `No unit has a name like ${pattern}.`))
+  if (flags.output === 'json') return Math.max(await printStatusJson(context, units), ...exits)
   const describeData = createDataDescriber(context)
   let isFirst = true
   const printUnit = async (argument: UnitArgument): Promise<void> => {
@@ -96,6 +100,17 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof sta
   for (const argument of units)
     await printUnit(argument).catch((error: unknown) => exits.push(printFailure(context, errorPrefix, error)))
   return exits.find((code) => code !== exitCodes.done) ?? exitCodes.done
+}
+
+/** Prints the status of each unit on each of its machines. The exit code is that of the text form. */
+async function printStatusJson(context: FleetContext, units: readonly UnitArgument[]): Promise<number> {
+  const byUnit = groupBy(await readUnitStatuses(context), ({ name }) => name)
+  const statuses = units.flatMap(({ name }) => byUnit.get(name) ?? [])
+  printJson(context.io, statuses.map(unitStatusJson))
+  const missing = units.filter(({ name }) => !byUnit.has(name))
+  for (const argument of missing) await printNotLoaded(context, argument)
+  if (missing.length > 0 || statuses.some(({ machineId }) => machineId === undefined)) return exitCodes.failed
+  return statuses.every(({ state }) => state !== undefined && isUnitRunning(state)) ? exitCodes.done : notActive
 }
 
 async function printNotLoaded(context: FleetContext, argument: UnitArgument, unit?: FleetUnit): Promise<number> {
@@ -129,7 +144,10 @@ async function printStatusOn(context: FleetContext, unit: FleetUnit, machineId: 
   // Add the failure reason from the agent: `systemctl status` does not show every start that systemd refused.
   const [state] = await fleet.listStates({ unit: name, machineId }, signal)
   if (state?.subState === 'pulling') io.stdout.write('fleetd: pulling the image of its container\n')
-  const rows = [...readinessRows(state, context.clock.nowMs()), ...(await readTimerRows(context, unit, machineId))]
+  const rows = [
+    ...readinessRows(unit, state, context.clock.nowMs()),
+    ...(await readTimerRows(context, unit, machineId)),
+  ]
   for (const [label, value] of rows) io.stdout.write(`fleetd: ${label}: ${value}\n`)
   const [text, ...details] = renderUnitFailureReason(unit, state)
   if (text !== undefined) io.stdout.write(renderLines([`fleetd: ${text}`, ...details.map((line) => `  ${line}`)]))

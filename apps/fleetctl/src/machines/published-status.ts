@@ -1,13 +1,12 @@
 /** Prints a unit's status without systemctl, for remote machines and for those that run units as plain processes. */
 
 import type { FleetUnit, FleetUnitState } from '@cluster/fleet-api'
+import { isUnitRunning, unitStatusOf } from '@cluster/fleet-api/browser'
 import {
   findLogHost,
   formatJournalShort,
-  isUnitRunning,
   machineLabel,
   machinesById,
-  notReadyReason,
   renderFailureDetails,
   storedUnitSource,
   type UnitLogLine,
@@ -26,7 +25,7 @@ export async function findSupervisorDir(
 }
 
 /** Exit code of systemctl for a unit that is not active. */
-const notActive = 3
+export const notActive = 3
 
 type PublishedStatus = {
   readonly unit: FleetUnit
@@ -57,7 +56,7 @@ export async function printReportedUnitStatus(
     ['Loaded', state?.loadState ?? 'unknown: its machine has published nothing yet'],
     ['Active', state === undefined ? 'unknown' : `${state.activeState} (${state.subState})`],
     ...(text === '' ? [] : [['Reason', text], ...details.map((detail) => ['', detail])]),
-    ...readinessRows(state, clock.nowMs()),
+    ...readinessRows(unit, state, clock.nowMs()),
     ...(await readTimerRows(context, unit, machineId)),
     ['Machine', machineLabel(machineId, machinesById(machines))],
     ...(manager === undefined ? [] : [['Manager', manager]]),
@@ -77,13 +76,14 @@ export async function printReportedUnitStatus(
 
 /** The labels and values that `status` adds for a unit with `Port=` or `HealthCheck=`. */
 export function readinessRows(
+  unit: FleetUnit,
   state: FleetUnitState | undefined,
   nowMs: number,
 ): readonly (readonly [string, string])[] {
   if (state === undefined || !hasPortsOrCheck(state)) return []
-  const why = notReadyReason(state)
+  const status = unitStatusOf({ unit, state })
   const rows = {
-    Ready: why === undefined ? renderReady(state) : `no: ${why.text}`,
+    Ready: status.reason?.kind === 'not-ready' ? `no: ${status.reason.text}` : renderReady(status),
     Ports: renderPorts(state),
     Uptime: renderUptime(state, nowMs),
     Restarts: String(state.report?.restarts ?? '-'),
@@ -93,8 +93,9 @@ export function readinessRows(
 
 /** Formats the agent's reason why the unit failed or waits, without log lines: `status` prints those itself. */
 export function renderUnitFailureReason(unit: FleetUnit, state: FleetUnitState | undefined): readonly string[] {
-  const reason = state?.report?.reason ?? state?.report?.restartLoop
-  return reason === undefined
+  const { reason } = unitStatusOf({ state })
+  // The row "Ready" has the result of the health check.
+  return reason === undefined || reason.kind === 'not-ready'
     ? []
     : [reason.text, ...renderFailureDetails({ ...reason, log: [] }, storedUnitSource(unit))]
 }

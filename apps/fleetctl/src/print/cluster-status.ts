@@ -2,7 +2,8 @@
 
 import { exitCodes, printJson, renderLines } from '@cluster/cli'
 import type { FleetStoreMembership } from '@cluster/fleet-api'
-import { type ClusterStatus, type MachinesById, readClusterStatus, type UnitHealthState } from '@cluster/fleet-ops'
+import { type UnitStatusKind, unitStatusKinds } from '@cluster/fleet-api/browser'
+import { type ClusterStatus, type MachinesById, readClusterStatus } from '@cluster/fleet-ops'
 import {
   explainedUnitsMax,
   formatUtcMinute,
@@ -11,7 +12,6 @@ import {
   machinesById,
   pluralize,
   problemKinds,
-  unitHealthStates,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
@@ -47,15 +47,15 @@ function jsonOf(status: ClusterStatus): unknown {
   return { machines: machines.size, engine, store, certificates, ...counts, notes, inProgress, troubles: problems }
 }
 
-type UnitsByState = Readonly<Record<UnitHealthState, number>>
+type UnitsByState = Readonly<Record<UnitStatusKind, number>>
 
 const unitTotal = (counts: UnitsByState): number => Object.values(counts).reduce((sum, count) => sum + count, 0)
 
-const alwaysCounted: readonly UnitHealthState[] = ['running', 'waiting', 'failed']
+const alwaysCounted: readonly UnitStatusKind[] = ['running', 'waiting', 'failed']
 
 /** The numbers on this line add up to the total. */
 function unitsLine(counts: UnitsByState): string {
-  const others = unitHealthStates.filter((state) => counts[state] > 0 && !alwaysCounted.includes(state))
+  const others = unitStatusKinds.filter((state) => counts[state] > 0 && !alwaysCounted.includes(state))
   const parts = [...alwaysCounted, ...others].map((state) => `${counts[state]} ${state.replace('-', ' ')}`)
   return `${pluralize(unitTotal(counts), 'unit')}: ${parts.join(', ')}`
 }

@@ -9,8 +9,8 @@ import {
   type WaitProgressEvent,
 } from '@cluster/fleet-ops'
 import {
+  deriveUnitFailureReason,
   machineLabel,
-  notReadyReason,
   pluralize,
   primaryUnitState,
   readKnownMachinesOrNone,
@@ -68,8 +68,7 @@ export async function runWithProgress<Event extends { readonly kind: string }, V
 
 function delayText(status: UnitStatus): string {
   const state = primaryUnitState(status)
-  if (state !== undefined)
-    return `: ${(state.report?.reason ?? notReadyReason(state))?.text ?? `systemd says ${state.activeState} (${state.subState})`}`
+  if (state !== undefined) return `: ${deriveUnitFailureReason(state).text}`
   return status.unit !== undefined && status.unit.machineId === undefined ? ': no machine has it yet' : ''
 }
 

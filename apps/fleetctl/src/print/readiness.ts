@@ -1,18 +1,28 @@
 /** The readiness, ports and uptime of a unit, as lists and `status` print them. */
-import { type FleetUnitState, isUnitReady } from '@cluster/fleet-api/browser'
+
+import { describeUnitStatus, type FleetUnitState, type UnitStatus } from '@cluster/fleet-api/browser'
+import type { UnitHealth } from '@cluster/fleet-ops'
 
 /** Whether the unit has `Port=` or `HealthCheck=`. */
 export const hasPortsOrCheck = ({ report }: FleetUnitState): boolean =>
   report?.ports !== undefined || report?.health !== undefined
 
-/** Whether fleet has only loaded the unit, and it neither runs nor has failed: a job, or the service of a timer. */
-export const isOnlyLoaded = ({ activeState, report = {} }: FleetUnitState): boolean =>
-  (activeState === 'inactive' || activeState === 'activating') &&
-  [report.start, report.reason, report.restartLoop, report.fetch, report.hasEnded].every((each) => each === undefined)
+/** `yes`, `no`, or `-` for a unit that is only loaded: a job, or the service of a timer. */
+export const renderReady = ({ kind, isReady }: UnitStatus): string => (isReady ? 'yes' : kind === 'loaded' ? '-' : 'no')
 
-/** `yes`, `no`, or `-` for a unit that is only loaded. */
-export const renderReady = (state: FleetUnitState): string =>
-  isUnitReady(state) ? 'yes' : isOnlyLoaded(state) ? '-' : 'no'
+/** A status as `status UNIT` and `why` print it for programs. */
+export const unitStatusJson = (status: UnitHealth) => ({
+  unit: status.name,
+  machine: status.machineId ?? null,
+  kind: status.kind,
+  isReady: status.isReady,
+  isServing: status.isServing,
+  reason: status.reason ?? null,
+  message: describeUnitStatus(status),
+  load: status.state?.loadState ?? null,
+  active: status.state?.activeState ?? null,
+  sub: status.state?.subState ?? null,
+})
 
 /** One word: `http:20417,admin:9000`, or `-`. */
 export const renderPorts = ({ report }: FleetUnitState): string =>

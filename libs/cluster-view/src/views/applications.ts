@@ -5,8 +5,8 @@ import { parseFleetName } from '@cluster/unit-file/internal'
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import { listView } from '../list-view.ts'
-import { describeCause, phases, progressOf, stageOf, stages } from '../rollout-progress.ts'
-import type { Status } from '../status.ts'
+import { describeCause, progressOf, stageOf, stages } from '../rollout-progress.ts'
+import { type Status, unitStatuses } from '../status.ts'
 import { capitalize, formatCount, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'
 
@@ -117,15 +117,17 @@ function describeGroup(group: Group, application: ApplicationStatus, rowsMax: nu
       revision: member.revision,
       isCurrent: member.revision === application.wanted,
       status: memberStatus(member),
-      detail: cluster.withLabels(member.detail ?? (member.step === undefined ? '' : `${member.step} under way`)),
+      detail: cluster.withLabels(
+        member.status.reason?.text ?? (member.step === undefined ? '' : `${member.step} under way`),
+      ),
     })),
     omitted: members.length - shown.length,
   }
 }
 
 /** A member that is ready in the middle of its step is not done yet. */
-function memberStatus({ phase, step }: Group['members'][number]): Status {
-  const status = phases.get(phase) ?? { tone: 'waiting', word: phase }
+function memberStatus({ status: { kind }, step }: Group['members'][number]): Status {
+  const status = unitStatuses[kind]
   return status.tone === 'ok' && step !== undefined ? { ...status, tone: 'progress' } : status
 }
 

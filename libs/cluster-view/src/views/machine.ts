@@ -105,7 +105,7 @@ function describeMachine(cluster: Cluster, machine: FleetKnownMachine, drain: Dr
     // A unit that stops here after its move needs nobody.
     .map(
       (unit): UnitStatus =>
-        unit.health === 'stray' && unit.state?.activeState === 'deactivating'
+        unit.kind === 'stray' && unit.state?.activeState === 'deactivating'
           ? { ...unit, tone: 'progress', word: 'Stopping' }
           : unit,
     )

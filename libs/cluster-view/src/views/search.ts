@@ -109,7 +109,7 @@ const actionVerb = (
 })
 
 const canStart = (cluster: Cluster, name: string): boolean =>
-  isRunnable(name) && cluster.unitStatus(name)?.health !== 'running'
+  isRunnable(name) && cluster.unitStatus(name)?.kind !== 'running'
 const isCordoned = ({ machines }: Cluster, id: string): boolean => machines.get(id)?.cordon !== undefined
 function canDrain({ machines }: Cluster, id: string): boolean {
   const machine = machines.get(id)

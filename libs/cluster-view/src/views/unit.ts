@@ -1,6 +1,5 @@
 /** One unit as the stream has it: its state, its text and its relatives. Nothing here asks the planner. */
-import type { FleetUnit } from '@cluster/fleet-api/browser'
-import type { UnitHealthState } from '@cluster/fleet-ops'
+import { type FleetUnit, type UnitStatusKind, unitStatusKinds } from '@cluster/fleet-api/browser'
 import {
   compareNames,
   deriveUnitFailureReason,
@@ -11,7 +10,6 @@ import {
   listTimers,
   shellQuoted,
   storedUnitSource,
-  unitHealthStates,
 } from '@cluster/fleet-ops/internal'
 import { hashOptions } from '@cluster/unit-file'
 import {
@@ -69,7 +67,7 @@ export const unitView = computedView((cluster, { name }: { readonly name: string
     predicate:
       isTemplate || status === undefined
         ? `is a template with ${countOf(instances?.total ?? 0, 'instance')}`
-        : isGlobal && status.health !== 'inactive'
+        : isGlobal && status.kind !== 'inactive'
           ? `runs on ${formatCount(statuses.filter(isHealthy).length)} of ${countOf(cluster.upMachines().size, 'machine')}`
           : predicateOf(cluster, status),
     status: shown && ({ tone: shown.tone, word: shown.word } satisfies Status),
@@ -98,11 +96,11 @@ export const unitView = computedView((cluster, { name }: { readonly name: string
   }
 })
 
-const rankOf = ({ health }: UnitStatus): number => unitHealthStates.indexOf(health)
+const rankOf = ({ kind }: UnitStatus): number => unitStatusKinds.indexOf(kind)
 const isHealthy = ({ tone }: Status): boolean => tone === 'ok'
 const machineRef = ({ label }: Cluster, id: string) => ({ id, label: label(id) })
 
-const predicates: Readonly<Record<UnitHealthState, string>> = {
+const predicates: Readonly<Record<UnitStatusKind, string>> = {
   unreadable: 'cannot be read from the store',
   failed: 'has failed',
   restarting: 'keeps restarting',
@@ -112,6 +110,7 @@ const predicates: Readonly<Record<UnitHealthState, string>> = {
   outdated: 'has an old text',
   'not-loaded': 'is not loaded yet',
   unknown: 'has no current report',
+  stopping: 'is stopping',
   starting: 'is starting',
   pulling: 'fetches its image or files',
   waiting: 'waits',
@@ -122,9 +121,9 @@ const predicates: Readonly<Record<UnitHealthState, string>> = {
   inactive: 'is not started',
 }
 
-function predicateOf({ label }: Cluster, { name, health, machineId }: UnitStatus): string {
-  if (machineId === undefined) return health === 'waiting' ? 'waits for a machine' : predicates[health]
-  return `${health === 'running' && name.endsWith('.timer') ? 'is scheduled' : predicates[health]} on ${label(machineId)}`
+function predicateOf({ label }: Cluster, { name, kind, machineId }: UnitStatus): string {
+  if (machineId === undefined) return kind === 'waiting' ? 'waits for a machine' : predicates[kind]
+  return `${kind === 'running' && name.endsWith('.timer') ? 'is scheduled' : predicates[kind]} on ${label(machineId)}`
 }
 
 function ageOf({ units, nowMs }: Cluster, { name, state }: UnitStatus): string | undefined {
@@ -191,7 +190,7 @@ function statesOf(cluster: Cluster, statuses: readonly UnitStatus[]) {
   }
 }
 
-const explainedStates: readonly UnitHealthState[] = [
+const explainedStates: readonly UnitStatusKind[] = [
   'failed',
   'restarting',
   'not-ready',
@@ -202,8 +201,8 @@ const explainedStates: readonly UnitHealthState[] = [
 
 /** What the agents report as wrong. Machines with the same reason share an entry. */
 function failuresOf(cluster: Cluster, statuses: readonly UnitStatus[], lines: readonly string[]) {
-  const reported = statuses.flatMap(({ health, tone, state }) =>
-    state !== undefined && (explainedStates.includes(health) || state.report?.fetch?.reason !== undefined)
+  const reported = statuses.flatMap(({ kind, tone, state }) =>
+    state !== undefined && (explainedStates.includes(kind) || state.report?.fetch?.reason !== undefined)
       ? { tone, machineId: state.machineId, reason: deriveUnitFailureReason(state) }
       : [],
   )
@@ -281,7 +280,7 @@ function logMachinesOf(cluster: Cluster, { name, machineId, cameFrom }: FleetUni
 /** The commands that make sense in this state. Whether the user may give them is not decided here. */
 function actionsOf({ details }: Cluster, unit: FleetUnit | undefined, status: UnitStatus | undefined) {
   const isLaunched = unit?.targetState === 'launched'
-  const hasEnded = status?.health === 'stopped' || status?.health === 'finished' || status?.health === 'skipped'
+  const hasEnded = status?.kind === 'stopped' || status?.kind === 'finished' || status?.kind === 'skipped'
   const isSticky = details.homes?.homes.some((home) => home.unit === unit?.name) === true
   return {
     start: unit !== undefined && status !== undefined && (!isLaunched || hasEnded),
@@ -289,6 +288,6 @@ function actionsOf({ details }: Cluster, unit: FleetUnit | undefined, status: Un
     move: status?.machineId !== undefined && status.isGlobal === false && !isSticky,
     stop: isLaunched && status !== undefined,
     edit: unit !== undefined,
-    destroy: unit !== undefined || status?.health === 'unreadable',
+    destroy: unit !== undefined || status?.kind === 'unreadable',
   }
 }

@@ -1,5 +1,7 @@
 /** The list of units: instances under their template, and a global unit as one row. */
-import { compareNames, unitHealthStates } from '@cluster/fleet-ops/internal'
+
+import { unitStatusKinds } from '@cluster/fleet-api/browser'
+import { compareNames } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
 import { groupOf } from '@cluster/rollout/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
@@ -116,7 +118,7 @@ export const unitSelectionView = computedView(
 const isNamed = (name: string) => (entry: Entry) => entry.name === name
 const withoutTemplates = (entries: readonly Entry[]): readonly Entry[] => entries.filter((each) => !each.isTemplate)
 const stateKey = ({ word }: Status): string => word.toLowerCase().replaceAll(' ', '-')
-const severity = ({ health }: UnitStatus): number => unitHealthStates.indexOf(health)
+const severity = ({ kind }: UnitStatus): number => unitStatusKinds.indexOf(kind)
 
 /** The last result of `sortedNames`. Sorting from it takes linear time, whichever cluster it came from. */
 let lastSorted: readonly string[] = []
@@ -164,8 +166,8 @@ const restartsOf = (statuses: readonly UnitStatus[]): number =>
 
 /** The time since the latest start of those that run. */
 function uptimeMsOf({ nowMs }: Cluster, statuses: readonly UnitStatus[]): number | undefined {
-  const starts = statuses.flatMap(({ health, state }) =>
-    health === 'running' || health === 'not-ready' ? (state?.report?.startedAtMs ?? []) : [],
+  const starts = statuses.flatMap(({ kind, state }) =>
+    kind === 'running' || kind === 'not-ready' ? (state?.report?.startedAtMs ?? []) : [],
   )
   return starts.length === 0 ? undefined : nowMs - starts.reduce((one, other) => Math.max(one, other))
 }
@@ -199,8 +201,8 @@ function toCells(cluster: Cluster, entries: readonly [Entry, ...Entry[]]) {
   const alike = parts.filter(({ word }) => word === status.word).length
   const [id, ...otherIds] = new Set(statuses.flatMap(({ machineId }) => machineId ?? []))
   const uptimeMs = uptimeMsOf(cluster, statuses)
-  const isUnplaced = status.health === 'waiting' && status.machineId === undefined
-  const { reason = status.state?.report?.restartLoop } = status.state?.report ?? {}
+  const isUnplaced = status.kind === 'waiting' && status.machineId === undefined
+  const { reason } = status
   return {
     status: { tone: status.tone, word: status.word },
     share: alike === parts.length ? undefined : `${formatCount(alike)} of ${formatCount(parts.length)}`,

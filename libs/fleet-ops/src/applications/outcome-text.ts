@@ -1,5 +1,5 @@
 /** The end of an update in words. Machines are named by their full ID, which printers replace by a label. */
-import type { ApplicationMember, ApplicationStatus } from '@cluster/fleet-api/browser'
+import { type ApplicationMember, type ApplicationStatus, describeUnitStatus } from '@cluster/fleet-api/browser'
 import { joinTruncated } from '../text.ts'
 import { type ApplicationOutcome, isAbsent, membersOf } from './watch-application.ts'
 
@@ -79,12 +79,9 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
   }
 }
 
-const absenceTexts: Readonly<Record<string, string>> = { lost: 'its machine is lost', unplaced: 'has no machine' }
-
 const renderPending = (members: readonly ApplicationMember[]): readonly string[] =>
-  members.slice(0, 10).map(({ unit, machine, role, phase, detail }) => {
-    const state =
-      role === 'leaving' ? 'is removed when all members are ready' : (detail ?? absenceTexts[phase] ?? phase)
+  members.slice(0, 10).map(({ unit, machine, role, status }) => {
+    const state = role === 'leaving' ? 'is removed when all members are ready' : describeUnitStatus(status)
     return `${unit}${machine === undefined ? '' : ` on ${machine}`}: ${state}`
   })
 

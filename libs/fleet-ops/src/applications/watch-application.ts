@@ -1,4 +1,5 @@
 /** Follows an application until the leader has finished a commit. It only reads, so ending it changes nothing. */
+
 import {
   type ApplicationMember,
   type ApplicationPlan,
@@ -6,6 +7,7 @@ import {
   isTransientError,
 } from '@cluster/fleet-api/browser'
 import { groupOf } from '@cluster/rollout/internal'
+import type { UnitFailureKind } from '@cluster/unit-file'
 import type { OpsContext } from '../context.ts'
 import { poll } from '../wait/poll.ts'
 import type { WaitProgressEvent } from '../wait/poll-units.ts'
@@ -14,7 +16,7 @@ import { waitForRemoval } from '../wait/wait-for-removal.ts'
 
 /** The progress that `watchApplication` yields. */
 export type ApplicationEvent =
-  /** A member's phase, machine, revision or step has changed. `before` is absent for a new member. */
+  /** A member's status, machine, revision or step has changed. `before` is absent for a new member. */
   | { readonly kind: 'member'; readonly member: ApplicationMember; readonly before?: ApplicationMember | undefined }
   | { readonly kind: 'member-removed'; readonly member: ApplicationMember }
   /** The next step of a group has waited for some seconds, for the same reason. */
@@ -106,7 +108,7 @@ export async function* watchApplication(
       for (const member of goal.kind === 'revision' ? membersOf(status) : []) {
         if (member.step === 'update') changed.add(member.unit)
         // `--force` ends an update without the members that have no live machine.
-        if (status?.state === 'done' && changed.has(member.unit) && (isAbsent(member) || member.phase === 'starting'))
+        if (status?.state === 'done' && changed.has(member.unit) && (isAbsent(member) || isStarting(member)))
           awaited.add(member.unit)
       }
       // A member that flaps must not extend the wait for ever, so only one that gets ready or leaves counts.
@@ -140,14 +142,23 @@ export const membersOf = (status: ApplicationStatus | undefined): readonly Appli
   status?.groups.flatMap(({ members }) => members) ?? []
 
 /** Whether a member has no machine, or a lost one. */
-export const isAbsent = ({ role, phase }: ApplicationMember): boolean =>
-  role === 'member' && (phase === 'lost' || phase === 'unplaced')
+export const isAbsent = ({ role, status: { reason } }: ApplicationMember): boolean =>
+  role === 'member' && (reason?.kind === 'machine-lost' || reason?.kind === 'no-machine')
+
+const isStarting = ({ status: { kind } }: ApplicationMember): boolean =>
+  kind === 'not-loaded' || kind === 'waiting' || kind === 'starting'
+
+/** Whether systemd has given an instance up, or its agent could not fetch what it needs. */
+const isGivenUp = ({ role, status: { endedBy, reason } }: ApplicationMember): boolean =>
+  role === 'member' && (endedBy === 'failure' || fetchFailures.includes(reason?.kind))
+
+const fetchFailures: readonly (UnitFailureKind | undefined)[] = ['files', 'image', 'secret', 'secret-withheld']
 
 /** Whether the leader or an agent is at work, with a deadline of its own. */
 const isBusy = (status: ApplicationStatus | undefined): boolean =>
   status?.state === 'rolling' ||
   status?.state === 'rolling-back' ||
-  membersOf(status).some(({ phase }) => phase === 'fetching')
+  membersOf(status).some((instance) => instance.status.kind === 'pulling')
 
 function outcomeOf(
   goal: ApplicationGoal,
@@ -172,7 +183,7 @@ function outcomeOf(
   })
   if (pending.length === 0) return { kind: 'done', status }
   const groups = status.groups.filter(({ name }) => pending.some(({ unit }) => groupOf(unit) === name))
-  const hasFailed = goal.kind === 'scale' && pending.some(({ role, phase }) => role === 'member' && phase === 'failed')
+  const hasFailed = goal.kind === 'scale' && pending.some(isGivenUp)
   const isLate = groups.every(({ readyTimeoutMs }) => idleMs > readyTimeoutMs)
   const isStranded = goal.kind === 'revision' && pending.every(isAbsent) && idleMs > briefWaitMs
   return hasFailed || isLate || isStranded ? { kind: 'not-ready', status, pending } : undefined

@@ -65,7 +65,7 @@ export function createArrivalCheck(before: FleetSnapshot, machines: ReadonlySet<
 }
 
 const notReady = ({ report }: FleetUnitState, timeoutMs: number) => ({
-  kind: 'not-ready',
+  kind: 'not-ready' as const,
   text: `not ready after ${timeoutMs / 1000} s: ${report?.health?.text ?? 'its health check has not passed'}`,
 })
 

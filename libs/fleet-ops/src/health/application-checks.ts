@@ -1,10 +1,10 @@
 /** Tells an update that is under way from one that has failed or is stuck. Pure. */
-import type { ApplicationStatus } from '@cluster/fleet-api/browser'
+import type { ApplicationStatus, UnitStatusKind } from '@cluster/fleet-api/browser'
 import { groupOf } from '@cluster/rollout/internal'
 import { haltedRemedy, renderUpdateFailure } from '../applications/outcome-text.ts'
 import type { ClusterFacts } from './facts.ts'
 import type { ClusterProblem } from './problem.ts'
-import type { UnitHealth, UnitHealthState } from './unit-health.ts'
+import type { UnitHealth } from './unit-health.ts'
 
 const isUpdating = ({ state, isStuck }: ApplicationStatus): boolean => state === 'rolling' && !isStuck
 
@@ -15,16 +15,22 @@ export const updateNotes = ({ applications }: ClusterFacts): readonly string[] =
     .map(({ name, wanted }) => `application ${name}: the update to revision ${wanted} is under way`)
 
 /** The states that a member or a spare goes through in a step that succeeds. */
-const stepStates: readonly UnitHealthState[] = ['outdated', 'pulling', 'not-loaded', 'waiting', 'starting', 'not-ready']
+const stepStates: readonly UnitStatusKind[] = [
+  'outdated',
+  'pulling',
+  'not-loaded',
+  'waiting',
+  'stopping',
+  'starting',
+  'not-ready',
+]
 
-const isInStep = ({ health, state }: UnitHealth): boolean =>
+const isInStep = ({ kind, state }: UnitHealth): boolean =>
   state?.report?.fetch?.reason === undefined &&
-  (stepStates.includes(health) ||
-    (health === 'stopped' && (state?.activeState === 'deactivating' || state?.report?.job?.result === 'running')))
+  (stepStates.includes(kind) || (kind === 'stopped' && state?.report?.job?.result === 'running'))
 
 /** A spare, or an instance after `scale`, that has been removed and is in its `DrainSec=` or its stop. */
-const isLeaving = ({ health, state }: UnitHealth): boolean =>
-  health === 'stray' && state?.activeState === 'deactivating'
+const isLeaving = ({ kind, state }: UnitHealth): boolean => kind === 'stray' && state?.activeState === 'deactivating'
 
 /**
  * The names of the groups that still serve, and lack at most one member, which is in a step. Broken members get their steps

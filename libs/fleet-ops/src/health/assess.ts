@@ -1,5 +1,10 @@
 /** Decides whether a cluster is healthy. `fleetctl status` and fleetd's metrics both use this judgement. Pure. */
-import type { FleetCertificate, FleetKnownMachine, FleetStoreMembership } from '@cluster/fleet-api/browser'
+import type {
+  FleetCertificate,
+  FleetKnownMachine,
+  FleetStoreMembership,
+  UnitStatusKind,
+} from '@cluster/fleet-api/browser'
 import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
 import type { MachinesById } from '../cluster/machine-label.ts'
 import { applicationProblems, updateNotes, withoutPlannedOutages } from './application-checks.ts'
@@ -25,7 +30,7 @@ import { secretProblems } from './secret-checks.ts'
 import { localStoreProblems, storeMemberProblems, storeToleranceProblems } from './store-checks.ts'
 import { separateTransitions } from './transitions.ts'
 import { unitProblems } from './unit-checks.ts'
-import { classifyUnits, countUnits, type UnitHealth, type UnitHealthState } from './unit-health.ts'
+import { classifyUnits, countUnits, type UnitHealth } from './unit-health.ts'
 
 /** The health of a cluster. `problems` is empty if nothing needs an operator's attention. */
 export type ClusterStatus =
@@ -48,7 +53,7 @@ export type ClusterStatus =
       /** Certificates of the machines that are up. */
       readonly certificates: readonly FleetCertificate[]
       /** Each unit counts once, with its worst state on any machine. */
-      readonly unitsByState: Readonly<Record<UnitHealthState, number>>
+      readonly unitsByState: Readonly<Record<UnitStatusKind, number>>
       /** Automatic restarts of all units, each since its last start by fleet or by hand. */
       readonly restarts: number
       /** Updates that are under way, sticky units, and units that would leave data behind. They name machines by ID. */

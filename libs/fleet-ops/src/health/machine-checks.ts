@@ -141,7 +141,7 @@ export const staleMachineProblems = (
   { anomalies }: ClusterFacts,
   units: readonly UnitHealth[],
 ): readonly ClusterProblem[] => {
-  const unknown = units.filter(({ health }) => health === 'unknown')
+  const unknown = units.filter(({ kind }) => kind === 'unknown')
   return (anomalies?.staleMachines ?? []).map((id) => {
     const names = unknown.filter(({ machineId }) => machineId === id).map(({ name }) => name)
     const message = `${id} cannot report the states of its units: its fleetd cannot read systemd or use the store`

@@ -51,8 +51,8 @@ export function explainByReboots({ knownMachines, store, engine }: ClusterFacts)
             `${pluralize(waiting.length, 'reboot')} queued; ${next.id} waits: ${next.waitsFor?.message ?? 'for the leader'}`,
           ],
     /** A unit that has failed is a problem in any case. */
-    explainsUnit: ({ name, machineId, health }: UnitHealth): boolean =>
-      !['unreadable', 'failed', 'restarting'].includes(health) &&
+    explainsUnit: ({ name, machineId, kind }: UnitHealth): boolean =>
+      !['unreadable', 'failed', 'restarting'].includes(kind) &&
       (machineId === undefined ? units.has(name) : ids.has(machineId)),
     explainsProblem({ kind, about = '' }: ClusterProblem): boolean {
       if (kind === 'store-tolerance') return members.length > 0

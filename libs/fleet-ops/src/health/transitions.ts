@@ -1,23 +1,32 @@
 /** Tells a unit that is in an orderly move, restart or first start from one that has a problem. Pure. */
+import type { UnitStatusKind } from '@cluster/fleet-api/browser'
 import { groupBy } from '@cluster/prelude/internal'
 import type { ClusterFacts } from './facts.ts'
-import type { UnitHealth, UnitHealthState } from './unit-health.ts'
+import type { UnitHealth } from './unit-health.ts'
 
 /** `status` must report a unit that has not run for 30 s. The margin is for the delay of reports, and for clock skew. */
 const downtimeMsMax = 25_000
 
-const transientStates: readonly UnitHealthState[] = ['stopped', 'not-loaded', 'starting', 'pulling', 'waiting']
+const transientStates: readonly UnitStatusKind[] = [
+  'stopped',
+  'stopping',
+  'not-loaded',
+  'starting',
+  'pulling',
+  'waiting',
+]
 
 type Transition = NonNullable<NonNullable<ClusterFacts['steps']>['transitions']>[number]
 
-function isExplainedBy({ health, state, machineId, isGlobal }: UnitHealth, transition: Transition): boolean {
+function isExplainedBy({ kind, state, machineId, isGlobal }: UnitHealth, transition: Transition): boolean {
   const isSameMachine = machineId === transition.machineId
   if (isGlobal && !isSameMachine) return false
   // This unit runs. The server ends its transition after ReadyTimeoutSec=.
-  if (health === 'not-ready') return state?.report?.health?.status === 'starting'
+  if (kind === 'not-ready' || (kind === 'starting' && state?.activeState === 'active'))
+    return state?.report?.health?.status === 'starting'
   if (Math.abs(transition.ageMs) >= downtimeMsMax) return false
-  if (health === 'stray') return isSameMachine
-  return transientStates.includes(health) && (health !== 'stopped' || state?.report?.reason === undefined)
+  if (kind === 'stray') return isSameMachine
+  return transientStates.includes(kind) && (kind !== 'stopped' || state?.report?.reason === undefined)
 }
 
 /** Separates the units whose state is part of work in progress, and gives one line for each of them. */

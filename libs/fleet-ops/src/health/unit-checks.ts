@@ -5,11 +5,11 @@ import { type ClusterProblem, type ProblemKind, readFleetdLog } from './problem.
 import type { UnitHealth } from './unit-health.ts'
 
 /** One problem for each unit and machine that is not healthy. */
-export const unitProblems = (facts: ClusterFacts, units: readonly UnitHealth[]): readonly ClusterProblem[] =>
-  units.flatMap((unit) => problemOf(facts, unit) ?? [])
+export const unitProblems = (_facts: ClusterFacts, units: readonly UnitHealth[]): readonly ClusterProblem[] =>
+  units.flatMap((unit) => problemOf(unit) ?? [])
 
-function problemOf(facts: ClusterFacts, unit: UnitHealth): ClusterProblem | undefined {
-  const { name, health, machineId = '', isGlobal, state } = unit
+function problemOf(unit: UnitHealth): ClusterProblem | undefined {
+  const { name, kind, machineId = '', isGlobal, state } = unit
   const secretReason = state?.report?.fetch?.reason
   const problem = (kind: ProblemKind, text: string, next: string): ClusterProblem => ({
     kind,
@@ -22,7 +22,7 @@ function problemOf(facts: ClusterFacts, unit: UnitHealth): ClusterProblem | unde
   const why = (): string => (state === undefined ? '' : `: ${deriveUnitFailureReason(state).text}`)
   const idleAgentRemedy = (): string =>
     isGlobal ? readFleetdLog(machineId) : `if this lasts, move its units away: fleetctl drain ${machineId}`
-  switch (health) {
+  switch (kind) {
     case 'running':
     case 'finished':
     case 'skipped':
@@ -32,29 +32,29 @@ function problemOf(facts: ClusterFacts, unit: UnitHealth): ClusterProblem | unde
     case 'unknown':
       return undefined
     case 'unreadable': {
-      const damage = facts.anomalies?.unreadableUnits.find((one) => one.name === name)?.problem
       const remedy = `remove it, then start it from its file: ${fleetctl('destroy')}`
-      return problem(health, `cannot be used: ${damage ?? 'its target state is not valid'}`, remedy)
+      return problem(kind, `cannot be used: ${unit.reason?.text}`, remedy)
     }
     case 'failed':
-      return problem(health, `failed on ${machineId}${why()}`, fleetctl('status'))
+      return problem(kind, `failed on ${machineId}${why()}`, fleetctl('status'))
     case 'restarting':
-      return problem(health, `keeps restarting on ${machineId}${why()}`, fleetctl('status'))
+      return problem(kind, `keeps restarting on ${machineId}${why()}`, fleetctl('status'))
     case 'not-ready':
-      return problem(health, `is not ready on ${machineId}${why()}`, fleetctl('status'))
+      return problem(kind, `is not ready on ${machineId}${why()}`, fleetctl('status'))
+    case 'stopping':
     case 'stopped':
-      return problem(health, `does not run on ${machineId}${why()}`, fleetctl('start'))
+      return problem('stopped', `does not run on ${machineId}${why()}`, fleetctl('start'))
     case 'stray':
-      return problem(health, `still runs on ${machineId}, which should not have it${why()}`, fleetctl('list-units'))
+      return problem(kind, `still runs on ${machineId}, which should not have it${why()}`, fleetctl('list-units'))
     case 'outdated':
       if (state?.report?.fetch !== undefined) {
-        return problem(health, `keeps its old unit file on ${machineId}${why()}`, fleetctl('why'))
+        return problem(kind, `keeps its old unit file on ${machineId}${why()}`, fleetctl('why'))
       }
-      return problem(health, `has an old unit file on ${machineId}`, idleAgentRemedy())
+      return problem(kind, `has an old unit file on ${machineId}`, idleAgentRemedy())
     case 'not-loaded':
-      return problem(health, `belongs on ${machineId}, which has not loaded it`, idleAgentRemedy())
+      return problem(kind, `belongs on ${machineId}, which has not loaded it`, idleAgentRemedy())
     case 'starting':
-      return problem(health, `has not finished starting on ${machineId}${why()}`, fleetctl('status'))
+      return problem(kind, `has not finished starting on ${machineId}${why()}`, fleetctl('status'))
     case 'pulling':
       return problem(
         'starting',
@@ -63,9 +63,9 @@ function problemOf(facts: ClusterFacts, unit: UnitHealth): ClusterProblem | unde
       )
     case 'waiting':
       return state === undefined
-        ? { ...problem(health, 'waits for a machine', fleetctl('why')), reasons: [] }
-        : problem(health, `on ${machineId}${why()}`, fleetctl('status'))
+        ? { ...problem(kind, 'waits for a machine', fleetctl('why')), reasons: [] }
+        : problem(kind, `on ${machineId}${why()}`, fleetctl('status'))
     default:
-      return health satisfies never
+      return kind satisfies never
   }
 }

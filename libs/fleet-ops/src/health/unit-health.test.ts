@@ -1,9 +1,9 @@
-import type { FleetMachine, FleetUnit, FleetUnitState } from '@cluster/fleet-api/browser'
+import type { FleetMachine, FleetUnit, FleetUnitState, UnitStatusKind } from '@cluster/fleet-api/browser'
 import { parseUnitOptions } from '@cluster/testing/support/api-cluster'
-import { hashOptions } from '@cluster/unit-file'
+import { hashOptions, type UnitFailureKind } from '@cluster/unit-file'
 import { expect, it } from 'vitest'
 import { machinesById } from '../cluster/machine-label.ts'
-import { classifyUnits, countUnits, type UnitHealthState } from './unit-health.ts'
+import { classifyUnits, countUnits } from './unit-health.ts'
 
 const machines: readonly FleetMachine[] = [
   { id: 'm1', primaryIp: '', metadata: { disk: 'ssd' } },
@@ -29,15 +29,15 @@ const classify = (units: readonly FleetUnit[], states: readonly FleetUnitState[]
   classifyUnits({ machines: machinesById(machines), units, states, anomalies: undefined })
 
 const summary = (...args: Parameters<typeof classify>): readonly string[] =>
-  classify(...args).map(({ name, health, machineId = '-' }) => `${name} ${machineId} ${health}`)
+  classify(...args).map(({ name, kind, machineId = '-' }) => `${name} ${machineId} ${kind}`)
 
-const because = (kind: string) => ({ report: { reason: { kind, text: 'why' } } })
+const because = (kind: UnitFailureKind) => ({ report: { reason: { kind, text: 'why' } } })
 const simple = unit('a.service', '')
 const oneshot = unit('a.service', 'Type=oneshot')
 const remaining = unit('a.service', 'Type=oneshot\nRemainAfterExit=yes')
 const loaded = { ...simple, targetState: 'loaded' }
 
-it.each<[string, UnitHealthState, FleetUnit, string, Partial<FleetUnitState>?]>([
+it.each<[string, UnitStatusKind, FleetUnit, string, Partial<FleetUnitState>?]>([
   ['an active service', 'running', simple, 'active running'],
   ['a dead service without a reason', 'stopped', simple, 'inactive dead'],
   [
@@ -48,7 +48,7 @@ it.each<[string, UnitHealthState, FleetUnit, string, Partial<FleetUnitState>?]>(
     { report: { hasEnded: true } },
   ],
   ['a service that has exited with 0', 'stopped', simple, 'inactive dead', because('ended')],
-  ['a service that hangs in its stop', 'stopped', simple, 'deactivating stop-sigterm'],
+  ['a service that hangs in its stop', 'stopping', simple, 'deactivating stop-sigterm'],
   ['a state of a newer systemd', 'stopped', simple, 'hibernating frozen'],
   ['a service that is not ready', 'starting', simple, 'activating start'],
   [
@@ -78,8 +78,8 @@ it.each<[string, UnitHealthState, FleetUnit, string, Partial<FleetUnitState>?]>(
   ['an inactive oneshot that should remain active', 'stopped', remaining, 'inactive dead'],
   ['a unit that is only loaded', 'loaded', loaded, 'inactive dead'],
   ['a loaded unit whose last run failed', 'failed', loaded, 'failed failed'],
-])('%s is %s', (_title, health, wanted, states, more) => {
-  expect(summary([wanted], [stateOf(wanted, states, more)])).toEqual([`a.service m1 ${health}`])
+])('%s is %s', (_title, kind, wanted, states, more) => {
+  expect(summary([wanted], [stateOf(wanted, states, more)])).toEqual([`a.service m1 ${kind}`])
 })
 
 it('a service that has exited with 0 is finished while its timer waits on the same machine', () => {

@@ -1,4 +1,9 @@
-import type { ApplicationMember, ApplicationStatus, FleetEvent } from '@cluster/fleet-api/browser'
+import {
+  type ApplicationMember,
+  type ApplicationStatus,
+  type FleetEvent,
+  statusWithoutRun,
+} from '@cluster/fleet-api/browser'
 import { defaultPolicy } from '@cluster/scheduler'
 import { expect, it } from 'vitest'
 import { createEventMirror } from './event-mirror.ts'
@@ -79,7 +84,13 @@ it('gives an application its members in natural order, and follows one that move
     groups: [{ name: group, size: 2, ready: 2, steps: 0, readyTimeoutMs: 0, members: [] }],
   }
   const member = (name: string, machine: string): FleetEvent => {
-    const value: ApplicationMember = { unit: name, machine, role: 'member', phase: 'ready', isReady: true }
+    const value: ApplicationMember = {
+      unit: name,
+      machine,
+      role: 'member',
+      status: statusWithoutRun('loaded'),
+      isReady: true,
+    }
     return { kind: 'member', application, group, member: value }
   }
   const { take } = replicaOf(

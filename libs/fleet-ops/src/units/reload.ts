@@ -5,13 +5,14 @@ import {
   type FleetUnitState,
   hasAgentAcceptedOrder,
   isFleetApiError,
+  isUnitRunning,
   type UnitFailureReason,
 } from '@cluster/fleet-api/browser'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import type { OpsContext } from '../context.ts'
 import type { OperationEvents } from '../events.ts'
 import { pollUnits, type WaitProgressEvent } from '../wait/poll-units.ts'
-import { deriveUnitFailureReason, isUnitRunning } from '../wait/unit-status.ts'
+import { deriveUnitFailureReason } from '../wait/unit-status.ts'
 import { findUnitStates } from './lookup.ts'
 
 /** What `reloadUnits` reports. `remaining` are the units, and `remainingMachines` the machines, that it has left alone. */
@@ -46,7 +47,11 @@ export async function* reloadUnits(
     const isOwn = ({ machineId }: FleetUnitState): boolean => machineId === placedOn || isGlobalUnit(unit, options)
     const machineIds = states.filter((state) => isOwn(state) && isUnitRunning(state)).map(({ machineId }) => machineId)
     if (machineIds.length === 0 && onlyIfRunning?.has(unit) !== true) {
-      const reason = { kind: 'not-running', text: 'it does not run', hint: `see why: fleetctl status ${unit}` }
+      const reason: UnitFailureReason = {
+        kind: 'stopped',
+        text: 'it does not run',
+        hint: `see why: fleetctl status ${unit}`,
+      }
       yield { ...failed, reason, remainingMachines: [] }
       return false
     }
@@ -88,7 +93,8 @@ async function* reloadOn(
     check(_, { states }, elapsedMs) {
       const state = states.find((one) => one.machineId === machineId)
       const { job } = state?.report ?? {}
-      if (state === undefined) reason = { kind: 'gone', text: 'the machine is lost, or does not have it any more' }
+      if (state === undefined)
+        reason = { kind: 'machine-lost', text: 'the machine is lost, or does not have it any more' }
       else if (job?.result === 'running') return { isDone: false }
       else if (!hasAgentAcceptedOrder(state.report, order)) {
         if (elapsedMs < orderTtlMs) return { isDone: false }
@@ -98,6 +104,6 @@ async function* reloadOn(
     },
   })
   return timedOut.length > 0
-    ? { kind: 'timeout', text: 'the reload has not finished in time, and is still running' }
+    ? { kind: 'no-answer', text: 'the reload has not finished in time, and is still running' }
     : reason
 }

@@ -1,8 +1,7 @@
 /** The second step of load and start, after `submitUnits`. Source: docs/rules/fleet.md §10.3. */
-import { catchUnsupportedRoute, type FleetUnitState } from '@cluster/fleet-api/browser'
+import { catchUnsupportedRoute, type FleetUnitState, isUnitRunning } from '@cluster/fleet-api/browser'
 import type { OpsContext } from '../context.ts'
 import type { OperationEvents, StartEvent } from '../events.ts'
-import { isUnitRunning } from '../wait/unit-status.ts'
 import { type StartingUnit, waitForStart } from '../wait/wait-for-start.ts'
 import { relaunch } from './relaunch.ts'
 import { type SubmittedUnit, targetStateByVerb } from './submit.ts'

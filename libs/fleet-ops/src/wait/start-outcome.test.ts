@@ -10,7 +10,7 @@ const expected = { targetState: 'launched', options: [], originalTimeoutMs: 10_0
 const up = stateOf('active', { start: { status: 'succeeded', outcome: 'up' } })
 
 it('a missing unit that is started by the same command gets five seconds to arrive', () => {
-  const reason = { kind: 'missing-trigger', text: 'in whatever words', about: 'a.service' }
+  const reason = { kind: 'missing-trigger' as const, text: 'in whatever words', about: 'a.service' }
   const lacking = stateOf('inactive', { start: { status: 'failed' }, reason })
   expect(createStartOutcomeChecker(expected)(lacking, 3000)).toEqual({ kind: 'failed' })
   const check = createStartOutcomeChecker({ ...expected, together: ['a.timer', 'a.service'] })
@@ -19,7 +19,7 @@ it('a missing unit that is started by the same command gets five seconds to arri
 })
 
 it('a restart that was refused has failed, though the unit goes on running', () => {
-  const reason = { kind: 'name-taken', text: 'this machine has its own a.service' }
+  const reason = { kind: 'name-taken' as const, text: 'this machine has its own a.service' }
   const refused = stateOf('active', { order: '2', start: { status: 'failed' }, reason })
   expect(createStartOutcomeChecker({ ...expected, order: '2' })(refused, 100)).toEqual({ kind: 'failed' })
 })
@@ -28,7 +28,7 @@ it('the verdict of the agent decides, however much or little time has passed', (
   const check = createStartOutcomeChecker(expected)
   expect(check(up, 0)).toEqual({ kind: 'up' })
   expect(check(stateOf('active', { start: { status: 'pending' } }), 60_000)).toBeUndefined()
-  const reason = { kind: 'restarts', text: 'in a loop' }
+  const reason = { kind: 'restarts' as const, text: 'in a loop' }
   expect(check(stateOf('active', { start: { status: 'failed', reason } }), 0)).toEqual({ kind: 'failed', reason })
 })
 
@@ -48,7 +48,7 @@ it('keeps waiting while the agent retries a timer whose service arrived after it
     originalTimeoutMs: 0,
     together: ['a.service'],
   })
-  const reason = { kind: 'missing-trigger', text: 'a.service is not on this machine', about: 'a.service' }
+  const reason = { kind: 'missing-trigger' as const, text: 'a.service is not on this machine', about: 'a.service' }
   const states = { loadState: 'loaded', activeState: 'inactive', subState: 'dead' }
   const timer = { name: 'a.timer', hash: '', machineId: 'm1', ...states }
   expect(check({ ...timer, report: { start: { status: 'failed', reason } } }, 0)).toBeUndefined()

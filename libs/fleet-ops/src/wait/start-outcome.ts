@@ -2,9 +2,14 @@
  * The outcome of a start or load on one machine. Our agents report it. Original agents publish only systemd's three
  * states, so the client derives it: docs/rules/fleet.md §3.1, §10.3, trap 22. Pure.
  */
-import { type FleetUnitState, hasAgentAcceptedOrder, type UnitFailureReason } from '@cluster/fleet-api/browser'
+import {
+  type FleetUnitState,
+  hasAgentAcceptedOrder,
+  isUnitRunning,
+  type UnitFailureReason,
+} from '@cluster/fleet-api/browser'
 import type { UnitOption } from '@cluster/unit-file'
-import { isUnitRunning, isUnitStateUnchanged, staleStateGraceMs } from './unit-status.ts'
+import { isUnitStateUnchanged, staleStateGraceMs } from './unit-status.ts'
 
 /** How the start of a unit has ended on one machine. */
 export type StartOutcome =

@@ -1,5 +1,11 @@
 /** One unit as the API shows it at one moment, and predicates on systemd's states. */
-import { type FleetUnit, type FleetUnitState, isUnitReady, type UnitFailureReason } from '@cluster/fleet-api/browser'
+import {
+  type FleetUnit,
+  type FleetUnitState,
+  isUnitRunning,
+  type UnitFailureReason,
+  unitStatusOf,
+} from '@cluster/fleet-api/browser'
 
 /** What the cluster knows about a unit: its stored record, and the states that machines report. */
 export type UnitStatus = {
@@ -17,25 +23,16 @@ export const primaryUnitState = ({ unit, states }: UnitStatus): FleetUnitState |
 export const isActiveOrChanging = ({ activeState }: Pick<FleetUnitState, 'activeState'>): boolean =>
   activeState !== 'inactive' && activeState !== 'failed'
 
-/** Whether the unit has finished starting and is running. */
-export const isUnitRunning = ({ activeState }: Pick<FleetUnitState, 'activeState'>): boolean =>
-  activeState === 'active' || activeState === 'reloading'
-
-/** Why a running unit does not pass its health check; `undefined` for every other unit. */
-export function notReadyReason(state: FleetUnitState): UnitFailureReason | undefined {
-  if (!isUnitRunning(state) || isUnitReady(state)) return undefined
-  return { kind: 'not-ready', text: state.report?.health?.text ?? 'its health check has not passed yet' }
-}
-
-/** Why a unit failed or has not started: the reason that the agent reported, or one derived from systemd's states. */
+/** The reason of a run's status. If no cause was observed, it says what state the unit is in. */
 export function deriveUnitFailureReason(state: FleetUnitState): UnitFailureReason {
-  const { loadState, activeState, subState, report } = state
-  const reported = report?.reason ?? report?.restartLoop ?? report?.fetch?.reason ?? notReadyReason(state)
-  if (reported !== undefined) return reported
+  const { activeState, subState, report } = state
+  const { kind, reason } = unitStatusOf({ state })
+  if (reason !== undefined) return reason
+  if (kind === 'starting' && isUnitRunning(state))
+    return { kind: 'not-ready', text: 'its health check has not passed yet' }
   if (report?.fetch !== undefined) return { kind: 'fetching', text: 'its secrets, files or image are being fetched' }
   if (report?.job?.result === 'skipped')
     return { kind: 'condition', text: 'it was skipped: a condition of the unit is not met' }
-  if (loadState !== 'loaded') return { kind: 'load', text: `systemd could not load the unit: ${loadState}` }
   return { kind: 'unknown', text: `systemd says ${activeState} (${subState})` }
 }
 

@@ -1,5 +1,5 @@
 /** Waits until a member of a group has started and stayed ready, before the next member is touched. */
-import { type FleetUnitState, isUnitReady, type UnitFailureReason } from '@cluster/fleet-api/browser'
+import { type FleetUnitState, isUnitReady, type UnitFailureReason, unitStatusOf } from '@cluster/fleet-api/browser'
 import { readFleetSettings } from '@cluster/unit-file'
 import type { OpsContext } from '../context.ts'
 import type { MachineStartResult, OperationEvents, StartEvent } from '../events.ts'
@@ -10,8 +10,7 @@ import { type StartingUnit, type StartWaitOptions, waitForStart } from './wait-f
 export const missingStateMsMax = 15_000
 
 /** Whether a member is ready, and not only between two crashes. */
-export const isServing = (state: FleetUnitState | undefined): boolean =>
-  state !== undefined && isUnitReady(state) && state.report?.restartLoop === undefined
+export const isServing = (state: FleetUnitState | undefined): boolean => state !== undefined && isUnitReady(state)
 
 /**
  * Like `waitForStart` for one unit on one machine, but a service must then stay ready for `MinReadySec=` in one run.
@@ -58,19 +57,12 @@ async function* waitUntilStable(
         return isLost ? fail(started, { kind: 'unknown', text: 'its machine no longer reports it' }) : { isDone: false }
       }
       seenAtMs = elapsedMs
+      const status = unitStatusOf({ state })
       const isSameRun = state.report?.invocation === started.report?.invocation && state.activeState !== 'inactive'
-      if (!isSameRun || !isUnitReady(state)) return fail(state, reasonOf(state))
+      if (!isSameRun || !status.isServing) return fail(state, status.reason ?? { kind: 'restarts', text: 'it ended' })
       hasPassed = elapsedMs >= minReadyMs
       return { isDone: hasPassed }
     },
   })
   return hasPassed
-}
-
-function reasonOf({ report = {} }: FleetUnitState): UnitFailureReason {
-  const { reason, restartLoop, health } = report
-  const checked = health?.status === 'failing' ? health.text : undefined
-  return (
-    reason ?? restartLoop ?? { kind: checked === undefined ? 'restarts' : 'not-ready', text: checked ?? 'it ended' }
-  )
 }

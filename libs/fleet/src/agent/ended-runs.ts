@@ -89,10 +89,17 @@ const hasRun = (runtime: UnitRuntimeState): boolean =>
 /** Results of a start job that was executed, and not skipped, refused or canceled. */
 const ranJobs: ReadonlySet<string> = new Set(['done', 'failed', 'timeout'])
 
-/** Whether a global oneshot has run with success on this machine. It is ready then, but it never moves, so it has no record. */
-export const hasGlobalOneshotSucceeded = (unit: RegistryUnit | undefined, runtime: UnitRuntimeState): boolean =>
+/**
+ * Whether a global oneshot has run with success on this machine. It is ready then, but it never moves, so it has no record.
+ * @param isAdopted an earlier fleetd process has started it. systemd forgets a run that has succeeded, but not a failure.
+ */
+export const hasGlobalOneshotSucceeded = (
+  unit: RegistryUnit | undefined,
+  runtime: UnitRuntimeState,
+  isAdopted: boolean,
+): boolean =>
   unit?.requirements.global === true &&
   unit.options.findLast(({ section, name }) => section === 'Service' && name === 'Type')?.value === 'oneshot' &&
   runtime.activeState === 'inactive' &&
   runtime.wasStopped !== true &&
-  hasRun(runtime)
+  (hasRun(runtime) || (isAdopted && runtime.job === undefined))

@@ -141,7 +141,7 @@ function reasonOf(error: unknown): UnitFailureReason {
   return { kind, text: text.join(': '), hint }
 }
 
-const secretReasonKinds: Readonly<Record<string, string>> = {
+const secretReasonKinds: Readonly<Record<string, UnitFailureReason['kind']>> = {
   'fleet/secret-withheld': 'secret-withheld',
   'fleet/unit-secrets': 'secret',
 }

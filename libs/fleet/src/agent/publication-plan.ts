@@ -2,7 +2,7 @@
  * Plans the publisher's writes: every state or heartbeat that has changed or will soon expire. Pure. Source:
  * docs/rules/fleet.md §7.
  */
-import { isUnitReady } from '@cluster/fleet-api/browser'
+import { unitStatusOf } from '@cluster/fleet-api/browser'
 import { encodeUnitState, type UnitState } from '../registry/codec.ts'
 
 export type StatePublishTask =
@@ -101,7 +101,9 @@ const withoutPassingCheck = (state: UnitState | undefined): UnitState | undefine
 
 /** Clients must learn this before the drain is over, so the rate limit does not delay it. The way back is limited. */
 const stopsServing = (before: UnitState | undefined, after: UnitState): boolean =>
-  before?.report?.ports !== undefined && isUnitReady(before) && !isUnitReady(after)
+  before?.report?.ports !== undefined &&
+  unitStatusOf({ state: before }).isServing &&
+  !unitStatusOf({ state: after }).isServing
 
 export const isSameState = (one: UnitState, other: UnitState): boolean =>
   encodeUnitState(one) === encodeUnitState(other)

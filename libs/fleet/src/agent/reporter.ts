@@ -145,7 +145,9 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
       const restoredEnd = restoredCompletionRecord(stored, launchedHash, order, here)
       if (restoredEnd !== undefined) ends.set(unit, restoredEnd)
       const record = typeof end === 'object' ? end : undefined
-      const isOver = record !== undefined || (isLaunched && runtime && hasGlobalOneshotSucceeded(stored, runtime))
+      const isOver =
+        record !== undefined ||
+        (isLaunched && runtime && hasGlobalOneshotSucceeded(stored, runtime, startId === undefined))
       const reason = diagnosis.reason ?? record?.reason
       const restartLoop = runtime && history && restartLoopReason(history, runtime.activeState)
       const findings = {

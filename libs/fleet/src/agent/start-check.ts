@@ -2,7 +2,7 @@
  * Decides whether the latest start of a unit has succeeded, so that clients need no timers of their own. systemd's job
  * result is not enough: the start job of a `Type=simple` service is `done` as soon as the process is forked. Pure.
  */
-import { isUnitReady, type UnitFailureReason, type UnitStartResult } from '@cluster/fleet-api/browser'
+import { type UnitFailureReason, type UnitStartResult, unitStatusOf } from '@cluster/fleet-api/browser'
 import type { UnitOption } from '@cluster/unit-file'
 import { classifyActiveState, hasEnded } from '@cluster/unit-manager'
 import type { UnitState } from '../registry/codec.ts'
@@ -100,14 +100,14 @@ function checkReadiness(
   const activeAtMs = before.activeAtMs ?? (isUp || isActive ? nowMs : undefined)
   if (activeAtMs === undefined) return check
   const isDecided = !isUp && check.start.status !== 'pending'
-  if (isDecided || isUnitReady(state)) return { ...check, activeAtMs }
+  if (isDecided || unitStatusOf({ state }).isServing) return { ...check, activeAtMs }
   // The uptime that was seen so far still counts when the check passes.
   const waiting = { ...(isUp ? before : check), activeAtMs }
   const failAtMs = activeAtMs + readyTimeoutMs
   if (nowMs < failAtMs)
     return { ...waiting, start: pending, recheckAtMs: Math.min(check.recheckAtMs ?? failAtMs, failAtMs) }
   const why = state.report?.health?.text ?? 'its health check has not passed'
-  const reason = {
+  const reason: UnitFailureReason = {
     kind: notReadyKind,
     text: `it is not ready after ${readyTimeoutMs / 1000} s: ${why}`,
     hint: 'check HealthCheck=, and that it listens on the address of the machine; a slow start needs a longer ReadyTimeoutSec=',

@@ -75,7 +75,7 @@ export function createStepRunner(options: StepRunnerOptions) {
       managed.dispatch(unit, { type: 'reload-ended', reload })
       events.agentTask(step)
     } catch (error) {
-      const failure = { ...diagnoseError(unit, '', error), kind: 'reload-failed' }
+      const failure = { ...diagnoseError(unit, '', error), kind: 'reload-failed' as const }
       managed.dispatch(unit, { type: 'reload-ended', reload, failure })
       events.agentTaskFailed(step, error, 0)
     }

@@ -1,3 +1,4 @@
+import type { UnitFailureKind } from '@cluster/unit-file'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { createManagedUnits } from './managed-units.ts'
@@ -7,7 +8,7 @@ import { initialManagedUnit, type ManagedUnit, nextUnitState, type UnitEvent } f
 const after = (...events: readonly UnitEvent[]): ManagedUnit => events.reduce(nextUnitState, initialManagedUnit)
 
 const target = 'h1 launched'
-const reason = { kind: 'refused', text: 'systemd refused' }
+const reason = { kind: 'refused' as const, text: 'systemd refused' }
 const loaded: UnitEvent = { type: 'loaded', hash: 'h1', hasEndedElsewhere: false }
 const started: UnitEvent = { type: 'started', jobId: 1, launchedHash: 'h1' }
 const jobEnded: UnitEvent = { type: 'start-job-ended' }
@@ -28,7 +29,11 @@ const observed = (change: Partial<Extract<UnitEvent, { type: 'observed' }>> = {}
   hasOrders: false,
   ...change,
 })
-const held = (kind: string, nowMs: number): UnitEvent => ({ type: 'held', reason: { kind, text: kind }, nowMs })
+const held = (kind: UnitFailureKind, nowMs: number): UnitEvent => ({
+  type: 'held',
+  reason: { kind, text: kind },
+  nowMs,
+})
 
 it.each<[string, string, readonly UnitEvent[]]>([
   ['a load', 'loaded', [loaded]],

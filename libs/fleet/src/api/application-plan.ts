@@ -1,5 +1,7 @@
 /** Completes the plan of a proposal with what only the cluster knows: the owners of units, and where members fit. */
+
 import type { FleetKnownMachine } from '@cluster/fleet-api'
+import { unitStatusOf } from '@cluster/fleet-api/browser'
 import { groupBy } from '@cluster/prelude/internal'
 import {
   type GroupPlan,
@@ -22,7 +24,6 @@ import { createPlannerYielding, matchesMetadata, verdictText } from '@cluster/sc
 import { readFleetSettings } from '@cluster/unit-file'
 import { findImpliedNeeds, renderAmount } from '@cluster/unit-file/internal'
 import { canPlace, planViewYielding } from '../leader/placement/placement-queries.ts'
-import { runOf } from '../leader/rollout/runs.ts'
 import {
   type ClusterView,
   type RegistryUnit,
@@ -57,7 +58,7 @@ export async function planInCluster(
   const owners = new Map([...owner].filter(([unit, name]) => view.units.has(unit) && application.has(name)))
   const isStopped = (unit: string): boolean =>
     view.units.get(unit)?.targetState === 'launched' &&
-    unitStatesOnLiveMachines(view, unit).some((state) => runOf(state).status === 'stopped')
+    unitStatesOnLiveMachines(view, unit).some((state) => unitStatusOf({ state }).endedBy === 'operator')
   const stopped = new Set([...owners.keys()].filter(isStopped))
   const whole = planProposal(stored, proposal, {
     units: view.units,

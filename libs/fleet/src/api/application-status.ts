@@ -1,5 +1,7 @@
 /** The routes that read applications, an extension of fleet's API: the list, the status of each member, and the history. */
+
 import type { ApplicationMember, ApplicationStatus } from '@cluster/fleet-api'
+import { isHealthyStatus, statusWithoutRun } from '@cluster/fleet-api/browser'
 import { getOrCreate, groupBy } from '@cluster/prelude/internal'
 import type { Application, Revision, RevisionGroup, RevisionRecord, StoredApplication } from '@cluster/rollout'
 import { describeInstanceFailure, describeRevisionCause, describeWait, type UpdateFailure } from '@cluster/rollout'
@@ -13,9 +15,8 @@ import {
 } from '@cluster/rollout/internal'
 import { hashOptions, readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
 import { parseFleetName } from '@cluster/unit-file/internal'
-import { runOf } from '../leader/rollout/runs.ts'
-import { type ClusterView, type RegistryUnit, unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
-import type { UnitState } from '../registry/codec.ts'
+import { type ClusterView, unitStatesOnLiveMachines } from '../registry/cluster-view.ts'
+import { unitStatusOn } from '../registry/unit-statuses.ts'
 import { forEachYielding, runYielding, type YieldingComputation } from '../yielding.ts'
 import type { RouteHandler } from './context.ts'
 import { described } from './fact-message.ts'
@@ -173,10 +174,10 @@ function isStuck({ state, newest, groups }: ApplicationStatus, { states }: Clust
   if ((state !== 'rolling' && state !== 'rolling-back') || groups.every(({ waitsFor }) => waitsFor === undefined))
     return false
   return groups.every(({ steps, waitsFor, readyTimeoutMs, members }) => {
-    const isBusy = ({ unit, machine = '', phase, role }: ApplicationMember): boolean =>
-      phase === 'fetching' ||
-      (role === 'spare' && (phase === 'starting' || phase === 'not-ready')) ||
-      (phase === 'ready' && nowMs - (states.get(unit)?.get(machine)?.report?.startedAtMs ?? 0) < readyTimeoutMs)
+    const isBusy = ({ unit, machine = '', status, role }: ApplicationMember): boolean =>
+      status.kind === 'pulling' ||
+      (role === 'spare' && !status.isReady && status.endedBy === undefined && machine !== '') ||
+      (status.isReady && nowMs - (states.get(unit)?.get(machine)?.report?.startedAtMs ?? 0) < readyTimeoutMs)
     const hasWaited = waitsFor === undefined ? steps === 0 : nowMs - newest.atMs >= readyTimeoutMs
     return hasWaited && !members.some(isBusy)
   })
@@ -205,7 +206,7 @@ function revisionsByHash({ application, revisions }: StoredApplication, name: st
   return byHash
 }
 
-type MemberState = Pick<ApplicationMember, 'machine' | 'phase' | 'detail' | 'isReady'> & {
+type MemberState = Pick<ApplicationMember, 'machine' | 'status' | 'isReady'> & {
   readonly hash?: string | undefined
 }
 
@@ -216,35 +217,27 @@ function memberStates(
   wanted: RevisionGroup['targetState'] | undefined,
 ): readonly MemberState[] {
   const unit = view.units.get(name)
-  if (unit === undefined) return [{ phase: 'missing', detail: view.unreadableUnits.get(name)?.problem, isReady: false }]
-  const { machine, targetState, requirements } = unit
-  const states = unitStatesOnLiveMachines(view, name).filter(
-    (state) => requirements.global || state.machine === machine,
-  )
-  if (states.length > 0) return states.map((state) => describeState(unit, state, wanted ?? targetState))
-  if (targetState === 'inactive') return [{ phase: 'stopped', isReady: false }]
-  if (machine === undefined) return [{ phase: 'unplaced', isReady: false }]
-  return [{ machine, phase: view.machines.has(machine) ? 'starting' : 'lost', isReady: false }]
+  if (unit === undefined) {
+    const text = view.unreadableUnits.get(name)?.problem
+    const status = text === undefined ? notCreated : statusWithoutRun('unreadable', { kind: 'unreadable', text })
+    return [{ status, isReady: false }]
+  }
+  const machines = unit.requirements.global ? unitStatesOnLiveMachines(view, name).map(({ machine }) => machine) : []
+  return (machines.length > 0 ? machines : [unit.machine]).map((machine) => {
+    const { reason, ...found } = unitStatusOn(view, unit, machine)
+    const state = view.machines.has(machine ?? '') ? view.states.get(name)?.get(machine ?? '') : undefined
+    const isOnlyLoaded = unit.targetState === 'loaded' && wanted !== 'launched'
+    // The registry no longer wants the unit to run, but its revision does.
+    const isStopped = unit.targetState !== 'launched' && !isOnlyLoaded
+    const isFine = isOnlyLoaded ? isHealthyStatus(found) || found.kind === 'outdated' : found.kind === 'skipped'
+    const kind = isStopped && isHealthyStatus(found) ? 'stopped' : found.kind
+    return {
+      machine,
+      status: { ...found, kind, reason: reason && { kind: reason.kind, text: reason.text } },
+      isReady: !isStopped && (found.isReady || isFine),
+      hash: state?.report?.isOutdated ? undefined : state?.hash,
+    }
+  })
 }
 
-function describeState({ targetState }: RegistryUnit, state: UnitState, wanted: string | undefined): MemberState {
-  const { machine, activeState, subState, loadState, report = {} } = state
-  const { fetch, health, reason = report.restartLoop ?? fetch?.reason, isOutdated } = report
-  const isOnlyLoaded =
-    wanted === 'loaded' && targetState === 'loaded' && loadState === 'loaded' && activeState !== 'failed'
-  const status = runOf(state).status
-  // A unit whose condition is not met holds up no update, so it does not count as missing either.
-  const isReady = isOnlyLoaded || (['ready', 'succeeded', 'skipped'].includes(status) && targetState === 'launched')
-  const phase = (): string => {
-    if (status === 'failed' || fetch?.reason !== undefined) return 'failed'
-    if (fetch !== undefined || subState === 'pulling') return 'fetching'
-    if (isOnlyLoaded) return 'loaded'
-    if (activeState === 'deactivating') return 'stopping'
-    if (targetState !== 'launched' || status === 'stopped') return 'stopped'
-    if (status === 'skipped') return status
-    if (isReady) return status === 'succeeded' ? 'finished' : 'ready'
-    return health?.status === 'failing' || report.restartLoop !== undefined ? 'not-ready' : 'starting'
-  }
-  const detail = reason?.text ?? (isReady ? undefined : health?.text)
-  return { machine, phase: phase(), detail, isReady, hash: isOutdated ? undefined : state.hash }
-}
+const notCreated = statusWithoutRun('waiting', { kind: 'not-created', text: 'not created yet' })

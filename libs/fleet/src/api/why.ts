@@ -1,14 +1,18 @@
 /** `units/N/why`, an extension of fleet's API: explains why a unit is scheduled where it is, or not at all. */
+
+import { describeUnitStatus, isHealthyStatus, unitStatusOf } from '@cluster/fleet-api/browser'
 import { toApiUnitExplanation } from '@cluster/fleet-api/internal'
 import { explainYielding, renderBrakeReason } from '@cluster/scheduler/internal'
 import { readAtMostOne } from '@cluster/unit-file/internal'
+import { hasEnded } from '@cluster/unit-manager'
 import {
   type ClusterView,
+  type RegistryUnit,
   rebootingMachines,
   toSchedulerState,
   unitStatesOnLiveMachines,
 } from '../registry/cluster-view.ts'
-import type { UnitState } from '../registry/codec.ts'
+import { unitStatusOn } from '../registry/unit-statuses.ts'
 import { runYielding } from '../yielding.ts'
 import { activeRescheduleBrake } from './brake.ts'
 import type { RouteHandler } from './context.ts'
@@ -23,7 +27,8 @@ export const explainPlacement: RouteHandler<'why'> = async (context, { name, inp
     const lines = [`${name}: cannot be used, ${bad.problem}`, 'submit it again, or destroy it']
     return { unit: name, situation: 'unreadable', summary: lines, lines, machines: [] }
   }
-  if (!view.units.has(name)) return unitNotFoundReply()
+  const unit = view.units.get(name)
+  if (unit === undefined) return unitNotFoundReply()
   const held = activeRescheduleBrake(view)?.lostMachines.filter((id) => !view.machines.has(id)) ?? []
   const options = { policy: context.policy, rebooting: rebootingMachines(view), ...input }
   const told = toApiUnitExplanation(
@@ -31,7 +36,7 @@ export const explainPlacement: RouteHandler<'why'> = async (context, { name, inp
   )
   const remarks = [...brakeLines(view, name), ...atMostOneLines(view, name), ...rebalanceLines(view, name)]
   const summary = [...told.summary, ...remarks]
-  const lines = [...told.lines, ...remarks, ...stateLines(view, name)]
+  const lines = [...told.lines, ...remarks, ...stateLines(view, unit)]
   return { ...told, summary, lines }
 }
 
@@ -49,22 +54,23 @@ function atMostOneLines({ units }: ClusterView, name: string): readonly string[]
   return [`AtMostOne=true: a machine that loses the cluster stops it, and kills it ${rules.graceMs / 1000} s later`]
 }
 
-/** The problems that agents report for the unit. Each line begins with the machine's ID. */
-const stateLines = (view: ClusterView, name: string): readonly string[] =>
-  unitStatesOnLiveMachines(view, name).flatMap((state) =>
-    troubleLines(name, state).map((line) => `${state.machine}: ${line}`),
-  )
-
-function troubleLines(unit: string, { loadState, activeState, subState, report }: UnitState): readonly string[] {
-  const { restartLoop, fetch, reason = restartLoop ?? fetch?.reason, hasEnded = false } = report ?? {}
-  if (fetch !== undefined && reason === undefined) return ['it fetches the secrets, files or image of its next text']
-  const ended = `it has ended by itself, and does not run again when it moves; "fleetctl start ${unit}" runs it again`
-  const isWrong = reason !== undefined || loadState !== 'loaded' || activeState === 'failed'
-  return [
-    isWrong ? (reason?.text ?? `systemd says load=${loadState} active=${activeState} sub=${subState}`) : undefined,
-    reason?.line,
-    ...(reason?.log ?? []).map((line) => `it said: ${line}`),
-    reason?.hint,
-    hasEnded ? ended : undefined,
-  ].filter((line) => line !== undefined)
+/** The unit's status on each machine where it is not simply healthy. Each line begins with the machine's ID. */
+function stateLines(view: ClusterView, unit: RegistryUnit): readonly string[] {
+  const states = new Map(unitStatesOnLiveMachines(view, unit.name).map((state) => [state.machine, state]))
+  const own = unit.machine === undefined || !view.machines.has(unit.machine) ? [] : [unit.machine]
+  const ended = `it has ended by itself, and does not run again when it moves; "fleetctl start ${unit.name}" runs it again`
+  return [...new Set([...own, ...states.keys()])].flatMap((machine) => {
+    const state = states.get(machine)
+    const isOwn = unit.requirements.global || machine === unit.machine
+    if (!isOwn && hasEnded(state?.activeState ?? '')) return []
+    const status = isOwn ? unitStatusOn(view, unit, machine) : unitStatusOf({ state, machine: 'other' })
+    const { reason } = status
+    return [
+      isHealthyStatus(status) && reason === undefined ? undefined : describeUnitStatus(status),
+      reason?.line,
+      ...(reason?.log ?? []).map((line) => `it said: ${line}`),
+      reason?.hint,
+      state?.report?.hasEnded ? ended : undefined,
+    ].flatMap((line) => (line === undefined ? [] : `${machine}: ${line}`))
+  })
 }

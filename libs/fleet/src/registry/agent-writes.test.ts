@@ -10,7 +10,7 @@ const keyspace = createKeyspace()
 const states = { loadState: 'loaded', activeState: 'failed', subState: 'failed', machine: 'm', hash: 'ab' }
 const reasonWith = (line: string) => {
   const log = Array.from({ length: 10 }, (_, at) => `${at}${line}`)
-  return { kind: 'exit', text: line, about: line, line, hint: line, log }
+  return { kind: 'exited' as const, text: line, about: line, line, hint: line, log }
 }
 const failedWith = (line: string): UnitState => ({ ...states, report: { reason: reasonWith(line) } })
 
@@ -35,5 +35,5 @@ it('a failure is published without its log if the quota has no room for that', a
     value.length > 1000 ? Promise.reject(new KvError('kv/refused', 'no room')) : store.put(key, value, options)
   await createAgentWrites({ ...store, put }, keyspace, false).publishState('a', failedWith('x'.repeat(300)), 60)
   const decoded = decodeUnitState((await store.get(keyspace.unitState('a', 'm')))?.value ?? '')
-  expect(decoded).toMatchObject({ value: { activeState: 'failed', report: { reason: { kind: 'exit' } } } })
+  expect(decoded).toMatchObject({ value: { activeState: 'failed', report: { reason: { kind: 'exited' } } } })
 })

@@ -121,7 +121,7 @@ describe('values are read with tolerance', () => {
         job: { kind: 'restart', result: 'failed' },
         order: '0000000000017',
         hasEnded: true,
-        reason: { kind: 'exit-code', text: 'it ended with 7', line: 'line 2: ExecStart=x', hint: 'y', log: ['a', 'b'] },
+        reason: { kind: 'exited', text: 'it ended with 7', line: 'line 2: ExecStart=x', hint: 'y', log: ['a', 'b'] },
       },
     } as const
     expect(decodeUnitState(encodeUnitState(state))).toEqual({ ok: true, value: state })

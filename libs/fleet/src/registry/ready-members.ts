@@ -1,5 +1,5 @@
 /** `StartAfter=` names units and templates, and waits until each has a ready member on any machine. Pure. */
-import { isUnitReady } from '@cluster/fleet-api/browser'
+import { unitStatusOf } from '@cluster/fleet-api/browser'
 import { groupOf } from '@cluster/rollout/internal'
 import { readFleetSettings } from '@cluster/unit-file'
 import type { ClusterView, RegistryUnit } from './cluster-view.ts'
@@ -29,7 +29,8 @@ export function* readyMembersOf(
       : [...states.keys()].filter((unit) => unit.startsWith(prefix) && groupOf(unit) === name)
   for (const unit of units.sort()) {
     for (const state of states.get(unit)?.values() ?? []) {
-      if (machines.has(state.machine) && isUnitReady(state)) yield { unit, state }
+      const { kind, isServing } = unitStatusOf({ state })
+      if (machines.has(state.machine) && (isServing || kind === 'finished')) yield { unit, state }
     }
   }
 }

@@ -204,7 +204,7 @@ const mapReasons = (
 })
 
 const sanitizeReason = (reason: UnitFailureReason): UnitFailureReason => ({
-  kind: sanitizeLine(reason.kind),
+  kind: reason.kind,
   text: sanitizeLine(reason.text),
   about: lineOf(reason.about),
   line: lineOf(reason.line),

@@ -18,7 +18,7 @@ import { createClusterViewReader } from '../../src/registry/view-reader.ts'
 
 const keyspace = createKeyspace('/f')
 const hash = 'ab'.repeat(20)
-const reason = { kind: 'exit-code', text: 'exited with 3', line: 'ExecStart=', hint: 'look', log: ['a', 'b'] }
+const reason = { kind: 'exited' as const, text: 'exited with 3', line: 'ExecStart=', hint: 'look', log: ['a', 'b'] }
 const report = { invocation: 'c'.repeat(32), job: { kind: 'start', result: 'failed' }, order: '1', reason } as const
 
 /** A registry as lines of key, tab and value. */

@@ -1,16 +1,16 @@
 /** Units that cannot start on an ordinary machine, with the diagnosis that is expected for each. */
-import type { UnitFailureReasonKind } from '@cluster/unit-manager'
+import type { UnitFailureKind } from '@cluster/unit-file'
 
 /** A unit that fails to start, with the diagnosis that is expected for it. */
 export type FailingUnitFixture = {
   readonly name: string
   readonly text: string
-  readonly kind: UnitFailureReasonKind
+  readonly kind: UnitFailureKind
   /** Text that the blamed line of the unit file contains; absent if the diagnosis names no line. */
   readonly line?: string | undefined
 }
 
-const service = (name: string, lines: string, kind: UnitFailureReasonKind, line?: string): FailingUnitFixture => ({
+const service = (name: string, lines: string, kind: UnitFailureKind, line?: string): FailingUnitFixture => ({
   name: `contract-why-${name}.service`,
   text: `[Service]\n${lines}\n`,
   kind,

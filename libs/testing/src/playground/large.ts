@@ -6,7 +6,7 @@ import { createKeyspace, createRegistry } from '@cluster/fleet'
 import { defaultPrefix } from '@cluster/fleet/internal'
 import type { AgentUnitReport } from '@cluster/fleet-api/browser'
 import { agentKeys } from '@cluster/scheduler/internal'
-import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
+import { hashOptions, readOptionsOrEmpty, type UnitFailureKind } from '@cluster/unit-file'
 import { service } from './shop.ts'
 import { capacityOf, type Host, type HostSpec, machineIdOf, type World } from './world.ts'
 
@@ -121,7 +121,7 @@ function createStubs({ store, clock, hosts, signal }: World) {
     await publish(unit, run, isLaunched ? 'active' : 'inactive')
   }
 
-  async function fail(unit: string, kind: string, text: string, log?: readonly string[]): Promise<void> {
+  async function fail(unit: string, kind: UnitFailureKind, text: string, log?: readonly string[]): Promise<void> {
     const run = runs.get(unit)
     if (run !== undefined) await publish(unit, run, 'failed', { reason: { kind, text, log } })
   }

@@ -4,7 +4,7 @@
  */
 
 import { describeError, isClusterError } from '@cluster/prelude'
-import { escapePath, evaluateUnit, type UnitMessage } from '@cluster/unit-file'
+import { escapePath, evaluateUnit, type UnitFailureKind, type UnitMessage } from '@cluster/unit-file'
 import { parseBoolean, secretSetsDirectory, signalNames } from '@cluster/unit-file/internal'
 import { unitNameTakenError } from '../errors.ts'
 import { unitTypeOf } from '../manageable-name.ts'
@@ -13,7 +13,7 @@ import type { UnitExit, UnitRuntimeState } from '../unit-manager.ts'
 import { parseJobProblem } from './job-problem.ts'
 import { setupFailuresByExitStatus } from './process-setup.ts'
 import { readUnitLines, type UnitLine, type UnitLineLookup } from './unit-lines.ts'
-import type { UnitFailureReason, UnitFailureReasonKind } from './unit-reason.ts'
+import type { UnitFailureReason } from './unit-reason.ts'
 
 /**
  * Explains why the unit is not running or has failed. Returns undefined if it is healthy or has a job in progress.
@@ -50,7 +50,7 @@ export function diagnoseError(unitName: string, text: string, error: unknown): U
 type Unit = { readonly name: string; readonly text: string; readonly lines: UnitLineLookup }
 type Subject = Unit & { readonly runtime: UnitRuntimeState }
 
-const reason = (kind: UnitFailureReasonKind, text: string, line?: UnitLine, hint?: string): UnitFailureReason => ({
+const reason = (kind: UnitFailureKind, text: string, line?: UnitLine, hint?: string): UnitFailureReason => ({
   kind,
   text,
   line: line?.text,
@@ -59,7 +59,7 @@ const reason = (kind: UnitFailureReasonKind, text: string, line?: UnitLine, hint
 
 // Errors thrown by the unit manager
 
-const codeKinds: ReadonlyMap<string, UnitFailureReasonKind> = new Map([
+const codeKinds: ReadonlyMap<string, UnitFailureKind> = new Map([
   ['systemd/name-taken', 'name-taken'],
   ['systemd/invalid-name', 'invalid-name'],
   ['systemd/directory', 'directory'],
@@ -304,7 +304,7 @@ function jobReason({ name, lines, runtime }: Subject, result: string): UnitFailu
   return reason(kind, runtime.problem ?? text, undefined, hint)
 }
 
-const jobResults: ReadonlyMap<string, readonly [kind: UnitFailureReasonKind, text: string, hint?: string]> = new Map([
+const jobResults: ReadonlyMap<string, readonly [kind: UnitFailureKind, text: string, hint?: string]> = new Map([
   ['canceled', ['canceled', 'its start was canceled by a stop, or by a unit that conflicts with it', 'start it again']],
   ['timeout', ['start-timeout', 'it waited too long for something that it needs, such as a device']],
   ['unsupported', ['unsupported', 'units of this type do not work on this machine']],

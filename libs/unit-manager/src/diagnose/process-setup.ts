@@ -3,10 +3,10 @@
  *
  * @see systemd.exec(5), "Process Exit Codes"
  */
-import type { UnitFailureReasonKind } from './unit-reason.ts'
+import type { UnitFailureKind } from '@cluster/unit-file'
 
 export type SetupFailure = {
-  readonly kind: UnitFailureReasonKind
+  readonly kind: UnitFailureKind
   /** The options that can cause this status, likeliest first. If the unit has none, the status is the program's own. */
   readonly keys: readonly string[]
   readonly text: (key: string, value: string) => string
@@ -17,7 +17,7 @@ const failure = (
   keys: string,
   hint: string,
   text: SetupFailure['text'] = (key, value) => `systemd could not apply ${key}=${value}`,
-  kind: UnitFailureReasonKind = 'setup',
+  kind: UnitFailureKind = 'setup',
 ): SetupFailure => ({ kind, keys: keys.trim().split(/\s+/), text, hint })
 
 const folder = (key: string, place: string): SetupFailure =>

@@ -97,8 +97,8 @@ export const guideBugs: readonly PlantedBug[] = [
     about: 'a member whose health check fails stays in its name',
     promise: ['docs/names.md', 'its machine reports it as not ready'],
     file: 'libs/fleet/src/leader/names/name-planner.ts',
-    find: "state.activeState !== 'inactive' && isUnitReady(state)",
-    replace: "(state.activeState === 'active' || isUnitReady(state))",
+    find: 'unitStatusOf({ state }).isServing',
+    replace: "state?.activeState === 'active'",
     test: ['libs/fleet/test/names.test.ts', 'a member is out of its name'],
   },
   {

@@ -62,6 +62,18 @@ function servesOn(observation: Observation, unit: string, machine: ObservedMachi
   return readSetting(last.text, 'Port') === undefined ? (last.stopMs ?? last.endMs) === undefined : isServing(last)
 }
 
+/** Like `servesOn`, but a server is not ready while `status` reports its restart loop, also between two crashes. */
+function isReadyOn(
+  observation: Observation,
+  status: Reports['status'],
+  unit: string,
+  machine: ObservedMachine | undefined,
+) {
+  const serves = servesOn(observation, unit, machine)
+  if (!serves || !status.troubles.some(({ kind, about }) => kind === 'restarting' && about === unit)) return serves
+  return isGlobal(machine?.systemd.textOf(unit) ?? '') ? undefined : false
+}
+
 function checkStatus(observation: Observation, { status, files, listed }: Reports): void {
   const { machines, processes, nowMs, report } = observation
   for (const { kind, about = '' } of status.troubles) {
@@ -105,11 +117,11 @@ function checkStatus(observation: Observation, { status, files, listed }: Report
   }
 }
 
-function checkUnitList(observation: Observation, { units }: Reports): void {
+function checkUnitList(observation: Observation, { status, units }: Reports): void {
   for (const machine of observation.machines) {
     for (const unit of new Set([...units, ...observation.processes].map((each) => each.unit))) {
       const isListedReady = units.some((each) => each.unit === unit && each.machine === machine.id && each.ready)
-      if (servesOn(observation, unit, machine) === !isListedReady)
+      if (isReadyOn(observation, status, unit, machine) === !isListedReady)
         observation.report(
           'agreement',
           'list-units',
@@ -130,7 +142,12 @@ function checkApplications(observation: Observation, { status, listed, applicati
       row.ready !== members.filter(({ isReady }) => isReady).length
     )
       report('agreement', 'list-apps', `list-apps and status ${name}/ differ`)
-    for (const { unit, machine: id, isReady, phase } of members) {
+    for (const {
+      unit,
+      machine: id,
+      isReady,
+      status: { kind },
+    } of members) {
       const machine = findMachine(observation, id)
       const trouble = status.troubles.find(({ about, kind }) => about === unit && kind !== 'stray')
       if (trouble !== undefined && exit === 0 && state === 'done')
@@ -140,8 +157,8 @@ function checkApplications(observation: Observation, { status, listed, applicati
           `status ${name}/ exits with 0, but status says: ${trouble.message}`,
         )
       if (
-        servesOn(observation, unit, machine) !== !isReady ||
-        (phase === 'skipped' && isGlobal(machine?.systemd.textOf(unit) ?? ''))
+        isReadyOn(observation, status, unit, machine) !== !isReady ||
+        (kind === 'skipped' && isGlobal(machine?.systemd.textOf(unit) ?? ''))
       )
         continue
       report(
@@ -222,9 +239,18 @@ async function checkConsole(operator: Operator, first: Reports): Promise<void> {
       const rows = views
         .get(name)?.()
         ?.application?.groups.flatMap(({ members }) => members)
-      for (const { unit, machine, isReady, phase, step } of groups.flatMap(({ members }) => members)) {
+      for (const {
+        unit,
+        machine,
+        isReady,
+        status: { kind },
+        step,
+      } of groups.flatMap(({ members }) => members)) {
         const row = rows?.find((each) => each.unit === unit && each.machine && each.machine.id === machine)
-        if (step === undefined && ['ready', 'not-ready', 'failed'].includes(phase))
+        if (
+          step === undefined &&
+          ((kind === 'running' && isReady) || ['not-ready', 'restarting', 'failed'].includes(kind))
+        )
           yield [`${unit} as ready`, row && row.status.tone === 'ok', isReady]
       }
     }

@@ -85,7 +85,7 @@ async function readWantedInstances(observation: Observation, { unit, text }: Pro
     )
     if (group === undefined) continue
     const counted = group.members.filter(
-      ({ role, phase }) => role === 'member' && !(isGlobal(text) && phase === 'skipped'),
+      ({ role, status }) => role === 'member' && !(isGlobal(text) && status.kind === 'skipped'),
     )
     return counted.map((each) => each.unit).filter((each) => launched.includes(each))
   }

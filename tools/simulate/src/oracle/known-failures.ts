@@ -20,7 +20,6 @@ export const knownFailures: Readonly<Record<string, string>> = {
   'versions/slow-stop': '`ReadyTimeoutSec=` counts the stop of the old process',
   'versions/long-work': '`ReadyTimeoutSec=` fails a migration or the replay of a log',
   'agreement/skipped-service': 'a service that a condition has skipped counts as ready',
-  'agreement/application-hides-restarting': '`status APP/` derives readiness again, without restart loops',
   'agreement/name-without-fleetd': 'a running database leaves its name when only its fleetd is away',
   'predictions/no-quorum': '`what-if` does not know the quorum',
   'predictions/brake': '`what-if` does not know the brake',

@@ -21,7 +21,7 @@ function textsOf(specs: readonly Spec[]): readonly string[] {
   })
 }
 
-const reason = { kind: 'exit', text: 'status 7' }
+const reason = { kind: 'exited' as const, text: 'status 7' }
 const failing = { status: 'failing', text: 'GET /healthz: 500' } as const
 const stop = { kind: 'stop', result: 'done' } as const
 
@@ -69,7 +69,7 @@ it.each<readonly [string, readonly Spec[], readonly string[]]>([
 ])('%s', (_, specs, texts) => expect(textsOf(specs)).toEqual(texts))
 
 it('a stop in a shutdown is no failure', () => {
-  const report = { invocation: '1', reason: { kind: 'stopped', text: 'it was stopped on the machine' } }
+  const report = { invocation: '1', reason: { kind: 'stopped' as const, text: 'it was stopped on the machine' } }
   const state = { loadState: 'loaded', activeState: 'inactive', subState: 'dead', machine: 'm', hash: '', report }
   expect(deriveRunEvents(undefined, state, true).events).toEqual([{ kind: 'stopped', text: 'stopped by the shutdown' }])
 })

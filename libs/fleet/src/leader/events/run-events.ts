@@ -1,5 +1,5 @@
 /** Derives events from the states that one machine publishes for one unit. Pure. */
-import { isUnitReady } from '@cluster/fleet-api/browser'
+import { unitStatusOf } from '@cluster/fleet-api/browser'
 import { hasEnded } from '@cluster/unit-manager'
 import type { UnitState } from '../../registry/codec.ts'
 import type { StoredEvent } from '../../registry/event-codec.ts'
@@ -66,8 +66,8 @@ export function deriveRunEvents(before: RunMemory | undefined, state: UnitState,
     }
   }
 
-  if (isUp && isUnitReady(state)) {
-    const isNews = before === undefined || isNewRun || !isUnitReady(before.state)
+  if (isUp && unitStatusOf({ state }).isServing) {
+    const isNews = before === undefined || isNewRun || !unitStatusOf(before).isServing
     if (isNews) events.push({ kind: 'ready', text: wasEverReady ? 'ready again' : 'ready' })
     wasEverReady = true
   } else if (isUp && health?.status === 'failing') {

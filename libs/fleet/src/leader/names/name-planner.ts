@@ -2,7 +2,7 @@
  * Presents the registry to `planName`, and tracks which names have to be planned again. It lasts for one unbroken time as
  * leader with a healthy store. Pure; time is an argument.
  */
-import { isUnitReady } from '@cluster/fleet-api/browser'
+import { unitStatusOf } from '@cluster/fleet-api/browser'
 import { getOrCreate, groupBy, SetMultimap } from '@cluster/prelude/internal'
 import {
   type MemberReport,
@@ -199,8 +199,7 @@ export function createNameTerm(first: ClusterView, storedNames: readonly string[
 
 function statusOf(state: UnitState | undefined): MemberReport['status'] {
   if (state?.activeState === 'deactivating') return 'stopping'
-  // A oneshot that has ended counts as ready elsewhere, but serves nothing.
-  return state !== undefined && state.activeState !== 'inactive' && isUnitReady(state) ? 'ready' : 'unready'
+  return unitStatusOf({ state }).isServing ? 'ready' : 'unready'
 }
 
 const earliest = (times: readonly number[]): number =>

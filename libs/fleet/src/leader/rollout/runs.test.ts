@@ -1,10 +1,11 @@
 import type { AgentUnitReport } from '@cluster/fleet-api'
 import type { Run } from '@cluster/rollout'
+import type { UnitFailureKind } from '@cluster/unit-file'
 import { expect, it } from 'vitest'
 import { runningState } from '../../../test/view-keys.ts'
 import { runOf } from './runs.ts'
 
-const because = (kind: string) => ({ reason: { kind, text: kind } })
+const because = (kind: UnitFailureKind) => ({ reason: { kind, text: kind } })
 const failedStart = { start: { status: 'failed' } } as const
 const stopJob = { job: { kind: 'stop', result: 'done' } } as const
 
@@ -33,7 +34,7 @@ it.each<[AgentUnitReport, Partial<Run>]>([
   [because('start-after'), { isHeld: true }],
   [because('fetching'), { isHeld: true }],
   [because('secret-withheld'), { isHeld: true }],
-  [{ fetch: { hash: 'next', ...because('pull') } }, { pending: { hash: 'next', problem: { text: 'pull' } } }],
+  [{ fetch: { hash: 'next', ...because('image') } }, { pending: { hash: 'next', problem: { text: 'image' } } }],
   [
     { isOutdated: true, ...because('reload-failed') },
     { pending: { hash: runningState.hash, problem: { text: 'reload-failed' } } },

@@ -1,0 +1,236 @@
+/**
+ * The status of a unit on a machine. The planner, names, the API, fleetctl, metrics and the console all read it from
+ * `unitStatusOf`, so they cannot disagree. A combination that no rule here knows counts as `stopped`. Pure.
+ */
+import type { UnitFailureKind } from '@cluster/unit-file'
+import { parseBoolean } from '@cluster/unit-file/internal'
+import type { FleetUnit, FleetUnitState, UnitFailureReason } from './schema.ts'
+
+const healthyKinds = [
+  /** Active with the current unit file: a service runs, a timer waits, a socket listens, or a oneshot is at work. */
+  'running',
+  /** A oneshot has succeeded, or a service has exited successfully and its timer or socket will start it again. */
+  'finished',
+  /** A condition of the unit is not met. */
+  'skipped',
+  /** Loaded, and not meant to be started by fleet. */
+  'loaded',
+  /** Not wanted on any machine. Templates are inactive. */
+  'inactive',
+] as const
+
+/** All kinds of status, worst first. */
+export const unitStatusKinds = [
+  'unreadable',
+  'failed',
+  'restarting',
+  /** Active, and its health check fails. */
+  'not-ready',
+  'stopped',
+  /** Active on a machine that should not have it, so it may run twice. */
+  'stray',
+  /** The machine has another unit file than the registry. */
+  'outdated',
+  'not-loaded',
+  /** The machine's reports are stale. */
+  'unknown',
+  'stopping',
+  'starting',
+  'pulling',
+  /** For a machine, or for another unit. */
+  'waiting',
+  ...healthyKinds,
+] as const
+
+/** The one-word summary of a unit's status, by which `fleetctl status` counts units. */
+export type UnitStatusKind = (typeof unitStatusKinds)[number]
+
+/** The status of a unit on one machine, or of a unit that is on none. */
+export type UnitStatus = {
+  readonly kind: UnitStatusKind
+  /** It serves and is in no restart loop, or it has finished. An `outdated` unit may be ready with its old unit file. */
+  readonly isReady: boolean
+  /** It is active and passes its health check at this moment, also between two crashes. Names and `MinReadySec=` read this. */
+  readonly isServing: boolean
+  /** Set if it is down, and neither systemd nor the agent will start it again. */
+  readonly endedBy?: 'operator' | 'failure' | undefined
+  /** Absent if no cause was observed. */
+  readonly reason?: UnitFailureReason | undefined
+}
+
+type State = Pick<FleetUnitState, 'hash' | 'loadState' | 'activeState' | 'subState' | 'report'>
+
+/** The facts from which a status follows. */
+export type UnitStatusInput = {
+  /** The stored unit. Without it, the run is judged whatever its unit file, as if it should be launched. */
+  readonly unit?:
+    | (Pick<FleetUnit, 'options' | 'targetState' | 'currentState'> & {
+        /** The hash of its unit file. Without it, no run counts as `outdated`. */
+        readonly hash?: string
+        readonly isGlobal?: boolean
+        /** Whether a timer, socket or path that starts the unit is active on the machine. */
+        readonly hasActiveTrigger?: () => boolean
+      })
+    | undefined
+  /** What the machine reports about the unit. */
+  readonly state?: State | undefined
+  /** Default `up`. `stale`: it cannot publish states. `other`: it should not have the unit. `none`: the unit is not placed. */
+  readonly machine?: 'up' | 'stale' | 'other' | 'lost' | 'none' | undefined
+}
+
+/** The status of a unit on one machine. */
+export function unitStatusOf({ unit, state, machine = 'up' }: UnitStatusInput): UnitStatus {
+  const targetState = unit === undefined ? 'launched' : (unit.targetState ?? 'inactive')
+  if (targetState === 'inactive') return statusWithoutRun('inactive')
+  if (targetState !== 'launched' && targetState !== 'loaded')
+    return statusWithoutRun('unreadable', { kind: 'unreadable', text: 'its target state is not valid' })
+  if (machine === 'none') return statusWithoutRun('waiting', { kind: 'no-machine', text: 'waits for a machine' })
+  if (machine === 'lost') return statusWithoutRun('waiting', { kind: 'machine-lost', text: 'its machine is lost' })
+  if (machine === 'stale') return statusWithoutRun('unknown')
+  if (state === undefined) return statusWithoutRun('not-loaded')
+  const { health, restartLoop } = state.report ?? {}
+  const isServing = isUnitRunning(state) && (health === undefined || health.status === 'passing')
+  const run = kindOfRun(state, unit)
+  return {
+    kind: machine === 'other' ? 'stray' : (kindOfPendingText(state, unit, run) ?? run),
+    isReady: run === 'finished' || (isServing && restartLoop === undefined),
+    isServing,
+    endedBy: run === 'failed' || run === 'stopped' ? endOf(state) : undefined,
+    reason: reasonOf(state),
+  }
+}
+
+/** The status of a unit of which no run is known. */
+export const statusWithoutRun = (kind: UnitStatusKind, reason?: UnitFailureReason): UnitStatus => ({
+  kind,
+  isReady: false,
+  isServing: false,
+  reason,
+})
+
+/** `isReady` of the run that a machine reports. */
+export const isUnitReady = (state: State): boolean => unitStatusOf({ state }).isReady
+
+/** Whether a unit with this status needs no attention. */
+export const isHealthyStatus = ({ kind }: UnitStatus): boolean => healthyKinds.some((each) => each === kind)
+
+/** Whether the unit has finished starting and is running. */
+export const isUnitRunning = ({ activeState }: Pick<State, 'activeState'>): boolean =>
+  activeState === 'active' || activeState === 'reloading'
+
+/** The reasons with which an agent delays a start. Such a unit is waiting, not failed. */
+const delayReasons: readonly UnitFailureKind[] = [
+  'still-elsewhere',
+  'at-most-one',
+  'comes-along',
+  'service-runs',
+  'start-after',
+  'fetching',
+  'secret-withheld',
+]
+/** The reasons of a unit that is inactive without a failure. */
+const cleanEndReasons: readonly UnitFailureKind[] = ['condition', 'ended', 'stopped']
+
+type Unit = UnitStatusInput['unit']
+
+/** The kind of a unit whose machine does not have the registry's text yet, unless a reason explains that. */
+function kindOfPendingText({ hash, report = {} }: State, unit: Unit, run: UnitStatusKind): UnitStatusKind | undefined {
+  const { fetch, reason, machineText: wanted = unit?.hash } = report
+  if (unit?.hash === undefined || hash === wanted) return undefined
+  if (reason !== undefined) return run === 'waiting' || run === 'restarting' || run === 'failed' ? run : 'outdated'
+  return fetch?.hash === wanted && fetch?.reason === undefined ? 'pulling' : 'outdated'
+}
+
+function kindOfRun(state: State, unit: Unit): UnitStatusKind {
+  const { loadState, activeState, subState, report: { reason, restartLoop, restarts, health } = {} } = state
+  if (reason !== undefined && delayReasons.includes(reason.kind)) return 'waiting'
+  if (restartLoop !== undefined) return 'restarting'
+  if (activeState === 'failed' || (reason !== undefined && !cleanEndReasons.includes(reason.kind))) return 'failed'
+  if (loadState !== 'loaded') return loadState === 'stub' ? 'pulling' : 'failed'
+  if (isUnitRunning(state)) {
+    if (health === undefined || health.status === 'passing') return 'running'
+    return health.status === 'starting' && health.text === undefined ? 'starting' : 'not-ready'
+  }
+  if (subState.startsWith('auto-restart')) return 'restarting'
+  if (unit?.targetState === 'loaded') return 'loaded'
+  // Every start of a container passes through `pulling`. After an automatic restart it only finds the image there.
+  if (subState === 'pulling') return restarts ? 'starting' : 'pulling'
+  if (activeState === 'activating') return unit !== undefined && isPlainOneshot(unit) ? 'running' : 'starting'
+  if (activeState === 'deactivating') return 'stopping'
+  return activeState === 'inactive' ? kindOfInactiveRun(state, unit) : 'stopped'
+}
+
+function kindOfInactiveRun({ report }: State, unit: Unit): UnitStatusKind {
+  const { reason, job, order, start, hasEnded } = report ?? {}
+  if (job?.result === 'running' && job.kind !== 'stop') return 'starting'
+  if (reason?.kind === 'stopped') return 'stopped'
+  if (reason?.kind === 'condition' || start?.outcome === 'skipped') return 'skipped'
+  // A global unit has no record of its end.
+  const hasSucceeded = reason === undefined && (hasEnded || start?.outcome === 'ended')
+  if (hasSucceeded && (unit === undefined || isOneshot(unit))) return 'finished'
+  if (unit === undefined || (job?.kind === 'stop' && order !== undefined)) return 'stopped'
+  const isLaunched = unit.currentState === 'launched'
+  const isStartDue = report !== undefined && !isLaunched && (start ?? reason ?? hasEnded) === undefined
+  if (isStartDue) return 'starting'
+  // fleet reports no current state for a global unit.
+  const hasRun = (isLaunched || unit.isGlobal) && job?.kind !== 'stop'
+  return hasRun && (isPlainOneshot(unit) || unit.hasActiveTrigger?.()) ? 'finished' : 'stopped'
+}
+
+const serviceSetting = ({ options }: NonNullable<Unit>, key: string): string =>
+  options.findLast(({ section, name }) => section === 'Service' && name === key)?.value ?? ''
+
+const isOneshot = (unit: NonNullable<Unit>): boolean => serviceSetting(unit, 'Type') === 'oneshot'
+
+const isPlainOneshot = (unit: NonNullable<Unit>): boolean =>
+  isOneshot(unit) && parseBoolean(serviceSetting(unit, 'RemainAfterExit')) !== true
+
+function endOf({ activeState, loadState, report = {} }: State): UnitStatus['endedBy'] {
+  const { reason, job, order, start, hasEnded } = report
+  if (activeState !== 'inactive' && activeState !== 'failed') return undefined
+  // A unit that was stopped with a requirement starts again with it.
+  if (reason?.kind === 'stopped' && reason.about === undefined) return 'operator'
+  if (job?.kind === 'stop' && job.result === 'done' && order !== undefined) return 'operator'
+  if (start === undefined || start.status === 'pending') return undefined
+  // Other failures of a start, such as a dependency that is not loaded yet, are retried by the agent.
+  const isGivenUp = activeState === 'failed' || loadState === 'bad-setting' || (hasEnded && reason !== undefined)
+  return isGivenUp ? 'failure' : undefined
+}
+
+function reasonOf(state: State): UnitFailureReason | undefined {
+  const { loadState, report: { reason, restartLoop, fetch, health } = {} } = state
+  const reported = reason ?? restartLoop ?? fetch?.reason
+  if (reported !== undefined) return reported
+  if (isUnitRunning(state) && health?.status !== 'passing' && health?.text !== undefined)
+    return { kind: 'not-ready', text: health.text }
+  if (loadState === 'loaded' || loadState === 'stub') return undefined
+  return { kind: 'load', text: `systemd could not load the unit: ${loadState}` }
+}
+
+const phrases: Readonly<Record<UnitStatusKind, string>> = {
+  unreadable: 'cannot be used',
+  failed: 'failed',
+  restarting: 'keeps restarting',
+  'not-ready': 'not ready',
+  stopped: 'stopped',
+  stray: 'still runs, although the machine should not have it',
+  outdated: 'has an old unit file',
+  'not-loaded': 'not loaded yet',
+  unknown: 'its machine cannot report its state',
+  stopping: 'stopping',
+  starting: 'starting',
+  pulling: 'fetching its secrets, files or image',
+  waiting: 'waiting',
+  running: 'running',
+  finished: 'finished',
+  skipped: 'skipped',
+  loaded: 'loaded',
+  inactive: 'not started',
+}
+
+/** A status in words, with its reason: `not ready: GET /healthz: 500`. */
+export function describeUnitStatus({ kind, isReady, reason }: UnitStatus): string {
+  const phrase = kind === 'running' && isReady ? 'ready' : phrases[kind]
+  if (reason === undefined) return phrase
+  return kind === 'waiting' ? reason.text : `${phrase}: ${reason.text}`
+}
