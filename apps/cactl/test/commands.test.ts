@@ -139,11 +139,11 @@ describe('a depot that etcd-ca made', () => {
   })
 
   it('cannot revoke a certificate before its CA is rotated', async () => {
-    const revoked = await cactl('revoke core-01', surroundings)
+    const revoked = await cactl('revoke --yes core-01', surroundings)
     expect(revoked).toMatchObject({ exit: 1, stdout: 'Revoked 1 certificate of core-01\n' })
     expect(revoked.stderr).toContain('replace it by a new one')
     for (const step of ['prepare', 'sign', 'finish'])
-      expect(await cactl(`rotate-ca --step ${step}`, surroundings)).toMatchObject({ exit: 0 })
+      expect(await cactl(`rotate-ca --yes --step ${step}`, surroundings)).toMatchObject({ exit: 0 })
     expect(await cactl('crl', surroundings)).toMatchObject({ exit: 0 })
     expect((await cactl('verify core-01', surroundings)).stdout).toContain('does not lead to a trusted authority')
   })
@@ -242,7 +242,7 @@ describe('a machine', () => {
 
   it('is revoked with all its certificates, and can return with a new key', async () => {
     await cactl('renew core-01')
-    expect(await cactl('revoke --reason keyCompromise core-01')).toMatchObject({
+    expect(await cactl('revoke --yes --reason keyCompromise core-01')).toMatchObject({
       exit: 0,
       stdout: expect.stringContaining('Revoked 2 certificates of core-01\nCopy ca.crl'),
     })
@@ -310,7 +310,7 @@ it.each(['client', 'server'])('a certificate of the profile %s has no other purp
 
 it('a new authority keeps the name constraints of the old one', async () => {
   await cactl('init --permit example.org')
-  for (const step of ['prepare', 'sign', 'finish']) await cactl(`rotate-ca --step ${step}`)
+  for (const step of ['prepare', 'sign', 'finish']) await cactl(`rotate-ca --yes --step ${step}`)
   await cactl('new-cert --domain example.com outside')
   expect(await cactl('sign outside')).toMatchObject({ exit: 1 })
 })
@@ -320,11 +320,11 @@ it('a new authority takes over in three steps, each with what to do before the n
   expect((await cactl('rotate-ca')).stdout).toContain('--step prepare')
   expect((await cactl('rotate-ca --step prepare')).stdout).toContain('--step sign')
   expect((await cactl('chain')).stdout.match(/BEGIN/g)).toHaveLength(2)
-  expect(await cactl('rotate-ca --step finish')).toMatchObject({ exit: 1 })
+  expect(await cactl('rotate-ca --yes --step finish')).toMatchObject({ exit: 1 })
   expect((await cactl('rotate-ca --step sign')).stdout).toMatch(
     /^Created core-01\/crt signed by the new ca\/key\nCopy the/,
   )
-  expect(await cactl('rotate-ca --step finish')).toMatchObject({ exit: 0 })
+  expect(await cactl('rotate-ca --yes --step finish')).toMatchObject({ exit: 0 })
   expect((await cactl('chain')).stdout.match(/BEGIN/g)).toHaveLength(1)
   expect(await cactl('verify core-01')).toEqual(done('core-01: OK\n'))
 })
@@ -336,7 +336,7 @@ it('invalid arguments create no files', async () => {
     'init --years 0',
     'init --key-bits 1024',
     'sign --profile king x',
-    'revoke x',
+    'revoke --yes x',
     'verify x',
   ])
     expect([line, (await cactl(line)).exit]).toEqual([line, 1])

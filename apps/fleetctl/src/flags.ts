@@ -17,7 +17,6 @@ export const watchFlag = /* @__PURE__ */ booleanFlag({
   short: 'w',
   help: 'Show the list again when it changes, until Ctrl-C',
 })
-export const yesFlag = /* @__PURE__ */ booleanFlag({ short: 'y', help: 'Do not ask' })
 export const showAllFlag = /* @__PURE__ */ booleanFlag({
   help: 'Name every move, unit and machine, not only the first few',
 })

@@ -27,7 +27,7 @@ async function worldWith(...units: readonly HostUnit[]): Promise<World> {
 describe('fleetctl adopt', () => {
   it('says what it would do, and does nothing without a yes', async () => {
     const world = await worldWith(own('web.service'))
-    const { exit, stdout, stderr } = await fleetctlIn(world, ['adopt', 'web'], { stdin: 'n\n' })
+    const { exit, stdout, stderr } = await fleetctlIn(world, ['adopt', 'web'], { isTerminal: true, stdin: 'n\n' })
     expect(stdout).toContain('web.service runs here as process 42, from /etc/systemd/system/web.service\n')
     expect([exit, stderr]).toEqual([1, 'Take them over? [y/N] Nothing done\n'])
     expect(await unitsIn(world)).toEqual([])
@@ -56,14 +56,14 @@ describe('fleetctl adopt', () => {
   it.each(['web', '--all'])('%s shows later what was changed by hand', async (word) => {
     const world = await worldWith(own('web.service'))
     await fleetctlIn(world, ['adopt', '--yes', 'web.service'])
-    expect(await fleetctlIn(world, ['adopt', 'web'])).toMatchObject({
+    expect(await fleetctlIn(world, ['adopt', '--yes', 'web'])).toMatchObject({
       exit: 0,
       stdout: 'web.service is in the cluster, and the same here\n',
     })
     const [unit] = world.ownUnits
     const dropIn = { path: '/etc/systemd/system/web.service.d/x.conf', text: '[Service]\nNice=5\n' }
     world.ownUnits.splice(0, 1, { ...own('web.service'), files: [...(unit?.files ?? []), dropIn] })
-    const { exit, stdout } = await fleetctlIn(world, ['adopt', word])
+    const { exit, stdout } = await fleetctlIn(world, ['adopt', '--yes', word])
     expect([exit, stdout]).toEqual([
       1,
       'web.service differs here, by /run/systemd/system/web.service /etc/systemd/system/web.service.d/x.conf:\n' +
@@ -133,7 +133,7 @@ describe('fleetctl adopt', () => {
   })
 
   it('needs units, or --all, and not both', async () => {
-    expect((await fleetctlIn(await readOnlyEmptyWorld(), ['adopt'])).exit).toBe(2)
-    expect((await fleetctlIn(await readOnlyEmptyWorld(), ['adopt', '--all', 'web'])).exit).toBe(2)
+    expect((await fleetctlIn(await readOnlyEmptyWorld(), ['adopt', '--yes'])).exit).toBe(2)
+    expect((await fleetctlIn(await readOnlyEmptyWorld(), ['adopt', '--yes', '--all', 'web'])).exit).toBe(2)
   })
 })

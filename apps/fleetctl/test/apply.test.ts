@@ -25,7 +25,7 @@ const type = (world: World, line: string, options?: FleetctlOptions) => fleetctl
 
 async function deployed(files: Readonly<Record<string, string>> = { 'shop/web@.service': web() }): Promise<World> {
   const world = await worldWith(files)
-  expect(await type(world, 'apply shop/')).toMatchObject({ exit: 0 })
+  expect(await type(world, 'apply --yes shop/')).toMatchObject({ exit: 0 })
   return world
 }
 
@@ -45,7 +45,7 @@ const lastingKeys = async ({ cluster }: World) =>
 
 /** Types the last `fleetctl …` that an output proposes. */
 const typeRemedy = (world: World, output: string) =>
-  type(world, [...output.matchAll(/fleetctl (.*)/g)].at(-1)?.[1] ?? '')
+  type(world, [...output.matchAll(/fleetctl (.*)/g)].at(-1)?.[1] ?? '', { answer: 'y' })
 
 describe('apply', () => {
   it('shows the plan with the changed lines, and each step', async () => {
@@ -55,7 +55,7 @@ describe('apply', () => {
       'shop/db.service': db(),
       'shop/mail.service': mail,
     })
-    expect((await type(world, 'apply shop/')).stdout).toMatchInlineSnapshot(`
+    expect((await type(world, 'apply --yes shop/')).stdout).toMatchInlineSnapshot(`
       "shop: new application
         + db.service    add
                         sticky: stays on the machine that gets it (StateDirectory=shop)
@@ -70,7 +70,7 @@ describe('apply', () => {
       "
     `)
     world.files.set('shop/shop.toml', 'tax = 19\n').delete('shop/mail.service')
-    const { exit, stdout, stderr } = await type(world, 'apply --prune shop/')
+    const { exit, stdout, stderr } = await type(world, 'apply --yes --prune shop/')
     expect([exit, stderr]).toEqual([0, ''])
     expect(stdout).toMatchInlineSnapshot(`
       "shop: revision 1 -> 2
@@ -128,7 +128,7 @@ describe('apply', () => {
       +tax = 19
       "
     `)
-    expect((await type(world, 'apply shop/')).stdout).toMatchInlineSnapshot(`
+    expect((await type(world, 'apply --yes shop/')).stdout).toMatchInlineSnapshot(`
       "shop: revision 2 has this content already
         = db.service    unchanged
                         sticky on m1 (StateDirectory=shop)
@@ -141,7 +141,7 @@ describe('apply', () => {
   it('exits with 1 and the last log line after a rollback, and tries that content again only with --retry', async () => {
     const world = await deployed()
     world.files.set('shop/web@.service', web('dies'))
-    const failed = await type(world, 'apply shop/')
+    const failed = await type(world, 'apply --yes shop/')
     expect([failed.exit, running(world)]).toEqual([1, ['web@1 web', 'web@2 web']])
     expect(failed.stdout + failed.stderr).toMatchInlineSnapshot(`
       "shop: revision 1 -> 2
@@ -163,21 +163,21 @@ describe('apply', () => {
           no configuration
       "
     `)
-    expect(await type(world, 'apply shop/')).toMatchObject({
+    expect(await type(world, 'apply --yes shop/')).toMatchObject({
       exit: 1,
       stderr: expect.stringMatching(/failed as revision 2.*\n.*--retry/),
     })
     expect(await type(world, 'diff shop/')).toMatchObject({ exit: 1 })
     expect(await type(world, 'status shop/')).toMatchObject({ exit: 1 })
-    expect((await type(world, 'apply --retry shop/')).stderr).toContain('revision 3 failed')
+    expect((await type(world, 'apply --yes --retry shop/')).stderr).toContain('revision 3 failed')
     world.files.set('shop/web@.service', web())
-    expect([(await type(world, 'apply shop/')).exit, (await type(world, 'status')).exit]).toEqual([0, 0])
+    expect([(await type(world, 'apply --yes shop/')).exit, (await type(world, 'status')).exit]).toEqual([0, 0])
   })
 
   it('halts when a sticky unit fails, and prints the rollback that helps', async () => {
     const world = await deployed({ 'shop/db.service': db() })
     world.files.set('shop/db.service', db('dies'))
-    const { exit, stderr } = await type(world, 'apply shop/')
+    const { exit, stderr } = await type(world, 'apply --yes shop/')
     expect([exit, stderr]).toEqual([1, expect.stringContaining('the update is halted')])
     expect([(await typeRemedy(world, stderr)).exit, running(world)]).toEqual([0, ['db db']])
   })
@@ -185,7 +185,7 @@ describe('apply', () => {
   it('holds nothing: after Ctrl-C the update goes on, and the next apply takes over', async () => {
     const world = await deployed()
     world.files.set('shop/web@.service', web('second'))
-    const { exit, stderr } = await type(world, 'apply shop/', { interruptAfterMs: 500 })
+    const { exit, stderr } = await type(world, 'apply --yes shop/', { interruptAfterMs: 500 })
     expect([exit, (await typeRemedy(world, stderr)).stdout]).toEqual([
       130,
       expect.stringContaining('rolling out revision 2'),
@@ -194,9 +194,12 @@ describe('apply', () => {
     expect(running(world)).toEqual(['web@1 second', 'web@2 second'])
     for (const program of ['third', 'fourth']) {
       world.files.set('shop/web@.service', web(program))
-      await type(world, 'apply shop/', { interruptAfterMs: 500 })
+      await type(world, 'apply --yes shop/', { interruptAfterMs: 500 })
     }
-    expect([(await type(world, 'apply shop/')).exit, running(world)]).toEqual([0, ['web@1 fourth', 'web@2 fourth']])
+    expect([(await type(world, 'apply --yes shop/')).exit, running(world)]).toEqual([
+      0,
+      ['web@1 fourth', 'web@2 fourth'],
+    ])
     expect((await type(world, 'history shop/')).stdout).toMatch(/^3\t.*superseded/m)
   })
 
@@ -209,7 +212,7 @@ describe('apply', () => {
       world.meanwhile = undefined
       await world.cluster.powerOff(0)
     }
-    expect([await type(world, 'apply shop/'), running(world)]).toMatchObject([
+    expect([await type(world, 'apply --yes shop/'), running(world)]).toMatchObject([
       { exit: 0 },
       ['web@1 second', 'web@2 second'],
     ])
@@ -236,7 +239,7 @@ describe('apply', () => {
       world.meanwhile = undefined
       await world.cluster.client.rollBackApplication('shop', {})
     }
-    expect(await type(world, 'apply shop/')).toMatchObject({
+    expect(await type(world, 'apply --yes shop/')).toMatchObject({
       exit: 1,
       stderr: expect.stringContaining('revision 3 by local has taken over'),
     })
@@ -245,13 +248,19 @@ describe('apply', () => {
   it('pauses for a canary with exit code 0, and promote goes on', async () => {
     const world = await deployed()
     world.files.set('shop/web@.service', web('second', 'Canary=1', 'MaxSurge=0'))
-    const paused = await type(world, 'apply shop/')
+    const paused = await type(world, 'apply --yes shop/')
     expect([paused, running(world)]).toMatchObject([
       { exit: 0, stdout: expect.stringContaining('to continue: fleetctl promote shop/') },
       ['web@1 second', 'web@2 web'],
     ])
-    expect([(await type(world, 'promote shop/')).exit, running(world)]).toEqual([0, ['web@1 second', 'web@2 second']])
-    expect(await type(world, 'promote shop/')).toMatchObject({ exit: 1, stderr: expect.stringContaining('not paused') })
+    expect([(await type(world, 'promote --yes shop/')).exit, running(world)]).toEqual([
+      0,
+      ['web@1 second', 'web@2 second'],
+    ])
+    expect(await type(world, 'promote --yes shop/')).toMatchObject({
+      exit: 1,
+      stderr: expect.stringContaining('not paused'),
+    })
     expect([(await typeRemedy(world, paused.stdout)).exit, running(world)]).toEqual([0, ['web@1 web', 'web@2 web']])
   })
 
@@ -265,18 +274,21 @@ describe('apply', () => {
     world.files.delete('shop/mail.service')
     const before = await lastingKeys(world)
     for (const [line, options, says] of [
-      ['apply shop/', {}, /would remove mail.service\n.*--prune/],
+      ['apply --yes shop/', {}, /would remove mail.service\n.*--prune/],
       ['apply --yes shop/', { isTerminal: true }, /--prune/],
       ['apply shop/', { isTerminal: true, stdin: '\n' }, /Apply, and remove mail.service\? \[y\/N\] Nothing done/],
-      ['apply --prune new/shop/', {}, /no unit file/],
-      ['apply --prune old/shop/', {}, /has none of these units.*\n.*--name shop/],
+      ['apply --yes --prune new/shop/', {}, /no unit file/],
+      ['apply --yes --prune old/shop/', {}, /has none of these units.*\n.*--name shop/],
     ] as const)
       expect(await type(world, line, options)).toMatchObject({ exit: 1, stderr: expect.stringMatching(says) })
     expect(await type(world, 'apply shop/', { isTerminal: true, stdin: 'interrupt' })).toMatchObject({ exit: 130 })
     expect(await lastingKeys(world)).toEqual(before)
     expect(await type(world, 'apply shop/', { isTerminal: true, stdin: 'y\n' })).toMatchObject({ exit: 0 })
     expect(running(world)).toEqual(['web@1 web', 'web@2 web'])
-    expect([(await type(world, 'apply --name shop --prune old/shop/')).exit, running(world)]).toEqual([0, ['db db']])
+    expect([(await type(world, 'apply --yes --name shop --prune old/shop/')).exit, running(world)]).toEqual([
+      0,
+      ['db db'],
+    ])
   })
 
   it.each([
@@ -295,15 +307,21 @@ describe('apply', () => {
   ])('refuses the whole directory for %s, and writes nothing', async (_, files, says) => {
     const world = await deployed({ 'shop/web@.service': web(), 'blog/fine.service': mail, ...files })
     const before = await lastingKeys(world)
-    expect(await type(world, 'apply blog/')).toMatchObject({ exit: 1, stdout: '', stderr: expect.stringMatching(says) })
+    expect(await type(world, 'apply --yes blog/')).toMatchObject({
+      exit: 1,
+      stdout: '',
+      stderr: expect.stringMatching(says),
+    })
     expect(await type(world, 'diff blog/')).toMatchObject({ exit: 2 })
-    expect(JSON.parse((await type(world, 'apply --output json blog/')).stdout)).toMatchObject({ outcome: 'refused' })
+    expect(JSON.parse((await type(world, 'apply --yes --output json blog/')).stdout)).toMatchObject({
+      outcome: 'refused',
+    })
     expect(await lastingKeys(world)).toEqual(before)
   })
 
   it('with --force waits for a machine, and says so', async () => {
     const world = await worldWith({ 'shop/mail.service': `${mail}MachineMetadata=disk=tape\n` })
-    const { exit, stdout, stderr } = await type(world, 'apply --force --timeout 9 shop/')
+    const { exit, stdout, stderr } = await type(world, 'apply --yes --force --timeout 9 shop/')
     expect([exit, stdout, stderr]).toEqual([
       1,
       expect.stringMatching(/mail.service.*(no|a) machine/),
@@ -317,7 +335,9 @@ describe('apply', () => {
       'a/shop/web@.service': web('second'),
       'b/shop/web@.service': web('third'),
     })
-    const outcomes = await Promise.all(['a', 'b'].map((parent) => type(world, `apply --no-block ${parent}/shop/`)))
+    const outcomes = await Promise.all(
+      ['a', 'b'].map((parent) => type(world, `apply --yes --no-block ${parent}/shop/`)),
+    )
     expect(outcomes.map(({ exit }) => exit).sort()).toEqual([0, 1])
     expect(outcomes.map(({ stderr }) => stderr).join('')).toMatch(
       /^Nothing done: shop has changed since the plan was made/,
@@ -329,12 +349,14 @@ describe('apply', () => {
     await type(world, 'start shop/mail.service')
     const invocation = async () => (await world.cluster.client.getState('mail.service'))?.report?.invocation
     const before = await invocation()
-    expect(await type(world, 'apply shop/')).toMatchObject({
+    expect(await type(world, 'apply --yes shop/')).toMatchObject({
       exit: 0,
       stdout: expect.stringMatching(/take over.*\n.*no restart/),
     })
     expect(await invocation()).toBe(before)
-    expect([(await type(world, 'apply --restart shop/')).exit, (await type(world, 'diff shop/')).exit]).toEqual([0, 0])
+    expect([(await type(world, 'apply --yes --restart shop/')).exit, (await type(world, 'diff shop/')).exit]).toEqual([
+      0, 0,
+    ])
     expect(await invocation()).not.toBe(before)
   })
 })
@@ -347,7 +369,7 @@ it('diff shows a stopped member and changed files in colour, and apply starts th
     exit: 1,
     stdout: expect.stringContaining('web@1.service: stopped by hand'),
   })
-  expect(JSON.parse((await type(world, 'apply --output json shop/')).stdout)).toMatchObject({
+  expect(JSON.parse((await type(world, 'apply --yes --output json shop/')).stdout)).toMatchObject({
     outcome: 'done',
     status: { wanted: 1 },
   })
@@ -365,22 +387,22 @@ it('diff shows a stopped member and changed files in colour, and apply starts th
 
 it('scale waits for the instances, and its count holds until the line Replicas= changes', async () => {
   const world = await deployed()
-  expect([(await type(world, 'scale web@ 3')).exit, running(world)]).toEqual([
+  expect([(await type(world, 'scale --yes web@ 3')).exit, running(world)]).toEqual([
     0,
     ['web@1 web', 'web@2 web', 'web@3 web'],
   ])
   world.files.set('shop/web@.service', web('second'))
-  expect([(await type(world, 'apply shop/')).stdout, running(world).length]).toEqual([
+  expect([(await type(world, 'apply --yes shop/')).stdout, running(world).length]).toEqual([
     expect.stringContaining('scaled to 3, which holds'),
     3,
   ])
-  expect([(await type(world, 'rollback shop/')).exit, running(world)]).toEqual([
+  expect([(await type(world, 'rollback --yes shop/')).exit, running(world)]).toEqual([
     0,
     ['web@1 web', 'web@2 web', 'web@3 web'],
   ])
-  expect([(await type(world, 'scale web 1')).exit, running(world)]).toEqual([0, ['web@1 web']])
+  expect([(await type(world, 'scale --yes web 1')).exit, running(world)]).toEqual([0, ['web@1 web']])
   world.files.set('shop/web@.service', web().replace('Replicas=2', 'Replicas=4'))
-  expect([(await type(world, 'apply shop/')).stdout, running(world).length]).toEqual([
+  expect([(await type(world, 'apply --yes shop/')).stdout, running(world).length]).toEqual([
     expect.stringContaining('was scaled to 1'),
     4,
   ])
@@ -389,13 +411,13 @@ it('scale waits for the instances, and its count holds until the line Replicas= 
 it('scale down after a rollback waits until the instance has stopped, and a long update is not called stuck', async () => {
   const world = await deployed()
   world.files.set('shop/web@.service', web('dies'))
-  await type(world, 'apply shop/')
-  expect([(await type(world, 'scale web@ 1')).exit, running(world)]).toEqual([0, ['web@1 web']])
+  await type(world, 'apply --yes shop/')
+  expect([(await type(world, 'scale --yes web@ 1')).exit, running(world)]).toEqual([0, ['web@1 web']])
   world.files.set('shop/db.service', db().replace('MinReadySec=1', 'MinReadySec=8\nReadyTimeoutSec=9'))
   world.files.set('shop/web@.service', web('second', 'MinReadySec=8', 'StartAfter=db.service'))
   const stuck = new Set<unknown>()
   world.meanwhile = async () => stuck.add((await world.cluster.client.listApplications())[0]?.isStuck)
-  expect([(await type(world, 'apply shop/')).exit, [...stuck]]).toEqual([0, [undefined]])
+  expect([(await type(world, 'apply --yes shop/')).exit, [...stuck]]).toEqual([0, [undefined]])
 })
 
 it.each([
@@ -410,25 +432,25 @@ it.each([
   })
   const pairs = (program: string, ...numbers: number[]) =>
     numbers.flatMap((number) => [`side@${number} mail`, `web@${number} ${program}`]).sort()
-  expect([(await type(world, 'scale web@ 3')).exit, running(world)]).toEqual([0, pairs('web', 1, 2, 3)])
-  expect([(await type(world, 'scale web@ 1')).exit, running(world)]).toEqual([0, pairs('web', 1)])
+  expect([(await type(world, 'scale --yes web@ 3')).exit, running(world)]).toEqual([0, pairs('web', 1, 2, 3)])
+  expect([(await type(world, 'scale --yes web@ 1')).exit, running(world)]).toEqual([0, pairs('web', 1)])
 
   const seen = new Set<string>()
   world.meanwhile = () => seen.add(running(world).join())
   world.files.set('shop/web@.service', unit + web('second', 'MaxSurge=1'))
-  const { exit, stdout } = await type(world, 'apply shop/')
+  const { exit, stdout } = await type(world, 'apply --yes shop/')
   expect([exit, stdout, running(world)]).toEqual([0, expect.stringContaining('a spare first'), pairs('second', 1)])
   expect(seen).toContain('side@1 mail,side@2 mail,web@1 web,web@2 second')
 
   world.files.set('shop/web@.service', unit + web('dies', 'MaxSurge=1'))
-  expect([(await type(world, 'apply shop/')).exit, running(world)]).toEqual([1, pairs('second', 1)])
+  expect([(await type(world, 'apply --yes shop/')).exit, running(world)]).toEqual([1, pairs('second', 1)])
 })
 
 it('a sidekick that is added after scale gets the count of its peer', async () => {
   const world = await deployed()
-  await type(world, 'scale web@ 1')
+  await type(world, 'scale --yes web@ 1')
   world.files.set('shop/side@.service', `${mail}MachineOf=web@%i.service\n`)
-  expect([(await type(world, 'apply shop/')).exit, running(world)]).toEqual([0, ['side@1 mail', 'web@1 web']])
+  expect([(await type(world, 'apply --yes shop/')).exit, running(world)]).toEqual([0, ['side@1 mail', 'web@1 web']])
 })
 
 it('apply --force exits with 1 if a changed member is on a lost machine, and names an unchanged one', async () => {
@@ -439,9 +461,9 @@ it('apply --force exits with 1 if a changed member is on a lost machine, and nam
   await loseMachine(world, world.cluster.machine(world.cluster.runsOn('db.service')[0] ?? 0).id)
   world.files.set('shop/mail.service', mail.replace('/bin/mail', '/bin/second'))
   const lost = expect.stringMatching(/1 of 2 ready.*\n +db.service.*: (its machine is lost|has no machine)/)
-  expect(await type(world, 'apply --force shop/')).toMatchObject({ exit: 0, stdout: lost })
+  expect(await type(world, 'apply --yes --force shop/')).toMatchObject({ exit: 0, stdout: lost })
   world.files.set('shop/db.service', `${db('second')}MachineMetadata=az=us-west-1b\n`)
-  expect(await type(world, 'apply --force shop/')).toMatchObject({ exit: 1, stderr: lost })
+  expect(await type(world, 'apply --yes --force shop/')).toMatchObject({ exit: 1, stderr: lost })
 })
 
 it('apply starts a member that is launched, but was stopped on its machine', async () => {
@@ -449,7 +471,7 @@ it('apply starts a member that is launched, but was stopped on its machine', asy
   await world.cluster.client.order('mail.service', { kind: 'stop' })
   await advance(world, 5000)
   expect(await type(world, 'diff shop/')).toMatchObject({ exit: 1, stdout: expect.stringContaining('stopped by hand') })
-  expect([(await type(world, 'apply shop/')).exit, running(world)]).toEqual([0, ['mail mail']])
+  expect([(await type(world, 'apply --yes shop/')).exit, running(world)]).toEqual([0, ['mail mail']])
 })
 
 it('apply starts a member that was stopped on its machine while fleetd was away', async () => {
@@ -471,7 +493,7 @@ it('apply starts a member that was stopped on its machine while fleetd was away'
   await machine.start()
   await advance(world, 5000)
   expect(await type(world, 'diff shop/')).toMatchObject({ exit: 1, stdout: expect.stringContaining('stopped by hand') })
-  expect([(await type(world, 'apply shop/')).exit, running(world)]).toEqual([0, ['mail mail']])
+  expect([(await type(world, 'apply --yes shop/')).exit, running(world)]).toEqual([0, ['mail mail']])
 })
 
 it('a refused command prints its result as JSON, and its reason on stderr', async () => {
@@ -506,14 +528,14 @@ it('restart of a member names apply as the way to deploy its changed file', asyn
     expect.stringMatching(/belongs to the application shop.*fleetctl apply DIRECTORY/),
   ])
   expect(stderr).not.toContain('--replace')
-  await type(world, 'apply shop/')
+  await type(world, 'apply --yes shop/')
   expect(running(world)).toEqual(['web@1 new', 'web@2 new'])
 })
 
 it('scale exits with 1 if a new instance does not get ready', async () => {
   const world = await deployed()
   for (const machine of world.cluster.machines) machine.failCheck('web@3.service', 'connection refused')
-  expect(await type(world, 'scale web@ 3')).toMatchObject({
+  expect(await type(world, 'scale --yes web@ 3')).toMatchObject({
     exit: 1,
     stderr: expect.stringMatching(/2 of 3 ready.*\n.*web@3.service/),
   })
@@ -534,7 +556,7 @@ it('destroy removes an application, but not one of its members, nor for another 
   expect(running(world)).toEqual(['db db', 'web@1 web', 'web@2 web'])
   const home = world.cluster.runsOn('db.service')
   expect([(await type(world, 'destroy shop/')).exit, running(world), await unitsIn(world)]).toEqual([0, [], []])
-  expect((await type(world, 'apply shop/')).stdout).toMatch(/new application[\s\S]*sticky on m\d/)
+  expect((await type(world, 'apply --yes shop/')).stdout).toMatch(/new application[\s\S]*sticky on m\d/)
   expect(world.cluster.runsOn('db.service')).toEqual(home)
 })
 
@@ -545,13 +567,13 @@ it.each(['status', 'destroy'])('%s of a directory that was never applied exits w
 
 it.each([
   ['apply', 2, /Name one directory/],
-  ['scale web@ -1', 2, /./],
-  ['scale wbe@ 2', 1, /Did you mean web@.service/],
+  ['scale --yes web@ -1', 2, /./],
+  ['scale --yes wbe@ 2', 1, /Did you mean web@.service/],
   ['history shpo/', 1, /no application shpo. Did you mean shop\//],
   ['status nope/', 1, /nope\/ names no application/],
   ['history shop/ 9', 1, /no revision 9/],
-  ['rollback shop/', 1, /no earlier successful revision/],
-  ['rollback --to 9 shop/', 1, /no revision 9\n.*fleetctl history shop\//],
+  ['rollback --yes shop/', 1, /no earlier successful revision/],
+  ['rollback --yes --to 9 shop/', 1, /no revision 9\n.*fleetctl history shop\//],
 ])('"%s" exits with %i', async (line, exit, says) => {
   expect(await type(await deployed(), line)).toMatchObject({ exit, stderr: expect.stringMatching(says) })
 })
@@ -571,11 +593,11 @@ it('names lists the members of a name, and apply refuses a second group with tha
     expect(await type(world, `names ${word}`)).toMatchObject({ exit: 0, stdout })
   expect(await type(world, 'names wbe')).toMatchObject({ exit: 1, stdout: '', stderr: expect.stringContaining('wbe') })
 
-  expect(await type(world, 'apply blog/')).toMatchObject({
+  expect(await type(world, 'apply --yes blog/')).toMatchObject({
     exit: 1,
     stderr: expect.stringMatching(/same DNS name "web".*rename/s),
   })
   world.files.delete('blog/Web@.service')
   world.files.set('blog/blog@.service', web())
-  expect(await type(world, 'apply blog/')).toMatchObject({ exit: 0 })
+  expect(await type(world, 'apply --yes blog/')).toMatchObject({ exit: 0 })
 })

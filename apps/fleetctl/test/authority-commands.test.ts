@@ -54,15 +54,18 @@ async function changesBy(line: string, options: FleetctlOptions = {}, exit = 0):
 it.each([
   ['token create', [{ minutes: 60, uses: 10 }]],
   ['token create --store --minutes 5 --uses 2', [{ role: 'member', minutes: 5, uses: 2 }]],
-  [`token cancel ${leaked}`, [`cancel ${leaked}`]],
+  [`token cancel --yes ${leaked}`, [`cancel ${leaked}`]],
   [`token create --replace ${second},${third}`, [{ minutes: 60, uses: 10, replaces: [second, third] }]],
   ['backup --nightly', ['save a backup']],
-  ['token cancel --all', [`cancel ${leaked}`, `cancel ${other}`]],
+  ['token cancel --yes --all', [`cancel ${leaked}`, `cancel ${other}`]],
   [
-    `machine revoke --token ${leaked}`,
+    `machine revoke --yes --token ${leaked}`,
     [`cancel ${leaked}`, `revoke ${second}, keep nothing`, `revoke ${third}, keep nothing`],
   ],
-  [`machine replace ${second}`, [`revoke ${second}, keep identity`, { minutes: 1440, uses: 1, replaces: [second] }]],
+  [
+    `machine replace --yes ${second}`,
+    [`revoke ${second}, keep identity`, { minutes: 1440, uses: 1, replaces: [second] }],
+  ],
 ])('%s requests exactly its changes', async (line, expected) => {
   expect(await changesBy(line)).toEqual(expected)
 })
@@ -76,13 +79,8 @@ it('backup writes a file that only its owner can read', async () => {
   expect(statSync(file).mode & 0o777).toBe(0o600)
 })
 
-it('a machine that is up is not revoked unless the operator at a terminal agrees', async () => {
-  expect(await changesBy(`machine revoke ${second}`, { isTerminal: true, stdin: '\n' }, 1)).toEqual([])
-  expect(await changesBy(`machine revoke ${second}`, { isTerminal: true, stdin: 'y\n' })).toHaveLength(1)
-})
-
 it('auth password reads the password without echo', async () =>
-  expect(await changesBy('auth password ann', { stdin: 'echoed', password: 'hidden' })).toEqual(['ann:hidden']))
+  expect(await changesBy('auth password --yes ann', { stdin: 'echoed', password: 'hidden' })).toEqual(['ann:hidden']))
 
 describe('rotate-ca during an earlier rotation', () => {
   async function rotate(isHeldUp: boolean) {
@@ -99,7 +97,7 @@ describe('rotate-ca during an earlier rotation', () => {
         certificates,
       }),
     })
-    const outcome = await fleetctlWith(world, ['cluster', 'rotate-ca'], { passTime: async () => undefined })
+    const outcome = await fleetctlWith(world, ['cluster', 'rotate-ca', '--yes'], { passTime: async () => undefined })
     return { ...outcome, rotations }
   }
 

@@ -1,4 +1,5 @@
 /** Mistakes in `cluster` and `machine readdress` that are found before anything is sent or changed. */
+
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,6 +8,8 @@ import { readTlsFiles, serve } from '@cluster/http'
 import { readCertificate } from '@cluster/pki'
 import { isTokenForOtherCluster, readdressMember, resolveTrustDirectoryPaths } from '@cluster/trust/files'
 import { afterAll, expect, it, onTestFinished } from 'vitest'
+import type { FleetctlOptions } from './run-fleetctl.ts'
+import { expectNoChangeUnconfirmed } from './unconfirmed.ts'
 import { fleetctlIn, readOnlyEmptyWorld } from './world.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'fleetctl-cluster-'))
@@ -18,8 +21,8 @@ const foreignToken = `https://127.0.0.1:1#${fingerprint}.store-00000000.${'a'.re
 async function newMachine() {
   const home = mkdtempSync(join(folder, 'machine-'))
   const [world, config] = [await readOnlyEmptyWorld(), join(home, 'fleet.conf')]
-  const fleetctl = (words: string, stdin = '') =>
-    fleetctlIn(world, [...words.split(' '), '--dir', home, '--config', config], { stdin })
+  const fleetctl = (words: string, options?: FleetctlOptions) =>
+    fleetctlIn(world, [...words.split(' '), '--dir', home, '--config', config], options)
   return { home, config, fleetctl, files: resolveTrustDirectoryPaths(join(home, 'trust')) }
 }
 
@@ -33,11 +36,11 @@ const refusal = (text: string) => ({ exit: 1, stderr: expect.stringContaining(te
 
 it('a machine that has made a cluster neither joins another one, nor makes or restores a second', async () => {
   const { fleetctl } = await firstMachine()
-  expect(await fleetctl('cluster join --store', foreignToken)).toMatchObject(
+  expect(await fleetctl('cluster join --store', { stdin: foreignToken })).toMatchObject(
     refusal('this machine is in another cluster'),
   )
   expect(await fleetctl('cluster init 127.0.0.1')).toMatchObject(refusal('in a cluster already'))
-  expect(await fleetctl('cluster restore some.backup')).toMatchObject(refusal('add --force'))
+  expect(await fleetctl('cluster restore --yes some.backup')).toMatchObject(refusal('add --force'))
 })
 
 it('a former member whose fleet.conf is lost does not found a new cluster', async () => {
@@ -50,14 +53,14 @@ it('a former member whose fleet.conf is lost does not found a new cluster', asyn
 it('a restore from a file that is missing, or is no backup, leaves nothing behind', async () => {
   const { fleetctl, home } = await newMachine()
   const file = join(folder, 'notes.txt')
-  expect(await fleetctl(`cluster restore ${file}`)).toMatchObject(refusal('cannot be read (ENOENT)'))
+  expect(await fleetctl(`cluster restore --yes ${file}`)).toMatchObject(refusal('cannot be read (ENOENT)'))
   writeFileSync(file, 'notes')
-  expect(await fleetctl(`cluster restore --key-file ${file} ${file}`)).toMatchObject(refusal('not a backup'))
+  expect(await fleetctl(`cluster restore --yes --key-file ${file} ${file}`)).toMatchObject(refusal('not a backup'))
   expect(readdirSync(home)).toEqual([])
 })
 
 it('a member without data is not made the only one, and other machines are sent to a member', async () => {
-  expect(await (await firstMachine()).fleetctl('cluster recover')).toMatchObject(refusal('store is empty'))
+  expect(await (await firstMachine()).fleetctl('cluster recover --yes')).toMatchObject(refusal('store is empty'))
   for (const command of ['cluster recover', 'cluster rejoin'])
     expect(await (await newMachine()).fleetctl(command)).toMatchObject(refusal('does not keep the store'))
 })
@@ -81,10 +84,11 @@ it('a member is not made the only one while a quorum read succeeds at the client
   writeFileSync(config, readFileSync(config, 'utf8').replace(/^peers\s*=\s*"?/m, `$&${peerUrl},`))
   const { request } = filesBesideStore(join(home, 'store'))
   rmSync(request, { force: true })
-  expect(await fleetctl('cluster recover')).toMatchObject(refusal('the store has its quorum'))
+  expect(await fleetctl('cluster recover --yes')).toMatchObject(refusal('the store has its quorum'))
   expect([targets, existsSync(request)]).toEqual([['/v2/keys/any'], false])
   await other.close(0)
-  expect(await fleetctl('cluster recover')).toMatchObject({ exit: 0 })
+  await expectNoChangeUnconfirmed('cluster recover', fleetctl, () => existsSync(request))
+  expect(await fleetctl('cluster recover --yes')).toMatchObject({ exit: 0 })
   expect(readFileSync(request, 'utf8')).toBe('force')
 })
 

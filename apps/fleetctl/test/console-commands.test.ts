@@ -73,13 +73,6 @@ const actions: { readonly [Kind in Action['kind']]: Action & { readonly kind: Ki
   'cancel-reboot': { kind: 'cancel-reboot', machines: [second] },
 }
 
-/** What a person would answer at the terminal. */
-const answers: Partial<Record<Action['kind'], readonly string[]>> = {
-  drain: ['--yes'],
-  rebalance: ['--yes', '--no-block'],
-  reboot: ['--yes', '--no-block'],
-}
-
 it('prints for every action a command that makes the same requests', async () => {
   const [{ world, session, read }, twin] = [await openConsole(), (await openConsole()).world]
   twin.files.set('db.service', edited)
@@ -89,7 +82,8 @@ it('prints for every action a command that makes the same requests', async () =>
     const { command } = await read('actionPreview', action)
     await world.cluster.wait(session.act(action))
     for (let second = 0; second < 4; second++) await advance(world)
-    const { exit, stderr } = await fleetctlIn(twin, [...argvOf(command), ...(answers[action.kind] ?? [])])
+    const noBlock = action.kind === 'rebalance' || action.kind === 'reboot' ? ['--no-block'] : []
+    const { exit, stderr } = await fleetctlIn(twin, [...argvOf(command), ...noBlock], { answer: 'y' })
     expect(exit, `${command}: ${stderr}`).not.toBe(2)
     const writes = takeWrites(world)
     expect(writes, command).not.toEqual([])

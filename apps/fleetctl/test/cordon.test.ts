@@ -278,12 +278,12 @@ describe('brake', () => {
   it('is released by one command, and only when it holds', async () => {
     const world = await readOnlyEmptyWorld()
     world.api.overrides = { brake: async () => held, releaseBrake: async () => 'done' }
-    expect(await fleetctlIn(world, ['brake', 'release'])).toMatchObject({
+    expect(await fleetctlIn(world, ['brake', 'release', '--yes'])).toMatchObject({
       exit: 0,
       stdout: `Released: 20 units may leave m2, m3\n`,
     })
     world.api.overrides = {}
-    expect(await fleetctlIn(world, ['brake', 'release'])).toMatchObject({
+    expect(await fleetctlIn(world, ['brake', 'release', '--yes'])).toMatchObject({
       exit: 0,
       stdout: 'The brake does not hold: there is nothing to release\n',
     })

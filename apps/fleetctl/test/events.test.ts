@@ -35,10 +35,10 @@ it('tells what happened to the instances of a template and to a machine, with ho
 it('tells the story of an application: who asked, the steps, the rollback, and a text that was put back', async () => {
   const web = (program: string) => `[Service]\nExecStart=/bin/${program}\n[X-Fleet]\nReplicas=1\nMinReadySec=1\n`
   const world = await worldWith({ 'shop/web@.service': web('web'), 'other.service': service() })
-  await fleetctlIn(world, ['apply', 'shop/'])
+  await fleetctlIn(world, ['apply', '--yes', 'shop/'])
   await fleetctlIn(world, ['start', 'other'])
   world.files.set('shop/web@.service', web('dies'))
-  await fleetctlIn(world, ['apply', 'shop/'])
+  await fleetctlIn(world, ['apply', '--yes', 'shop/'])
   const { store } = world.cluster
   const other = (await store.get('/_coreos.com/fleet/job/other.service/object'))?.value ?? ''
   await store.put('/_coreos.com/fleet/job/web@1.service/object', other.replace('other', 'web@1'))

@@ -148,13 +148,13 @@ describe('shared networks', () => {
 
   it('keep two applications on one machine, and are not removed while the other one uses them', async () => {
     const world = await worldWith({ ...proxy, ...app })
-    await done(world, 'apply proxy/')
-    await done(world, 'apply app/')
+    await done(world, 'apply --yes proxy/')
+    await done(world, 'apply --yes app/')
     for (const name of ['proxy/', 'app/']) await done(world, `diff ${name}`)
     expect(await machinesIn(world)).toHaveLength(1)
     world.files.delete('proxy/front.network')
     world.files.set('proxy/caddy.container', box)
-    const pruned = await fleetctlIn(world, ['apply', '--prune', 'proxy/'])
+    const pruned = await fleetctlIn(world, ['apply', '--yes', '--prune', 'proxy/'])
     const destroyed = await fleetctlIn(world, ['destroy', 'proxy/'])
     const refusal = { exit: 1, stderr: expect.stringContaining('front-network.service cannot be removed: app.service') }
     expect([pruned, destroyed]).toMatchObject([refusal, refusal])
@@ -205,7 +205,7 @@ describe('apply', () => {
       'shop/tools/p.pod': '[Pod]\n',
       'shop/tools/side.container': `${box}Pod=p.pod\n`,
     })
-    await done(world, 'apply shop/')
+    await done(world, 'apply --yes shop/')
     await done(world, 'diff shop/')
     const machines = await unitsBy(world, 'machineId')
     const countOf = (units: RegExp) =>

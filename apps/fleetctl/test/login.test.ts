@@ -1,10 +1,12 @@
 /** `login`, `logout` and `context` against real daemons over TLS. */
+
 import { chmodSync, existsSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { createAuthority } from '@cluster/pki'
 import { describe, expect, it } from 'vitest'
 import { readContexts, updateContexts } from '../src/files/contexts-file.ts'
 import { createLaptop, openRemoteCluster, type Port } from './remote-cluster.ts'
+import { expectNoChangeUnconfirmed } from './unconfirmed.ts'
 
 async function openLoggedIn(role = 'admin') {
   const remote = await openRemoteCluster()
@@ -51,9 +53,9 @@ describe('login', () => {
     const { stdout } = await run('auth credentials ann --no-legend')
     expect(stdout).toMatch(/^\w{12}\s+ann\s+login\s.* from 127.0.0.1\s/)
     const id = stdout.slice(0, 12)
-    expect((await onMember('auth', 'end', id)).stdout).toBe(`The login ${id} of ann has ended.\n`)
+    expect((await onMember('auth', 'end', '--yes', id)).stdout).toBe(`The login ${id} of ann has ended.\n`)
     expect(await run('engine')).toMatchObject(failsWith('no longer accepts'))
-    expect(await onMember('auth', 'end', id)).toMatchObject(failsWith('there is no credential'))
+    expect(await onMember('auth', 'end', '--yes', id)).toMatchObject(failsWith('there is no credential'))
   })
 
   it('has a line that is valid for an hour by default', async () => {
@@ -208,7 +210,7 @@ describe('a context', () => {
 
   it('of a removed user says how to log in again, and can be logged out', async () => {
     const { run, onMember } = await openLoggedIn()
-    await onMember('auth', 'revoke', 'ann')
+    await onMember('auth', 'revoke', '--yes', 'ann')
     expect(await run('list-units')).toMatchObject(failsWith('no longer accepts this login of ann\nto log in again'))
     expect(await run('logout')).toMatchObject(works)
   })
@@ -241,7 +243,7 @@ describe('logout', () => {
     await Promise.all(ports.map(({ close }) => close()))
     const { exit, stderr } = await run('logout')
     expect([exit, saved()?.user]).toEqual([1, 'ann'])
-    await run(/anyway: fleetctl (.*)/.exec(stderr)?.[1] ?? '')
+    await run(/anyway: fleetctl (.*)/.exec(stderr)?.[1] ?? '', { answer: 'y' })
     expect(saved()).toBeUndefined()
   })
 })
@@ -277,7 +279,8 @@ describe('the cluster of a command', () => {
     expect(await run(`--context ${a} --endpoint ${ports[0].url.replace('https', 'http')} engine`)).toMatchObject(
       failsWith('only over https'),
     )
-    await run(`context delete ${a}`)
+    await expectNoChangeUnconfirmed(`context delete ${a}`, run, () => run('context list'))
+    await run(`context delete --yes ${a}`)
     expect(await clusterOf('')).toBe('socket')
   })
 

@@ -57,10 +57,13 @@ describe('a lost machine', () => {
 
   it('can be forgotten, unlike one that is up', async () => {
     const world = await createWorld()
-    expect(await run(world, 'machine forget m3')).toMatchObject({ exit: 1, stderr: expect.stringContaining('is up') })
+    expect(await run(world, 'machine forget --yes m3')).toMatchObject({
+      exit: 1,
+      stderr: expect.stringContaining('is up'),
+    })
     await run(world, 'cordon m3')
     await loseMachine(world, third)
-    expect(await run(world, 'machine forget m3')).toMatchObject({ exit: 0, stdout: 'Machine m3 forgotten\n' })
+    expect(await run(world, 'machine forget --yes m3')).toMatchObject({ exit: 0, stdout: 'Machine m3 forgotten\n' })
     await advance(world)
     expect(await table(world, 'list-machines --all --fields ip')).toEqual(['IP', '10.77.0.11', '10.77.0.12'])
   })
@@ -68,8 +71,10 @@ describe('a lost machine', () => {
 
 it('an operator sets the address of a machine by a label, and only to an IP address', async () => {
   const world = await createWorld()
-  expect((await run(world, 'machine label m3 fleet.address=m3.example.org')).stderr).toContain('takes one IP address')
-  await run(world, 'machine label m3 fleet.address=192.0.2.7')
+  expect((await run(world, 'machine label --yes m3 fleet.address=m3.example.org')).stderr).toContain(
+    'takes one IP address',
+  )
+  await run(world, 'machine label --yes m3 fleet.address=192.0.2.7')
   expect(await table(world, 'list-machines --fields ip m3')).toEqual(['IP', '192.0.2.7'])
 })
 
@@ -83,7 +88,7 @@ it('a unit with MachineLabel= waits for an operator, whatever a machine claims',
   await world.cluster.client.putUnitText('edge.service', { text, targetState: 'launched' })
   await advance(world)
   expect((await run(world, 'why edge')).stdout).toContain('it needs the label edge=true, set by an operator')
-  expect((await run(world, 'machine label m2 edge=true')).stdout).toContain('edge.service')
+  expect((await run(world, 'machine label --yes m2 edge=true')).stdout).toContain('edge.service')
   await advance(world)
   expect((await world.cluster.client.getUnit('edge.service'))?.machineId).toBe(second)
 })
@@ -131,7 +136,7 @@ describe('machine label', () => {
     await run(world, 'start --no-block db.service')
     await advance(world)
     const [, advice = ''] = /1\. fleetctl (.*)/.exec((await run(world, 'why db.service')).stdout) ?? []
-    expect(await run(world, advice)).toMatchObject({
+    expect(await run(world, advice, { answer: 'y' })).toMatchObject({
       exit: 0,
       stdout: 'db.service starts on m1\nMachine m1 labelled: disk=hdd\n',
     })
@@ -153,7 +158,7 @@ describe('machine label', () => {
     expect((await run(world, 'machine label m1 disk-', { isTerminal: true, stdin: 'n\n' })).exit).toBe(1)
     await advance(world)
     expect(running(0)).toHaveLength(3)
-    expect((await run(world, 'machine label m1 disk-')).stdout).toBe(`${effects}Machine m1 labelled: disk-\n`)
+    expect((await run(world, 'machine label --yes m1 disk-')).stdout).toBe(`${effects}Machine m1 labelled: disk-\n`)
     await advance(world)
     expect([running(0), running(1)]).toEqual([[], ['global.service', 'moves.service']])
   })
@@ -161,7 +166,7 @@ describe('machine label', () => {
   it('refuses all labels if one is malformed', async () => {
     const world = await createWorld()
     for (const bad of ['disk', 'disk=', '=ssd', 'a/b=c', '..=x', '.-', 'a=b=c', 'a=\u001b', 'rack-'])
-      expect((await run(world, `machine label m3 rack=1 ${bad}`)).exit, bad).toBe(2)
+      expect((await run(world, `machine label --yes m3 rack=1 ${bad}`)).exit, bad).toBe(2)
     expect(await table(world, 'list-machines --no-legend --fields metadata m3')).toEqual(['az=us-west-1b'])
   })
 })

@@ -14,7 +14,7 @@ const files = {
 }
 
 const run = async (world: World, line: string) => {
-  const { exit, stdout, stderr } = await fleetctlIn(world, line.split(' '))
+  const { exit, stdout, stderr } = await fleetctlIn(world, line.split(' '), { answer: 'y' })
   return { exit, text: stdout + stderr }
 }
 
@@ -43,10 +43,10 @@ async function type(world: World, printed: string, pattern: RegExp): Promise<voi
 describe('move', () => {
   it('takes a unit to the named machine, or to another one, and waits until it runs', async () => {
     const world = await startOnFirst('plain')
-    expect(await run(world, 'move plain m3')).toEqual({ exit: 0, text: 'Unit plain.service moved to m3\n' })
+    expect(await run(world, 'move --yes plain m3')).toEqual({ exit: 0, text: 'Unit plain.service moved to m3\n' })
     expect(world.cluster.runsOn('plain.service')).toEqual([2])
-    expect(await run(world, 'move plain m3')).toEqual({ exit: 0, text: 'Unit plain.service is on m3 already\n' })
-    expect(JSON.parse((await run(world, 'move plain --output json')).text)).toMatchObject({
+    expect(await run(world, 'move --yes plain m3')).toEqual({ exit: 0, text: 'Unit plain.service is on m3 already\n' })
+    expect(JSON.parse((await run(world, 'move --yes plain --output json')).text)).toMatchObject({
       outcome: 'moved',
       machine: first,
     })
@@ -59,7 +59,7 @@ describe('move', () => {
       'move pinned': /fits on no other machine; m2: the machine is cordoned.*; m3: MachineID asks for m1/,
       'move plain m2': /plain.service does not fit on m2: the machine is cordoned/,
       'move plain m9': /Nothing done: .*m9/,
-      'move plian': /Unit plian.service does not exist.\n.*plain/,
+      'move --yes plian': /Unit plian.service does not exist.\n.*plain/,
     }
     for (const [line, says] of Object.entries(refusals)) {
       expect(await run(world, line)).toEqual({ exit: 1, text: expect.stringMatching(says) })
@@ -70,7 +70,7 @@ describe('move', () => {
   it('exits with 1 if the unit does not become ready at its new place', async () => {
     const world = await startOnFirst('web@1')
     world.cluster.machine(second).failCheck('web@1.service', 'connection refused')
-    expect(await run(world, 'move web@1 m2')).toEqual({
+    expect(await run(world, 'move --yes web@1 m2')).toEqual({
       exit: 1,
       text: expect.stringMatching(/web@1.service has moved, but does not run on m2: .*connection refused/),
     })
@@ -80,18 +80,18 @@ describe('move', () => {
     const world = await startOnFirst('web@1 web@2')
     world.cluster.machine(first).failCheck('web@2.service', 'connection refused')
     await advance(world, 8000)
-    expect(await run(world, 'move web@1 m2 --timeout 5')).toEqual({
+    expect(await run(world, 'move --yes web@1 m2 --timeout 5')).toEqual({
       exit: 1,
       text: expect.stringMatching(/Waiting for web@.service: .*web@2.*\n.*has not moved after 5 s/),
     })
-    expect(await run(world, 'move web@1 m2 --force')).toMatchObject({ exit: 0 })
+    expect(await run(world, 'move --yes web@1 m2 --force')).toMatchObject({ exit: 0 })
   })
 })
 
 describe('a sticky unit', () => {
   it('moves only with --leave-data, and takes its companions along', async () => {
     const world = await startOnFirst('db backup')
-    const refused = await run(world, 'move db m3')
+    const refused = await run(world, 'move --yes db m3')
     expect(refused).toEqual({ exit: 1, text: expect.stringContaining('a move does not take its data along from m1') })
     await type(world, refused.text, /move db.service m3 --leave-data/)
     expect([world.cluster.runsOn('db.service'), world.cluster.runsOn('backup.service')]).toEqual([[2], [2]])
@@ -104,12 +104,15 @@ describe('a sticky unit', () => {
   it('gets another home while it is destroyed or unloaded', async () => {
     const world = await startOnFirst('db')
     await run(world, 'destroy db')
-    expect(await run(world, 'move db m3')).toMatchObject({ exit: 1 })
-    expect(await run(world, 'move db m3 --leave-data')).toEqual({ exit: 0, text: 'Unit db.service will start on m3\n' })
+    expect(await run(world, 'move --yes db m3')).toMatchObject({ exit: 1 })
+    expect(await run(world, 'move --yes db m3 --leave-data')).toEqual({
+      exit: 0,
+      text: 'Unit db.service will start on m3\n',
+    })
     await run(world, 'start db')
     expect(world.cluster.runsOn('db.service')).toEqual([2])
     await run(world, 'unload db')
-    await run(world, 'move db m2 --leave-data')
+    await run(world, 'move --yes db m2 --leave-data')
     await run(world, 'start db')
     expect(world.cluster.runsOn('db.service')).toEqual([1])
   })
@@ -192,14 +195,14 @@ describe('a unit with data and without Sticky=', () => {
 
   it('stays a problem when a failover takes it back to its old data', async () => {
     const world = await startOnFirst('notes')
-    expect((await run(world, 'move notes m2')).text).toContain('the data of notes.service stays behind on m1')
+    expect((await run(world, 'move --yes notes m2')).text).toContain('the data of notes.service stays behind on m1')
     await loseMachine(world, second)
     expect((await run(world, 'status')).text).toContain('on m1 without the data that it has left on m2')
   })
 
   it('is no problem after move --leave-data', async () => {
     const world = await startOnFirst('notes')
-    await run(world, 'move notes --leave-data')
+    await run(world, 'move --yes notes --leave-data')
     expect(await run(world, 'status')).toEqual({ exit: 0, text: expect.stringContaining('keeps data on m2') })
   })
 })

@@ -23,7 +23,7 @@ async function resize(world: World, machine: string, gibibytes: number | undefin
 async function crowdedOnFirst(files: Readonly<Record<string, string>>): Promise<World> {
   const world = await worldWith(files)
   await type(world, 'cordon m2 m3')
-  expect(await type(world, 'apply shop/')).toMatchObject({ exit: 0 })
+  expect(await type(world, 'apply --yes shop/')).toMatchObject({ exit: 0 })
   await type(world, 'uncordon m2 m3')
   return world
 }
@@ -38,7 +38,7 @@ it('status hints at a rebalance, which keeps every instance available and finds 
   const status = await type(world, 'status')
   expect(status).toMatchObject({ exit: 0, stdout: expect.stringContaining('m2, m3 have few units') })
   const preview = await typeRemedy(world, status.stdout)
-  expect(preview).toMatchObject({ exit: 0, stderr: 'Nothing done; add --yes to make these moves.\n' })
+  expect(preview).toMatchObject({ exit: 1, stderr: expect.stringContaining('Add --yes') })
   expect(preview.stdout).toMatchInlineSnapshot(`
     "UNIT		FROM	TO
     web@1.service	m1	m2
@@ -136,7 +136,7 @@ it('a move that no longer fits is dropped, with an event', async () => {
   const world = await crowdedOnFirst({ 'shop/web@.service': web(3) })
   await type(world, 'rebalance --yes --no-block')
   await resize(world, third, 0.5)
-  const watched = await type(world, 'rebalance')
+  const watched = await type(world, 'rebalance --yes')
   expect(watched).toMatchObject({ exit: 1, stderr: expect.stringContaining('web@2.service has not moved to m3') })
   await advance(world, 5000)
   expect((await typeRemedy(world, watched.stderr)).stdout).toContain('rebalance: no move to m3')
@@ -165,14 +165,14 @@ it('a plan that is out of date is refused whole', async () => {
 it('the first apply after an upgrade adds needs and restarts nothing, even on an overcommitted machine', async () => {
   const world = await worldWith({ 'shop/web@.service': service('MemoryMax=12G\nCPUQuota=50%', 'Replicas=4') })
   await resize(world, third, undefined)
-  expect(await type(world, 'apply shop/')).toMatchObject({
+  expect(await type(world, 'apply --yes shop/')).toMatchObject({
     exit: 0,
     stderr: expect.stringContaining('m3 publishes no capacity'),
   })
   const invocations = async () => (await world.cluster.client.listStates({})).map(({ report }) => report?.invocation)
   const before = await invocations()
   await resize(world, third, 16)
-  expect(await type(world, 'apply shop/')).toMatchObject({ exit: 0 })
+  expect(await type(world, 'apply --yes shop/')).toMatchObject({ exit: 0 })
   expect(await invocations()).toEqual(before)
   expect((await type(world, 'list-machines --fields name,memory,cpu,resources')).stdout).toMatchInlineSnapshot(`
     "NAME		MEMORY	CPU		RESOURCES
@@ -195,13 +195,13 @@ it('apply refuses a member that is too large, whether it is new or has grown', a
   const large = service('MemoryMax=16594M')
   const world = await worldWith({ 'shop/a.service': large })
   const refusal = { exit: 1, stderr: expect.stringMatching(/would fit on no machine.*210 MB short/s) }
-  expect(await type(world, 'apply shop/')).toMatchObject(refusal)
+  expect(await type(world, 'apply --yes shop/')).toMatchObject(refusal)
   world.files.set('shop/a.service', service('MemoryMax=1G'))
-  expect(await type(world, 'apply shop/')).toMatchObject({ exit: 0 })
+  expect(await type(world, 'apply --yes shop/')).toMatchObject({ exit: 0 })
   world.files.set('shop/a.service', large)
-  expect(await type(world, 'apply shop/')).toMatchObject(refusal)
+  expect(await type(world, 'apply --yes shop/')).toMatchObject(refusal)
   world.files.set('all/b.service', service('MemoryMax=20G', 'Global=true'))
-  expect(await type(world, 'apply all/')).toMatchObject({
+  expect(await type(world, 'apply --yes all/')).toMatchObject({
     exit: 1,
     stderr: expect.stringContaining('machines has 16G'),
   })

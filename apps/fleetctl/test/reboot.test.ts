@@ -9,7 +9,7 @@ const rebootCounts = ({ cluster }: FaultyCluster) => cluster.machines.map((machi
 
 it('reboots all machines, the leader last, and waits through the reboot of the fleetd that it asks', async () => {
   await using faulty = await openFaultyCluster()
-  const { exit, stdout, stderr } = await faulty.fleetctlOn(1, ['reboot', '--all'])
+  const { exit, stdout, stderr } = await faulty.fleetctlOn(1, ['reboot', '--yes', '--all'])
   expect([exit, stdout], stderr).toEqual([0, ['m2', 'm3', 'm4', 'm1'].map((name) => `${name}: rebooted\n`).join('')])
   expect(stderr).toContain('The cluster does not answer; waiting for it')
   expect(rebootCounts(faulty)).toEqual([1, 1, 1, 1])
@@ -28,13 +28,16 @@ it('shows why a reboot waits, and its remedy reboots the machine', async () => {
   const pinned = service('[X-Fleet]', `MachineID=${testMachineId(3)}`, 'MaxUnavailable=1')
   for (const name of ['db@1.service', 'db@2.service']) await faulty.put(name, pinned)
   await faulty.cluster.clock.advance(5000)
-  const waited = await faulty.fleetctlOn(0, ['reboot', '--timeout', '5', 'm4'])
+  const waited = await faulty.fleetctlOn(0, ['reboot', '--yes', '--timeout', '5', 'm4'])
   expect([waited.exit, waited.stderr]).toEqual([1, expect.stringContaining('Not finished after 5 s')])
   const reason = 'the reboot would take 2 of db@.service down, and MaxUnavailable=1'
   expect((await faulty.fleetctlOn(0, ['reboot'])).stdout).toMatch(new RegExp(`m4\\s+wanted.*${reason}`))
   expect((await faulty.fleetctlOn(0, ['status'])).stdout).toContain('1 reboot queued; m4 waits: the reboot would')
   const [, remedy = ''] = /: fleetctl (.*)/.exec(waited.stderr) ?? []
-  expect(await faulty.fleetctlOn(0, remedy.split(' '))).toMatchObject({ exit: 0, stdout: 'm4: rebooted\n' })
+  expect(await faulty.fleetctlOn(0, remedy.split(' '), { answer: 'y' })).toMatchObject({
+    exit: 0,
+    stdout: 'm4: rebooted\n',
+  })
 })
 
 it('status and why call a member that reboots, and its units, no problem', async () => {
@@ -44,7 +47,7 @@ it('status and why call a member that reboots, and its units, no problem', async
   await faulty.put('pinned.service', service(...here))
   await faulty.put('logger.service', service('[X-Fleet]', 'Global=true'))
   await faulty.cluster.clock.advance(5000)
-  await faulty.fleetctlOn(0, ['reboot', '--no-block', 'm3'])
+  await faulty.fleetctlOn(0, ['reboot', '--yes', '--no-block', 'm3'])
   let answers = ''
   while ((await faulty.cluster.client.listReboots()).length > 0) {
     const { exit, stdout } = await faulty.fleetctlOn(0, ['status'])
@@ -67,7 +70,7 @@ it('status and why call a member that reboots, and its units, no problem', async
 
 it('why does not suggest to uncordon a machine that is drained for a reboot', async () => {
   await using faulty = await openFaultyCluster()
-  await faulty.fleetctlOn(0, ['reboot', '--no-block', 'm3'])
+  await faulty.fleetctlOn(0, ['reboot', '--yes', '--no-block', 'm3'])
   await faulty.put('pinned.service', service('[X-Fleet]', `MachineID=${testMachineId(2)}`))
   await faulty.cluster.clock.advance(200)
   const { stdout } = await faulty.fleetctlOn(0, ['why', 'pinned.service'])
@@ -80,7 +83,7 @@ it('why does not suggest to uncordon a machine that is drained for a reboot', as
 it('--cancel --all empties the queue, and reboots no further machine', async () => {
   await using faulty = await openFaultyCluster()
   faulty.cluster.machine(3).failNextBoot()
-  await faulty.fleetctlOn(0, ['reboot', '--no-block', 'm4', 'm2'])
+  await faulty.fleetctlOn(0, ['reboot', '--yes', '--no-block', 'm4', 'm2'])
   await faulty.cluster.clock.advance(20_000)
   const { exit, stdout } = await faulty.fleetctlOn(0, ['reboot', '--cancel', '--all'])
   expect([exit, stdout]).toEqual([0, 'Cancelled the reboot of m2\nCancelled the reboot of m4; its slot is free\n'])
@@ -97,13 +100,13 @@ it('--cancel leaves its slot to a machine that is going down, cancels the others
     .fleet()
     .fleetLock({ ...request, headers: [['Fleet-Lock-Protocol', 'true']] })
   await cluster.clock.advance(5000)
-  await faulty.fleetctlOn(0, ['reboot', '--no-block', 'm3'])
+  await faulty.fleetctlOn(0, ['reboot', '--yes', '--no-block', 'm3'])
   await cluster.clock.advance(20_000)
   const { exit, stdout, stderr } = await faulty.fleetctlOn(0, ['reboot', '--cancel', '--all'])
   expect([exit, stdout], stderr).toEqual([1, 'Cancelled the reboot of m3\n'])
   expect(stderr).toContain('Not cancelled: m2 has begun its reboot')
   const [, remedy = ''] = /: fleetctl (.*)/.exec(stderr) ?? []
-  expect((await faulty.fleetctlOn(0, remedy.split(' '))).exit).toBe(0)
+  expect((await faulty.fleetctlOn(0, remedy.split(' '), { answer: 'y' })).exit).toBe(0)
   await cluster.clock.advance(2000)
   expect(await cluster.client.listReboots()).toEqual([])
 })
@@ -114,7 +117,7 @@ it.each([
   [['--cancel'], 2, 'Name one machine or more'],
 ])('reboot %j queues nothing', async (args, exit, message) => {
   await using faulty = await openFaultyCluster()
-  expect(await faulty.fleetctlOn(0, ['reboot', ...args])).toMatchObject({
+  expect(await faulty.fleetctlOn(0, ['reboot', '--yes', ...args])).toMatchObject({
     exit,
     stderr: expect.stringContaining(message),
   })

@@ -59,7 +59,7 @@ it('start, status and why name the unit that StartAfter= waits for', async () =>
 
 describe('apply', () => {
   const apply = async (world: World) => {
-    const { exit, stdout, stderr } = await fleetctlIn(world, ['apply', 'shop/'])
+    const { exit, stdout, stderr } = await fleetctlIn(world, ['apply', '--yes', 'shop/'])
     return { exit, output: stdout + stderr }
   }
   const calls = ({ cluster }: World, unit: string): readonly string[] =>
@@ -89,7 +89,7 @@ describe('apply', () => {
     await apply(world)
     await fleetctlIn(world, ['stop', 'db'])
     world.files.set('shop/web.service', web(2))
-    await fleetctlIn(world, ['apply', '--no-block', 'shop/'])
+    await fleetctlIn(world, ['apply', '--yes', '--no-block', 'shop/'])
     await advance(world, 30_000)
     expect(calls(world, 'web.service')).toEqual(['start web.service'])
     await fleetctlIn(world, ['start', 'db'])

@@ -1,4 +1,5 @@
 /** `cluster restore`, `rejoin` and `join` on real folders, against a real CA and join endpoint. No fleetd is started. */
+
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -21,6 +22,8 @@ import {
 } from '@cluster/trust/files'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { parseFleetConf } from '../src/files/fleet-conf.ts'
+import type { FleetctlOptions } from './run-fleetctl.ts'
+import { expectNoChangeUnconfirmed } from './unconfirmed.ts'
 import { first, fleetctlIn, readOnlyEmptyWorld, second, third } from './world.ts'
 
 const done = { exit: 0 }
@@ -42,13 +45,11 @@ function createMachine(id: string, hostName: string) {
     files,
     storage: createFileCredentialStorage(files),
     setting: (key: string) => parseFleetConf(readFileSync(config, 'utf8'))(key),
-    fleetctl: async (words: string, stdin = '') =>
+    fleetctl: async (words: string, options?: FleetctlOptions) =>
       fleetctlIn(
         await readOnlyEmptyWorld(),
         [...words.split(' '), '--dir', home, '--config', config, '--machine-id', id],
-        {
-          stdin,
-        },
+        options,
       ),
   }
 }
@@ -134,7 +135,7 @@ async function startCluster() {
   async function backUp(): Promise<string> {
     writeFileSync(join(m1.home, 'backup'), await createBackup())
     writeFileSync(join(m1.home, 'key'), (await authority.keyring()).backupKey)
-    return `cluster restore --port ${port} --key-file ${m1.home}/key ${m1.home}/backup 127.0.0.9`
+    return `cluster restore --yes --port ${port} --key-file ${m1.home}/key ${m1.home}/backup 127.0.0.9`
   }
   return { m1, m2, server, members, changes, peerUrlAt, token, backUp }
 }
@@ -181,6 +182,7 @@ describe('restore', () => {
     const { m2, server, backUp } = await startCluster()
     const restore = await backUp()
     await server.close(0)
+    await expectNoChangeUnconfirmed(restore.replace('--yes', '--force'), m2.fleetctl, () => readdirSync(m2.home))
     expect(await m2.fleetctl(`${restore} --force`)).toMatchObject({
       ...done,
       stdout: expect.stringContaining('place of m2'),
@@ -193,7 +195,8 @@ describe('restore', () => {
 describe('rejoin', () => {
   it('replaces the member in the store, and asks fleetd to start with an empty copy', async () => {
     const { m2, changes, peerUrlAt } = await startCluster()
-    expect(await m2.fleetctl('cluster rejoin')).toMatchObject(done)
+    await expectNoChangeUnconfirmed('cluster rejoin', m2.fleetctl, () => readFileSync(m2.files.certFile, 'utf8'))
+    expect(await m2.fleetctl('cluster rejoin --yes')).toMatchObject(done)
     expect(changes).toEqual(['DELETE /v2/members/b', `POST /v2/members {"peerURLs":["${peerUrlAt('127.0.0.2')}"]}`])
     expect(readFileSync(filesBesideStore(m2.store).request, 'utf8')).toBe('reset')
   })
@@ -201,7 +204,7 @@ describe('rejoin', () => {
   it('keeps the copy while no other member of the store is up', async () => {
     const { m2, members } = await startCluster()
     members.splice(0, members.length, ...members.map((member) => ({ ...member, isUp: false })))
-    expect(await m2.fleetctl('cluster rejoin')).toMatchObject(refusal('no other member of the store is up'))
+    expect(await m2.fleetctl('cluster rejoin --yes')).toMatchObject(refusal('no other member of the store is up'))
     expect(existsSync(filesBesideStore(m2.store).request)).toBe(false)
   })
 })
@@ -211,20 +214,24 @@ describe('join', () => {
     const { members, token, peerUrlAt } = await startCluster()
     members.push({ id: 'c', name: 'm3', peerUrl: peerUrlAt('127.0.0.3'), clientUrl: 'https://127.0.0.3:1', isUp: true })
     const { fleetctl, home } = createMachine(third, 'new')
-    expect(await fleetctl('cluster join', await token('agent'))).toMatchObject(refusal('cannot connect to port 1 of'))
+    expect(await fleetctl('cluster join', { stdin: await token('agent') })).toMatchObject(
+      refusal('cannot connect to port 1 of'),
+    )
     expect(readdirSync(home)).toEqual(['fleet.conf'])
   })
 
   it('refuses a clone of a member that still answers', async () => {
     const { token } = await startCluster()
-    const answer = await createMachine(first, 'copy').fleetctl('cluster join 127.0.0.9', await token('member'))
+    const answer = await createMachine(first, 'copy').fleetctl('cluster join 127.0.0.9', {
+      stdin: await token('member'),
+    })
     expect(answer).toMatchObject(refusal('this is a clone'))
   })
 
   it('again updates the address and the members of an agent, which keeps its key', async () => {
     const { members, token, server, peerUrlAt } = await startCluster()
     const { fleetctl, setting, files } = createMachine(third, 'new')
-    expect(await fleetctl('cluster join 127.0.0.8', await token('agent'))).toMatchObject(done)
+    expect(await fleetctl('cluster join 127.0.0.8', { stdin: await token('agent') })).toMatchObject(done)
     const key = readFileSync(files.keyFile, 'utf8')
     members.push({
       id: 'c',
@@ -233,7 +240,7 @@ describe('join', () => {
       clientUrl: 'https://127.0.0.3:1',
       isUp: false,
     })
-    expect(await fleetctl('cluster join 127.0.0.9', await token('agent'))).toMatchObject(done)
+    expect(await fleetctl('cluster join 127.0.0.9', { stdin: await token('agent') })).toMatchObject(done)
     expect(setting('etcd_servers')).toBe(`${server.url},https://127.0.0.3:1`)
     expect(readCertificate(readFileSync(files.certFile)).extensions.subjectAltName[0]?.value).toBe('127.0.0.9')
     expect(readFileSync(files.keyFile, 'utf8')).toBe(key)

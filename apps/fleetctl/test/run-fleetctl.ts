@@ -52,6 +52,8 @@ export type FleetctlOptions = {
   readonly env?: Readonly<Record<string, string>>
   readonly isTerminal?: boolean
   readonly stdin?: string
+  /** The user's answer to a confirmation, even if the output is no terminal. Default: `stdin`, on a terminal. */
+  readonly answer?: string
   /** The user's answer to a password prompt. Default: `stdin`. */
   readonly password?: string
   /** What each look at the clock takes, for work that watches it. */
@@ -104,7 +106,14 @@ export async function runFleetctl(
   },
 ): Promise<Omit<Outcome, 'elapsedMs'>> {
   const { env = {}, isTerminal = false, stdin = '', clock, interruption } = options
-  const io = memoryIo({ env, isTerminal, stdin })
+  const ask = async (question: string): Promise<string> => {
+    io.stderr.write(question)
+    if (stdin === 'interrupt') interruption.abort()
+    interruption.signal.throwIfAborted()
+    return options.answer ?? stdin.split('\n')[0] ?? ''
+  }
+  const canAnswer = isTerminal || options.answer !== undefined
+  const io = { ...memoryIo({ env, isTerminal, stdin }), ...(canAnswer && { askAtTerminal: ask }) }
   const files: UnitFileReader = {
     exists: async (path) => world.files.has(path),
     isFolder: async (path) => [...world.files.keys()].some((file) => file.startsWith(`${path}/`)),
@@ -190,14 +199,7 @@ export async function runFleetctl(
       return await world.runProgram(program, signal)
     },
     askPassword: async () => options.password ?? stdin,
-    ask: async (question) => {
-      io.stderr.write(question)
-      if (stdin === 'interrupt') {
-        interruption.abort()
-        interruption.signal.throwIfAborted()
-      }
-      return stdin.split('\n')[0] ?? ''
-    },
+    ask,
     signal: interruption.signal,
     openFleet: world.openFleet,
   })

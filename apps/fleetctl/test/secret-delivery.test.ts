@@ -30,7 +30,7 @@ async function openShop(more: readonly Partial<MachineOptions>[] = []) {
     return output
   }
   const key = await succeed('secret init')
-  await succeed('secret set shop/pw', 'first-value')
+  await succeed('secret set --yes shop/pw', 'first-value')
   return {
     world,
     cluster,
@@ -39,7 +39,7 @@ async function openShop(more: readonly Partial<MachineOptions>[] = []) {
     succeed,
     async apply(files: Readonly<Record<string, string>>, flags = ''): Promise<void> {
       for (const [name, lines] of Object.entries(files)) world.files.set(`shop/${name}`, unit(lines))
-      await succeed(`apply${flags} shop/`)
+      await succeed(`apply --yes${flags} shop/`)
     },
     /** The values in the memory of each machine. */
     values: (): readonly string[] =>
@@ -92,7 +92,7 @@ describe.each([
   it('a global unit gets each value on the machines that match, and keeps its grants through an outage', async () => {
     const { world, cluster, apply, succeed, values, granted } = await openShop(more)
     await apply({ 'edge.service': 'Secret=pw\nGlobal=true\nMachineMetadata=disk=ssd' })
-    await succeed('secret set shop/pw', 'second-value')
+    await succeed('secret set --yes shop/pw', 'second-value')
     await advance(world, 6000)
     expect([values(), await granted()]).toEqual([
       ['second-value', 'second-value', ''],
@@ -124,7 +124,7 @@ it('the old process keeps its value until it has stopped, and serves on if the n
   const { systemd, secrets } = cluster.machine(1)
   const invocation = systemd.runtimeOf('db.service')?.invocationId
   secrets.isOnDisk = true
-  expect(await run('secret set shop/pw', 'second-value')).toEqual({
+  expect(await run('secret set --yes shop/pw', 'second-value')).toEqual({
     exit: 1,
     output: expect.stringContaining('the secret pw cannot be kept in memory: /run/fleet/secrets is not on ramfs'),
   })
@@ -132,7 +132,7 @@ it('the old process keeps its value until it has stopped, and serves on if the n
 
   secrets.isOnDisk = false
   systemd.slowStop('db.service')
-  await succeed('secret set --no-block shop/pw', 'third-value')
+  await succeed('secret set --yes --no-block shop/pw', 'third-value')
   await until(world, () => systemd.runtimeOf('db.service')?.activeState === 'deactivating')
   await advance(world, 12_000)
   expect(values()).toEqual(onlyOn(1, 'first-value,third-value'))
@@ -188,18 +188,18 @@ it('without the key only the unit with a secret waits, and starts after the reme
 
 it('--only ignores what a machine claims, names the label that helps, and ends with that label', async () => {
   const { world, cluster, apply, run, succeed, values, granted } = await openShop()
-  await succeed('secret set --only disk=ssd shop/pw', 'first-value')
+  await succeed('secret set --yes --only disk=ssd shop/pw', 'first-value')
   await apply({ 'db.service': 'Secret=pw', 'edge.service': 'Secret=pw\nGlobal=true' }, ' --force --no-block')
   await advance(world, 5000)
   expect([values(), await granted()]).toEqual([['', '', ''], []])
   const { output } = await run('why db')
   expect(output).toContain('its secrets are only for machines with disk=ssd, set through the API')
-  await succeed(/fleetctl (machine label \S+ disk=ssd)/.exec(output)?.[1] ?? output)
+  await succeed(`${/fleetctl (machine label \S+ disk=ssd)/.exec(output)?.[1] ?? output} --yes`)
   await until(world, async () => (await run('status')).exit === 0)
   const [on = -1] = cluster.runsOn('db.service')
   expect([values(), await granted(), cluster.runsOn('edge.service')]).toEqual([onlyOn(on, 'first-value'), [on], [on]])
 
-  await succeed(`machine label ${ids[on]} disk=hdd`)
+  await succeed(`machine label --yes ${ids[on]} disk=hdd`)
   await advance(world, 10_000)
   expect([values(), await granted()]).toEqual([['', '', ''], []])
 })
@@ -281,7 +281,7 @@ it('a failover does not wait behind the grants of a global unit on a thousand ma
   })
   await Promise.all(registrations)
   await advance(world, 500)
-  await succeed(`machine label ${ids[from]} az=none`)
+  await succeed(`machine label --yes ${ids[from]} az=none`)
   await until(world, () => cluster.runsOn('db.service').includes(3 - from), 100)
   expect((await granted()).length).toBeLessThan(500)
   await until(world, async () => (await granted()).length === 1002)
@@ -290,10 +290,10 @@ it('a failover does not wait behind the grants of a global unit on a thousand ma
 it('a unit whose secrets are too large together says so, in its events too', async () => {
   const { world, run, succeed } = await openShop()
   const names = [...'abcdefghijklm']
-  for (const name of names) await succeed(`secret set shop/${name}`, name.repeat(65_536))
+  for (const name of names) await succeed(`secret set --yes shop/${name}`, name.repeat(65_536))
   world.files.set('shop/db.service', unit(`Secret=${names.join(' ')}`))
   const text = 'waits for its secrets: their grant cannot be stored: it has more than 1 MiB'
-  expect(await run('apply shop/')).toEqual({ exit: 1, output: expect.stringContaining(text) })
+  expect(await run('apply --yes shop/')).toEqual({ exit: 1, output: expect.stringContaining(text) })
   await advance(world, 2000)
   expect((await run('events db')).output).toMatch(new RegExp(`(?<!failed: )${text}`))
 })
@@ -307,7 +307,7 @@ it('a machine that reports a unit as its own gets no grant, and cannot open that
     await cluster.store.put(keyspace.unitState('db.service', thief), state.value.replaceAll(honest, thief))
     await cluster.store.put(keyspace.heartbeat('db.service'), thief)
     // A label makes the leader plan the grants again.
-    await succeed(`machine label ${honest} round=${round}`)
+    await succeed(`machine label --yes ${honest} round=${round}`)
     await advance(world, 100)
     expect(await granted()).toEqual([1])
   }
@@ -334,17 +334,17 @@ it("the leader checks a secret's own --only against labels, whatever the unit an
 
 it('a secret with several --only labels goes only to the machines that have them all', async () => {
   const { apply, succeed, values } = await openShop()
-  await succeed(`machine label ${ids[0]} role=db`)
-  await succeed(`machine label ${ids[1]} role=db zone=a`)
-  await succeed(`machine label ${ids[2]} zone=a`)
-  await succeed('secret set --only role=db --only zone=a shop/pw', 'first-value')
+  await succeed(`machine label --yes ${ids[0]} role=db`)
+  await succeed(`machine label --yes ${ids[1]} role=db zone=a`)
+  await succeed(`machine label --yes ${ids[2]} zone=a`)
+  await succeed('secret set --yes --only role=db --only zone=a shop/pw', 'first-value')
   await apply({ 'edge.service': 'Secret=pw\nGlobal=true' })
   expect(values()).toEqual(onlyOn(1, 'first-value'))
 })
 
 it('a machine gets only the secrets that its unit names, and keeps them while fleetd is down', async () => {
   const { cluster, apply, succeed, values } = await openShop()
-  await succeed('secret set shop/other', 'other-value')
+  await succeed('secret set --yes shop/other', 'other-value')
   await apply({ 'db.service': `Secret=pw\nMachineID=${ids[1]}` })
   await cluster.machine(1).stopForRestart()
   expect(values()).toEqual(onlyOn(1, 'first-value'))
@@ -358,7 +358,7 @@ it('the journal masks a new value, and also the one that it has replaced', async
   await apply({ 'db.service': `Secret=pw\nMachineID=${ids[1]}` })
   expect(await succeed('journal db')).toContain('from [secret] to second-value')
   for (const value of ['second-value', 'third-value']) {
-    await succeed('secret set shop/pw', value)
+    await succeed('secret set --yes shop/pw', value)
     await advance(world, 6000)
   }
   expect(await succeed('journal db')).toContain('from [secret] to [secret]')
@@ -367,7 +367,7 @@ it('the journal masks a new value, and also the one that it has replaced', async
 it('the secrets of one unit may have 700 KiB together', async () => {
   const { cluster, apply, succeed } = await openShop()
   const names = [...'abcdefghijklmn']
-  for (const name of names) await succeed(`secret set shop/${name}`, name.repeat(50 * 1024))
+  for (const name of names) await succeed(`secret set --yes shop/${name}`, name.repeat(50 * 1024))
   await apply({ 'db.service': `Secret=${names.join(' ')}` })
   expect(cluster.runsOn('db.service')).toHaveLength(1)
 })

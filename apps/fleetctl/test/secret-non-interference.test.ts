@@ -50,9 +50,9 @@ async function observe(password: string): Promise<Readonly<Record<string, string
   )
   world.files.set('blog/blog.service', unit(`MachineID=${id}`))
   await type('secret init')
-  await type('secret set shop/pw', password)
-  await type('secret set shop/env', `A=1\nTOKEN=${password}\n`)
-  for (const line of ['diff shop/', 'apply shop/', 'apply blog/']) await type(line)
+  await type('secret set --yes shop/pw', password)
+  await type('secret set --yes shop/env', `A=1\nTOKEN=${password}\n`)
+  for (const line of ['diff shop/', 'apply --yes shop/', 'apply --yes blog/']) await type(line)
   for (const line of printed) {
     systemd.say('db.service', line)
     failCheck('web.service', line)

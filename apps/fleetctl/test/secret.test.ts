@@ -45,7 +45,7 @@ async function open(machines: TestClusterOptions['machines'] = 3) {
   const cluster = await createTestCluster({ machines, config, health })
   onTestFinished(async () => await cluster[Symbol.asyncDispose]())
   const world = worldAround(cluster)
-  const type = (line: string, stdin = '') => fleetctlIn(world, line.split(' '), { stdin })
+  const type = (line: string, stdin = '') => fleetctlIn(world, line.split(' '), { stdin, answer: 'y' })
   const must = async (line: string, stdin?: string): Promise<string> => {
     const { exit, stdout, stderr } = await type(line, stdin)
     expect(exit, stdout + stderr).toBe(0)
@@ -88,8 +88,8 @@ async function deployed(files: Readonly<Record<string, string>> = {}, machines?:
   for (const [path, text] of Object.entries({ 'web@.service': web(), ...files }))
     shop.world.files.set(`shop/${path}`, text)
   const key = await shop.must('secret init')
-  await shop.must('secret set shop/pw', 'one')
-  await shop.must('apply shop/')
+  await shop.must('secret set --yes shop/pw', 'one')
+  await shop.must('apply --yes shop/')
   return { ...shop, key }
 }
 
@@ -126,13 +126,13 @@ describe('secret set', () => {
     const { world, type, must, running } = await open()
     world.files.set('shop/web@.service', web())
     expect((await type('diff shop/')).exit).toBe(2)
-    const refused = await type('apply --force shop/')
+    const refused = await type('apply --yes --force shop/')
     expect(refused.stderr).toContain('shop/web@.service:9: error: web@.service needs the secret pw')
     const early = await type(remedyIn(refused.stderr), 'one')
     expect(early.exit).toBe(1)
     expect(await must(remedyIn(early.stderr))).toMatch(/^AGE-SECRET-KEY-1\w+\n$/)
     expect(await must(remedyIn(refused.stderr), 'one')).toBe('shop/pw: version 1 is stored; no unit names it yet\n')
-    expect(await must('apply shop/')).toContain('secret pw: version 1')
+    expect(await must('apply --yes shop/')).toContain('secret pw: version 1')
     expect(running()).toEqual(['web@1 web pw@1', 'web@2 web pw@1'])
     expect(await must('diff shop/')).toContain('has this content already')
     expect(await must('secret list')).toMatch(/^shop\/pw\s+1\s.*web@1.service,web@2.service\s+\S+,\S+$/m)
@@ -145,7 +145,7 @@ describe('secret set', () => {
     world.meanwhile = () => {
       fewest = Math.min(fewest, running().filter((line) => line.startsWith('web')).length)
     }
-    const output = await must('secret set shop/pw', 'two')
+    const output = await must('secret set --yes shop/pw', 'two')
     expect(output).toMatch(
       /= mail.service +unchanged\n.*restart, one at a time, a spare first\n +secret pw: version 1 -> 2/,
     )
@@ -153,52 +153,52 @@ describe('secret set', () => {
     expect(await values(key)).toEqual({ 'shop/pw@2': 'two' })
     expect(await must('events shop/')).toMatch(/revision 2 by \S+: secret pw/)
     const before = await cluster.store.range(keyspace.data)
-    expect(await must('secret set shop/pw', 'two')).toBe('shop/pw: version 2 has this value already\n')
+    expect(await must('secret set --yes shop/pw', 'two')).toBe('shop/pw: version 2 has this value already\n')
     expect((await cluster.store.range(keyspace.data)).entries).toEqual(before.entries)
   })
 
   it('rolls a wrong value back, and neither apply nor rollback brings a discarded value again', async () => {
     const { world, key, broken, type, must, running, values } = await deployed()
-    await must('secret set shop/pw', 'two')
+    await must('secret set --yes shop/pw', 'two')
     broken.push('pw@3')
-    const failed = await type('secret set shop/pw', 'wrong')
+    const failed = await type('secret set --yes shop/pw', 'wrong')
     expect([failed.exit, failed.stderr]).toEqual([
       1,
       expect.stringContaining('new value of the secret pw is discarded'),
     ])
     expect(await values(key)).toEqual({ 'shop/pw@2': 'two' })
     world.files.set('shop/web@.service', web('next'))
-    await must('apply shop/')
+    await must('apply --yes shop/')
     expect(running()).toEqual(['web@1 next pw@2', 'web@2 next pw@2'])
     for (const revision of [1, 3]) {
-      await must(`rollback --to ${revision} shop/`)
+      await must(`rollback --yes --to ${revision} shop/`)
       expect(running()).toEqual(['web@1 web pw@2', 'web@2 web pw@2'])
     }
-    expect(await must('secret set shop/pw', 'four')).toContain('version 4 is stored')
+    expect(await must('secret set --yes shop/pw', 'four')).toContain('version 4 is stored')
   })
 
   it('keeps a value when the first revision that names it fails for another reason', async () => {
     const { world, key, type, must, values } = await deployed()
-    await must('secret set shop/token', 'kept')
+    await must('secret set --yes shop/token', 'kept')
     world.files.set('shop/web@.service', `${web('broken')}Secret=token\n`)
-    expect((await type('apply shop/')).stderr).toContain('was rolled back')
+    expect((await type('apply --yes shop/')).stderr).toContain('was rolled back')
     expect(await values(key)).toEqual({ 'shop/pw@1': 'one', 'shop/token@1': 'kept' })
   })
 
   it('rolls a value that is set after a damaged index was deleted', async () => {
     const { cluster, must, running } = await deployed()
     await cluster.store.delete(keyspace.secretIndex('shop'))
-    await must('secret set shop/pw', 'two')
+    await must('secret set --yes shop/pw', 'two')
     expect(running()).toEqual(['web@1 web pw@2', 'web@2 web pw@2'])
   })
 
   it('names a remedy that ends the halt of a unit that is not rolled back', async () => {
     const { key, broken, type, must, running, values } = await deployed({ 'web@.service': `${web()}AutoRollback=no\n` })
     broken.push('pw@2')
-    const halted = await type('secret set shop/pw', 'wrong')
+    const halted = await type('secret set --yes shop/pw', 'wrong')
     expect(halted.stderr).toContain('halted')
     expect(await values(key)).toEqual({ 'shop/pw@1': 'one', 'shop/pw@2': 'wrong' })
-    expect((await type('secret set shop/pw', 'wrong')).exit).toBe(1)
+    expect((await type('secret set --yes shop/pw', 'wrong')).exit).toBe(1)
     await must(remedyIn(halted.stderr), 'one')
     expect([running(), await values(key)]).toEqual([['web@1 web pw@3', 'web@2 web pw@3'], { 'shop/pw@3': 'one' }])
   })
@@ -208,8 +208,8 @@ describe('secret set', () => {
     const after = 'StartAfter=db.service\n'
     const { world, type, must, running } = await deployed({ 'db.service': db('db'), 'web@.service': web() + after })
     world.files.set('shop/db.service', db('newdb')).set('shop/web@.service', web('broken') + after)
-    expect((await type('apply shop/')).stderr).toContain('db.service: not rolled back')
-    await must('secret set shop/pw', 'two')
+    expect((await type('apply --yes shop/')).stderr).toContain('db.service: not rolled back')
+    await must('secret set --yes shop/pw', 'two')
     expect(running()).toEqual(['db newdb', 'web@1 web pw@2', 'web@2 web pw@2'])
   })
 
@@ -217,16 +217,16 @@ describe('secret set', () => {
     const { type, must, values, world } = await open(1)
     const key = await must('secret init')
     const bytes = Array.from({ length: 65_536 }, (_, at) => String.fromCharCode(at % 256)).join('')
-    await must('secret set shop/constructor', bytes)
+    await must('secret set --yes shop/constructor', bytes)
     await fleetctlIn(world, ['secret', 'set', 'shop/typed'], { isTerminal: true, stdin: 'grün' })
     for (const [line, stdin] of [
-      ['secret set shop/a', `${bytes}x`],
-      ['secret set shop/a', ''],
-      ['secret set shop/a canary', 'x'],
-      ['secret set shop/a=canary', 'x'],
-      ['secret set canary', 'x'],
-      ['secret set shop/a@1', 'canary'],
-      ['secret set --only role shop/a', 'canary'],
+      ['secret set --yes shop/a', `${bytes}x`],
+      ['secret set --yes shop/a', ''],
+      ['secret set --yes shop/a canary', 'x'],
+      ['secret set --yes shop/a=canary', 'x'],
+      ['secret set --yes canary', 'x'],
+      ['secret set --yes shop/a@1', 'canary'],
+      ['secret set --yes --only role shop/a', 'canary'],
       ['secret recover AGE-SECRET-KEY-1canary', ''],
       ['secret recover', 'AGE-SECRET-KEY-1canary'],
     ] as const) {
@@ -252,8 +252,8 @@ describe('secret set', () => {
   it('stores a final newline, so that it makes a new value', async () => {
     const { must, values } = await open(1)
     const key = await must('secret init')
-    await must('secret set shop/pw', 'one')
-    await must('secret set shop/pw', 'one\n')
+    await must('secret set --yes shop/pw', 'one')
+    await must('secret set --yes shop/pw', 'one\n')
     expect(await values(key)).toEqual({ 'shop/pw@2': 'one\n' })
   })
 
@@ -267,11 +267,11 @@ describe('secret set', () => {
 
   it('keeps --only for later values until --anywhere, and writes it into the stored text', async () => {
     const { cluster, must } = await deployed()
-    for (const { id } of cluster.machines) await must(`machine label ${id} role=db`)
-    expect(await must('secret set --only role=db shop/pw', 'one')).toContain('version 2 is stored, only for')
-    await must('secret set shop/pw', 'three')
+    for (const { id } of cluster.machines) await must(`machine label --yes ${id} role=db`)
+    expect(await must('secret set --yes --only role=db shop/pw', 'one')).toContain('version 2 is stored, only for')
+    await must('secret set --yes shop/pw', 'three')
     expect(await must('cat web@1')).toMatch(/Secret=pw@3\nSecretOnly=role=db\n/)
-    await must('secret set --anywhere shop/pw', 'three')
+    await must('secret set --yes --anywhere shop/pw', 'three')
     expect(await must('cat web@1')).not.toContain('SecretOnly')
   })
 
@@ -282,7 +282,7 @@ describe('secret set', () => {
     const shop = await open()
     const { cluster, must, running, values } = shop
     const key = await must('secret init')
-    await must('secret set shop/pw', 'one')
+    await must('secret set --yes shop/pw', 'one')
     const commit = (program: string, basedOn: number) =>
       cluster.client.commitApplication('shop', { revision: revisionOf({ 'web@.service': web(program) }), basedOn })
     if (revisions === 1) await commit('old', 0)
@@ -305,7 +305,7 @@ describe('secret set', () => {
     const shop = await deployed({}, 1)
     const { cluster, world, must, running } = shop
     world.files.set('shop/web@.service', unit('web', 'Replicas=2'))
-    await must('apply shop/')
+    await must('apply --yes shop/')
     let isArmed = false
     await interceptWrites(shop, async (written) => {
       if (!isArmed || written !== keyspace.application('shop')) return
@@ -313,13 +313,13 @@ describe('secret set', () => {
       await cluster.client.setSecret('shop', { name: 'pw', base64: btoa('two') })
     })
     isArmed = true
-    await must('rollback shop/')
+    await must('rollback --yes shop/')
     expect(running()).toEqual(['web@1 web pw@2', 'web@2 web pw@2'])
   })
 
   it('stores nothing if --only would leave the units without a machine', async () => {
     const { key, type, values } = await deployed({}, 1)
-    expect((await type('secret set --only role=db shop/pw', 'two')).exit).toBe(1)
+    expect((await type('secret set --yes --only role=db shop/pw', 'two')).exit).toBe(1)
     expect(await values(key)).toEqual({ 'shop/pw@1': 'one' })
   })
 
@@ -333,9 +333,9 @@ describe('secret set', () => {
 
   it('applies all of several commands at once', async () => {
     const { cluster, must, running, values, world, key } = await deployed()
-    await must('secret set shop/token', 'a')
+    await must('secret set --yes shop/token', 'a')
     world.files.set('shop/web@.service', `${web()}Secret=token\n`)
-    await must('apply shop/')
+    await must('apply --yes shop/')
     const set = (name: string, value: string) => cluster.client.setSecret('shop', { name, base64: btoa(value) })
     const [two] = await Promise.all([set('pw', 'two'), set('token', 'b'), set('pw', 'other')])
     await cluster.clock.advance(20_000)
@@ -348,7 +348,7 @@ describe('secret set', () => {
     const ports = { audit: (entry: unknown) => void audited.push(entry) }
     const { cluster, must, key } = await deployed({}, [{ ports }, { ports }])
     const canary = 'canary-canary-canary'
-    const seen = [await must('secret set --output json shop/pw', canary), await must('secret list --output json')]
+    const seen = [await must('secret set --yes --output json shop/pw', canary), await must('secret list --output json')]
     for (const body of [
       JSON.stringify(canary),
       { name: 'pw', base64: canary },
@@ -380,9 +380,9 @@ describe('the history of grants', () => {
       if (isFull && key.startsWith(keyspace.grantHistory) && key.endsWith('/token')) throw new Error('disk full')
     })
     await shop.must('secret init')
-    for (const name of ['pw', 'token']) await shop.must(`secret set shop/${name}`, 'one')
+    for (const name of ['pw', 'token']) await shop.must(`secret set --yes shop/${name}`, 'one')
     shop.world.files.set('shop/db.service', unit('db', 'Secret=pw token'))
-    await shop.must('apply --no-block shop/')
+    await shop.must('apply --yes --no-block shop/')
     await shop.cluster.clock.advance(3000)
     expect((await shop.cluster.store.range(keyspace.allGrants)).entries).toEqual([])
     isFull = false
@@ -406,7 +406,7 @@ describe('the history of grants', () => {
     const edge = { 'edge.service': unit('edge', 'Global=true', 'Secret=pw') }
     const shop = await deployed(edge, [{ ports: { audit: ({ change }) => void audited.push(change) } }])
     const { cluster, must } = shop
-    await must('secret set blog/unused', 'two')
+    await must('secret set --yes blog/unused', 'two')
     const thief = 'f'.repeat(32)
     const model = JSON.parse((await cluster.store.get(keyspace.machine(cluster.machine(0).id)))?.value ?? '')
     for (const key of ['a', 'b', 'c']) {
@@ -454,31 +454,31 @@ describe('the history of grants', () => {
 
 it('remove is refused while a unit names the secret; destroy deletes the values, and versions are not reused', async () => {
   const { world, key, type, must, values, storedValues } = await deployed()
-  await must('secret set blog/pw', 'other')
-  const refused = await type('secret remove shop/pw')
+  await must('secret set --yes blog/pw', 'other')
+  const refused = await type('secret remove --yes shop/pw')
   expect([refused.exit, refused.stderr]).toEqual([1, expect.stringContaining('web@.service names the secret pw')])
   world.files.set('shop/web@.service', unit('web', 'Replicas=2'))
   await must(remedyIn(refused.stderr))
-  await must('secret remove shop/pw')
+  await must('secret remove --yes shop/pw')
   expect(await storedValues()).toHaveLength(1)
-  expect((await type('secret remove shop/pw')).stderr).toContain('There is no secret shop/pw')
-  const rollback = await type('rollback shop/')
+  expect((await type('secret remove --yes shop/pw')).stderr).toContain('There is no secret shop/pw')
+  const rollback = await type('rollback --yes shop/')
   expect(rollback.exit).toBe(1)
   expect(await must(remedyIn(rollback.stderr), 'two')).toContain('version 2')
-  await must('rollback shop/')
+  await must('rollback --yes shop/')
   await must('destroy shop/')
   expect(await storedValues()).toHaveLength(1)
-  await must('secret set shop/pw', 'three')
+  await must('secret set --yes shop/pw', 'three')
   expect(await values(key)).toEqual({ 'blog/pw@1': 'other', 'shop/pw@3': 'three' })
 })
 
 it('the replacement and the removal of a secret do not depend on the others, and leave them alone', async () => {
   const { key, must, values } = await deployed({}, 1)
-  await must('secret set shop/spare', 'kept')
-  for (const value of ['a', 'b']) await must('secret set shop/token', value)
+  await must('secret set --yes shop/spare', 'kept')
+  for (const value of ['a', 'b']) await must('secret set --yes shop/token', value)
   const others = { 'shop/pw@1': 'one', 'shop/spare@1': 'kept' }
   expect(await values(key)).toEqual({ ...others, 'shop/token@2': 'b' })
-  await must('secret remove shop/token')
+  await must('secret remove --yes shop/token')
   expect(await values(key)).toEqual(others)
 })
 
@@ -495,7 +495,7 @@ it('a grant that the store has lost is written again within a minute', async () 
 it('destroy deletes the secrets of an application that was never applied, and no others', async () => {
   const { key, type, must, values } = await deployed()
   const before = await values(key)
-  await must('secret set blog/pw', 'other')
+  await must('secret set --yes blog/pw', 'other')
   expect(await must('destroy blog/')).toBe('The secret blog/pw is removed\n')
   expect(await values(key)).toEqual(before)
   expect(await type('destroy blog/')).toMatchObject({
@@ -518,11 +518,11 @@ it('--only does not believe the metadata that a successor has inherited from a r
   await cluster.clock.advance(5000)
   const known = (await cluster.client.listKnownMachines()).find(({ id }) => id === old.id)
   expect([known?.metadata, { ...known?.apiMetadata }]).toEqual([{ role: 'db' }, {}])
-  await must('secret set --only role=db shop/pw', 'one')
+  await must('secret set --yes --only role=db shop/pw', 'one')
   world.files.set('shop/db.service', unit('db', 'Secret=pw', 'MachineMetadata=role=db'))
-  expect((await type('apply shop/')).stderr).toContain('its secrets are only for machines with role=db')
-  await must(`machine label ${old.id} role=db`)
-  await must('apply shop/')
+  expect((await type('apply --yes shop/')).stderr).toContain('its secrets are only for machines with role=db')
+  await must(`machine label --yes ${old.id} role=db`)
+  await must('apply --yes shop/')
 })
 
 it.each([
@@ -630,28 +630,28 @@ describe("the cluster's key", () => {
 
   it('is asked for after a restore on new machines, where units without secrets run meanwhile', async () => {
     const shop = await deployed({ 'mail.service': unit('mail') })
-    const key = await shop.must('secret rotate-key')
+    const key = await shop.must('secret rotate-key --yes')
     const { type, must, running, cluster, keepers } = await restored(shop)
     expect(running()).toContain('mail mail')
     expect((await type('status')).stdout).toContain('-> fleetctl secret recover < KEY_FILE')
     expect((await type('secret init')).stderr).toContain('fleetctl secret recover')
-    const refused = await type('secret set shop/pw', 'two')
+    const refused = await type('secret set --yes shop/pw', 'two')
     expect((await type(remedyIn(refused.stderr), shop.key)).stderr).toContain('replaced by a newer one')
     expect((await type(remedyIn(refused.stderr), fakeAgeKey('other').identity)).stderr).toContain('not the key of this')
     await must(remedyIn(refused.stderr), `# kept on paper\r\n${key.split('\n')[0]}\r\n`)
     await cluster.clock.advance(failoverMs)
     expect(await keepers()).toEqual(['1', '2', '3', 'e', 'e'])
     expect(running()).toEqual(['mail mail', 'web@1 web pw@1', 'web@2 web pw@1'])
-    expect(await must('secret set shop/pw', 'one')).toContain('has this value already')
+    expect(await must('secret set --yes shop/pw', 'one')).toContain('has this value already')
   })
 
   it('is replaced by init --force, which loses no value if the old key turns up', async () => {
     const shop = await deployed()
-    await shop.must('secret set shop/token', 'kept')
+    await shop.must('secret set --yes shop/token', 'kept')
     const { type, must, values } = await restored(shop)
-    const key = await must('secret init --force')
-    expect((await type('status')).stdout).toContain('-> fleetctl secret set shop/token < FILE')
-    await must('secret set shop/pw', 'two')
+    const key = await must('secret init --force --yes')
+    expect((await type('status')).stdout).toContain('-> fleetctl secret set --yes shop/token < FILE')
+    await must('secret set --yes shop/pw', 'two')
     await must('secret recover', shop.key)
     expect(await values(key)).toEqual({ 'shop/pw@2': 'two', 'shop/token@1': 'kept' })
   })
@@ -660,9 +660,9 @@ describe("the cluster's key", () => {
     const ports = portsWithBackupKeys()
     const shop = await deployed({}, [{ ports }, { ports }])
     expect(shop.key).toBe(await shop.must('backup key'))
-    const rotated = await shop.must('secret rotate-key')
+    const rotated = await shop.must('secret rotate-key --yes')
     expect([rotated, await shop.values(rotated)]).toEqual([await shop.must('backup key'), { 'shop/pw@1': 'one' }])
-    expect(await shop.values(await shop.must('backup key --new'))).toEqual({ 'shop/pw@1': 'one' })
+    expect(await shop.values(await shop.must('backup key --new --yes'))).toEqual({ 'shop/pw@1': 'one' })
     const next = await restored(shop, ports)
     expect([await state(next), next.running()]).toEqual(['ready', ['web@1 web pw@1', 'web@2 web pw@1']])
   })
@@ -671,7 +671,7 @@ describe("the cluster's key", () => {
     const { cluster, must, keepers } = await deployed()
     await cluster.powerOff(2)
     await cluster.clock.advance(failoverMs)
-    await must('secret rotate-key')
+    await must('secret rotate-key --yes')
     const { sealed = '' } = (await createRegistry(cluster.store, keyspace).secrets.readKey()) ?? {}
     expect(await cipher.decrypt(sealed, [fakeAgeKey('m2').identity])).toBeUndefined()
     await cluster.powerOn(2)
@@ -687,7 +687,7 @@ describe("the cluster's key", () => {
     expect(await keepers()).toEqual(['1', '2'])
     await cluster.powerOff(1)
     await cluster.clock.advance(failoverMs)
-    await must('backup key --new')
+    await must('backup key --new --yes')
     await cluster.clock.advance(5000)
     expect(await keepers()).toEqual(['1'])
   })
@@ -695,11 +695,11 @@ describe("the cluster's key", () => {
   it("opens every value after each rotation, even if another application's index is damaged", async () => {
     const { cluster, type, must, values } = await open(1)
     await must('secret init')
-    for (const secret of ['blog/pw', 'shop/pw', 'shop/token']) await must(`secret set ${secret}`, 'one')
+    for (const secret of ['blog/pw', 'shop/pw', 'shop/token']) await must(`secret set --yes ${secret}`, 'one')
     const all = { 'blog/pw@1': 'one', 'shop/pw@1': 'one', 'shop/token@1': 'one' }
-    expect(await values(await must('secret rotate-key'))).toEqual(all)
+    expect(await values(await must('secret rotate-key --yes'))).toEqual(all)
     await cluster.store.put(keyspace.secretIndex('archive'), '{')
-    const { exit, stdout, stderr } = await type('secret rotate-key')
+    const { exit, stdout, stderr } = await type('secret rotate-key --yes')
     expect(exit).toBe(0)
     expect(stderr).toContain('archive cannot be read')
     expect(await values(stdout)).toEqual(all)
@@ -708,22 +708,22 @@ describe("the cluster's key", () => {
   it('cannot be opened with the key that it has replaced', async () => {
     const { cluster, must } = await open(1)
     const old = await must('secret init')
-    await must('secret rotate-key')
+    await must('secret rotate-key --yes')
     const { sealed } = (await createRegistry(cluster.store, keyspace).secrets.readKey()) ?? expect.unreachable()
     expect(await cipher.decrypt(sealed, [old.trim()])).toBeUndefined()
   })
 
   it('is printed with the backup keys from before secret init', async () => {
     const { must } = await open([{ ports: portsWithBackupKeys() }])
-    const earlier = await must('backup key --new')
+    const earlier = await must('backup key --new --yes')
     expect(await must('secret init')).toBe(earlier)
-    expect(await must('secret rotate-key')).toContain(earlier)
+    expect(await must('secret rotate-key --yes')).toContain(earlier)
   })
 
   it('stays as it is in a healthy cluster, where recover only checks a copy', async () => {
     const { type, must } = await open(1)
     const key = await must('secret init')
-    expect((await type('secret init --force')).stderr).toContain('has its key for secrets already')
+    expect((await type('secret init --force --yes')).stderr).toContain('has its key for secrets already')
     expect((await type('secret recover', fakeAgeKey('other').identity)).stderr).toContain('not the key of this')
     await must('secret recover', key)
   })
@@ -732,7 +732,7 @@ describe("the cluster's key", () => {
     const { cluster, key, must, values } = await deployed()
     const starts = () => cluster.machines.flatMap(({ systemd }) => systemd.calls().filter((call) => /start/.test(call)))
     const before = starts()
-    const rotated = await must('secret rotate-key')
+    const rotated = await must('secret rotate-key --yes')
     expect(rotated.split('\n').slice(1).join('\n')).toBe(key)
     expect([await values(rotated), await values(key)]).toEqual([{ 'shop/pw@1': 'one' }, { 'shop/pw@1': undefined }])
     expect(starts()).toEqual(before)
@@ -740,8 +740,8 @@ describe("the cluster's key", () => {
 })
 
 it.each([
-  ['secret set shop/pw', 'two', 8],
-  ['secret rotate-key', 'one', 4],
+  ['secret set --yes shop/pw', 'two', 8],
+  ['secret rotate-key --yes', 'one', 4],
 ])(
   '%s loses nothing if a machine dies at any write, and can be repeated',
   async (line, value, writes) => {

@@ -40,7 +40,10 @@ export function spyOnClient(real: FleetClient): ClientSpy {
   const wrap =
     (name: keyof Methods) =>
     async (...args: unknown[]): Promise<unknown> => {
-      const request: string = Reflect.apply(labels[name] ?? (() => name), undefined, args)
+      const isDryRun = args.some((arg) => Object(arg).isDryRun === true)
+      const request: string = isDryRun
+        ? `PREVIEW ${name}`
+        : Reflect.apply(labels[name] ?? (() => name), undefined, args)
       spy.requests.push(request)
       if (args.some((arg) => arg instanceof AbortSignal && arg.aborted)) {
         throw new FleetApiError('fleet-api/aborted', 'given up')

@@ -54,7 +54,7 @@ function slowStart({ cluster }: World, unit: string): void {
 const operations = {
   move: ['web@1.service', ({ cluster }: World) => cluster.client.requestStep('web@1.service', { kind: 'move' })],
   restart: ['web@1.service', ({ cluster }: World) => cluster.client.requestStep('web@1.service', { kind: 'restart' })],
-  'scale-up': ['web@4.service', (world: World) => fleetctlIn(world, ['scale', '--no-block', 'web@', '4'])],
+  'scale-up': ['web@4.service', (world: World) => fleetctlIn(world, ['scale', '--yes', '--no-block', 'web@', '4'])],
 } as const
 
 it.each(Object.entries(operations))(

@@ -134,7 +134,7 @@ describe('store remove', () => {
     async (name) => {
       const left = [member(1, { leads: false }), member(2)]
       looks(healthy, { mayFail: 0, members: left }, { mayFail: 0, members: [member(1), member(2)] })
-      const { exit, stdout } = await store('remove', name)
+      const { exit, stdout } = await store('remove', '--yes', name)
       expect([exit, stdout]).toEqual([
         0,
         'https://10.77.0.13:2380 is no longer a member of the store.\n' +
@@ -151,7 +151,7 @@ describe('store remove', () => {
       mayFail: 0,
       members: [member(1), member(2), member(3, { behind: undefined })],
     })
-    const { exit, stdout } = await store('remove', '--force', 'm1')
+    const { exit, stdout } = await store('remove', '--yes', '--force', 'm1')
     expect([exit, stdout]).toEqual([0, expect.stringContaining('takes no changes until 1 more member can be reached')])
     expect(changes()).toEqual(['REMOVE 11 by force'])
   })
@@ -159,7 +159,7 @@ describe('store remove', () => {
   it('succeeds when the fleetd that it asks is the one that ends', async () => {
     world.api.failWith = (request) =>
       changes().length > 0 && !request.startsWith('REMOVE') ? refusal(503, 'stopping') : undefined
-    expect(await store('remove', 'm1')).toMatchObject({
+    expect(await store('remove', '--yes', 'm1')).toMatchObject({
       exit: 0,
       stdout: expect.stringContaining('On another machine'),
     })
@@ -172,16 +172,16 @@ describe('store remove', () => {
       mayFail: 0,
       members: [member(1), member(2), member(3, { name: third, behind: undefined })],
     })
-    expect((await store('remove', third.slice(0, 8))).exit).toBe(0)
+    expect((await store('remove', '--yes', third.slice(0, 8))).exit).toBe(0)
     expect(changes()).toEqual(['REMOVE 33'])
   })
 
   it("prints fleetd's refusal, and lists the members", async () => {
     world.api.failWith = (request) =>
       request.startsWith('REMOVE') ? refusal(409, 'the others would be no majority') : undefined
-    const refused = await store('remove', 'm3')
+    const refused = await store('remove', '--yes', 'm3')
     expect([refused.exit, refused.stderr]).toEqual([1, 'Nothing done: the others would be no majority\n'])
-    const stranger = await store('remove', '10.0.0.9')
+    const stranger = await store('remove', '--yes', '10.0.0.9')
     expect([stranger.exit, stranger.stderr]).toEqual([
       1,
       expect.stringContaining('10.0.0.9 keeps no store; these do: https://'),

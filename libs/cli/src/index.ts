@@ -15,6 +15,7 @@ export {
   type Invocation,
 } from './command.ts'
 export { completionShells, isCompletionShell, renderCompletion } from './completion.ts'
+export { type ConfirmationFlags, confirm, confirmationFlags, type Preview } from './confirm.ts'
 export { exitCodes, isInterruption } from './exit.ts'
 export {
   booleanFlag,
@@ -32,6 +33,7 @@ export type { Flag, Flags, FlagValues, ParsedFlags } from './flags.ts'
 export { createProcessIo, type Io, memoryIo } from './io.ts'
 export { type OutputFormat, outputFlag, printJson, printTable, renderLines, type Table } from './output.ts'
 export { type Progress, startProgress } from './progress.ts'
+export { readLine } from './read-line.ts'
 export { readPassword } from './read-password.ts'
 export { runCommandLine } from './run.ts'
 export { createTerminalColors, type TerminalColors } from './terminal.ts'

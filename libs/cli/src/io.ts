@@ -5,6 +5,7 @@
  */
 import { fstatSync, writeFileSync } from 'node:fs'
 import { constants } from 'node:os'
+import { readLine } from './read-line.ts'
 import { sanitizeForTerminal } from './terminal-text.ts'
 import type { BrokenPipeWatch } from './watch-reader.ts'
 
@@ -30,6 +31,8 @@ export type Io = {
   /** For progress, warnings and errors. */
   readonly stderr: OutputSink
   readonly env: Readonly<Record<string, string | undefined>>
+  /** Shows a prompt, and returns the typed line; `undefined` if stdin is not a terminal. Rejects when the signal fires. */
+  readonly askAtTerminal: (prompt: string, signal?: AbortSignal) => Promise<string | undefined>
   /** Detects that the reader of stdout has gone, even while nothing is written. See `runUntilStdoutCloses`. */
   readonly watchReader: () => Promise<BrokenPipeWatch>
 }
@@ -45,7 +48,7 @@ export type OutputStream = {
 
 /** The part of Node's `process` that commands use: the standard streams, the environment and the exit code. */
 export type ProcessLike = {
-  readonly stdin: AsyncIterable<Uint8Array | string>
+  readonly stdin: NodeJS.ReadableStream & { readonly isTTY?: boolean | undefined }
   readonly stdout: OutputStream
   readonly stderr: OutputStream
   readonly env: Readonly<Record<string, string | undefined>>
@@ -77,6 +80,13 @@ export function createProcessIo(process: ProcessLike): Io {
     stdout: sinkOf(stdout, onStdoutError),
     stderr,
     env,
+    async askAtTerminal(prompt, signal) {
+      if (process.stdin.isTTY !== true) return undefined
+      if (stderr.isTerminal) stderr.write(prompt)
+      // After `2>log`, a prompt on stderr would be invisible, and the command would seem to hang.
+      else writeFileSync('/dev/tty', sanitizeForTerminal(prompt), { flag: 'r+' })
+      return await readLine(process.stdin, signal)
+    },
     watchReader: async () => (await import('./watch-reader.ts')).watchForBrokenPipe({ fd: stdout.fd, pid, gone }),
   }
 }
@@ -164,6 +174,11 @@ export function memoryIo(
     stdout: sink('stdout'),
     stderr: sink('stderr'),
     env,
+    async askAtTerminal(prompt) {
+      if (!isTerminal) return undefined
+      written.stderr += prompt
+      return stdin.split('\n')[0]
+    },
     watchReader: async () => ({ gone: readerGone, [Symbol.dispose]: () => undefined }),
     written,
   }

@@ -3,6 +3,7 @@ import { EventEmitter } from 'node:events'
 import { closeSync, constants, mkdtempSync, openSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
 import { ClusterError } from '@cluster/prelude'
 import { nearestWords } from '@cluster/prelude/internal'
 import { describe, expect, it } from 'vitest'
@@ -23,9 +24,19 @@ class Stream extends EventEmitter {
 }
 
 const processWith = (stdout: Stream) =>
-  Object.assign(new EventEmitter(), { stdin: memoryIo().stdin, stdout, stderr: new Stream(), env: {}, exitCode: 0 })
+  Object.assign(new EventEmitter(), { stdin: new PassThrough(), stdout, stderr: new Stream(), env: {}, exitCode: 0 })
 
 describe('the streams of a process', () => {
+  it.each([
+    ['a terminal', true, 'y', 'Go? '],
+    ['a pipe', false, undefined, ''],
+  ])('takes an answer only from a terminal: stdin is %s', async (_, isTTY, answer, prompt) => {
+    const host = processWith(new Stream())
+    Object.assign(host.stdin, { isTTY }).end('y\n')
+    expect(await createProcessIo(host).askAtTerminal('Go? ')).toBe(answer)
+    expect(host.stderr.text).toBe(prompt)
+  })
+
   it('end silently when the reader has gone', () => {
     const stdout = new Stream()
     const io = createProcessIo(processWith(stdout))

@@ -7,7 +7,7 @@ import * as v from 'valibot'
 import { limitedArray, limitedString, unitText } from './request-limits.ts'
 import { unitReason } from './schema.ts'
 import { unitStatusKinds } from './unit-status.ts'
-import { type DecodedValue, wireObject, withMessage, withOpenApiDescription } from './wire.ts'
+import { type DecodedValue, isDryRun, wireObject, withMessage, withOpenApiDescription } from './wire.ts'
 
 const text = v.string()
 const optionalText = v.optional(text)
@@ -69,12 +69,21 @@ export const commitRequest = wireObject({
   mayPrune: option,
 })
 
-export const rollbackRequest = wireObject({ to: optionalCount, isForced: option })
+export const rollbackRequest = wireObject({
+  to: optionalCount,
+  isForced: option,
+  isDryRun,
+  basedOn: withOpenApiDescription(
+    'basedOn of a dry run; the rollback is refused if there is a newer revision',
+    optionalCount,
+  ),
+})
 
 export const scaleRequest = wireObject({
   group: limitedString(),
   count: v.pipe(count, v.maxValue(9999)),
   isForced: option,
+  isDryRun,
 })
 
 const sourceChanges = v.array(v.object({ path: text, before: optionalText, after: optionalText, isExecutable: option }))

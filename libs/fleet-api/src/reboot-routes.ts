@@ -4,7 +4,14 @@ import { limitedArray } from './request-limits.ts'
 import { route } from './route.ts'
 import { queryFlag } from './routes.ts'
 import { machineIdSchema, optionalString, rebootFields, stringArray } from './schema.ts'
-import { type DecodedValue, singleFieldObject, wireObject, withOpenApiDescription, withWireName } from './wire.ts'
+import {
+  type DecodedValue,
+  isDryRun,
+  singleFieldObject,
+  wireObject,
+  withOpenApiDescription,
+  withWireName,
+} from './wire.ts'
 
 const reboot = wireObject({
   machineId: withWireName('machineID', v.string()),
@@ -17,7 +24,7 @@ export type FleetReboot = DecodedValue<typeof reboot>
 
 const options = {
   isForced: withWireName('force', v.optional(v.boolean()), 'Members that are unavailable already do not count'),
-  isDryRun: withWireName('dryRun', v.optional(v.boolean()), 'Only check the request, and return its warnings'),
+  isDryRun,
 }
 
 const accepted = wireObject({

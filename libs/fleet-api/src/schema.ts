@@ -11,6 +11,7 @@ import * as v from 'valibot'
 import { limitedArray, limitedString, unitText } from './request-limits.ts'
 import {
   type DecodedValue,
+  isDryRun,
   type Schema,
   stringRecordOf,
   wireObject,
@@ -369,6 +370,7 @@ export const stepRequest = wireObject(
       "restart: the machine of a global unit's member",
     ),
     to: withOpenApiDescription('move: the ID of the new machine; absent: any that fits', v.optional(machineIdSchema())),
+    isDryRun,
     isForced: withWireName('force', v.optional(v.boolean()), 'Members that are unavailable already do not count'),
     leavesData: withWireName(
       'leaveData',

@@ -172,3 +172,10 @@ export function decode<Of extends Schema>(schema: Of, json: unknown): Result<Dec
   const path = v.getDotPath(issue)
   return err(`${path === null ? 'the body' : `"${path}"`}: ${issue.message}`)
 }
+
+/** The field with which a request asks for its preview. */
+export const isDryRun = withWireName(
+  'dryRun',
+  v.optional(v.boolean()),
+  'Check the request and reply, but change nothing',
+)

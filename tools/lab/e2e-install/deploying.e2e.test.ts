@@ -160,7 +160,7 @@ it('the database keeps its counter through a reboot, a power cut, and destroy an
 it('only move --leave-data gives the database another home', async () => {
   const home = await homeOfDatabase()
   const other = machines.find((machine) => machine !== home) ?? ''
-  expect(await run(['fleetctl', 'move', 'db', hostName(other)])).toMatchObject({ code: 1 })
+  expect(await run(['fleetctl', 'move', '--yes', 'db', hostName(other)])).toMatchObject({ code: 1 })
   await sh(`MACHINE=${hostName(other)}\n${block('deploy:move')}`)
   expect([await homeOfDatabase(), await incrementCounter()]).toEqual([other, 1])
   await untilWell(cluster, 'm1')

@@ -31,7 +31,7 @@ beforeAll(async () => {
     member,
     `echo '${unit}\nPort=http:8080 admin:auto' > web.service
     echo '${unit}\nPort=http:80\n${/^Machine.*/m.exec(edge)?.[0]}' > edge.service
-    fleetctl machine label node1 edge=true; fleetctl start web.service edge.service`,
+    fleetctl machine label --yes node1 edge=true; fleetctl start web.service edge.service`,
   )
   id = (await cluster.sh(agent, 'systemctl kill -s STOP fleetd; cat /etc/machine-id')).trim()
   await claim('127.0.0.1', 'node2')

@@ -5,7 +5,7 @@ import { type GuideLab, openPackagedCluster } from './guide.ts'
 
 let cluster: GuideLab
 const sh = (machine: string, script: string): Promise<string> => cluster.sh(machine, script)
-const restore = 'fleetctl cluster restore --force --key-file cluster.key'
+const restore = 'fleetctl cluster restore --yes --force --key-file cluster.key'
 
 beforeAll(async () => {
   cluster = await openPackagedCluster({ members: 1, spare: 1 })
@@ -28,7 +28,7 @@ it('a forged backup is refused with the real key, and changes nothing', async ()
 
 it('a backup of a replaced key is restored only on request, and the fingerprint of its CA is printed', async () => {
   const [, fingerprint] = /#([0-9a-f]{64})/.exec(await sh('m1', 'fleetctl token create')) ?? []
-  await sh('m1', 'fleetctl backup cluster.backup; fleetctl backup key --new > cluster.key')
+  await sh('m1', 'fleetctl backup cluster.backup; fleetctl backup key --new --yes > cluster.key')
   await expect(sh('m1', `${restore} cluster.backup`)).rejects.toThrow('add --allow-old-key')
   expect(await sh('m1', `${restore} --allow-old-key cluster.backup`)).toContain(`fingerprint ${fingerprint}`)
 })

@@ -84,7 +84,7 @@ it('three machines: install, make a cluster, lose a machine, upgrade under load,
     'dpkg-deb --fsys-tarfile /root/download/cluster_0.2.0_*.deb | tar -C / --no-overwrite-dir -x\n/usr/lib/cluster/setup configure',
   ])
   const id = (await lab.run('m3', ['cat', '/etc/machine-id'])).trim()
-  const again = await lab.run('m1', ['fleetctl', 'machine', 'replace', id])
+  const again = await lab.run('m1', ['fleetctl', 'machine', 'replace', '--yes', id])
   await lab.run('m3', ['bash', '-c', lastLine(again)], { timeoutMs: 120_000 })
   await lab.run('m3', ['/usr/lib/cluster/setup', 'purge'])
   expect((await lab.exec('m3', ['systemctl', 'is-active', 'fleetd', 'fleetd.socket'])).stdout).toBe(

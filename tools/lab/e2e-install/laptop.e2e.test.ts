@@ -96,8 +96,8 @@ it('journal -f goes on while the member in use is frozen, and repeats no line', 
 
 it('an admin manages tokens, backups and certificates, and a laptop that missed the rotation logs in again', async () => {
   expect(await runAs('ann', 'fleetctl token create --uses 1')).toContain('fleetctl cluster join')
-  await runAs('ann', 'fleetctl token cancel --all\nfleetctl backup cluster.backup\ntest -s cluster.backup')
-  await runAs('ann', 'fleetctl cluster renew\nfleetctl cluster rotate-ca\nfleetctl list-machines')
+  await runAs('ann', 'fleetctl token cancel --yes --all\nfleetctl backup cluster.backup\ntest -s cluster.backup')
+  await runAs('ann', 'fleetctl cluster renew\nfleetctl cluster rotate-ca --yes\nfleetctl list-machines')
   const { stderr } = await tryAs('bob', 'fleetctl list-machines')
   const remedy = /log in again: .*"(fleetctl auth login-line bob)"/.exec(stderr)?.[1]
   expect(remedy, stderr).toBeDefined()
@@ -109,7 +109,7 @@ it('on a member, a command says when it uses a context, and logout ends that', a
   await sh('m1', 'fleetctl auth login-line carl | bash')
   expect(await sh('m1', 'fleetctl engine 2>&1')).toContain('Using the context carl@172.30.0.11')
   await sh('m1', 'fleetctl --context local auth grant dora viewer')
-  await lab.run('m1', ['systemd-run', '--wait', '--quiet', 'fleetctl', 'auth', 'revoke', 'dora'])
+  await lab.run('m1', ['systemd-run', '--wait', '--quiet', 'fleetctl', 'auth', 'revoke', '--yes', 'dora'])
   await type('m1', 'laptop:logout', blocks)
   expect(await sh('m1', 'fleetctl auth list 2>&1')).toMatch(/^carl\tviewer$/m)
 })

@@ -65,9 +65,9 @@ it('lists machines with name, role, state and version, and labels one as why pro
   const files = writeFiles({ db: `${sleeper}[X-Fleet]\nMachineMetadata=disk=ssd\n` })
   const why = await cluster.sh('m1', `${files}fleetctl start --no-block db\nfleetctl why db`)
   const [, advice = '', name = ''] = /1\. (fleetctl machine label (\w+) disk=ssd)\n/.exec(why) ?? []
-  expect(await cluster.sh('m1', advice)).toContain(`db.service starts on ${name}\n`)
+  expect(await cluster.sh('m1', `${advice} --yes`)).toContain(`db.service starts on ${name}\n`)
   await untilRuns('db.service', all)
-  await cluster.sh('m1', `fleetctl machine label ${name} disk-`)
+  await cluster.sh('m1', `fleetctl machine label --yes ${name} disk-`)
   await type('label')
   await untilRuns('db.service', ['m2'])
   expect(await type('unlabel')).toContain('db.service stops, and no other machine can run it\n')

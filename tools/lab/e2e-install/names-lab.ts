@@ -117,7 +117,7 @@ export async function openNamesCluster(engine: ContainerEngine): Promise<GuideLa
       `printf '[Service]\\nExecStart=/bin/busybox httpd -f -p 8080\\n[X-Fleet]\\nPort=http:8080\\nDrainSec=1\\n' > web.service
       printf '[Service]\\nExecStart=/usr/bin/${engine} run --rm --name musl -v /home/musl:/musl ${image} sh /musl/watch-musl
         ExecStop=/usr/bin/${engine} stop musl\\n[X-Fleet]\\nGlobal=true\\nMachineMetadata=client=yes\\n' > musl.service
-      for machine in node2 node3; do fleetctl machine label $machine client=yes; done
+      for machine in node2 node3; do fleetctl machine label --yes $machine client=yes; done
       fleetctl cordon node1 node3; fleetctl start web.service; fleetctl uncordon node3; fleetctl start musl.service`,
     )
     for (const machine of clients)
@@ -175,7 +175,7 @@ export function testNamesWith(engine: ContainerEngine, cluster: () => GuideLab):
     // Logs when the machine's zone first has the new member. The lab's machines share one clock with the host.
     const hasMoved = `grep -q '172.30.0.13.*"isReady":true' /var/lib/fleet/names.json`
     const seen = clients.map((machine) => sh(machine, `until ${hasMoved}; do sleep 0.05; done; cat /proc/uptime`))
-    await sh('m1', 'fleetctl move web.service node3')
+    await sh('m1', 'fleetctl move --yes web.service node3')
     const readyAt = Math.min(...(await Promise.all(seen)).map((uptime) => Number.parseFloat(uptime)))
     const delays = (await untilAllAnswer(cluster(), '172.30.0.13')).map(({ machine, client, answers }) => ({
       who: `${client} on ${machine}`,

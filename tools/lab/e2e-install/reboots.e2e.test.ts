@@ -131,7 +131,7 @@ it('a machine that does not come back holds its slot until it is revoked', async
 printf '[Unit]\\nSuccessAction=poweroff-force\\n' > /run/systemd/system/systemd-reboot.service.d/off.conf
 systemctl daemon-reload`,
   )
-  await cluster.sh('m1', 'fleetctl reboot --no-block node4 && fleetctl reboot --no-block node2')
+  await cluster.sh('m1', 'fleetctl reboot --yes --no-block node4 && fleetctl reboot --yes --no-block node2')
   const queue = await untilQueue('the absence', ([first]) => first?.waitsFor?.kind === 'boot')
   expect(queue).toMatchObject([{ state: 'cleared' }, { state: 'wanted', waitsFor: { kind: 'slots-taken' } }])
   expect(await cluster.sh('m1', 'fleetctl status')).toContain('node4: reboot (cleared)')

@@ -4,6 +4,9 @@ import type { GuideLab } from './guide.ts'
 
 type Problem = { readonly kind: string; readonly message: string; readonly next: string }
 
+/** The remedies that ask a person to confirm. The lab has no terminal. */
+const asking = /fleetctl (machine (revoke|replace|forget)|cluster (rotate-ca|rejoin|recover)|store remove)/g
+
 /** Waits until the problems that `fleetctl status` reports on a machine satisfy `is`. */
 export const untilProblems = (
   { lab }: GuideLab,
@@ -30,5 +33,6 @@ export async function typeRemedy(guideLab: GuideLab, kind: string, asked: string
     isIt,
   )
   if (repair !== undefined) await guideLab.sh(typedOn, repair)
-  return { message: problem?.message, output: await guideLab.sh(typedOn, problem?.next.split(': ').at(-1) ?? 'false') }
+  const command = problem?.next.split(': ').at(-1) ?? 'false'
+  return { message: problem?.message, output: await guideLab.sh(typedOn, command.replace(asking, '$& --yes')) }
 }

@@ -45,7 +45,7 @@ it('a minute of the costliest requests never keeps the main thread for 100 ms, a
      fleetctl start ${unit} one.service
      fleetctl apply --yes ${application}/
      fleetctl auth grant eve viewer
-     fleetctl auth token eve`,
+     fleetctl auth token --yes eve`,
   )
   writeFileSync(join(downloads, 'token'), lastLine(token))
   const before = await readUnitState(lab, 'm2', 'one.service')

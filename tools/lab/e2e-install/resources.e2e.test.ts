@@ -32,13 +32,13 @@ it('a machine offers less than its memory, and what a reload of its configuratio
 
 it('apply refuses a unit that is too large, with the missing amount', async () => {
   await sh(`mkdir big; ${write('big/big.service', '[Service]\nExecStart=/bin/sleep infinity\nMemoryMax=1234M')}`)
-  expect(await sh('! fleetctl apply big/ 2>&1')).toContain('210 MB short')
+  expect(await sh('! fleetctl apply --yes big/ 2>&1')).toContain('210 MB short')
 })
 
 it('a rebalance moves instances to returned machines and loses no request', async () => {
   const web = `[Service]\nExecStart=${node} /opt/server.cjs \${PORT}\nDynamicUser=yes\nMemoryMax=300M\n[X-Fleet]\nReplicas=3\nPort=http:auto\nMinReadySec=1`
   await sh(`mkdir shop; ${write('shop/web@.service', web)}${write('/opt/client.mjs', client)}`)
-  await sh('fleetctl cordon node2 node3; fleetctl apply shop/; fleetctl uncordon node2 node3')
+  await sh('fleetctl cordon node2 node3; fleetctl apply --yes shop/; fleetctl uncordon node2 node3')
   expect(await sh('fleetctl status')).toContain('to even out the load: fleetctl rebalance')
   const load = sh(`${node} /opt/client.mjs`)
   const printed = await untilPrints('ls /run', /client-runs/)

@@ -50,7 +50,7 @@ it('a wrong key restores nothing', async () => {
   await cluster.type('m3', 'backup:now', operating)
   await copy('m3', 'cluster.backup', 'm5', 'cluster.backup')
   await cluster.lab.run('m5', ['sh', '-c', 'cat > /root/backup.key'], {
-    input: await sh('m1', 'fleetctl backup key --new').then((keys) => keys.split('\n')[0]),
+    input: await sh('m1', 'fleetctl backup key --new --yes').then((keys) => keys.split('\n')[0]),
   })
   await expect(cluster.type('m5', 'backup:restore', operating)).rejects.toThrow(
     'the backup was encrypted for another key',
@@ -76,7 +76,7 @@ it('three commands restore the nightly file onto new machines, and all units run
 it('a cluster goes back to a backup on the same machines', async () => {
   await sh('m6', 'fleetctl backup cluster.backup; fleetctl destroy web@1')
   for (const machine of ['m5', 'm7']) await sh(machine, 'systemctl stop fleetd.socket fleetd')
-  const line = lastLine(await sh('m6', 'fleetctl cluster restore --force cluster.backup'))
+  const line = lastLine(await sh('m6', 'fleetctl cluster restore --yes --force cluster.backup'))
   for (const machine of ['m5', 'm7']) await sh(machine, line)
   await untilWell(cluster, 'm5')
   expect(await runningWebUnits(cluster, ['m4', ...successors])).toHaveLength(9)

@@ -32,7 +32,10 @@ function helpersOf(cluster: () => GuideLab) {
     all,
     idOf: (machine: string): string => cluster().lab.machines.find(({ name }) => name === machine)?.machineId ?? '',
     setSecret: (args: string, input: string) =>
-      cluster().lab.run('m1', ['fleetctl', 'secret', 'set', ...args.split(' ')], { input, timeoutMs: 300_000 }),
+      cluster().lab.run('m1', ['fleetctl', 'secret', 'set', '--yes', ...args.split(' ')], {
+        input,
+        timeoutMs: 300_000,
+      }),
     async apply(directory: string, files: Readonly<Record<string, string>>): Promise<void> {
       const written = Object.entries(files).map(([name, text]) => `cat > ${directory}/${name} <<'END'\n${text}\nEND\n`)
       const apply = `timeout 150 fleetctl apply --yes ${directory}/ || { fleetctl status; exit 1; }`
@@ -189,7 +192,7 @@ it("a stolen agent's certificate and key open only the secrets of its own units"
   const { sh, all, idOf, setSecret, apply, awaitOutput } = helpersOf(() => cluster)
   const [victim, thief] = [idOf('m2'), idOf('m3')]
   const [own, foreign, bound] = [newCanary(), newCanary(), newCanary()]
-  await sh('m1', `fleetctl secret init; fleetctl machine label ${victim} role=db`)
+  await sh('m1', `fleetctl secret init; fleetctl machine label --yes ${victim} role=db`)
   await sh('m3', `printf '\\nmetadata = "role=db"\\n' >> /etc/fleet/fleet.conf; systemctl restart fleetd`)
   await awaitOutput('m1', 'fleetctl list-machines | grep -c role=db', /^2/)
   await setSecret('shop/own', own)

@@ -25,8 +25,8 @@ beforeAll(async () => {
     `mkdir -p shop blog /srv; touch /srv/requests
     echo '${unit}' > blog/blog.service
     echo '${unit}\nGlobal=true\nSecret=pw' > shop/edge.service
-    fleetctl machine label node1 edge=true && fleetctl secret init > cluster.key &&
-    printf ${password} | fleetctl secret set shop/pw && fleetctl apply --yes shop/ && fleetctl apply --yes blog/`,
+    fleetctl machine label --yes node1 edge=true && fleetctl secret init > cluster.key &&
+    printf ${password} | fleetctl secret set --yes shop/pw && fleetctl apply --yes shop/ && fleetctl apply --yes blog/`,
   )
 }, 900_000)
 afterAll(() => cluster?.[Symbol.asyncDispose]())
@@ -63,5 +63,5 @@ it('an agent that takes a grant and reports nothing is listed and audited, and i
   const output = await cluster.sh('m1', 'fleetctl machine revoke --yes node2 2>&1')
   expect(output).toContain('fleetctl secret set shop/pw')
   const remedy = /fleetctl secret set .*/.exec(output)?.[0]
-  expect(await cluster.sh('m1', `printf another-value | ${remedy}`)).toContain('version 2 is stored')
+  expect(await cluster.sh('m1', `printf another-value | ${remedy} --yes`)).toContain('version 2 is stored')
 })

@@ -62,10 +62,10 @@ it('a new member gets the key and rotates it, and age opens the stored value wit
 })
 
 it('a wrong value is rolled back, and 64 KiB of any bytes arrive, with nothing of them in the debug output', async () => {
-  await expect(sh('m2', 'echo wrong | fleetctl secret set shop/db-password')).rejects.toThrow('was rolled back')
+  await expect(sh('m2', 'echo wrong | fleetctl secret set --yes shop/db-password')).rejects.toThrow('was rolled back')
   const output = await sh(
     'm2',
-    'head -c 65536 /dev/urandom > password; fleetctl --debug secret set shop/db-password < password 2>&1',
+    'head -c 65536 /dev/urandom > password; fleetctl --debug secret set --yes shop/db-password < password 2>&1',
   )
   expect(output).toContain('PUT ')
   expect(output).not.toContain(await sh('m2', 'base64 -w0 password | cut -c1-16 | tr -d "\\n"'))
@@ -77,7 +77,7 @@ it('a restore on a new machine needs the backup and that one key, and no further
   await write('m3', 'cluster.backup', await sh('m2', 'fleetctl backup'))
   await write('m3', 'cluster.key', await sh('m2', 'cat cluster.key'))
   for (const machine of ['m1', 'm2']) await cluster.lab.kill(machine)
-  await sh('m3', 'fleetctl cluster restore --key-file cluster.key cluster.backup')
+  await sh('m3', 'fleetctl cluster restore --yes --key-file cluster.key cluster.backup')
   await untilSeen('m3', sha256)
   await type('m3', 'recover')
 })

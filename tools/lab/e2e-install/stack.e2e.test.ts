@@ -56,7 +56,7 @@ const untilThreeAreReady = () =>
 /** Makes sure that a web server runs on the machine. */
 async function occupy(machine: string): Promise<void> {
   if ((await webUnits([machine])).length > 0) return
-  await sh(`fleetctl move web@1 ${hostName(machine)}`)
+  await sh(`fleetctl move --yes web@1 ${hostName(machine)}`)
   await untilThreeAreReady()
 }
 
@@ -65,8 +65,8 @@ beforeAll(async () => {
   const since = new Date()
   try {
     await prepareShop(cluster)
-    await sh(`fleetctl machine label node1 tier=data
-      for machine in ${webMachines.map(hostName).join(' ')}; do fleetctl machine label $machine tier=web; done
+    await sh(`fleetctl machine label --yes node1 tier=data
+      for machine in ${webMachines.map(hostName).join(' ')}; do fleetctl machine label --yes $machine tier=web; done
       echo MachineMetadata=tier=data >> shop/db.service
       echo MachineMetadata=tier=web >> shop/web@.service`)
     await sh(block('deploy:apply'))
@@ -106,7 +106,7 @@ it('a change of the password that both sides use loses no request', async () => 
 })
 
 it('a scale down loses no request', async ({ onTestFinished }) => {
-  onTestFinished(async () => void (await sh('fleetctl scale web@ 3')), 180_000)
+  onTestFinished(async () => void (await sh('fleetctl scale --yes web@ 3')), 180_000)
   await underLoad(block('deploy:scale'))
   expect(await webUnits()).toHaveLength(2)
 })
@@ -143,7 +143,7 @@ it('Caddy takes its certificate from secrets, also in a reload', async () => {
   await sh(`export CACTL_PASSPHRASE=passphrase
     cactl init; cactl new-cert --domain localhost shop; cactl sign shop; cactl chain > ca.crt
     cactl export --insecure shop | tar xf -; mv shop.key.insecure shop.key
-    for file in shop.crt shop.key; do fleetctl secret set edge/$file < $file; done
+    for file in shop.crt shop.key; do fleetctl secret set --yes edge/$file < $file; done
     echo 'Secret=shop.crt shop.key' >> edge/edge.service
     printf ':443 {\\n%s\\nrespond One\\n}\\n' '${tls}' >> edge/Caddyfile
     fleetctl apply --yes edge/

@@ -21,7 +21,7 @@ it('kvctl restores, recovers and resets the password of a packaged kvd, and its 
   expect(await follow('restore')).toContain('Its old data is in /var/lib/kvd/data.before-')
   expect(await sh('m1', 'kvctl get /a')).toBe('saved\n')
 
-  expect(await sh('m1', 'kvctl recover')).toContain('This member is now the only one')
+  expect(await sh('m1', 'kvctl recover --yes')).toContain('This member is now the only one')
   expect(await sh('m1', 'kvctl set /a recovered; systemctl restart kvd; kvctl get /a')).toBe('recovered\nrecovered\n')
   expect(await sh('m1', 'cp hello.service again.service; fleetctl start again.service')).toContain('again.service')
   expect(await invocation()).toBe(before)

@@ -64,7 +64,7 @@ it('a cluster is founded, and two machines join its store by a token', async () 
 it('an application gets its secret, and its name resolves to its instances', async () => {
   await Promise.all(machines.map((machine) => cluster.sh(machine, 'fleetctl names setup')))
   await cluster.sh('m1', 'fleetctl secret init')
-  await cluster.lab.run('m1', ['fleetctl', 'secret', 'set', 'shop/password'], { input: password })
+  await cluster.lab.run('m1', ['fleetctl', 'secret', 'set', '--yes', 'shop/password'], { input: password })
   await apply('v1')
   await untilServed('v1')
 })

@@ -18,7 +18,7 @@ it('HAProxy and nginx lose no request during an update and a scale down', async 
     await sh(`${recipes.get('traffic:haproxy')}${recipes.get('traffic:nginx')}`)
     const pages = () => sh('curl --silent 172.30.0.11 172.30.0.12')
     await until(pages, { what: 'both proxies', is: (text) => text === 'Shop 1\nShop 1\n' })
-    await withoutLoss(cluster, `${block('deploy:update')}fleetctl scale web@ 1`, ['m1', 'm2'])
+    await withoutLoss(cluster, `${block('deploy:update')}fleetctl scale --yes web@ 1`, ['m1', 'm2'])
     expect(await pages()).toBe('Shop 2\nShop 2\n')
   } catch (error) {
     await printStack(cluster, since)

@@ -192,7 +192,7 @@ it('after a power cut that outlasts all certificates, members come back by thems
 
 it('a rotation that waits for a machine ends when that is back', async () => {
   await type('m4', 'systemctl stop fleetd.socket fleetd')
-  await expect(type('m2', 'fleetctl cluster rotate-ca --timeout 1')).rejects.toThrow(idOf('m4'))
+  await expect(type('m2', 'fleetctl cluster rotate-ca --yes --timeout 1')).rejects.toThrow(idOf('m4'))
   const typed = typeRemedy(cluster, 'authority', 'm3')
   await untilProblems(cluster, 'm3', 'a rotation that waits', (problems) =>
     problems.some(({ kind }) => kind === 'authority'),

@@ -55,7 +55,7 @@ it('a machine is cordoned, drained and taken back; two that vanish together keep
   expect((await fleetctl('list-machines', { on: stays })).stderr).toContain('the brake holds')
   const onLost = units.filter((unit) => !spread[unit]?.includes(stays))
   expect(onLost.length).toBeGreaterThan(2)
-  expect(await fleetctlDone('brake release', { on: stays })).toContain('Released')
+  expect(await fleetctlDone('brake release --yes', { on: stays })).toContain('Released')
   await untilPlaces(units, 'all units on the machine that is left', (places) => {
     return Object.values(places).every((found) => found.join() === stays)
   })

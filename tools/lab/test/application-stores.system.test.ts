@@ -104,7 +104,7 @@ describe.skipIf(reason !== undefined)('an application with a binary file of 1 Mi
     const { fleetctl, received, applyNewFile } = await startCluster(await startStore())
     const first = await applyNewFile()
     await applyNewFile()
-    await fleetctl('rollback', 'shop/')
+    await fleetctl('rollback', '--yes', 'shop/')
     expect(received()).toBe(first)
     await until(() => fleetctl('events', 'shop/'), {
       ...patient,
@@ -129,7 +129,7 @@ describe.skipIf(reason !== undefined)('an application with a binary file of 1 Mi
       is: (text) => text.startsWith('finished'),
     })
     expect(await fleetctl('events', 'shop/')).toContain('revision 1')
-    await fleetctl('rollback', 'shop/')
+    await fleetctl('rollback', '--yes', 'shop/')
     expect(received()).toBe(first)
   })
 
@@ -150,7 +150,7 @@ describe.skipIf(reason !== undefined)('an application with a binary file of 1 Mi
     const restored = await startKvd(backup, ['--force-new-cluster'])
     for (const machine of shop.cluster.machines) await switchStore(shop.cluster, machine, restored)
     await until(() => shop.fleetctl('history', 'shop/'), { ...patient, what: 'the history', is: () => true })
-    await shop.fleetctl('rollback', 'shop/')
+    await shop.fleetctl('rollback', '--yes', 'shop/')
     expect(shop.received()).toBe(first)
   })
 })
@@ -164,7 +164,7 @@ it.skipIf(reason !== undefined).each([
     const { folder, fleetctl, pipeTo, received } = await startCluster(await startStore())
     const values = ['a', 'b', 'c', 'd'].map((name) => ({ name, value: randomBytes(32 * 1024).toString('hex') }))
     await fleetctl('secret', 'init')
-    for (const { name, value } of values) await pipeTo(value, 'secret', 'set', `shop/${name}`)
+    for (const { name, value } of values) await pipeTo(value, 'secret', 'set', '--yes', `shop/${name}`)
     const check = `ExecStartPre=/bin/sh -c 'cd $$CREDENTIALS_DIRECTORY; cat a b c d | sha256sum > ${folder}/received'`
     const unit = `[Service]\n${check}\nExecStart=/bin/sleep infinity\n[X-Fleet]\nSecret=a b c d\nMinReadySec=1\n`
     writeFileSync(join(folder, 'shop/web.service'), unit)

@@ -96,7 +96,7 @@ describe.skipIf(!hasChromium)('fleetctl console (Debian package chromium)', () =
     const tls = `--endpoint ${endpoint} --ca-file ${trust}/ca.crt`
     const tokenFile = join(live.cluster.folder, 'token')
     await live.fleetctl('auth grant tom viewer')
-    writeFileSync(tokenFile, await live.fleetctl('auth token tom'))
+    writeFileSync(tokenFile, await live.fleetctl('auth token --yes tom'))
     for (const flags of [
       `--token-file ${tokenFile}`,
       `--cert-file ${trust}/machine.crt --key-file ${trust}/machine.key`,

@@ -62,16 +62,16 @@ it('machines join by a token, get new certificates and a new authority while the
   const [old = ''] = trusted()
   await stopSecond()
   const waiting = { exit: 1, stderr: expect.stringMatching(`revoke":\n  ${idOf(2)} 127.0.0.1 \\S+\n$`) }
-  await expect.poll(() => third.fleetctl(['cluster', 'rotate-ca', '--timeout', '3'])).toMatchObject(waiting)
+  await expect.poll(() => third.fleetctl(['cluster', 'rotate-ca', '--yes', '--timeout', '3'])).toMatchObject(waiting)
   stopSecond = second.start()
-  const rotated = await third.fleetctl(['cluster', 'rotate-ca'])
+  const rotated = await third.fleetctl(['cluster', 'rotate-ca', '--yes'])
   expect([rotated.exit, rotated.stdout.match(/\d{32}/g)?.sort()]).toEqual([0, [1, 2, 3].map(idOf)])
   await expect.poll(() => trusted().join()).not.toContain(old)
   await Promise.all([first, second, third].map(({ lists }) => lists(3)))
 
   const revoke = async (number: number, left: number): Promise<void> => {
     const said = { exit: 0, stdout: expect.stringMatching(/^Machine \S+ revoked\n$/) }
-    expect(await third.fleetctl(['machine', 'revoke', idOf(number)])).toMatchObject(said)
+    expect(await third.fleetctl(['machine', 'revoke', '--yes', idOf(number)])).toMatchObject(said)
     await third.lists(left)
   }
   // The second has joined when only the first kept the store.
@@ -86,10 +86,10 @@ it('machines join by a token, get new certificates and a new authority while the
   expect([again.exit, again.stderr]).toEqual([1, expect.stringContaining('was revoked')])
   const rejoin = (pasted: string) => second.fleetctl(['cluster', 'join', ...second.machineId], pasted.split("'")[1])
   expect(again.stderr).toContain(`fleetctl machine replace ${idOf(2)}`)
-  expect(await rejoin((await third.fleetctl(['machine', 'replace', idOf(2)])).stdout)).toMatchObject({
+  expect(await rejoin((await third.fleetctl(['machine', 'replace', '--yes', idOf(2)])).stdout)).toMatchObject({
     exit: 0,
   })
-  const itself = await third.fleetctl(['machine', 'revoke', idOf(3)])
+  const itself = await third.fleetctl(['machine', 'revoke', '--yes', idOf(3)])
   expect([itself.exit, itself.stderr]).toEqual([1, expect.stringContaining('cannot revoke itself')])
   expect([first, second, third].some(({ log }) => log().includes(token.slice(-43)))).toBe(false)
 })

@@ -413,7 +413,7 @@ it("fleetd's API shows it the units, but no log of another machine, and changes 
 })
 
 it('a person logs in to a member with a password, of which an agent sees nothing', async () => {
-  await member.fleetctl(['auth', 'password', 'ann'], 'my canary\n')
+  await member.fleetctl(['auth', 'password', '--yes', 'ann'], 'my canary\n')
   await unixRequest(member.socket, { method: 'PUT', path: '/fleet/v1/access/ann', body: '{"roles":["viewer"]}' })
   const list = [`--endpoint=https://127.0.0.1:${apiPort}`, `--ca-file=${member.home}/trust/ca.crt`, 'list-units']
   expect((await worker.fleetctl(['--user=ann', ...list], 'my canary\n')).stdout).toContain('db.service')

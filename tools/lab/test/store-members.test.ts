@@ -96,7 +96,9 @@ it('a machine that lost its disk is replaced while the others go on', async () =
   returnEmpty(third, { FLEET_PEERS: peerUrlOf(third) })
   await expect.poll(() => logOf(third)).toContain('its data directory is empty')
   await eventually(first, 'fleetctl store').toMatch(/leads.*No machine may fail/s)
-  await eventually(first, 'fleetctl store remove "$MACHINE"', second).toContain(`because ${peerUrlOf(third)} is away`)
+  await eventually(first, 'fleetctl store remove --yes "$MACHINE"', second).toContain(
+    `because ${peerUrlOf(third)} is away`,
+  )
   await follow('remove', first, third)
   expect(await follow('add', first, third)).toContain('Any one machine may fail')
   await eventually(third, listUnits).toBe('early.service\nexit 0\n')

@@ -1,4 +1,4 @@
-import { choiceFlag } from '@cluster/cli'
+import { choiceFlag, confirm, confirmationFlags } from '@cluster/cli'
 import { joinPem } from '@cluster/pki/internal'
 import { nameArgument } from '../arguments.ts'
 import { defineCactlCommand } from '../context.ts'
@@ -9,6 +9,7 @@ export const revokeCommand = defineCactlCommand({
     'Revokes every certificate that NAME ever got, and regenerates the revocation list. Copy that list to your servers.',
   examples: [{ line: 'cactl revoke --reason keyCompromise core-01', about: 'after a machine was stolen' }],
   flags: {
+    ...confirmationFlags,
     reason: choiceFlag({
       choices: ['unspecified', 'keyCompromise', 'superseded', 'cessationOfOperation', 'affiliationChanged'],
       default: 'unspecified',
@@ -19,6 +20,9 @@ export const revokeCommand = defineCactlCommand({
   argsMax: 1,
   async run({ io, depot, passphrases, now }, { flags, args }) {
     const name = nameArgument(args)
+    const effects = [`Revokes every certificate of ${name}. That cannot be undone.`]
+    const ended = await confirm({ io }, flags, { effects, question: 'Revoke?' })
+    if (ended !== undefined) return ended
     await passphrases.open('CA key', async (passphrase) => {
       // Verify the passphrase first, or the CA's journal could record a revocation for which no CRL can be signed.
       await depot.readAuthority(passphrase)

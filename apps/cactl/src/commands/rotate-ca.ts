@@ -1,4 +1,4 @@
-import { choiceFlag } from '@cluster/cli'
+import { choiceFlag, confirm, confirmationFlags } from '@cluster/cli'
 import { createAuthority } from '@cluster/pki'
 import { newCaCommonName } from '../arguments.ts'
 import { type CactlContext, defineCactlCommand } from '../context.ts'
@@ -11,12 +11,19 @@ const next = {
   signing: 'Copy the new certificates to their machines.\nWhen all have them: cactl rotate-ca --step finish\n',
 } as const
 
+const stepEffects = {
+  prepare: 'Creates a new authority beside the old one.',
+  sign: 'Reissues all certificates with the new authority.',
+  finish: 'Deletes the old authority and its key.',
+} as const
+
 export const rotateCaCommand = defineCactlCommand({
   usage: '[--step STEP]',
   description:
     'Replaces the authority in three steps: prepare creates a new one, sign reissues all certificates, finish removes the old one. Between them you copy files to your machines; without --step it says which.',
   examples: [{ line: 'cactl rotate-ca', about: 'what to do next' }],
   flags: {
+    ...confirmationFlags,
     step: choiceFlag({
       choices: ['prepare', 'sign', 'finish'],
       default: undefined,
@@ -27,6 +34,9 @@ export const rotateCaCommand = defineCactlCommand({
   argsMax: 0,
   async run(context, { flags, given }) {
     const { io, depot } = context
+    const effects = flags.step === undefined ? [] : [stepEffects[flags.step]]
+    const ended = await confirm(context, flags, { effects, question: 'Finish?', isHarmless: flags.step !== 'finish' })
+    if (ended !== undefined) return ended
     await take(context, flags.step)
     const rotation = await depot.readRotation()
     io.stdout.write(

@@ -46,6 +46,7 @@ import {
   printStderr,
   requireSupportedRoute,
 } from '../print/messages.ts'
+import { hasDifferences } from './plan-text.ts'
 
 export const textOrJsonFlag = choiceFlag({
   choices: ['text', 'json'],
@@ -109,6 +110,12 @@ export const printResultJson = (
     problems?: readonly SourceProblem[]
   },
 ): void => printJson(io, { application, outcome, plan: plan ?? null, status: status ?? null, problems })
+
+/** The part of a preview that follows from a plan. Any difference needs confirmation, also a first deployment. */
+export const previewOfPlan = (plan: ApplicationPlan) => ({
+  isHarmless: !hasDifferences(plan),
+  json: { application: plan.application, plan, status: null },
+})
 
 /** Whether a request that has failed with this error may have been carried out. */
 export const isOutcomeUnknown = (error: unknown): boolean => isInterruption(error) || isTransientError(error)

@@ -43,18 +43,15 @@ export async function planDirectory(
   return ok({ content: { revision, blobs }, plan: await askAbout(context, application, request), directory })
 }
 
-/** Prints the plan, and up to `linesMax` changed lines of each file. The files of a new application are not shown. */
-export async function printPlan(
+/** Renders the plan, and up to `linesMax` changed lines of each file. The files of a new application are not shown. */
+export async function renderDirectoryPlan(
   context: FleetContext,
   { plan, content }: PlannedDirectory,
-  stream: 'stdout' | 'stderr',
   linesMax: number,
-): Promise<void> {
-  const style = { ...detectTextStyle(context, stream, await readKnownMachinesOrNone(context)), linesMax }
+): Promise<string> {
+  const style = { ...detectTextStyle(context, 'stdout', await readKnownMachinesOrNone(context)), linesMax }
   const sources = await renderSourceChanges(context, plan.basedOn === 0 ? [] : plan.sources, content.blobs, style)
-  context.io[stream].write(
-    renderPlan(plan, style) + sources + (await renderManualChanges(context, plan, content, style)),
-  )
+  return renderPlan(plan, style) + sources + (await renderManualChanges(context, plan, content, style))
 }
 
 /** Prints each refusal with its file and line, its reasons and its remedy. */

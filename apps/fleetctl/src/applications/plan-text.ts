@@ -13,16 +13,20 @@ type Member = Group['members'][number]
 export const hasDifferences = ({ basedOn, revision, groups }: ApplicationPlan): boolean =>
   revision !== basedOn || groups.some(({ members }) => members.some(isMemberAffected))
 
-/** `+` added, `-` removed, `~` changed, `=` unchanged. */
 export function renderPlan(plan: ApplicationPlan, style: TextStyle): string {
-  const { application, basedOn, revision, groups } = plan
-  const { paint } = style
+  const { application, basedOn, revision } = plan
   const heading =
     revision === basedOn
       ? `revision ${revision} has this content already`
       : basedOn === 0
         ? 'new application'
         : `revision ${basedOn} -> ${revision}`
+  return `${style.paint.bold(`${application}: ${heading}`)}\n${renderGroups(plan, style)}`
+}
+
+/** `+` added, `-` removed, `~` changed, `=` unchanged. */
+export function renderGroups({ groups }: ApplicationPlan, style: TextStyle): string {
+  const { paint } = style
   const width = Math.max(...groups.map(({ name }) => name.length))
   const colours = { '+': paint.good, '-': paint.bad, '~': paint.bold, '=': paint.dim }
   const lines = groups.flatMap((group) => {
@@ -33,7 +37,7 @@ export function renderPlan(plan: ApplicationPlan, style: TextStyle): string {
       ...more.map((line) => `${' '.repeat(width + 6)}${line}`),
     ]
   })
-  return renderLines([paint.bold(`${application}: ${heading}`), ...lines])
+  return renderLines(lines)
 }
 
 function markOf({ members, source }: Group): '+' | '-' | '~' | '=' {

@@ -3,7 +3,15 @@
  * cluster already, shows how the local files differ.
  */
 
-import { booleanFlag, exitCodes, type Invocation, stringFlag } from '@cluster/cli'
+import {
+  booleanFlag,
+  confirm,
+  confirmationFlags,
+  exitCodes,
+  type Invocation,
+  renderLines,
+  stringFlag,
+} from '@cluster/cli'
 import { parseUnitArguments } from '@cluster/fleet-ops'
 import {
   type AdoptionCandidate,
@@ -16,7 +24,6 @@ import {
 import { renderOptions } from '@cluster/unit-file'
 import { defaultUnitsDirectory, type HostUnit } from '@cluster/unit-manager/internal'
 import type { FleetContext } from '../context.ts'
-import { yesFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printStderr, printUsage } from '../print/messages.ts'
 import { runWithProgress } from '../print/progress.ts'
@@ -30,7 +37,7 @@ const adoptFlags = {
     default: defaultUnitsDirectory,
     help: 'Where fleetd of this machine keeps its unit files',
   }),
-  yes: yesFlag,
+  ...confirmationFlags,
 }
 
 export const command = defineFleetCommand({
@@ -50,7 +57,7 @@ export const command = defineFleetCommand({
 })
 
 async function run(context: FleetContext, { args, flags }: Invocation<typeof adoptFlags>): Promise<number> {
-  const { io, fleet, host, ask, signal } = context
+  const { io, fleet, host, signal } = context
   const isAll = flags.all
   if (isAll === args.length > 0)
     return printUsage(context, 'Name units of this computer, or use --all', 'adopt web.service')
@@ -85,14 +92,12 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof ado
       )
     return exitCode
   }
-  for (const { own } of candidates) {
-    io.stdout.write(`${own.name} runs here${asProcess(own)}, from ${originsOf(own).join(' ')}\n`)
-  }
-  io.stdout.write(
-    'The cluster takes them over as they run, and keeps them on this machine. Their files move to /var/lib/fleet/adopted.\n',
-  )
-  if (!flags.yes && !/^y(es)?$/i.test((await ask('Take them over? [y/N] ')).trim()))
-    return printErrorLines(context, 'Nothing done')
+  const plan = renderLines([
+    ...candidates.map(({ own }) => `${own.name} runs here${asProcess(own)}, from ${originsOf(own).join(' ')}`),
+    'The cluster takes them over as they run, and keeps them on this machine. Their files move to /var/lib/fleet/adopted.',
+  ])
+  const ended = await confirm(context, flags, { plan, question: 'Take them over?' })
+  if (ended !== undefined) return ended || exitCode
   for (const candidate of candidates) await adopt(context, candidate, flags.unitsDirectory)
   return exitCode
 }

@@ -1,5 +1,5 @@
 /** `fleetctl apply`: shows the plan for a directory, asks, commits with one write, and watches. Not in the original. */
-import { booleanFlag, exitCodes, isInterruption } from '@cluster/cli'
+import { booleanFlag, confirm, confirmationFlags, exitCodes, isInterruption } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
 import { commitRevision } from '@cluster/fleet-ops'
 import { joinTruncated } from '@cluster/fleet-ops/internal'
@@ -8,13 +8,12 @@ import {
   followApplication,
   forceFlag,
   isOutcomeUnknown,
+  previewOfPlan,
   printResultJson,
   watchFlags,
 } from '../applications/application-command.ts'
-import { nameFlag, planDirectory, printPlan, printRefusals } from '../applications/plan-directory.ts'
+import { nameFlag, planDirectory, printRefusals, renderDirectoryPlan } from '../applications/plan-directory.ts'
 import { hasDifferences } from '../applications/plan-text.ts'
-import type { FleetContext } from '../context.ts'
-import { yesFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printFailure, printStderr, printUsage } from '../print/messages.ts'
 
@@ -37,10 +36,10 @@ export const command = defineFleetCommand({
   flags: {
     force: forceFlag,
     name: nameFlag,
-    prune: booleanFlag({ help: 'Remove the units that are no longer in the directory, without asking' }),
+    prune: booleanFlag({ help: 'With --yes: remove the units that are no longer in the directory' }),
     restart: booleanFlag({ help: 'Restart all members, also those that have not changed' }),
     retry: booleanFlag({ help: 'Retry content that has failed before' }),
-    yes: yesFlag,
+    ...confirmationFlags,
     ...watchFlags,
   },
   errorPrefix: 'Error, nothing was changed: ',
@@ -59,20 +58,22 @@ export const command = defineFleetCommand({
     }
     const { plan, content } = planned.value
     const name = plan.application
-    const mayAsk = !flags.yes && hasDifferences(plan) && (await context.host.hasTerminal())
-    const refusals = plan.refusals.length > 0 || mayAsk || flags.prune ? plan.refusals : pruneRefusals(plan)
-    if (plan.refusals.length === 0 && (!isJson || mayAsk))
-      await printPlan(context, planned.value, isJson ? 'stderr' : 'stdout', diffLinesMax)
-    await printRefusals(context, planned.value, refusals)
-    if (refusals.length > 0 || (mayAsk && !(await confirm(context, plan)))) {
+    // The question names the units that leave, so a typed answer covers their removal.
+    const mayPrune = flags.prune || !flags.yes
+    const refusals = plan.refusals.length > 0 || mayPrune ? plan.refusals : pruneRefusals(plan)
+    if (refusals.length > 0) {
+      await printRefusals(context, planned.value, refusals)
       if (isJson) printResultJson(context, name, 'refused', { plan: { ...plan, refusals } })
       return printErrorLines(context, 'Nothing done')
     }
-    const committing = commitRevision(context, plan, content, {
-      ...options,
-      isNamed: flags.name !== '',
-      mayPrune: mayAsk || flags.prune,
+    const removal = plan.pruned.length === 0 ? '' : `, and remove ${joinTruncated(plan.pruned, 3)}`
+    const ended = await confirm(context, flags, {
+      ...previewOfPlan(plan),
+      plan: await renderDirectoryPlan(context, planned.value, diffLinesMax),
+      question: `\nApply${removal}?`,
     })
+    if (ended !== undefined) return ended
+    const committing = commitRevision(context, plan, content, { ...options, isNamed: flags.name !== '', mayPrune })
     const committed = await askToChange(context, name, committing, { output: flags.output, plan }).catch(
       (error: unknown) => {
         if (!isOutcomeUnknown(error)) throw error
@@ -98,12 +99,3 @@ const pruneRefusals = ({ pruned }: ApplicationPlan): ApplicationPlan['refusals']
   pruned.length === 0
     ? []
     : [{ kind: 'needs-prune', text: `this would remove ${joinTruncated(pruned, 10)}`, hint: 'add --prune to do that' }]
-
-async function confirm({ io, ask }: FleetContext, { pruned }: ApplicationPlan): Promise<boolean> {
-  const removal = pruned.length === 0 ? '' : `, and remove ${joinTruncated(pruned, 3)}`
-  const answer = await ask(`\nApply${removal}? [y/N] `).catch((error: unknown) => {
-    io.stderr.write('\nNothing done\n')
-    throw error
-  })
-  return /^y(es)?$/i.test(answer.trim())
-}

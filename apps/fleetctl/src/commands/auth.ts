@@ -1,6 +1,18 @@
 /** `fleetctl auth`: manages the users and roles of the API. Not in the original. */
 
-import { type CommandGroup, exitCodes, integerFlag, printJson, printTable, repeatedFlag } from '@cluster/cli'
+import {
+  type CommandGroup,
+  confirm,
+  confirmationFlags,
+  exitCodes,
+  type Flags,
+  type FlagValues,
+  integerFlag,
+  type Preview,
+  printJson,
+  printTable,
+  repeatedFlag,
+} from '@cluster/cli'
 import type { FleetAccessRules } from '@cluster/fleet-api'
 import { renderLoginToken } from '@cluster/fleet-api/remote'
 import {
@@ -15,42 +27,52 @@ import { escapeInvisibleChars } from '@cluster/prelude/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { noLegendFlag, outputFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printErrorLines, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
+import { FleetctlError, printErrorLines, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
+
+const confirmingFlags = { ...outputFlags, ...confirmationFlags }
+
+type ConfirmingContext = AuthContext<typeof confirmingFlags>
 
 /** The context of a subcommand, with the current access rules. */
-type AuthContext = FleetContext & {
+type AuthContext<F extends Flags = typeof outputFlags> = FleetContext & {
   readonly rules: FleetAccessRules
   readonly isJson: boolean
-  /** Prints a confirmation, unless JSON was asked for, and returns exit code 0. */
-  readonly confirm: (text: string) => number
+  readonly flags: FlagValues<F>
+  /** Prints the result, unless JSON was asked for, and returns exit code 0. */
+  readonly report: (text: string) => number
 }
 
-/** Declares a subcommand. With a `usage`, its first argument is a user; without one, it takes no arguments. */
-const subcommand = (
-  name: string,
-  summary: string,
-  usage: string | undefined,
-  run: (context: AuthContext, user: string, others: readonly string[]) => Promise<number>,
-) => ({
-  name,
-  summary,
-  ...defineFleetCommand({
-    usage,
-    argsMax: usage === undefined ? 0 : undefined,
-    flags: outputFlags,
-    errorPrefix: `Error with "auth ${name}": `,
-    run: async (context, { args: [user, ...others], flags }) => {
-      const rules = await requireSupportedRoute('show who may do what', context.fleet.accessRules(context.signal))
-      if (usage !== undefined && user === undefined) return printUsage(context, 'Name a user', `auth ${name} anna`)
-      const isJson = flags.output === 'json'
-      const confirm = (text: string): number => {
-        if (!isJson) context.io.stdout.write(`${text}\n`)
-        return exitCodes.done
-      }
-      return await run({ ...context, rules, isJson, confirm }, user ?? '', others)
-    },
-  }),
-})
+/** Declares subcommands with these flags. With a `usage`, the first argument is a user; without one, there is none. */
+const subcommandWith =
+  <F extends typeof outputFlags>(declared: F) =>
+  (
+    name: string,
+    summary: string,
+    usage: string | undefined,
+    run: (context: AuthContext<F>, user: string, others: readonly string[]) => Promise<number>,
+  ) => ({
+    name,
+    summary,
+    ...defineFleetCommand({
+      usage,
+      argsMax: usage === undefined ? 0 : undefined,
+      flags: declared,
+      errorPrefix: `Error with "auth ${name}": `,
+      run: async (context, { args: [user, ...others], flags }) => {
+        const rules = await requireSupportedRoute('show who may do what', context.fleet.accessRules(context.signal))
+        if (usage !== undefined && user === undefined) return printUsage(context, 'Name a user', `auth ${name} anna`)
+        const isJson = flags.output === 'json'
+        const report = (text: string): number => {
+          if (!isJson) context.io.stdout.write(`${text}\n`)
+          return exitCodes.done
+        }
+        return await run({ ...context, rules, flags, isJson, report }, user ?? '', others)
+      },
+    }),
+  })
+
+const subcommand = subcommandWith(outputFlags)
+const confirming = subcommandWith(confirmingFlags)
 
 const loginLine = defineFleetCommand({
   usage: 'USER [--role ROLE]... [--minutes N]',
@@ -111,13 +133,20 @@ const credentials = defineFleetCommand({
 const end = defineFleetCommand({
   usage: 'ID',
   description: 'The user keeps the roles and the other credentials.',
-  flags: {},
+  flags: confirmationFlags,
   argsMax: 1,
   errorPrefix: 'Error with "auth end": ',
-  run: async (context, { args: [id = ''] }) => {
+  run: async (context, { args: [id = ''], flags }) => {
     // A pasted token must not become part of a URL, which logs repeat.
     if (!/^[0-9a-f]{12}$/.test(id))
       return printUsage(context, 'Name an ID from "fleetctl auth credentials"', 'auth end 3f9a1c0b7e42')
+    const ended = await confirm(context, flags, async () => {
+      const found = (await context.fleet.listCredentials(context.signal)).find((each) => each.id === id)
+      if (found === undefined)
+        throw new FleetctlError('fleetctl/refused', `There is no credential ${id}. See "fleetctl auth credentials"`)
+      return { effects: [`Ends the ${found.kind} ${id} of ${escapeInvisibleChars(found.user)}.`], question: 'End it?' }
+    })
+    if (ended !== undefined) return ended
     const { user, kind } = await requireSupportedRoute(
       'end a credential',
       context.fleet.revokeCredential(id, context.signal),
@@ -156,62 +185,80 @@ export const command: CommandGroup<CommandContext> = {
       ...credentials,
     },
     { name: 'end', summary: 'End one login, login line, token or password', ...end },
-    subcommand('on', 'Enforce the roles for client certificates too', undefined, async ({ fleet, signal, confirm }) => {
+    subcommand('on', 'Enforce the roles for client certificates too', undefined, async ({ fleet, signal, report }) => {
       await fleet.switchAccess(true, signal)
-      return confirm('Roles hold from now on.')
+      return report('Roles hold from now on.')
     }),
     subcommand(
       'off',
       'Stop enforcing the roles for client certificates',
       undefined,
-      async ({ fleet, signal, confirm }) => {
+      async ({ fleet, signal, report }) => {
         await fleet.switchAccess(false, signal)
-        return confirm(rolesOffText)
+        return report(rolesOffText)
       },
     ),
     subcommand('grant', 'Give roles to a user', 'USER ROLE...', grant),
-    subcommand('revoke', 'Take roles from a user; all of them if none is named', 'USER [ROLE...]', revoke),
-    subcommand('token', 'Print a new token for a user, and end their logins', 'USER', createToken),
-    subcommand('password', 'Ask for a new password for a user, and end their logins', 'USER', setPassword),
+    confirming('revoke', 'Take roles from a user; all of them if none is named', 'USER [ROLE...]', revoke),
+    confirming('token', 'Print a new token for a user, and end their logins', 'USER', createToken),
+    confirming('password', 'Ask for a new password for a user, and end their logins', 'USER', setPassword),
     subcommand('whoami', 'Show as which user and with which roles you are connected', undefined, whoami),
     subcommand('can-i', 'Explain whether a user may do something', 'USER VERB [UNIT|MACHINE]', canI),
   ],
 }
 
 async function grant(context: AuthContext, user: string, roles: readonly string[]): Promise<number> {
-  const { fleet, signal, rules, confirm } = context
+  const { fleet, signal, rules, report } = context
   if (roles.length === 0) return printUsage(context, 'Name a role', `auth grant ${user} viewer`)
   const before = rules.users.find(({ name }) => name === user)?.roles ?? []
   await fleet.setRoles(user, [...new Set([...before, ...roles])], signal)
-  return confirm(
+  return report(
     `${user} has ${roles.join(', ')}.${rules.isOn ? '' : ' For a client certificate, roles apply after: fleetctl auth on'}`,
   )
 }
 
-async function revoke(context: AuthContext, user: string, roles: readonly string[]): Promise<number> {
+async function revoke(context: ConfirmingContext, user: string, roles: readonly string[]): Promise<number> {
   const before = context.rules.users.find(({ name }) => name === user)?.roles
   const missing = roles.find((role) => !before?.includes(role))
   // Check that the user exists, not that it has roles: a user may have a token and no role.
   if (before === undefined || missing !== undefined)
     return printErrorLines(context, `Nothing done: ${user} does not have ${missing ?? 'any role'}`)
   const left = roles.length === 0 ? [] : before.filter((role) => !roles.includes(role))
+  const effect =
+    left.length === 0 ? `Deletes ${user}, with all roles and credentials.` : `Takes ${roles.join(', ')} from ${user}.`
+  const ended = await confirm(context, context.flags, { effects: [effect], question: 'Revoke?' })
+  if (ended !== undefined) return ended
   await context.fleet.setRoles(user, left, context.signal)
-  return context.confirm(left.length === 0 ? `${user} has no role any more.` : `${user} still has ${left.join(', ')}.`)
+  return context.report(left.length === 0 ? `${user} has no role any more.` : `${user} still has ${left.join(', ')}.`)
 }
 
-async function createToken(context: AuthContext, user: string): Promise<number> {
-  const { io, fleet, signal, isJson, confirm } = context
+async function createToken(context: ConfirmingContext, user: string): Promise<number> {
+  const { io, fleet, signal, isJson, report } = context
+  const ended = await confirm(context, context.flags, previewCredential(context, user, 'token'))
+  if (ended !== undefined) return ended
   const { token } = await fleet.newToken(user, signal)
   printEndedLogins(context, user)
   if (isJson) printJson(io, { user, token })
-  return confirm(token)
+  return report(token)
 }
 
-async function setPassword(context: AuthContext, user: string, others: readonly string[]): Promise<number> {
+async function setPassword(context: ConfirmingContext, user: string, others: readonly string[]): Promise<number> {
   if (others.length > 0) return printUsage(context, 'Name only the user. The password is asked for, or read from stdin')
+  const ended = await confirm(context, context.flags, previewCredential(context, user, 'password'))
+  if (ended !== undefined) return ended
   await context.fleet.setPassword(user, await context.askPassword(`New password of ${user}: `), context.signal)
   printEndedLogins(context, user)
-  return context.confirm(`${user} has a new password.`)
+  return context.report(`${user} has a new password.`)
+}
+
+function previewCredential({ rules }: AuthContext, user: string, kind: 'token' | 'password'): Preview {
+  const { hasToken, hasPassword, sessionCount = 0 } = rules.users.find(({ name }) => name === user) ?? {}
+  const hasOne = kind === 'token' ? hasToken : hasPassword
+  return {
+    effects: [`${hasOne ? 'Replaces' : 'Sets'} the ${kind} of ${user}, and ends ${pluralize(sessionCount, 'login')}.`],
+    question: `Set a new ${kind}?`,
+    isHarmless: !hasOne && sessionCount === 0,
+  }
 }
 
 function printEndedLogins(context: AuthContext, user: string): void {
@@ -233,10 +280,10 @@ async function canI(context: AuthContext, user: string, others: readonly string[
   return isAllowed ? exitCodes.done : exitCodes.failed
 }
 
-async function whoami({ io, fleet, signal, isJson, confirm }: AuthContext): Promise<number> {
+async function whoami({ io, fleet, signal, isJson, report }: AuthContext): Promise<number> {
   const { name, roles } = await requireSupportedRoute('show who you are', fleet.whoami(signal))
   if (isJson) printJson(io, { name, roles })
-  return confirm(`${escapeInvisibleChars(name)}\t${escapeInvisibleChars(roles.join(', '))}`)
+  return report(`${escapeInvisibleChars(name)}\t${escapeInvisibleChars(roles.join(', '))}`)
 }
 
 async function list({ io, rules: { isOn, users }, isJson }: AuthContext): Promise<number> {

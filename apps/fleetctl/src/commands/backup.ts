@@ -1,10 +1,11 @@
 /** `fleetctl backup`: writes the store and the CA to one encrypted file, and prints its key. Not in the original. */
 
 import { statSync } from 'node:fs'
-import { booleanFlag, exitCodes } from '@cluster/cli'
+import { booleanFlag, confirm, confirmationFlags, exitCodes } from '@cluster/cli'
 import { writeFileAtomic } from '@cluster/fs'
 import { printErrorLines, printStderr, printUsage } from '../print/messages.ts'
 import { defineAuthorityCommand } from '../shared/authority-command.ts'
+import { keyRotationPreview } from '../shared/exposed-secrets.ts'
 
 export const command = defineAuthorityCommand('backup', {
   usage: '[FILE] | --nightly | key [--new]',
@@ -16,6 +17,7 @@ export const command = defineAuthorityCommand('backup', {
     { line: 'fleetctl backup cluster.backup', about: 'A backup now' },
   ],
   flags: {
+    ...confirmationFlags,
     nightly: booleanFlag({ help: "Make the member's nightly backup now" }),
     new: booleanFlag({
       help: 'With key: encrypt later backups, and secrets, for a new key. The earlier keys are printed after it',
@@ -27,6 +29,9 @@ export const command = defineAuthorityCommand('backup', {
     const { io, fleet, signal } = context
     if ((flags.new && file !== 'key') || (flags.nightly && file !== undefined))
       return printUsage(context, '--new needs "key", and --nightly takes no arguments', 'backup key --new')
+    if (flags.dryRun && !flags.new) return printUsage(context, '--dry-run needs --new', 'backup key --new --dry-run')
+    const ended = await confirm(context, flags, { ...keyRotationPreview, isHarmless: !flags.new })
+    if (ended !== undefined) return ended
     if (file === 'key')
       io.stdout.write(`${await (flags.new ? fleet.replaceBackupKey(signal) : fleet.backupKey(signal))}\n`)
     else if (flags.nightly) io.stdout.write(`${await fleet.saveBackup(signal)}\n`)

@@ -1,6 +1,6 @@
 /** `fleetctl brake`: shows or ends the pause in rescheduling after a mass loss of machines. Not in fleet 1.0. */
 
-import { exitCodes, printJson, wrapText } from '@cluster/cli'
+import { confirm, confirmationFlags, exitCodes, printJson, wrapText } from '@cluster/cli'
 import type { RescheduleBrakeStatus } from '@cluster/fleet-api'
 import { machineLabel, pluralize, readKnownMachines, withMachineLabels } from '@cluster/fleet-ops/internal'
 import { outputFlags } from '../flags.ts'
@@ -17,7 +17,7 @@ export const command = defineFleetCommand({
     { line: 'fleetctl brake', about: 'Is anything held back?' },
     { line: 'fleetctl brake release', about: 'The machines are permanently lost' },
   ],
-  flags: outputFlags,
+  flags: { ...confirmationFlags, ...outputFlags },
   completions: ['release', 'status'],
   errorPrefix: ({ args }) => `Error ${args[0] === 'release' ? 'releasing' : 'reading'} the brake: `,
   run: async (context, { args: [word = 'status', ...others], flags }) => {
@@ -31,14 +31,20 @@ export const command = defineFleetCommand({
       else io.stdout.write(renderBrake(brake, detectTextStyle(context, 'stdout', machines)))
       return exitCodes.done
     }
-    const isReleased = (await fleet.releaseBrake(signal)) === 'done' && brake.kind === 'held'
+    const isHeld = brake.kind === 'held'
+    const notHeld = 'The brake does not hold: there is nothing to release'
+    const effect = isHeld
+      ? `${pluralize(brake.wouldMove, 'unit')} may leave ${brake.lostMachines.map((id) => machineLabel(id, machines)).join(', ')}`
+      : notHeld
+    const ended = await confirm(context, flags, {
+      effects: [effect],
+      question: 'Release the brake?',
+      isHarmless: !isHeld,
+    })
+    if (ended !== undefined) return ended
+    const isReleased = (await fleet.releaseBrake(signal)) === 'done' && isHeld
     if (flags.output === 'json') printJson(io, { released: isReleased ? brake.lostMachines : [] })
-    else if (isReleased) {
-      const units = pluralize(brake.wouldMove, 'unit')
-      io.stdout.write(
-        `Released: ${units} may leave ${brake.lostMachines.map((id) => machineLabel(id, machines)).join(', ')}\n`,
-      )
-    } else io.stdout.write('The brake does not hold: there is nothing to release\n')
+    else io.stdout.write(`${isReleased ? `Released: ${effect}` : notHeld}\n`)
     return exitCodes.done
   },
 })

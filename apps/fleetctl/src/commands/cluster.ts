@@ -1,6 +1,14 @@
 /** `fleetctl cluster`: makes, joins, restores and repairs a cluster, and renews its certificates. Not in the original. */
 
-import { booleanFlag, type CommandGroup, exitCodes, integerFlag, stringFlag } from '@cluster/cli'
+import {
+  booleanFlag,
+  type CommandGroup,
+  confirm,
+  confirmationFlags,
+  exitCodes,
+  integerFlag,
+  stringFlag,
+} from '@cluster/cli'
 import { machineLabel, readCertifiedMachines, renewCertificates, rotateAuthority } from '@cluster/fleet-ops/internal'
 import type { CommandContext } from '../context.ts'
 import { printErrorLines, printStderr, printUsage } from '../print/messages.ts'
@@ -50,6 +58,7 @@ const restore = defineLocalSubcommand('cluster', {
   examples: [{ line: 'fleetctl cluster restore --key-file backup.key cluster.backup', about: 'On a new machine' }],
   flags: {
     ...machineFlags,
+    ...confirmationFlags,
     keyFile: stringFlag({ placeholder: 'FILE', help: 'What "fleetctl backup key" printed; default: ask for it' }),
     allowOldKey: booleanFlag({ help: 'Accept a backup that was made with a key that has been replaced since' }),
     force: booleanFlag({ help: 'Restore even if this machine is in a cluster; its data is moved aside' }),
@@ -66,7 +75,7 @@ const rejoin = defineLocalSubcommand('cluster', {
   summary: "Replace this member's copy of the store with a new one from the others",
   description:
     'For a member whose copy is lost, damaged or outdated. The old copy is moved aside, and units keep running. Needs root.',
-  flags: machineFlags,
+  flags: { ...machineFlags, ...confirmationFlags },
   argsMax: 0,
   run: async (context, { flags }) => await (await import('../setup/rescue.ts')).rejoin(context, flags),
 })
@@ -77,7 +86,7 @@ const recover = defineLocalSubcommand('cluster', {
   description:
     'Writes that this member never got are lost. It is refused while the other members have a quorum, or while one that\n' +
     'runs has more data. Needs root.',
-  flags: machineFlags,
+  flags: { ...machineFlags, ...confirmationFlags },
   argsMax: 0,
   run: async (context, { flags }) => await (await import('../setup/rescue.ts')).recover(context, flags),
 })
@@ -106,9 +115,12 @@ const rotateCa = defineAuthoritySubcommand('cluster', {
   name: 'rotate-ca',
   summary: 'Give the cluster a new CA, and each machine a new certificate',
   description: 'Cancels all join tokens. The cluster keeps working, and each step waits for every machine.',
-  flags: timeoutFlags,
+  flags: { ...confirmationFlags, ...timeoutFlags },
   argsMax: 0,
   run: async (context, { flags }) => {
+    const effects = ['Replaces the CA and every certificate, and cancels all join tokens.']
+    const ended = await confirm(context, flags, { effects, question: 'Rotate the CA?' })
+    if (ended !== undefined) return ended
     printStderr(context, 'Machines learn the new CA, get new certificates, and then forget the old CA.')
     const { isDone, pending } = await rotateAuthority(context, flags.timeout * 1000)
     const { certificates, machines } = await readCertifiedMachines(context)

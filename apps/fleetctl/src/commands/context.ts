@@ -1,9 +1,9 @@
 /** `fleetctl context`: lists, chooses and deletes the logins of `fleetctl login`. Not in the original. */
 
-import { type CommandGroup, defineCommand, exitCodes, printTable } from '@cluster/cli'
+import { type CommandGroup, confirm, confirmationFlags, defineCommand, exitCodes, printTable } from '@cluster/cli'
 import { contextsPath, localContextName } from '../choose-context.ts'
 import type { CommandContext } from '../context.ts'
-import { type Contexts, readContexts, requireContext, updateContexts, withoutContext } from '../files/contexts-file.ts'
+import { readContexts, requireContext, updateContexts, withoutContext } from '../files/contexts-file.ts'
 import { noLegendFlag, outputFlags } from '../flags.ts'
 import { printUsage } from '../print/messages.ts'
 
@@ -31,25 +31,36 @@ const list = defineCommand<CommandContext, typeof listFlags>({
   },
 })
 
-/** Declares a subcommand that changes the file for one name, and then prints `done`. */
-const changeCommand = (
-  verb: string,
-  summary: string,
-  change: (file: Contexts, name: string) => Contexts,
-  done: (name: string) => string,
-) => ({
-  name: verb,
-  summary,
-  ...defineCommand({
-    usage: 'NAME',
-    argsMax: 1,
-    run: async (context: CommandContext, { args: [name] }) => {
-      if (name === undefined) return printUsage(context, 'Name a context', `context ${verb} production`)
-      await updateContexts(contextsPath(context), (file) => change(file, name))
-      context.io.stdout.write(`${done(name)}\n`)
-      return exitCodes.done
-    },
-  }),
+const use = defineCommand({
+  usage: 'NAME',
+  argsMax: 1,
+  run: async (context: CommandContext, { args: [name] }) => {
+    if (name === undefined) return printUsage(context, 'Name a context', 'context use production')
+    await updateContexts(contextsPath(context), (file) => ({
+      ...file,
+      current: name === localContextName ? undefined : requireContext(file, name).name,
+    }))
+    context.io.stdout.write(`The current context is ${name}.\n`)
+    return exitCodes.done
+  },
+})
+
+const remove = defineCommand({
+  usage: 'NAME',
+  flags: confirmationFlags,
+  argsMax: 1,
+  run: async (context: CommandContext, { args: [name], flags }) => {
+    if (name === undefined) return printUsage(context, 'Name a context', 'context delete production')
+    const { user } = requireContext(readContexts(contextsPath(context)), name)
+    const effects = [`Deletes the login of ${user} to ${name} from this computer.`]
+    const ended = await confirm(context, flags, { effects, question: 'Delete the context?' })
+    if (ended !== undefined) return ended
+    await updateContexts(contextsPath(context), (file) => withoutContext(file, name))
+    context.io.stdout.write(
+      `Deleted the context ${name}. Copies of its token stay valid until they expire, or "fleetctl auth end ID".\n`,
+    )
+    return exitCodes.done
+  },
 })
 
 export const command: CommandGroup<CommandContext> = {
@@ -63,18 +74,7 @@ export const command: CommandGroup<CommandContext> = {
   defaultSubcommand: 'list',
   subcommands: [
     { name: 'list', summary: 'List the contexts', ...list },
-    changeCommand(
-      'use',
-      'Choose the current context',
-      (file, name) => ({ ...file, current: name === localContextName ? undefined : requireContext(file, name).name }),
-      (name) => `The current context is ${name}.`,
-    ),
-    changeCommand(
-      'delete',
-      'Delete a context without asking its cluster; "logout" also ends the login',
-      (file, name) => withoutContext(file, requireContext(file, name).name),
-      (name) =>
-        `Deleted the context ${name}. Copies of its token stay valid until they expire, or "fleetctl auth end ID".`,
-    ),
+    { name: 'use', summary: 'Choose the current context', ...use },
+    { name: 'delete', summary: 'Delete a context without asking its cluster; "logout" also ends the login', ...remove },
   ],
 }

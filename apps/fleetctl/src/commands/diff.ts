@@ -1,7 +1,7 @@
 /** `fleetctl diff`: the plan of `apply` alone, with the exit codes of diff(1). Not in the original. */
 import { printJson } from '@cluster/cli'
 import { textOrJsonFlag } from '../applications/application-command.ts'
-import { nameFlag, planDirectory, printPlan, printRefusals } from '../applications/plan-directory.ts'
+import { nameFlag, planDirectory, printRefusals, renderDirectoryPlan } from '../applications/plan-directory.ts'
 import { hasDifferences } from '../applications/plan-text.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printUsage } from '../print/messages.ts'
@@ -25,7 +25,7 @@ export const command = defineFleetCommand({
     // A diff needs only the right to read.
     const refusals = plan.refusals.filter(({ kind }) => kind !== 'forbidden')
     if (flags.output === 'json') printJson(context.io, { ...plan, refusals, differs: hasDifferences(plan) })
-    else await printPlan(context, planned.value, 'stdout', Infinity)
+    else context.io.stdout.write(await renderDirectoryPlan(context, planned.value, Infinity))
     await printRefusals(context, planned.value, refusals)
     if (refusals.some(({ kind }) => kind !== 'failed-before')) return diffExitCodes.error
     return hasDifferences(plan) ? diffExitCodes.different : diffExitCodes.same

@@ -1,6 +1,17 @@
 /** `fleetctl drain`: previews the moves, asks for confirmation, and moves units off machines. Not in the original. */
 
-import { booleanFlag, exitCodes, type FlagValues, numberFlag, outputFlag, printJson, startProgress } from '@cluster/cli'
+import {
+  booleanFlag,
+  confirm,
+  confirmationFlags,
+  exitCodes,
+  type FlagValues,
+  numberFlag,
+  outputFlag,
+  type Preview,
+  printJson,
+  startProgress,
+} from '@cluster/cli'
 import {
   type DrainResult,
   drain as drainAndWait,
@@ -23,7 +34,7 @@ import {
   shellQuoted,
 } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
-import { fullIdsFlag, machineCompletionArgs, showAllFlag, yesFlag } from '../flags.ts'
+import { fullIdsFlag, machineCompletionArgs, showAllFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printFailure, printStderr, printUsage, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
 import { printAbortedWait } from '../print/progress.ts'
@@ -48,7 +59,7 @@ const drainFlags = {
   full: fullIdsFlag,
   output: outputFlag,
   timeout: numberFlag({ placeholder: 'SECONDS', default: 300, help: 'Wait at most this long (0 = no limit)' }),
-  yes: yesFlag,
+  ...confirmationFlags,
 }
 
 export const command = defineFleetCommand({
@@ -66,7 +77,7 @@ export const command = defineFleetCommand({
   completionsFrom: machineCompletionArgs,
   errorPrefix: 'Error reading the cluster: ',
   run: async (context, { args, flags }) => {
-    const { io, fleet, signal } = context
+    const { fleet, signal } = context
     if (args.length === 0) return printUsage(context, 'Name one machine or more', 'drain 1a000000')
     if (flags.timeout < 0) return printUsage(context, '--timeout is a number of seconds, 0 for no limit')
     const [snapshot] = await Promise.all([
@@ -78,29 +89,20 @@ export const command = defineFleetCommand({
     )
     const named = ids.map((id) => machineLabel(id, snapshot.knownMachines, flags)).join(', ')
     const drain = { context, flags, snapshot, ids, named, expected: previewDrain(snapshot, ids) }
-    if (flags.output === 'table') {
-      const style = { ...detectTextStyle(context, 'stdout', snapshot.knownMachines, flags), isDrain: true }
-      io.stdout.write(`Draining ${named}\n\n${renderWhatIfReport(drain.expected, style)}\n`)
-    }
-    return flags.yes || (await confirm(drain)) ? await carryOut(drain) : exitCodes.failed
+    return (await confirm(context, flags, previewOf(drain))) ?? (await carryOut(drain))
   },
 })
 
-async function confirm({ context: { io, ask }, named, expected }: Drain): Promise<boolean> {
-  if (!io.stderr.isTerminal) {
-    io.stderr.write('Nothing done: there is no terminal to confirm on\nAdd --yes to go ahead\n')
-    return false
-  }
+function previewOf({ context, flags, snapshot, ids, named, expected }: Drain): Preview {
+  const style = { ...detectTextStyle(context, 'stdout', snapshot.knownMachines, flags), isDrain: true }
   const stays = expected.unplaced.length
   const rest = stays === 0 ? '' : `, ${pluralize(stays, 'unit')} cannot`
   const moves = `${pluralize(expected.moves.length, 'unit')} ${expected.moves.length === 1 ? 'moves' : 'move'}`
-  const answer = await ask(`Drain ${named}? ${moves}${rest} [y/N] `).catch((error: unknown) => {
-    io.stderr.write('\nNothing done\n')
-    throw error
-  })
-  if (/^y(es)?$/i.test(answer.trim())) return true
-  io.stderr.write('Nothing done\n')
-  return false
+  return {
+    plan: `Draining ${named}\n\n${renderWhatIfReport(expected, style)}\n`,
+    question: `Drain ${named}? ${moves}${rest}`,
+    json: { machines: ids, expected: whatIfReportToJson(expected, snapshot.machines) },
+  }
 }
 
 async function carryOut(drain: Drain): Promise<number> {

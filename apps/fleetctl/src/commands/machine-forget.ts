@@ -1,6 +1,6 @@
 /** `fleetctl machine forget`: removes a lost machine from a cluster without certificates. Not in the original. */
 
-import { exitCodes } from '@cluster/cli'
+import { confirm, confirmationFlags, exitCodes } from '@cluster/cli'
 import { isFleetApiError } from '@cluster/fleet-api'
 import { findMachine, machineLabel, readKnownMachines } from '@cluster/fleet-ops/internal'
 import { defineFleetCommand } from '../fleet-command.ts'
@@ -16,14 +16,22 @@ export const forget = {
       'Removes its name, labels and cordon, and lets its units move at once. If it starts again, it is a new machine.\n' +
       'For a machine with a certificate, use "fleetctl machine revoke".',
     examples: [{ line: 'fleetctl machine forget m3', about: 'This machine is permanently gone' }],
-    flags: {},
+    flags: confirmationFlags,
     argsMax: 1,
     errorPrefix: 'Error forgetting the machine: ',
-    run: async (context, { args: [wanted] }) => {
+    run: async (context, { args: [wanted], flags }) => {
       if (wanted === undefined) return printUsage(context, 'Name a machine', 'machine forget m3')
       const machines = await readKnownMachines(context)
       const { id } = unwrapOrThrow('Nothing done: ', findMachine(wanted, machines))
       const homes = await describeHomesOn(context, [id], machines)
+      const ended = await confirm(context, flags, {
+        effects: [
+          `Deletes the name, labels and cordon of ${machineLabel(id, machines)}. Its units move at once.`,
+          ...homes,
+        ],
+        question: 'Forget it?',
+      })
+      if (ended !== undefined) return ended
       try {
         await requireSupportedRoute('forget a machine', context.fleet.forgetMachine(id, context.signal))
       } catch (error) {

@@ -1,6 +1,6 @@
 /** `fleetctl machine label`: changes a machine's labels, after it has shown what that does to units. Not in the original. */
 
-import { booleanFlag, exitCodes, renderLines } from '@cluster/cli'
+import { confirm, confirmationFlags, exitCodes, renderLines } from '@cluster/cli'
 import { type MachinesById, readSnapshot } from '@cluster/fleet-ops'
 import {
   findMachine,
@@ -9,9 +9,9 @@ import {
   parseLabelChanges,
   previewLabelChanges,
 } from '@cluster/fleet-ops/internal'
-import { machineCompletionArgs, yesFlag } from '../flags.ts'
+import { machineCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printErrorLines, printUsage, unwrapOrThrow } from '../print/messages.ts'
+import { printUsage, unwrapOrThrow } from '../print/messages.ts'
 
 export const label = {
   name: 'label',
@@ -19,17 +19,17 @@ export const label = {
   ...defineFleetCommand({
     usage: '[--dry-run] [--yes] MACHINE KEY=VALUE|KEY-...',
     description:
-      'First shows which units start, move or stop. On a terminal, it asks before a running unit moves or stops.\n' +
+      'First shows which units start, move or stop, and asks if there are any.\n' +
       'Labels are kept in the cluster, and override "metadata" in the fleet.conf of the machine.',
     examples: [
       { line: 'fleetctl machine label m2 disk=ssd', about: 'Units with MachineMetadata=disk=ssd may run there' },
       { line: 'fleetctl machine label --dry-run m2 disk-', about: 'What happens without this label?' },
     ],
-    flags: { dryRun: booleanFlag({ help: 'Show the effect, and change nothing' }), yes: yesFlag },
+    flags: confirmationFlags,
     completionsFrom: machineCompletionArgs,
     errorPrefix: 'Error labelling the machine: ',
     run: async (context, { args: [wanted, ...labels], flags }) => {
-      const { io, fleet, ask, signal } = context
+      const { io, fleet, signal } = context
       if (wanted === undefined || labels.length === 0)
         return printUsage(context, 'Name a machine, and KEY=VALUE or KEY-', 'machine label m2 disk=ssd')
       const snapshot = await readSnapshot(fleet, signal)
@@ -41,21 +41,18 @@ export const label = {
         if (kind === 'remove' && !Object.hasOwn(metadata, key)) io.stderr.write(`${name} has no label ${key}\n`)
       const impact = previewLabelChanges(snapshot, id, changes.value)
       const effects = effectLines(impact, name, snapshot.knownMachines)
-      io.stdout.write(renderLines(effects.length === 0 ? ['No unit starts, moves or stops.'] : effects))
-      if (flags.dryRun) return exitCodes.done
-      if (isDisruptive(impact) && io.stderr.isTerminal && !flags.yes) {
-        if (!/^y(es)?$/i.test((await ask(`Change the labels of ${name}? [y/N] `)).trim()))
-          return printErrorLines(context, 'Nothing done')
-      }
+      const ended = await confirm(context, flags, {
+        plan: renderLines(effects.length === 0 ? ['No unit starts, moves or stops.'] : effects),
+        question: `Change the labels of ${name}?`,
+        isHarmless: effects.length === 0,
+      })
+      if (ended !== undefined) return ended
       await fleet.changeMetadata(changes.value, signal)
       io.stdout.write(`Machine ${name} labelled: ${labels.join(' ')}\n`)
       return exitCodes.done
     },
   }),
 }
-
-const isDisruptive = ({ moves, unplaced, globalsStopped }: LabelImpact): boolean =>
-  moves.some(({ from }) => from !== undefined) || unplaced.length + globalsStopped.length > 0
 
 const effectLines = (impact: LabelImpact, name: string, machines: MachinesById): readonly string[] => [
   ...impact.unplaced.map(({ unit }) => `${unit} stops, and no other machine can run it`),

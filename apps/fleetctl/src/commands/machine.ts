@@ -1,6 +1,14 @@
 /** `fleetctl machine`: revokes, replaces and readdresses machines, and lists their certificates. Not in the original. */
 
-import { type CommandGroup, exitCodes, printTable, stringFlag } from '@cluster/cli'
+import {
+  type CommandGroup,
+  confirm,
+  confirmationFlags,
+  exitCodes,
+  type Preview,
+  printTable,
+  stringFlag,
+} from '@cluster/cli'
 import {
   type CertifiedMachines,
   findCertifiedMachines,
@@ -11,7 +19,7 @@ import {
   waitForRevocations,
 } from '@cluster/fleet-ops/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
-import { machineCompletionArgs, noLegendFlag, outputFlags, yesFlag } from '../flags.ts'
+import { machineCompletionArgs, noLegendFlag, outputFlags } from '../flags.ts'
 import { joinLine } from '../print/join-line.ts'
 import { printErrorLines, printStderr, printUsage, unwrapOrThrow } from '../print/messages.ts'
 import { defineLocalSubcommand, machineFlags } from '../setup/local-command.ts'
@@ -21,25 +29,36 @@ import { describeHomesOn } from '../shared/homes.ts'
 import { forget } from './machine-forget.ts'
 import { label } from './machine-label.ts'
 
+/** Warns of the data on these machines, and returns the preview of their revocation. */
+async function previewRevocation(
+  context: FleetContext,
+  ids: readonly string[],
+  { machines }: CertifiedMachines,
+  token = '',
+): Promise<Preview> {
+  printStderr(context, ...(await describeHomesOn(context, ids, machines)))
+  const effects = ids.map((id) => {
+    const machine = machines.get(id)
+    return `Revokes ${machineLabel(id, machines)}${machine && isMachineUp(machine) ? ', which is still up' : ''}.`
+  })
+  return {
+    effects: token === '' ? effects : [`Cancels the token ${token}.`, ...effects],
+    question: 'A revoked machine cannot come back. Revoke?',
+  }
+}
+
 /** Revokes machines, and waits until the cluster has confirmed it. Returns the exit code. */
 async function revokeMachines(
   context: FleetContext,
   ids: readonly string[],
   { certificates, machines }: CertifiedMachines,
-  { keep, yes }: { readonly keep: 'nothing' | 'identity'; readonly yes: boolean },
+  keep: 'nothing' | 'identity',
 ): Promise<number> {
   const { io, fleet, signal } = context
   const namesOf = (some: readonly string[]): string => some.map((id) => machineLabel(id, machines)).join(', ')
   const running = [...machines.values()].flatMap((machine) =>
     ids.includes(machine.id) && isMachineUp(machine) ? machine.id : [],
   )
-  printStderr(context, ...(await describeHomesOn(context, ids, machines)))
-  if (running.length > 0 && !yes && (await context.host.hasTerminal())) {
-    const answer = await context.ask(
-      `Still up: ${namesOf(running)}. A revoked machine cannot come back. Revoke? [y/N] `,
-    )
-    if (!/^y(es)?$/i.test(answer.trim())) return printErrorLines(context, 'Nothing done')
-  }
   // Machines that are down go first: the store may need the vote of one that is up.
   for (const id of [...ids.filter((one) => !running.includes(one)), ...running])
     await fleet.revokeMachine(id, { keep }, signal)
@@ -88,22 +107,28 @@ const revoke = defineAuthoritySubcommand('machine', {
   ],
   flags: {
     token: stringFlag({ placeholder: 'ID', help: 'Cancel this token, and revoke all machines that joined with it' }),
-    yes: yesFlag,
+    ...confirmationFlags,
   },
   completionsFrom: machineCompletionArgs,
-  run: async (context, { args, flags: { token, yes } }) => {
+  run: async (context, { args, flags }) => {
+    const { token } = flags
     if ((token === '') === (args.length === 0))
       return printUsage(context, 'Name machines, or a token', 'machine revoke m3')
     if (!/^([\da-f]{8})?$/.test(token))
       return printUsage(context, 'The ID of a token has 8 hex digits', 'machine certificates')
+    const choose = ({ machines, certificates }: CertifiedMachines) =>
+      token === ''
+        ? unwrapOrThrow('Nothing done: ', findCertifiedMachines(args, machines))
+        : certificates.flatMap((one) => (one.token === token ? one.machineId : []))
+    const before = await readCertifiedMachines(context)
+    const ended = await confirm(context, flags, await previewRevocation(context, choose(before), before, token))
+    if (ended !== undefined) return ended
     const isCancelled = token !== '' && (await context.fleet.cancelJoinToken(token, context.signal)) === 'done'
     if (isCancelled) context.io.stdout.write(`Token ${token} cancelled\n`)
-    const certified = await readCertifiedMachines(context)
-    const ids =
-      token === ''
-        ? unwrapOrThrow('Nothing done: ', findCertifiedMachines(args, certified.machines))
-        : certified.certificates.flatMap((one) => (one.token === token ? one.machineId : []))
-    if (ids.length > 0) return await revokeMachines(context, ids, certified, { keep: 'nothing', yes })
+    // More machines may have joined with the token until now.
+    const certified = token === '' ? before : await readCertifiedMachines(context)
+    const ids = choose(certified)
+    if (ids.length > 0) return await revokeMachines(context, ids, certified, 'nothing')
     return isCancelled
       ? exitCodes.done
       : printErrorLines(
@@ -120,14 +145,16 @@ const replace = defineAuthoritySubcommand('machine', {
   description:
     'The new machine gets its role, its ID and its labels, and so the units that only it can run. The line is valid for a day.',
   examples: [{ line: 'fleetctl machine replace m3', about: 'Its disk is lost, or it was reinstalled' }],
-  flags: { yes: yesFlag },
+  flags: confirmationFlags,
   completionsFrom: machineCompletionArgs,
   argsMax: 1,
-  run: async (context, { args, flags: { yes } }) => {
+  run: async (context, { args, flags }) => {
     if (args.length === 0) return printUsage(context, 'Name a machine', 'machine replace m3')
     const certified = await readCertifiedMachines(context)
     const replaces = [...unwrapOrThrow('Nothing done: ', findCertifiedMachines(args, certified.machines))]
-    const exit = await revokeMachines(context, replaces, certified, { keep: 'identity', yes })
+    const ended = await confirm(context, flags, await previewRevocation(context, replaces, certified))
+    if (ended !== undefined) return ended
+    const exit = await revokeMachines(context, replaces, certified, 'identity')
     if (exit !== exitCodes.done) return exit
     const token = await context.fleet.createJoinToken({ minutes: 24 * 60, uses: 1, replaces }, context.signal)
     printStderr(context, 'Paste this line on the new machine:')

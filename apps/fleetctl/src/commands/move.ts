@@ -1,6 +1,17 @@
 /** `fleetctl move`: moves a unit to another machine within its group's budget. Not in the original. */
 
-import { booleanFlag, choiceFlag, exitCodes, type FlagValues, numberFlag, printJson, startProgress } from '@cluster/cli'
+import {
+  booleanFlag,
+  choiceFlag,
+  confirm,
+  confirmationFlags,
+  exitCodes,
+  type FlagValues,
+  numberFlag,
+  type Preview,
+  printJson,
+  startProgress,
+} from '@cluster/cli'
 import { isFleetApiError } from '@cluster/fleet-api'
 import {
   type FleetSnapshot,
@@ -25,11 +36,19 @@ import { indexCompanions } from '@cluster/scheduler/internal'
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printErrorLines, printStderr, printUsage, requireSupportedRoute, unwrapOrThrow } from '../print/messages.ts'
+import {
+  FleetctlError,
+  printErrorLines,
+  printStderr,
+  printUsage,
+  requireSupportedRoute,
+  unwrapOrThrow,
+} from '../print/messages.ts'
 import { printAbortedWait } from '../print/progress.ts'
 import { createWaitPrinter, renderLeftData } from '../print/step-progress.ts'
 
 const moveFlags = {
+  ...confirmationFlags,
   force: booleanFlag({ help: 'Do not wait for other members of its group that are unavailable' }),
   full: fullIdsFlag,
   leaveData: booleanFlag({ help: 'Move it even though its data stays behind; a sticky unit gets a new home' }),
@@ -79,11 +98,27 @@ export const command = defineFleetCommand({
   },
 })
 
+async function previewMove({ context, flags, snapshot, name }: Move, to: string | undefined): Promise<Preview> {
+  const request = { kind: 'move', to, leavesData: flags.leaveData, isDryRun: true } as const
+  const plan = await context.fleet.requestStep(name, request, context.signal)
+  if (plan === 'no-such-unit') throw new FleetctlError('fleetctl/refused', `Unit ${name} does not exist.`)
+  const label = (id: string | undefined) =>
+    id === undefined ? 'any machine' : machineLabel(id, snapshot.knownMachines, flags)
+  const stays = plan.from === plan.to
+  const effect = stays
+    ? `stays on ${label(plan.to)}`
+    : `moves from ${label(plan.from)} to ${label(plan.to)}${flags.leaveData ? ', without its data' : ''}`
+  return {
+    effects: [name, ...plan.companions].map((unit) => `${unit} ${effect}`),
+    question: `Move ${name}?`,
+    isHarmless: stays,
+    json: { unit: name, machine: plan.to ?? null },
+  }
+}
+
 /** Returns the result, or the exit code of a move that was refused or whose wait was cut short. */
-async function carryOut(
-  { context, flags, snapshot, name }: Move,
-  to: string | undefined,
-): Promise<MoveResult | number> {
+async function carryOut(move: Move, to: string | undefined): Promise<MoveResult | number> {
+  const { context, flags, snapshot, name } = move
   const { knownMachines } = snapshot
   const progress = startProgress(context.io, context.clock)
   const printWaits = createWaitPrinter(context, progress, knownMachines)
@@ -91,6 +126,8 @@ async function carryOut(
   const options = { snapshot, to, leavesData: flags.leaveData, isForced: flags.force, timeoutMs }
   let isRequested = false
   try {
+    const ended = await confirm(context, flags, () => previewMove(move, to))
+    if (ended !== undefined) return ended
     return await runOperation(moveUnit(context, name, options), (event) => {
       isRequested = true
       if (event.kind === 'moving') {

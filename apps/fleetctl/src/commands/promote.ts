@@ -1,4 +1,7 @@
 /** `fleetctl promote`: ends the pause of a canary, and watches the rest of the update. Not in the original. */
+
+import { confirm, confirmationFlags } from '@cluster/cli'
+import { joinTruncated, membersOf } from '@cluster/fleet-ops/internal'
 import { applicationNameOf } from '../applications/application-argument.ts'
 import {
   applicationCompletionArgs,
@@ -13,12 +16,28 @@ export const command = defineFleetCommand({
   usage: 'APPLICATION/',
   description: 'With Canary=N in [X-Fleet], an update pauses when N members have passed. This updates the others.',
   examples: [{ line: 'fleetctl promote shop/', about: 'The canary is healthy; "rollback" if it is not' }],
-  flags: watchFlags,
+  flags: { ...confirmationFlags, ...watchFlags },
   completionsFrom: applicationCompletionArgs,
   errorPrefix: 'Error promoting: ',
   run: async (context, { args: [arg, ...rest], flags }) => {
     if (arg === undefined || rest.length > 0) return printUsage(context, 'Name one application', 'promote shop/')
     const name = applicationNameOf(arg)
+    const ended = await confirm(context, flags, async () => {
+      const status = await askToChange(context, name, context.fleet.getApplication(name, context.signal), flags)
+      const units = membersOf(status).flatMap(({ unit, revision }) => (revision === status.wanted ? [] : unit))
+      const effect =
+        status.state === 'paused'
+          ? `Updates to revision ${status.wanted}: ${joinTruncated([...new Set(units)], 10) || 'no further unit'}`
+          : `${name} is not paused for a canary: its state is ${status.state}`
+      return {
+        effects: [effect],
+        question: `Promote ${name}?`,
+        // fleetd refuses in all other states. A rolling update may pause at any moment.
+        isHarmless: status.state !== 'paused' && status.state !== 'rolling',
+        json: { application: name, plan: null, status },
+      }
+    })
+    if (ended !== undefined) return ended
     const revision = await askToChange(context, name, context.fleet.promoteApplication(name, context.signal), flags)
     return await followApplication(context, name, { kind: 'revision', revision }, flags)
   },

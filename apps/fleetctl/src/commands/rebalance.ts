@@ -1,6 +1,8 @@
 /** `fleetctl rebalance`: shows the best layout within a few moves, and has the leader make them. Not in the original. */
 import {
   booleanFlag,
+  confirm,
+  confirmationFlags,
   exitCodes,
   type FlagValues,
   integerFlag,
@@ -26,7 +28,7 @@ import {
 import { renderAmount } from '@cluster/unit-file/internal'
 import { watchFlags } from '../applications/application-command.ts'
 import type { FleetContext } from '../context.ts'
-import { fullIdsFlag, yesFlag } from '../flags.ts'
+import { fullIdsFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
 import { printAbortedWait } from '../print/progress.ts'
@@ -34,10 +36,9 @@ import { createWaitPrinter } from '../print/step-progress.ts'
 
 const rebalanceFlags = {
   cancel: booleanFlag({ help: 'Withdraw the moves that have not begun' }),
-  dryRun: booleanFlag({ help: 'Only show the plan' }),
   full: fullIdsFlag,
   maxMoves: integerFlag({ default: defaultRebalanceMoves, help: 'Move at most N units' }),
-  yes: yesFlag,
+  ...confirmationFlags,
   ...watchFlags,
 }
 
@@ -49,7 +50,7 @@ type Run = {
 
 /** `--output json` prints this. Scripts rely on its keys. */
 type Report = Partial<Omit<FleetRebalancePlan, 'moves'>> & {
-  readonly outcome: 'balanced' | 'planned' | 'refused' | 'under-way' | 'done' | 'incomplete'
+  readonly outcome: 'balanced' | 'refused' | 'under-way' | 'done' | 'incomplete'
   readonly moves: readonly (FleetRebalancePlan['moves'][number] & {
     readonly outcome?: RebalanceMoveOutcome['outcome'] | undefined
   })[]
@@ -114,25 +115,20 @@ async function cancel(run: Run): Promise<number> {
 
 async function start(run: Run, plan: FleetRebalancePlan): Promise<number> {
   const { context, flags, machines } = run
-  const { io, fleet, signal } = context
+  const { fleet, signal } = context
   if (plan.moves.length === 0) {
     const limit = `Nothing to gain within ${pluralize(flags.maxMoves, 'move')}; a higher --max-moves finds a better layout.`
     say(run, plan.isLimited ? limit : 'Nothing to move: no layout within the rules is more even.')
     return finish(run, { outcome: 'balanced', ...plan })
   }
-  const mayAsk = !flags.yes && !flags.dryRun && (await context.host.hasTerminal())
-  if (flags.output === 'text' || mayAsk) io[flags.output === 'text' ? 'stdout' : 'stderr'].write(renderPlan(run, plan))
-  if (flags.dryRun || !(flags.yes || mayAsk)) {
-    if (!flags.dryRun) printStderr(context, 'Nothing done; add --yes to make these moves.')
-    return finish(run, { outcome: 'planned', ...plan })
-  }
-  const refuse = (line: string) => finish(run, { outcome: 'refused', ...plan }, printErrorLines(context, line))
-  if (mayAsk && !/^y(es)?$/i.test((await context.ask('\nRebalance? [y/N] ')).trim())) return refuse('Nothing done')
+  const ended = await confirm(context, flags, { plan: renderPlan(run, plan), question: '\nRebalance?', json: plan })
+  if (ended !== undefined) return ended
   try {
     await fleet.startRebalance({ moves: plan.moves }, signal)
   } catch (error) {
     if (!isFleetApiError(error) || error.answer?.status !== 409) throw error
-    return refuse(`Refused: ${withMachineLabels(error.answer.message, machines, flags)}`)
+    printStderr(context, `Refused: ${withMachineLabels(error.answer.message, machines, flags)}`)
+    return finish(run, { outcome: 'refused', ...plan }, exitCodes.failed)
   }
   say(run, '')
   return await follow(run, plan)

@@ -1,5 +1,15 @@
 /** `fleetctl reboot`: shows the reboot queue, adds machines to it, or takes them out. Not in the original. */
-import { booleanFlag, exitCodes, type FlagValues, numberFlag, outputFlag, printJson, printTable } from '@cluster/cli'
+import {
+  booleanFlag,
+  confirm,
+  confirmationFlags,
+  exitCodes,
+  type FlagValues,
+  numberFlag,
+  outputFlag,
+  printJson,
+  printTable,
+} from '@cluster/cli'
 import { type FleetReboot, isFleetApiError } from '@cluster/fleet-api'
 import { type MachineDetails, type MachinesById, runOperation } from '@cluster/fleet-ops'
 import {
@@ -16,7 +26,7 @@ import {
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
-import { machineCompletionArgs, noBlockFlag, noLegendFlag, yesFlag } from '../flags.ts'
+import { machineCompletionArgs, noBlockFlag, noLegendFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import {
   printErrorLines,
@@ -38,7 +48,7 @@ const rebootFlags = {
   noLegend: noLegendFlag,
   output: outputFlag,
   timeout: numberFlag({ placeholder: 'SECONDS', default: 0, min: 0, help: 'Wait at most this long (0 = no limit)' }),
-  yes: yesFlag,
+  ...confirmationFlags,
 }
 
 type Call = {
@@ -66,6 +76,7 @@ export const command = defineFleetCommand({
     if (flags.all && args.length > 0) return printUsage(context, 'Name machines, or say --all', 'reboot --all')
     if (!hasTargets && (flags.cancel || flags.force || flags.yes || flags.noBlock))
       return printUsage(context, 'Name one machine or more, or say --all', 'reboot m1')
+    if (flags.cancel && flags.dryRun) return printUsage(context, 'Give one of --cancel and --dry-run')
     const [queue, machines] = await Promise.all([
       requireSupportedRoute('reboot', context.fleet.listReboots(context.signal)),
       readKnownMachines(context),
@@ -159,7 +170,7 @@ async function cancel(call: Call, queue: readonly FleetReboot[], ids: readonly s
 
 async function reboot(call: Call, targets: readonly MachineDetails[]): Promise<number> {
   const { context, flags } = call
-  const { io, fleet, signal, ask } = context
+  const { io, fleet, signal } = context
   const ownBootId = await context.host.bootId()
   const own = targets.find(({ bootId }) => bootId === ownBootId)?.id
   // This machine goes as late as possible, so that the command sees most of the reboots.
@@ -173,10 +184,12 @@ async function reboot(call: Call, targets: readonly MachineDetails[]): Promise<n
   try {
     const { warnings } = await request({ isForced: flags.force, isDryRun: true })
     printStderr(context, ...warnings.map((warning) => `Warning: ${warning}`))
-    if (!flags.yes && io.stderr.isTerminal) {
-      const answer = await ask(`Reboot ${labelsOf(call, ids)}${second === undefined ? '' : ', in turn'}? [y/N] `)
-      if (!/^y(es)?$/i.test(answer.trim())) return printErrorLines(context, 'Nothing done')
-    }
+    const ended = await confirm(context, flags, {
+      effects: ids.map((id) => `${labelOf(call, id)} is drained, and reboots`),
+      question: `Reboot ${labelsOf(call, ids)}${second === undefined ? '' : ', in turn'}?`,
+      json: { machines: ids, warnings },
+    })
+    if (ended !== undefined) return ended
     await request({ isForced: flags.force })
   } catch (error) {
     if (!isFleetApiError(error) || error.answer?.status !== 409) throw error

@@ -1,5 +1,5 @@
 /** `fleetctl rollback`: makes a new revision from an earlier one, and watches the update. Not in the original. */
-import { integerFlag } from '@cluster/cli'
+import { confirm, confirmationFlags, integerFlag } from '@cluster/cli'
 import { readKnownMachinesOrNone } from '@cluster/fleet-ops/internal'
 import { applicationNameOf } from '../applications/application-argument.ts'
 import {
@@ -7,6 +7,7 @@ import {
   askToChange,
   followApplication,
   forceFlag,
+  previewOfPlan,
   watchFlags,
 } from '../applications/application-command.ts'
 import { renderPlan } from '../applications/plan-text.ts'
@@ -26,19 +27,29 @@ export const command = defineFleetCommand({
   flags: {
     force: forceFlag,
     to: integerFlag({ placeholder: 'REVISION', help: 'Go back to this revision' }),
+    ...confirmationFlags,
     ...watchFlags,
   },
   completionsFrom: applicationCompletionArgs,
   errorPrefix: 'Error rolling back: ',
   run: async (context, { args: [arg, ...rest], flags }) => {
-    const { io, fleet, signal } = context
+    const { fleet, signal } = context
     if (arg === undefined || rest.length > 0 || flags.to < 0)
       return printUsage(context, 'Name one application', 'rollback --to 5 shop/')
     const name = applicationNameOf(arg)
     const machines = await readKnownMachinesOrNone(context)
-    const request = { to: flags.to || undefined, isForced: flags.force }
-    const plan = await askToChange(context, name, fleet.rollBackApplication(name, request, signal), flags)
-    if (flags.output === 'text') io.stdout.write(`${renderPlan(plan, detectTextStyle(context, 'stdout', machines))}\n`)
+    const rollBack = (options: { readonly isDryRun: true } | { readonly basedOn: number }) => {
+      const request = { ...options, to: flags.to || undefined, isForced: flags.force }
+      return askToChange(context, name, fleet.rollBackApplication(name, request, signal), flags)
+    }
+    const expected = await rollBack({ isDryRun: true })
+    const ended = await confirm(context, flags, {
+      ...previewOfPlan(expected),
+      plan: `${renderPlan(expected, detectTextStyle(context, 'stdout', machines))}\n`,
+      question: 'Roll back?',
+    })
+    if (ended !== undefined) return ended
+    const plan = await rollBack({ basedOn: expected.basedOn })
     return await followApplication(context, name, { kind: 'revision', revision: plan.revision, plan }, flags)
   },
 })

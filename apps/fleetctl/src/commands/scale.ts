@@ -1,11 +1,20 @@
 /** `fleetctl scale`: sets the number of instances of an application's template. Not in the original. */
-import { booleanFlag } from '@cluster/cli'
-import { pluralize } from '@cluster/fleet-ops/internal'
+
+import { booleanFlag, confirm, confirmationFlags } from '@cluster/cli'
+import { pluralize, readKnownMachinesOrNone } from '@cluster/fleet-ops/internal'
 import { nearestWord } from '@cluster/prelude/internal'
 import { withDefaultServiceSuffix } from '@cluster/unit-file/internal'
-import { askToChange, followApplication, printResultJson, watchFlags } from '../applications/application-command.ts'
+import {
+  askToChange,
+  followApplication,
+  previewOfPlan,
+  printResultJson,
+  watchFlags,
+} from '../applications/application-command.ts'
+import { renderGroups } from '../applications/plan-text.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printUsage, requireSupportedRoute } from '../print/messages.ts'
+import { detectTextStyle } from '../print/text-style.ts'
 
 export const command = defineFleetCommand({
   usage: 'TEMPLATE COUNT',
@@ -13,7 +22,11 @@ export const command = defineFleetCommand({
     'For a template with Replicas= in an application. The count applies until a revision changes that line.\n' +
     'Waits until the new instances are ready, or the surplus ones have stopped. No other instance restarts.',
   examples: [{ line: 'fleetctl scale web@ 5', about: 'Run web@1 to web@5' }],
-  flags: { force: booleanFlag({ help: 'Continue even if an instance fits on no machine' }), ...watchFlags },
+  flags: {
+    force: booleanFlag({ help: 'Continue even if an instance fits on no machine' }),
+    ...confirmationFlags,
+    ...watchFlags,
+  },
   errorPrefix: 'Error scaling: ',
   run: async (context, { args: [arg, count = '', ...rest], flags }) => {
     const { io, fleet, signal } = context
@@ -38,12 +51,20 @@ export const command = defineFleetCommand({
       if (flags.output === 'json') printResultJson(context, null, 'refused', {})
       return printErrorLines(context, `No application has ${typed}. ${hint}`)
     }
-    const plan = await askToChange(
-      context,
-      name,
-      fleet.scaleApplication(name, { group, count: Number(count), isForced: flags.force }, signal),
-      flags,
-    )
+    const request = { group, count: Number(count), isForced: flags.force }
+    const scale = (options?: { readonly isDryRun: true }) =>
+      askToChange(context, name, fleet.scaleApplication(name, { ...request, ...options }, signal), flags)
+    const ended = await confirm(context, flags, async () => {
+      const expected = await scale({ isDryRun: true })
+      const style = detectTextStyle(context, 'stdout', await readKnownMachinesOrNone(context))
+      return {
+        ...previewOfPlan(expected),
+        plan: renderGroups(expected, style),
+        question: `Scale ${group} to ${count}?`,
+      }
+    })
+    if (ended !== undefined) return ended
+    const plan = await scale()
     if (flags.output === 'text')
       io.stdout.write(`${name}: ${group} is to have ${pluralize(Number(count), 'instance')}\n`)
     return await followApplication(context, name, { kind: 'scale', plan }, flags)

@@ -4,6 +4,8 @@ import {
   type CommandDeclaration,
   type CommandGroup,
   type CommandSummary,
+  confirm,
+  confirmationFlags,
   exitCodes,
   type Flags,
   printJson,
@@ -35,9 +37,9 @@ import { renderPlan } from '../applications/plan-text.ts'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { noLegendFlag, outputFlags } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printErrorLines, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
+import { FleetctlError, printErrorLines, printStderr, printUsage, requireSupportedRoute } from '../print/messages.ts'
 import { detectTextStyle } from '../print/text-style.ts'
-import { damagedIndexNote } from '../shared/exposed-secrets.ts'
+import { damagedIndexNote, keyRotationPreview } from '../shared/exposed-secrets.ts'
 
 /** How long `rotate-key` waits for the leader to encrypt one more value anew. */
 const rotationStallMs = 60_000
@@ -90,14 +92,28 @@ const init = define({
   usage: '[--force]',
   description: 'In a cluster made by "cluster init", it is the key of the backups, so there is only one key to keep.',
   examples: [{ line: '(umask 077 && fleetctl secret init > cluster.key)', about: 'Once for a cluster' }],
-  flags: { force: booleanFlag({ help: 'Replace a key that is permanently lost; all secrets must be set again' }) },
+  flags: {
+    force: booleanFlag({ help: 'Replace a key that is permanently lost; all secrets must be set again' }),
+    ...confirmationFlags,
+  },
   argsMax: 0,
   run: async (context, { flags }) => {
+    const ended = await confirm(context, flags, {
+      effects: [`Creates the key for secrets.${flags.force ? ' All secrets of a lost key must be set again.' : ''}`],
+      question: 'Replace the key?',
+      isHarmless: !flags.force,
+    })
+    if (ended !== undefined) return ended
     const request = ask(context, context.fleet.createSecretKey({ isForced: flags.force }, context.signal))
     printKey(context, await withAdvice(context, request, 'The key may have been made. Run the same command again.'))
     return exitCodes.done
   },
 })
+
+async function findSecret(context: FleetContext, application: string, name: string) {
+  const { secrets } = await ask(context, context.fleet.listSecrets(context.signal))
+  return secrets.find((each) => each.application === application && each.name === name)
+}
 
 const set = define({
   name: 'set',
@@ -106,10 +122,14 @@ const set = define({
   description:
     'Reads up to 64 KiB of any bytes from stdin, a final newline included, or asks at a terminal. The units that name\n' +
     'the secret are updated as by "apply"; if they fail, they get the earlier value back, and the new one is deleted.\n' +
-    'The same value again changes nothing. It works before the first "apply", too.',
+    'The same value again changes nothing. It works before the first "apply", too.\n' +
+    'It asks before it replaces a value. If the new one comes from a pipe or a file, that needs --yes.',
   examples: [
     { line: 'fleetctl secret set shop/db-password', about: 'Asks for the value' },
-    { line: 'fleetctl secret set --only role=db shop/tls.key < tls.key', about: 'Only for machines with that label' },
+    {
+      line: 'fleetctl secret set --yes --only role=db shop/tls.key < tls.key',
+      about: 'Only for machines with that label',
+    },
   ],
   flags: {
     anywhere: booleanFlag({ help: 'Remove the --only restriction of earlier values' }),
@@ -118,6 +138,7 @@ const set = define({
       placeholder: 'KEY=VALUE',
       help: 'Only for machines with this label from "machine label"; also applies to later values',
     }),
+    ...confirmationFlags,
     ...watchFlags,
   },
   run: async (context, { args, flags }) => {
@@ -131,6 +152,15 @@ const set = define({
       )
     if (flags.anywhere && flags.only.length > 0) return printUsage(context, 'Give either --only or --anywhere')
     const { application, name } = secret
+    const ended = await confirm(context, flags, async () => {
+      const { version, units = [] } = (await findSecret(context, application, name)) ?? {}
+      const effect =
+        version === undefined
+          ? `Creates ${application}/${name}.`
+          : `Replaces version ${version} of ${application}/${name}, and updates ${joinTruncated(units, 10) || 'no unit'}.`
+      return { effects: [effect], question: 'Replace it?', isHarmless: version === undefined, json: { application } }
+    })
+    if (ended !== undefined) return ended
     const value = await readInput(context, `Value of ${application}/${name}: `)
     if (value.length === 0 || value.length > secretBytesMax) {
       const fault = value.length === 0 ? 'is empty' : `has more than ${secretBytesMax} bytes`
@@ -233,13 +263,24 @@ const remove = define({
   summary: 'Delete a secret that no unit names',
   usage: 'APPLICATION/NAME',
   examples: [{ line: 'fleetctl secret remove shop/old-password', about: 'After the last unit has stopped naming it' }],
-  run: async (context, { args }) => {
+  flags: confirmationFlags,
+  run: async (context, { args, flags }) => {
     const secret = parseSecretArgument(args)
     if (secret === undefined) return printUsage(context, 'Name one APPLICATION/NAME', 'secret remove shop/old-password')
     const { application, name } = secret
+    const missing = `There is no secret ${application}/${name}. To see all: fleetctl secret list`
+    const ended = await confirm(context, flags, async () => {
+      const found = await findSecret(context, application, name)
+      if (found === undefined) throw new FleetctlError('fleetctl/refused', missing)
+      const effect =
+        found.units.length === 0
+          ? `Deletes ${application}/${name}. No command can show its value.`
+          : `${application}/${name} cannot be deleted while units name it: ${joinTruncated(found.units, 10)}`
+      return { effects: [effect], question: 'Delete it?' }
+    })
+    if (ended !== undefined) return ended
     const outcome = await ask(context, context.fleet.removeSecret(application, { secret: name }, context.signal))
-    if (outcome === 'no-such-secret')
-      return printErrorLines(context, `There is no secret ${application}/${name}. To see all: fleetctl secret list`)
+    if (outcome === 'no-such-secret') return printErrorLines(context, missing)
     context.io.stdout.write(`${application}/${name} is removed\n`)
     return exitCodes.done
   },
@@ -273,8 +314,11 @@ const rotateKey = define({
     '"cluster init", later backups get the new key, too. If the old key has leaked, change all values as well.',
   examples: [{ line: '(umask 077 && fleetctl secret rotate-key > new.key)', about: 'After the theft of a member' }],
   argsMax: 0,
-  run: async (context) => {
+  flags: confirmationFlags,
+  run: async (context, { flags }) => {
     const { fleet, signal } = context
+    const ended = await confirm(context, flags, keyRotationPreview)
+    if (ended !== undefined) return ended
     const advice = 'The key may have been replaced. Run the same command again, to get a key that you can keep.'
     printKey(context, await withAdvice(context, ask(context, fleet.rotateSecretKey(signal)), advice))
     // From here on the command must succeed: a script keeps the printed key only then.
@@ -308,7 +352,10 @@ async function awaitReencryption({ io, fleet, clock, signal }: FleetContext): Pr
 
 export const command: CommandGroup<CommandContext> = {
   examples: [
-    { line: 'fleetctl secret set shop/db-password < FILE', about: 'For units with Secret=db-password in [X-Fleet]' },
+    {
+      line: 'fleetctl secret set --yes shop/db-password < FILE',
+      about: 'For units with Secret=db-password in [X-Fleet]',
+    },
     { line: 'fleetctl secret list', about: 'Which secrets exist, and which machines have them?' },
   ],
   subcommands: [init, set, list, grants, remove, recover, rotateKey],

@@ -3,6 +3,9 @@
 import {
   booleanFlag,
   type CommandGroup,
+  type ConfirmationFlags,
+  confirm,
+  confirmationFlags,
   exitCodes,
   isInterruption,
   type OutputFormat,
@@ -91,11 +94,13 @@ export const command: CommandGroup<CommandContext> = {
       ...defineFleetCommand({
         ...changeOperand,
         description: 'Refused if the others would not form a quorum.',
-        flags: { ...outputFlags, force: booleanFlag({ help: 'Remove it even if the others would not form a quorum' }) },
+        flags: {
+          ...confirmationFlags,
+          ...outputFlags,
+          force: booleanFlag({ help: 'Remove it even if the others would not form a quorum' }),
+        },
         run: (context, { args: [wanted = ''], flags }) =>
-          runChange(context, 'remove', wanted, (store, machines) =>
-            remove(context, store, wanted, machines, flags.force),
-          ),
+          runChange(context, 'remove', wanted, (store, machines) => remove(context, store, wanted, machines, flags)),
       }),
     },
   ],
@@ -180,7 +185,7 @@ async function remove(
   store: FleetStoreMembership,
   wanted: string,
   machines: MachinesById,
-  isForced: boolean,
+  { force: isForced, ...flags }: ConfirmationFlags & { readonly force: boolean },
 ): Promise<number> {
   const { io, fleet, signal } = context
   const [member, ...more] = findStoreMembers(wanted, store, machines)
@@ -189,11 +194,16 @@ async function remove(
     const why = more.length > 0 ? `${wanted} may be any of ${places}` : `${wanted} keeps no store; these do: ${places}`
     return printErrorLines(context, `Nothing done: ${why}`)
   }
+  const remaining = store.members.filter((other) => other !== member && other.votes)
+  const mayFail = failureTolerance(remaining)
+  const ended = await confirm(context, flags, {
+    effects: [`Without ${storeMemberAddress(member)}:`, ...describeFaultTolerance({ mayFail, members: remaining })],
+    question: 'Remove it from the store?',
+  })
+  if (ended !== undefined) return ended
   await fleet.removeStoreMember(member.id, isForced ? { isForced } : {}, signal)
   io.stdout.write(`${storeMemberAddress(member)} is no longer a member of the store.\n`)
   // After a forced removal there may be no majority, and so no leader to wait for.
-  const remaining = store.members.filter((other) => other !== member && other.votes)
-  const mayFail = failureTolerance(remaining)
   if (isForced && mayFail < 0) {
     io.stdout.write(faultToleranceText({ mayFail, members: remaining }))
     return exitCodes.done

@@ -1,6 +1,15 @@
 /** `fleetctl token`: creates, lists and cancels the tokens with which machines join. Not in the original. */
 
-import { booleanFlag, type CommandGroup, exitCodes, integerFlag, printTable, stringFlag } from '@cluster/cli'
+import {
+  booleanFlag,
+  type CommandGroup,
+  confirm,
+  confirmationFlags,
+  exitCodes,
+  integerFlag,
+  printTable,
+  stringFlag,
+} from '@cluster/cli'
 import { formatUtcMinute, machineLabel, readCertifiedMachines } from '@cluster/fleet-ops/internal'
 import type { CommandContext } from '../context.ts'
 import { noLegendFlag, outputFlags } from '../flags.ts'
@@ -69,7 +78,7 @@ const cancel = defineAuthoritySubcommand('token', {
   usage: 'ID... | --all',
   description: 'Machines that have joined stay. To revoke those too: fleetctl machine revoke --token ID',
   examples: [{ line: 'fleetctl token cancel --all', about: 'A token has leaked' }],
-  flags: { all: booleanFlag({ help: 'Every token' }) },
+  flags: { all: booleanFlag({ help: 'Every token' }), ...confirmationFlags },
   run: async (context, { args, flags }) => {
     const { io, fleet, signal } = context
     if (flags.all === args.length > 0)
@@ -83,6 +92,12 @@ const cancel = defineAuthoritySubcommand('token', {
       )
     const chosen = tokens.filter(({ id }) => flags.all || args.includes(id))
     if (chosen.length === 0) io.stdout.write('There is no token.\n')
+    const ended = await confirm(context, flags, {
+      effects: chosen.map(({ id, role }) => `No further ${role} can join with the token ${id}.`),
+      question: 'Cancel the tokens?',
+      isHarmless: chosen.length === 0,
+    })
+    if (ended !== undefined) return ended
     for (const { id, machines } of chosen) {
       await fleet.cancelJoinToken(id, signal)
       io.stdout.write(`Token ${id} cancelled\n`)

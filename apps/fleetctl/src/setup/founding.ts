@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { readFile, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { exitCodes } from '@cluster/cli'
+import { type ConfirmationFlags, confirm, exitCodes } from '@cluster/cli'
 import { defaultStoreEndpoint, filesBesideStore } from '@cluster/fleet-api/internal'
 import { formatUtcMinute } from '@cluster/fleet-ops/internal'
 import { ensureDirectory } from '@cluster/fs'
@@ -122,11 +122,12 @@ async function grow(
   return exitCodes.done
 }
 
-export type RestoreFlags = MachineFlags & {
-  readonly keyFile: string
-  readonly force: boolean
-  readonly allowOldKey: boolean
-}
+export type RestoreFlags = MachineFlags &
+  ConfirmationFlags & {
+    readonly keyFile: string
+    readonly force: boolean
+    readonly allowOldKey: boolean
+  }
 
 export async function restore(
   context: CommandContext,
@@ -152,6 +153,14 @@ export async function restore(
     io.stderr.write('This backup has an earlier format without a MAC. It is authenticated by its copy of your key.\n')
   for (const { certificate } of backup.keyring.authorities)
     io.stdout.write(`The CA in this backup has the SHA-256 fingerprint ${certificate.fingerprint}\n`)
+  const ended = await confirm(context, flags, {
+    effects: [
+      `Restores the cluster as of ${backupTime(backup)}, and revokes its former members.`,
+      ...(isInUse ? ['The present store is moved aside. Units that the backup does not have stop.'] : []),
+    ],
+    question: 'Restore?',
+  })
+  if (ended !== undefined) return ended
 
   // The steps that can fail for lack of room come first, and under a temporary name.
   const staged = `${machine.store}.partial`
@@ -174,6 +183,8 @@ export async function restore(
   await fleetd.restart()
   return await printNextSteps(context, machine, backup, id)
 }
+
+const backupTime = ({ createdAtMs }: ClusterBackup): string => formatUtcMinute(new Date(createdAtMs).toISOString())
 
 async function readBackup(
   context: CommandContext,
@@ -245,9 +256,8 @@ async function printNextSteps(
           : await fleet.createJoinToken({ minutes: 24 * 60, uses: 1, replaces }, signal)
       })
     : undefined
-  const time = formatUtcMinute(new Date(backup.createdAtMs).toISOString())
   const lines = [
-    `The cluster is restored as of ${time}. This machine has taken the place of ${own.map(nameOf).join()}.`,
+    `The cluster is restored as of ${backupTime(backup)}. This machine has taken the place of ${own.map(nameOf).join()}.`,
   ]
   if (token === undefined) lines.push('Start fleetd next.')
   lines.push('Agents that still run find the cluster again by a line of "fleetctl token create".')

@@ -2,7 +2,7 @@
 
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { exitCodes } from '@cluster/cli'
+import { type ConfirmationFlags, confirm, exitCodes } from '@cluster/cli'
 import type { FleetClient } from '@cluster/fleet-api'
 import { filesBesideStore } from '@cluster/fleet-api/internal'
 import { fetchServerCertificates, readTlsFiles } from '@cluster/http'
@@ -93,7 +93,7 @@ const votesAt = (peerUrl: string, signal: AbortSignal) => async (fleet: FleetCli
 }
 
 /** Replaces this member's copy of the store with a new one from the other members. */
-export async function rejoin(context: CommandContext, flags: MachineFlags): Promise<number> {
+export async function rejoin(context: CommandContext, flags: MachineFlags & ConfirmationFlags): Promise<number> {
   const machine = await readMember(context, flags)
   if (!machine.hasJoined)
     throw nothingChanged(
@@ -101,6 +101,9 @@ export async function rejoin(context: CommandContext, flags: MachineFlags): Prom
       'on another member: fleetctl store remove, then fleetctl store add',
     )
   await refuseClone(machine)
+  const effects = [`Moves ${machine.store} aside, and gets a new copy from the other members.`]
+  const ended = await confirm(context, flags, { effects, question: 'Rejoin?' })
+  if (ended !== undefined) return ended
   const joined = await recertify(machine, await knownPeers(machine), await configuredAddress(machine))
   await configure(machine, joined, 'new-member')
   const done = `This machine has a new copy of the store. If it had an old one, that is in ${machine.store}.before-*`
@@ -113,7 +116,7 @@ export async function rejoin(context: CommandContext, flags: MachineFlags): Prom
 }
 
 /** Makes this member the only one, with the data that it has. fleetd refuses while the others have a quorum. */
-export async function recover(context: CommandContext, flags: MachineFlags): Promise<number> {
+export async function recover(context: CommandContext, flags: MachineFlags & ConfirmationFlags): Promise<number> {
   const { signal } = context
   const machine = await readMember(context, flags)
   const files = filesBesideStore(machine.store)
@@ -133,6 +136,9 @@ export async function recover(context: CommandContext, flags: MachineFlags): Pro
       'the store has its quorum',
       'see "fleetctl status". To remove a member that is lost: fleetctl machine revoke NAME',
     )
+  const effects = ['Removes all other members from the store. Writes that this member never got are lost.']
+  const ended = await confirm(context, flags, { effects, question: 'Continue with this member alone?' })
+  if (ended !== undefined) return ended
   await rm(files.refusal, { force: true })
   await machine.request('force')
   const done =

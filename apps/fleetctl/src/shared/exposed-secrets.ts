@@ -36,3 +36,9 @@ export async function describeExposedSecrets(
     ]
   }
 }
+
+/** The preview of `secret rotate-key` and `backup key --new`, which replace the same key. */
+export const keyRotationPreview = {
+  effects: ['Secrets and later backups get a new key. The key that you have now will not open them.'],
+  question: 'Replace the key?',
+}

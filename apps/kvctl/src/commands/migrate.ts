@@ -1,6 +1,15 @@
 /** `migrate`: moves a cluster's state to another store, over the v2 or v3 API on either side. */
 
-import { booleanFlag, type FlagValues, flagEnvVariableName, renderLines, repeatedFlag, stringFlag } from '@cluster/cli'
+import {
+  booleanFlag,
+  confirm,
+  confirmationFlags,
+  type FlagValues,
+  flagEnvVariableName,
+  renderLines,
+  repeatedFlag,
+  stringFlag,
+} from '@cluster/cli'
 import { createKeyspace } from '@cluster/fleet'
 import {
   copyStoreKeys,
@@ -19,6 +28,7 @@ import { badArgumentError, kvctlError } from '../failure.ts'
 import { type Credentials, readClientTls, readCredentials, requestTimeoutMsFromFlags } from '../open-api.ts'
 
 const migrateFlags = {
+  ...confirmationFlags,
   switch: booleanFlag({ help: 'Copy for the last time, and hold all units where they are' }),
   finish: booleanFlag({ help: 'Place units again, in the new store' }),
   withoutMissing: booleanFlag({ help: 'With --finish: machines that are missing are lost, and their units move' }),
@@ -59,6 +69,10 @@ export const migrate = defineKvctlCommand({
     if (from === undefined || to === undefined) throw badArgumentError('two stores required: kvctl migrate FROM TO')
     if (from === to) throw badArgumentError('FROM and TO are the same store')
     if (flags.switch && flags.finish) throw badArgumentError('--switch and --finish are two steps: use one')
+    const effects = [flags.finish ? `Places units again, in ${to}.` : `Copies the keys of ${from} to ${to}.`]
+    if (flags.withoutMissing) effects.push('The units of machines that are missing there move to other machines.')
+    const ended = await confirm(context, flags, { effects, question: 'Finish?', isHarmless: !flags.withoutMissing })
+    if (ended !== undefined) return ended
     const credentials = await readCredentials(context)
     const other = contextOfTarget(context, flags)
     const hasOtherUser = other.globals.username !== context.globals.username

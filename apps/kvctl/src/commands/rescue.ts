@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { lchown, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
-import { type FlagValues, stringFlag } from '@cluster/cli'
+import { confirm, confirmationFlags, type FlagValues, stringFlag } from '@cluster/cli'
 import { exitCode, type KvctlContext } from '../command.ts'
 import { copyDataDirectory } from '../copy-directory.ts'
 import { defineKvctlCommand } from '../define-command.ts'
@@ -63,12 +63,15 @@ export const restore = defineKvctlCommand({
   description:
     'Restarts the store as a cluster of one, with the data of a directory from "kvctl backup". The old data is kept.',
   examples: [{ line: 'kvctl restore /backup/today', about: 'Go back to this copy' }],
-  flags,
+  flags: { ...flags, ...confirmationFlags },
   argsMax: 1,
   run: async (context, { args: [backup], flags: service }) => {
     await refuseOnFleetMember(service)
     const { dataDir, unit } = service
     if (backup === undefined) throw kvctlError('no backup given', 'name a directory that "kvctl backup" has made')
+    const effects = [`Moves ${dataDir} aside, and restarts ${unit} as a cluster of one with the data of ${backup}.`]
+    const ended = await confirm(context, service, { effects, question: 'Restore?' })
+    if (ended !== undefined) return ended
     // The backup is read and copied while the store still runs, so a damaged one or a full disk changes nothing.
     const [staged, aside] = [`${resolve(dataDir)}.restoring`, asideOf(context, dataDir)]
     await rm(staged, { recursive: true, force: true })
@@ -90,10 +93,13 @@ export const recover = defineKvctlCommand({
   description:
     'Restarts this member as a cluster of one, when most members are permanently lost. A copy of its data is kept.',
   examples: [{ line: 'kvctl recover', about: 'On the member with the most recent log' }],
-  flags,
+  flags: { ...flags, ...confirmationFlags },
   argsMax: 0,
   run: async (context, { flags: service }) => {
     await refuseOnFleetMember(service)
+    const effects = ['Removes all other members from the store. Writes that this member never got are lost.']
+    const ended = await confirm(context, service, { effects, question: 'Continue with this member alone?' })
+    if (ended !== undefined) return ended
     const aside = asideOf(context, service.dataDir)
     await copyDataDirectory({ from: service.dataDir, to: aside })
     // The store ignores a second force unless there was a start without one in between.

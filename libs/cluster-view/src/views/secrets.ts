@@ -64,7 +64,7 @@ export function describeSecrets(
     omitted: Math.max(0, matching.length - secretsMax),
     command: 'fleetctl secret list',
     changes: [
-      { text: 'Set a value; its units restart in turn', command: 'fleetctl secret set APP/NAME < FILE' },
+      { text: 'Set a value; its units restart in turn', command: 'fleetctl secret set --yes APP/NAME < FILE' },
       { text: 'Remove one that no unit names', command: 'fleetctl secret remove APP/NAME' },
       { text: "Replace the cluster's key", command: 'fleetctl secret rotate-key' },
     ],

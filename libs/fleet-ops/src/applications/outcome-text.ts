@@ -15,7 +15,7 @@ export function renderUpdateFailure(failure: ApplicationStatus['rollbackFailure'
 export const haltedRemedy = ({ name, newest, good, rollbackFailure }: ApplicationStatus): string => {
   // `rollback` keeps the secrets that hold now, so it cannot undo a new value.
   if (newest.cause.kind === 'secret')
-    return `set the earlier value again, or a correct one: fleetctl secret set ${name}/${newest.cause.name} < FILE`
+    return `set the earlier value again, or a correct one: fleetctl secret set --yes ${name}/${newest.cause.name} < FILE`
   return good === undefined || rollbackFailure !== undefined
     ? `correct the cause, then apply it again; if no file changes: fleetctl apply --retry ${name}/`
     : `apply a corrected version, or go back to revision ${good}: fleetctl rollback ${name}/`

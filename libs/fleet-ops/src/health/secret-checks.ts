@@ -14,7 +14,7 @@ export function secretProblems({ secrets: { key, secrets } = none }: ClusterFact
       kind: 'secrets',
       about: `${application}/${name}`,
       message: `the secret ${application}/${name} is encrypted to a key that the cluster no longer has`,
-      next: `fleetctl secret set ${application}/${name} < FILE`,
+      next: `fleetctl secret set --yes ${application}/${name} < FILE`,
     }))
 }
 

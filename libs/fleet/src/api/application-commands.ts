@@ -67,6 +67,9 @@ type Command = {
   /** The content that the command brings, besides that of the stored revisions. */
   readonly content?: Revision
   readonly isForced?: boolean | undefined
+  readonly isDryRun?: boolean | undefined
+  /** The newest revision that the caller has seen. Default: the one at the first attempt. */
+  readonly basedOn?: number | undefined
   /** The command concerns only this group. */
   readonly group?: string
 }
@@ -101,9 +104,10 @@ export const commitApplication: RouteHandler<'commitApplication'> = async (conte
 }
 
 export const rollBackApplication: RouteHandler<'rollBackApplication'> = async (context, call) => {
-  const { to, isForced } = call.input
+  const { to, ...options } = call.input
   const propose = ofExisting((stored, { units }, secrets) => proposeRollback(stored, units, to, secrets))
-  const committed = await commitCommand(context, call, { propose, action: 'submit', isForced })
+  const committed = await commitCommand(context, call, { propose, action: 'submit', ...options })
+  if (committed.ok && options.isDryRun) return toReply(committed.value)
   return committed.ok ? await withLateSecrets(context, call, committed.value) : committed.error
 }
 
@@ -162,9 +166,9 @@ async function withLateSecrets(context: ApiContext, call: RouteRequest, planned:
 }
 
 export const scaleApplication: RouteHandler<'scaleApplication'> = async (context, call) => {
-  const { group, count, isForced } = call.input
+  const { group, count, ...options } = call.input
   const propose = ofExisting((stored) => proposeScale(stored, group, count))
-  const committed = await commitCommand(context, call, { propose, action: 'run', isForced, group })
+  const committed = await commitCommand(context, call, { propose, action: 'run', ...options, group })
   if (!committed.ok) return committed.error
   call.noteChange(`${group} to ${count}`)
   call.noteRequest('application', call.name, `scale ${group} ${count}`)
@@ -230,7 +234,7 @@ async function commitCommand(
   command: Command,
   check: (planned: Planned) => readonly Refusal[] = () => [],
 ): Promise<Result<Planned, ErrorReply>> {
-  let basedOn: number | undefined
+  let { basedOn } = command
   for (let attempt = 1; ; attempt++) {
     const planned = await planCommand(context, call, command)
     if (!planned.ok) return planned
@@ -244,6 +248,7 @@ async function commitCommand(
     const objection =
       authorizePlan(call, command, planned.value) ?? (refusals.length > 0 ? refusalReply(refusals) : undefined)
     if (objection !== undefined) return err(objection)
+    if (command.isDryRun) return planned
     call.noteChange(
       proposal.cause === undefined
         ? 'no new revision'

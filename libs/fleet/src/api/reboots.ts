@@ -109,7 +109,7 @@ async function requestReboots(context: ApiContext, call: RouteRequest<RequestOpt
   if (refusals.length > 0) return errorReply(409, refusals.slice(0, 10).join('\n'))
   const warnings = await warningsOf(context, view, ids)
   const action = input.isForced ? 'reboot --force' : 'reboot'
-  noteChange(input.isDryRun ? 'dry run' : `${action} of ${ids.slice(0, 20).join(', ')}`)
+  noteChange(`${action} of ${ids.slice(0, 20).join(', ')}`)
   if (input.isDryRun) return { warnings }
   // The leader may give a slot after the first write, so its own request is written last.
   const leader = view.lease?.machine

@@ -325,7 +325,11 @@ async function handle(context: ApiContext, { route, handler }: Entry, call: Omit
     const name = route.name === undefined ? ok(call.name) : decodeWire(route.name, call.name)
     const input = name.ok ? await decodeInput(route, call.request) : name
     if (!input.ok) return errorResponse(errorReply(400, input.error))
-    return await encodeRouteResponse(route, await handler(context, { ...call, input: input.value }))
+    const isDryRun = Object(input.value).isDryRun === true
+    if (isDryRun) call.noteChange('dry run')
+    // A dry run leaves no event, and the audit log must not describe it as a change.
+    const notes = isDryRun ? { noteChange() {}, noteRequest() {} } : {}
+    return await encodeRouteResponse(route, await handler(context, { ...call, ...notes, input: input.value }))
   } catch (error) {
     return failed(error, call.request, context.events)
   }

@@ -103,12 +103,13 @@ export const requestStep: RouteHandler<'requestStep'> = async ({ registry, readV
     const { machineId: machine } = input
     const refusal =
       checkRestart(view, name, machine) ??
-      (await storeRequest(registry, view, name, { kind: 'restart', machine, isForced }))
+      (input.isDryRun ? undefined : await storeRequest(registry, view, name, { kind: 'restart', machine, isForced }))
     return refusal ?? { companions: [] }
   }
   const plan = planMove(view, policy, name, { to: input.to, leavesData: input.leavesData === true })
   if (!plan.ok) return plan.error
   const { request, writes, ...move } = plan.value
+  if (input.isDryRun) return move
   // No abort signal is passed: these writes belong together. The request comes first, because the engine withdraws
   // `leaving` from a data location if no move is under way.
   const refusal = request && (await storeRequest(registry, view, name, { ...request, isForced }))

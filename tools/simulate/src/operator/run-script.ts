@@ -93,6 +93,7 @@ function createRun(settings: Settings) {
     void clock.sleep(timeoutSeconds * 1000, ended.signal).then(() => ended.signal.aborted || interruption.abort())
     return await runFleetctl({ ...computer, openFleet: async () => client }, argv, {
       stdin,
+      answer: 'y',
       clock: commandClock,
       interruption,
     }).finally(() => ended.abort('ended'))

@@ -1,0 +1,192 @@
+/** Every command either follows the rule for confirmation, or is listed here with the reason why it need not. */
+import { confirmationFlags, loadAllCommands } from '@cluster/cli'
+import { expect, it } from 'vitest'
+import { fleetctl } from '../src/fleetctl.ts'
+import type { FleetctlOptions } from './run-fleetctl.ts'
+import { service } from './running-world.ts'
+import { refusal } from './spy-client.ts'
+import { expectNoChangeUnconfirmed } from './unconfirmed.ts'
+import { advance, fleetctlIn, readOnlyWorld, third, type World, worldWith } from './world.ts'
+
+/** The commands that ask, each with the arguments of invocations that do. */
+const asking: Readonly<Record<string, readonly string[]>> = {
+  apply: ['tiny/', '--restart shop/'],
+  rollback: ['shop/'],
+  promote: ['shop/'],
+  scale: ['web@ 1'],
+  'secret init': ['--force'],
+  'secret set': ['shop/pw'],
+  'secret remove': ['shop/pw'],
+  'secret rotate-key': [''],
+  move: ['db m2'],
+  adopt: ['own'],
+  drain: ['m1'],
+  rebalance: [''],
+  reboot: ['m1', '--all'],
+  brake: ['release'],
+  'machine label': ['m1 disk-'],
+  'machine forget': ['m3'],
+  'machine revoke': [third, '--token 0000000a'],
+  'machine replace': [third],
+  'store remove': ['10.77.0.13'],
+  'cluster rotate-ca': [''],
+  'token cancel': ['--all'],
+  backup: ['key --new'],
+  'auth end': ['00000000000a'],
+  'auth revoke': ['ann'],
+  'auth token': ['ann'],
+  'auth password': ['ann'],
+}
+
+/** These change local files. The tests that have such files call `expectNoChangeUnconfirmed`. */
+const askingLocally = ['cluster restore', 'cluster rejoin', 'cluster recover', 'context delete']
+
+const neverAsking: Readonly<Record<string, readonly string[]>> = {
+  'it only reads': [
+    ...['diff', 'list-apps', 'history', 'secret list', 'secret grants', 'names list', 'status', 'journal', 'events'],
+    ...['why', 'list-units', 'list-unit-files', 'list-timers', 'cat', 'list-machines', 'engine', 'store status'],
+    ...['doctor', 'lint', 'what-if', 'token list', 'machine certificates', 'context list', 'completion', 'version'],
+    ...['auth list', 'auth credentials', 'auth whoami', 'auth can-i'],
+  ],
+  'it adds something or changes a setting, and all units keep running': [
+    ...['submit', 'load', 'reload', 'cordon', 'uncordon', 'secret recover', 'names setup', 'store add', 'token create'],
+    ...['cluster init', 'cluster join', 'cluster renew', 'machine readdress', 'context use'],
+    ...['auth login-line', 'auth on', 'auth off', 'auth grant'],
+  ],
+  "it opens or ends only the caller's own session": ['ssh', 'console', 'login', 'logout'],
+  'it is a command of fleet 1.0': ['start', 'stop', 'restart', 'unload', 'destroy'],
+}
+
+it('classifies every command, and exactly those that ask have --yes and --dry-run', async () => {
+  const commands = (await loadAllCommands(fleetctl)).flatMap((command) => ('run' in command ? command : []))
+  const declared = commands.map(({ name, flags = {} }) => [
+    name,
+    Object.entries(confirmationFlags).every(([key, flag]) => flags[key] === flag),
+  ])
+  expect(Object.fromEntries(declared)).toEqual(
+    Object.fromEntries([
+      ...[...Object.keys(asking), ...askingLocally].map((name) => [name, true]),
+      ...Object.values(neverAsking).flatMap((names) => names.map((name) => [name, false])),
+    ]),
+  )
+})
+
+const type = (world: World, line: string, options?: FleetctlOptions) => fleetctlIn(world, line.split(/ +/), options)
+
+/** All units are on m1, and shop has two revisions and a secret. */
+const deployedWorld = readOnlyWorld(async () => {
+  const web = (line: string) => service(line, '[X-Fleet]', 'Replicas=2', 'MinReadySec=0')
+  const world = await worldWith({
+    'db.service': service('[X-Fleet]', 'MachineMetadata=disk=ssd'),
+    'tiny/tiny.service': service(),
+    'shop/web@.service': web('Nice=1'),
+  })
+  const succeed = async (...lines: readonly string[]) => {
+    for (const line of lines) expect(await type(world, line, { stdin: 'value' }), line).toMatchObject({ exit: 0 })
+  }
+  await succeed('cordon m2 m3', 'start db', 'secret init', 'secret set shop/pw', 'apply --yes shop/')
+  world.files.set('shop/web@.service', web('Nice=2'))
+  await succeed('apply --yes shop/', 'uncordon m2 m3')
+  await advance(world, 10_000)
+  return world
+})
+
+const isWrite = (request: string): boolean =>
+  !/^(LIST|STATES|GET|PREVIEW|list|get|plan|find|whatIf|applicationHistory|(brake|store|engine|authority|certificates|accessRules)$)/.test(
+    request,
+  )
+
+/** A world that refuses every write, and has one of each thing that a test cluster lacks. */
+async function openWorld() {
+  const world = await deployedWorld()
+  const { api, cluster } = world
+  const expiresAt = '2030-01-01T00:00:00.000Z'
+  const counts = { wouldMove: 2, moved: 0, allowed: 1, placedUnits: 3 }
+  api.failWith = (request) => (isWrite(request) ? refusal(403, 'read-only') : undefined)
+  api.overrides = {
+    authority: async () => ({ fingerprint: '', isRotating: false, revoking: [], certificates: [] }),
+    listJoinTokens: async () => [{ id: '0000000a', role: 'agent', expiresAt, usesMax: 1, machines: [] }],
+    listCredentials: async () => [
+      { id: '00000000000a', user: 'ann', kind: 'token', createdAt: '', expiresAt, isExpired: false },
+    ],
+    accessRules: async () => ({
+      isOn: true,
+      users: [{ name: 'ann', roles: ['viewer'], hasToken: true, hasPassword: true }],
+    }),
+    brake: async () => ({ kind: 'held', sinceMs: 0, lostMachines: [third], text: '', released: [], ...counts }),
+    store: async () => ({
+      mayFail: 1,
+      members: [1, 2, 3].map((at) => ({
+        id: `e${at}`,
+        name: `m${at}`,
+        peerUrls: [`https://10.77.0.1${at}:2380`],
+        votes: true,
+        leads: at === 1,
+        behind: 0,
+      })),
+    }),
+  }
+  const files = [{ path: '/etc/systemd/system/own.service', text: service() }]
+  world.ownUnits.push({
+    name: 'own.service',
+    files,
+    activeState: 'active',
+    mainPid: 1,
+    invocationId: 'a',
+    neededBy: [],
+  })
+  const writes = () => api.requests.filter(isWrite)
+  return {
+    cluster,
+    writes,
+    run: (line: string, options?: FleetctlOptions) => type(world, line, options),
+    // The store shows whether fleetd has honoured the request for a dry run.
+    read: async () => ({ writes: writes(), store: await cluster.store.range('/') }),
+  }
+}
+
+const lines = Object.entries(asking).flatMap(([name, all]) => all.map((args) => `${name} ${args}`.trim()))
+
+it.each(lines)('%s acts only after --yes or the answer "y"', async (line) => {
+  const { run, read, writes } = await openWorld()
+  await expectNoChangeUnconfirmed(line, run, read)
+  await run(`${line} --yes`, { stdin: 'value' })
+  const requested = writes()
+  expect(requested).not.toEqual([])
+  await run(line, { isTerminal: true, stdin: 'y\n' })
+  expect(writes()).toEqual([...requested, ...requested])
+})
+
+it.each(['apply shop/', 'scale web@ 2', 'machine label m3 rack=1', 'secret set shop/new', 'auth token bob'])(
+  '%s goes ahead without a question, and has a dry run',
+  async (line) => {
+    const { run, writes } = await openWorld()
+    expect(await run(`${line} --dry-run`)).toMatchObject({ exit: 0 })
+    expect(writes()).toEqual([])
+    await run(line, { stdin: 'value' })
+    expect(writes()).not.toEqual([])
+  },
+)
+
+it.each(['apply tiny/', 'scale web@ 1', 'move db m2', 'drain m1', 'reboot m1'])(
+  '%s keeps its preview out of JSON output',
+  async (line) => {
+    const { run } = await openWorld()
+    expect(JSON.parse((await run(`${line} --output json --dry-run`)).stdout)).toMatchObject({ outcome: 'planned' })
+    const { stdout, stderr } = await run(`${line} --output json`, { isTerminal: true, stdin: 'n' })
+    expect(JSON.parse(stdout)).toMatchObject({ outcome: 'refused' })
+    expect(stderr).toMatch(/\w.*\n.*\[y\/N\]/s)
+  },
+)
+
+it('a dry run leaves no event', async () => {
+  const { run, cluster } = await openWorld()
+  for (const line of ['scale web@ 1', 'move db m2']) await run(`${line} --dry-run`)
+  await cluster.clock.advance(5000)
+  expect((await run('events')).stdout).not.toMatch(/(scale|move) .*requested/)
+})
+
+it('a rollback is refused if there is a newer revision than its preview had', async () => {
+  const { cluster } = await openWorld()
+  await expect(cluster.client.rollBackApplication('shop', { basedOn: 1 })).rejects.toThrow('has changed since the plan')
+})
