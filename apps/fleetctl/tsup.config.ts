@@ -4,7 +4,6 @@ import { commandFiles, lazyFiles } from '../../tools/config/tsup.program.config.
 
 const commands = readdirSync('src/commands').map((name) => `src/commands/${name}`)
 const rarelyNeeded = [
-  'applications/application-argument',
   'applications/application-status',
   'applications/destroy-application',
   'applications/text-diff',
@@ -13,7 +12,7 @@ const rarelyNeeded = [
   'files/glob-files',
   'files/machine-crl',
   'files/quadlet-files',
-  'files/read-application',
+  'files/source-tree',
   'machines/forward',
   'machines/host-units',
   'machines/process-log',

@@ -2,12 +2,11 @@
 
 import type { Io } from '@cluster/cli'
 import type { FleetClient } from '@cluster/fleet-api'
-import type { UnitFileReader, VerbLimits } from '@cluster/fleet-ops'
+import type { UnitFileReader } from '@cluster/fleet-ops'
 import type { Clock } from '@cluster/prelude'
 import type { ProcessJournalQuery } from '@cluster/supervisor'
 import type { JournalEntry } from '@cluster/unit-manager'
 import type { HostUnit } from '@cluster/unit-manager/internal'
-import type { readApplication } from './files/read-application.ts'
 import type { GlobalFlagSources, GlobalFlagValues } from './global-flags.ts'
 
 /** The computer that fleetctl runs on. */
@@ -22,10 +21,6 @@ type Host = {
   readonly hasTerminal: () => Promise<boolean>
   /** All bytes of stdin, or more than `bytesMax` of them; `undefined` if stdin is a terminal. */
   readonly readPipedInput: (bytesMax: number, signal: AbortSignal) => Promise<Uint8Array | undefined>
-  /** Builds the revision of a directory, or of one file. */
-  readonly readApplication: (
-    ...given: Parameters<typeof readApplication>
-  ) => Promise<ReturnType<typeof readApplication>>
   /** Reads units of the local systemd by name; without names, all active services. @throws SystemdError */
   readonly readHostUnits: (names: readonly string[]) => Promise<readonly HostUnit[]>
   /** Replaces a running unit's own files by fleetd's file, without a restart. @throws SystemdError */
@@ -72,8 +67,4 @@ export type CommandContext = {
 }
 
 /** The context of a command that talks to fleetd: the common dependencies, plus an open API client. */
-export type FleetContext = CommandContext & {
-  readonly fleet: FleetClient
-  /** Set if the arguments have named folders, whose units are now among them. */
-  readonly verbLimits?: VerbLimits | undefined
-}
+export type FleetContext = CommandContext & { readonly fleet: FleetClient }

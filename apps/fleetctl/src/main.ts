@@ -35,8 +35,7 @@ const surroundings = (settings: GlobalFlagValues, settingSources: GlobalFlagSour
     read: async (path) => (await localFiles()).read(path),
     dropIns: async (path) => (await localFiles()).dropIns(path),
     exists: async (path) => (await localFiles()).exists(path),
-    isFolder: async (path) => (await localFiles()).isFolder(path),
-    readEntry: async (root, path) => (await localFiles()).readEntry(root, path),
+    openDirectory: async (path) => (await localFiles()).openDirectory(path),
     glob: async (pattern) => (await localFiles()).glob(pattern),
   },
   host: {
@@ -45,7 +44,6 @@ const surroundings = (settings: GlobalFlagValues, settingSources: GlobalFlagSour
     homeFolder: homedir(),
     hasTerminal: async () => (await computer()).hasTerminal(),
     readPipedInput: async (...given) => (await import('./prompt.ts')).readPipedInput(...given),
-    readApplication: async (...given) => (await import('./files/read-application.ts')).readApplication(...given),
     readHostUnits: async (names) => (await import('./machines/host-units.ts')).readHostUnits(names),
     takeOver: async (...given) => (await import('./machines/host-units.ts')).takeOverHostUnit(...given),
     makeFolderFor: async (path) => (await computer()).createParentDirectory(path),

@@ -551,8 +551,7 @@ it('destroy removes an application, but not one of its members, nor for another 
     exit: 1,
     stderr: expect.stringContaining('fleetctl scale web@ N'),
   })
-  await type(world, 'start other/shop/')
-  expect(await type(world, 'destroy other/shop/')).toMatchObject({ exit: 0 })
+  for (const verb of ['start', 'destroy']) expect(await type(world, `${verb} other/shop/`)).toMatchObject({ exit: 1 })
   expect(running(world)).toEqual(['db db', 'web@1 web', 'web@2 web'])
   const home = world.cluster.runsOn('db.service')
   expect([(await type(world, 'destroy shop/')).exit, running(world), await unitsIn(world)]).toEqual([0, [], []])
@@ -569,8 +568,8 @@ it.each([
   ['apply', 2, /Name one directory/],
   ['scale --yes web@ -1', 2, /./],
   ['scale --yes wbe@ 2', 1, /Did you mean web@.service/],
-  ['history shpo/', 1, /no application shpo. Did you mean shop\//],
-  ['status nope/', 1, /nope\/ names no application/],
+  ['history shpo/', 1, /no application shpo\/.\nDid you mean shop\//],
+  ['status nope/', 1, /no application nope\//],
   ['history shop/ 9', 1, /no revision 9/],
   ['rollback --yes shop/', 1, /no earlier successful revision/],
   ['rollback --yes --to 9 shop/', 1, /no revision 9\n.*fleetctl history shop\//],

@@ -62,7 +62,7 @@ it.each<readonly [string, Readonly<Record<string, string | FileReadResult>>, rea
     'a name with a slash at its end',
     { 'a.service': unit() },
     ['a/'],
-    'Error creating units: unable to find Unit(.service) in Registry or on filesystem\n',
+    'Error creating units: There is no application a/.\n',
   ],
   [
     'a folder',

@@ -78,9 +78,9 @@ it('tells the story of an application: who asked, the steps, the rollback, and a
 })
 
 it.each([
-  [['events', 'nothing'], 1, /^Unit nothing.service does not exist, and has no events/],
+  [['events', 'nothing'], 1, /^Unit nothing.service does not exist/],
   [['events', 'm2'], 1, /fleetctl events --machine m2\n$/],
-  [['events', 'shop/'], 1, /no events of an application shop\//],
+  [['events', 'shop/'], 1, /no application shop\//],
   [['events', '--machine', 'm9'], 1, /there is no machine m9/],
   [['events', '--since', 'lunch'], 2, /expected today, yesterday/],
   [['events', 'a', 'b'], 2, /Give one unit/],

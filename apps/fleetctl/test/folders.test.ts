@@ -1,6 +1,6 @@
 /** Whole folders as arguments of `start`: which of their units run, where, and what several folders share. */
 import { describe, expect, it } from 'vitest'
-import { advance, fleetctlIn, loseMachine, second, third, unitsIn, type World, worldWith } from './world.ts'
+import { fleetctlIn, loseMachine, second, third, unitsIn, type World, worldWith } from './world.ts'
 
 const box = '[Container]\nImage=docker.io/library/busybox:1\n'
 const job = '[Service]\nType=oneshot\n'
@@ -28,7 +28,7 @@ describe('data', () => {
   it.each(['notes/', 'notes/notes.container'])('%s waits for the machine that has its volume', async (arg) => {
     const world = await worldWith({ ...notes, 'a.service': '[Service]\nExecStart=/bin/a\n' })
     await done(world, 'start a')
-    expect(await done(world, `start ${arg}`)).toBe('')
+    expect(await done(world, `start ${arg}`)).not.toMatch(/warn/i)
     const home = (await unitsBy(world, 'machineId'))['notes.service'] ?? ''
     await done(world, `destroy a ${arg}`)
     await done(world, `start ${arg}`)
@@ -43,18 +43,9 @@ describe('data', () => {
     await done(world, 'start notes/')
     const home = (await unitsBy(world, 'machineId'))['notes.service'] ?? ''
     world.files.set(path, `${world.files.get(path)}[X-Fleet]\nSticky=no\n`)
-    await done(world, 'start --replace notes/')
+    await done(world, 'start --yes --replace notes/')
     await loseMachine(world, home)
     expect([home, undefined]).not.toContain((await unitsBy(world, 'machineId'))['notes.service'])
-  })
-
-  it('gives the settings of one container to no other unit', async () => {
-    const world = await worldWith({ 'app/a.container': `${box}[X-Fleet]\nPort=80\nHealthCheck=none\n` })
-    await done(world, 'start app/')
-    expect([await valuesOf(world, 'app-files.service', 'Port'), await valuesOf(world, 'a.service', 'Sticky')]).toEqual([
-      [],
-      [],
-    ])
   })
 })
 
@@ -63,7 +54,10 @@ describe('requirements', () => {
   const app = { 'app/a.container': pinned(third), 'app/data.volume': '[Volume]\n' }
 
   it.each(['app/', 'app/a.container'])('MachineID= in one file takes all of %s to that machine', async (arg) => {
-    const world = await worldWith({ ...app, 'app/b.container': `${box}[X-Fleet]\nConflicts=other.service\n` })
+    const world = await worldWith({
+      ...app,
+      'app/b.container': `${box}Volume=data.volume:/data\n[X-Fleet]\nConflicts=other.service\n`,
+    })
     await done(world, `start ${arg}`)
     expect(await machinesIn(world)).toEqual([third])
   })
@@ -81,8 +75,15 @@ describe('requirements', () => {
       'app/b.container:4: error: MachineMetadata=',
     ],
   ])('that contradict each other are refused with their line (%#)', async (a, b, said) => {
-    const world = await worldWith({ ...app, 'app/a.container': a, 'app/b.container': b })
-    expect(await fleetctlIn(world, ['start', 'app/'])).toMatchObject({ exit: 1, stderr: expect.stringContaining(said) })
+    const world = await worldWith({
+      ...app,
+      'app/a.container': `${a}[Unit]\nRequires=b.container\n`,
+      'app/b.container': b,
+    })
+    expect(await fleetctlIn(world, ['start', 'app/a.container'])).toMatchObject({
+      exit: 1,
+      stderr: expect.stringContaining(said),
+    })
     expect(await unitsIn(world)).toEqual([])
   })
 })
@@ -102,7 +103,7 @@ describe('jobs', () => {
   it('are only loaded unless something asks for them, also by --replace, and run when they are named', async () => {
     const world = await worldWith(jobs)
     const stderr = await done(world, 'start jobs/')
-    await done(world, 'start --replace jobs/')
+    await done(world, 'start --yes --replace jobs/')
     expect(await loadedIn(world)).toEqual(['alert.service', 'backup.service', 'wipe.service'])
     expect(world.cluster.machines.flatMap(({ systemd }) => systemd.upNames())).not.toContain('wipe.service')
     await done(world, /to run it: fleetctl (.*)/.exec(stderr)?.[1] ?? '')
@@ -119,31 +120,14 @@ describe('shared networks', () => {
     ["podman's name", { 'app/app.container': `${box}Network=systemd-front\n` }],
     ['a copy of the file', { ...app, 'app/front.network': '[Network]\n' }],
   ] as const
-  const orders = [['start proxy/', 'start app/'], ['start app/ proxy/']]
 
-  it.each(ways.flatMap(([how, files]) => orders.map((lines) => [how, lines, files] as const)))(
-    'keep two folders on one machine by %s: %j',
-    async (_how, lines, files) => {
-      const world = await worldWith({ ...proxy, ...files })
-      for (const line of [...lines, ...lines]) expect(await done(world, line)).not.toContain('differs')
-      expect(await machinesIn(world)).toHaveLength(1)
-      expect(await valuesOf(world, 'app.service', 'ExecStart')).toEqual([
-        expect.stringContaining('--network systemd-front '),
-      ])
-    },
-  )
-
-  it('outlive their folder while another one uses them', async () => {
-    const world = await worldWith({ ...proxy, ...app })
+  it.each(ways)('keep two folders on one machine by %s', async (_how, files) => {
+    const world = await worldWith({ ...proxy, ...files })
     await done(world, 'start proxy/ app/')
-    const isAppUp = () => world.cluster.machines.some(({ systemd }) => systemd.upNames().includes('app.service'))
-    await done(world, 'stop proxy/')
-    expect(await done(world, 'destroy proxy/')).toContain('front-network.service stays: app.service needs it')
-    await advance(world, 10_000)
-    expect(isAppUp()).toBe(true)
-    await done(world, 'destroy app/')
-    await done(world, 'destroy proxy/')
-    expect(await unitsIn(world)).toEqual([])
+    expect(await machinesIn(world)).toHaveLength(1)
+    expect(await valuesOf(world, 'app.service', 'ExecStart')).toEqual([
+      expect.stringContaining('--network systemd-front '),
+    ])
   })
 
   it('keep two applications on one machine, and are not removed while the other one uses them', async () => {
@@ -152,6 +136,8 @@ describe('shared networks', () => {
     await done(world, 'apply --yes app/')
     for (const name of ['proxy/', 'app/']) await done(world, `diff ${name}`)
     expect(await machinesIn(world)).toHaveLength(1)
+    await done(world, 'stop proxy/')
+    expect(world.cluster.runsOn('app.service')).toHaveLength(1)
     world.files.delete('proxy/front.network')
     world.files.set('proxy/caddy.container', box)
     const pruned = await fleetctlIn(world, ['apply', '--yes', '--prune', 'proxy/'])
@@ -172,7 +158,7 @@ describe('shared networks', () => {
     })
     await done(world, 'start proxy/')
     const { stderr } = await fleetctlIn(world, ['start', 'app/'])
-    expect(stderr.match(/is taken by the folder proxy/g)).toHaveLength(2)
+    expect(stderr.match(/error: .* proxy/g)).toHaveLength(2)
   })
 
   it('say so if a folder uses the volume of another', async () => {
@@ -229,9 +215,9 @@ describe('parts of a folder', () => {
       'app/all.target': '[Unit]\n',
     })
     expect(await done(world, 'start app/')).toContain('app/all.target:1: warning: the file is left out')
-    expect(await unitsIn(world)).toEqual(['a.service', 'app-files.service', 'b.service'])
+    expect(await unitsIn(world)).toEqual(['a.service', 'b.service'])
     expect(await valuesOf(world, 'b.service', 'Nice')).toEqual(['5'])
-    expect(await valuesOf(world, 'b.service', 'ExecStart')).toEqual([expect.stringContaining('/files/app/more/b.env')])
+    expect(await valuesOf(world, 'b.service', 'ExecStart')).toEqual([expect.stringContaining('/more/b.env')])
     for (const file of ['app/a.container', 'app/more/b.container'])
       expect(await done(world, `start ${file}`)).not.toMatch(/differs|is gone/)
   })
@@ -259,35 +245,29 @@ describe('a folder of plain units', () => {
     'units/proxy.conf': 'listen 80\n',
   }
 
-  it('is started with its templates stored and its jobs loaded, replaced with its instances, and destroyed', async () => {
+  it('becomes an application with its jobs loaded, and is read again only with --replace', async () => {
     const world = await worldWith(units)
+    const refusal = { exit: 1, stderr: expect.stringContaining('fleetctl apply units/') }
+    for (const verb of ['submit', 'load']) expect(await fleetctlIn(world, [verb, 'units/'])).toMatchObject(refusal)
     await done(world, 'start units/')
-    await done(world, 'start web@4')
-    expect(await unitsBy(world, 'targetState')).toEqual({
-      'backup.service': 'loaded',
-      'backup.timer': 'launched',
-      'db.service': 'launched',
-      'web@.service': 'inactive',
-      'web@4.service': 'launched',
-    })
-    world.files.set('units/web@.service', '[Service]\nExecStart=/bin/web2 %i\n')
-    await done(world, 'start --replace units/')
-    for (const unit of ['web@.service', 'web@4.service'])
-      expect(await valuesOf(world, unit, 'ExecStart')).toEqual(['/bin/web2 %i'])
-    await done(world, 'stop units/')
-    await done(world, 'destroy units/')
-    expect(await unitsIn(world)).toEqual([])
+    await done(world, 'diff units/')
+    expect(await unitsBy(world, 'targetState')).toMatchObject({ 'backup.service': 'loaded', 'db.service': 'launched' })
+    world.files.set('units/db.service', '[Service]\nExecStart=/bin/db2\n')
+    expect(await done(world, 'start units/')).toContain('to deploy a change')
+    expect(await valuesOf(world, 'db.service', 'ExecStart')).toEqual(['/bin/db'])
+    await done(world, 'start --yes --replace units/')
+    expect(await valuesOf(world, 'db.service', 'ExecStart')).toEqual(['/bin/db2'])
   })
 
   it('may be the current folder', async () => {
-    const world = await worldWith(
-      Object.fromEntries(Object.entries(units).map(([path, text]) => [path.replace('units', '.'), text])),
-    )
+    const world = await worldWith({ 'db.service': units['units/db.service'] })
     await done(world, 'start ./')
-    expect(await unitsIn(world)).toHaveLength(4)
+    expect(await unitsIn(world)).toEqual(['db.service'])
+    await done(world, 'destroy ./')
+    expect(await unitsIn(world)).toEqual([])
   })
 
-  it.each(['start', 'load', 'submit', 'what-if'])('works in the example of the help of %s', async (command) => {
+  it.each(['load', 'submit', 'what-if'])('works in the example of the help of %s', async (command) => {
     const world = await worldWith(units)
     const { stdout } = await fleetctlIn(world, [command, '--help'])
     await done(world, /fleetctl (.* units\/\S*)/.exec(stdout)?.[1] ?? 'no-example')

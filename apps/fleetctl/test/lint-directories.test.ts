@@ -67,6 +67,11 @@ it.each<[string, Files, string]>([
     'app/a.service.d/1.conf:2 UF026',
   ],
   [
+    'a target that apply leaves out, but not its dependency on a container',
+    { 'app/a.container': box(), 'app/app.target': '[Unit]\nRequires=a.service\nAfter=a.service\n' },
+    'app/app.target:1 QL002',
+  ],
+  [
     'two files that make one unit',
     { 'app/a.container': box(), 'app/a.service': '[Service]\nExecStart=/bin/true\n' },
     'app/a.service:1 QL001',
@@ -96,18 +101,13 @@ it.each<[string, Files, string]>([
     'app',
   ],
   [
-    'a target that requires a container',
-    { 'app/a.container': box(), 'app/app.target': '[Unit]\nRequires=a.service\nAfter=a.service\n' },
-    'app',
-  ],
-  [
     'a pod, a network, a build and a template',
     {
       'app/p.pod': '[Pod]\nNetwork=n.network\n',
       'app/n.network': '[Network]\n',
       'app/i.build': '[Build]\nImageTag=localhost/i\nSetWorkingDirectory=unit\n',
       'app/a.container': '[Container]\nImage=i.build\nPod=p.pod\nNotify=healthy\nHealthCmd=true\n',
-      'app/w@.container': box('Exec=work %i'),
+      'app/w@.container': box('Exec=work %i\n[X-Fleet]\nReplicas=1'),
     },
     'app',
   ],
@@ -151,7 +151,10 @@ it.each([
   ['File=a', 'app/web.container:5: error: File= works only in an application\n'],
 ])('start refuses %s at the line of the Quadlet file', async (line, said) => {
   const world = await worldWith({ 'app/web.container': box(`\n[X-Fleet]\n${line}`) })
-  expect(await fleetctlIn(world, ['start', 'app/'])).toMatchObject({ exit: 1, stderr: expect.stringContaining(said) })
+  expect(await fleetctlIn(world, ['start', 'app/web.container'])).toMatchObject({
+    exit: 1,
+    stderr: expect.stringContaining(said),
+  })
 })
 
 it.each([
@@ -173,7 +176,7 @@ it.each([
 
 it('why quotes podman and cites the Quadlet file when its container has failed', async () => {
   const world = await worldWith({ 'app/web.container': box('# the data\nVolume=/srv/absent:/data') })
-  await fleetctlIn(world, ['start', 'app/'])
+  await fleetctlIn(world, ['start', 'app/web.container'])
   for (const { systemd } of world.cluster.machines.filter((each) => each.systemd.upNames().includes('web.service'))) {
     systemd.say('web.service', 'Error: statfs /srv/absent: no such file or directory')
     systemd.crash('web.service', { kind: 'exited', status: 125 })

@@ -81,9 +81,9 @@ describe('list-units shows what is asked for', () => {
 
   it.each([
     [['xyz'], 1, 'No machine has xyz.service\n'],
-    [['dbb'], 1, 'No machine has dbb.service; did you mean db.service?\n'],
-    [['borken', 'a'], 1, 'No machine has borken.service; did you mean broken.service?\n'],
-    [['broken.servce'], 1, 'No machine has broken.servce.service; did you mean broken.service?\n'],
+    [['dbb'], 1, 'No machine has dbb.service\nDid you mean db.service?\n'],
+    [['borken', 'a'], 1, 'No machine has borken.service\nDid you mean broken.service?\n'],
+    [['broken.servce'], 1, 'No machine has broken.servce.service\nDid you mean broken.service?\n'],
     [
       ['--machine', 'm2.exampel.org'],
       1,
@@ -171,7 +171,7 @@ it.each([
 it('list-unit-files names a unit that is not there', async () =>
   expect(await list(await readOnlyMixedWorld(), 'list-unit-files', 'unit', 'wating')).toEqual({
     exit: 1,
-    stderr: 'wating.service is not in the cluster; did you mean waiting.service?\n',
+    stderr: 'wating.service is not in the cluster\nDid you mean waiting.service?\n',
     lines: [],
   }))
 

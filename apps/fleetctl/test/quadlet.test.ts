@@ -12,25 +12,6 @@ const shop = {
   'shop/README.md': 'no unit\n',
 }
 
-it('containers: a folder is started on one machine, changed, stopped and destroyed by its name', async () => {
-  const world = await worldWith(shop)
-  expect(await fleetctlIn(world, ['start', 'shop/'])).toMatchObject({ exit: 0, stderr: '' })
-  const units = ['data-volume.service', 'shop-files.service', 'web.service']
-  expect(await unitsIn(world)).toEqual(units)
-  expect(new Set((await world.cluster.client.listUnits()).map(({ machineId }) => machineId)).size).toBe(1)
-  const { options = [] } = (await world.cluster.client.getUnit('shop-files.service')) ?? {}
-  const script = options.flatMap(({ name, value }) => (name === 'StandardInputData' ? [atob(value)] : [])).join('')
-  expect(script).toContain('A=1\n')
-  world.files.set('shop/web.env', 'A=2\n')
-  expect(await fleetctlIn(world, ['start', '--replace', 'shop/'])).toMatchObject({ exit: 0 })
-  expect(await fleetctlIn(world, ['stop', 'shop/'])).toMatchObject({ exit: 0 })
-  expect((await world.cluster.client.listUnits()).map(({ targetState }) => targetState)).toEqual(
-    units.map(() => 'loaded'),
-  )
-  expect(await fleetctlIn(world, ['destroy', 'shop/'])).toMatchObject({ exit: 0, stderr: '' })
-  expect(await unitsIn(world)).toEqual([])
-})
-
 it('containers: a file alone, an instance of a template, and what is beside it', async () => {
   const world = await worldWith(shop)
   expect(await fleetctlIn(world, ['start', 'shop/web.container', 'shop/worker@1.container'])).toMatchObject({ exit: 0 })
@@ -52,7 +33,6 @@ it.each([
     { 'shop/web.service': '[Service]\nExecStart=/bin/true\n' },
     'shop/web.service:1: error: a Quadlet file makes',
   ],
-  ['./', { './data.volume': '[Volume]\n' }, './:1: error: the folder has no name here\n'],
   ['nowhere.container', {}, 'nowhere.container:1: error: there is no such file\n'],
 ])('containers: with a mistake in %s nothing is sent, and its line is told', async (arg, changes, said) => {
   const world = await worldWith(shop)
@@ -69,9 +49,9 @@ it.each([
 it('containers: start prints what the machine says about a file that changed on both sides', async () => {
   const world = await createWorld([{ timeMs: 1, message: 'warning: pages/index.html was changed on this machine' }])
   for (const [path, text] of Object.entries(shop)) world.files.set(path, text)
-  expect(await fleetctlIn(world, ['start', 'shop/'])).toMatchObject({
+  expect(await fleetctlIn(world, ['start', 'shop/web.container'])).toMatchObject({
     exit: 0,
-    stderr: 'shop-files.service: warning: pages/index.html was changed on this machine\n',
+    stderr: 'web-files.service: warning: pages/index.html was changed on this machine\n',
   })
 })
 
@@ -84,41 +64,21 @@ const image = '[Container]\nImage=docker.io/library/nginx\n'
 const peerOf = async ({ cluster }: World, unit: string): Promise<string | undefined> =>
   (await cluster.client.getUnit(unit))?.options.find(({ name }) => name === 'MachineOf')?.value
 
-it.each(['start', 'start --replace', 'destroy'])(
-  'containers: %s does not touch a unit of another folder',
-  async (words) => {
-    const world = await worldWith({ ...shop, 'blog/web.container': image })
-    await fleetctlIn(world, ['start', 'shop/'])
-    const { exit, stderr } = await fleetctlIn(world, [...words.split(' '), 'blog/'])
-    expect([exit, stderr.split('\n')[0]]).toEqual([
-      1,
-      'blog/web.container:1: error: the name web.service is taken by the folder shop/',
-    ])
-    expect(await unitsIn(world)).toEqual(['data-volume.service', 'shop-files.service', 'web.service'])
-  },
-)
-
-it('containers: one file of a folder that runs is replaced and destroyed, and the others stay', async () => {
-  const world = await worldWith(shop)
+it('containers: no command touches a unit of another folder', async () => {
+  const world = await worldWith({ ...shop, 'blog/web.container': image })
   await fleetctlIn(world, ['start', 'shop/'])
-  world.files.set('shop/web.container', `${shop['shop/web.container']}ReadOnly=yes\n`)
-  expect(await fleetctlIn(world, ['start', '--replace', 'shop/web.container'])).toMatchObject({ exit: 0 })
-  expect(await peerOf(world, 'web.service')).toBe('shop-files.service')
-  expect(await fleetctlIn(world, ['destroy', 'shop/web.container'])).toMatchObject({ exit: 0 })
-  expect(await unitsIn(world)).toEqual(['data-volume.service', 'shop-files.service'])
+  const before = await world.cluster.client.listUnits()
+  for (const line of ['start blog/', 'start --replace blog/', 'destroy blog/', 'start --replace blog/web.container'])
+    expect(await fleetctlIn(world, line.split(' ')), line).toMatchObject({ exit: 1 })
+  expect(await world.cluster.client.listUnits()).toEqual(before)
 })
 
-it('containers: changes without effect are told, and a folder is destroyed whatever became of its files', async () => {
+it('containers: a change of a volume is reported as having no effect', async () => {
   const world = await worldWith(shop)
-  await fleetctlIn(world, ['start', 'shop/'])
-  world.files.delete('shop/web.container')
+  await fleetctlIn(world, ['start', 'shop/data.volume'])
   world.files.set('shop/data.volume', '[Volume]\nLabel=a=b\n')
-  const { stderr } = await fleetctlIn(world, ['start', '--replace', 'shop/'])
-  expect(stderr).toContain('web.service is in the cluster, but its file is gone')
+  const { stderr } = await fleetctlIn(world, ['start', '--replace', 'shop/data.volume'])
   expect(stderr).toContain('"podman volume rm systemd-data"')
-  world.files.set('shop/data.volume', 'spoilt')
-  expect(await fleetctlIn(world, ['destroy', 'shop/'])).toMatchObject({ exit: 0 })
-  expect(await unitsIn(world)).toEqual([])
 })
 
 it('containers: files that are started one by one share their network', async () => {

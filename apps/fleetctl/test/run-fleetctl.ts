@@ -3,8 +3,8 @@
 import { basename } from 'node:path'
 import { memoryIo, runCommandLine } from '@cluster/cli'
 import type { FileReadResult, UnitFileReader } from '@cluster/fleet-ops'
-import { type Clock, err, ok } from '@cluster/prelude'
-import { buildRevision, createSourceTree, type SourceProblem } from '@cluster/rollout'
+import { type Clock } from '@cluster/prelude'
+import { createSourceTree } from '@cluster/rollout'
 import type { JournalEntry } from '@cluster/unit-manager'
 import type { HostUnit } from '@cluster/unit-manager/internal'
 import type { CommandContext } from '../src/context.ts'
@@ -116,15 +116,15 @@ export async function runFleetctl(
   const io = { ...memoryIo({ env, isTerminal, stdin }), ...(canAnswer && { askAtTerminal: ask }) }
   const files: UnitFileReader = {
     exists: async (path) => world.files.has(path),
-    isFolder: async (path) => [...world.files.keys()].some((file) => file.startsWith(`${path}/`)),
-    readEntry: async (root, path) => {
-      const file = world.files.get(`${root}${path}`)
-      if (typeof file === 'string') return { kind: 'file', bytes: Buffer.from(file), mode: 0o644, owner: '0:0' }
-      if (file?.kind === 'unreadable') return file
-      const prefix = path === '.' ? root : `${root}${path}/`
-      const inside = [...world.files.keys()].filter((each) => each.startsWith(prefix))
-      const names = [...new Set(inside.map((each) => each.slice(prefix.length).replace(/\/.*/, '')))]
-      return names.length === 0 ? { kind: 'absent' } : { kind: 'folder', names, mode: 0o755, owner: '0:0' }
+    openDirectory: async (path) => {
+      const prefix = `${path || '.'}/`.replace(/\/+$/, '/').replace(/^\.\//, '')
+      const inside = [...world.files].filter(([file]) => file.startsWith(prefix))
+      const entries = inside.map(([file, text]) => [
+        file.slice(prefix.length),
+        typeof text === 'string' ? text : { ...text, kind: 'unusable' },
+      ])
+      const tree = createSourceTree(Object.fromEntries(entries))
+      return inside.length === 0 ? undefined : { name: basename(prefix) || 'core', tree }
     },
     read: async (path) => {
       const file = world.files.get(path)
@@ -166,17 +166,6 @@ export async function runFleetctl(
       homeFolder: '/home/core',
       hasTerminal: async () => isTerminal,
       readPipedInput: async () => (isTerminal ? undefined : Buffer.from(stdin, 'latin1')),
-      async readApplication(path, name = basename(path), cluster, outdatedMachine) {
-        const inside = [...world.files].flatMap(([file, text]) =>
-          file.startsWith(path) && typeof text === 'string' ? [[file.slice(path.length), text]] : [],
-        )
-        const files = createSourceTree(Object.fromEntries(inside))
-        const built = buildRevision({ name, files, cluster, outdatedMachine })
-        const asTyped = (problem: SourceProblem) => ({ ...problem, path: `${path}${problem.path}` })
-        return built.ok
-          ? ok({ ...built.value, name, warnings: built.value.warnings.map(asTyped) })
-          : err(built.error.map(asTyped))
-      },
       readHostUnits: async (names) => world.ownUnits.filter(({ name }) => names.length === 0 || names.includes(name)),
       takeOver: async (unit, text) => {
         world.ownUnits.splice(world.ownUnits.indexOf(unit), 1, {

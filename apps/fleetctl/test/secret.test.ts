@@ -500,7 +500,7 @@ it('destroy deletes the secrets of an application that was never applied, and no
   expect(await values(key)).toEqual(before)
   expect(await type('destroy blog/')).toMatchObject({
     exit: 1,
-    stderr: expect.stringContaining('names no application'),
+    stderr: expect.stringContaining('no application blog/'),
   })
 })
 

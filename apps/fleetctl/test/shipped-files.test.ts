@@ -1,4 +1,4 @@
-/** The files that come along with a directory of Quadlet files, read from a real disk. */
+/** The files that come along with a single Quadlet file, read from a real disk. */
 import { execFileSync } from 'node:child_process'
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -20,11 +20,14 @@ function put(path: string, content: string | Uint8Array, mode = 0o644): void {
   chmodSync(join(root, 'app', path), mode)
 }
 
-/** Reads `app/` as `start` does, with these lines in its container. */
+/** Reads `app/web.container` as `start` does, with these lines in its container. */
 async function read(lines: string, mode?: number) {
   put('web.container', `[Container]\nImage=docker.io/library/nginx\n${lines}\n`, mode)
-  const { files, problems } = await expandQuadletArguments(['app/'], createFileReader(root), 'start', new Map())
-  const unit = await files.read('app/app-files.service')
+  const { files, problems } = await expandQuadletArguments(['app/web.container'], createFileReader(root), 'start', {
+    cluster: new Map(),
+    owners: new Map(),
+  })
+  const unit = await files.read('app/web-files.service')
   const script = readOptionsOrEmpty(unit.kind === 'text' ? unit.text : '')
     .flatMap(({ name, value }) => (name === 'StandardInputData' ? [atob(value)] : []))
     .join('')
@@ -37,6 +40,7 @@ async function read(lines: string, mode?: number) {
 it('ships bytes, modes, hidden files and empty directories, and owners only for a writable mount', async () => {
   put('site/run', 'no shebang', 0o4755)
   put('site/.htaccess', '')
+  put('site/.git/HEAD', '')
   put('site/meson.build', '')
   put('site/logo.png', Buffer.of(0x89, 0, 0xff))
   mkdirSync(join(root, 'app/data'), { mode: 0o700 })
@@ -56,45 +60,45 @@ it('ships bytes, modes, hidden files and empty directories, and owners only for 
   expect((await read('Volume=./site:/site:ro\nVolume=./data:/data')).entries[0]).toBe('./data 700')
 })
 
-it('names what it leaves out', async () => {
-  put('site/.git/HEAD', '')
-  put('site/.env', 'PASSWORD=1', 0o600)
-  symlinkSync('nowhere', join(root, 'app/site/link'))
-  execFileSync('mkfifo', [join(root, 'app/site/pipe')])
-  const { problems, entries } = await read('Volume=./site:/site:ro')
-  expect(entries).toEqual(['./site 755'])
-  expect(problems.map(({ severity, line, message }) => `${severity} ${line} ${message.split(':')[0]}`)).toEqual(
-    ['.env', '.git', 'link', 'pipe'].map((name) => `warning 3 site/${name} is left out`),
-  )
-})
+it.each(['Volume=./site/pw:/pw', 'Volume=./site:/site:ro'])(
+  'follows no link out of the directory: %s',
+  async (line) => {
+    put('site/a', '')
+    put('../shadow', 'PASSWORD=1', 0o600)
+    symlinkSync('../../shadow', join(root, 'app/site/pw'))
+    const { problems, script } = await read(line)
+    expect(problems).toMatchObject([{ severity: 'error', message: expect.stringContaining('leaves the directory') }])
+    expect(problems[0]?.remedy).not.toContain('chmod')
+    expect(script).toBe('')
+  },
+)
 
 it.each([
   ['of mode 0600', 'EnvironmentFile=conf/a.env', 'app/conf/a.env', 0o600],
   ['of mode 0640 in a mounted directory', 'Volume=./conf:/conf', 'app/conf/a.env', 0o640],
   ['in a private directory', 'EnvironmentFile=conf/a.env', 'app/conf', 0o700],
-  ['behind a link to a private directory', 'EnvironmentFile=link.env', 'home', 0o700],
 ])('refuses a file %s, and the printed command lifts the refusal', async (_, line, path, mode) => {
   put('conf/a.env', 'PASSWORD=1')
-  put('../home/a.env', 'PASSWORD=1')
-  symlinkSync('../home/a.env', join(root, 'app/link.env'))
   chmodSync(join(root, path), mode)
   const { problems, script } = await read(line)
   expect(problems).toMatchObject([{ severity: 'error', line: 3, message: expect.stringContaining('is private') }])
   expect(script).toBe('')
-  execFileSync('/bin/sh', ['-c', /chmod .*/.exec(problems[0]?.remedy ?? '')?.[0] ?? 'false'], { cwd: root })
+  execFileSync('/bin/sh', ['-c', /chmod [^"]*/.exec(problems[0]?.remedy ?? '')?.[0] ?? 'false'], {
+    cwd: join(root, 'app'),
+  })
   expect((await read(line)).problems).toEqual([])
 })
 
-it('refuses a private key of any mode, and warns of a private Quadlet file', async () => {
+it('refuses a private key of any mode, and a private Quadlet file', async () => {
   put('tls.key', '-----BEGIN EC PRIVATE KEY-----\nMHcCAQEE\n')
   expect((await read('Volume=./tls.key:/key:ro', 0o600)).problems).toMatchObject([
     { severity: 'error', message: expect.stringContaining('private key') },
-    { severity: 'warning', kind: 'private-file', path: 'app/web.container' },
+    { severity: 'error', path: 'app/web.container' },
   ])
 })
 
 it('refuses a directory whose links form a loop', async () => {
   put('site/a', '')
   for (const name of ['one', 'two']) symlinkSync('.', join(root, 'app/site', name))
-  expect((await read('Volume=./site:/site')).problems).toMatchObject([{ severity: 'error' }])
+  expect((await read('Volume=./site:/site')).problems).toMatchObject([{ severity: 'error' }, { severity: 'error' }])
 })

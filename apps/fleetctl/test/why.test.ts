@@ -124,7 +124,7 @@ describe('why of a file that the cluster does not have', () => {
   it('suggests a name when there is neither unit nor file', async () => {
     const world = await worldWith({ 'hello.service': service() }, 'hello.service')
     expect((await fleetctlIn(world, ['why', 'helo'])).stderr).toBe(
-      'Unit helo.service does not exist, and there is no such file.\nDid you mean hello.service?\nSee "fleetctl list-unit-files".\n',
+      'Unit helo.service does not exist.\nDid you mean hello.service?\n',
     )
   })
 })

@@ -181,6 +181,7 @@ export const status = wireObject({
       name: text,
       source: withOpenApiDescription("The user's file; absent for a group that leaves", optionalText),
       isGlobal: flag,
+      isLoadOnly: withOpenApiDescription('A trigger or an operator starts its units', v.optional(v.literal(true))),
       size: withOpenApiDescription('Its members, without spares', count),
       ready: count,
       steps: count,

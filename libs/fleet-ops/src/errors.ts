@@ -11,8 +11,10 @@ import { deriveUnitFailureReason, primaryUnitState } from './wait/unit-status.ts
 
 /** The codes of `FleetOpsError`. */
 export type FleetOpsErrorCode =
-  /** The cluster has no such unit, template or machine. */
+  /** The cluster has no such unit, template, application or machine. */
   | 'fleet-ops/not-found'
+  /** The operation needs one unit, and the name stands for several. The hint lists them. */
+  | 'fleet-ops/ambiguous-name'
   /** The unit's name or text is invalid; nothing was sent. */
   | 'fleet-ops/invalid-unit'
   /** The operation is not possible in the unit's current state, or with an original fleetd. */
@@ -59,7 +61,8 @@ export function submissionToOpsError(error: SubmissionError): FleetOpsError {
   if (error.kind === 'no-unit') return notFoundError(error.argument.name)
   if (error.kind === 'no-template') return notFoundError(error.template)
   const { message, more, hint = more.join('; ') } = submissionErrorText(error)
-  return new FleetOpsError('fleet-ops/invalid-unit', message, hint === '' ? {} : { hint })
+  const code = error.kind === 'no-application' ? 'fleet-ops/not-found' : 'fleet-ops/invalid-unit'
+  return new FleetOpsError(code, message, hint === '' ? {} : { hint })
 }
 
 export function timeoutError({ name, status }: AwaitedUnit, verb: string): FleetOpsError {

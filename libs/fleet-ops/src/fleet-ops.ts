@@ -30,6 +30,10 @@ import type { ClusterStatus } from './health/assess.ts'
 import { readClusterStatus } from './health/status.ts'
 import { type PlacementImpact, predictPlacementImpact } from './predict/predict.ts'
 import { planWhatIf, type WhatIfQuestion, whatIfErrorLines } from './predict/what-if.ts'
+import { selectUnitsToRun } from './units/load-only.ts'
+import { findUnitStates } from './units/lookup.ts'
+import { requireNames, requireOneUnit, unknownNameError } from './units/require-name.ts'
+import { parseName, resolveName, toUnitSelection } from './units/resolve-names.ts'
 import { restartUnits } from './units/restart.ts'
 import { activateUnits } from './units/start.ts'
 import { stopUnits } from './units/stop.ts'
@@ -55,7 +59,10 @@ export type CallOptions<Event = FleetOpsEvent> = {
 /** What to wait for. `running`: the current unit file has started. `stopped`: no machine runs it. Or a predicate. */
 export type WaitCondition = 'running' | 'stopped' | ((status: UnitStatus) => boolean)
 
-/** Cluster operations as promises. Unit names default to `.service`. Errors are FleetOpsError or FleetApiError. */
+/**
+ * Cluster operations as promises. A name is a unit (`web@1`, with `.service` by default), a template (`web@`), a pattern
+ * (`web-*`) or an application (`shop/`), as in fleetctl. Errors are FleetOpsError or FleetApiError.
+ */
 export type FleetOps = {
   /** Stores a unit or a template without starting it. Replaces a stored text only while the unit is inactive. */
   readonly submit: (name: string, text: string, options?: CallOptions) => Promise<void>
@@ -102,11 +109,10 @@ const defaultTimeoutMs = 300_000
 export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?: Clock | undefined } = {}): FleetOps {
   const callOf = (name: string, { signal, timeoutMs = defaultTimeoutMs, onEvent }: CallOptions = {}): Call => ({
     context: { fleet, clock, signal },
-    name: withDefaultServiceSuffix(name),
+    name,
     timeoutMs,
     onEvent,
   })
-  const statesOf = ({ name, context }: Call) => fleet.listStates({ unit: name }, context.signal)
   return {
     submit: (name, text, options) => complete(callOf(name, options), (call) => submit(call, text)),
     async start(name, text, options) {
@@ -117,11 +123,18 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
     stop: (name, options) => complete(callOf(name, options), stop),
     async restart(name, options) {
       const call = callOf(name, options)
-      const unit = await getUnit(call)
-      await complete(call, ({ context, timeoutMs }) => restartUnits(context, [unit], { timeoutMs }))
+      const selection = await requireNames(call.context, [name])
+      const { toRun } = await selectUnitsToRun(call.context, selection)
+      await complete(call, ({ context, timeoutMs }) =>
+        restartUnits(context, toRun, { timeoutMs, onlyIfRunning: selection.implied }),
+      )
       return await statesOf(call)
     },
-    waitFor: (name, condition, options) => complete(callOf(name, options), (call) => waitFor(call, condition)),
+    async waitFor(typed, condition, options) {
+      const call = callOf(typed, options)
+      for (const name of await findAwaitedUnits(call, condition))
+        await complete({ ...call, name }, (each) => waitFor(each, condition))
+    },
     async apply(name, files, { signal, timeoutMs = defaultTimeoutMs, onEvent, ...options } = {}) {
       // Loaded on demand, because building a revision needs the linter and the Quadlet converter.
       const { awaitUpdate, commitFiles } = await import('./applications/apply.ts')
@@ -142,10 +155,14 @@ export function createFleetOps(fleet: FleetClient, { clock }: { readonly clock?:
     },
     status: ({ signal } = {}) => readClusterStatus({ fleet, clock, signal }),
     async why(typed, options) {
-      const { context, name } = callOf(typed, options)
+      const { context } = callOf(typed, options)
+      const { name } = await requireOneUnit(context, typed)
       const argument = { name, path: name, typed, otherPaths: [] }
       const found = await explainUnit(context, argument, createMemoryFileReader(new Map()))
-      if (!found.ok) throw found.error === 'not-found' ? notFoundError(name) : submissionToOpsError(found.error)
+      if (!found.ok)
+        throw found.error === 'not-found'
+          ? await unknownNameError(context, parseName(typed))
+          : submissionToOpsError(found.error)
       return found.value.answer
     },
     async whatIf(question, { signal } = {}) {
@@ -176,6 +193,20 @@ async function complete(call: Call, operation: (call: Call) => OperationEvents<F
   assert(isDone, `an operation on ${call.name} yields the reason of its failure`)
 }
 
+async function statesOf({ context, name }: Call): Promise<readonly FleetUnitState[]> {
+  const names = (await resolveName(context, name)).units.map((unit) => unit.name)
+  return await findUnitStates(context.fleet, names, context.signal)
+}
+
+/** A single unit need not exist yet. Nothing waits for a load-only unit to run. */
+async function findAwaitedUnits({ context, name }: Call, condition: WaitCondition): Promise<readonly string[]> {
+  const resolved = await resolveName(context, name)
+  if (resolved.kind === 'unit') return [resolved.name]
+  if (!resolved.exists) throw await unknownNameError(context, resolved)
+  const { toRun } = await selectUnitsToRun(context, toUnitSelection([resolved]))
+  return (condition === 'running' ? toRun : resolved.units).map((unit) => unit.name)
+}
+
 async function getUnit({ context: { fleet, signal }, name }: Call): Promise<FleetUnit> {
   const unit = await fleet.getUnit(name, signal)
   if (unit === undefined) throw notFoundError(name)
@@ -183,10 +214,9 @@ async function getUnit({ context: { fleet, signal }, name }: Call): Promise<Flee
 }
 
 function submitText({ context, name }: Call, verb: 'submit' | 'start', text: string | undefined) {
-  // `submitUnits` takes paths and patterns, too; here they would select other units than the caller named.
-  if (isGlobPattern(name) || name.includes('/'))
+  if (text !== undefined && (isGlobPattern(name) || name.includes('/')))
     throw new FleetOpsError('fleet-ops/invalid-unit', `${name} is not a unit name`, { hint: 'give no path or pattern' })
-  const files = createMemoryFileReader(new Map(text === undefined ? [] : [[name, text]]))
+  const files = createMemoryFileReader(new Map(text === undefined ? [] : [[withDefaultServiceSuffix(name), text]]))
   return submitUnits(context, { verb, args: [name], files, replace: text !== undefined })
 }
 
@@ -204,8 +234,10 @@ async function* start(call: Call, text: string | undefined): OperationEvents<Fle
 
 async function* stop(call: Call): OperationEvents<FleetOpsEvent> {
   const { context, name, timeoutMs } = call
-  const [unit, states] = await Promise.all([getUnit(call), context.fleet.listStates({ unit: name }, context.signal)])
-  return yield* stopUnits(context, [unit], { verb: 'stop', states, onlyIfRunning: new Set([name]), timeoutMs })
+  const { units } = await requireNames(context, [name])
+  const names = units.map((unit) => unit.name)
+  const states = await findUnitStates(context.fleet, names, context.signal)
+  return yield* stopUnits(context, units, { verb: 'stop', states, onlyIfRunning: new Set(names), timeoutMs })
 }
 
 async function* waitFor(call: Call, condition: WaitCondition): OperationEvents<FleetOpsEvent> {

@@ -36,7 +36,12 @@ export {
   predictUnitPlacement,
   type VerifiedPlacementFix,
 } from './explain/why.ts'
-export { createMemoryFileReader, type LocalEntry, readUnitFiles, type UnitFileReader } from './files/read-unit-files.ts'
+export {
+  createMemoryFileReader,
+  type LocalDirectory,
+  readUnitFiles,
+  type UnitFileReader,
+} from './files/read-unit-files.ts'
 export {
   type FileReadResult,
   type FoundDropIn,
@@ -61,11 +66,20 @@ export {
 } from './predict/predict.ts'
 export type { Question } from './predict/questions.ts'
 export { planWhatIf, type WhatIfError, type WhatIfPlan, type WhatIfQuestion } from './predict/what-if.ts'
+export { selectUnitsToRun } from './units/load-only.ts'
 export { type MoveEvent, type MoveOptions, type MoveResult, moveUnit } from './units/move.ts'
+export {
+  type NameContext,
+  type ParsedName,
+  type ResolvedName,
+  type ResolveOptions,
+  resolveNames,
+  type UnitSelection,
+} from './units/resolve-names.ts'
 export { type RestartOptions, restartUnits } from './units/restart.ts'
 export { type ActivateOptions, activateUnits } from './units/start.ts'
 export { type StopOptions, stopUnits } from './units/stop.ts'
-export type { SubmissionError, SubmissionNotice, SubmitCommandName, VerbLimits } from './units/submission.ts'
+export type { SubmissionError, SubmissionNotice, SubmitCommandName } from './units/submission.ts'
 export { type SubmitOptions, type SubmittedUnit, submitUnits } from './units/submit.ts'
 export { runOperation } from './wait/poll.ts'
 export type { AwaitedUnit, WaitGoal, WaitProgressEvent } from './wait/poll-units.ts'

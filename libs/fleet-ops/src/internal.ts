@@ -78,7 +78,7 @@ export {
   unprotectedText,
 } from './explain/unit-data.ts'
 export { leaveDataFix } from './explain/why.ts'
-export { isQuadletArgument, quadletSuffix, quadletTypes } from './files/quadlet-types.ts'
+export { quadletSuffix, quadletTypes } from './files/quadlet-types.ts'
 export { expandFileGlobs } from './files/read-unit-files.ts'
 export { isGlobPattern, isTemplate } from './files/unit-argument.ts'
 export { chooseUnitSource, formatFileLine, storedUnitSource } from './files/unit-source.ts'
@@ -98,19 +98,24 @@ export { runCooperatively } from './predict/run-cooperatively.ts'
 export { renderWhatIfQuestion, whatIfErrorLines } from './predict/what-if.ts'
 export { compareNames, joinTruncated, pluralize, shellQuoted } from './text.ts'
 export { type AdoptionCandidate, describeUnitFileDrift, planAdoption } from './units/adoption.ts'
+export { createLoadOnlyCheck } from './units/load-only.ts'
 export {
-  compileUnitGlob,
   findSimilarUnitNames,
   findUnitStates,
   findUnits,
-  findUnitsToDestroy,
   machinesWithUnit,
-  type ResolvedUnits,
-  resolveUnits,
-  suggestUnitNames,
 } from './units/lookup.ts'
 export { type ReloadEvent, type ReloadOptions, reloadUnits } from './units/reload.ts'
 export { replaceUnits } from './units/replace.ts'
+export {
+  requireApplicationName,
+  requireNames,
+  requireOne,
+  requireOneUnit,
+  suggestNames,
+  unknownNameError,
+} from './units/require-name.ts'
+export { compileName, parseName, resolveName, toUnitSelection, unknownNameText } from './units/resolve-names.ts'
 export { findTriggeringUnits } from './units/stop.ts'
 export {
   localFileDiffers,

@@ -100,7 +100,7 @@ describe('start', () => {
   it.each([
     ['web', undefined, 'fleet-ops/not-found'],
     ['web@1', undefined, 'fleet-ops/not-found'],
-    ['web*', undefined, 'fleet-ops/invalid-unit'],
+    ['web*', '[Service]\nExecStart=/bin/web\n', 'fleet-ops/invalid-unit'],
     ['web', service('/bin/web', '[X-Fleet]', 'Global=true', 'MachineOf=a.service'), 'fleet-ops/invalid-unit'],
     ['web', service('/bin/web', '[X-Fleet]', 'MachineMetadata=disk=none'), 'fleet-ops/unschedulable'],
   ])('of %s with %j rejects with %s', async (name, text, code) => {

@@ -5,13 +5,7 @@
 import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
 import { decodeBytes } from '@cluster/unit-file/internal'
 import { asPeer, checkColocation, colocationLines, placementLines, stickyLines } from './colocation.ts'
-import {
-  type ClusterUnits,
-  checkAgainstClusterUnits,
-  ownerOfUnit,
-  sourceDirectoryKey,
-  unitOptionValue,
-} from './existing-units.ts'
+import { type ClusterUnits, checkRecreation, ownerOfUnit, unitOptionValue } from './existing-units.ts'
 import { type LocalFile, renderFileWriterService } from './files-unit.ts'
 import { type FolderUnit, valuesOfKey } from './folder-unit.ts'
 import { dependsOnImpliedSettings, impliedSettingLines } from './implied-settings.ts'
@@ -192,22 +186,15 @@ export function buildClusterUnits(
 ): { readonly units: readonly QuadletUnit[]; readonly problems: readonly QuadletProblem[] } {
   const all = [
     ...problems,
-    // Compare with the cluster's units only without errors: a refused file would be reported as removed.
-    ...(problems.some(isError)
-      ? []
-      : checkAgainstClusterUnits(cluster, set.only === undefined ? set.name : undefined, services)),
+    ...services.flatMap((service) => checkRecreation(cluster, service)),
     ...checkColocation(services.map(toFolderUnit), set.files),
     ...beside.flatMap((path) => {
       const remedy = 'put it there, or name a path of the machine'
       return found.has(path) ? [] : [problemOf(set, path, `${path} is not in the folder`, remedy)]
     }),
-    ...[...found].flatMap(([path, file]): readonly QuadletProblem[] => {
-      if (file.kind === 'file' || file.kind === 'folder') return []
-      if (file.kind === 'unreadable')
-        return [problemOf(set, path, `${path} cannot come along: ${file.why}`, file.remedy)]
-      const problem = problemOf(set, path, `${path} is left out: ${file.why}`, file.remedy)
-      return [{ ...problem, severity: 'warning', kind: 'left-out-file' }]
-    }),
+    ...[...found].flatMap(([path, file]) =>
+      file.kind === 'unreadable' ? [problemOf(set, path, `${path} cannot come along: ${file.why}`, file.remedy)] : [],
+    ),
   ]
   if (all.some(isError)) return { units: [], problems: all }
   const read = (path: string): Uint8Array | undefined => {
@@ -222,16 +209,13 @@ export function buildClusterUnits(
 
 const isError = ({ severity }: QuadletProblem): boolean => severity === 'error'
 
-/**
- * Adds the unit that writes the referenced local files on the machine, and makes their users depend on it. A folder of
- * Quadlet files always gets that unit; a single Quadlet file only if it references local files.
- */
+/** Adds the unit that writes the referenced local files on the machine, and makes their users depend on it. */
 function withFiles(
   set: QuadletFileSet,
   services: readonly QuadletService[],
   found: ReadonlyMap<string, LocalFile>,
 ): readonly QuadletUnit[] {
-  if (set.only !== undefined && found.size === 0) return services
+  if (found.size === 0) return services
   // Each instance of a template gets its own files unit, so that they can run on different machines.
   const name = `${set.name}-files${set.only?.includes('@.') === true ? '@' : ''}.service`
   const writer = {
@@ -248,8 +232,7 @@ function withFiles(
     users.add(service.name)
     return withLines(service, 'Unit', [`Requires=${asPeer(name)}`, `After=${asPeer(name)}`, version])
   })
-  if (set.only !== undefined) return [writer, ...units]
-  return [writer, ...units].map((unit) => withLines(unit, 'Unit', [`${sourceDirectoryKey}=${set.name}`]))
+  return [writer, ...units]
 }
 
 /** Co-locates the units: one leader gets the requirements of all, and the others follow it with `MachineOf=`. */
@@ -282,7 +265,7 @@ function colocate(
 }
 
 /** Parses the text of a unit. */
-export const toFolderUnit = ({ name, path, text }: QuadletUnit): FolderUnit => ({
+const toFolderUnit = ({ name, path, text }: QuadletUnit): FolderUnit => ({
   name,
   path,
   options: readOptionsOrEmpty(text),

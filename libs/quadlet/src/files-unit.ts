@@ -8,8 +8,8 @@ type Attributes = { readonly mode?: number | undefined; readonly owner?: string 
 export type LocalFile =
   | (Attributes & { readonly kind: 'folder' })
   | (Attributes & { readonly kind: 'file'; readonly bytes: Uint8Array })
-  /** The path exists but is not shipped. `unreadable` refuses the units, and `left-out` is a warning. */
-  | { readonly kind: 'unreadable' | 'left-out'; readonly why: string; readonly remedy: string }
+  /** The path exists but may not be shipped, which refuses the units. */
+  | { readonly kind: 'unreadable'; readonly why: string; readonly remedy: string }
 
 /** Script bytes per `StandardInputData=` line. A multiple of 3 needs no base64 padding; fits fleet's line limit. */
 const lineBytes = 1500

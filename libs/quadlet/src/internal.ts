@@ -3,15 +3,12 @@
  * @packageDocumentation
  */
 
-export { kubeVolumeLines, localPathsOf, placeOf, toFolderUnit } from './cluster-units.ts'
+export { kubeVolumeLines, localPathsOf, placeOf } from './cluster-units.ts'
 export { asPeer, checkColocation, colocationLines, findStickyUnits, stickyLines } from './colocation.ts'
 export {
   applicationKey,
   checkRecreation,
   findResourceUsers,
-  findSharedUnits,
-  sourceDirectoryOfUnit,
-  unitsFromSourceDirectory,
 } from './existing-units.ts'
 export { fileWriterWarnings, renderSeedScript } from './files-unit.ts'
 export {

@@ -33,24 +33,14 @@ export type QuadletWarningKind =
   | 'hidden-file'
   /** A file uses a volume, pod or container of another directory, or has a copy of its network. */
   | 'shared-resource'
-  /** A network or volume is not removed with its directory, because another unit uses it. */
-  | 'still-used'
   /** A unit file has a type that a cluster does not run. */
   | 'ignored-unit'
-  /** A job that nothing asks for is not started with its directory. */
-  | 'only-loaded'
-  /** The cluster still has a unit whose Quadlet file was removed from the submitted directory. */
-  | 'removed-file'
   /** The file has changed, but a volume or network that already exists on a machine is not recreated. */
   | 'not-recreated'
-  /** A file in a directory that comes along is not shipped. */
-  | 'left-out-file'
   /** The key needs a newer podman than the oldest one that the services must run on. */
   | 'newer-podman'
   /** The line is written for rootless podman, and root runs the service. */
   | 'rootless'
-  /** Other users may not read the Quadlet file, but they may read the unit that is made from it. */
-  | 'private-file'
 
 /** An error or warning with its position and remedy. */
 export type QuadletProblem = {

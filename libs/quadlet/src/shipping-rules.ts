@@ -1,4 +1,4 @@
-/** Rules for the local files that come along with units. `start DIR/` and `apply` both follow them. */
+/** Rules for the local files that come along with units. `start FILE` and `apply` both follow them. */
 import type { UnitOption } from '@cluster/unit-file'
 import { containerRunOptionValue, findContainerRunCommands } from '@cluster/unit-file/internal'
 import { valuesOfKey } from './folder-unit.ts'

@@ -1,4 +1,4 @@
-/** Decides which files of a directory define units. `start DIR/` and `apply` both read a directory by these rules. */
+/** Decides which files of a directory define units. */
 import { fleetUnitTypes, hasFleetUnitType, selectDropIns } from '@cluster/unit-file/internal'
 import type { QuadletProblem } from './problem.ts'
 import { isQuadletFile, type QuadletFile } from './translate.ts'

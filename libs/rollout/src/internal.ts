@@ -5,7 +5,9 @@
 export { applicationStates, isUpdating } from './application.ts'
 export { fitsBudget } from './budget.ts'
 export { encodeRevision, sha256Hex } from './build/encoding.ts'
+export { attributesOf, readShareable, walkShippedPath } from './build/file-sets.ts'
 export { isResolvedByApply } from './build/lint-units.ts'
+export { readUnitSources } from './build/read-units.ts'
 export {
   historyLength,
   missingSecretRefusals,

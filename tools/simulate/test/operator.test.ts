@@ -35,7 +35,7 @@ it.each(Object.keys(knownFailures))('the known failure %s still occurs', async (
 })
 
 it('the list of known failures only shrinks', () => {
-  expect(Object.keys(knownFailures), 'fix a new failure; lower this number with each fix').toHaveLength(22)
+  expect(Object.keys(knownFailures), 'fix a new failure; lower this number with each fix').toHaveLength(21)
   expect(readdirSync(knownFolder).sort()).toEqual(Object.keys(knownFailures).map(fileOf).sort())
 })
 
@@ -74,6 +74,15 @@ it('a unit that moves while its machine loads it starts only at its new place', 
     timeout 0.055 fleetctl reboot --yes --all
     fleetctl drain --yes m3
   `))
+
+it('a restart of a folder does not run a job that is only loaded', async () => {
+  const { succeeded } = await expectNoFailure(`
+    write notes/wipe.container work=3 manual=1
+    fleetctl start notes/
+    fleetctl restart notes/
+  `)
+  expect(succeeded).toEqual(['start', 'restart'])
+})
 
 it('a restart that overtakes a stop leaves the unit running', async () => {
   const { succeeded } = await expectNoFailure(`

@@ -30,12 +30,14 @@ import {
 import {
   countReady,
   machineLabel,
+  parseName,
   readKnownMachinesOrNone,
   renderApplicationOutcome,
   renderUpdateFailure,
+  unknownNameError,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
-import { escapeControlCharacters, getOrCreate, nearestWord } from '@cluster/prelude/internal'
+import { escapeControlCharacters, getOrCreate } from '@cluster/prelude/internal'
 import type { SourceProblem } from '@cluster/rollout'
 import type { FleetContext } from '../context.ts'
 import { noBlockFlag } from '../flags.ts'
@@ -76,7 +78,7 @@ export const forTerminal = (lines: readonly string[], machines: MachinesById): r
 /**
  * Awaits a request about an application.
  *
- * @throws FleetctlError `fleetctl/refused` if there is no such application, or with fleetd's reason for a refusal
+ * @throws FleetOpsError if there is no such application; FleetctlError with fleetd's reason for a refusal
  */
 export async function askAbout<Value>(context: FleetContext, name: string, request: Promise<Value>) {
   const reply = await requireSupportedRoute('manage applications', request).catch(async (error: unknown) => {
@@ -87,12 +89,7 @@ export async function askAbout<Value>(context: FleetContext, name: string, reque
   })
   // The cast is safe, but the compiler does not narrow a type parameter.
   if (reply !== 'no-such-application') return reply as Exclude<Value, 'no-such-application'>
-  const near = nearestWord(
-    name,
-    (await context.fleet.listApplications(context.signal)).map((each) => each.name),
-  )
-  const hint = near === undefined ? '"fleetctl list-apps" shows all.' : `Did you mean ${near}/?`
-  throw new FleetctlError('fleetctl/refused', `There is no application ${name}. ${hint}`)
+  throw await unknownNameError(context, parseName(`${name}/`))
 }
 
 /** The result of a command for `--output json`. Scripts rely on these keys. */

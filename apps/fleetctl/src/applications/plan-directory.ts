@@ -4,9 +4,9 @@ import type { ApplicationPlan } from '@cluster/fleet-api'
 import type { CommitOptions, RevisionContent } from '@cluster/fleet-ops'
 import { readKnownMachinesOrNone, readRevisionFacts } from '@cluster/fleet-ops/internal'
 import { err, ok, type Result } from '@cluster/prelude'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
 import type { SourceProblem } from '@cluster/rollout'
 import type { FleetContext } from '../context.ts'
+import { printSourceProblems } from '../print/messages.ts'
 import { detectTextStyle } from '../print/text-style.ts'
 import { askAbout, forTerminal } from './application-command.ts'
 import { renderPlan } from './plan-text.ts'
@@ -21,25 +21,25 @@ export type PlannedDirectory = {
   readonly directory: string
 }
 
-/** Prints warnings and errors with their file and line, and returns the errors as its own. */
+/** Builds the revision of a directory or a file, and prints its warnings and errors. */
+export async function readDirectory(context: FleetContext, path: string, name?: string) {
+  const { readApplication } = await import('../files/quadlet-files.ts')
+  const read = await readApplication(context.files, path, { ...(await readRevisionFacts(context)), name })
+  printSourceProblems(context, read.ok ? read.value.warnings : read.error, path)
+  return read
+}
+
+/** Reads a directory as {@link readDirectory} does, and asks fleetd for its plan. */
 export async function planDirectory(
   context: FleetContext,
   path: string,
   { name, ...options }: CommitOptions & { readonly name: string },
 ): Promise<Result<PlannedDirectory, readonly SourceProblem[]>> {
-  const { io, host, files, fleet, signal } = context
-  const { cluster, outdatedMachine } = await readRevisionFacts(context)
-  const read = await host.readApplication(path, name.replace(/\/$/, '') || undefined, cluster, outdatedMachine)
-  const lines = (read.ok ? read.value.warnings : read.error).flatMap((problem) => [
-    `${problem.path}${problem.path === path ? '' : `:${problem.line}`}: ${problem.severity}: ${problem.message}`,
-    `  ${problem.remedy}`,
-  ])
-  io.stderr.write(renderLines(lines.map(escapeControlCharacters)))
+  const { fleet, signal } = context
+  const read = await readDirectory(context, path, name.replace(/\/$/, '') || undefined)
   if (!read.ok) return err(read.error)
-  const { name: application, revision, blobs } = read.value
+  const { name: application, revision, blobs, directory } = read.value
   const request = fleet.planApplication(application, { ...options, isNamed: name !== '', revision }, signal)
-  const isDirectory = path.endsWith('/') || (await files.isFolder(path))
-  const directory = isDirectory ? path.replace(/\/*$/, '/') : path.slice(0, path.lastIndexOf('/') + 1)
   return ok({ content: { revision, blobs }, plan: await askAbout(context, application, request), directory })
 }
 

@@ -1,5 +1,5 @@
 /** `fleetctl apply`: shows the plan for a directory, asks, commits with one write, and watches. Not in the original. */
-import { booleanFlag, confirm, confirmationFlags, exitCodes, isInterruption } from '@cluster/cli'
+import { booleanFlag, confirm, confirmationFlags, exitCodes, type FlagValues, isInterruption } from '@cluster/cli'
 import type { ApplicationPlan } from '@cluster/fleet-api'
 import { commitRevision } from '@cluster/fleet-ops'
 import { joinTruncated } from '@cluster/fleet-ops/internal'
@@ -14,11 +14,22 @@ import {
 } from '../applications/application-command.ts'
 import { nameFlag, planDirectory, printRefusals, renderDirectoryPlan } from '../applications/plan-directory.ts'
 import { hasDifferences } from '../applications/plan-text.ts'
+import type { FleetContext } from '../context.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
 import { printErrorLines, printFailure, printStderr, printUsage } from '../print/messages.ts'
 
 /** The plan shows this many changed lines of each file. */
 const diffLinesMax = 60
+
+const applyFlags = {
+  force: forceFlag,
+  name: nameFlag,
+  prune: booleanFlag({ help: 'With --yes: remove the units that are no longer in the directory' }),
+  restart: booleanFlag({ help: 'Restart all members, also those that have not changed' }),
+  retry: booleanFlag({ help: 'Retry content that has failed before' }),
+  ...confirmationFlags,
+  ...watchFlags,
+}
 
 export const command = defineFleetCommand({
   usage: '[--name NAME] [--yes] [--prune] DIRECTORY|FILE',
@@ -33,67 +44,75 @@ export const command = defineFleetCommand({
     { line: 'git pull && fleetctl apply --yes --prune shop/', about: 'From a timer, to follow a repository' },
     { line: 'fleetctl apply --restart shop/', about: 'Restart all members, a few at a time' },
   ],
-  flags: {
-    force: forceFlag,
-    name: nameFlag,
-    prune: booleanFlag({ help: 'With --yes: remove the units that are no longer in the directory' }),
-    restart: booleanFlag({ help: 'Restart all members, also those that have not changed' }),
-    retry: booleanFlag({ help: 'Retry content that has failed before' }),
-    ...confirmationFlags,
-    ...watchFlags,
-  },
+  flags: applyFlags,
   errorPrefix: 'Error, nothing was changed: ',
   run: async (context, { args: [path, ...rest], flags }) => {
     if (path === undefined || rest.length > 0)
       return printUsage(context, 'Name one directory, or one file', 'apply shop/')
-    const isJson = flags.output === 'json'
-    const options = { isForced: flags.force, isRestart: flags.restart, isRetry: flags.retry }
-    const planned = await planDirectory(context, path, { ...options, name: flags.name }).catch((error: unknown) => {
-      if (isJson) printResultJson(context, flags.name || null, isInterruption(error) ? 'interrupted' : 'refused', {})
-      throw error
-    })
-    if (!planned.ok) {
-      if (isJson) printResultJson(context, flags.name || null, 'refused', { problems: planned.error })
-      return printErrorLines(context, 'Nothing done')
-    }
-    const { plan, content } = planned.value
-    const name = plan.application
-    // The question names the units that leave, so a typed answer covers their removal.
-    const mayPrune = flags.prune || !flags.yes
-    const refusals = plan.refusals.length > 0 || mayPrune ? plan.refusals : pruneRefusals(plan)
-    if (refusals.length > 0) {
-      await printRefusals(context, planned.value, refusals)
-      if (isJson) printResultJson(context, name, 'refused', { plan: { ...plan, refusals } })
-      return printErrorLines(context, 'Nothing done')
-    }
-    const removal = plan.pruned.length === 0 ? '' : `, and remove ${joinTruncated(plan.pruned, 3)}`
-    const ended = await confirm(context, flags, {
+    return await applyDirectory(context, path, flags)
+  },
+})
+
+/** Returns the exit code. `start` calls this too, and does not ask if a new application only adds units. */
+export async function applyDirectory(
+  context: FleetContext,
+  path: string,
+  flags: FlagValues<typeof applyFlags> & { readonly isCreationConfirmed?: boolean },
+): Promise<number> {
+  const isJson = flags.output === 'json'
+  const options = { isForced: flags.force, isRestart: flags.restart, isRetry: flags.retry }
+  const planned = await planDirectory(context, path, { ...options, name: flags.name }).catch((error: unknown) => {
+    if (isJson) printResultJson(context, flags.name || null, isInterruption(error) ? 'interrupted' : 'refused', {})
+    throw error
+  })
+  if (!planned.ok) {
+    if (isJson) printResultJson(context, flags.name || null, 'refused', { problems: planned.error })
+    return printErrorLines(context, 'Nothing done')
+  }
+  const { plan, content } = planned.value
+  const name = plan.application
+  // The question names the units that leave, so a typed answer covers their removal.
+  const mayPrune = flags.prune || !flags.yes
+  const refusals = plan.refusals.length > 0 || mayPrune ? plan.refusals : pruneRefusals(plan)
+  if (refusals.length > 0) {
+    await printRefusals(context, planned.value, refusals)
+    if (isJson) printResultJson(context, name, 'refused', { plan: { ...plan, refusals } })
+    return printErrorLines(context, 'Nothing done')
+  }
+  const removal = plan.pruned.length === 0 ? '' : `, and remove ${joinTruncated(plan.pruned, 3)}`
+  const isCreation =
+    plan.basedOn === 0 && plan.groups.every(({ members }) => members.every(({ change }) => change === 'add'))
+  const yes = flags.yes || (isCreation && flags.isCreationConfirmed === true)
+  const ended = await confirm(
+    context,
+    { ...flags, yes },
+    {
       ...previewOfPlan(plan),
       plan: await renderDirectoryPlan(context, planned.value, diffLinesMax),
       question: `\nApply${removal}?`,
-    })
-    if (ended !== undefined) return ended
-    const committing = commitRevision(context, plan, content, { ...options, isNamed: flags.name !== '', mayPrune })
-    const committed = await askToChange(context, name, committing, { output: flags.output, plan }).catch(
-      (error: unknown) => {
-        if (!isOutcomeUnknown(error)) throw error
-        const exitCode = isInterruption(error)
-          ? exitCodes.interrupted
-          : printFailure(context, 'Error committing: ', error)
-        printStderr(context, 'The revision may have been committed. Run the same command again: it does nothing twice.')
-        return exitCode
-      },
-    )
-    if (typeof committed === 'number') return committed
-    if (!isJson && hasDifferences(committed)) context.io.stdout.write('\n')
-    return await followApplication(
-      context,
-      name,
-      { kind: 'revision', revision: committed.revision, plan: committed },
-      flags,
-    )
-  },
-})
+    },
+  )
+  if (ended !== undefined) return ended
+  const committing = commitRevision(context, plan, content, { ...options, isNamed: flags.name !== '', mayPrune })
+  const committed = await askToChange(context, name, committing, { output: flags.output, plan }).catch(
+    (error: unknown) => {
+      if (!isOutcomeUnknown(error)) throw error
+      const exitCode = isInterruption(error)
+        ? exitCodes.interrupted
+        : printFailure(context, 'Error committing: ', error)
+      printStderr(context, 'The revision may have been committed. Run the same command again: it does nothing twice.')
+      return exitCode
+    },
+  )
+  if (typeof committed === 'number') return committed
+  if (!isJson && hasDifferences(committed)) context.io.stdout.write('\n')
+  return await followApplication(
+    context,
+    name,
+    { kind: 'revision', revision: committed.revision, plan: committed },
+    flags,
+  )
+}
 
 const pruneRefusals = ({ pruned }: ApplicationPlan): ApplicationPlan['refusals'] =>
   pruned.length === 0

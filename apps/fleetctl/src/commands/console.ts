@@ -4,7 +4,7 @@ import { isTransientError } from '@cluster/fleet-api'
 import { type ConsoleServer, openConsoleServer } from '@cluster/fleet-api/internal/console'
 import { findUnitOrMachine } from '@cluster/fleet-ops/internal'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
-import type { CommandContext } from '../context.ts'
+import type { CommandContext, FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'
 import { openInBrowser, waitForEnter } from '../machines/desktop.ts'
 import { printFailure, printStderr, unwrapOrThrow } from '../print/messages.ts'
@@ -16,7 +16,7 @@ const consoleFlags = {
 }
 
 export const command = defineCommand<CommandContext, typeof consoleFlags>({
-  usage: '[--port N] [--read-only] [--no-open] [UNIT|MACHINE]',
+  usage: '[--port N] [--read-only] [--no-open] [UNIT|APPLICATION/|MACHINE]',
   description:
     'Prints a link that works once, and opens it if there is a desktop. The page has your rights.\n' +
     'It works for as long as this command runs, and only on this computer.',
@@ -43,7 +43,8 @@ async function run(context: CommandContext, { args, flags }: Invocation<typeof c
     clock,
     signal,
   })
-  const screen = args[0] === undefined ? undefined : await findScreen(server, args[0], signal)
+  const screen =
+    args[0] === undefined ? undefined : await findScreen({ ...context, fleet: server.upstream().fleet }, args[0])
   const printLink = async (): Promise<void> => {
     const heading = await describeUpstream(server, flags.readOnly, signal)
     printStderr(context, `${heading}. Open this link; it works once, for two minutes:`)
@@ -62,8 +63,8 @@ async function run(context: CommandContext, { args, flags }: Invocation<typeof c
   return exitCodes.done
 }
 
-async function findScreen(server: ConsoleServer, text: string, signal: AbortSignal): Promise<string> {
-  const { kind, id } = unwrapOrThrow('', await findUnitOrMachine({ fleet: server.upstream().fleet, signal }, text))
+async function findScreen(context: FleetContext, text: string): Promise<string> {
+  const { kind, id } = unwrapOrThrow('', await findUnitOrMachine(context, text))
   return `/${kind}s/${encodeURIComponent(id).replaceAll('%40', '@')}`
 }
 

@@ -4,14 +4,8 @@
  */
 
 import { exitCodes, outputFlag } from '@cluster/cli'
-import { type RemovalWaitOptions, waitForRemoval } from '@cluster/fleet-ops'
-import {
-  findUnitStates,
-  findUnitsToDestroy,
-  isActiveOrChanging,
-  renderFailureReasons,
-  resolveUnits,
-} from '@cluster/fleet-ops/internal'
+import { type RemovalWaitOptions, resolveNames, waitForRemoval } from '@cluster/fleet-ops'
+import { findUnitStates, isActiveOrChanging, renderFailureReasons, toUnitSelection } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { blockAttemptsFlag, noBlockFlag } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
@@ -20,7 +14,7 @@ import { blockTimeoutMs, createMachineLabelCache, printAbortedWait, runWithProgr
 import { createUnitResultCollector, printUnitsNotFound } from '../print/results.ts'
 
 export const command = defineUnitsCommand({
-  usage: '[--no-block | --block-attempts N] UNIT|PATTERN|APPLICATION/...',
+  usage: '[--no-block | --block-attempts N] NAME...',
   description: 'Waits until the machines have stopped them. Local files stay, and so does the data on the machines.',
   examples: [
     { line: 'fleetctl destroy hello.service web@1', about: 'Two units' },
@@ -28,40 +22,36 @@ export const command = defineUnitsCommand({
     { line: 'fleetctl destroy shop/', about: 'An application: its units, history and secrets' },
   ],
   flags: { blockAttempts: blockAttemptsFlag, noBlock: noBlockFlag, output: outputFlag },
-  runForApplication: async (context, name, flags) => {
-    const { destroyApplication } = await import('../applications/destroy-application.ts')
-    return await destroyApplication(context, name, {
-      ...flags,
-      timeout: (blockTimeoutMs(flags.blockAttempts) ?? 0) / 1000,
-    })
-  },
-  runForUnknownApplication: async (context, name, flags) =>
-    await (await import('../applications/destroy-application.ts')).destroySecrets(context, name, flags),
-  quadlet: 'destroy',
   run: async (context, { args, flags }) => {
     const { io, fleet, signal } = context
-    const named = await resolveUnits(context, args, { templates: true })
-    const names = named.units.map(({ name }) => name)
-    const known = await findUnitsToDestroy(fleet, names, signal)
-    const statesBefore = flags.noBlock ? [] : await findUnitStates(fleet, [...known.keys()], signal)
+    const timeoutMs = blockTimeoutMs(flags.blockAttempts)
+    const { names } = await resolveNames(context, args, { includesTemplates: true, includesUnreadable: true })
+    let exitCode: number = exitCodes.done
+    for (const application of names.filter(({ kind }) => kind === 'application')) {
+      const { destroyApplication } = await import('../applications/destroy-application.ts')
+      exitCode =
+        (await destroyApplication(context, application, { ...flags, timeout: (timeoutMs ?? 0) / 1000 })) || exitCode
+      if (exitCode === exitCodes.interrupted) return exitCode
+    }
+    const named = toUnitSelection(names.filter(({ kind }) => kind !== 'application'))
+    if (named.names.length === 0) return exitCode
+    const units = named.units.map(({ name }) => name)
+    const statesBefore = flags.noBlock ? [] : await findUnitStates(fleet, units, signal)
     using results = createUnitResultCollector(io, flags.output)
     const destroyed: string[] = []
-    let exitCode = await printUnitsNotFound(context, results, named, known)
-    for (const name of names) {
-      const unit = known.get(name)
-      if (unit === undefined) continue
+    exitCode = (await printUnitsNotFound(context, results, named)) || exitCode
+    for (const { name, machineId = null } of named.units) {
       try {
         await fleet.deleteUnit(name, signal)
         destroyed.push(name)
         results.line(`Destroyed ${name}`)
-        results.note(name, { action: 'destroyed', machine: unit === 'unreadable' ? null : (unit.machineId ?? null) })
+        results.note(name, { action: 'destroyed', machine: machineId })
       } catch (error) {
         exitCode = printFailure(context, 'Error destroying units: ', error)
         results.note(name, { action: 'failed', reason: describeFailure(error).message })
       }
     }
     if (flags.noBlock) return exitCode
-    const timeoutMs = blockTimeoutMs(flags.blockAttempts)
     return (await waitUntilGone(context, destroyed, { statesBefore, timeoutMs })) || exitCode
   },
 })

@@ -1,15 +1,17 @@
 /** `fleetctl events`: what happened to a unit, an application or a machine, and why. Not in the original. */
 import { booleanFlag, exitCodes, type Invocation, outputFlag, printTable, stringFlag } from '@cluster/cli'
 import type { EventQuery, RecordedEvent } from '@cluster/fleet-api'
-import { followEvents, type MachinesById, parseUnitArguments } from '@cluster/fleet-ops'
+import { followEvents, type MachinesById } from '@cluster/fleet-ops'
 import {
+  compileName,
   findMachine,
   machineLabel,
   readKnownMachines,
-  suggestUnitNames,
+  resolveName,
+  suggestNames,
+  unknownNameText,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
-import { applicationNameOf } from '../applications/application-argument.ts'
 import { parseSince } from '../arguments/since.ts'
 import type { FleetContext } from '../context.ts'
 import { unitCompletionArgs } from '../flags.ts'
@@ -25,7 +27,7 @@ const eventsFlags = {
 }
 
 export const command = defineFleetCommand({
-  usage: '[--machine MACHINE] [--since TIME] [--follow] [UNIT | TEMPLATE | APPLICATION/]',
+  usage: '[--machine MACHINE] [--since TIME] [--follow] [NAME]',
   description:
     'Shows what happened, oldest first, with the reason at the time. Repeats are counted.\n' +
     'The cluster keeps the last 40 events of each unit, application and machine, until 14 days after its removal.',
@@ -36,6 +38,7 @@ export const command = defineFleetCommand({
   ],
   flags: eventsFlags,
   completionsFrom: unitCompletionArgs,
+  quadlet: 'inspect',
   isEndless: ({ follow }) => follow,
   errorPrefix: 'Error reading events: ',
   run,
@@ -44,18 +47,24 @@ export const command = defineFleetCommand({
 async function run(context: FleetContext, { args, flags }: Invocation<typeof eventsFlags>): Promise<number> {
   const { io, fleet, clock, signal } = context
   const [given] = args
-  if (args.length > 1) return printUsage(context, 'Give one unit, template or application.', 'events web@')
+  if (args.length > 1) return printUsage(context, 'Give one unit, template, pattern or application.', 'events web@')
   const sinceMs = flags.since === '' ? 0 : parseSince(flags.since, clock.nowMs())
   if (sinceMs === undefined) {
     const message = `--since is "${flags.since}": expected today, yesterday, 2h, 02:10 or "2026-01-02 02:10"`
     return printUsage(context, message, 'events --since yesterday')
   }
   let machines = await readKnownMachines(context)
-  const application = given?.endsWith('/') ? applicationNameOf(given) : undefined
-  const [unit] = application === undefined ? parseUnitArguments(args) : []
+  // Events outlive their subject, so a name that the cluster no longer has is asked for, too.
+  const named = given === undefined ? undefined : await resolveName(context, given, { includesUnreadable: true })
+  const subject = {
+    unit: named?.kind === 'unit' || named?.kind === 'template' ? named.name : undefined,
+    application: named?.kind === 'application' ? named.name : undefined,
+  }
+  const matches = named?.kind === 'pattern' ? compileName(named) : undefined
+  const isMeant = (event: RecordedEvent) =>
+    matches === undefined || (event.subjectKind === 'unit' && matches(event.subject))
   const query: EventQuery = {
-    unit: unit?.name,
-    application,
+    ...subject,
     machineId: flags.machine === '' ? undefined : resolveMachine(flags.machine, machines),
     sinceMs: Math.max(0, Math.floor(sinceMs)),
   }
@@ -69,7 +78,8 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof eve
 
   if (flags.follow) {
     const follow = async (): Promise<void> => {
-      for await (const events of followEvents(context, query)) {
+      for await (const batch of followEvents(context, query)) {
+        const events = batch.filter(isMeant)
         const isUnknown = ({ subjectKind, subject }: RecordedEvent) =>
           subjectKind === 'machine' && !machines.has(subject)
         if (events.some(isUnknown)) machines = await readKnownMachines(context).catch(() => machines)
@@ -80,26 +90,18 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof eve
     await requireSupportedRoute('show events', follow())
     return exitCodes.done
   }
-  const { events, isTruncated } = await requireSupportedRoute('show events', fleet.listEvents(query, signal))
+  const { events: all, isTruncated } = await requireSupportedRoute('show events', fleet.listEvents(query, signal))
+  const events = all.filter(isMeant)
   print(events)
   if (isTruncated) printStderr(context, `Only the newest ${events.length} events are shown; name a unit for more.`)
   if (events.length > 0) return exitCodes.done
-  const isFiltered = flags.since !== '' || flags.machine !== ''
-  const subject = { unit: query.unit, application }
-  const hasAny = given === undefined || (isFiltered && (await fleet.listEvents(subject, signal)).events.length > 0)
-  if (hasAny || (unit !== undefined && (await fleet.getUnit(unit.name, signal)) !== undefined)) {
+  if (named === undefined || named.exists || (await fleet.listEvents(subject, signal)).events.some(isMeant)) {
     if (flags.output !== 'json') printStderr(context, 'No events.')
     return exitCodes.done
   }
-  if (unit === undefined) return printErrorLines(context, `There are no events of an application ${given}`)
-  const asMachine = findMachine(unit.typed, machines).ok
-    ? `For the machine: fleetctl events --machine ${given}`
-    : undefined
-  const asApplication = (await fleet.listEvents({ application: unit.typed }, signal)).events.length > 0
-  const hint = asApplication
-    ? `For the application: fleetctl events ${unit.typed}/`
-    : (asMachine ?? (await suggestUnitNames(context, unit)))
-  return printErrorLines(context, `Unit ${unit.name} does not exist, and has no events.`, hint)
+  const isMachine = findMachine(named.typed, machines).ok
+  const hint = isMachine ? `For the machine: fleetctl events --machine ${given}` : await suggestNames(context, named)
+  return printErrorLines(context, unknownNameText(named), hint)
 }
 
 /** A machine that was revoked or forgotten still has events, under its full ID. */

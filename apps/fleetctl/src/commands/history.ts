@@ -6,8 +6,8 @@ import {
   joinTruncated,
   readKnownMachinesOrNone,
   renderUpdateFailure,
+  requireApplicationName,
 } from '@cluster/fleet-ops/internal'
-import { applicationNameOf } from '../applications/application-argument.ts'
 import { applicationCompletionArgs, askAbout, forTerminal } from '../applications/application-command.ts'
 import { renderSourceChanges } from '../applications/source-diff.ts'
 import { noLegendFlag } from '../flags.ts'
@@ -32,7 +32,7 @@ export const command = defineFleetCommand({
     const { io, fleet, signal } = context
     if (arg === undefined || rest.length > 0 || !/^\d+$/.test(number ?? '0'))
       return printUsage(context, 'Name one application, and optionally the number of a revision', 'history shop/ 7')
-    const name = applicationNameOf(arg)
+    const name = await requireApplicationName(context, arg)
     const history = await askAbout(context, name, fleet.applicationHistory(name, signal))
     if (number === undefined) {
       const rows = history.map((entry) => {

@@ -1,17 +1,16 @@
 /** `fleetctl journal`: prints a unit's log from its machine, or from every machine for a global unit. */
 import { booleanFlag, exitCodes, type Invocation, integerFlag, stringFlag } from '@cluster/cli'
 import type { FleetUnit } from '@cluster/fleet-api'
-import { type MachinesById, parseUnitArguments } from '@cluster/fleet-ops'
+import { type MachinesById } from '@cluster/fleet-ops'
 import {
-  findUnits,
   findUpMachine,
   isMachineUp,
   type LogLocation,
   machineLabel,
   machinesWithUnit,
+  parseName,
   readKnownMachines,
-  resolveUnits,
-  suggestUnitNames,
+  requireNames,
 } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { sshPortFlag, unitCompletionArgs } from '../flags.ts'
@@ -37,9 +36,10 @@ const journalFlags = {
 }
 
 export const command = defineFleetCommand({
-  usage: '[--follow] [--lines N] UNIT',
+  usage: '[--follow] [--lines N] NAME',
   description:
     'Reads the log on the machine that has the unit, through fleetd; by SSH with --sudo or an uncommon --output.\n' +
+    'For a template, a pattern or an application, each line starts with the name of its unit.\n' +
     'Shows all machines of a global unit. With --follow, follows the unit to another machine.',
   examples: [
     { line: 'fleetctl journal --lines 100 hello.service', about: 'The last hundred lines' },
@@ -47,21 +47,18 @@ export const command = defineFleetCommand({
   ],
   flags: journalFlags,
   completionsFrom: unitCompletionArgs,
-  quadlet: 'act',
+  quadlet: 'inspect',
   isEndless: ({ follow }) => follow,
-  errorPrefix: ({ args }) => `Error retrieving unit ${parseUnitArguments(args)[0]?.name}: `,
+  errorPrefix: ({ args }) => `Error retrieving unit ${parseName(args[0] ?? '').name}: `,
   run,
 })
 
 async function run(context: FleetContext, { args, flags }: Invocation<typeof journalFlags>): Promise<number> {
   const { io, fleet, signal } = context
-  const { machine, ...request } = flags
-  const [argument] = parseUnitArguments(args)
-  if (argument === undefined || args.length > 1) return printErrorLines(context, 'One unit file must be provided.')
-  const names = (await resolveUnits(context, args)).units.map(({ name }) => name)
-  const units = [...(await findUnits(fleet, names, signal)).values()]
-  if (units.length === 0)
-    return printErrorLines(context, `Unit ${argument.name} does not exist.`, await suggestUnitNames(context, argument))
+  if (args.length !== 1) return printErrorLines(context, 'One unit file must be provided.')
+  const { units } = await requireNames(context, args)
+  const names = units.map(({ name }) => name)
+  const { machine, ...request } = { ...flags, isPrefixed: units.length > 1 && !flags.output.startsWith('json') }
   const printAll = async (places: readonly LogLocation[], headingsFrom?: MachinesById): Promise<number> => {
     let exitCode: number = exitCodes.done
     for (const place of places) {

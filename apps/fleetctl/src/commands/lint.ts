@@ -23,7 +23,6 @@ import { decodeBytes } from '@cluster/unit-file/internal'
 import type { CommandContext } from '../context.ts'
 import { createLintContext, type FoundLintFiles, findLintFiles, writeLintFile } from '../files/lint-files.ts'
 import { createFileReader, unitFileBytesMax } from '../files/local-files.ts'
-import { readApplication } from '../files/read-application.ts'
 import { lintFindingToJson, omittedFindingsToJson, renderLintReport, renderLintSummary } from '../print/lint-report.ts'
 import { printFailure, printUsage } from '../print/messages.ts'
 import { detectTextStyle } from '../print/text-style.ts'
@@ -62,13 +61,7 @@ async function run(context: CommandContext, { args, flags }: Invocation<typeof l
   if (files.length === 0) return exitCodes.failed
 
   const readDirectories = (asked: readonly LintFile[]) =>
-    readDirectoriesForLint({
-      asked,
-      directories: found.directories,
-      files: createFileReader(process.cwd()),
-      // A text from stdin has no directory for `apply` to read.
-      checkApplication: (path) => (args.includes('-') && path === flags.name ? [] : checkApplication(path)),
-    })
+    readDirectoriesForLint({ asked, directories: found.directories, files: createFileReader(process.cwd()) })
   const before = await readDirectories(files)
   const units = files.filter(before.isPlain)
   const others = files.filter((file) => !before.isPlain(file))
@@ -98,11 +91,6 @@ async function run(context: CommandContext, { args, flags }: Invocation<typeof l
   else printJson(io, sarifLog(shown, { name: 'fleetctl', version }, shownOmissions))
   const isWhole = unreadable.length === 0 && isWritten && omissions.every(({ why }) => why === undefined)
   return !isWhole || findings.some((finding) => finding.severity === 'error') ? exitCodes.failed : exitCodes.done
-}
-
-function checkApplication(path: string) {
-  const read = readApplication(path, 'app')
-  return read.ok ? read.value.warnings : read.error
 }
 
 async function find({ io }: CommandContext, args: readonly string[], nameOfStdin: string): Promise<FoundLintFiles> {

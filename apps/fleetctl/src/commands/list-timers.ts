@@ -2,6 +2,7 @@
 import { printTable } from '@cluster/cli'
 import type { MachinesById } from '@cluster/fleet-ops'
 import { listTimers, machineLabel, readKnownMachines, type TimerStatus } from '@cluster/fleet-ops/internal'
+import { parseFleetName } from '@cluster/unit-file/internal'
 import { timerCells } from '../print/timers.ts'
 import { buildListTable, defineListCommand, filterUnitRows, type ListColumns, unitListFlags } from '../shared/lists.ts'
 
@@ -16,7 +17,7 @@ const columns = columnsFor(new Map(), false)
 const fields = Object.keys(columns)
 
 export const command = defineListCommand({
-  usage: '[--machine MACHINE] [--state RESULT] [TIMER|PATTERN]...',
+  usage: '[--machine MACHINE] [--state RESULT] [NAME...]',
   description:
     'Lists the timers that are loaded or started, the next to elapse first. Times are local.\n' +
     'RESULT is that of the last run on the present machine; "fleetctl events UNIT" has the earlier ones.',
@@ -33,18 +34,20 @@ export const command = defineListCommand({
   run: async (context, invocation) => {
     const { io, fleet, signal } = context
     const { flags } = invocation
-    const args = invocation.args.map((arg) => (/[.*?[{]/.test(arg) ? arg : `${arg}.timer`))
     const [units, states, machines] = await Promise.all([
       fleet.listUnits(signal),
       fleet.listStates({}, signal),
       readKnownMachines(context),
     ])
-    const { rows, exitCode } = filterUnitRows(context, { ...invocation, args }, listTimers(units, states), {
+    // Here a name without a suffix is first that of a timer.
+    const timers = new Set(units.flatMap(({ name }) => [name, parseFleetName(name)?.template]))
+    const args = invocation.args.map((arg) => (timers.has(`${arg}.timer`) ? `${arg}.timer` : arg))
+    const { rows, exitCode } = await filterUnitRows(context, { ...invocation, args }, listTimers(units, states), {
       command: 'list-timers',
       machines,
       knownStates: ['success', 'failed', 'running'],
       statesOf: ({ result }) => (result === undefined ? [] : [result]),
-      missing: (unit) => `No timer ${unit} is loaded`,
+      missing: (unit) => `No timer ${unit.replace(/\.service$/, '')} is loaded`,
     })
     if (rows === undefined) return exitCode
     printTable(io, flags.output, {

@@ -36,7 +36,7 @@ function columnsFor(machines: MachinesById, full: boolean, format = machineLabel
 }
 
 export const command = defineListCommand({
-  usage: '[--state STATE] [--machine MACHINE] [UNIT|PATTERN]...',
+  usage: '[--state STATE] [--machine MACHINE] [NAME...]',
   description: 'DSTATE is the state that you asked for, STATE the current state, TARGET the chosen machine.',
   examples: [
     { line: 'fleetctl list-unit-files --state inactive', about: 'Units that nobody has started' },
@@ -56,7 +56,7 @@ export const command = defineListCommand({
     if (fields.includes('tmachine'))
       printStderr(context, 'WARNING: The "tmachine" field is deprecated. Use "target" instead')
     const [units, machines] = await Promise.all([fleet.listUnits(signal), readKnownMachines(context)])
-    const { rows, exitCode } = filterUnitRows(context, invocation, units.map(rowOf), {
+    const { rows, exitCode } = await filterUnitRows(context, invocation, units.map(rowOf), {
       command: 'list-unit-files',
       machines,
       knownStates: targetStates,

@@ -38,7 +38,7 @@ const columnsFor = (
 })
 
 export const command = defineListCommand({
-  usage: '[--state STATE] [--machine MACHINE] [UNIT|PATTERN]...',
+  usage: '[--state STATE] [--machine MACHINE] [NAME...]',
   description:
     'Shows one line for each unit and machine, and below the list why units are unhealthy.\n' +
     'READY, PORTS, UPTIME and RESTARTS are added on a terminal, and in a pipe if a unit has a port or a check.\n' +
@@ -66,7 +66,7 @@ export const command = defineListCommand({
     const statuses = needsUnits && isOurs ? await readUnitStatuses(context, states) : []
     const byState = new Map(statuses.map((status) => [status.state, status]))
     const all = states.map((state): Row => ({ ...state, status: byState.get(state) ?? unitStatusOf({ state }) }))
-    const { rows, exitCode } = filterUnitRows(context, invocation, all, {
+    const { rows, exitCode } = await filterUnitRows(context, invocation, all, {
       command: 'list-units',
       machines,
       knownStates: [...systemdStates, 'ready', 'not-ready'],

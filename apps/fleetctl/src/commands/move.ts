@@ -13,14 +13,7 @@ import {
   startProgress,
 } from '@cluster/cli'
 import { isFleetApiError } from '@cluster/fleet-api'
-import {
-  type FleetSnapshot,
-  type MoveResult,
-  moveUnit,
-  parseUnitArguments,
-  readSnapshot,
-  runOperation,
-} from '@cluster/fleet-ops'
+import { type FleetSnapshot, type MoveResult, moveUnit, readSnapshot, runOperation } from '@cluster/fleet-ops'
 import {
   findUnitsWithData,
   findUpMachine,
@@ -28,8 +21,9 @@ import {
   machineArgument,
   machineLabel,
   renderFailureReasons,
+  requireOneUnit,
   shellQuoted,
-  suggestUnitNames,
+  unknownNameError,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
 import { indexCompanions } from '@cluster/scheduler/internal'
@@ -76,10 +70,10 @@ export const command = defineFleetCommand({
   flags: moveFlags,
   argsMax: 2,
   completionsFrom: unitCompletionArgs,
+  quadlet: 'inspect',
   errorPrefix: 'Error moving the unit: ',
   run: async (context, { args: [typed, machine], flags }) => {
-    const [argument] = parseUnitArguments(typed === undefined ? [] : [typed])
-    if (argument === undefined) return printUsage(context, 'Name a unit', 'move web@2.service m3')
+    if (typed === undefined) return printUsage(context, 'Name a unit', 'move web@2.service m3')
     if (flags.timeout < 0) return printUsage(context, '--timeout is a number of seconds, 0 for no limit')
     const { fleet, signal } = context
     const [snapshot] = await Promise.all([
@@ -90,11 +84,12 @@ export const command = defineFleetCommand({
       machine === undefined
         ? undefined
         : unwrapOrThrow('Nothing done: ', findUpMachine(machine, snapshot.knownMachines)).id
+    const argument = await requireOneUnit(context, typed)
     const move = { context, flags, snapshot, name: argument.name }
     const result = await carryOut(move, to)
     if (typeof result === 'number') return result
     if (result.kind !== 'no-such-unit') return report(move, result, to)
-    return printErrorLines(context, `Unit ${argument.name} does not exist.`, await suggestUnitNames(context, argument))
+    throw await unknownNameError(context, argument)
   },
 })
 

@@ -1,7 +1,8 @@
 /** `fleetctl names`: lists the DNS names of the cluster, and sets a machine up to resolve them. Not in the original. */
 import { booleanFlag, type CommandGroup, exitCodes, outputFlag, printTable } from '@cluster/cli'
 import type { ClusterName } from '@cluster/fleet-api'
-import { machineLabel, readKnownMachines } from '@cluster/fleet-ops/internal'
+import { type ResolvedName, resolveNames } from '@cluster/fleet-ops'
+import { compileName, machineLabel, readKnownMachines, unknownNameError } from '@cluster/fleet-ops/internal'
 import type { CommandContext } from '../context.ts'
 import { noLegendFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
@@ -22,8 +23,9 @@ const list = defineFleetCommand({
   run: async (context, { args, flags }) => {
     const { io, fleet, signal } = context
     const all = await requireSupportedRoute('list names', fleet.listNames(signal))
-    const unknown = args.filter((word) => !all.some((name) => isMeant(name, word)))
-    const names = all.filter((name) => args.length === 0 || args.some((word) => isMeant(name, word)))
+    const asked = (await resolveNames(context, args, { includesTemplates: true })).names
+    const unknown = asked.filter((each) => !all.some((name) => isMeant(name, each)))
+    const names = all.filter((name) => args.length === 0 || asked.some((each) => isMeant(name, each)))
     const machines = await readKnownMachines(context)
     const rows = names.flatMap(({ name, groups, members }) =>
       members.length === 0
@@ -50,7 +52,10 @@ const list = defineFleetCommand({
       for (const group of conflicts)
         io.stderr.write(`${group} has no name, because ${groups[0]} has ${name}: rename it\n`)
     }
-    for (const word of unknown) io.stderr.write(`There is no name ${word}; "fleetctl names" lists all\n`)
+    for (const each of unknown) {
+      if (each.kind !== 'unit' && !each.exists) throw await unknownNameError(context, each)
+      io.stderr.write(`There is no name ${each.typed}; "fleetctl names" lists all\n`)
+    }
     if (all.length === 0) printHint(context, 'A unit gets a name with Port= in its section [X-Fleet]')
     return unknown.length === 0 ? exitCodes.done : exitCodes.failed
   },
@@ -84,8 +89,7 @@ export const command: CommandGroup<CommandContext> = {
   subcommands: [{ name: 'list', summary: 'List the names, with their members', ...list }, setup],
 }
 
-/** A name may be given with or without its domain, or by its group or application. */
-const isMeant = ({ name, groups, application }: ClusterName, word: string): boolean =>
-  [name, `${name}.`, name.split('.')[0]].includes(word.toLowerCase()) ||
-  groups.some((group) => group === word || group === `${word}.service`) ||
-  (application !== undefined && word === `${application}/`)
+/** A DNS name may be given with or without its domain, or by any name of its units. */
+const isMeant = ({ name, groups, members }: ClusterName, asked: ResolvedName): boolean =>
+  [name, `${name}.`, name.split('.')[0]].includes(asked.typed.toLowerCase()) ||
+  [...groups, ...members.map(({ unit }) => unit)].some(compileName(asked))

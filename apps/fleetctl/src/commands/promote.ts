@@ -1,8 +1,7 @@
 /** `fleetctl promote`: ends the pause of a canary, and watches the rest of the update. Not in the original. */
 
 import { confirm, confirmationFlags } from '@cluster/cli'
-import { joinTruncated, membersOf } from '@cluster/fleet-ops/internal'
-import { applicationNameOf } from '../applications/application-argument.ts'
+import { joinTruncated, membersOf, requireApplicationName } from '@cluster/fleet-ops/internal'
 import {
   applicationCompletionArgs,
   askToChange,
@@ -21,7 +20,7 @@ export const command = defineFleetCommand({
   errorPrefix: 'Error promoting: ',
   run: async (context, { args: [arg, ...rest], flags }) => {
     if (arg === undefined || rest.length > 0) return printUsage(context, 'Name one application', 'promote shop/')
-    const name = applicationNameOf(arg)
+    const name = await requireApplicationName(context, arg)
     const ended = await confirm(context, flags, async () => {
       const status = await askToChange(context, name, context.fleet.getApplication(name, context.signal), flags)
       const units = membersOf(status).flatMap(({ unit, revision }) => (revision === status.wanted ? [] : unit))

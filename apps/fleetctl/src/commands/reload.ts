@@ -1,7 +1,9 @@
 /** `fleetctl reload`: runs the `ExecReload=` of units. Not in the original. */
 
 import { exitCodes, type Invocation, outputFlag } from '@cluster/cli'
-import { findUnits, reloadUnits, resolveUnits } from '@cluster/fleet-ops/internal'
+import { resolveNames } from '@cluster/fleet-ops'
+import { reloadUnits } from '@cluster/fleet-ops/internal'
+import type { UnitOption } from '@cluster/unit-file'
 import type { FleetContext } from '../context.ts'
 import { blockAttemptsFlag } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
@@ -12,7 +14,7 @@ import { createUnitResultCollector, printUnitsNotFound } from '../print/results.
 const reloadFlags = { blockAttempts: blockAttemptsFlag, output: outputFlag }
 
 export const command = defineUnitsCommand({
-  usage: '[--block-attempts N] UNIT|PATTERN...',
+  usage: '[--block-attempts N] NAME...',
   description:
     'Runs the ExecReload= of one unit after another, and of a global unit on one machine after another.\n' +
     'The processes keep running. The first reload that fails ends the command.',
@@ -21,16 +23,18 @@ export const command = defineUnitsCommand({
   run,
 })
 
+const isReloadSetting = ({ name, value }: UnitOption): boolean => name === 'ExecReload' || value === 'notify-reload'
+
 async function run(context: FleetContext, { args, flags }: Invocation<typeof reloadFlags>): Promise<number> {
   using results = createUnitResultCollector(context.io, flags.output)
   const labels = createMachineLabelCache(context)
   try {
-    const named = await resolveUnits(context, args)
-    const names = named.units.map(({ name }) => name)
-    const known = await findUnits(context.fleet, names, context.signal)
-    const exitCode = await printUnitsNotFound(context, results, named, known)
-    const units = names.flatMap((name) => known.get(name) ?? [])
-    const options = { timeoutMs: blockTimeoutMs(flags.blockAttempts), onlyIfRunning: named.byPattern }
+    const named = await resolveNames(context, args)
+    const exitCode = await printUnitsNotFound(context, results, named)
+    // Few units of an application can be reloaded. If none can, the first one says so.
+    const able = named.units.filter(({ name, options }) => !named.implied.has(name) || options.some(isReloadSetting))
+    const units = able.length > 0 ? able : named.units
+    const options = { timeoutMs: blockTimeoutMs(flags.blockAttempts), onlyIfRunning: named.implied }
     const isDone = await runWithProgress(context, reloadUnits(context, units, options), async (event) => {
       if (event.kind === 'waiting') return
       const { unit, machineId } = event

@@ -2,8 +2,15 @@
 
 import { booleanFlag, exitCodes, type Invocation, outputFlag } from '@cluster/cli'
 import { catchUnsupportedRoute } from '@cluster/fleet-api'
-import { type RestartEvent, readUnitFiles, restartUnits } from '@cluster/fleet-ops'
-import { chooseUnitSource, findUnits, localFileDiffers, membersOf, resolveUnits } from '@cluster/fleet-ops/internal'
+import {
+  parseUnitArguments,
+  type RestartEvent,
+  readUnitFiles,
+  resolveNames,
+  restartUnits,
+  selectUnitsToRun,
+} from '@cluster/fleet-ops'
+import { chooseUnitSource, localFileDiffers, membersOf } from '@cluster/fleet-ops/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import type { FleetContext } from '../context.ts'
 import { blockAttemptsFlag } from '../flags.ts'
@@ -20,7 +27,7 @@ const restartFlags = {
 }
 
 export const command = defineUnitsCommand({
-  usage: '[--block-attempts N] [--force] UNIT|PATTERN...',
+  usage: '[--block-attempts N] [--force] NAME...',
   description:
     'Restarts one unit after another: the next one stops only when the one before runs again.\n' +
     'Of several instances, or machines of a global unit, each must stay ready for MinReadySec=, and MaxUnavailable= applies.',
@@ -30,27 +37,29 @@ export const command = defineUnitsCommand({
 })
 
 async function run(context: FleetContext, { args, flags }: Invocation<typeof restartFlags>): Promise<number> {
-  const { io, fleet, files, signal } = context
+  const { io, files } = context
   using results = createUnitResultCollector(io, flags.output)
   const timeoutMs = blockTimeoutMs(flags.blockAttempts)
   /** The unit restart that is in progress, if any. */
   let current: Extract<RestartEvent, { kind: 'restart-begun' }> | undefined
   try {
-    const named = await resolveUnits(context, args)
-    const names = named.units.map(({ name }) => name)
-    const [known, local] = await Promise.all([findUnits(fleet, names, signal), readUnitFiles(files, named.units)])
-    const exitCode = await printUnitsNotFound(context, results, named, known)
-    const argumentOf = (name: string) => named.units.find((unit) => unit.name === name) ?? { name, path: name }
-    const restart = restartUnits(
-      context,
-      names.flatMap((name) => known.get(name) ?? []),
-      {
-        timeoutMs,
-        isForced: flags.force,
-        onlyIfRunning: named.byPattern,
-        sourceOf: (unit) => chooseUnitSource(unit, argumentOf(unit.name), local),
-      },
+    const named = await resolveNames(context, args)
+    const given = parseUnitArguments(named.names.flatMap(({ kind, typed }) => (kind === 'unit' ? typed : [])))
+    const [{ toRun }, local] = await Promise.all([selectUnitsToRun(context, named), readUnitFiles(files, given)])
+    const exitCode = await printUnitsNotFound(context, results, named)
+    if (
+      given.length === 0 &&
+      exitCode === exitCodes.done &&
+      toRun.every(({ targetState }) => targetState !== 'launched')
     )
+      printStderr(context, 'None of these units runs, so none is restarted. See "fleetctl start".')
+    const argumentOf = (name: string) => given.find((unit) => unit.name === name) ?? { name, path: name }
+    const restart = restartUnits(context, toRun, {
+      timeoutMs,
+      isForced: flags.force,
+      onlyIfRunning: named.implied,
+      sourceOf: (unit) => chooseUnitSource(unit, argumentOf(unit.name), local),
+    })
     const print = createRestartPrinter(context, results, timeoutMs)
     const isDone = await runWithProgress(context, restart, async (event) => {
       if (event.kind === 'restart-finished') current = undefined

@@ -1,7 +1,6 @@
 /** `fleetctl rollback`: makes a new revision from an earlier one, and watches the update. Not in the original. */
 import { confirm, confirmationFlags, integerFlag } from '@cluster/cli'
-import { readKnownMachinesOrNone } from '@cluster/fleet-ops/internal'
-import { applicationNameOf } from '../applications/application-argument.ts'
+import { readKnownMachinesOrNone, requireApplicationName } from '@cluster/fleet-ops/internal'
 import {
   applicationCompletionArgs,
   askToChange,
@@ -36,7 +35,7 @@ export const command = defineFleetCommand({
     const { fleet, signal } = context
     if (arg === undefined || rest.length > 0 || flags.to < 0)
       return printUsage(context, 'Name one application', 'rollback --to 5 shop/')
-    const name = applicationNameOf(arg)
+    const name = await requireApplicationName(context, arg)
     const machines = await readKnownMachinesOrNone(context)
     const rollBack = (options: { readonly isDryRun: true } | { readonly basedOn: number }) => {
       const request = { ...options, to: flags.to || undefined, isForced: flags.force }

@@ -1,9 +1,16 @@
 /** `fleetctl scale`: sets the number of instances of an application's template. Not in the original. */
 
 import { booleanFlag, confirm, confirmationFlags } from '@cluster/cli'
-import { pluralize, readKnownMachinesOrNone } from '@cluster/fleet-ops/internal'
+import {
+  isTemplate,
+  pluralize,
+  readKnownMachinesOrNone,
+  requireOne,
+  resolveName,
+  unknownNameError,
+} from '@cluster/fleet-ops/internal'
 import { nearestWord } from '@cluster/prelude/internal'
-import { withDefaultServiceSuffix } from '@cluster/unit-file/internal'
+import { parseFleetName } from '@cluster/unit-file/internal'
 import {
   askToChange,
   followApplication,
@@ -36,14 +43,22 @@ export const command = defineFleetCommand({
     const owners = new Map(
       applications.flatMap(({ name, groups }) => groups.map((group) => [group.name, name] as const)),
     )
-    const typed = withDefaultServiceSuffix(arg)
+    const resolved = await resolveName(context, arg, { includesTemplates: true })
+    const templates = [...owners.keys()].filter(isTemplate)
+    const isSet = resolved.kind === 'application' || resolved.kind === 'pattern'
+    if (isSet && !resolved.exists) throw await unknownNameError(context, resolved)
+    const covered = new Set(resolved.units.map((unit) => parseFleetName(unit.name)?.template))
+    const typed = isSet
+      ? requireOne(
+          'template',
+          arg,
+          templates.filter((name) => covered.has(name)),
+        )
+      : resolved.name
     const group = [typed, typed.replace(/(?=\.\w+$)/, '@')].find((name) => owners.has(name)) ?? typed
     const name = owners.get(group)
     if (name === undefined) {
-      const near = nearestWord(
-        typed,
-        [...owners.keys()].filter((each) => each.includes('@')),
-      )
+      const near = nearestWord(typed, templates)
       const hint =
         near === undefined
           ? 'Give a template Replicas= in [X-Fleet], and deploy it with "fleetctl apply".'

@@ -21,10 +21,11 @@ import {
   machineLabel,
   pluralize,
   readKnownMachinesOrNone,
+  requireApplicationName,
+  requireNames,
 } from '@cluster/fleet-ops/internal'
 import { describeError } from '@cluster/prelude'
 import { escapeControlCharacters } from '@cluster/prelude/internal'
-import { applicationNameOf } from '../applications/application-argument.ts'
 import {
   askAbout,
   askToChange,
@@ -212,7 +213,9 @@ const list = define({
       ask(context, context.fleet.listSecrets(context.signal)),
       readKnownMachinesOrNone(context),
     ])
-    const secrets = all.filter(({ application }) => arg === undefined || application === applicationNameOf(arg))
+    const name = arg === undefined ? undefined : await requireApplicationName(context, arg)
+    const secrets = all.filter(({ application }) => name === undefined || application === name)
+    if (name !== undefined && secrets.length === 0) await requireNames(context, [`${name}/`])
     const cell = (items: readonly string[]) => joinTruncated(items, 4).replaceAll(', ', ',') || '-'
     const rows = secrets.map((secret) =>
       [

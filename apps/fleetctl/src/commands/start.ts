@@ -11,10 +11,6 @@ export const command = defineLoadOrStartCommand('start', {
   examples: [
     { line: 'fleetctl start hello.service', about: 'The unit in this file' },
     { line: 'fleetctl start web@1 web@2 web@3', about: 'Three instances of a template' },
-    {
-      line: 'fleetctl start --replace units/',
-      about: 'A whole directory, with its latest changes; jobs of timers are only loaded',
-    },
-    { line: 'fleetctl start shop/', about: "All containers of a directory of podman's Quadlet files, on one machine" },
+    { line: 'fleetctl start shop/', about: 'An application, without its jobs; a new directory is applied first' },
   ],
 })

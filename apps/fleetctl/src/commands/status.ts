@@ -5,13 +5,13 @@
 
 import { choiceFlag, exitCodes, type Invocation, printJson, renderLines } from '@cluster/cli'
 import { catchUnsupportedRoute, type FleetUnit, isUnitRunning } from '@cluster/fleet-api'
-import { readUnitStatuses, type UnitArgument } from '@cluster/fleet-ops'
+import { readUnitStatuses, resolveNames } from '@cluster/fleet-ops'
 import {
   machineLabel,
   machinesWithUnit,
   readKnownMachines,
-  resolveUnits,
-  suggestUnitNames,
+  toUnitSelection,
+  unknownNameError,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
@@ -46,7 +46,7 @@ const statusFlags = {
 const errorPrefix = 'Error retrieving unit: '
 
 export const command = defineFleetCommand({
-  usage: '[UNIT|PATTERN|APPLICATION/...]',
+  usage: '[NAME...]',
   description:
     'Without a unit: machines, store, certificates, and unhealthy units; exits with 1 if there is a problem.\n' +
     'With an application: its revision and its members; exits with 1 if an update has failed or a member is not ready.\n' +
@@ -62,8 +62,6 @@ export const command = defineFleetCommand({
   completionsFrom: unitCompletionArgs,
   quadlet: 'act',
   errorPrefix,
-  runForApplication: async (context, name, { output }) =>
-    (await import('../applications/application-status.ts')).printApplicationStatus(context, name, output),
   run,
 })
 
@@ -74,19 +72,28 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof sta
       return printErrorLines(context, 'To find out why: fleetctl doctor')
     })
   }
-  const { units, unmatched, byPattern } = await resolveUnits(context, args)
-  const exits = unmatched.map((pattern) => printErrorLines(context, `No unit has a name like ${pattern}.`))
-  if (flags.output === 'json') return Math.max(await printStatusJson(context, units), ...exits)
+  const { names } = await resolveNames(context, args, { includesUnreadable: true })
+  const exits: number[] = []
+  const printError = (error: unknown) => exits.push(printFailure(context, errorPrefix, error))
+  for (const each of names) {
+    if (!each.exists) printError(await unknownNameError(context, each))
+    else if (each.kind === 'application') {
+      const { printApplicationStatus } = await import('../applications/application-status.ts')
+      exits.push(await printApplicationStatus(context, each.name, flags.output))
+    }
+  }
+  const others = names.filter(({ kind }) => kind !== 'application')
+  const { units, implied } = toUnitSelection(others)
+  if (flags.output === 'json' && others.length > 0) return Math.max(await printStatusJson(context, units), ...exits)
   const describeData = createDataDescriber(context)
   let isFirst = true
-  const printUnit = async (argument: UnitArgument): Promise<void> => {
-    const unit = await context.fleet.getUnit(argument.name, context.signal)
-    const ids = unit === undefined ? [] : await machinesWithUnit(context.fleet, unit, context.signal)
-    if (unit === undefined || ids.length === 0) {
-      if (byPattern.has(argument.name)) return
-      exits.push(await printNotLoaded(context, argument, unit))
-      if (unit !== undefined) printStderr(context, ...(await describeData(unit)))
-      return
+  const printUnit = async (unit: FleetUnit): Promise<void> => {
+    // Reading an unreadable unit again throws fleetd's reason.
+    if (unit.options.length === 0) await context.fleet.getUnit(unit.name, context.signal)
+    const ids = await machinesWithUnit(context.fleet, unit, context.signal)
+    if (ids.length === 0) {
+      if (implied.has(unit.name) && unit.targetState === 'inactive') return
+      exits.push(await printNotLoaded(context, unit))
     }
     printStderr(context, ...(await describeData(unit)))
     const machines = ids.length > 1 ? await readKnownMachines(context) : undefined
@@ -97,26 +104,23 @@ async function run(context: FleetContext, { args, flags }: Invocation<typeof sta
       exits.push(await printStatusOn(context, unit, id, flags.sshPort))
     }
   }
-  for (const argument of units)
-    await printUnit(argument).catch((error: unknown) => exits.push(printFailure(context, errorPrefix, error)))
+  for (const unit of units) await printUnit(unit).catch(printError)
   return exits.find((code) => code !== exitCodes.done) ?? exitCodes.done
 }
 
 /** Prints the status of each unit on each of its machines. The exit code is that of the text form. */
-async function printStatusJson(context: FleetContext, units: readonly UnitArgument[]): Promise<number> {
+async function printStatusJson(context: FleetContext, units: readonly FleetUnit[]): Promise<number> {
   const byUnit = groupBy(await readUnitStatuses(context), ({ name }) => name)
   const statuses = units.flatMap(({ name }) => byUnit.get(name) ?? [])
   printJson(context.io, statuses.map(unitStatusJson))
   const missing = units.filter(({ name }) => !byUnit.has(name))
-  for (const argument of missing) await printNotLoaded(context, argument)
+  for (const unit of missing) await printNotLoaded(context, unit)
   if (missing.length > 0 || statuses.some(({ machineId }) => machineId === undefined)) return exitCodes.failed
   return statuses.every(({ state }) => state !== undefined && isUnitRunning(state)) ? exitCodes.done : notActive
 }
 
-async function printNotLoaded(context: FleetContext, argument: UnitArgument, unit?: FleetUnit): Promise<number> {
-  const { name } = argument
-  if (unit === undefined)
-    return printErrorLines(context, `Unit ${name} does not exist.`, await suggestUnitNames(context, argument))
+async function printNotLoaded(context: FleetContext, unit: FleetUnit): Promise<number> {
+  const { name } = unit
   printStderr(context, `Unit ${name} does not appear to be loaded.`)
   if (unit.targetState === 'inactive') printHint(context, `Nobody has started it: fleetctl start ${name}`)
   else {

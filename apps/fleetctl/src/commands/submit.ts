@@ -11,7 +11,7 @@ export const command = defineUnitsCommand({
   description: 'A unit that the cluster already has stays as it is, unless you add --replace.',
   examples: [
     { line: 'fleetctl submit web@.service', about: 'A template' },
-    { line: 'fleetctl submit units/', about: 'A directory' },
+    { line: 'fleetctl submit units/*', about: 'The files of a directory' },
   ],
   flags: { replace: replaceFlag, sign: signFlag, output: outputFlag },
   completionsFrom: undefined,

@@ -10,6 +10,7 @@ import {
   startProgress,
 } from '@cluster/cli'
 import {
+  type FileReadResult,
   type FleetSnapshot,
   type PlacementImpact,
   parseUnitArguments,
@@ -26,22 +27,34 @@ import {
   findUnitsWithData,
   findUpMachine,
   machineLabel,
+  parseName,
   pluralize,
   predictMachineLossImpact,
   renderWhatIfQuestion,
-  resolveUnits,
+  requireNames,
   runCooperatively,
   submissionNoticeText,
   whatIfErrorLines,
 } from '@cluster/fleet-ops/internal'
 import { nearestWords } from '@cluster/prelude/internal'
+import { revisionMembers } from '@cluster/rollout/internal'
 import { createPlanner, type LossSimulationProgress, type MachineLossOutcome, type Planner } from '@cluster/scheduler'
 import { simulateMachineLosses } from '@cluster/scheduler/internal'
+import { readOptionsOrEmpty, renderOptions } from '@cluster/unit-file'
+import { fleetSettingKeys } from '@cluster/unit-file/internal'
+import { readDirectory } from '../applications/plan-directory.ts'
 import { parseWhatIfArgs, type UnresolvedWhatIfArgs, whatIfScenarioFlags } from '../arguments/what-if-question.ts'
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, machineCompletionArgs, showAllFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printErrorLines, printHint, printLogLine, printUsage, unwrapOrThrow } from '../print/messages.ts'
+import {
+  FleetctlError,
+  printErrorLines,
+  printHint,
+  printLogLine,
+  printUsage,
+  unwrapOrThrow,
+} from '../print/messages.ts'
 import { detectTextStyle, renderTruncatedTable, type TextStyle } from '../print/text-style.ts'
 import {
   renderLeftBehind,
@@ -90,7 +103,7 @@ export const command = defineFleetCommand({
   flags: whatIfFlags,
   completions: ['add', 'add-machine', 'all', 'drain', 'edit', 'lose', 'remove'],
   completionsFrom: machineCompletionArgs,
-  quadlet: 'start',
+  quadlet: ({ args }) => (args[0] === 'remove' ? 'act' : 'predict'),
   errorPrefix: 'Error reading the cluster: ',
   run: async (context, invocation) => {
     const { flags } = invocation
@@ -122,18 +135,36 @@ export const command = defineFleetCommand({
   },
 })
 
-/** Resolves the unit arguments of the simulated change: reads their files, or expands patterns to stored units. */
+/** Resolves the unit arguments of the simulated change: names of stored units, or files and directories. */
 async function withUnits(context: FleetContext, question: UnresolvedWhatIfArgs): Promise<WhatIfQuestion> {
   if (!('units' in question)) return question
   if (question.kind === 'remove') {
-    const { units, unmatched } = await resolveUnits(context, question.units, { templates: true })
-    // Keep a pattern without a match, so that it is reported as a missing unit.
-    return { kind: 'remove', units: [...units, ...parseUnitArguments(unmatched)].map(({ name }) => name) }
+    const { units } = await requireNames(context, question.units, { includesTemplates: true })
+    return { kind: 'remove', units: units.map(({ name }) => name) }
   }
-  const named = parseUnitArguments(await expandFileGlobs(question.units, context.files))
-  // The templates of a folder are placed nowhere.
-  const units = named.filter(({ name }) => context.verbLimits?.get(name) !== 'submit')
-  return { kind: question.kind, units, files: await readUnitFiles(context.files, units) }
+  const isDirectory = (arg: string): boolean => parseName(arg).kind === 'application'
+  const texts = await readUnitTexts(context, question.units.filter(isDirectory))
+  const paths = await expandFileGlobs(
+    question.units.filter((arg) => !isDirectory(arg)),
+    context.files,
+  )
+  const { files, dropIns } = await readUnitFiles(context.files, parseUnitArguments(paths))
+  const units = parseUnitArguments([...paths, ...texts.keys()])
+  return { kind: question.kind, units, files: { files: new Map([...files, ...texts]), dropIns } }
+}
+
+/** The units that `apply` would make of directories, without the keys that a unit outside an application cannot have. */
+async function readUnitTexts(context: FleetContext, directories: readonly string[]) {
+  const texts = new Map<string, FileReadResult>()
+  for (const path of directories) {
+    const read = await readDirectory(context, path)
+    if (!read.ok) throw new FleetctlError('fleetctl/refused', 'No answer')
+    for (const { name, text } of revisionMembers(read.value.revision, {}).values()) {
+      const options = readOptionsOrEmpty(text).filter((option) => fleetSettingKeys[option.name]?.isApplyOnly !== true)
+      texts.set(name, { kind: 'text', text: renderOptions(options) })
+    }
+  }
+  return texts
 }
 
 function withMachineIds(question: WhatIfQuestion, { knownMachines }: FleetSnapshot): WhatIfQuestion {

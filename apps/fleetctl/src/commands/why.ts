@@ -4,17 +4,20 @@
  */
 
 import { booleanFlag, exitCodes, outputFlag, printJson, stringFlag } from '@cluster/cli'
-import { type FleetSnapshot, type PlacementDiagnosis, parseUnitArguments } from '@cluster/fleet-ops'
+import { type FleetSnapshot, type PlacementDiagnosis } from '@cluster/fleet-ops'
 import {
   expandPlacementReasons,
   explainUnit,
   findUpMachine,
   formatFileLine,
   machineIdAndAddress,
+  parseName,
+  requireOneUnit,
   statesForUnit,
   submissionErrorLines,
-  suggestUnitNames,
+  unknownNameError,
 } from '@cluster/fleet-ops/internal'
+import { withDefaultServiceSuffix } from '@cluster/unit-file/internal'
 import type { FleetContext } from '../context.ts'
 import { fullIdsFlag, unitCompletionArgs } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
@@ -40,16 +43,17 @@ export const command = defineFleetCommand({
     output: outputFlag,
   },
   completionsFrom: unitCompletionArgs,
-  quadlet: 'act',
-  errorPrefix: ({ args }) => `Error explaining unit ${parseUnitArguments(args)[0]?.name}: `,
+  quadlet: 'inspect',
+  errorPrefix: ({ args }) => `Error explaining unit ${parseName(args[0] ?? '').name}: `,
   run: async (context, { args, flags }) => {
-    const [unit] = parseUnitArguments(args)
-    if (unit === undefined || args.length > 1) return printUsage(context, 'Name one unit', 'why hello.service')
+    const [typed] = args
+    if (typed === undefined || args.length > 1) return printUsage(context, 'Name one unit', 'why hello.service')
+    const named = await requireOneUnit(context, typed)
+    const unit = { ...named, path: withDefaultServiceSuffix(named.typed), otherPaths: [] }
     const explained = await explainUnit(context, unit, context.files)
     if (!explained.ok) {
       if (explained.error !== 'not-found') return printErrorLines(context, ...submissionErrorLines(explained.error))
-      const message = `Unit ${unit.name} does not exist, and there is no such file.`
-      return printErrorLines(context, message, await suggestUnitNames(context, unit), 'See "fleetctl list-unit-files".')
+      throw await unknownNameError(context, named)
     }
     const { answer, snapshot } = explained.value
     const machines = snapshot.knownMachines

@@ -1,7 +1,7 @@
 /** Reads local unit files. The calls are synchronous, because loading `fs/promises` takes longer than the reads. */
-import { readdirSync, readFileSync, realpathSync, type Stats, statSync } from 'node:fs'
-import { basename, dirname, join, relative, resolve } from 'node:path'
-import type { FileReadResult, FoundDropIn, LocalEntry, UnitFileReader } from '@cluster/fleet-ops'
+import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
+import { basename, dirname, join, resolve } from 'node:path'
+import type { FileReadResult, FoundDropIn, UnitFileReader } from '@cluster/fleet-ops'
 import { tryOrUndefined } from './try-or-undefined.ts'
 
 /** Size limit of a unit file. By default the store's own limit is much lower. */
@@ -20,8 +20,7 @@ export function createFileReader(folder: string): UnitFileReader {
     read: async (path) => readUnit(resolve(folder, path)),
     dropIns: (path) => readDropIns(resolve(folder, path), path, list),
     exists: async (path) => tryOrUndefined(() => statSync(resolve(folder, path))) !== undefined,
-    isFolder: async (path) => tryOrUndefined(() => statSync(resolve(folder, path)))?.isDirectory() === true,
-    readEntry: async (root, path) => readEntry(resolve(folder, root), path),
+    openDirectory: async (path) => (await import('./source-tree.ts')).openDirectory(resolve(folder, path)),
     glob: async (pattern) => (await import('./glob-files.ts')).globFiles(pattern, folder),
   }
 }
@@ -61,37 +60,6 @@ function readUnit(path: string): FileReadResult {
   } catch (error) {
     return classifyFileError(error)
   }
-}
-
-/** The permission bits, and the numeric `UID:GID`. */
-export const attributesOf = ({ mode, uid, gid }: Stats) => ({ mode: mode & 0o7777, owner: `${uid}:${gid}` })
-
-function readEntry(root: string, path: string): LocalEntry {
-  try {
-    const real = realpathSync(join(root, path))
-    const found = statSync(real)
-    const attributes = attributesOf(found)
-    if (found.isDirectory()) return { kind: 'folder', names: readdirSync(real), ...attributes }
-    if (!found.isFile()) return { kind: 'special' }
-    if (found.size > unitFileBytesMax) return tooLarge(found.size)
-    return {
-      kind: 'file',
-      bytes: readFileSync(real),
-      privateBy: findPrivatePath(realpathSync(root), real),
-      ...attributes,
-    }
-  } catch (error) {
-    return classifyFileError(error)
-  }
-}
-
-/** The file, or the directory above it, that other users may not read or enter. Relative to `root` if it is inside. */
-function findPrivatePath(root: string, file: string): string | undefined {
-  for (let path = file; path !== '/' && !`${root}/`.startsWith(`${path}/`); path = dirname(path)) {
-    if ((statSync(path).mode & (path === file ? 0o004 : 0o001)) !== 0) continue
-    return path.startsWith(`${root}/`) ? relative(root, path) : path
-  }
-  return undefined
 }
 
 function decode(bytes: Uint8Array): FileReadResult {

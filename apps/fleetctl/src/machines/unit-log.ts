@@ -18,6 +18,8 @@ export type LogRequest = {
   readonly follow: boolean
   /** A value of `journalctl --output`. */
   readonly output: string
+  /** Start each line with the unit's name. A log that only journalctl can give has no prefix. */
+  readonly isPrefixed: boolean
   readonly sudo: boolean
   readonly sshPort: number
 }
@@ -27,8 +29,8 @@ export async function printUnitLog(context: FleetContext, place: LogLocation, re
   const folder = await findSupervisorDir(context, place.machineId)
   if (folder !== undefined) return await printSupervisorLog(context, place, request, folder)
   const { lines = 'all', sinceMs, follow, output, sudo, sshPort } = request
-  const isElsewhere = !sudo && (await context.host.machineId()) !== place.machineId
-  if (isElsewhere && (await printApiLog(context, place, request))) return exitCodes.done
+  const prefersApi = !sudo && (request.isPrefixed || (await context.host.machineId()) !== place.machineId)
+  if (prefersApi && (await printApiLog(context, place, request))) return exitCodes.done
   const options = ['--unit', place.unit, '--no-pager', '-n', String(lines), '--output', output]
   if (sinceMs !== undefined) options.push('--since', `@${Math.floor(sinceMs / 1000)}`)
   if (follow) options.push('-f')
@@ -39,7 +41,7 @@ export async function printUnitLog(context: FleetContext, place: LogLocation, re
 async function printSupervisorLog(
   { io, host, fleet, signal }: FleetContext,
   { unit, machineId }: LogLocation,
-  { output, sudo: _, sshPort: __, ...query }: LogRequest,
+  { output, isPrefixed, sudo: _, sshPort: __, ...query }: LogRequest,
   directory: string,
 ): Promise<number> {
   const render = journalFormats.get(output)
@@ -49,7 +51,7 @@ async function printSupervisorLog(
   }
   const machine = findLogHost(machineId, await fleet.listMachines(signal))
   for await (const entry of host.readProcessLog({ ...query, directory, unit, signal })) {
-    io.stdout.write(`${render(entry, machine)}\n`)
+    io.stdout.write(`${isPrefixed ? `${unit} | ` : ''}${render(entry, machine)}\n`)
   }
   return exitCodes.done
 }
@@ -62,7 +64,7 @@ const pauseMs = 1000
 async function printApiLog(
   context: FleetContext,
   { unit, machineId }: LogLocation,
-  { lines = apiLinesMax, sinceMs, follow, output }: LogRequest,
+  { lines = apiLinesMax, sinceMs, follow, output, isPrefixed }: LogRequest,
 ): Promise<boolean> {
   const { io, fleet, clock, signal } = context
   const render = journalFormats.get(output)
@@ -70,7 +72,8 @@ async function printApiLog(
   if (render === undefined || first === undefined) return false
   const machine = findLogHost(machineId, await fleet.listMachines(signal))
   const print = (found: readonly FleetLogLine[]): void => {
-    for (const line of found) io.stdout.write(`${render({ ...line, unit }, machine)}\n`)
+    for (const line of found)
+      io.stdout.write(`${isPrefixed ? `${unit} | ` : ''}${render({ ...line, unit }, machine)}\n`)
   }
   print(first)
   if (lines > apiLinesMax && first.length === apiLinesMax)

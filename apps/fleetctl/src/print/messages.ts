@@ -3,6 +3,8 @@
 import { exitCodes, isInterruption, renderLines } from '@cluster/cli'
 import { catchUnsupportedRoute, isFleetApiError } from '@cluster/fleet-api'
 import { ClusterError, describeError, err, isClusterError, ok, type Result } from '@cluster/prelude'
+import { escapeControlCharacters } from '@cluster/prelude/internal'
+import type { SourceProblem } from '@cluster/rollout'
 import type { CommandContext } from '../context.ts'
 
 type FleetctlErrorCode =
@@ -80,11 +82,21 @@ export function printErrorLines(context: Output, ...lines: readonly (string | un
   return exitCodes.failed
 }
 
-/** Prints `prefix`, the error, its cause and its remedy; for `fleetctl/refused` only the message. Returns 1. */
+/** Prints `prefix`, the error, its cause and its remedy; a refusal or a wrong name has no prefix. Returns 1. */
 export function printFailure(context: Output, prefix: string, error: unknown): number {
   if (isClusterError(error, 'fleetctl/refused')) return printErrorLines(context, error.message)
+  if (isClusterError(error, 'fleet-ops/not-found') || isClusterError(error, 'fleet-ops/ambiguous-name'))
+    return printErrorLines(context, error.message, error.hint)
   const { message, more } = describeFailure(error)
   return printErrorLines(context, `${prefix}${message}`, ...more)
+}
+
+/** Prints warnings and errors with their file and line. A problem of the whole argument `typed` has no line. */
+export function printSourceProblems(context: Output, problems: readonly SourceProblem[], typed?: string): void {
+  for (const { path, line, severity, message, remedy } of problems) {
+    const place = path === typed ? path : `${path}:${line}`
+    printStderr(context, ...[`${place}: ${severity}: ${message}`, `  ${remedy}`].map(escapeControlCharacters))
+  }
 }
 
 /** Prints a usage error and returns exit code 2. @param example valid arguments, without the program's name */

@@ -1,7 +1,7 @@
 /** Reports what a command did to each unit: as lines while it runs, or as one JSON list at the end. */
 import { exitCodes, type Io, type OutputFormat, printJson } from '@cluster/cli'
-import type { StartEvent } from '@cluster/fleet-ops'
-import { type ResolvedUnits, suggestUnitNames } from '@cluster/fleet-ops/internal'
+import type { StartEvent, UnitSelection } from '@cluster/fleet-ops'
+import { suggestNames, unknownNameText } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
 import { printStderr } from './messages.ts'
 import type { MachineLabelCache } from './progress.ts'
@@ -53,20 +53,21 @@ export function createUnitResultCollector(io: Io, form: OutputFormat): UnitResul
   }
 }
 
-/** Reports the named units and patterns that the cluster does not have, and returns the exit code. */
+/** Reports the names that the cluster does not have, and returns the exit code. */
 export async function printUnitsNotFound(
   context: FleetContext,
   results: UnitResultCollector,
-  { units, unmatched }: ResolvedUnits,
-  found: ReadonlyMap<string, unknown>,
+  { names }: UnitSelection,
 ): Promise<number> {
-  const missing = units.filter(({ name }) => !found.has(name))
-  for (const { name } of missing) results.note(name, { action: 'not-found' })
-  const names = [...missing.map(({ name }) => name), ...unmatched]
-  if (names.length === 0) return exitCodes.done
-  printStderr(context, `Units not found in registry: ${names.join(' ')}`)
-  for (const unit of missing) printStderr(context, await suggestUnitNames(context, unit))
-  return exitCodes.failed
+  const unknown = [...new Map(names.filter(({ exists }) => !exists).map((each) => [each.name, each])).values()]
+  const units = unknown.filter(({ kind }) => kind !== 'application').map(({ name }) => name)
+  if (units.length > 0) printStderr(context, `Units not found in registry: ${units.join(' ')}`)
+  for (const each of unknown) {
+    if (each.kind === 'unit') results.note(each.name, { action: 'not-found' })
+    if (each.kind === 'application') printStderr(context, unknownNameText(each))
+    printStderr(context, await suggestNames(context, each))
+  }
+  return unknown.length === 0 ? exitCodes.done : exitCodes.failed
 }
 
 /** Prints `Unit NAME STATE on MACHINE`, as the original fleetctl does. */

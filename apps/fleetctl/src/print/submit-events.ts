@@ -23,7 +23,7 @@ export async function submitAndPrint(
   let exitCode: number = exitCodes.failed
   const submitted = await runWithProgress(
     context,
-    submitUnits(context, { ...options, files: context.files, verbLimits: context.verbLimits }),
+    submitUnits(context, { ...options, files: context.files }),
     (event) => {
       if (event.kind === 'send-failed' && isInterruption(event.error)) exitCode = exitCodes.interrupted
       return printSubmitEvent(context, results, options.verb, event)

@@ -1,8 +1,8 @@
 /** `fleetctl load` and `fleetctl start`. Source: docs/rules/fleet.md §10.3. */
-import { booleanFlag, type Command, exitCodes, outputFlag } from '@cluster/cli'
+import { booleanFlag, type Command, confirmationFlags, exitCodes, outputFlag } from '@cluster/cli'
 import { activateUnits } from '@cluster/fleet-ops'
-import { targetStateByVerb } from '@cluster/fleet-ops/internal'
-import type { CommandContext } from '../context.ts'
+import { parseName, resolveName, targetStateByVerb } from '@cluster/fleet-ops/internal'
+import type { CommandContext, FleetContext } from '../context.ts'
 import { blockAttemptsFlag, noBlockFlag, replaceFlag, signFlag } from '../flags.ts'
 import { defineUnitsCommand } from '../fleet-command.ts'
 import { printFileWarnings } from '../print/file-warnings.ts'
@@ -13,6 +13,19 @@ import { createUnitResultCollector } from '../print/results.ts'
 import { createStartEventPrinter } from '../print/start-events.ts'
 import { submitAndPrint } from '../print/submit-events.ts'
 
+const applyDefaults = { force: false, name: '', prune: false, restart: false, retry: false, dryRun: false }
+
+/** As with a unit file, a directory is sent only if the cluster does not have its application, or with `--replace`. */
+async function findDirectoriesToApply(context: FleetContext, args: readonly string[], isReplacing: boolean) {
+  const directories: string[] = []
+  for (const path of args.filter((arg) => parseName(arg).kind === 'application')) {
+    if ((await context.files.openDirectory(path)) === undefined) continue
+    if (isReplacing || !(await resolveName(context, path)).exists) directories.push(path)
+    else printStderr(context, `${path} starts as it is deployed; to deploy a change: fleetctl apply ${path}`)
+  }
+  return directories
+}
+
 /** Declares `load` or `start`, which differ only in their target state and their help. */
 export const defineLoadOrStartCommand = (
   verb: 'load' | 'start',
@@ -20,7 +33,7 @@ export const defineLoadOrStartCommand = (
 ) =>
   defineUnitsCommand({
     ...help,
-    usage: '[--replace] [--no-block | --block-attempts N] UNIT...',
+    usage: '[--replace] [--no-block | --block-attempts N] NAME|FILE...',
     flags: {
       blockAttempts: blockAttemptsFlag,
       noBlock: noBlockFlag,
@@ -28,9 +41,26 @@ export const defineLoadOrStartCommand = (
       sign: signFlag,
       wait: booleanFlag({ help: 'Wait also for units that an original fleetd was told to start before', hidden: true }),
       output: outputFlag,
+      yes: confirmationFlags.yes,
     },
     quadlet: 'start',
-    run: async (context, { args, flags }) => {
+    run: async (context, { args: given, flags }) => {
+      const timeoutMs = blockTimeoutMs(flags.blockAttempts)
+      const directories = verb === 'start' ? await findDirectoriesToApply(context, given, flags.replace) : []
+      for (const path of directories) {
+        printStderr(context, `A directory is deployed as an application: fleetctl apply ${path}`)
+        const exitCode = await (await import('../commands/apply.ts')).applyDirectory(context, path, {
+          ...applyDefaults,
+          isCreationConfirmed: true,
+          yes: flags.yes,
+          noBlock: flags.noBlock,
+          output: flags.output === 'json' ? 'json' : 'text',
+          timeout: (timeoutMs ?? 0) / 1000,
+        })
+        if (exitCode !== exitCodes.done) return exitCode
+      }
+      const args = given.filter((arg) => !directories.includes(arg))
+      if (args.length === 0) return exitCodes.done
       using results = createUnitResultCollector(context.io, flags.output)
       const units = await submitAndPrint(context, results, {
         verb,
@@ -39,7 +69,6 @@ export const defineLoadOrStartCommand = (
         isRolling: !flags.noBlock,
       })
       if (typeof units === 'number') return units
-      const timeoutMs = blockTimeoutMs(flags.blockAttempts)
       const options = { verb, timeoutMs, noBlock: flags.noBlock, waitForOriginals: flags.wait }
       const print = createStartEventPrinter(context, {
         verb,

@@ -1,13 +1,11 @@
 /** `fleetctl stop` and `fleetctl unload`. Source: docs/rules/fleet.md §10.3. */
 import { type Command, exitCodes, outputFlag } from '@cluster/cli'
-import { type StopEvent, stopUnits } from '@cluster/fleet-ops'
+import { resolveNames, type StopEvent, stopUnits } from '@cluster/fleet-ops'
 import {
   deriveUnitFailureReason,
   findUnitStates,
-  findUnits,
   isActiveOrChanging,
   renderFailureReasons,
-  resolveUnits,
 } from '@cluster/fleet-ops/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { blockAttemptsFlag, noBlockFlag } from '../flags.ts'
@@ -30,20 +28,19 @@ export const defineStopOrUnloadCommand = (
 ) =>
   defineUnitsCommand({
     ...help,
-    usage: '[--no-block | --block-attempts N] UNIT|PATTERN...',
+    usage: '[--no-block | --block-attempts N] NAME...',
     flags: { blockAttempts: blockAttemptsFlag, noBlock: noBlockFlag, output: outputFlag },
-    quadlet: verb === 'unload' ? verb : 'act',
     run: async (context, { args, flags }) => {
       const { io, fleet, signal } = context
-      const named = await resolveUnits(context, args)
-      const names = named.units.map(({ name }) => name)
-      const [known, states] = await Promise.all([findUnits(fleet, names, signal), findUnitStates(fleet, names, signal)])
+      const named = await resolveNames(context, args)
+      const { units } = named
+      const names = units.map(({ name }) => name)
+      const states = await findUnitStates(fleet, names, signal)
       using results = createUnitResultCollector(io, flags.output)
-      const exitCode = await printUnitsNotFound(context, results, named, known)
+      const exitCode = await printUnitsNotFound(context, results, named)
       const timeoutMs = blockTimeoutMs(flags.blockAttempts)
-      const options = { verb, states, onlyIfRunning: named.byPattern, noBlock: flags.noBlock, timeoutMs }
+      const options = { verb, states, onlyIfRunning: named.implied, noBlock: flags.noBlock, timeoutMs }
       const print = createStopPrinter(context, results, verb, timeoutMs)
-      const units = names.flatMap((name) => known.get(name) ?? [])
       let intent: string | undefined
       try {
         const isDone = await runWithProgress(context, stopUnits(context, units, options), (event) => {

@@ -11,13 +11,13 @@ import {
   printUsageError,
   stringFlag,
 } from '@cluster/cli'
-import { type MachinesById, parseUnitArguments } from '@cluster/fleet-ops'
-import { compileUnitGlob, findMachines, findSimilarUnitNames, isGlobPattern } from '@cluster/fleet-ops/internal'
+import { type MachinesById, resolveNames } from '@cluster/fleet-ops'
+import { compileName, findMachines, parseName, suggestNames, unknownNameText } from '@cluster/fleet-ops/internal'
 import { nearestWords } from '@cluster/prelude/internal'
 import type { CommandContext, FleetContext } from '../context.ts'
 import { fullIdsFlag, noLegendFlag, watchFlag } from '../flags.ts'
 import { defineFleetCommand } from '../fleet-command.ts'
-import { printErrorLines, printFailure, printUsage, unwrapOrThrow } from '../print/messages.ts'
+import { printErrorLines, printFailure, printStderr, printUsage, unwrapOrThrow } from '../print/messages.ts'
 
 /** For each column name that `--fields` accepts, the function that formats a row's cell in that column. */
 export type ListColumns<Row> = Readonly<Record<string, (row: Row) => string>>
@@ -81,33 +81,34 @@ type UnitFilter<Row> = {
  * Filters rows by name, state and machine: `list-units web-1 'db-*' --state failed --machine m2`. The exit code is 1 if
  * a named unit is missing. After a usage error, which this function prints, there are no rows.
  */
-export function filterUnitRows<Row extends { readonly name: string; readonly machineId?: string | undefined }>(
-  { io }: Pick<CommandContext, 'io'>,
+export async function filterUnitRows<Row extends { readonly name: string; readonly machineId?: string | undefined }>(
+  context: FleetContext,
   { args, flags }: Invocation<ReturnType<typeof unitListFlags>>,
   all: readonly Row[],
   { command, machines, knownStates, statesOf, missing }: UnitFilter<Row>,
-): { readonly rows?: readonly Row[]; readonly exitCode: number } {
+): Promise<{ readonly rows?: readonly Row[]; readonly exitCode: number }> {
   const seen = new Set([...all.flatMap(statesOf), ...knownStates])
   const unknown = flags.state.find((state) => !seen.has(state))
   if (unknown !== undefined) {
     const [message, suggestions] = [`--state is "${unknown}": no unit is ever in it`, nearestWords(unknown, seen)]
-    return { exitCode: printUsageError(io, { message, suggestions }, `fleetctl ${command} --help`) }
+    return { exitCode: printUsageError(context.io, { message, suggestions }, `fleetctl ${command} --help`) }
   }
   const ids = new Set(unwrapOrThrow('Cannot list: ', findMachines(flags.machine, machines)).map(({ id }) => id))
-  const named = parseUnitArguments(args.filter((arg) => !isGlobPattern(arg)))
-  const names = new Set(named.map(({ name }) => name))
-  const patterns = args.filter(isGlobPattern).map(compileUnitGlob)
+  const { names } = await resolveNames(context, args, { includesTemplates: true, includesUnreadable: true })
+  // A list shows the instances of a template, however that is spelled.
+  const tests = names.map((each) => compileName(each.kind === 'unit' ? { ...each, ...parseName(each.typed) } : each))
   const rows = all.filter(
     (row) =>
-      (args.length === 0 || names.has(row.name) || patterns.some((matches) => matches(row.name))) &&
+      (args.length === 0 || tests.some((matches) => matches(row.name))) &&
       (ids.size === 0 || ids.has(row.machineId ?? '')) &&
       (flags.state.length === 0 || flags.state.some((state) => statesOf(row).includes(state))),
   )
-  const units = new Set(all.map(({ name }) => name))
-  const absent = named.filter(({ name }) => !units.has(name))
-  for (const unit of absent) {
-    const [near] = findSimilarUnitNames(unit, [...units])
-    io.stderr.write(`${missing(unit.name)}${near === undefined ? '' : `; did you mean ${near}?`}\n`)
+  const absent = names.filter(({ kind, exists }, at) =>
+    kind === 'unit' ? !all.some((row) => tests[at]?.(row.name)) : kind === 'application' && !exists,
+  )
+  for (const each of absent) {
+    const hint = each.exists ? undefined : await suggestNames(context, each)
+    printStderr(context, each.kind === 'unit' ? missing(each.name) : unknownNameText(each), hint)
   }
   return { rows, exitCode: absent.length > 0 ? exitCodes.failed : exitCodes.done }
 }

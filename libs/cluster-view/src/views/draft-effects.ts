@@ -1,6 +1,6 @@
 /** What saving a draft would do: where its unit would run, and what would restart or move. */
 import { type PlacementImpact, parseUnitArguments, planWhatIf, predictPlacementImpact } from '@cluster/fleet-ops'
-import { isQuadletArgument, joinTruncated, pluralize, unprotectedText } from '@cluster/fleet-ops/internal'
+import { joinTruncated, pluralize, quadletSuffix, unprotectedText } from '@cluster/fleet-ops/internal'
 import { groupOf } from '@cluster/rollout/internal'
 import { readOptionsOrEmpty, type UnitOption } from '@cluster/unit-file'
 import {
@@ -32,7 +32,7 @@ export const draftEffectsView = computedView((cluster, { name, text, before = ''
     const members = `${pluralize(group.size, 'member')} of ${application.name}`
     // The count is no part of a member's text.
     const optionsOf = (source: string) => readOptionsOrEmpty(source).filter((option) => option.name !== 'Replicas')
-    if (isQuadletArgument(group.source ?? '')) return [{ tone: 'idle', text: `The file makes ${members}`, details }]
+    if (quadletSuffix.test(group.source ?? '')) return [{ tone: 'idle', text: `The file makes ${members}`, details }]
     return classifyUnitChange(optionsOf(before), optionsOf(text)) === 'restart'
       ? [{ tone: 'progress', text: `Applying it would restart ${members}, as a rolling update`, details }]
       : [{ tone: 'ok', text: 'Applying it would restart no member', details }]

@@ -1,6 +1,6 @@
 /** A draft of a unit file: its lint findings, its diff, and whether it can be saved. */
 import type { ApplicationStatus } from '@cluster/fleet-api/browser'
-import { isQuadletArgument, pluralize, readSourceChange, shellQuoted } from '@cluster/fleet-ops/internal'
+import { pluralize, quadletSuffix, readSourceChange, shellQuoted } from '@cluster/fleet-ops/internal'
 import { groupOf, isResolvedByApply } from '@cluster/rollout/internal'
 import { hashOptions, type LintFinding, lintUnit, parseUnitFile, renderOptions } from '@cluster/unit-file'
 import {
@@ -128,7 +128,7 @@ function review(subject: Subject, { name, draft }: EditorQuery, storedVerb: Retu
   const isUnchanged = application === undefined ? read.ok && hashOptions(read.value) === stored?.hash : text === initial
   const conflict =
     draft && draft.base?.hash !== stored?.hash && !isUnchanged ? describeConflict(subject, draft) : undefined
-  const isLinted = !isQuadletArgument(path)
+  const isLinted = !quadletSuffix.test(path)
   const findings = (isLinted ? lintUnit({ path, text }) : []).filter((each) => !application || !isResolvedByApply(each))
   const errors = findings.filter(({ severity }) => severity === 'error').length
   const checked = application === undefined ? checkStandaloneUnit(path, [{ path, text }]) : undefined

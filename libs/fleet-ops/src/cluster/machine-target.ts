@@ -2,8 +2,8 @@
 
 import type { FleetMachine } from '@cluster/fleet-api/browser'
 import { err, ok, type Result } from '@cluster/prelude'
-import type { OpsContext } from '../context.ts'
-import { parseUnitArguments } from '../files/unit-argument.ts'
+import { requireOneUnit } from '../units/require-name.ts'
+import { type NameContext, parseName } from '../units/resolve-names.ts'
 import { isGlobalUnit } from './cluster-snapshot.ts'
 import { findUpMachine } from './find-machine.ts'
 import { isMachineUp } from './machine-label.ts'
@@ -21,7 +21,7 @@ export type SshTarget = {
 
 /** Resolves the target of `fleetctl ssh`. @throws FleetApiError */
 export async function resolveSshTarget(
-  { fleet, signal }: OpsContext,
+  context: NameContext,
   { machineName, unitName, either }: SshTarget,
 ): Promise<Result<FleetMachine, SshTargetError>> {
   const refuse = (message: string, more?: string) => err({ message, more })
@@ -29,13 +29,15 @@ export async function resolveSshTarget(
     return refuse('Both machine and unit flags provided, please specify only one.')
   if (machineName === '' && unitName === '' && either === undefined)
     return refuse('Unable to proceed: one machine or unit must be provided', 'Example: fleetctl ssh m1')
-  const machines = await readKnownMachines({ fleet, signal })
+  const machines = await readKnownMachines(context)
   if (machineName !== '') {
     const machine = findUpMachine(machineName, machines)
     return machine.ok ? machine : refuse('Unable to proceed: machine does not exist', machine.error)
   }
-  const name = parseUnitArguments([either ?? unitName])[0]?.name ?? ''
-  const unit = await fleet.getUnit(name, signal)
+  // An application that is called like a machine must not hide that machine.
+  const isMachine = either !== undefined && findUpMachine(either, machines).ok
+  const { name } = isMachine ? parseName(either) : await requireOneUnit(context, either ?? unitName)
+  const unit = await context.fleet.getUnit(name, context.signal)
   const placedOn = machines.get(unit?.machineId ?? '')
   const ofUnit = placedOn !== undefined && isMachineUp(placedOn) ? placedOn : undefined
   if (either === undefined) {

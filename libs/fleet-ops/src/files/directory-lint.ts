@@ -3,7 +3,13 @@
  * generated units with the plain ones, and reports every finding at a line of the user's own file.
  */
 
-import { isQuadletFile, type QuadletFile, translateQuadletSet } from '@cluster/quadlet'
+import {
+  type ClusterUnits,
+  isQuadletFile,
+  type QuadletFile,
+  translateQuadlet,
+  translateQuadletSet,
+} from '@cluster/quadlet'
 import {
   createSourceLineFinder,
   directoryOf,
@@ -13,12 +19,12 @@ import {
   type SourceLineFinder,
 } from '@cluster/quadlet/internal'
 import type { SourceProblem } from '@cluster/rollout'
-import { isResolvedByApply } from '@cluster/rollout/internal'
+import { isResolvedByApply, readUnitSources } from '@cluster/rollout/internal'
 import { type LintFile, type LintFinding, readOptionsOrEmpty } from '@cluster/unit-file'
 import { decodeBytes } from '@cluster/unit-file/internal'
-import { buildForSubmission, folderName } from './quadlet-units.ts'
+import { readApplication } from './read-application.ts'
 import type { UnitFileReader } from './read-unit-files.ts'
-import { readNeighbours, readUnitFolder } from './unit-folder.ts'
+import { buildForSubmission } from './shipped-files.ts'
 
 type DirectoryLintInput = {
   /** The files to report on. */
@@ -26,8 +32,6 @@ type DirectoryLintInput = {
   /** The arguments that are directories, normalized: with a slash at the end, or empty for `./`. */
   readonly directories: readonly string[]
   readonly files: UnitFileReader
-  /** What `apply` says about a directory or a file. */
-  readonly checkApplication: (path: string) => readonly SourceProblem[]
 }
 
 type DirectoryLint = {
@@ -35,7 +39,7 @@ type DirectoryLint = {
   readonly generated: readonly LintFile[]
   /** Whether one of the asked files is linted as it is, and not as part of a generated unit. */
   readonly isPlain: (file: LintFile) => boolean
-  /** Whether a finding holds, given what `start DIR/` or `apply` adds to the units. */
+  /** Whether a finding holds, given what `start` or `apply` adds to the units. */
   readonly holds: (finding: LintFinding) => boolean
   /** Moves the findings in generated units to the user's files, and adds the problems of `start` and `apply`. */
   readonly complete: (findings: readonly LintFinding[]) => readonly LintFinding[]
@@ -65,7 +69,7 @@ export async function readDirectoriesForLint(input: DirectoryLintInput): Promise
     path,
     text: typeof text === 'string' ? text : decodeBytes(text),
   }))
-  const scopes = findScopes(asked, input)
+  const scopes = await findScopes(asked, input)
   const units = new Map<string, Generated>()
   const problems: SourceProblem[] = []
   for (const scope of scopes) {
@@ -105,37 +109,48 @@ export async function readDirectoriesForLint(input: DirectoryLintInput): Promise
   }
 }
 
-/** `start` keeps the units of a Quadlet directory together and with their data, and reads their [Install]. */
+/** `start` keeps the units of a Quadlet file together and with their data, and reads their [Install]. */
 const resolvedByStart: ReadonlySet<string> = new Set(['UF070', 'UF119', 'UF131'])
 
 /**
- * A directory with a key that only `apply` accepts is an application. Otherwise the topmost directory with Quadlet files
- * is read as by `start`. A directory without unit files of its own may be a collection, so its subdirectories are tried.
+ * A directory with Quadlet files, or with a key that only `apply` accepts, is an application. A directory without unit files
+ * of its own may be a collection, so its subdirectories are tried.
  */
-function findScopes(asked: readonly QuadletFile[], { directories, checkApplication }: DirectoryLintInput): Scope[] {
+async function findScopes(asked: readonly QuadletFile[], input: DirectoryLintInput): Promise<readonly Scope[]> {
+  const { directories, files } = input
   const isForApply = ({ text }: QuadletFile): boolean =>
     text.includes('[X-Fleet]') && needsApply({ options: readOptionsOrEmpty(text) })
-  const scopesOf = (folder: string): Scope[] => {
+  const checkApplication = async (folder: string, only = ''): Promise<readonly SourceProblem[]> => {
+    const cluster = await findForeignUnits(folder, asked, files)
+    const read = await readApplication(files, folder + only || './', { name: 'app', cluster })
+    return read.ok ? read.value.warnings : read.error
+  }
+  const scopes: Scope[] = []
+  // `folders` grows during the loop.
+  const folders = [...directories]
+  for (const folder of folders) {
     const inside = asked.filter(({ path }) => isBelow(path, folder))
     const isOwn = ({ path }: QuadletFile): boolean => directoryOf(ownerOf(path)) === folder
     const own = inside.filter(isOwn)
-    const applyProblems = inside.some(isForApply) ? checkApplication(folder || './') : undefined
-    if (applyProblems && (own.length > 0 || !applyProblems.some(isError))) return [{ folder, applyProblems }]
-    if (own.some(({ path }) => isQuadletSource(path))) return [{ folder }]
-    const below = inside.filter((file) => !isOwn(file)).map(({ path }) => path.slice(folder.length))
-    const names = new Set(below.flatMap((path) => /^[^/]+\//.exec(path) ?? []))
-    return [...names].flatMap((name) => scopesOf(folder + name))
+    const isApplication = inside.some(isForApply) || own.some(({ path }) => isQuadletSource(path))
+    const applyProblems = isApplication ? await checkApplication(folder) : undefined
+    const below = inside
+      .filter((file) => !isOwn(file))
+      .flatMap(({ path }) => /^[^/]+\//.exec(path.slice(folder.length)) ?? [])
+    if (applyProblems && (own.length > 0 || !applyProblems.some(isError))) scopes.push({ folder, applyProblems })
+    else folders.push(...new Set(below.map((name) => folder + name)))
   }
-  const single = asked.filter(({ path }) => !directories.some((directory) => isBelow(path, directory)))
-  return [
-    ...directories.flatMap(scopesOf),
-    ...single.flatMap((file): Scope[] => {
-      const [folder, only] = [directoryOf(ownerOf(file.path)), fileNameOf(ownerOf(file.path))]
-      if (isForApply(file)) return [{ folder, only, applyProblems: checkApplication(folder + only) }]
-      // A drop-in for a whole type, such as `container.d/10.conf`, applies to the whole directory.
-      return isQuadletSource(file.path) ? [isQuadletFile(only) ? { folder, only } : { folder }] : []
-    }),
-  ]
+  for (const file of asked.filter(({ path }) => !directories.some((directory) => isBelow(path, directory)))) {
+    const folder = directoryOf(ownerOf(file.path))
+    const only = fileNameOf(ownerOf(file.path))
+    // A text from stdin has no mode, and no directory for `apply` to read.
+    const isOnDisk = () => input.asked.some(({ path, mode }) => path === file.path && mode !== undefined)
+    if (isForApply(file))
+      scopes.push({ folder, only, applyProblems: isOnDisk() ? await checkApplication(folder, only) : [] })
+    // A drop-in for a whole type, such as `container.d/10.conf`, applies to the whole directory.
+    else if (isQuadletSource(file.path)) scopes.push(isQuadletFile(only) ? { folder, only } : { folder })
+  }
+  return scopes
 }
 
 async function translateScope(
@@ -143,59 +158,47 @@ async function translateScope(
   asked: readonly QuadletFile[],
   files: UnitFileReader,
 ): Promise<{ readonly units: readonly Generated[]; readonly problems: readonly SourceProblem[] }> {
-  const read = await (only === undefined ? readUnitFolder : readNeighbours)(files, folder)
+  const tree = (await files.openDirectory(folder))?.tree ?? new Map()
+  const read = readUnitSources(tree, only)
   // The asked text counts: it may come from stdin, or have been fixed.
   const own = asked
     .filter(({ path }) => path.startsWith(folder))
     .map(({ path, text }) => ({ path: path.slice(folder.length), text }))
-    .filter(({ path }) => path === only || read.files.some((file) => file.path === path))
-  const sources = [...own, ...read.files.filter(({ path }) => !own.some((file) => file.path === path))]
+    .filter(({ path }) => path === only || read.sources.some((file) => file.path === path))
+  const sources = [...own, ...read.sources.filter(({ path }) => !own.some((file) => file.path === path))]
   if (!sources.some(({ path }) => isQuadletFile(path))) return { units: [], problems: [] }
-  const borrowed = applyProblems ? [] : await findForeignFiles(folder, sources, asked, files)
-  const all = [...sources, ...borrowed]
-  const draft = translateQuadletSet({ name: folderName(folder) ?? 'app', files: all, only })
-  const problems = applyProblems ? [] : (await buildForSubmission(files, folder, draft)).problems
+  const cluster = await findForeignUnits(folder, asked, files)
+  const draft = translateQuadletSet({ name: 'app', files: sources, only, cluster })
+  const problems = applyProblems ? [] : buildForSubmission(tree, draft).problems
   const units = draft.services
-    .filter(({ path }) => isQuadletFile(path) && sources.some((file) => file.path === path))
+    .filter(({ path }) => isQuadletFile(path))
     .map(({ name, path, text }) => ({
       text,
       folder,
       path: `${folder}${directoryOf(path)}${name}`,
-      find: createSourceLineFinder(all, name, path),
+      find: createSourceLineFinder(sources, name, path),
     }))
-  return {
-    units,
-    problems: [...(only === undefined && !applyProblems ? read.problems.filter(isError) : []), ...problems]
-      .filter(({ path }) => !borrowed.some((file) => file.path === path))
-      .map((problem) => ({ ...problem, path: `${folder}${problem.path}` })),
-  }
+  return { units, problems: problems.map((problem) => ({ ...problem, path: `${folder}${problem.path}` })) }
 }
 
 /**
- * The networks and volumes of other directories that the sources name. `start` finds them in the cluster, which lint does
- * not ask; it looks among the linted files, and in the directories beside this one.
+ * The units of the networks, volumes and pods of other directories. `apply` finds them in the cluster, which lint does not
+ * ask; it looks among the linted files, and in the directories beside this one.
  */
-async function findForeignFiles(
+async function findForeignUnits(
   folder: string,
-  sources: readonly QuadletFile[],
   asked: readonly QuadletFile[],
   files: UnitFileReader,
-): Promise<readonly QuadletFile[]> {
-  const named = sources.flatMap(({ text }) => text.match(/[\w.-]+\.(?:network|volume|pod|container)\b/g) ?? [])
-  const found: QuadletFile[] = []
-  for (const name of new Set(named)) {
-    if (sources.some(({ path }) => fileNameOf(path) === name)) continue
-    const isKnown =
-      asked.some(({ path }) => fileNameOf(path) === name) ||
-      (name.endsWith('.network') && (await files.glob(`${folder}../*/${name}`)).length > 0)
-    if (isKnown) found.push({ path: name, text: name.endsWith('.container') ? standInContainer : '' })
-  }
-  return found
+): Promise<ClusterUnits> {
+  const linted = asked.map(({ path }) => path)
+  const own = [...linted.filter((path) => isBelow(path, folder)), ...(await files.glob(`${folder}*`))].map(fileNameOf)
+  const known = [...linted, ...(await files.glob(`${folder}../*/*.network`))].map(fileNameOf)
+  const foreign = known.filter((name) => /\.(?:network|volume|pod)$/.test(name) && !own.includes(name))
+  const { services } = translateQuadlet(foreign.map((path) => ({ path, text: '' })))
+  return new Map(services.map(({ name, text }) => [name, readOptionsOrEmpty(text)]))
 }
 
 const isError = ({ severity }: SourceProblem): boolean => severity === 'error'
-
-const standInContainer = '[Container]\nImage=localhost/unused\n'
 
 function moveToSource(
   finding: LintFinding,

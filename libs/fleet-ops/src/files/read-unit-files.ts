@@ -1,5 +1,6 @@
 /** Reads the local files of the units that a command names. */
 
+import type { SourceTree } from '@cluster/rollout'
 import { hasFleetUnitType } from '@cluster/unit-file/internal'
 import {
   type FileReadResult,
@@ -11,21 +12,8 @@ import {
   unitArgumentPaths,
 } from './unit-argument.ts'
 
-/** A local file or directory that may be shipped with a unit. Symbolic links are followed. */
-export type LocalEntry =
-  | Exclude<FileReadResult, { readonly kind: 'text' }>
-  /** A socket, a pipe or a device. */
-  | { readonly kind: 'special' }
-  | ({
-      readonly mode: number
-      /** Numeric, as `UID:GID`. */
-      readonly owner: string
-      /** The path that hides it from other users: its own, or that of a directory above it. */
-      readonly privateBy?: string | undefined
-    } & (
-      | { readonly kind: 'file'; readonly bytes: Uint8Array }
-      | { readonly kind: 'folder'; readonly names: readonly string[] }
-    ))
+/** A local directory: the last element of its absolute path, and its contents. */
+export type LocalDirectory = { readonly name: string; readonly tree: SourceTree }
 
 /** Reads local unit files. fleetctl implements it with the file system; see {@link createMemoryFileReader}. */
 export type UnitFileReader = {
@@ -35,10 +23,8 @@ export type UnitFileReader = {
   readonly dropIns: (path: string) => Promise<readonly FoundDropIn[]>
   /** Whether there is a file or a directory at this path. */
   readonly exists: (path: string) => Promise<boolean>
-  /** Whether the path is a directory. */
-  readonly isFolder: (path: string) => Promise<boolean>
-  /** Reads `path` in the directory `root`. The modes of `root` and its parents do not make a file private. */
-  readonly readEntry: (root: string, path: string) => Promise<LocalEntry>
+  /** Opens a directory; `''` is the working directory. `undefined` if the path leads to none. */
+  readonly openDirectory: (path: string) => Promise<LocalDirectory | undefined>
   /** Paths of the files that match a shell pattern. A backslash does not escape, because unit names contain it. */
   readonly glob: (pattern: string) => Promise<readonly string[]>
 }
@@ -51,8 +37,7 @@ export const createMemoryFileReader = (texts: ReadonlyMap<string, string>): Unit
   },
   dropIns: async () => [],
   exists: async (path) => texts.has(path),
-  isFolder: async () => false,
-  readEntry: async () => ({ kind: 'absent' }),
+  openDirectory: async () => undefined,
   glob: async () => [],
 })
 

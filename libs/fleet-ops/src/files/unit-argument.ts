@@ -59,7 +59,8 @@ export function unitAndTemplatePaths(path: string, name: string): readonly strin
 
 export const isTemplate = (name: string): boolean => parseFleetName(name)?.isTemplate === true
 
-const baseName = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
+/** The last element of a path. */
+export const baseName = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
 
 /**
  * Adds the default suffix (`apache@1` → `apache@1.service`), and merges duplicates into the first occurrence

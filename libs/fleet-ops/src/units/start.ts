@@ -31,7 +31,6 @@ export async function* activateUnits(
   submitted: readonly SubmittedUnit[],
   options: ActivateOptions,
 ): OperationEvents<StartEvent> {
-  // A folder's templates are only submitted, and its jobs only loaded.
   const jobs = submitted.filter(({ verb }) => verb === 'load' && verb !== options.verb)
   const asked = submitted.filter(({ verb }) => verb === options.verb)
   const isDone = yield* activate(context, asked, options)

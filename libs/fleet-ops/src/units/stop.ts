@@ -48,6 +48,10 @@ export async function* stopUnits(
       else if (requested !== 'done') stopping.push(requested)
     } catch (error) {
       if (isAborted(error)) throw error
+      // The leader may destroy a spare at any time.
+      const isOptional = options.onlyIfRunning?.has(unit.name) === true
+      if (isOptional && (await context.fleet.getUnit(unit.name, context.signal).catch(() => unit)) === undefined)
+        continue
       yield { kind: 'request-failed', unit: unit.name, error }
       hasFailed = true
     }

@@ -6,6 +6,7 @@ import { match } from 'ts-pattern'
 import { stickyRemedy } from '../explain/unit-data.ts'
 import { siblingPath, type UnitArgument } from '../files/unit-argument.ts'
 import { formatFileLine } from '../files/unit-source.ts'
+import { parseName, unknownNameText } from './resolve-names.ts'
 import type { SubmissionError, SubmissionNotice } from './submission.ts'
 
 /** Formats a notice as one line. */
@@ -74,8 +75,13 @@ export const submissionErrorText = (refusal: SubmissionError): SubmissionErrorTe
     .with({ kind: 'template-does-not-run' }, ({ unit }) => ({
       message: `cannot activate template "${unit}"`,
       more: [],
-      hint: `start an instance, such as ${unit.replace('@', '@1')}; or name the whole folder, with a slash at its end`,
+      hint: `start an instance, such as ${unit.replace('@', '@1')}`,
     }))
+    .with({ kind: 'needs-apply' }, ({ path }) => ({
+      message: `a directory is deployed as an application: fleetctl apply ${path}`,
+      more: ['To send its units one by one, name their files.'],
+    }))
+    .with({ kind: 'no-application' }, ({ path }) => ({ message: unknownNameText(parseName(path)), more: [] }))
     .with({ kind: 'no-unit' }, ({ argument }) => ({
       message: `unable to find Unit(${argument.name}) in Registry or on filesystem`,
       more: unknownType(argument),

@@ -40,18 +40,8 @@ import type { FileLine } from '../files/unit-source.ts'
 /** The commands that can submit units. */
 export type SubmitCommandName = 'submit' | 'load' | 'start'
 
-/** The units of a folder that are not started with it, by name: jobs are only loaded, and templates only submitted. */
-export type VerbLimits = ReadonlyMap<string, 'submit' | 'load'>
-
-/** What a command does with one of its units. */
-export const verbForUnit = (
-  { verb, verbLimits }: Pick<SubmissionInput, 'verb' | 'verbLimits'>,
-  unit: string,
-): SubmitCommandName => (verb === 'submit' ? verb : (verbLimits?.get(unit) ?? verb))
-
 export type SubmissionInput = {
   readonly verb: SubmitCommandName
-  readonly verbLimits?: VerbLimits | undefined
   /** Whether a unit whose file differs is replaced. */
   readonly replace: boolean
   readonly units: readonly UnitArgument[]
@@ -97,6 +87,8 @@ export type SubmissionError =
   | { readonly kind: 'several-texts'; readonly unit: string; readonly paths: readonly string[] }
   | { readonly kind: 'cycle' | 'start-cycle'; readonly units: readonly string[] }
   | { readonly kind: 'template-does-not-run'; readonly unit: string }
+  /** `needs-apply`: the argument is a directory, whose files only `apply` sends. */
+  | { readonly kind: 'needs-apply' | 'no-application'; readonly path: string }
   /** Neither a stored unit nor a file has this name. */
   | { readonly kind: 'no-unit'; readonly argument: UnitArgument }
   | { readonly kind: 'no-template'; readonly argument: UnitArgument; readonly template: string }
@@ -204,7 +196,7 @@ function planCreate(input: SubmissionInput, unit: UnitArgument, notices: Submiss
   const checked = checkStandaloneUnit(name, texts)
   const isEmpty = !checked.ok && checked.error.kind === 'no-unit' && texts.every(isBlank)
   if (!checked.ok && !isEmpty) return err(badUnit(unit, checked.error, texts))
-  if (isTemplate(name) && verbForUnit(input, name) !== 'submit') {
+  if (isTemplate(name) && input.verb !== 'submit') {
     // Reject loading or starting a template here: fleetd would do so only after it has stored the template.
     return err({ kind: 'template-does-not-run', unit: name })
   }

@@ -8,24 +8,19 @@ import { readRequirements } from '@cluster/unit-file/internal'
 import { isGlobalUnit } from '../cluster/cluster-snapshot.ts'
 import type { OpsContext } from '../context.ts'
 import type { SubmitEvent } from '../events.ts'
-import { expandFileGlobs, readUnitFiles, type UnitFileReader } from '../files/read-unit-files.ts'
-import { isGlobPattern, parseUnitArguments, type UnitArgument, type UnitFiles } from '../files/unit-argument.ts'
+import { readUnitFiles, type UnitFileReader } from '../files/read-unit-files.ts'
+import { type UnitFiles } from '../files/unit-argument.ts'
 import { chooseUnitSource } from '../files/unit-source.ts'
 import type { StartingUnit } from '../wait/wait-for-start.ts'
-import { findUnitStates, findUnits, resolveUnits } from './lookup.ts'
+import { findUnitStates, findUnits } from './lookup.ts'
 import { findRollingReplacements, type ReplacingUnit } from './replace.ts'
-import {
-  planSubmission,
-  type SubmissionStep,
-  type SubmitCommandName,
-  templatesToFetch,
-  type VerbLimits,
-  verbForUnit,
-} from './submission.ts'
+import { parseName } from './resolve-names.ts'
+import { planSubmission, type SubmissionStep, type SubmitCommandName, templatesToFetch } from './submission.ts'
+import { resolveSubmitArguments, type SubmitArguments } from './submit-arguments.ts'
 
 /** A unit that is in the cluster after {@link submitUnits}. */
 export type SubmittedUnit = ReplacingUnit & {
-  /** The command's verb, or the unit's own from `verbLimits`. */
+  /** The command's verb, or `load` for a job that `start` leaves loaded. */
   readonly verb: SubmitCommandName
   /** Whether this call changed the unit's target state. */
   readonly isRetargeted: boolean
@@ -39,8 +34,7 @@ export type SubmittedUnit = ReplacingUnit & {
 export type SubmitOptions = {
   /** Decides the target state: `inactive`, `loaded` or `launched`. */
   readonly verb: SubmitCommandName
-  readonly verbLimits?: VerbLimits | undefined
-  /** Unit names, paths of unit files, or glob patterns. */
+  /** Paths of unit files, or names as `resolveNames` takes them. */
   readonly args: readonly string[]
   readonly files: UnitFileReader
   /** Replace a stored unit whose file differs. Default: false. */
@@ -52,8 +46,7 @@ export type SubmitOptions = {
 /** The target state that each of the commands `submit`, `load` and `start` sets. */
 export const targetStateByVerb = { submit: 'inactive', load: 'loaded', start: 'launched' } as const
 
-type Observed = {
-  readonly units: readonly UnitArgument[]
+type Observed = SubmitArguments & {
   readonly remote: ReadonlyMap<string, FleetUnit>
   readonly files: UnitFiles
   readonly states: readonly FleetUnitState[]
@@ -68,22 +61,26 @@ export async function* submitUnits(
   context: OpsContext,
   options: SubmitOptions,
 ): AsyncGenerator<SubmitEvent, readonly SubmittedUnit[] | undefined> {
-  const { verb, verbLimits, replace = false } = options
-  let names = options.args
+  const { verb, replace = false } = options
+  let names = options.args.map((arg) => parseName(arg).name)
   let observed: Observed
   try {
-    const units = parseUnitArguments(await expandArguments(context, options))
-    names = units.map(({ name }) => name)
-    observed = await observe(context, units, options)
+    const resolved = await resolveSubmitArguments(context, options)
+    if (!resolved.ok) {
+      yield { kind: 'rejected', error: resolved.error }
+      return undefined
+    }
+    names = resolved.value.units.map(({ name }) => name)
+    observed = await observe(context, resolved.value, options)
   } catch (error) {
     yield { kind: 'lookup-failed', units: names, error }
     return undefined
   }
-  const { notices, outcome } = planSubmission({ ...observed, verb, verbLimits, replace })
+  const { notices, outcome } = planSubmission({ ...observed, verb, replace })
   for (const notice of notices) yield { kind: 'notice', notice }
   if (outcome.ok) {
     const mayRoll = (step: SubmissionStep): boolean =>
-      options.isRolling === true && replace && verbForUnit(options, nameOf(step)) === 'start'
+      options.isRolling === true && replace && verb === 'start' && !observed.loadOnly.has(nameOf(step))
     const rolling = findRollingReplacements(outcome.value.filter(mayRoll), observed.remote, observed.states)
     return yield* send(context, options, { ...observed, rolling }, outcome.value)
   }
@@ -91,35 +88,21 @@ export async function* submitUnits(
   return undefined
 }
 
-/** A pattern matches files first. For load and start, a pattern that matches no file matches stored units. */
-async function expandArguments(context: OpsContext, { verb, args, files }: SubmitOptions): Promise<readonly string[]> {
-  const expanded = await expandFileGlobs(args, files)
-  if (verb === 'submit' || !expanded.some(isGlobPattern)) return expanded
-  const names = await Promise.all(
-    expanded.map(async (arg) => {
-      if (!isGlobPattern(arg) || arg.includes('/') || (await files.exists(arg))) return [arg]
-      const { units } = await resolveUnits(context, [arg])
-      return units.length === 0 ? [arg] : units.map(({ name }) => name)
-    }),
-  )
-  return names.flat()
-}
-
 async function observe(
   { fleet, signal }: OpsContext,
-  units: readonly UnitArgument[],
+  { units, implied, loadOnly }: SubmitArguments,
   { verb, files: reader, replace = false }: SubmitOptions,
 ): Promise<Observed> {
   const names = units.map(({ name }) => name)
   const [files, found, states] = await Promise.all([
-    readUnitFiles(reader, units),
+    readUnitFiles(reader, replace ? units : units.filter(({ name }) => !implied.has(name))),
     findUnits(fleet, names, signal),
     verb === 'submit' ? [] : findUnitStates(fleet, names, signal),
   ])
   const remote = new Map(found)
   const templates = templatesToFetch({ units, remote, files, replace }).filter((name) => !remote.has(name))
   for (const [name, unit] of await findUnits(fleet, templates, signal)) remote.set(name, unit)
-  return { units, remote, files, states }
+  return { units, implied, loadOnly, remote, files, states }
 }
 
 const nameOf = (step: SubmissionStep): string => (step.kind === 'keep' ? step.unit.name : step.unit)
@@ -127,7 +110,7 @@ const nameOf = (step: SubmissionStep): string => (step.kind === 'keep' ? step.un
 async function* send(
   { fleet, signal }: OpsContext,
   command: SubmitOptions,
-  { units, files, states, remote, rolling }: Observed & { readonly rolling: ReadonlySet<string> },
+  { units, loadOnly, files, states, remote, rolling }: Observed & { readonly rolling: ReadonlySet<string> },
   steps: readonly SubmissionStep[],
 ): AsyncGenerator<SubmitEvent, readonly SubmittedUnit[] | undefined> {
   const submitted: SubmittedUnit[] = []
@@ -141,7 +124,7 @@ async function* send(
   const ordered = inSendingOrder(steps)
   for (const [index, step] of ordered.entries()) {
     const unit = nameOf(step)
-    const verb = verbForUnit(command, unit)
+    const verb = command.verb === 'start' && loadOnly.has(unit) ? 'load' : command.verb
     const targetState: TargetState = targetStateByVerb[verb]
     const replaces = rolling.has(unit) ? remote.get(unit) : undefined
     if (replaces !== undefined) {

@@ -146,6 +146,7 @@ export function* describeApplication(
     return {
       name,
       source: group?.source,
+      isLoadOnly: group?.targetState === 'loaded' || undefined,
       isGlobal: isGlobal || undefined,
       size: own.length,
       ready,

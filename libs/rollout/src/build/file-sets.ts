@@ -56,7 +56,7 @@ export function readContent(entry: SourceEntry): FileContent {
 }
 
 /** Reads a file that every machine of the cluster, and every user there, may see. */
-function readShareable(path: string, entry: SourceEntry): FileContent {
+export function readShareable(path: string, entry: SourceEntry): FileContent {
   const content = readContent(entry)
   if (!content.ok || entry.kind !== 'file') return content
   const secrets = 'store it with "fleetctl secret set", and name it with Secret= in [X-Fleet]'
@@ -147,6 +147,14 @@ function withFileSet(draft: Draft, isData: (path: string) => boolean, context: F
 
 const isUnshipped = (name: string, parent: string): boolean => name === '.git' || (parent === '' && name[0] === '.')
 
+/** The entries that travel with a relative path of a Quadlet file, in which `.` is the directory itself. */
+export const walkShippedPath = (tree: SourceTree, named: string): readonly FoundEntry[] =>
+  walkTree(tree, named === '.' ? '' : named, isUnshipped)
+
+/** The mode and owner of a file or directory. */
+export const attributesOf = (entry: SourceEntry | undefined) =>
+  entry && 'attributes' in entry ? entry.attributes : undefined
+
 /** The files and empty directories at a path that a unit names. */
 function collect(draft: Draft, named: string, context: FileContext): readonly FileEntry[] {
   const { tree, collector, lineOf, problems } = context
@@ -199,9 +207,7 @@ function checkReferences(
 function collectSeeds(draft: Draft, named: string, context: FileContext): readonly (readonly [string, LocalFile])[] {
   const { tree, collector } = context
   const hashes = new Map(collect(draft, named, context).map(({ path, sha256 }) => [path, sha256]))
-  const attributesOf = (entry: SourceEntry | undefined) =>
-    entry && 'attributes' in entry ? entry.attributes : undefined
-  return walkTree(tree, named === '.' ? '' : named, isUnshipped).flatMap(({ path, entry }): [string, LocalFile][] => {
+  return walkShippedPath(tree, named).flatMap(({ path, entry }): [string, LocalFile][] => {
     const found = attributesOf(entry)
     const owner = shippedOwner(found?.owner, attributesOf(tree.get(''))?.owner, draft.options)
     // The group's write permission usually comes from the umask, which must not make a new revision.

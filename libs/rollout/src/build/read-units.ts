@@ -42,7 +42,8 @@ export type ReadUnits = {
   readonly unusable: readonly SourceProblem[]
 }
 
-export function readUnits({ name, files: tree, only, cluster }: UnitSource): ReadUnits {
+/** Reads the files of a directory that define units. With `only`, the name of a file at its top, only that level. */
+export function readUnitSources(tree: SourceTree, only: string | undefined) {
   // A single file may be in a large directory, of which only its neighbours and their drop-ins matter.
   const isForeign = (entry: string, parent: string) =>
     !isUnitSourcePath(`${parent && `${parent}/`}${entry}`) && (parent !== '' || !entry.endsWith('.d'))
@@ -52,9 +53,19 @@ export function readUnits({ name, files: tree, only, cluster }: UnitSource): Rea
     const isRead = entry.kind === 'unusable' || (entry.kind === 'file' && isUnitSourcePath(path))
     return isRead ? [{ path, content: readContent(entry) }] : []
   })
-  const all = selectUnitSources(
+  const sources = selectUnitSources(
     contents.flatMap(({ path, content }) => (content.ok ? [{ path, text: decodeBytes(content.value) }] : [])),
   )
+  const unusable = contents.flatMap(({ path, content }) =>
+    !content.ok && (only === undefined || path === only || isDropInPath(path))
+      ? [errorAt({ path, line: 1 }, content.error.why, content.error.remedy)]
+      : [],
+  )
+  return { sources, unusable, paths: found.flatMap(({ path, entry }) => (entry.kind === 'masked' ? [] : path)) }
+}
+
+export function readUnits({ name, files: tree, only, cluster }: UnitSource): ReadUnits {
+  const { sources: all, unusable, paths } = readUnitSources(tree, only)
   const instances = impliedInstances(all)
   const files = [...all, ...instances].map(({ path, text }) => ({
     path,
@@ -83,14 +94,11 @@ export function readUnits({ name, files: tree, only, cluster }: UnitSource): Rea
     .map((draft) => withLines(draft, 'Service', kubeVolumeLines(draft.options, placeOf({ name }), read)))
   const used = new Set(drafts.flatMap(({ name, path }) => [path, ...dropInsOf(all, name, path)]))
   const sources = all.filter(({ path }) => only === undefined || used.has(path))
-  const unusable = contents.flatMap(({ path, content }) =>
-    !content.ok && (only === undefined || path === only || isDropInPath(path))
-      ? [errorAt({ path, line: 1 }, content.error.why, content.error.remedy)]
-      : [],
+  const known = new Set(
+    paths.filter(isUnitSourcePath).map((path) => fileNameOf(path).replace(/\.(?:container|kube)$/, '.service')),
   )
-  const known = new Set(contents.map(({ path }) => fileNameOf(path).replace(/\.(?:container|kube)$/, '.service')))
   const problems = [
-    ...findIgnoredUnitFiles(found.map(({ path }) => path)),
+    ...findIgnoredUnitFiles(paths),
     ...translated
       .flatMap(({ problems }) => problems)
       .map((problem) => ({ ...problem, path: templatePathOf(problem.path) })),

@@ -15,7 +15,6 @@ export const knownFailures: Readonly<Record<string, string>> = {
   'work/job-deadline': '`ReadyTimeoutSec=` applies to a running oneshot',
   'work/job-updated': 'an update or a rollback does not let a running oneshot end',
   'work/replay-deadline': '`Recover=` restarts a database that is not ready after `ReadyTimeoutSec=`',
-  'starts/restart-folder': '`restart DIR/` starts the units that are only loaded',
   'versions/late-crash': 'crashes are counted for each instance, and only until it has passed',
   'versions/slow-stop': '`ReadyTimeoutSec=` counts the stop of the old process',
   'versions/long-work': '`ReadyTimeoutSec=` fails a migration or the replay of a log',

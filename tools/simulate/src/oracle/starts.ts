@@ -4,7 +4,6 @@ import {
   affects,
   type Command,
   commandsSince,
-  coversUnit,
   findMachine,
   hasFaultSince,
   namesExactly,
@@ -29,16 +28,15 @@ type Rule = (observation: Observation, process: Process) => readonly [cause: str
 const hasTimer = ({ commands }: Observation, unit: string): boolean =>
   commands.some(({ files }) => [...files.keys()].some((path) => path.endsWith(`/${stemOf(unit)}.timer`)))
 
-/** A job that is only loaded runs when its timer elapses, or when a command names it. */
+/** A job that is only loaded runs when its timer elapses, or when a command names it, but not by a pattern. */
 const startsLoadedJob: Rule = (observation, { unit, machine, flags, startMs, isJob }) => {
   if (!isJob || (flags.manual === undefined && !hasTimer(observation, unit))) return undefined
   const timer = findMachine(observation, machine)?.systemd.runtimeOf(`${stemOf(unit)}.timer`)?.timer
   const starts = commandsSince(observation, 0, 'start', 'restart')
   const namesService = (command: Command) =>
-    namesUnit({ ...command, argv: command.argv.filter((word) => !word.endsWith('.timer')) }, unit)
+    namesUnit({ ...command, argv: command.argv.filter((word) => !/(?:\.timer|\*)$/.test(word)) }, unit)
   if (timer?.lastTriggerMs === startMs || starts.some(namesService)) return undefined
-  const isRestarted = starts.some((command) => command.name === 'restart' && coversUnit(observation, command, unit))
-  return [isRestarted ? 'restart-folder' : 'loaded-job', 'it is only loaded']
+  return ['loaded-job', 'it is only loaded']
 }
 
 const startsUnsubmittedVersion: Rule = (observation, { unit, flags: { version = 0 } }) => {

@@ -1,62 +1,25 @@
-/** Reads the directory or the single file that `apply` and `diff` name, and builds its revision. */
+/** Reads a directory on disk. Every command that takes a directory or a Quadlet file sees it through this module. */
 import { lstatSync, readdirSync, readFileSync, realpathSync, type Stats, statSync } from 'node:fs'
-import { basename, dirname, join, relative, resolve } from 'node:path'
-import { err, ok, type Result } from '@cluster/prelude'
+import { basename, join, relative } from 'node:path'
+import type { LocalDirectory } from '@cluster/fleet-ops'
+import { err, ok } from '@cluster/prelude'
 import { getOrCreate } from '@cluster/prelude/internal'
-import {
-  type BuiltRevision,
-  buildRevision,
-  type FileContent,
-  type RevisionSource,
-  type SourceEntry,
-  type SourceProblem,
-  type SourceTree,
-} from '@cluster/rollout'
-import { attributesOf, classifyFileError } from './local-files.ts'
+import type { FileContent, SourceEntry } from '@cluster/rollout'
+import { classifyFileError } from './local-files.ts'
 import { tryOrUndefined } from './try-or-undefined.ts'
-
-/** A revision, and the name of its application. */
-export type LocalApplication = BuiltRevision & { readonly name: string }
-
-/**
- * Reads an application. The paths of problems and warnings start with `path`, as the user has typed it.
- *
- * @param name the application's name; by default that of the directory, or of the file without its suffix
- * @param cluster the options of the cluster's units, by name
- */
-export function readApplication(
-  path: string,
-  name?: string,
-  cluster?: RevisionSource['cluster'],
-  outdatedMachine?: RevisionSource['outdatedMachine'],
-): Result<LocalApplication, readonly SourceProblem[]> {
-  let isDirectory: boolean
-  try {
-    isDirectory = statSync(path).isDirectory()
-  } catch (error) {
-    const { why, remedy } = unusable(error) ?? missing
-    return err([{ path, line: 1, severity: 'error', message: why, remedy }])
-  }
-  const [directory, only] = isDirectory ? [path, undefined] : [dirname(path), basename(path)]
-  const application = name ?? only?.replace(/(?:@.*)?\.[^.]*$/, '') ?? basename(resolve(path))
-  const built = buildRevision({ name: application, files: openSourceTree(directory), only, cluster, outdatedMachine })
-  const asTyped = (problem: SourceProblem) => ({
-    ...problem,
-    path: problem.path === '' ? path : join(directory, problem.path),
-  })
-  return built.ok
-    ? ok({ ...built.value, name: application, warnings: built.value.warnings.map(asTyped) })
-    : err(built.error.map(asTyped))
-}
 
 const missing = { why: 'there is no such file or directory', remedy: 'check the name, or the directory you are in' }
 
-/** A directory on disk. Each path is read at most once, so a revision is consistent with what was checked. */
-function openSourceTree(directory: string): SourceTree {
+/** Opens an absolute path. Each file is read at most once, so a revision is consistent with what was checked. */
+export function openDirectory(directory: string): LocalDirectory | undefined {
+  if (tryOrUndefined(() => statSync(directory))?.isDirectory() !== true) return undefined
   const root = realpathSync(directory)
   const entries = new Map<string, SourceEntry | undefined>()
-  return { get: (path) => getOrCreate(entries, path, () => readEntry(root, path)) }
+  return { name: basename(directory), tree: { get: (path) => getOrCreate(entries, path, () => readEntry(root, path)) } }
 }
+
+/** The permission bits, and the numeric `UID:GID`. */
+const attributesOf = ({ mode, uid, gid }: Stats) => ({ mode: mode & 0o7777, owner: `${uid}:${gid}` })
 
 function readEntry(root: string, path: string): SourceEntry | undefined {
   try {

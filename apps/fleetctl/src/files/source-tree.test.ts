@@ -3,7 +3,10 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync }
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { readApplication } from './read-application.ts'
+import { createFileReader } from './local-files.ts'
+import { readApplication } from './quadlet-files.ts'
+
+const read = (path: string, name?: string) => readApplication(createFileReader('/'), path, { name })
 
 let top: string
 const at = (path: string): string => join(top, 'shop', path)
@@ -21,13 +24,13 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(top, { recursive: true }))
 
-it('reads bytes, modes and links within the directory, and names the application after it', () => {
+it('reads bytes, modes and links within the directory, and names the application after it', async () => {
   write('conf/run', new Uint8Array([0, 255]), 0o755)
   symlinkSync('run', at('conf/alias'))
   symlinkSync('web@.service', at('web@eu.service'))
   symlinkSync('/dev/null', at('masked.service'))
   symlinkSync('/etc', at('.hidden'))
-  expect(readApplication(`${at('')}/.`)).toMatchObject({
+  expect(await read(`${at('')}/.`)).toMatchObject({
     value: {
       name: 'shop',
       revision: {
@@ -43,11 +46,11 @@ it('reads bytes, modes and links within the directory, and names the application
   })
 })
 
-it('names the application of a single file after the file, and ignores its neighbours', () => {
+it('names the application of a single file after the file, and ignores its neighbours', async () => {
   symlinkSync('/etc', at('other'))
   write('other.service', 'broken')
-  expect(readApplication(at('web@.service'))).toMatchObject({ value: { name: 'web' } })
-  expect(readApplication(at('web@.service'), 'blog')).toMatchObject({ value: { name: 'blog' } })
+  expect(await read(at('web@.service'))).toMatchObject({ value: { name: 'web' } })
+  expect(await read(at('web@.service'), 'blog')).toMatchObject({ value: { name: 'blog' } })
 })
 
 it.each<[string, () => unknown, string]>([
@@ -60,37 +63,37 @@ it.each<[string, () => unknown, string]>([
   ['a pipe', () => execFileSync('mkfifo', [at('conf/x')]), 'a pipe'],
   ['a private file', () => write('conf/x', 'PASSWORD=a', 0o640), 'it is private'],
   ['a file in a private directory', () => [write('conf/x', 'a'), chmodSync(at('conf'), 0o700)], 'conf is private'],
-])('refuses %s at the line that names it', (_what, arrange, message) => {
+])('refuses %s at the line that names it', async (_what, arrange, message) => {
   arrange()
-  expect(readApplication(at(''))).toMatchObject({
+  expect(await read(at(''))).toMatchObject({
     error: [{ path: at('web@.service'), line: 5, message: expect.stringContaining(message) }],
   })
 })
 
-it('refuses a link that leaves the directory, also if no unit names it', () => {
+it('refuses a link that leaves the directory, also if no unit names it', async () => {
   symlinkSync('/etc/passwd', at('x'))
-  expect(readApplication(at(''))).toMatchObject({ error: [{ path: at('x'), line: 1 }] })
+  expect(await read(at(''))).toMatchObject({ error: [{ path: at('x'), line: 1 }] })
 })
 
-it('accepts a private file after the remedy', () => {
+it('accepts a private file after the remedy', async () => {
   write('conf/x', 'a', 0o600)
-  const refused = readApplication(at(''))
+  const refused = await read(at(''))
   execFileSync('sh', ['-c', /"(.*?)"/.exec(refused.ok ? '' : (refused.error[0]?.remedy ?? ''))?.[1] ?? 'false'], {
     cwd: at(''),
   })
-  expect(readApplication(at('')).ok).toBe(true)
+  expect((await read(at(''))).ok).toBe(true)
 })
 
-it('refuses a path that does not exist', () => {
-  expect(readApplication(at('nothing'))).toMatchObject({ error: [{ message: 'there is no such file or directory' }] })
+it('refuses a path that does not exist', async () => {
+  expect(await read(at('nothing'))).toMatchObject({ error: [{ message: 'there is no such file or directory' }] })
 })
 
-it('seeds a writable mount with bytes, modes and the owner that the container runs as', () => {
+it('seeds a writable mount with bytes, modes and the owner that the container runs as', async () => {
   const [uid, gid] = [process.getuid?.(), process.getgid?.()]
   write('db.container', `[Container]\nImage=docker.io/library/redis:7\nUser=${uid}\nVolume=./conf:/conf\n`)
   write('conf/run', new Uint8Array([0, 255]), 0o775)
-  const read = readApplication(at(''))
-  const blobs = read.ok ? [...read.value.blobs.values()].map((bytes) => new TextDecoder().decode(bytes)).join('') : ''
+  const built = await read(at(''))
+  const blobs = built.ok ? [...built.value.blobs.values()].map((bytes) => new TextDecoder().decode(bytes)).join('') : ''
   for (const part of [`'./conf' 755 ${uid}:${gid}`, `'./conf/run' 775 ${uid}:${gid}`, "'AP8='"])
     expect(blobs).toContain(part)
 })

@@ -1,0 +1,61 @@
+/** Resolves the arguments of submit, load and start, which may also name files that the cluster does not have yet. */
+import { err, ok, type Result } from '@cluster/prelude'
+import type { OpsContext } from '../context.ts'
+import { expandFileGlobs } from '../files/read-unit-files.ts'
+import { isTemplate, parseUnitArguments, siblingPath, type UnitArgument } from '../files/unit-argument.ts'
+import { selectUnitsToRun } from './load-only.ts'
+import { isBareName, parseName, resolveName, toUnitSelection } from './resolve-names.ts'
+import type { SubmissionError } from './submission.ts'
+import type { SubmitOptions } from './submit.ts'
+
+export type SubmitArguments = {
+  readonly units: readonly UnitArgument[]
+  /** The stored units that no argument names by itself, and those of them that `start` only loads. */
+  readonly implied: ReadonlySet<string>
+  readonly loadOnly: ReadonlySet<string>
+}
+
+type Options = Pick<SubmitOptions, 'verb' | 'args' | 'files' | 'replace'>
+
+/** Expands templates, applications and patterns to their stored units. A pattern adds the files that it matches. */
+export async function resolveSubmitArguments(
+  context: OpsContext,
+  options: Options,
+): Promise<Result<SubmitArguments, SubmissionError>> {
+  const { args, files, replace } = options
+  const paths: string[] = []
+  const implied = new Set<string>()
+  const loadOnly = new Set<string>()
+  for (const typed of args) {
+    const resolved = (await namesFiles(typed, options)) ? undefined : await resolveName({ ...context, files }, typed)
+    if (resolved?.kind === 'application' && (replace || !resolved.exists)) {
+      const isDeployable = resolved.exists || (await files.openDirectory(typed)) !== undefined
+      return err({ kind: isDeployable ? 'needs-apply' : 'no-application', path: typed })
+    }
+    const local = await expandFileGlobs([typed], files)
+    if (resolved === undefined || resolved.kind === 'unit' || !resolved.exists) {
+      paths.push(...local)
+      continue
+    }
+    const selection = toUnitSelection([resolved])
+    const chosen = await selectUnitsToRun(context, selection)
+    for (const name of selection.implied) implied.add(name)
+    for (const { name } of chosen.loadOnly) loadOnly.add(name)
+    paths.push(...[...chosen.loadOnly, ...chosen.toRun].map(({ name }) => siblingPath(typed, name)))
+    paths.push(...local.filter((path) => path !== typed && !isTemplate(path)))
+  }
+  for (const { name } of args.map(parseName)) {
+    implied.delete(name)
+    loadOnly.delete(name)
+  }
+  return ok({ units: parseUnitArguments(paths), implied, loadOnly })
+}
+
+/** Whether an argument can only mean unit files or single units, so that it needs no lookup. */
+async function namesFiles(typed: string, { verb, files }: Options): Promise<boolean> {
+  const { kind, name } = parseName(typed)
+  if (kind === 'application') return false
+  if (kind === 'unit') return !isBareName(typed) || (await files.exists(name))
+  // As in fleet 1.0, `web@.service` is the template's own file, which cannot be started.
+  return verb === 'submit' || (kind === 'pattern' ? typed.includes('/') : typed.endsWith(name))
+}
