@@ -1,5 +1,6 @@
 /** fleetctl's computer and a test cluster of three machines: the real engine, agents and API, in virtual time. */
 import { type FleetLogLine, parseEndpoint } from '@cluster/fleet-api'
+import { createSerialQueue } from '@cluster/prelude/internal'
 import { createTestCluster, type TestCluster } from '@cluster/testing'
 import { expect, onTestFinished } from 'vitest'
 import { type AnyWorld, createComputer, type FleetctlOptions, fleetctlWith, type Outcome } from './run-fleetctl.ts'
@@ -94,11 +95,8 @@ export async function worldWith(files: Readonly<Record<string, string>>): Promis
 
 export function fleetctlIn(world: World, argv: readonly string[], options: FleetctlOptions = {}): Promise<Outcome> {
   // A command may sleep in several places at once, but calls of the clock's `advance` must not overlap.
-  let passing = Promise.resolve()
-  const passTime = (ms: number): Promise<void> => {
-    passing = passing.then(() => advance(world, ms))
-    return passing
-  }
+  const enqueue = createSerialQueue()
+  const passTime = (ms: number): Promise<void> => enqueue(() => advance(world, ms))
   return fleetctlWith(world, argv, { passTime, ...options })
 }
 

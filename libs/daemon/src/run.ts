@@ -3,6 +3,7 @@
  * deadline. No other code handles signals or exit codes.
  */
 import { type Clock, describeError, InvariantError, isClusterError, type Logger } from '@cluster/prelude'
+import { createSerialQueue } from '@cluster/prelude/internal'
 import { systemClock } from '@cluster/prelude/system'
 import { DaemonError } from './errors.ts'
 import { redactUrlCredentials } from './printable.ts'
@@ -53,7 +54,7 @@ export async function runDaemon({
   const ended = new AbortController()
   const closers: { what: string; close: () => Promise<void> | void }[] = []
   const reloads: (() => Promise<void> | void)[] = []
-  let reloading: Promise<void> = Promise.resolve()
+  const enqueue = createSerialQueue()
 
   let deadlineMs = 0
   const extendShutdown = (): void => {
@@ -108,7 +109,7 @@ export async function runDaemon({
   host.listen({
     terminate: onSignal,
     reload: () => {
-      if (reloads.length > 0) reloading = reloading.then(reload)
+      if (reloads.length > 0) void enqueue(reload)
       return reloads.length > 0
     },
     // The state is unknown after an uncaught error: report it and exit, so that the init system restarts the daemon.

@@ -42,7 +42,7 @@ import {
   type Watcher,
 } from '@cluster/kv-store/v2'
 import { type ByteString, byteStringOf, decodeUtf8ByteString, err, ok, type Result } from '@cluster/prelude'
-import { assert } from '@cluster/prelude/internal'
+import { assert, createSerialQueue } from '@cluster/prelude/internal'
 import type { ProposalFailure } from '@cluster/replica/internal/parts'
 import { copySubstring } from './buffer-latin1.ts'
 import { deleteCommand, deleteTreeCommand } from './replica/commands.ts'
@@ -135,12 +135,9 @@ export function createEmbeddedKv(store: EmbeddedKvOptions): Kv {
     throw refusedBy(applied.refusal)
   }
 
-  let lastListingTurn = Promise.resolve()
+  const enqueue = createSerialQueue()
   /** One listing continues in each turn of the event loop. Otherwise those that began together would end together. */
-  const nextListingTurn = (): Promise<void> => {
-    lastListingTurn = lastListingTurn.then(() => new Promise<void>((resolve) => setImmediate(resolve)))
-    return lastListingTurn
-  }
+  const nextListingTurn = (): Promise<void> => enqueue(() => new Promise<void>((resolve) => setImmediate(resolve)))
 
   return {
     range: async (prefix, signal) => {

@@ -1,5 +1,6 @@
 /** The {@link Kernel} of this machine, through `ip`, `bridge`, and `nft` or `iptables`. */
 
+import { createSerialQueue } from '@cluster/prelude/internal'
 import { IpBatchRunner } from './batches.ts'
 import { HostPacketFilter } from './kernel-filter.ts'
 import { startIpMonitor } from './monitor.ts'
@@ -46,8 +47,8 @@ class SystemKernel implements Kernel {
   readonly #host: ProgramExecOptions
   readonly #batches: IpBatchRunner
   readonly #listeners = new Set<KernelChangeCoalescer>()
-  /** The tail of the queue that serialises `observe` and `apply`. */
-  #turn: Promise<unknown> = Promise.resolve()
+  /** Serialises `observe` and `apply`. */
+  readonly #enqueue = createSerialQueue()
   #busy = false
   #heard: string[] = []
   #known: NetworkStateCache | undefined
@@ -144,7 +145,7 @@ class SystemKernel implements Kernel {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#turn
+    await this.#enqueue(() => undefined)
     await Promise.all([
       this.#batches[Symbol.asyncDispose](),
 
@@ -157,7 +158,7 @@ class SystemKernel implements Kernel {
    * can be recognised.
    */
   #alone<Value>(work: () => Promise<Value>): Promise<Value> {
-    const result = this.#turn.then(async () => {
+    return this.#enqueue(async () => {
       this.#busy = true
       try {
         return await work()
@@ -168,8 +169,6 @@ class SystemKernel implements Kernel {
         for (const line of heard) this.#onLine(line)
       }
     })
-    this.#turn = result.catch(() => undefined)
-    return result
   }
 
   #onLine(line: string): void {

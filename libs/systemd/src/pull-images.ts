@@ -1,6 +1,7 @@
 /** Pulls a unit's container images when it is loaded, so that it starts fast later. Existing images are not updated. */
 
 import type { Logger } from '@cluster/prelude'
+import { createSerialQueue } from '@cluster/prelude/internal'
 import { readOptionsOrEmpty } from '@cluster/unit-file'
 import { findUnitImages, pullMissingImage } from '@cluster/unit-manager/internal'
 import { type CommandRunner, runAsTransientUnit } from './run-as-unit.ts'
@@ -12,14 +13,13 @@ export function createImagePuller(
   run: CommandRunner = runAsTransientUnit,
 ) {
   const wanted = new Set<string>()
-  let last: Promise<unknown> = Promise.resolve()
+  const enqueue = createSerialQueue()
   return (unit: string, text: string): void => {
     for (const found of findUnitImages(unit, readOptionsOrEmpty(text))) {
       const key = `${found.client} ${found.image}`
       if (wanted.has(key)) continue
       wanted.add(key)
-      last = last
-        .then(() => (isConfined(unit) ? undefined : pullMissingImage(found, run)))
+      void enqueue(() => (isConfined(unit) ? undefined : pullMissingImage(found, run)))
         .catch((error: unknown) => log.debug('image not fetched ahead', { image: found.image, error }))
         .then(() => wanted.delete(key))
     }

@@ -1,7 +1,7 @@
 /** Reads the complete state of units from systemd: when they are first watched, and again after a daemon-reload. */
 
 import { isClusterError } from '@cluster/prelude'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { createSerialQueue, getOrCreate } from '@cluster/prelude/internal'
 import { classifyActiveState, hasEnded, type JobKind } from '@cluster/unit-manager'
 import { unitTypeOf } from '@cluster/unit-manager/internal'
 import type { BusConnection } from './bus.ts'
@@ -42,12 +42,7 @@ export function createUnitReader(options: UnitReaderOptions) {
   const { property, ofUnit, ofType } = createPropertyReader(connection)
 
   /** Full reads are serialized, so that D-Bus `Ref` is not called twice for a unit. */
-  let reading: Promise<unknown> = Promise.resolve()
-  function serialized(work: () => Promise<void>): Promise<void> {
-    const turn = reading.then(work)
-    reading = turn.catch(() => undefined)
-    return turn
-  }
+  const serialized = createSerialQueue()
 
   /** Caches the units, pins them with D-Bus `Ref` and reads their state, once per D-Bus connection. */
   async function add(names: readonly string[]): Promise<void> {
@@ -173,7 +168,7 @@ export function createUnitReader(options: UnitReaderOptions) {
     })
 
   /** Resolves when the reads that were started so far have finished. */
-  const idle = (): Promise<unknown> => reading
+  const idle = (): Promise<unknown> => serialized(() => undefined)
 
   return { add, reread, idle }
 }

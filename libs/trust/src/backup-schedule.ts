@@ -1,9 +1,9 @@
 /** The backups that each member makes by itself: one each night, of which it keeps the last few. */
 import { type Clock, describeError, type Logger } from '@cluster/prelude'
+import { createSerialQueue } from '@cluster/prelude/internal'
 import { TrustError } from './errors.ts'
 import { createFailureLog } from './failure-log.ts'
 import { createTrustTables, type MemberRecord, type TrustStore } from './records.ts'
-import { createSerialQueue } from './serial-queue.ts'
 
 /** A flat directory of backups. */
 export type BackupDirectory = {

@@ -13,6 +13,7 @@ import {
 } from '@cluster/pki'
 import { computeKeyIdentifier } from '@cluster/pki/internal'
 import type { Clock } from '@cluster/prelude'
+import { createSerialQueue } from '@cluster/prelude/internal'
 import { type Applicant, checkAddressScope, checkIdIsFree, refusal, useToken, verifyToken } from './admission.ts'
 import { TrustError } from './errors.ts'
 import { issueForRequest, issueRevocationLists } from './issue.ts'
@@ -36,7 +37,6 @@ import {
   type TrustStore,
   type TrustTables,
 } from './records.ts'
-import { createSerialQueue } from './serial-queue.ts'
 import type { MachineCredentialStorage } from './storage.ts'
 import { generateJoinToken, tokenIdIn } from './token.ts'
 import { parsePemOrEmpty } from './trust-bundle.ts'

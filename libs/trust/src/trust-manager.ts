@@ -8,7 +8,7 @@ import { follow, type Key, type Kv, type KvEntry } from '@cluster/kv'
 import { isIssuedBy } from '@cluster/pki'
 import { joinPem } from '@cluster/pki/internal'
 import type { Clock, Logger, Random } from '@cluster/prelude'
-import { createTrigger } from '@cluster/prelude/internal'
+import { createSerialQueue, createTrigger } from '@cluster/prelude/internal'
 import { createFailureLog } from './failure-log.ts'
 import { issueInterim } from './issue.ts'
 import { openKeyring } from './keyring.ts'
@@ -21,7 +21,6 @@ import {
 } from './machine-trust.ts'
 import type { TrustStore } from './records.ts'
 import { renderReport } from './report.ts'
-import { createSerialQueue } from './serial-queue.ts'
 import type { MachineCredentialStorage } from './storage.ts'
 
 const retryIntervalMs = 1000

@@ -1,12 +1,11 @@
 /** Brings the files of units from the store to this machine, and removes them when no unit has needed them for a while. */
 import type { Clock } from '@cluster/prelude'
-import { excerpt } from '@cluster/prelude/internal'
+import { createKeyedSerialQueue, excerpt } from '@cluster/prelude/internal'
 import { revisionLimits, sha256Hex } from '@cluster/rollout/internal'
 import { FleetError } from '../errors.ts'
 import type { FleetEvents } from '../events.ts'
 import { forEachLimited } from '../for-each-limited.ts'
 import { decodeFileSet } from '../registry/application-codecs.ts'
-import { createTurns } from '../turns.ts'
 
 /** A file, or a directory if it has no content. */
 type Entry = {
@@ -46,7 +45,7 @@ export function createFileSets({ fileSetStorage: storage, readBlob, events, cloc
   /** The sets on this machine, each with the time since which it is unused. */
   const unusedSinceMs = new Map<string, number | undefined>()
   let isListed = false
-  const inTurn = createTurns()
+  const enqueue = createKeyedSerialQueue()
 
   async function readChecked(sha256: string, what: string, signal: AbortSignal): Promise<Uint8Array> {
     const bytes = await readBlob(sha256, signal)
@@ -76,7 +75,7 @@ export function createFileSets({ fileSetStorage: storage, readBlob, events, cloc
      * @throws FleetError `fleet/unit-files`; the store's KvErrors
      */
     install: (sha256: string, signal: AbortSignal): Promise<void> =>
-      inTurn(sha256, async () => {
+      enqueue(sha256, async () => {
         if (storage === undefined) throw new FleetError('fleet/unit-files', 'this fleetd has no directory for files')
         const onDisk = <T>(call: Promise<T>): Promise<T> => call.catch((cause) => Promise.reject(diskError(cause)))
         unusedSinceMs.set(sha256, undefined)
@@ -97,7 +96,7 @@ export function createFileSets({ fileSetStorage: storage, readBlob, events, cloc
         unusedSinceMs.set(sha256, used.has(sha256) ? undefined : sinceMs)
         if (used.has(sha256) || nowMs - sinceMs < keepUnusedMs) continue
         unusedSinceMs.delete(sha256)
-        inTurn(sha256, () => storage.remove(sha256)).catch((error: unknown) => {
+        enqueue(sha256, () => storage.remove(sha256)).catch((error: unknown) => {
           unusedSinceMs.set(sha256, undefined)
           events.agentFailed(error)
         })

@@ -1,11 +1,10 @@
 /** Brings the secrets of units from their grants into this machine's memory, and removes them when their units have left. */
 import type { Clock } from '@cluster/prelude'
-import { getOrCreate, groupBy } from '@cluster/prelude/internal'
+import { createKeyedSerialQueue, getOrCreate, groupBy } from '@cluster/prelude/internal'
 import { readFleetSettings, type UnitOption } from '@cluster/unit-file'
 import { secretSetsDirectory } from '@cluster/unit-file/internal'
 import { FleetError } from '../errors.ts'
 import type { FleetEvents } from '../events.ts'
-import { createTurns } from '../turns.ts'
 import { createSecretMask, findSecretTexts } from './secret-mask.ts'
 
 type Values = ReadonlyMap<string, Uint8Array>
@@ -62,7 +61,7 @@ const pollMs = { min: 25, max: 1000 }
 const maskedLengthMax = 4_000_000
 
 export function createSecretSets({ storage, openGrant, events, clock }: SecretSetsOptions) {
-  const inTurn = createTurns()
+  const enqueue = createKeyedSerialQueue()
   /** The sets that the storage may have. */
   const present = new Set<string>()
   const maskedTexts = new Map<string, readonly string[]>()
@@ -123,11 +122,11 @@ export function createSecretSets({ storage, openGrant, events, clock }: SecretSe
       const { sha256, names } = needs
       if (storage === undefined) throw new FleetError('fleet/unit-secrets', 'this fleetd has no directory for secrets')
       await adopted()
-      if (await inTurn(sha256, () => has(needs))) return void present.add(sha256)
+      if (await enqueue(sha256, () => has(needs))) return void present.add(sha256)
       const values = await awaitGrant(needs, signal)
       const missing = names.find((name) => !values.has(name))
       if (missing !== undefined) throw new FleetError('fleet/unit-secrets', `its grant lacks the secret ${missing}`)
-      await inTurn(sha256, async () => {
+      await enqueue(sha256, async () => {
         signal.throwIfAborted()
         present.add(sha256)
         addToMask(sha256, values)
@@ -147,7 +146,7 @@ export function createSecretSets({ storage, openGrant, events, clock }: SecretSe
       for (const sha256 of present) {
         if (used.has(sha256)) continue
         present.delete(sha256)
-        inTurn(sha256, () => storage.remove(sha256)).catch((error: unknown) => {
+        enqueue(sha256, () => storage.remove(sha256)).catch((error: unknown) => {
           present.add(sha256)
           events.agentFailed(error)
         })

@@ -6,6 +6,7 @@
 import { type FleetAccess, type Principal, parseAuthorization, validateFleetRole } from '@cluster/auth'
 import { getHeader, type HttpRequest } from '@cluster/http/internal/portable'
 import { type Clock, decodeUtf8ByteString } from '@cluster/prelude'
+import { coalesceCalls } from '@cluster/prelude/internal'
 import type { AccessRules, AccessUser } from '../registry/codec.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
@@ -103,17 +104,7 @@ export const createRegistryLoginLimiter = (registry: Registry, { monotonicMs }: 
  * load the store. Calls that arrive during a read share the next one, and so see every change that preceded them.
  */
 export function createAccessReader(registry: Pick<Registry, 'readAccess'>): () => Promise<AccessRules> {
-  let previous: Promise<unknown> = Promise.resolve()
-  let next: Promise<AccessRules> | undefined
-  return () => {
-    if (next !== undefined) return next
-    next = previous.then(() => {
-      next = undefined
-      return registry.readAccess()
-    })
-    previous = next.catch(() => undefined)
-    return next
-  }
+  return coalesceCalls(() => registry.readAccess())
 }
 
 /** A new token or login code: 256 random bits. */

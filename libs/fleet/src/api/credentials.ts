@@ -5,6 +5,7 @@
 
 import { decideAccess, fleetAccessRules } from '@cluster/auth'
 import type { RouteResponseBody, Routes } from '@cluster/fleet-api/internal'
+import { createSerialQueue } from '@cluster/prelude/internal'
 import type { AccessRules, AccessUser, CredentialUsage, UserSession } from '../registry/codec.ts'
 import type { ApiContext, RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
@@ -102,9 +103,9 @@ export function createUsageRecorder(
     return true
   }
   // All users are in one key, so concurrent writes would only conflict.
-  let queue = Promise.resolve()
+  const enqueue = createSerialQueue()
   const write = (change: (user: AccessUser) => AccessUser): void => {
-    queue = queue.then(() => changeCredentials(context, (rules) => mapUsers(rules, change))).catch(onFailure)
+    enqueue(() => changeCredentials(context, (rules) => mapUsers(rules, change))).catch(onFailure)
   }
   return {
     recordUse({ id, lastUse }, address) {

@@ -3,7 +3,7 @@
  * there is a client. The table outlasts the loop, so that a client can resume after any pause.
  */
 import { type Clock, describeError, type Trigger } from '@cluster/prelude'
-import { createTrigger } from '@cluster/prelude/internal'
+import { createSerialQueue, createTrigger } from '@cluster/prelude/internal'
 import type { StoredApplication } from '@cluster/rollout'
 import type { RescheduleBrakePolicy } from '@cluster/scheduler'
 import { forEachLimited } from '../for-each-limited.ts'
@@ -71,7 +71,7 @@ export function createDetailFeed(options: DetailFeedOptions): DetailFeed {
     }
   }
   /** A loop begins when the one before it has ended. */
-  let loops = Promise.resolve()
+  const enqueue = createSerialQueue()
 
   return {
     since: (after: string) => (isCurrent ? updater?.table.since(after) : undefined),
@@ -90,7 +90,7 @@ export function createDetailFeed(options: DetailFeedOptions): DetailFeed {
       if (running === undefined) {
         running = new AbortController()
         const stopped = running.signal
-        loops = loops.then(() => run(stopped))
+        void enqueue(() => run(stopped))
       }
       return client
     },

@@ -5,6 +5,7 @@
  */
 
 import { createFailedLoginTracker, rateLimitKeyForAddress } from '@cluster/auth'
+import { createSerialQueue } from '@cluster/prelude/internal'
 import { nodeCrypto } from './node-crypto.ts'
 
 export type LoginResult = 'right' | 'wrong' | { readonly waitMs: number }
@@ -33,7 +34,7 @@ export function createLoginLimiter({ compare, monotonicMs }: LoginLimiterOptions
   const secret = crypto.getRandomValues(new Uint8Array(32))
   /** Cache of verified passwords, as salted digests, by address and password ID. */
   const known = new Map<string, string>()
-  let queue: Promise<unknown> = Promise.resolve()
+  const enqueue = createSerialQueue()
   let waiting = 0
 
   const throttled = (keys: readonly string[]): { readonly waitMs: number } | undefined => {
@@ -71,11 +72,9 @@ export function createLoginLimiter({ compare, monotonicMs }: LoginLimiterOptions
       // Hash one password at a time: concurrent guesses are then counted in turn, and libuv's thread pool stays free
       // for file I/O.
       waiting += 1
-      const turn = queue.then(() => withoutHash() ?? withHash())
-      queue = Promise.allSettled([turn]).then(() => {
+      return await enqueue(() => withoutHash() ?? withHash()).finally(() => {
         waiting -= 1
       })
-      return await turn
     },
   }
 }

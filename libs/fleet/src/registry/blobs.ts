@@ -9,6 +9,7 @@
  * So an entry with a size always has its blob, and a crash at any point leaves an entry that is collected later.
  */
 import type { Kv, Revision as StoreRevision } from '@cluster/kv'
+import { createSerialQueue } from '@cluster/prelude/internal'
 import type { Revision } from '@cluster/rollout'
 import { type FileSet, revisionLimits, sha256Hex } from '@cluster/rollout/internal'
 import { readFleetSettings, readOptionsOrEmpty } from '@cluster/unit-file'
@@ -79,7 +80,7 @@ export function createBlobStore(kv: Kv, keyspace: Keyspace) {
   }
 
   let usage: { readonly countedBytes: number; addedBytes: number } | undefined
-  let lastClaim: Promise<unknown> = Promise.resolve()
+  const enqueue = createSerialQueue()
 
   /** Sets an entry from `found` to `writing`, if the quota has room. Claims run in turn, so each counts the earlier ones. */
   function claim(sha256: string, found: string | undefined, { sizeBytes, quotaBytes, signal }: Claim) {
@@ -99,9 +100,7 @@ export function createBlobStore(kv: Kv, keyspace: Keyspace) {
       const key = keys.blobIndex(sha256)
       return (await key.put('writing', { onlyIf: key.holds(found), signal })).ok ? 'claimed' : 'changed'
     }
-    const claiming = lastClaim.then(run, run)
-    lastClaim = claiming
-    return claiming
+    return enqueue(run)
   }
 
   return {

@@ -3,7 +3,7 @@
  * another has a precondition. Source: docs/rules/fleet.md §4.
  */
 import type { Kv, KvEntry } from '@cluster/kv'
-import { getOrCreate } from '@cluster/prelude/internal'
+import { createSerialQueue, getOrCreate } from '@cluster/prelude/internal'
 import type { TargetState } from '@cluster/scheduler'
 import { hashOptions, readOptionsOrEmpty } from '@cluster/unit-file'
 import { forEachYielding, runYielding } from '../yielding.ts'
@@ -36,20 +36,17 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
   const reader = createClusterViewReader(keyspace)
   const api = createApiWrites(kv, keyspace)
   const blobs = createBlobStore(kv, keyspace)
-  let lastRead: Promise<unknown> = Promise.resolve()
+  const enqueue = createSerialQueue()
   return {
     /** Reads the whole registry from the store. */
     async readView(signal?: AbortSignal): Promise<ClusterView> {
       const { entries, revision } = await kv.range(keyspace.prefix, signal, registryRangeOptions)
-      const read = async (): Promise<ClusterView> => {
+      // Serialize the reads, because the reader is stateful.
+      return await enqueue(async () => {
         const view = await runYielding(reader.readYielding(entries, revision))
         reader.takeChanged()
         return view
-      }
-      // Serialize the reads, because the reader is stateful.
-      const reading = lastRead.then(read, read)
-      lastRead = reading
-      return await reading
+      })
     },
     /** Reads the view that the registry would give with these units created or replaced. Writes nothing. */
     async readViewWith(

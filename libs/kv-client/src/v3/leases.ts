@@ -6,6 +6,7 @@
 import { etcdMethods } from '@cluster/etcd-api'
 import { type Key, type Revision, toRevision } from '@cluster/kv'
 import { type Clock, type Random } from '@cluster/prelude'
+import { coalesceCalls } from '@cluster/prelude/internal'
 import { isRefusal } from './classify-failure.ts'
 import type { ClusterClient } from './cluster-client.ts'
 import { modRevisionCompare } from './comparisons.ts'
@@ -60,7 +61,7 @@ export function createLeaseManager(members: Pick<ClusterClient, 'call'>, clock: 
   const groupOf = (ttlSeconds: number): Group => {
     const found = groups.get(ttlSeconds)
     if (found !== undefined) return found
-    const renew = coalesced(() => renewGroup(group))
+    const renew = coalesceCalls(() => renewGroup(group))
     const renewedMs = clock.monotonicMs()
     const group: Group = { ttlSeconds, members: new Map(), unconfirmed: new Map(), lease: undefined, renewedMs, renew }
     groups.set(ttlSeconds, group)
@@ -167,7 +168,7 @@ export function createLeaseManager(members: Pick<ClusterClient, 'call'>, clock: 
   }
 
   /** Reads the `mod_revision` of all keys that are being refreshed, in linearizable batches. */
-  const readRevisions = coalesced(async (): Promise<ReadonlyMap<Key, number>> => {
+  const readRevisions = coalesceCalls(async (): Promise<ReadonlyMap<Key, number>> => {
     const keys = [...toLookAt]
     toLookAt.clear()
     const chunks = Array.from({ length: Math.ceil(keys.length / operationsMax) }, (_, at) =>
@@ -225,20 +226,5 @@ export function createLeaseManager(members: Pick<ClusterClient, 'call'>, clock: 
       }
       return lifetimes
     },
-  }
-}
-
-/** Coalesces concurrent calls into one run. A call during a run waits for the next run, so no result is stale. */
-function coalesced<T>(act: () => Promise<T>): () => Promise<T> {
-  let running: Promise<unknown> = Promise.resolve()
-  let next: Promise<T> | undefined
-  return () => {
-    next ??= running.then(() => {
-      next = undefined
-      const run = act()
-      running = run.catch(() => undefined)
-      return run
-    })
-    return next
   }
 }

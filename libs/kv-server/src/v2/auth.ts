@@ -3,6 +3,7 @@
  * the method, then permissions, and the body last.
  */
 import type { ByteString } from '@cluster/prelude'
+import { createSerialQueue } from '@cluster/prelude/internal'
 import type { PasswordHasher } from '../auth/passwords.ts'
 import type { AuthRecords } from '../auth/records.ts'
 import type { Authorizer, RouteHandler } from '../http/api-ports.ts'
@@ -37,7 +38,8 @@ const halfCloseGraceMs = 200
 /** Serves `/v2/auth/enable`, `/v2/auth/users…` and `/v2/auth/roles…`; 404 for other paths. */
 export function createAuthHandler(options: AuthHandlerOptions): RouteHandler {
   const { replica, authorizer, records, hasher, onFailure = () => {} } = options
-  const inTurn = createTurns()
+  // Two concurrent read-modify-writes could undo each other's grants.
+  const enqueue = createSerialQueue()
 
   return (exchange, path, query) => {
     const { method } = exchange
@@ -56,7 +58,7 @@ export function createAuthHandler(options: AuthHandlerOptions): RouteHandler {
           throw new NotCommittedError('a request', 'aborted')
         return serve(createAuthHandlerDeps(replica, records, hasher, exchange), { name, query, body })
       }
-      void (method === 'GET' ? answer() : inTurn(answer))
+      void (method === 'GET' ? answer() : enqueue(answer))
         .catch((error: unknown) => {
           onFailure(error)
           return answerToFailure(error)
@@ -88,14 +90,4 @@ function routeOf(path: ByteString): { readonly resource?: AuthResource; readonly
   if (collection === 'users') return { resource: name === '' ? userListResource : userResource, name }
   if (collection === 'roles') return { resource: name === '' ? roleListResource : roleResource, name }
   return {}
-}
-
-/** Serializes changes, because two concurrent read-modify-writes could undo each other's grants. */
-function createTurns(): <Value>(task: () => Promise<Value>) => Promise<Value> {
-  let last: Promise<unknown> = Promise.resolve()
-  return (task) => {
-    const turn = last.then(task, task)
-    last = turn.catch(() => {})
-    return turn
-  }
 }

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { type EtcdErrorName, type EtcdRequest, etcdError } from '@cluster/etcd-api'
 import type { ServerCall } from '@cluster/grpc'
 import { byteStringOf, isClusterError } from '@cluster/prelude'
+import { createSerialQueue } from '@cluster/prelude/internal'
 import type { PasswordChecker, PasswordCheckResult, PasswordHasher } from '../auth/passwords.ts'
 import { changeV3Auth, isRoot, root, type V3AuthDraft, type V3AuthState } from '../auth/v3-state.ts'
 import { NotCommittedError } from '../replica/commit.ts'
@@ -36,11 +37,11 @@ const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin
 export function createAuthService(context: V3Context, options: AuthServiceOptions): Service {
   const { replica, access, header, linearize } = context
   const { readState, tokens, passwords, hasher } = options
-  let queue: Promise<unknown> = Promise.resolve()
+  const enqueue = createSerialQueue()
 
   /** Changes run one after the other, on the newest state, and only if the caller is still root in that state. */
   function change(call: ServerCall, modify: (draft: V3AuthDraft) => void) {
-    const done = queue.then(async () => {
+    return enqueue(async () => {
       await linearize()
       call.signal.throwIfAborted()
       await changeV3Auth(replica, (draft) => {
@@ -51,8 +52,6 @@ export function createAuthService(context: V3Context, options: AuthServiceOption
       })
       return { header: header() }
     })
-    queue = done.catch(() => undefined)
-    return done
   }
 
   /** The newest state. A caller without the role root gets it only if `isOwn` holds. */

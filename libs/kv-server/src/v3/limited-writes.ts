@@ -19,6 +19,7 @@ import {
   type PutRequest,
 } from '@cluster/kv-store/v3'
 import { type ByteString, byteStringOf } from '@cluster/prelude'
+import { createKeyedSerialQueue } from '@cluster/prelude/internal'
 import type { ClientAccessFilter, StoreReader } from '../auth/gate.ts'
 import { Caller, type V3Context } from './context.ts'
 import { toGrpcError } from './errors.ts'
@@ -49,7 +50,7 @@ export function withLimitedWrites(context: V3Context, gate: ClientAccessFilter, 
   const takeFromBudget = createWriteBudget()
   const renewals = new WeakMap<Lease, { readonly untilMs: number; readonly refusal: GrpcError | undefined }>()
   /** The last grant of each client that has one in progress. */
-  const grants = new Map<ByteString, Promise<unknown>>()
+  const enqueueGrant = createKeyedSerialQueue()
 
   function clientOf(call: ServerCall): Client | undefined {
     const { peer } = call
@@ -139,11 +140,7 @@ export function withLimitedWrites(context: V3Context, gate: ClientAccessFilter, 
       }
       return propose(client, { ...command, owner: name })
     }
-    const granted = (grants.get(name) ?? Promise.resolve()).then(run, run).finally(() => {
-      if (grants.get(name) === granted) grants.delete(name)
-    })
-    grants.set(name, granted)
-    return granted
+    return enqueueGrant(name, run)
   }
 
   /** The write is applied only if the key and the lease are still as the gate saw them. Otherwise it is decided again. */

@@ -3,6 +3,7 @@
  * lost part is requested again, and the leader never sends faster than the follower's disk writes.
  */
 import { describeError, type Logger } from '@cluster/prelude'
+import { createSerialQueue } from '@cluster/prelude/internal'
 import type { Configuration, MemberId } from '@cluster/raft'
 import { decodeSnapshotMetadata, encodeSnapshotMetadata } from '../entry.ts'
 import { singleMemberConfiguration } from '../founding.ts'
@@ -48,7 +49,7 @@ export class SnapshotExchange {
   /** Set when storing a part has failed. The partial file is then lost, and the transfer must restart. */
   #mustBeginAgain = false
   /** Serializes the handling of requests and parts. */
-  #working: Promise<void> = Promise.resolve()
+  readonly #enqueue = createSerialQueue()
   #isClosed = false
 
   constructor(options: SnapshotExchangeOptions) {
@@ -76,7 +77,7 @@ export class SnapshotExchange {
   /** Waits for the current work, deletes a partly received snapshot and closes open files. Never rejects. */
   async close(): Promise<void> {
     this.#isClosed = true
-    await this.#working
+    await this.#enqueue(() => undefined)
     await this.#discardIncoming()
     for (const { parts } of this.#outgoing.values())
       await parts.return?.().catch(this.#warn('a snapshot file cannot be closed'))
@@ -97,7 +98,7 @@ export class SnapshotExchange {
     // After `close`, a half-read file would look as if it had ended, and be sent as a complete snapshot.
     if (this.#isClosed) return
     // After a failure the receiver requests the part again.
-    this.#working = this.#working.then(work).catch(this.#warn(what))
+    this.#enqueue(work).catch(this.#warn(what))
   }
 
   /**

@@ -5,6 +5,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { writeFileAtomic } from '@cluster/fs'
+import { createSerialQueue } from '@cluster/prelude/internal'
 import * as v from 'valibot'
 import { PeerLogLossDetector, type ReportedLogPosition } from './peer-logs.ts'
 
@@ -25,13 +26,13 @@ const fileSchema = v.object({ owner: v.string(), peers: v.record(v.string(), pos
 export function openPeerLogPositionsFile(directory: string, owner: string) {
   const path = join(directory, '.peer-logs')
   let timer: NodeJS.Timeout | undefined
-  let saving = Promise.resolve()
+  const enqueue = createSerialQueue()
   const save = (): void => {
     clearTimeout(timer)
     timer = undefined
     const text = `${JSON.stringify({ owner, peers: logs.all })}\n`
     // A full disk must not stop the member. The older positions in the file remain valid lower bounds.
-    saving = saving.then(() => writeFileAtomic(path, text, { mode: 0o600, fsync: true })).catch(() => undefined)
+    enqueue(() => writeFileAtomic(path, text, { mode: 0o600, fsync: true })).catch(() => undefined)
   }
   const logs: PeerLogLossDetector = new PeerLogLossDetector(readPeers(path, owner), (isNewPeer) => {
     if (isNewPeer) save()
@@ -42,7 +43,7 @@ export function openPeerLogPositionsFile(directory: string, owner: string) {
     /** Writes pending changes. */
     close: () => {
       if (timer !== undefined) save()
-      return saving
+      return enqueue(() => undefined)
     },
   }
 }

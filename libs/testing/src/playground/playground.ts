@@ -2,7 +2,7 @@
 import type { FleetClient } from '@cluster/fleet-api/browser'
 import { createFleetClient, type FleetTransport, type Route, routes } from '@cluster/fleet-api/internal'
 import { type Clock, describeError } from '@cluster/prelude'
-import { assert, escapeControlCharacters } from '@cluster/prelude/internal'
+import { assert, createSerialQueue, escapeControlCharacters } from '@cluster/prelude/internal'
 import { applyFiles, type Files } from './apply.ts'
 import { type Control, type SceneName, type Script, sceneNames, waitMsMax } from './controls.ts'
 import { type MenuEntry, type MenuName, menuEntries, repairEntries } from './menus.ts'
@@ -62,15 +62,10 @@ export async function createPlayground(script: Script, nowMs = 1_577_836_800_000
   const transport = world.transportOf(script.user ?? 'ann')
   let [speed, version, graceMs, recordedAtMs] = [1, 0, 0, 0]
   let ownFiles: Files = {}
-  let queue: Promise<unknown> = Promise.resolve()
   const recorded: Control[] = []
 
   /** A manual clock must not be advanced by two callers at once. */
-  function enqueue<Value>(work: () => Promise<Value>): Promise<Value> {
-    const done = queue.then(work)
-    queue = done.catch(() => undefined)
-    return done
-  }
+  const enqueue = createSerialQueue()
   const pauseSinceRecord = (): Control[] => {
     const ms = Math.min(waitMsMax, Math.round(clock.nowMs() - recordedAtMs))
     return recorded.length === 0 || ms === 0 ? [] : [{ kind: 'wait', ms }]

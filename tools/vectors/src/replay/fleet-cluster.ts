@@ -9,6 +9,7 @@ import { connectFleet, type FleetClient } from '@cluster/fleet-api'
 import { createFetchFleetClient } from '@cluster/fleet-api/browser'
 import { type AnyWorld, createStoreBackedClient, openFleetClient } from '@cluster/fleetctl/in-process'
 import { type Handler, type HttpListener, readBytes, serve } from '@cluster/http'
+import { createSerialQueue } from '@cluster/prelude/internal'
 import type { ManualClock } from '@cluster/testing'
 import { startCluster, type TestCluster } from '@cluster/testing/support/api-cluster'
 import { objectIn, type RecordedCase } from '../recorded-cases.ts'
@@ -65,14 +66,9 @@ export async function openFleetCluster(pageSize: number | undefined): Promise<Fl
   names.set('{{version}}', '1.0.0')
   names.set('{{etcd}}', storeAddress)
   // Requests and clock advances are serialized, so that results do not depend on the speed of the host's sockets.
-  let last: Promise<unknown> = Promise.resolve()
-  const inTurn = <Value>(work: () => Promise<Value>): Promise<Value> => {
-    const done = last.then(work)
-    last = done
-    return done
-  }
+  const enqueue = createSerialQueue()
   const ask: FleetCluster['ask'] = (request) =>
-    inTurn(async () => {
+    enqueue(async () => {
       const index = cluster.machines.findIndex(({ id }) => id === request['on'])
       const url = listeners[Math.max(0, index)]?.url ?? ''
       const headers = { 'Content-Type': null, ...objectIn(request, 'headers') }
@@ -124,7 +120,7 @@ export async function openFleetCluster(pageSize: number | undefined): Promise<Fl
   return {
     cluster,
     ask,
-    passTime: (ms) => inTurn(() => cluster.clock.advance(Math.ceil(ms))),
+    passTime: (ms) => enqueue(() => cluster.clock.advance(Math.ceil(ms))),
     open,
     filledIn: (recorded) =>
       JSON.parse(JSON.stringify(recorded).replace(/\{\{[\w.]+\}\}/g, (name) => names.get(name) ?? name)),
