@@ -61,9 +61,41 @@ const layerRules = Object.entries(forbiddenLayers).map(([from, to]) => ({
   to: { path: `^(${[...foldersOf(...to), '-'].join('|')})/`, pathNot: '^$1/' },
 }))
 
+const fleet = '^libs/fleet/src/'
+/** Pure code of the leader, with which the API answers what the leader would do. */
+const leaderQueries = [
+  'placement/data-records',
+  'placement/incremental-plan',
+  'placement/placement-queries',
+  'reboots/store-members',
+  'rollout/runs',
+]
+
+const fleetRules = [
+  {
+    name: 'fleet-registry-stands-alone',
+    comment: 'the registry imports no other folder of fleet',
+    from: { path: `${fleet}registry/`, pathNot: tests },
+    to: { path: `${fleet}(?!registry/|(errors|for-each-limited|yielding)\\.ts$)` },
+  },
+  {
+    name: 'fleet-roles-keep-apart',
+    comment: 'agent, leader and API meet in the store; only fleet.ts and the entries import them',
+    from: { path: `${fleet}([^/]+)`, pathNot: [tests, `${fleet}(api/|(fleet|index|internal)\\.ts$)`] },
+    to: { path: `${fleet}(agent|leader|api)/`, pathNot: `${fleet}$1/` },
+  },
+  {
+    name: 'fleet-api-knows-no-loop',
+    comment: "of the other roles, the API may import only the leader's pure queries",
+    from: { path: `${fleet}api/`, pathNot: tests },
+    to: { path: `${fleet}(agent|leader)/`, pathNot: `${fleet}leader/(${leaderQueries.join('|')})\\.ts$` },
+  },
+].map((rule) => ({ ...rule, severity: 'error' }))
+
 module.exports = {
   forbidden: [
     ...layerRules,
+    ...fleetRules,
     {
       name: 'testing-is-for-tests',
       comment: 'tests of any layer, and tools, may import @cluster/testing; product code may not',

@@ -390,16 +390,6 @@ describe('the history of grants', () => {
     expect(shop.running()).toEqual(['db db pw@1 token@1'])
   })
 
-  it('gets the grants that were written before there was a history', async () => {
-    const { cluster } = await deployed({}, 1)
-    await cluster.store.deletePrefix(keyspace.grantHistory)
-    for (const { key, value } of (await cluster.store.range(keyspace.allGrants)).entries)
-      await cluster.store.put(key, JSON.stringify({ ...JSON.parse(value), application: undefined }))
-    await cluster.clock.advance(125_000)
-    for (const { secrets } of [await cluster.client.grantHistory(), await cluster.client.listSecrets()])
-      expect(secrets).toMatchObject([{ machines: [cluster.machine(0).id] }])
-  })
-
   /** A machine has registered three times, each with another key, and has reported no unit. */
   async function withThief() {
     const audited: unknown[] = []

@@ -1,29 +1,13 @@
 /** A controller is one loop of fleetd, such as the agent or the engine. `createFleet` runs a list of them. */
 
-import type { FleetStoreMember } from '@cluster/fleet-api'
-import type { Kv } from '@cluster/kv'
 import type { Clock, Random } from '@cluster/prelude'
 import { allowManyListeners } from '@cluster/prelude/system'
 import type { RebootWindow } from '@cluster/rollout'
 import type { Policy, RescheduleBrakePolicy } from '@cluster/scheduler'
-import type { HealthProber, UnitManager } from '@cluster/unit-manager'
-import type { Checkpointer, CheckpointStorage } from './agent/checkpoint.ts'
-import type { MachineAndBootId } from './agent/ended-runs.ts'
-import type { FileSetStorage } from './agent/file-sets.ts'
-import type { Registration } from './agent/registration.ts'
-import type { SystemdStateCache } from './agent/runtime-cache.ts'
-import type { SecretSets } from './agent/secret-sets.ts'
-import type { AuditEntry } from './api/context.ts'
-import type { EventWriter } from './event-log/event-writer.ts'
 import type { FleetEvents } from './events.ts'
 import type { NameMirror } from './name-mirror.ts'
-import type { ObservedCluster } from './observed-cluster.ts'
-import type { Keyspace } from './registry/keyspace.ts'
 import type { Registry } from './registry/registry.ts'
 import type { RemoteLogs } from './remote-logs.ts'
-import type { AgePort } from './secrets/age-port.ts'
-import type { Vault } from './secrets/vault.ts'
-import type { StoreHealth } from './store-health.ts'
 
 /** One loop of fleetd, with its hooks. */
 export type Controller = {
@@ -104,53 +88,27 @@ export type MachineRebooter =
     }
   | { readonly refusal: string }
 
-/** The dependencies that all controllers of one fleetd share. */
-export type ControllerContext = {
+/** The dependencies that the agent's and the leader's controllers share. */
+export type DaemonContext = {
   readonly config: ControllerConfig
-  /** This machine. Its metadata can change at run time. */
-  readonly machine: () => LocalMachineIdentity & { readonly bootId: string; readonly publicIp: string }
-  readonly here: MachineAndBootId
+  readonly here: { readonly machine: string }
   readonly policy: Policy
-  readonly kv: Kv
-  readonly keyspace: Keyspace
   readonly registry: Registry
-  readonly observed: ObservedCluster
   readonly names: NameMirror
-  readonly zoneFile?: CheckpointStorage | undefined
-  readonly health: StoreHealth
-  readonly registration: Registration
-  readonly units: UnitManager
-  readonly prober: HealthProber
-  readonly fileSetStorage?: FileSetStorage | undefined
-  readonly age?: AgePort | undefined
-  /** Absent without `age`, and on a machine that never leads. */
-  readonly vault?: Vault | undefined
-  readonly secretSets: SecretSets
-  readonly audit?: ((entry: AuditEntry) => void) | undefined
-  readonly shutdown?: MachineShutdown | undefined
-  readonly rebooter: MachineRebooter
-  /** Asks each member of the store for its state. Absent if the store is embedded without peers. */
-  readonly listStoreMembers?: (() => Promise<readonly FleetStoreMember[]>) | undefined
   /** Reads the logs of units on any machine. Absent if this fleetd serves no logs. */
   readonly logs?: RemoteLogs | undefined
-  readonly runtimeCache: SystemdStateCache
-  readonly checkpointer: Checkpointer
   /** Log lines and metrics. */
   readonly events: FleetEvents
-  /** The event log in the store. */
-  readonly eventWriter: EventWriter
   readonly clock: Clock
   readonly random: Random
 }
-
-/** Creates controllers; none if the configuration disables them on this machine. */
-export type ControllerFactory = (context: ControllerContext) => readonly Controller[]
 
 export type RunControllersOptions = {
   readonly controllers: readonly Controller[]
   /** Loops that the controllers depend on. They start first and stop last. */
   readonly services: readonly Controller['run'][]
-  readonly registered: Registration['registered']
+  /** Resolves to `true` when the machine has registered, or to `false` when the signal fires. */
+  readonly registered: (signal: AbortSignal) => Promise<boolean>
   /** Called when the controllers have stopped and the services still run. */
   readonly onStopped: () => Promise<void>
 }

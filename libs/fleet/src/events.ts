@@ -8,6 +8,21 @@ import { describeStepCause } from '@cluster/rollout'
 import type { EngineTask, MachineTask } from '@cluster/scheduler'
 import { migrationEngineVersion } from './registry/codec.ts'
 
+/** The audit record of a request that made a change or was denied, or of a grant of secrets. */
+export type AuditEntry = {
+  readonly user: string
+  /** The caller's IP address; absent on the unix socket. */
+  readonly address?: string | undefined
+  readonly method: string
+  readonly path: string
+  /** The requested change, if method and path do not show it. */
+  readonly change?: string | undefined
+  /** The HTTP status of the response. */
+  readonly status: number
+  /** The authorization rule that allowed or denied the request. */
+  readonly rule: string
+}
+
 export type FleetEvents = ReturnType<typeof createFleetEvents>
 
 /** Limit on per-unit log lines of one kind in ten minutes; further ones are only counted. */

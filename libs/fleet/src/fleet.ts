@@ -15,9 +15,7 @@ import { agentControllers } from './agent/controllers.ts'
 import type { FileSetStorage } from './agent/file-sets.ts'
 import { createFleetLockHandler } from './agent/fleet-lock.ts'
 import { withMaskedFailures, withMaskedMessages } from './agent/masked-ports.ts'
-import { nameControllers } from './agent/name-controllers.ts'
 import { createGrantOpener } from './agent/open-grant.ts'
-import { runRebootAgent } from './agent/reboot-agent.ts'
 import { createRegistration } from './agent/registration.ts'
 import { createSystemdStateCache } from './agent/runtime-cache.ts'
 import { createSecretSets, type SecretSetStorage } from './agent/secret-sets.ts'
@@ -33,7 +31,6 @@ import type { ApiWorker } from './api/worker-port.ts'
 import {
   type Controller,
   type ControllerConfig,
-  type ControllerFactory,
   type FleetConfig,
   type MachineRebooter,
   type MachineShutdown,
@@ -41,7 +38,8 @@ import {
 } from './controller.ts'
 import { createEventWriter } from './event-log/event-writer.ts'
 import { createFleetEvents } from './events.ts'
-import { engineControllers } from './leader/controllers.ts'
+import { leaderControllers } from './leader/controllers.ts'
+import { needsExpiryOn } from './leader/leadership.ts'
 import { createNameMirror } from './name-mirror.ts'
 import { createObservedCluster } from './observed-cluster.ts'
 import type { ClusterView } from './registry/cluster-view.ts'
@@ -135,9 +133,6 @@ export type Fleet = {
 /** The numeric defaults of `FleetConfig`, which are also those of fleetd's options. */
 export const fleetDefaults = { agentTtlSeconds: 5, engineIntervalMs: 2000, tokenLimit: 100 } as const
 
-/** Everything that runs in a fleetd besides the registration, the registry watch and the API. */
-const controllerFactories: readonly ControllerFactory[] = [agentControllers, nameControllers, engineControllers]
-
 /** systemd sends no signal when a unit file is edited by hand. The agent notices after this time at the latest. */
 const runtimeCacheMaxAgeMs = 60_000
 /** The registry read for a list's first page is reused for later pages this long, unless the registry changes. */
@@ -159,8 +154,8 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   const settings = { prefix: config.prefix, policy, version, agent: config.isAgent ? here.machine : undefined }
   const workers = startWorker && createWorkerPool({ ...context, startWorker, settings })
   const controllers: readonly Controller[] = [
-    ...controllerFactories.flatMap((create) => create(context)),
-    { run: (signal) => runRebootAgent(context, signal) },
+    ...agentControllers(context),
+    ...(config.engineDisabled ? [] : leaderControllers(context)),
     context.eventWriter,
   ]
 
@@ -197,7 +192,7 @@ export async function createFleet(options: FleetOptions): Promise<Fleet> {
   }
 }
 
-function withDefaults(config: FleetConfig = {}): ControllerConfig {
+export function withDefaults(config: FleetConfig = {}): ControllerConfig {
   const { prefix = defaultPrefix, agentTtlSeconds = fleetDefaults.agentTtlSeconds } = config
   const { engineIntervalMs = fleetDefaults.engineIntervalMs, tokenLimit = fleetDefaults.tokenLimit } = config
   const { isAgent = false, brake = defaultBrakePolicy, drainOnStop = false } = config
@@ -234,6 +229,7 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
     machine: id,
     losses: { ttlMs, deletedGraceMs: ttlMs / 3 },
     stallTimeoutMs: ttlMs,
+    needsExpiry: needsExpiryOn(id, keyspace),
     loadedUnits: seesSlice ? loadedUnits : undefined,
   })
   const here = { machine: id, bootId, hostId }
@@ -266,7 +262,6 @@ async function createContext(options: FleetOptions, machine: () => FleetMachine)
   const secretSets = createSecretSets({ ...shared, storage: options.secretSetStorage, openGrant })
   return {
     ...shared,
-    age,
     vault:
       age && !engineDisabled
         ? createVault({ ...age, machine: id, store: registry.secrets, readBackupKeys })
@@ -304,9 +299,9 @@ function createApis(
   const usageRecorder = config.isAgent
     ? undefined
     : createUsageRecorder({ registry, nowMs: clock.nowMs }, context.events.credentialUseNotRecorded)
-  observed.onChange(() => {
+  observed.onChange((_, view) => {
     pageView = undefined
-    lastSeenAccess = observed.view()?.records.access.get('')
+    lastSeenAccess = view.records.access.get('')
   })
   const readView = async (page: number, signal: AbortSignal): Promise<ClusterView> => {
     if (page > 1 && pageView !== undefined && clock.monotonicMs() - pageView.readMs < pageViewMs) return pageView.view
@@ -325,8 +320,7 @@ function createApis(
       machine: here.machine,
       clusterName,
       brakePolicy: config.brake,
-      isLost: (id) =>
-        (observed.losses.confirmedAtMs(id, context.health.healthySinceMs()) ?? Infinity) <= clock.monotonicMs(),
+      isLost: (id) => observed.lossConfirmedAtMs(id) <= clock.monotonicMs(),
     })
   const apiOptions: ApiContext = {
     ...options,

@@ -6,7 +6,7 @@ export { isAccessDenied } from './api/access.ts'
 export { createStoreApi, type StoreApiOptions } from './api/store-api.ts'
 export { homesBeforeTask, planDataRecords } from './leader/placement/data-records.ts'
 export { createIncrementalPlan } from './leader/placement/incremental-plan.ts'
-export { createRolloutTerm, type RolloutTerm } from './leader/rollout/rollout-planner.ts'
+export { createRolloutPlanner } from './leader/rollout/rollout-planner.ts'
 export {
   type CopyResult,
   copyStoreKeys,

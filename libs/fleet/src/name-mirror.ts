@@ -3,6 +3,7 @@ import { follow, type Kv, type PrefixView, type Revision } from '@cluster/kv'
 import type { Clock, Random } from '@cluster/prelude'
 import { createTrigger } from '@cluster/prelude/internal'
 import type { FleetEvents } from './events.ts'
+import { createListeners } from './listeners.ts'
 import type { ObservedCluster } from './observed-cluster.ts'
 import type { Keyspace } from './registry/keyspace.ts'
 import { createNameTable } from './registry/name-store.ts'
@@ -27,7 +28,7 @@ export type NameMirrorOptions = {
 
 export function createNameMirror({ kv, keyspace, observed, events, clock, random }: NameMirrorOptions) {
   const table = createNameTable(keyspace)
-  const listeners: ((change: NameChange) => void)[] = []
+  const listeners = createListeners<[NameChange]>()
   const restart = createTrigger(clock)
   const known = new Set<string>()
   let followedTo: Revision | undefined
@@ -50,7 +51,7 @@ export function createNameMirror({ kv, keyspace, observed, events, clock, random
     }
     followedTo = revision
     wasRefused = false
-    for (const listener of listeners) listener({ names, revision, resync })
+    listeners.emit({ names, revision, resync })
   }
 
   const followUntil = async (signal: AbortSignal): Promise<void> => {
@@ -73,7 +74,7 @@ export function createNameMirror({ kv, keyspace, observed, events, clock, random
     /** The revision that the table has reached; `undefined` before the first read, and during an outage. */
     revision: (): Revision | undefined => followedTo,
     /** Adds a listener for every change and every resync. It is never called while the store is unavailable. */
-    onChange: (listener: (change: NameChange) => void): void => void listeners.push(listener),
+    onChange: listeners.add,
     /** Reads the whole table again. */
     resync: restart.notify,
     async run(signal: AbortSignal): Promise<void> {

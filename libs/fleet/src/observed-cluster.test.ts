@@ -4,6 +4,7 @@ import { type Logger, seededRandom, silentLogger, silentMeter } from '@cluster/p
 import { createManualClock, createModelKv, type ManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
 import { createFleetEvents } from './events.ts'
+import { needsExpiryOn } from './leader/leadership.ts'
 import { createRegistryChangeBuffer } from './leader/placement/change-buffer.ts'
 import { createObservedCluster, type ObservedCluster } from './observed-cluster.ts'
 import { encodeLease, encodeMachine } from './registry/codec.ts'
@@ -22,6 +23,7 @@ const observe = (kv: Kv, clock: ManualClock, log: Logger = silentLogger): Observ
     log,
     losses: { ttlMs: 6000, deletedGraceMs: 2000 },
     stallTimeoutMs: 6000,
+    needsExpiry: needsExpiryOn('self', createKeyspace('/f')),
   })
 
 it('a burst of writes that arrive late does not count as a stalled watch, but a write that never arrives does', async () => {
@@ -105,11 +107,7 @@ it('a large registry is read with yields, and the previous view stays until the 
   for (const id of ids) await register(id, '1')
   const connection = store.connect()
   const observed = observe(connection, clock)
-  const touched = createRegistryChangeBuffer(observed)
-  const takeChanged = () => {
-    const view = observed.view()
-    return view && touched.take(view)
-  }
+  const takeChanged = createRegistryChangeBuffer(observed)
   const stop = new AbortController()
   const ended = observed.run(stop.signal)
   const versions = (): ReadonlySet<unknown> =>

@@ -8,6 +8,7 @@ import { type FollowUpdate, follow, type Key, type Kv, type KvEntry, type Prefix
 import type { Clock, LogFields, Logger, Random } from '@cluster/prelude'
 import { createLogLimiter } from '@cluster/prelude/internal'
 import type { FleetEvents } from './events.ts'
+import { createListeners } from './listeners.ts'
 import { createMachineLossDetector } from './machine-losses.ts'
 import type { ClusterView } from './registry/cluster-view.ts'
 import { followMachineKeys } from './registry/follow-slice.ts'
@@ -24,6 +25,8 @@ export type RegistryChange = ChangedUnitsAndMachines & {
   readonly resync: boolean
 }
 
+type Listener = (change: RegistryChange, view: ClusterView) => void
+
 export type ObservedCluster = ReturnType<typeof createObservedCluster>
 
 export type ObservedClusterOptions = {
@@ -39,6 +42,8 @@ export type ObservedClusterOptions = {
   readonly losses: { readonly ttlMs: number; readonly deletedGraceMs: number }
   /** How long a write by this process may be missing from the view before the watch is restarted. */
   readonly stallTimeoutMs: number
+  /** Whether the watch must find out if this key expired or was deleted. */
+  readonly needsExpiry: (key: Key, view: ClusterView | undefined) => boolean
   /** If given, the view has only these units and those that the engine leader lists for this machine. */
   readonly loadedUnits?: ((signal: AbortSignal) => Promise<Iterable<string>>) | undefined
 }
@@ -50,7 +55,7 @@ export function createObservedCluster(options: ObservedClusterOptions) {
   const { kv, keyspace, machine, health, events, clock, random, log, stallTimeoutMs, loadedUnits } = options
   const reader = createClusterViewReader(keyspace)
   const losses = createMachineLossDetector(options.losses)
-  const listeners: ((change: RegistryChange) => void)[] = []
+  const listeners = createListeners<Parameters<Listener>>()
   let view: ClusterView | undefined
   /** The revision that the watch has reached; `undefined` during an outage or a resync. */
   let followedTo: Revision | undefined
@@ -106,8 +111,7 @@ export function createObservedCluster(options: ObservedClusterOptions) {
         losses.vanished(meaning.machine, { how, atMs: nowMs, healthySinceMs: health.healthySinceMs() })
       }
     }
-    const change = { ...reader.takeChanged(), keys, resync }
-    for (const listener of listeners) listener(change)
+    listeners.emit({ ...reader.takeChanged(), keys, resync }, view)
   }
 
   const handle = async (update: FollowUpdate): Promise<void> => {
@@ -122,14 +126,7 @@ export function createObservedCluster(options: ObservedClusterOptions) {
     }
   }
 
-  /**
-   * Whether this machine must know if a key expired or was deleted, which may cost a request. The leader needs it for
-   * every machine key, and followers only for the leader's. Asking for every key on every machine would be quadratic.
-   */
-  const needsExpiry = (key: Key): boolean => {
-    const leader = view?.lease?.machine
-    return leader === machine || (leader !== undefined && key === keyspace.machine(leader))
-  }
+  const needsExpiry = (key: Key): boolean => options.needsExpiry(key, view)
 
   /** Runs one watch session. Returns when the signal fires or the watch has stalled. */
   const followOnce = async (signal: AbortSignal): Promise<void> => {
@@ -166,8 +163,15 @@ export function createObservedCluster(options: ObservedClusterOptions) {
     /** The latest view; `undefined` until the first read is complete, and while the store is unavailable. */
     view: (): ClusterView | undefined => view,
     losses,
+    /** The monotonic time from which an unregistered machine counts as lost; `Infinity` while that is unknown. */
+    lossConfirmedAtMs: (id: string): number => losses.confirmedAtMs(id, health.healthySinceMs()) ?? Infinity,
     /** Adds a listener for every change and every resync. It is never called while the store is unavailable. */
-    onChange: (listener: (change: RegistryChange) => void): void => void listeners.push(listener),
+    onChange: listeners.add,
+    /** Like `onChange`, but first reports the present view, if there is one, as a resync of all units and machines. */
+    follow(listener: Listener, signal?: AbortSignal): void {
+      listeners.add(listener, signal)
+      if (view !== undefined) listener(resyncOf(view), view)
+    },
     /**
      * Reports the revision of a write by this process. If the watch does not reach it in time, the watch has stalled and
      * is restarted.
@@ -189,6 +193,14 @@ export function createObservedCluster(options: ObservedClusterOptions) {
     },
   }
 }
+
+/** The change for a reader that has seen no view before this one. It lists no keys. */
+export const resyncOf = ({ units, machines }: ClusterView): RegistryChange => ({
+  units: new Set(units.keys()),
+  machines: new Set(machines.keys()),
+  keys: [],
+  resync: true,
+})
 
 /** Updates the revisions of the view and its lease after a renewal, which changes no value. */
 const withLeaseOf = (view: ClusterView, entry: KvEntry | undefined, revision: Revision): ClusterView => ({

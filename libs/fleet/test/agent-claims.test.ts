@@ -8,7 +8,7 @@ import { createPlanner, defaultPolicy, explain } from '@cluster/scheduler'
 import { describe, expect, it } from 'vitest'
 import { knownMachines } from '../src/api/inventory.ts'
 import { toFleetMachine } from '../src/api/machines.ts'
-import { createNameTerm } from '../src/leader/names/name-planner.ts'
+import { createNamePlanner } from '../src/leader/names/name-planner.ts'
 import { locateStoreMembers } from '../src/leader/reboots/store-members.ts'
 import { wantedGrants } from '../src/leader/secrets/grant-plan.ts'
 import { agentRights } from '../src/registry/agent-rights.ts'
@@ -138,10 +138,10 @@ type Names = ReadonlyMap<string, NameRecord | undefined>
 
 const planNames = (keys: Keys, stored?: Names) => {
   const view = viewOf({ ...cluster, ...keys })
-  const term = createNameTerm(view, [])
+  const planner = createNamePlanner(view, [])
   const plan = (nowMs = 0, seen = view): Names =>
-    runSync(term.plan({ view: seen, nowMs, storedOf: (name) => stored?.get(name), isLost: () => false }))
-  return { view, term, plan }
+    runSync(planner.plan({ view: seen, nowMs, storedOf: (name) => stored?.get(name), isLost: () => false }))
+  return { view, planner, plan }
 }
 const honestNames = planNames({}).plan()
 
@@ -230,9 +230,9 @@ it.each<[string, Keys, string, boolean]>([
 })
 
 it('a name follows a new certificate', () => {
-  const { term, plan } = planNames({})
+  const { planner, plan } = planNames({})
   plan()
-  term.note({ keys: [{ kind: 'certified-address', machine: 'thief' }], units: new Set() })
+  planner.note({ keys: [{ kind: 'certified-address', machine: 'thief' }], units: new Set() })
   expect(plan(1, viewOf({ ...cluster, [certified]: '10.9.0.2' })).get('web')?.members[1]?.addresses).toEqual([
     '10.9.0.2',
   ])

@@ -13,13 +13,14 @@ import { costlyNames, costlyRequests, routeNames } from '@cluster/testing/suppor
 import { readOptionsOrEmpty } from '@cluster/unit-file'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { userLimits } from '../src/api/admission.ts'
-import type { AuditEntry } from '../src/api/context.ts'
+import type {} from '../src/api/context.ts'
 import { createApi } from '../src/api/router.ts'
 import { createStoreContext } from '../src/api/store-api.ts'
 import { serveApiWorker } from '../src/api/worker.ts'
 import { createWorkerPool } from '../src/api/worker-pool.ts'
 import type { ApiWorker } from '../src/api/worker-port.ts'
 import { workerRoutes } from '../src/api/worker-protocol.ts'
+import type { AuditEntry } from '../src/events.ts'
 
 type Port = Pick<ApiWorker, 'postMessage' | 'on'>
 

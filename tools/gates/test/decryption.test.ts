@@ -22,5 +22,5 @@ it('each file that decrypts with a private key says how the author is authentica
     .flatMap((folder) => list(`${folder}/src`, true))
     .filter((file) => /(?<!\.test)\.ts$/.test(file))
     .filter((file) => /(\.d|[a-z]D)ecrypt\(/.test(readFileSync(join(projectRoot, file), 'utf8')))
-  expect(readers.sort()).toEqual(Object.keys(authentication))
+  expect(readers.sort()).toEqual(Object.keys(authentication).sort())
 })

@@ -11,6 +11,7 @@ import { createKeyspace } from '../registry/keyspace.ts'
 import { createClusterViewReader } from '../registry/view-reader.ts'
 import { createAgent } from './agent.ts'
 import { createMemoryCheckpointStorage, openCheckpointer } from './checkpoint.ts'
+import type { AgentContext } from './context.ts'
 import { createSystemdStateCache } from './runtime-cache.ts'
 import { createSecretSets } from './secret-sets.ts'
 
@@ -63,19 +64,11 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
   let elsewhere: readonly string[] = []
   let revision = 1
   const listeners: Parameters<ObservedCluster['onChange']>[0][] = []
-  const observed: ObservedCluster = {
+  const observed: AgentContext['observed'] = {
     view: () => viewOf(wanted, revision, elsewhere),
     onChange: (listener) => void listeners.push(listener),
     heardAtMs: () => 0,
-    losses: {
-      vanished: () => undefined,
-      returned: () => undefined,
-      resynced: () => undefined,
-      confirmedAtMs: () => undefined,
-      wasWatched: () => false,
-    },
     wrote: () => undefined,
-    run: async () => undefined,
   }
   const retries: number[] = []
   const units = { ...real, ...change(real) }
@@ -123,7 +116,8 @@ async function startAgent(change: (units: UnitManager) => Partial<UnitManager>) 
       wanted = units
       elsewhere = unitsElsewhere
       revision = at
-      for (const listener of listeners) listener({ units: new Set(), machines: new Set(), keys: [], resync: true })
+      for (const listener of listeners)
+        listener({ units: new Set(), machines: new Set(), keys: [], resync: true }, viewOf(wanted, revision, elsewhere))
       await clock.advance(20_000)
     },
     async [Symbol.asyncDispose]() {

@@ -77,9 +77,7 @@ export function createAgent(options: AgentOptions) {
   const dataLossGuard = createDataLossGuard(checkpointer, events)
   let refusedBefore: ReadonlySet<string> = new Set()
 
-  observed.onChange((change) => {
-    const view = observed.view()
-    if (view === undefined) return
+  observed.onChange((change, view) => {
     dataLossGuard.observe(view, change.resync)
     const isWaiting = managed.entries().some(([, { activity }]) => activity.kind === 'held')
     const isKnown = (unit: string): boolean => isLoadedOrLoadFailed(managed.get(unit))

@@ -10,8 +10,8 @@ import type { Trigger } from '@cluster/prelude'
 import { createTrigger } from '@cluster/prelude/internal'
 import { allowManyListeners } from '@cluster/prelude/system'
 import type { UnitRuntimeState } from '@cluster/unit-manager'
-import type { ControllerContext } from '../controller.ts'
 import { type AtMostOneClaim, type AtMostOneClaimOutcome, claimTtlSeconds } from '../registry/claim-writes.ts'
+import type { AgentContext } from './context.ts'
 
 export type AtMostOneClaims = ReturnType<typeof createAtMostOneClaims>
 
@@ -27,7 +27,7 @@ type Kept = {
 }
 
 /** @param onChange called when this machine may have gained or lost the lock of an `AtMostOne=true` unit */
-export function createAtMostOneClaims(context: ControllerContext, onChange: () => void) {
+export function createAtMostOneClaims(context: AgentContext, onChange: () => void) {
   const { config, here, units, observed, events, clock, random } = context
   const registry = context.registry.claims
   /** How long an `AtMostOne=true` unit may keep running after the last renewal of its lock key. */

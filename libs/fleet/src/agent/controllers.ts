@@ -1,25 +1,28 @@
 /** The controllers that every machine runs. */
-import type { Controller, ControllerFactory } from '../controller.ts'
-import type { ObservedCluster } from '../observed-cluster.ts'
+import type { Controller } from '../controller.ts'
 import { createMachineViewMapper } from '../registry/machine-view.ts'
 import { createAgent } from './agent.ts'
 import { createAtMostOneClaims } from './claims.ts'
+import type { AgentContext } from './context.ts'
 import { createHandover } from './handover.ts'
 import { createHealthMonitor } from './health-monitor.ts'
 import { createUnitStatePublisher } from './publisher.ts'
+import { runRebootAgent } from './reboot-agent.ts'
 import { restartTtlSeconds } from './registration.ts'
 import { stopAllUnits } from './stop-all-units.ts'
 import { createTimerStamps } from './timer-stamps.ts'
+import { createZoneWriter } from './zone-writer.ts'
 
 const agentIntervalMs = 5000
 /** Time limit of `drainOnStop`. It exceeds systemd's default stop timeout of 90 s. */
 const drainTimeoutMs = 105_000
 
 /** All parts of the agent see a global unit with the text that it should have on this machine. */
-function withMachineView(observed: ObservedCluster, machine: string): ObservedCluster {
+function withMachineView(observed: AgentContext['observed'], machine: string): AgentContext['observed'] {
   const toMachineView = createMachineViewMapper(machine)
   return {
     ...observed,
+    onChange: (listener, signal) => observed.onChange((change, view) => listener(change, toMachineView(view)), signal),
     view() {
       const view = observed.view()
       return view && toMachineView(view)
@@ -27,10 +30,10 @@ function withMachineView(observed: ObservedCluster, machine: string): ObservedCl
   }
 }
 
-/** The agent, the health checks, the publisher of unit states, and the listener for systemd's signals. */
-export const agentControllers: ControllerFactory = (shared) => {
+/** The agent, the health checks, the publisher of unit states, the listener for systemd's signals, names and reboots. */
+export function agentControllers(shared: AgentContext): readonly Controller[] {
   const context = { ...shared, observed: withMachineView(shared.observed, shared.here.machine) }
-  const { config, registration, units, runtimeCache, events, clock } = context
+  const { config, registration, units, runtimeCache, names, zoneFile, events, clock } = context
   const claims = createAtMostOneClaims(context, (): void => agent.notify())
   const timerStamps = createTimerStamps(context)
   const agent = createAgent({
@@ -94,5 +97,14 @@ export const agentControllers: ControllerFactory = (shared) => {
       }
     },
   }
-  return [agentController, { run: healthMonitor.run }, { run: timerStamps.run }, publisherController, systemdListener]
+  return [
+    agentController,
+    { run: healthMonitor.run },
+    { run: timerStamps.run },
+    publisherController,
+    systemdListener,
+    { run: names.run },
+    ...(zoneFile === undefined ? [] : [{ run: createZoneWriter(shared, names, zoneFile) }]),
+    { run: (signal) => runRebootAgent(shared, signal) },
+  ]
 }

@@ -8,9 +8,9 @@ import { getHeader, type Handler, type HttpResponse, readText } from '@cluster/h
 import { describeError, isClusterError } from '@cluster/prelude'
 import { describeWait } from '@cluster/rollout'
 import * as v from 'valibot'
-import type { ControllerContext } from '../controller.ts'
 import { machineNamer } from '../registry/cluster-view.ts'
 import { parseStoredJson } from '../registry/stored-value.ts'
+import type { AgentContext } from './context.ts'
 import { windowOpensAtMs } from './reboot-agent.ts'
 
 /** How long `pre-reboot` waits for the clearance. The request stays queued after that. */
@@ -28,7 +28,7 @@ const refusal = (status: number, kind: string, value: string): HttpResponse => (
 
 /** Creates the handler. It authenticates nobody, so serve it on loopback only. */
 export function createFleetLockHandler(
-  context: Pick<ControllerContext, 'config' | 'here' | 'registry' | 'registration' | 'clock' | 'observed'>,
+  context: Pick<AgentContext, 'config' | 'here' | 'registry' | 'registration' | 'clock' | 'observed'>,
 ): Handler {
   const [{ machine, bootId }, { reboots }, { clock }] = [context.here, context.registry, context]
 

@@ -7,8 +7,8 @@
 import { createTrigger } from '@cluster/prelude/internal'
 import { readFleetSettings } from '@cluster/unit-file'
 import { hasEnded, type UnitRuntimeState } from '@cluster/unit-manager'
-import type { ControllerContext } from '../controller.ts'
 import type { AtMostOneClaims } from './claims.ts'
+import type { AgentContext } from './context.ts'
 
 /** Machines that are shut down at the same time see each other's announcement within this time, and keep their units. */
 const announceMs = 500
@@ -31,7 +31,7 @@ export type HandoverOptions = {
   readonly claims: Pick<AtMostOneClaims, 'keep'>
 }
 
-export function createHandover(context: ControllerContext, { stopAgent, claims }: HandoverOptions) {
+export function createHandover(context: AgentContext, { stopAgent, claims }: HandoverOptions) {
   const { shutdown, registration, observed, units, here, events, clock } = context
   const trigger = createTrigger(clock)
   let handover: Promise<void> | undefined

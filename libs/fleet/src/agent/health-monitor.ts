@@ -7,9 +7,9 @@ import type { AgentUnitReport } from '@cluster/fleet-api'
 import { describeError } from '@cluster/prelude'
 import { createTrigger } from '@cluster/prelude/internal'
 import { classifyActiveState, type HealthProbe, type UnitRuntimeState } from '@cluster/unit-manager'
-import type { ControllerContext } from '../controller.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { sanitizeLine } from '../registry/stored-value.ts'
+import type { AgentContext } from './context.ts'
 import { beginHealthHistory, nextHealthHistory, type UnitHealth } from './health-history.ts'
 
 /** Gives the health and the ports to publish for a unit in this state. */
@@ -34,7 +34,7 @@ const roundIntervalMs = 60_000
 const starting: UnitHealth = { status: 'starting' }
 
 /** @param onChange called when the health of a unit has changed */
-export function createHealthMonitor(context: ControllerContext, onChange: () => void) {
+export function createHealthMonitor(context: AgentContext, onChange: () => void) {
   const { prober, machine, runtimeCache, checkpointer, events, clock, random } = context
   const trigger = createTrigger(clock)
   const runs = new Map<string, Run>()

@@ -4,10 +4,10 @@
  */
 
 import { createTrigger } from '@cluster/prelude/internal'
-import type { ControllerContext } from '../controller.ts'
 import { forEachLimited } from '../for-each-limited.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { encodeCompletionRecord, type UnitCompletionRecord } from '../registry/codec.ts'
+import type { AgentContext } from './context.ts'
 import type { ReadUnitHealth } from './health-monitor.ts'
 import { createLogTails } from './log-tails.ts'
 import type { UnitSummary } from './managed-units.ts'
@@ -35,7 +35,7 @@ const retryAfterMs = 1000
 const stateTtlSeconds = 120
 
 export function createUnitStatePublisher(
-  context: ControllerContext,
+  context: AgentContext,
   summaries: () => ReadonlyMap<string, UnitSummary>,
   readHealth: ReadUnitHealth,
 ) {
@@ -49,9 +49,7 @@ export function createUnitStatePublisher(
   /** Completion records (`job/N/ended`) that were written, but that the registry watch has not delivered yet. */
   const writtenEnds = new Map<string, string>()
 
-  observed.onChange(({ keys, resync }) => {
-    const view = observed.view()
-    if (view === undefined) return
+  observed.onChange(({ keys, resync }, view) => {
     if (resync) {
       // Published keys may have expired meanwhile. Restart from the states that the registry has for this machine, so
       // that stale ones from an earlier fleetd process are removed.

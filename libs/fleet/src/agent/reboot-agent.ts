@@ -6,9 +6,9 @@ import { describeError } from '@cluster/prelude'
 import { createTrigger } from '@cluster/prelude/internal'
 import type { RebootRequest } from '@cluster/rollout'
 import { currentOrNextWindow, isSlotOf } from '@cluster/rollout/internal'
-import type { ControllerContext } from '../controller.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { rebootSlotOf } from '../registry/cluster-view.ts'
+import type { AgentContext } from './context.ts'
 
 const idleMs = 3_600_000
 /** How often `/run/reboot-required` is looked for. */
@@ -22,14 +22,14 @@ const cancelledPauseMs = 86_400_000
 const utcOffsetMsAt = (atMs: number): number => -60_000 * new Date(atMs).getTimezoneOffset()
 
 /** When the machine's `reboot_window` opens; `undefined` while it is open, or if there is none. */
-export function windowOpensAtMs({ config: { rebootWindow }, clock }: Pick<ControllerContext, 'config' | 'clock'>) {
+export function windowOpensAtMs({ config: { rebootWindow }, clock }: Pick<AgentContext, 'config' | 'clock'>) {
   if (rebootWindow === 'always') return undefined
   const { opensAtMs } = currentOrNextWindow(rebootWindow, clock.nowMs(), utcOffsetMsAt)
   return opensAtMs > clock.nowMs() ? opensAtMs : undefined
 }
 
 /** Runs until the signal fires. An idle machine makes no request to the store. */
-export function runRebootAgent(context: ControllerContext, signal: AbortSignal): Promise<void> {
+export function runRebootAgent(context: AgentContext, signal: AbortSignal): Promise<void> {
   const { config, observed, registration, rebooter, events, clock, random } = context
   const [{ machine, bootId }, { reboots }] = [context.here, context.registry]
   const isAutomatic = config.rebootsWhenRequired && 'reboot' in rebooter

@@ -7,9 +7,9 @@ import type { Clock, Random } from '@cluster/prelude'
 import type { TargetUnit } from '@cluster/scheduler'
 import { diagnoseError } from '@cluster/unit-manager'
 import { match, P } from 'ts-pattern'
-import type { ControllerContext } from '../controller.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { type BackOff, backOffAfterFailure, backOffRemainingMs, retryDelaysByUnit } from './back-off.ts'
+import type { AgentContext } from './context.ts'
 import { runUnitSteps } from './execute.ts'
 import type { ManagedUnits } from './managed-units.ts'
 import { unitHashAndTarget } from './observe.ts'
@@ -17,7 +17,7 @@ import { type AgentStep, isStartOrRestart } from './round-plan.ts'
 import { stepBackOffKey, type UnitEvent } from './unit-fsm.ts'
 
 export type StepRunnerOptions = Pick<
-  ControllerContext,
+  AgentContext,
   'units' | 'observed' | 'runtimeCache' | 'checkpointer' | 'events'
 > & {
   readonly managed: ManagedUnits

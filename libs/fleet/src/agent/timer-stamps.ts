@@ -6,9 +6,9 @@
 import { createTrigger } from '@cluster/prelude/internal'
 import { parseBoolean } from '@cluster/unit-file/internal'
 import { hasEnded, type UnitManager, type UnitRuntimeState } from '@cluster/unit-manager'
-import type { ControllerContext } from '../controller.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import type { RegistryUnit } from '../registry/cluster-view.ts'
+import type { AgentContext } from './context.ts'
 
 /** A stamp that is further in the future is not from a working clock, and is replaced. */
 const clockSkewMsMax = 60_000
@@ -23,7 +23,7 @@ const carriesStamp = (unit: RegistryUnit | undefined): unit is RegistryUnit =>
     unit.options.findLast(({ section, name }) => section === 'Timer' && name === 'Persistent')?.value ?? '',
   ) === true
 
-export function createTimerStamps(context: ControllerContext) {
+export function createTimerStamps(context: AgentContext) {
   const { units, runtimeCache, observed, registry, here, events, clock, random } = context
   const trigger = createTrigger(clock)
   /** For each loaded timer, the last trigger that the registry is known to have; 0 for none. */

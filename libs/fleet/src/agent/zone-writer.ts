@@ -7,11 +7,11 @@ import { createTrigger, getOrCreate } from '@cluster/prelude/internal'
 import type { NameRecord } from '@cluster/rollout'
 import { servesName } from '@cluster/rollout'
 import * as v from 'valibot'
-import type { ControllerContext } from '../controller.ts'
 import type { NameMirror } from '../name-mirror.ts'
 import { runReconcileLoop } from '../reconcile-loop.ts'
 import { objectAsMapSchema, parseStoredJson } from '../registry/stored-value.ts'
 import type { CheckpointStorage } from './checkpoint.ts'
+import type { AgentContext } from './context.ts'
 
 /** The file is compared with the names this often, in case it was changed or removed. */
 const checkEveryMs = 60_000
@@ -21,7 +21,7 @@ const pauseMs = 50
 const fileSchema = v.object({ names: objectAsMapSchema(v.unknown()) })
 
 /** Writes the zone file until the signal fires. */
-export function createZoneWriter(context: ControllerContext, mirror: NameMirror, file: CheckpointStorage) {
+export function createZoneWriter(context: AgentContext, mirror: NameMirror, file: CheckpointStorage) {
   const { checkpointer, events, clock, random } = context
   const trigger = createTrigger(clock)
   const rendered = new WeakMap<NameRecord, string>()

@@ -7,7 +7,7 @@ import { encodeWarningHeader } from '@cluster/fleet-api/internal'
 import type { HttpHeaders } from '@cluster/http/internal/portable'
 import { renderBrakeReason } from '@cluster/scheduler/internal'
 import type { ClusterView } from '../registry/cluster-view.ts'
-import type { RescheduleBrakeState } from '../registry/codec.ts'
+import { activeRescheduleBrake } from '../registry/cluster-view.ts'
 import { clusterSubject } from '../registry/event-codec.ts'
 import type { RouteHandler } from './context.ts'
 import { errorReply } from './reply.ts'
@@ -33,17 +33,6 @@ export const releaseBrake: RouteHandler<'releaseBrake'> = async ({ registry, rea
   const machines = [...new Set([...(view.brakeRelease?.machines ?? []), ...brake.lostMachines])].sort()
   noteRequest(clusterSubject.subjectKind, clusterSubject.subject, 'release of the brake')
   await registry.api.releaseBrake(machines)
-  return undefined
-}
-
-/**
- * The state of the reschedule brake, if it still keeps a unit on a lost machine. A stale record is ignored: a fleet 1.0
- * engine that has taken over the lease neither obeys nor deletes it.
- */
-export function activeRescheduleBrake({ brake, machines, units }: ClusterView): RescheduleBrakeState | undefined {
-  const away = new Set(brake?.lostMachines.filter((id) => !machines.has(id)))
-  if (away.size === 0) return undefined
-  for (const { machine } of units.values()) if (machine !== undefined && away.has(machine)) return brake
   return undefined
 }
 

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { toRevision } from '@cluster/kv'
 import { createManualClock } from '@cluster/testing'
 import { expect, it } from 'vitest'
-import type { RegistryChange } from '../observed-cluster.ts'
+import type { ObservedCluster, RegistryChange } from '../observed-cluster.ts'
 import { encodeJobObject, encodeMachine, encodeUnitState, encodeUnitText } from '../registry/codec.ts'
 import { createKeyspace } from '../registry/keyspace.ts'
 import { createClusterViewReader } from '../registry/view-reader.ts'
@@ -31,10 +31,10 @@ it('reports the unit states of a machine as changed when it leaves or returns, a
   ]
   let at = 5
   const view = () => createClusterViewReader(keyspace).read([...entries, ...unit, machine], toRevision(at))
-  const listeners: ((change: RegistryChange) => void)[] = []
+  const listeners: Parameters<ObservedCluster['onChange']>[0][] = []
   const feed = createChangeFeed({ view, onChange: (listener) => void listeners.push(listener) }, createManualClock())
   const change = (keys: RegistryChange['keys'], resync: boolean): void => {
-    for (const listener of listeners) listener({ units: new Set(), machines: new Set(), keys, resync })
+    for (const listener of listeners) listener({ units: new Set(), machines: new Set(), keys, resync }, view())
   }
   change([], true)
   at = 6

@@ -33,9 +33,7 @@ export function createChangeFeed(observed: Pick<ObservedCluster, 'view' | 'onCha
     return true
   }
 
-  observed.onChange(({ keys, resync }) => {
-    const view = observed.view()
-    if (view === undefined) return
+  observed.onChange(({ keys, resync }, view) => {
     const { revision } = view
     if (resync) {
       changes = createChangeLog(changesMax, revision)

@@ -5,7 +5,7 @@ import type { HttpBody, HttpRequest } from '@cluster/http/internal/portable'
 import type { Clock, Trigger } from '@cluster/prelude'
 import type { Policy } from '@cluster/scheduler'
 import type { EventWriter } from '../event-log/event-writer.ts'
-import type { FleetEvents } from '../events.ts'
+import type { AuditEntry, FleetEvents } from '../events.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import type { AccessRules } from '../registry/codec.ts'
 import type { EventSubject } from '../registry/event-codec.ts'
@@ -40,21 +40,6 @@ export type StoreMembers = {
   readonly add: (peerUrl: string) => Promise<void>
   /** Removes a member for good. Rejects if the rest would have no quorum, unless `isForced` is set. */
   readonly remove: (id: string, options: { readonly isForced: boolean }) => Promise<void>
-}
-
-/** The audit record of a request that made a change or was denied, or of a grant of secrets. */
-export type AuditEntry = {
-  readonly user: string
-  /** The caller's IP address; absent on the unix socket. */
-  readonly address?: string | undefined
-  readonly method: string
-  readonly path: string
-  /** The requested change, if method and path do not show it. */
-  readonly change?: string | undefined
-  /** The HTTP status of the response. */
-  readonly status: number
-  /** The authorization rule that allowed or denied the request. */
-  readonly rule: string
 }
 
 /** The dependencies of the API's handlers. */

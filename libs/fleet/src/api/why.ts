@@ -6,6 +6,7 @@ import { explainYielding, renderBrakeReason } from '@cluster/scheduler/internal'
 import { readAtMostOne } from '@cluster/unit-file/internal'
 import { hasEnded } from '@cluster/unit-manager'
 import {
+  activeRescheduleBrake,
   type ClusterView,
   type RegistryUnit,
   rebootingMachines,
@@ -14,7 +15,6 @@ import {
 } from '../registry/cluster-view.ts'
 import { unitStatusOn } from '../registry/unit-statuses.ts'
 import { runYielding } from '../yielding.ts'
-import { activeRescheduleBrake } from './brake.ts'
 import type { RouteHandler } from './context.ts'
 import { rebalanceLines } from './rebalance.ts'
 import { unitNotFoundReply } from './units.ts'

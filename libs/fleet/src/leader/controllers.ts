@@ -1,32 +1,53 @@
-/** The controllers of a machine that may become leader. They write only while it holds the engine lease. */
-import type { ControllerFactory } from '../controller.ts'
-import { runBlobCollector } from './collectors/blob-collector.ts'
-import { createEventRecorder, runEventRetention } from './events/event-recorder.ts'
-import { createNameWriter } from './names/name-writer.ts'
-import { runAssignmentWriter } from './placement/assignments.ts'
+/** The controllers of a machine that may become the leader. */
+import type { Controller } from '../controller.ts'
+import { collectBlobs } from './collectors/blob-collector.ts'
+import type { CandidateContext } from './context.ts'
+import { createEventRetention, startEventRecorder } from './events/event-recorder.ts'
+import { createLeaderElection } from './leader-election.ts'
+import { runWhileLeader, type TakeOver } from './leadership.ts'
+import { writeNames } from './names/name-writer.ts'
+import { createAssignmentWriter } from './placement/assignments.ts'
+import { createRescheduleBrakeTracker } from './placement/brake-tracker.ts'
 import { createEngine } from './placement/engine.ts'
-import { runMachineRecorder } from './placement/machine-records.ts'
-import { runRefusalRecorder } from './placement/refusals.ts'
-import { createRolloutController } from './rollout/controller.ts'
-import { runGrantWriter } from './secrets/grant-writer.ts'
-import { runKeeperLoop } from './secrets/keeper-loop.ts'
+import { recordMachines } from './placement/machine-records.ts'
+import { recordRefusals } from './placement/refusals.ts'
+import { runRollouts } from './rollout/controller.ts'
+import { writeGrants } from './secrets/grant-writer.ts'
+import { maintainSecretValues, runKeeperLoop } from './secrets/keeper-loop.ts'
 
-/** The engine, the rollout controller, the writers of events and machine records, and the loop that tells machines with `agent_view = slice` what to read. */
-export const engineControllers: ControllerFactory = (context) => {
-  if (context.config.engineDisabled) return []
-  const eventRecorder = createEventRecorder(context)
-  const engine = createEngine(context, eventRecorder.onTask)
+/** The election with the leader's loops, and the keeper of the cluster's key. */
+export function leaderControllers(context: CandidateContext): readonly Controller[] {
+  const election = createLeaderElection(context)
   return [
-    engine,
-    createRolloutController(context, engine.holdsLease),
-    createNameWriter(context, engine),
-    eventRecorder,
-    { run: (signal) => runEventRetention(context, signal) },
-    { run: (signal) => runMachineRecorder(context, signal) },
-    { run: (signal) => runRefusalRecorder(context, signal) },
-    { run: (signal) => runAssignmentWriter(context, signal) },
-    { run: (signal) => runGrantWriter(context, signal) },
-    { run: (signal) => runBlobCollector(context, signal) },
+    { run: (signal) => runWhileLeader(context, election, prepareTakeOver(context), signal), close: election.release },
     { run: (signal) => runKeeperLoop(context, signal) },
   ]
+}
+
+/** Begins to gather what a follower must know when it takes over: when machines vanished, and when units changed. */
+function prepareTakeOver(context: CandidateContext): TakeOver {
+  const { config, observed, clock } = context
+  const brakes = createRescheduleBrakeTracker(config.brake)
+  observed.follow(({ machines }, view) => brakes.observe(view, machines, clock.monotonicMs()))
+  const writeAssignments = createAssignmentWriter(observed)
+  return (view, signal) => {
+    signal.addEventListener('abort', brakes.forget)
+    const eventRecorder = startEventRecorder(context, view, signal)
+    const engine = createEngine(context, brakes, eventRecorder.onTask, signal)
+    return {
+      done: eventRecorder.done,
+      loops: [
+        engine.run,
+        runRollouts,
+        (leader) => writeNames(leader, engine.isLost),
+        createEventRetention(context),
+        recordMachines,
+        recordRefusals,
+        writeAssignments,
+        writeGrants,
+        collectBlobs,
+        maintainSecretValues,
+      ],
+    }
+  }
 }

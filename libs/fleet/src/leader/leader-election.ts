@@ -2,22 +2,24 @@
  * Leader election for engines, with a lease key in fleet's format. Source: docs/rules/fleet.md §4, §5.1. Unlike fleet,
  * an engine takes over at once if the leader's machine is known to be lost.
  *
- * The lease is that of `withLock` and `createElection`. The engine drives it from its own round and its own view of the
+ * The lease is that of `withLock` and `createElection`. `runWhileLeader` drives it from the view of the
  * registry (docs/decisions/031-locks.md).
  */
 
 import type { Lease, Revision } from '@cluster/kv'
-import type { ControllerContext } from '../controller.ts'
 import type { ClusterView } from '../registry/cluster-view.ts'
 import { baseEngineVersion } from '../registry/codec.ts'
+import type { CandidateContext } from './context.ts'
 
 /** A lease with a longer TTL, or none, is not from an engine. It is replaced, because it would block scheduling. */
 const leaseSecondsMax = 3600
 const isOfAnEngine = ({ ttlSeconds }: { readonly ttlSeconds?: number | undefined }): boolean =>
   ttlSeconds !== undefined && ttlSeconds <= leaseSecondsMax
 
+export type LeaderElection = ReturnType<typeof createLeaderElection>
+
 /** The lease is renewed every `engineIntervalMs`, and lives five times as long. */
-export function createLeaderElection({ config, here: { machine }, observed, clock, ...context }: ControllerContext) {
+export function createLeaderElection({ config, here: { machine }, observed, clock, ...context }: CandidateContext) {
   const registry = context.registry.engine
   const renewEveryMs = config.engineIntervalMs
   const ttlSeconds = Math.max(1, Math.ceil((5 * renewEveryMs) / 1000))
@@ -30,7 +32,7 @@ export function createLeaderElection({ config, here: { machine }, observed, cloc
     try {
       next = await request
     } finally {
-      // The old lease holds while its renewal is in flight, so that the leader's other loops need not pause.
+      // The old lease holds while its renewal is in flight, so that the leader's loops need not pause.
       held = next
     }
     if (next !== undefined) observed.wrote(next.revision())
@@ -39,33 +41,30 @@ export function createLeaderElection({ config, here: { machine }, observed, cloc
   const replace = (replacing: Revision | undefined, initialTtlSeconds: number, signal: AbortSignal): Promise<void> =>
     write(registry.takeLease(machine, { ttlSeconds, initialTtlSeconds, replacing, clock, signal }))
 
-  const holds = (): boolean => held?.signal.aborted === false && clock.monotonicMs() >= actsFromMs
+  const isLost = (view: ClusterView, id: string): boolean =>
+    !view.machines.has(id) && observed.losses.wasWatched(id, clock.monotonicMs())
 
-  const renew = async (signal: AbortSignal): Promise<void> => {
-    const lease = held
-    if (lease === undefined || lease.ageMs() < renewEveryMs) return
+  const renew = async (lease: Lease, signal: AbortSignal): Promise<void> => {
+    if (lease.ageMs() < renewEveryMs) return
     // A lease that has passed its deadline stays lost, but its key may still be this machine's.
     if (lease.signal.aborted) await replace(lease.revision(), ttlSeconds, signal)
     else await write(lease.renew(signal).then((isRenewed) => (isRenewed ? lease : undefined)))
   }
 
   return {
-    /** Whether this machine certainly still holds the lease. The engine checks this before every write. */
-    holds,
-    /** Renews the lease if this machine holds it and the renewal is due. */
-    renew,
+    /** The lease, while this machine certainly still holds it. */
+    heldLease: (): Lease | undefined =>
+      held?.signal.aborted === false && clock.monotonicMs() >= actsFromMs ? held : undefined,
     /**
-     * Renews the lease when it is due, takes it when it is free, and says whether this machine leads now.
-     *
-     * @param isLost whether a machine is known to be gone for good
+     * Renews the lease when it is due, and takes it when it is free. `isOwn`: the lease in the view names this machine.
      * @throws KvError; the lease then counts as not held until the next call
      */
-    async campaign(view: ClusterView, isLost: (machine: string) => boolean, signal: AbortSignal): Promise<boolean> {
+    async campaign(view: ClusterView, { isOwn }: { readonly isOwn: boolean }, signal: AbortSignal): Promise<void> {
       const { lease } = view
       // Another writer has taken or deleted the lease since this machine last wrote it.
-      if (held !== undefined && view.revision >= held.revision() && lease?.machine !== machine) held = undefined
+      if (held !== undefined && view.revision >= held.revision() && !isOwn) held = undefined
       if (held !== undefined) {
-        await renew(signal)
+        await renew(held, signal)
       } else if (lease === undefined) {
         await replace(undefined, ttlSeconds, signal)
       } else if (!isOfAnEngine(lease)) {
@@ -78,12 +77,11 @@ export function createLeaderElection({ config, here: { machine }, observed, cloc
           actsFromMs = clock.monotonicMs() + remainingSeconds * 1000
           await replace(current.revision, ttlSeconds + remainingSeconds, signal)
         }
-      } else if (lease.version === baseEngineVersion && (lease.machine === machine || isLost(lease.machine))) {
+      } else if (lease.version === baseEngineVersion && (isOwn || isLost(view, lease.machine))) {
         // The lease is this machine's own, from before a restart or from a write with an unknown outcome, or its holder
         // is lost.
         await replace(lease.revision, ttlSeconds, signal)
       }
-      return holds()
     },
     /** Releases the lease if this machine holds it. */
     async release(signal: AbortSignal): Promise<void> {

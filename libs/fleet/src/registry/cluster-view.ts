@@ -202,3 +202,14 @@ export const machineNamer =
   ({ machines, records }: ClusterView) =>
   (id: string): string =>
     (machines.get(id) ?? records.machineRecord.get(id))?.hostName ?? id.slice(0, 8)
+
+/**
+ * The state of the reschedule brake, if it still keeps a unit on a lost machine. A stale record is ignored: a fleet 1.0
+ * engine that has taken over the lease neither obeys nor deletes it.
+ */
+export function activeRescheduleBrake({ brake, machines, units }: ClusterView): RescheduleBrakeState | undefined {
+  const away = new Set(brake?.lostMachines.filter((id) => !machines.has(id)))
+  if (away.size === 0) return undefined
+  for (const { machine } of units.values()) if (machine !== undefined && away.has(machine)) return brake
+  return undefined
+}

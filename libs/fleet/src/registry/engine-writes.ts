@@ -2,25 +2,14 @@
  * The leader's writes: placements, its lease, the brake's state, assignments and garbage collection. Placements and the
  * lease are conditional writes, so two engines that both act do no harm. Source: docs/rules/fleet.md §4, §5.1.
  */
-import {
-  type Kv,
-  type KvEntry,
-  type LeaseOptions,
-  type Precondition,
-  type Revision,
-  tryAcquireLease,
-} from '@cluster/kv'
+import { type Kv, type KvEntry, type LeaseOptions, type Revision, tryAcquireLease } from '@cluster/kv'
 import { brakeReleaseTtlSeconds } from './api-writes.ts'
 import { decodeEngineLeaseEntry, type KeyRevision } from './cluster-view.ts'
 import { baseEngineVersion, encodeLease, type RescheduleBrakeRelease } from './codec.ts'
-import { createKeyClient } from './key-client.ts'
+import { atRevision, createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 
 export type EngineWrites = ReturnType<typeof createEngineWrites>
-
-/** The precondition that a key is still at this revision, or absent for `undefined`. */
-export const atRevision = (revision: Revision | undefined): Precondition =>
-  revision === undefined ? { kind: 'absent' } : { kind: 'revision', revision }
 
 export function createEngineWrites(kv: Kv, keyspace: Keyspace) {
   const keys = createKeyClient(kv, keyspace, 'engine')

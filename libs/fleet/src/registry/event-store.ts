@@ -1,7 +1,8 @@
 /** Reads and writes the keys of the event log. They lie beside the prefix, so no machine's watch receives them. */
-import type { Kv, KvEntry, Precondition, Revision } from '@cluster/kv'
+import type { Kv, KvEntry, Revision } from '@cluster/kv'
 import { entryWeight, forEachYielding, runYielding } from '../yielding.ts'
 import { type EventLog, type EventSubject, eventLogCodec } from './event-codec.ts'
+import { atRevision } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 import { isValidKeySegment, utf8Length } from './stored-value.ts'
 
@@ -13,8 +14,6 @@ const subjectKinds = ['unit', 'application', 'machine', 'cluster'] as const
 /** Reads and writes the event log. All methods throw the KvErrors of the store. */
 export function createEventStore(kv: Kv, keyspace: Keyspace) {
   const keyOf = ({ subjectKind, subject }: EventSubject) => keyspace.eventLog(subjectKind, subject)
-  const unchanged = (before: StoredEventLog | undefined): Precondition =>
-    before === undefined ? { kind: 'absent' } : { kind: 'revision', revision: before.revision }
 
   const decode = ({ key, value, revision }: KvEntry): StoredEventLog | undefined => {
     const [kind, subject, ...more] = key.slice(keyspace.eventLogs.length + 1).split('/')
@@ -51,8 +50,9 @@ export function createEventStore(kv: Kv, keyspace: Keyspace) {
     },
     /** Writes a subject's log if its key is still as it was read. */
     swap: (subject: EventSubject, before: StoredEventLog | undefined, after: EventLog, signal: AbortSignal) =>
-      kv.put(keyOf(subject), eventLogCodec.encode(after), { onlyIf: unchanged(before), signal }),
+      kv.put(keyOf(subject), eventLogCodec.encode(after), { onlyIf: atRevision(before?.revision), signal }),
     /** Deletes a log, unless it has got another event since it was read. */
-    remove: (log: StoredEventLog, signal: AbortSignal) => kv.delete(keyOf(log), { onlyIf: unchanged(log), signal }),
+    remove: (log: StoredEventLog, signal: AbortSignal) =>
+      kv.delete(keyOf(log), { onlyIf: atRevision(log.revision), signal }),
   }
 }

@@ -1,8 +1,7 @@
 /** Reads and writes of grants. All methods throw the KvErrors of the store. */
 import type { Kv, KvEntry, Revision } from '@cluster/kv'
 import { entryWeight, forEachYielding, runYielding } from '../yielding.ts'
-import { atRevision } from './engine-writes.ts'
-import { createKeyClient } from './key-client.ts'
+import { atRevision, createKeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 import { type Grant, grant as grantCodec } from './secret-codecs.ts'
 import type { SecretId } from './secret-store.ts'

@@ -21,7 +21,7 @@ import type { Keyspace } from './keyspace.ts'
 import { createNameStore } from './name-store.ts'
 import { createRebootStore } from './reboot-store.ts'
 import { removeMachineRecords } from './remove-machine.ts'
-import { createRolloutWrites } from './rollout-writes.ts'
+import { createRolloutWriter } from './rollout-writes.ts'
 import { createSecretStore } from './secret-store.ts'
 import { registryRangeOptions } from './stored-value.ts'
 import { createClusterViewReader } from './view-reader.ts'
@@ -35,6 +35,7 @@ const machineReadsMax = 8
 export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = true } = {}) {
   const reader = createClusterViewReader(keyspace)
   const api = createApiWrites(kv, keyspace)
+  const engine = createEngineWrites(kv, keyspace)
   const blobs = createBlobStore(kv, keyspace)
   const enqueue = createSerialQueue()
   return {
@@ -117,8 +118,8 @@ export function createRegistry(kv: Kv, keyspace: Keyspace, { hasLegacyStates = t
     applications: createApplicationStore(kv, keyspace, blobs),
     secrets: createSecretStore(kv, keyspace),
     grants: createGrantStore(kv, keyspace),
-    engine: createEngineWrites(kv, keyspace),
-    rollout: createRolloutWrites(kv, keyspace),
+    engine,
+    rollout: (view: ClusterView, signal: AbortSignal) => createRolloutWriter(kv, keyspace, engine.keys, view, signal),
     reboots: createRebootStore(kv, keyspace),
     agent: createAgentWrites(kv, keyspace, hasLegacyStates),
     names: createNameStore(kv, keyspace),

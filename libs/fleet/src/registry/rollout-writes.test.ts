@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import { unitKeys, viewOf } from '../../test/secret-views.ts'
 import { encodeJobObject, encodeUnitCommand } from './codec.ts'
 import { createKeyspace } from './keyspace.ts'
-import { createRolloutWrites } from './rollout-writes.ts'
+import { createRegistry } from './registry.ts'
 
 const unit = 'web.service'
 const seen = unitKeys(unit, '[Service]\nExecStart=/bin/serve\n')
@@ -38,6 +38,8 @@ it.each<[Write, string, string]>([
   await using kv = createModelKv({ clock: createManualClock() })
   for (const [key, stored] of Object.entries({ ...seen, [changed]: value })) await kv.put(`/f/${key}`, stored ?? '')
   const before = await kv.range('/f')
-  expect(await createRolloutWrites(kv, createKeyspace('/f'))(view, new AbortController().signal)(write)).toBeUndefined()
+  expect(
+    await createRegistry(kv, createKeyspace('/f')).rollout(view, new AbortController().signal)(write),
+  ).toBeUndefined()
   expect(await kv.range('/f')).toEqual(before)
 })

@@ -8,17 +8,22 @@ import type { UnitText, Write } from '@cluster/rollout'
 import { orderTtlSeconds } from './api-writes.ts'
 import type { ClusterView } from './cluster-view.ts'
 import { decodeJobObject, decodeUnitCommand, encodeJobObject, encodeUnitCommand, encodeUnitText } from './codec.ts'
-import { atRevision } from './engine-writes.ts'
-import { type Codec, registryKeys } from './keys.ts'
+import { atRevision, type KeyClient } from './key-client.ts'
 import type { Keyspace } from './keyspace.ts'
 import { createSecretStore } from './secret-store.ts'
 import { deleteAllVersions } from './secret-values.ts'
 
 /**
- * Returns a function that makes the writer for the plans of one view. The writer resolves to the revision of its write,
+ * Creates the writer for the plans of one view. The writer resolves to the revision of its write,
  * or to `undefined` for a conflict, and throws the store's KvErrors.
  */
-export const createRolloutWrites = (kv: Kv, keyspace: Keyspace) => (view: ClusterView, signal: AbortSignal) => {
+export function createRolloutWriter(
+  kv: Kv,
+  keyspace: Keyspace,
+  keys: KeyClient<'engine'>,
+  view: ClusterView,
+  signal: AbortSignal,
+) {
   const storedTexts = new Set<string>()
 
   /** Replaces or deletes a key that is as `entry` shows it. */
@@ -38,21 +43,6 @@ export const createRolloutWrites = (kv: Kv, keyspace: Keyspace) => (view: Cluste
   ) {
     const entry = await kv.get(key, signal)
     return isExpected(entry?.value) ? await replace(key, entry, value, ttlSeconds) : undefined
-  }
-
-  /** A value that cannot be decoded counts as absent, as it does in the view. */
-  function swapValue<Value>(
-    key: Key,
-    { encode, decode }: Codec<Value>,
-    before: Value | undefined,
-    after: Value | undefined,
-  ) {
-    const textOf = (value: Value | undefined) => (value === undefined ? undefined : encode(value))
-    const isExpected = (text: string | undefined): boolean => {
-      const found = text === undefined ? undefined : decode(text)
-      return textOf(found?.ok ? found.value : undefined) === textOf(before)
-    }
-    return swap(key, isExpected, textOf(after))
   }
 
   /** An unused text is written again: its new revision makes a deletion by the garbage collector fail. */
@@ -109,27 +99,14 @@ export const createRolloutWrites = (kv: Kv, keyspace: Keyspace) => (view: Cluste
       case 'application':
         // The secrets go before the key, so that the next leader knows what is left to delete.
         if (write.after === undefined && view.records.secretsChanged.has('')) {
-          const stored = registryKeys.application.codec.decode(
-            (await kv.get(keyspace.application(write.name), signal))?.value ?? '',
-          )
-          if (!stored.ok || stored.value.state !== 'destroying') return undefined
+          if ((await keys.application(write.name).get(signal))?.state !== 'destroying') return undefined
           await deleteAllVersions(createSecretStore(kv, keyspace), write.name)
         }
-        return await swapValue(
-          keyspace.application(write.name),
-          registryKeys.application.codec,
-          write.before,
-          write.after,
-        )
+        return await keys.application(write.name).swap(write.before, write.after, signal)
       case 'steps':
-        return await swapValue(keyspace.steps(write.group), registryKeys.steps.codec, write.before, write.after)
+        return await keys.steps(write.group).swap(write.before, write.after, signal)
       case 'request':
-        return await swapValue(
-          keyspace.stepRequest(write.unit),
-          registryKeys.stepRequest.codec,
-          write.before,
-          write.after,
-        )
+        return await keys.stepRequest(write.unit).swap(write.before, write.after, signal)
       case 'owner':
         return await swap(keyspace.owner(write.unit), (text) => text === write.before, write.after)
       case 'create':

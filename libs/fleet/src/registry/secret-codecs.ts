@@ -45,7 +45,7 @@ export type SecretIndex = { readonly secrets: readonly IndexedSecret[] }
 /** The values of one `SecretSet=`, each as an armored age file for the machine key `recipient`. */
 export type Grant = {
   readonly recipient: string
-  /** The application of the values. Absent in a refusal, and in a grant from before the history of grants. */
+  /** The application of the values. Absent in a refusal. */
   readonly application?: string | undefined
   readonly values: readonly { readonly name: string; readonly sealed: string }[]
   /** Instead of values. */

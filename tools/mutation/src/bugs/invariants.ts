@@ -175,12 +175,12 @@ export const invariantBugs: readonly PlantedBug[] = [
     test: ['libs/fleet/test/rollout.test.ts', 'a step is in the store before'],
   },
   {
-    name: 'update-ends-with-term',
+    name: 'update-ends-with-leadership',
     about: 'a machine that becomes the leader does not resume an update',
     promise: ['ARCHITECTURE.md', 'An update depends on the client that asked for it, or on the memory of one leader.'],
     file: 'libs/fleet/src/leader/rollout/controller.ts',
-    find: '?? observed.view()?.lease?.machine === here.machine',
-    replace: '?? change.resync',
+    find: 'createRolloutPlanner(first, options)',
+    replace: 'createRolloutPlanner(first, options); Array.from(planner.agenda.takeDue(first, 0))',
     test: ['libs/fleet/test/rollout.test.ts', 'goes on under the next leader'],
   },
   {

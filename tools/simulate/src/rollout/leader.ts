@@ -5,7 +5,7 @@
 import { createRegistry } from '@cluster/fleet'
 import {
   createIncrementalPlan,
-  createRolloutTerm,
+  createRolloutPlanner,
   homesBeforeTask,
   planDataRecords,
   runSync,
@@ -35,9 +35,9 @@ const runKinds: ReadonlySet<string> = new Set([
 export function createLeader(world: World, checker: Checker, faults: { deposeRate: number }) {
   const { timeline, between, chance } = world
   const registry = createRegistry(world.connect(send), keyspace)
-  /** The machines whose key this term has seen expire while the store was healthy. */
+  /** The machines whose key this leadership has seen expire while the store was healthy. */
   const expired = new Set<string>()
-  let current: ReturnType<typeof beginTerm> | undefined
+  let current: ReturnType<typeof beginLeadership> | undefined
   let [isDue, isPlacementDue, alarmAtMs, takeoverAtMs] = [false, false, 0, 0]
 
   function send(...request: Parameters<World['write']>): ReturnType<World['write']> {
@@ -56,7 +56,7 @@ export function createLeader(world: World, checker: Checker, faults: { deposeRat
     throw deposed
   }
 
-  function beginTerm() {
+  function beginLeadership() {
     const sinceMs = timeline.nowMs
     expired.clear()
     const lossConfirmedAtMs = (machine: string): number => (expired.has(machine) ? 0 : sinceMs + machineTtlMs)
@@ -65,14 +65,14 @@ export function createLeader(world: World, checker: Checker, faults: { deposeRat
       throw error
     }
     timeline.after(machineTtlMs, wakeAll)
-    const term = createRolloutTerm(world.view(), {
+    const planner = createRolloutPlanner(world.view(), {
       policy: defaultPolicy,
       revisions,
       lossConfirmedAtMs,
       machineTtlMs,
       onFailure,
     })
-    return { ...term, sinceMs, lossConfirmedAtMs, placement: createIncrementalPlan(defaultPolicy) }
+    return { ...planner, sinceMs, lossConfirmedAtMs, placement: createIncrementalPlan(defaultPolicy) }
   }
 
   function wakeAll(): void {
@@ -80,7 +80,7 @@ export function createLeader(world: World, checker: Checker, faults: { deposeRat
     isPlacementDue = true
   }
 
-  /** Ends the term. The next one begins after the gap, if the store is up then. */
+  /** Ends the leadership. The next one begins after the gap, if the store is up then. */
   function stepDown(gapMs: number): void {
     current = undefined
     takeoverAtMs = timeline.nowMs + gapMs
@@ -148,7 +148,7 @@ export function createLeader(world: World, checker: Checker, faults: { deposeRat
     async settle(): Promise<void> {
       for (let round = 0; this.isDue(); round++) {
         if (round === 200) violated('the leader comes to rest', 'it still writes after 200 rounds')
-        current ??= beginTerm()
+        current ??= beginLeadership()
         try {
           await (isPlacementDue && (!isDue || chance(0.5)) ? place(current) : rollOut(current))
         } catch (error) {

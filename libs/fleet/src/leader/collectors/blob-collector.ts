@@ -1,27 +1,22 @@
 /** The leader deletes blobs that no revision in a history and no unit names. `registry/blobs.ts` has the protocol. */
 import { isClusterError } from '@cluster/prelude'
-import { createTrigger } from '@cluster/prelude/internal'
 import { readFleetSettings } from '@cluster/unit-file'
-import type { ControllerContext } from '../../controller.ts'
-import { runReconcileLoop } from '../../reconcile-loop.ts'
 import { type BlobStore, fileSetsOf } from '../../registry/blobs.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
+import type { LeaderLoop } from '../context.ts'
 
 /** The blobs of an `apply` that is under way are not named yet, so a blob must be unnamed and unwritten this long. */
 const graceMs = 10 * 60_000
 const checkEveryMs = 60_000
 
-/** On the leader, collects blobs until the signal fires. A round reads only the index, unless a manifest is new. */
-export function runBlobCollector(context: ControllerContext, signal: AbortSignal): Promise<void> {
-  const { observed, keyspace, registry, here, events, clock, random } = context
+/** A round reads only the index, unless a manifest is new. */
+export const collectBlobs: LeaderLoop = ({ keyspace, registry, events, clock, signal, reconcile }) => {
   const namedBlobs = createNamedBlobFinder(registry.blobs)
   /** When each unnamed blob was first seen. The ID includes its entry's revision, so a write starts the period again. */
   let seenAtMs = new Map<string, number>()
-  const round = async (): Promise<number> => {
+  const round = async (view: ClusterView): Promise<number> => {
     const before = seenAtMs
     seenAtMs = new Map()
-    const view = observed.view()
-    if (view?.lease?.machine !== here.machine) return checkEveryMs
     // An application that cannot be decoded may name any blob.
     if (view.problems.some(({ key }) => keyspace.parse(key).kind === 'application')) return checkEveryMs
     const index = await registry.blobs.readIndex(signal).catch((error: unknown) => {
@@ -40,7 +35,7 @@ export function runBlobCollector(context: ControllerContext, signal: AbortSignal
     }
     return checkEveryMs
   }
-  return runReconcileLoop({ trigger: createTrigger(clock), round, onFailure: events.engineFailed, random }, signal)
+  return reconcile({ round })
 }
 
 type References = { readonly files: readonly string[]; readonly fileSets: Iterable<string> }

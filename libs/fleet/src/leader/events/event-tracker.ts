@@ -18,8 +18,6 @@ import { type DerivedEvent, deriveRunEvents, type RunMemory } from './run-events
 /** One view, with the names that may differ from the view before. With `resync`, all may. */
 export type Observation = RegistryChange & { readonly view: ClusterView; readonly atMs: number }
 
-export type EventTracker = ReturnType<typeof createEventTracker>
-
 type UnitMemory = Pick<RegistryUnit, 'hash' | 'targetState' | 'machine'> & {
   /** The machine that the unit has left, until it has another. */
   readonly left?: { readonly machine: string; readonly why: string | undefined } | undefined

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { type Keys, unitKeys, viewOf } from '../../../test/secret-views.ts'
 import { machineKeys, stateKeys } from '../../../test/view-keys.ts'
 import { runSync } from '../../yielding.ts'
-import { createNameTerm } from './name-planner.ts'
+import { createNamePlanner } from './name-planner.ts'
 
 const unit = 'web.service'
 const placed = { ...machineKeys('m1'), ...unitKeys(unit, '[X-Fleet]\nPort=80\n'), [`job/${unit}/target`]: 'm1' }
@@ -15,10 +15,10 @@ const stored: NameRecord = {
 /** A new leader finds a ready member in the store. `plan` gives the members, or `undefined` if the name is not due. */
 function beginTerm(keys: Keys) {
   const first = viewOf({ ...placed, ...keys })
-  const term = createNameTerm(first, ['web'])
+  const planner = createNamePlanner(first, ['web'])
   const plan = (nowMs: number, { view = first, isLost = false } = {}) =>
-    runSync(term.plan({ view, nowMs, storedOf: () => stored, isLost: () => isLost })).get('web')?.members
-  return { ...term, plan }
+    runSync(planner.plan({ view, nowMs, storedOf: () => stored, isLost: () => isLost })).get('web')?.members
+  return { ...planner, plan }
 }
 
 it('a member stays for 30 s while its registered machine reports nothing', () => {
@@ -70,7 +70,7 @@ it.each<[string, Keys, number]>([
   const text = '[X-Fleet]\nPort=80\nGlobal=true\nMachineMetadata=role=edge\n'
   const view = viewOf({ ...machineKeys('m1'), ...unitKeys(unit, text), ...stateKeys(unit), ...keys })
   const plans = runSync(
-    createNameTerm(view, []).plan({ view, nowMs: 0, storedOf: () => undefined, isLost: () => false }),
+    createNamePlanner(view, []).plan({ view, nowMs: 0, storedOf: () => undefined, isLost: () => false }),
   )
   expect(plans.get('web')?.members).toHaveLength(count)
 })

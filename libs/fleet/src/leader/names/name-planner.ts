@@ -1,6 +1,6 @@
 /**
- * Presents the registry to `planName`, and tracks which names have to be planned again. It lasts for one unbroken time as
- * leader with a healthy store. Pure; time is an argument.
+ * Presents the registry to `planName`, and tracks which names have to be planned again. It lasts for at most one
+ * leadership. Pure; time is an argument.
  */
 import { unitStatusOf } from '@cluster/fleet-api/browser'
 import { getOrCreate, groupBy, SetMultimap } from '@cluster/prelude/internal'
@@ -22,7 +22,7 @@ import { unitOnMachine } from '../../registry/machine-view.ts'
 import { setOrDelete } from '../../registry/snapshot-map.ts'
 import { forEachYielding, type YieldingComputation } from '../../yielding.ts'
 
-export type NameTerm = ReturnType<typeof createNameTerm>
+export type NamePlanner = ReturnType<typeof createNamePlanner>
 
 type Input = {
   readonly view: ClusterView
@@ -35,8 +35,8 @@ type Input = {
 /** A registered machine publishes its states within 10 s, or marks itself as stale. After this time, no state is evidence. */
 const reportDueMs = 30_000
 
-/** Begins a term in which all names are due. The caller reports every later change to `note`. */
-export function createNameTerm(first: ClusterView, storedNames: readonly string[]) {
+/** Creates a planner for which all names are due. The caller reports every later change to `note`. */
+export function createNamePlanner(first: ClusterView, storedNames: readonly string[]) {
   /** The units with `Port=` and the unreadable ones: their ports, by the hash of the text. */
   const named = new Map<string, Map<string, readonly UnitPort[]>>()
   const unitsByName = new SetMultimap<string, string>()

@@ -6,12 +6,10 @@
  * @see docs/decisions/021-machines-that-see-their-slice.md
  */
 
-import { createTrigger, getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude/internal'
 import { groupOf } from '@cluster/rollout/internal'
-import type { ControllerContext } from '../../controller.ts'
 import { forEachLimited } from '../../for-each-limited.ts'
-import type { RegistryChange } from '../../observed-cluster.ts'
-import { runReconcileLoop } from '../../reconcile-loop.ts'
+import type { ObservedCluster, RegistryChange } from '../../observed-cluster.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { encodeMachineAssignment, type MachineAssignment } from '../../registry/codec.ts'
 import type { EngineWrites } from '../../registry/engine-writes.ts'
@@ -19,6 +17,7 @@ import { keyWakesWatcher } from '../../registry/keys.ts'
 import { unitOnMachine } from '../../registry/machine-view.ts'
 import { readyMembersOf, startAfterOf } from '../../registry/ready-members.ts'
 import { setOrDelete } from '../../registry/snapshot-map.ts'
+import type { LeaderContext, LeaderLoop } from '../context.ts'
 
 /** The revision of the last change of each unit and machine. One without an entry has not changed after `since`. */
 type Changes = {
@@ -46,38 +45,38 @@ const writesAtOnce = 16
 /** How often the leader checks that the store still has the per-machine unit lists (assignments) that it wrote. */
 const checkEveryMs = 60_000
 
-/** On the leader, keeps a list of units for each machine that watches only its own, until the signal fires. */
-export function runAssignmentWriter(context: ControllerContext, signal: AbortSignal): Promise<void> {
-  const { observed, events, clock, random } = context
-  const [{ machine }, registry] = [context.here, context.registry.engine]
-  const trigger = createTrigger(clock)
+/** Begins to track the revisions. The loop keeps a list of units for each machine that watches only its own. */
+export function createAssignmentWriter(observed: ObservedCluster): LeaderLoop {
   let revision = observed.view()?.revision ?? Number.POSITIVE_INFINITY
-  let changes = noChanges(revision)
+  const tracked = { changes: noChanges(revision), isDue: false }
+  let before: ClusterView | undefined
+  observed.onChange((change, view) => {
+    // This is the first view, or the store was restored to an older revision.
+    if (view.revision < revision) tracked.changes = noChanges(view.revision)
+    revision = view.revision
+    tracked.isDue = noteChanges(tracked.changes, change.resync ? newsOfResync(change, before, view) : change, view)
+    before = view
+  })
+  return (leader) => writeAssignments(leader, tracked)
+}
+
+/** @param tracked `isDue`: the latest change of the registry may change a list */
+function writeAssignments(leader: LeaderContext, tracked: { readonly changes: Changes; readonly isDue: boolean }) {
+  const { registry, clock, signal, reconcile } = leader
   let stored: Awaited<ReturnType<EngineWrites['readAssignments']>> = new Map()
   let checkAtMs = 0
-  let before: ClusterView | undefined
+  const onChange = ({ resync }: RegistryChange): boolean => {
+    if (resync) checkAtMs = 0
+    return resync || tracked.isDue
+  }
 
-  observed.onChange((change) => {
-    const view = observed.view()
-    if (view === undefined) return
-    // This is the first view, or the store was restored to an older revision.
-    if (view.revision < revision) changes = noChanges(view.revision)
-    revision = view.revision
-    if (change.resync || view.lease?.machine !== machine) checkAtMs = 0
-    const news = change.resync ? newsOfResync(change, before, view) : change
-    before = view
-    if (noteChanges(changes, news, view) || checkAtMs === 0) trigger.notify()
-  })
-
-  const round = async (): Promise<number> => {
-    const view = observed.view()
-    if (view?.lease?.machine !== machine) return checkEveryMs
+  const round = async (view: ClusterView): Promise<number> => {
     const startedMs = clock.monotonicMs()
-    const wanted = assignmentsOf(view, changes)
+    const wanted = assignmentsOf(view, tracked.changes)
     const busyMs = clock.monotonicMs() - startedMs
     if (wanted.size + stored.size === 0) return checkEveryMs
     if (startedMs >= checkAtMs) {
-      stored = await registry.readAssignments(signal)
+      stored = await registry.engine.readAssignments(signal)
       checkAtMs = startedMs + checkEveryMs
     }
     const due = [...new Set([...wanted.keys(), ...stored.keys()])].filter(
@@ -85,7 +84,7 @@ export function runAssignmentWriter(context: ControllerContext, signal: AbortSig
     )
     await forEachLimited(due, writesAtOnce, async (id) => {
       const value = wanted.get(id)
-      const written = await registry.swapAssignment(id, stored.get(id)?.revision, value, signal)
+      const written = await registry.engine.swapAssignment(id, stored.get(id)?.revision, value, signal)
       if (!written.ok) checkAtMs = 0
       else if (value === undefined) stored.delete(id)
       else stored.set(id, { value, revision: written.value })
@@ -94,7 +93,7 @@ export function runAssignmentWriter(context: ControllerContext, signal: AbortSig
     await clock.sleep(10 + Math.min(500, 4 * busyMs), signal)
     return checkAtMs === 0 ? 500 : checkEveryMs
   }
-  return runReconcileLoop({ trigger, round, onFailure: events.engineFailed, random }, signal)
+  return reconcile({ round, onChange })
 }
 
 /** A full re-read of the registry reports all keys and no deletions, so derive the real changes from the views. */

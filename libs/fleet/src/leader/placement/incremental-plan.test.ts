@@ -79,7 +79,7 @@ describe.each([
         const entries = new Map<Key, KvEntry>()
         const changed = new Set<Key>()
         const reader = createClusterViewReader(keyspace)
-        const held = createIncrementalPlan(policy)
+        let held = createIncrementalPlan(policy)
         let revision = 0
         const write = (key: Key, value: string | undefined): void => {
           revision++
@@ -94,7 +94,7 @@ describe.each([
           const view = how === 'reads-anew' ? reader.read(entries.values(), at) : reader.update(changed, entries, at)
           changed.clear()
           held.note(reader.takeChanged())
-          if (how === 'led-not') held.forget()
+          if (how === 'led-not') held = createIncrementalPlan(policy)
           const mayBeAlive = new Set(away.filter((each) => !view.machines.has(each)))
           const expected = inOrder(view, planCluster(schedulableClusterState(view, mayBeAlive), policy).tasks)
           held.look(view)

@@ -193,17 +193,6 @@ export function createIncrementalPlan(policy: Policy) {
       for (const { unit } of tasks) dirtyUnits.add(unit)
       return [...orphanTasks(now), ...tasks]
     },
-    /** Drops the planner, so that the next plan starts from scratch. */
-    forget(): void {
-      planner = undefined
-      view = undefined
-      told = new Map()
-      constraints = new Map()
-      places.clear()
-      unitsOn.clear()
-      dirtyMachines.clear()
-      dirtyUnits.clear()
-    },
   }
 }
 

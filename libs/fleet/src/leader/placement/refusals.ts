@@ -1,40 +1,29 @@
-/**
- * The leader notes the machines that refuse a unit because they have a unit of that name themselves. The engine then
- * moves the unit on. The note is stored, because the machine's report vanishes when the unit has left.
- */
-import { createTrigger } from '@cluster/prelude/internal'
-import type { ControllerContext } from '../../controller.ts'
-import { runReconcileLoop } from '../../reconcile-loop.ts'
+import type { RegistryChange } from '../../observed-cluster.ts'
+import type { ClusterView } from '../../registry/cluster-view.ts'
 import { isRefusedBy } from '../../registry/view-constraints.ts'
+import type { LeaderLoop } from '../context.ts'
 
 /** A name that so many machines refuse is probably taken on all, so the unit stays on the next one and shows the reason. */
 const refusalsMax = 8
 const refusalTtlSeconds = 3600
 const checkEveryMs = 60_000
 
-/** On the leader, stores the refusals until the signal fires. */
-export function runRefusalRecorder(context: ControllerContext, signal: AbortSignal): Promise<void> {
-  const { observed, registry, here, events, clock, random } = context
-  const trigger = createTrigger(clock)
-  /** Units that a machine may refuse. Followers collect them too, in case they become the leader. */
-  const suspects = new Set(observed.view()?.states.keys())
-  observed.onChange(({ keys }) => {
-    const view = observed.view()
-    if (view === undefined) return
+export const recordRefusals: LeaderLoop = ({ registry, signal, reconcile }, first) => {
+  /** Units that a machine may refuse. */
+  const suspects = new Set(first.states.keys())
+  const onChange = ({ keys }: RegistryChange, view: ClusterView): boolean => {
     for (const key of keys) {
       if (key.kind === 'unit-state' && isRefusedBy(view, key.unit, key.machine)) suspects.add(key.unit)
     }
-    if (suspects.size > 0) trigger.notify()
-  })
-  const round = async (): Promise<number> => {
-    const view = observed.view()
-    if (view === undefined) return checkEveryMs
+    return suspects.size > 0
+  }
+  const round = async (view: ClusterView): Promise<number> => {
     for (const name of [...suspects]) {
       const [machine = '', before] = [view.units.get(name)?.machine, view.records.refusals.get(name)]
       const known = before?.machines ?? []
       if (!isRefusedBy(view, name, machine) || known.includes(machine) || known.length >= refusalsMax)
         suspects.delete(name)
-      else if (view.lease?.machine === here.machine) {
+      else {
         const key = registry.engine.keys.refusals(name)
         await key.put(
           { machines: [...known, machine] },
@@ -44,5 +33,5 @@ export function runRefusalRecorder(context: ControllerContext, signal: AbortSign
     }
     return checkEveryMs
   }
-  return runReconcileLoop({ trigger, round, onFailure: events.engineFailed, random }, signal)
+  return reconcile({ round, onChange })
 }

@@ -1,11 +1,10 @@
 /** The leader's part of coordinated reboots. It runs in the rollout controller's loop, so steps and reboots share one view of each budget. */
 import type { FleetStoreMember } from '@cluster/fleet-api'
-import type { Revision } from '@cluster/kv'
 import { SetMultimap } from '@cluster/prelude/internal'
 import { planReboots, type RebootObservation, type RebootWrite, type Round } from '@cluster/rollout'
-import { activeRescheduleBrake } from '../../api/brake.ts'
-import type { ControllerContext } from '../../controller.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
+import { activeRescheduleBrake } from '../../registry/cluster-view.ts'
+import type { LeaderContext } from '../context.ts'
 import { locateStoreMembers } from './store-members.ts'
 
 /** Timers and the health of the store change without an event, so a reboot that is under way is planned this often. */
@@ -14,9 +13,9 @@ const replanMs = 1000
 const membersMaxAgeMs = 1500
 const never = Number.POSITIVE_INFINITY
 
-/** @param notify asks the loop for another round */
-export function createRebootLeader(context: ControllerContext, notify: () => void) {
-  const { config, registry, eventWriter, events, clock, listStoreMembers } = context
+/** The returned function plans and writes, and resolves to the time until the next call is due. */
+export function createRebootCoordinator(leader: LeaderContext) {
+  const { config, registry, eventWriter, events, clock, listStoreMembers, signal } = leader
   /** The last answer. `members` is `undefined` if the request failed. */
   let answer: { readonly members: readonly FleetStoreMember[] | undefined; readonly atMs: number } | undefined
   let asking: object | undefined
@@ -30,7 +29,7 @@ export function createRebootLeader(context: ControllerContext, notify: () => voi
       .catch(() => undefined)
       .then((members) => {
         if (asking === request) [answer, asking] = [{ members, atMs: clock.monotonicMs() }, undefined]
-        notify()
+        leader.wake()
       })
   }
 
@@ -52,33 +51,24 @@ export function createRebootLeader(context: ControllerContext, notify: () => voi
     return isComplete ? writes : undefined
   }
 
-  return {
-    /**
-     * Plans and writes. Resolves to the revision of the last write, and to the time until the next call is due.
-     * @param mayWrite whether this machine still leads
-     */
-    async round(view: ClusterView, roundOf: () => Round, mayWrite: () => boolean, signal: AbortSignal) {
-      const { rebootRequest, rebootSlots } = view.records
-      const startMs = clock.monotonicMs()
-      let revision: Revision | undefined
-      if (rebootRequest.size + rebootSlots.size === 0) return { revision, waitMs: never }
-      if (startMs < notBeforeMs) return { revision, waitMs: notBeforeMs - startMs }
-      const writes = plan(view, roundOf())
-      // In a large, busy cluster the plans take at most a fifth of the time.
-      notBeforeMs = startMs + 5 * (clock.monotonicMs() - startMs)
-      for (const write of writes ?? []) {
-        // What was known of the store before a machine's change of state must not decide the next one.
-        if (write.events.some(({ kind }) => kind !== 'reboot-waits')) [answer, asking] = [undefined, undefined]
-        const written = mayWrite() ? await registry.reboots.execute(write, signal) : undefined
-        if (written === undefined) break
-        revision = written
-        for (const { machine, ...event } of write.events) {
-          events.rebootChanged({ machine, ...event })
-          eventWriter.record({ subjectKind: 'machine', subject: machine }, { atMs: clock.nowMs(), ...event })
-        }
+  return async (view: ClusterView, roundOf: () => Round): Promise<number> => {
+    const { rebootRequest, rebootSlots } = view.records
+    const startMs = clock.monotonicMs()
+    if (rebootRequest.size + rebootSlots.size === 0) return never
+    if (startMs < notBeforeMs) return notBeforeMs - startMs
+    const writes = plan(view, roundOf())
+    // In a large, busy cluster the plans take at most a fifth of the time.
+    notBeforeMs = startMs + 5 * (clock.monotonicMs() - startMs)
+    for (const write of writes ?? []) {
+      // What was known of the store before a machine's change of state must not decide the next one.
+      if (write.events.some(({ kind }) => kind !== 'reboot-waits')) [answer, asking] = [undefined, undefined]
+      if ((await registry.reboots.execute(write, signal)) === undefined) break
+      for (const { machine, ...event } of write.events) {
+        events.rebootChanged({ machine, ...event })
+        eventWriter.record({ subjectKind: 'machine', subject: machine }, { atMs: clock.nowMs(), ...event })
       }
-      return { revision, waitMs: rebootSlots.size > 0 || writes?.length !== 0 ? replanMs : never }
-    },
+    }
+    return rebootSlots.size > 0 || writes?.length !== 0 ? replanMs : never
   }
 }
 

@@ -3,40 +3,34 @@
  * a spare that never gets ready is gone by the time an operator looks.
  */
 import type { UpdateFailure, Write } from '@cluster/rollout'
-import type { ControllerContext } from '../../controller.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { sanitizeLine } from '../../registry/stored-value.ts'
+import type { LeaderContext } from '../context.ts'
 
 const lines = 5
 /** The rollback waits for the log, so a machine that does not answer must not take long. */
 const timeoutMs = 1500
 
 /** The write with the log in its new failure. Any other write, and one whose log cannot be read, is returned as it is. */
-export async function withLogTail(
-  context: ControllerContext,
-  view: ClusterView,
-  write: Write,
-  signal: AbortSignal,
-): Promise<Write> {
+export async function withLogTail(context: LeaderContext, view: ClusterView, write: Write): Promise<Write> {
   if (write.kind !== 'application' || write.after === undefined) return write
   const { before, after } = write
   const [last, earlier] = [after.revisions.at(-1), after.revisions.slice(0, -1)]
   if (after.rollbackFailure !== undefined && before.rollbackFailure === undefined) {
     return {
       ...write,
-      after: { ...after, rollbackFailure: await complete(context, view, after.rollbackFailure, signal) },
+      after: { ...after, rollbackFailure: await complete(context, view, after.rollbackFailure) },
     }
   }
   if (last?.failure === undefined || before.revisions.at(-1)?.failure !== undefined) return write
-  const failure = await complete(context, view, last.failure, signal)
+  const failure = await complete(context, view, last.failure)
   return { ...write, after: { ...after, revisions: [...earlier, { ...last, failure }] } }
 }
 
 async function complete(
-  { logs, clock }: ControllerContext,
+  { logs, clock, signal }: LeaderContext,
   { states }: ClusterView,
   failure: UpdateFailure,
-  signal: AbortSignal,
 ): Promise<UpdateFailure> {
   const { unit, machine } = failure
   const report = states.get(unit)?.get(machine ?? '')?.report

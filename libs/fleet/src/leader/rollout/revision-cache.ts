@@ -1,30 +1,29 @@
 /** Reads the revisions that the applications need, in the background, so that one slow read holds up no other plan. */
 import type { Revision } from '@cluster/rollout'
 import { activeRecords } from '@cluster/rollout/internal'
-import type { ControllerContext } from '../../controller.ts'
 import { decodeRevision } from '../../registry/application-codecs.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
+import type { LeaderContext } from '../context.ts'
 
 const retryMs = 5000
 
 /** @param onRead called with the application's name when a read has ended, and when one that has failed is due again */
 export function createRevisionCache(
-  { registry, events, clock }: ControllerContext,
+  { registry, events, clock, signal }: LeaderContext,
   onRead: (application: string) => void,
 ) {
   const known = new Map<string, Revision>()
   /** By application and SHA-256. A read that has failed stays here until it may be repeated. */
   const reads = new Map<string, { hasFailed: boolean; done?: Promise<void> }>()
-  const closed = new AbortController()
 
   async function read(application: string, sha256: string): Promise<boolean> {
     try {
-      const bytes = await registry.engine.keys.blob(sha256).get(closed.signal)
+      const bytes = await registry.engine.keys.blob(sha256).get(signal)
       const revision = bytes && decodeRevision(bytes)
       if (revision?.ok) known.set(sha256, revision.value)
       else events.revisionMissing({ application, sha256 })
     } catch (error) {
-      if (!closed.signal.aborted) events.rolloutFailed(error, { application })
+      if (!signal.aborted) events.rolloutFailed(error, { application })
     }
     return known.has(sha256)
   }
@@ -35,7 +34,7 @@ export function createRevisionCache(
       if (!isRead) {
         state.hasFailed = true
         onRead(application)
-        await clock.sleep(retryMs, closed.signal)
+        await clock.sleep(retryMs, signal)
       }
       reads.delete(id)
       onRead(application)
@@ -60,10 +59,7 @@ export function createRevisionCache(
       )
       return states.some(({ hasFailed }) => !hasFailed)
     },
-    /** Ends all reads. */
-    async close(): Promise<void> {
-      closed.abort()
-      await Promise.all(Array.from(reads.values(), ({ done }) => done))
-    },
+    /** Resolves when all reads have ended. The end of the leadership cancels them. */
+    idle: () => Promise.all(Array.from(reads.values(), ({ done }) => done)),
   }
 }

@@ -1,6 +1,6 @@
 /**
- * A term is an unbroken time as leader with a healthy store. Timers and indexes last for one term, so deadlines begin again
- * under a new leader and after an outage. Pure; time is an argument.
+ * Plans the applications and groups that are due. Its timers and indexes last for at most one leadership, so deadlines
+ * begin again under a new leader and after an outage. Pure; time is an argument.
  */
 import { planApplication, planGroup, type Revision, type Round, type Timers, type Write } from '@cluster/rollout'
 import type { Policy } from '@cluster/scheduler'
@@ -9,7 +9,7 @@ import { forEachYielding, type YieldingComputation } from '../../yielding.ts'
 import { createAgenda, nameOfScope, type Scope } from './agenda.ts'
 import { createObservation, type Topic } from './observation.ts'
 
-export type RolloutTermOptions = {
+export type RolloutPlannerOptions = {
   readonly policy: Policy
   readonly revisions: {
     readonly get: (sha256: string) => Revision | undefined
@@ -24,17 +24,15 @@ export type RolloutTermOptions = {
   readonly onFailure: (error: unknown, fields: { readonly scope: Scope }) => void
 }
 
-export type RolloutTerm = ReturnType<typeof createRolloutTerm>
-
 const never = Number.POSITIVE_INFINITY
 const retryMs = 30_000
 /** Planning this many small scopes takes a few milliseconds. */
 const scopesPerYield = 128
 
-/** Begins a term. The caller reports every later change to `agenda.note`. */
-export function createRolloutTerm(
+/** Creates a planner for which everything is due. The caller reports every later change to `agenda.note`. */
+export function createRolloutPlanner(
   first: ClusterView,
-  { policy, revisions, lossConfirmedAtMs, machineTtlMs, onFailure }: RolloutTermOptions,
+  { policy, revisions, lossConfirmedAtMs, machineTtlMs, onFailure }: RolloutPlannerOptions,
 ) {
   const agenda = createAgenda(first)
   const timers: Timers = new Map()

@@ -1,16 +1,16 @@
 /** The leader's loop that encrypts the secrets of each unit to its machine, and deletes the grant when the unit has left. */
 import { err, isClusterError, ok, type Result } from '@cluster/prelude'
-import { createTrigger, getOrCreate } from '@cluster/prelude/internal'
+import { getOrCreate } from '@cluster/prelude/internal'
 import { missingApiMetadata } from '@cluster/scheduler/internal'
-import type { ControllerContext } from '../../controller.ts'
 import { forEachLimited } from '../../for-each-limited.ts'
-import { runReconcileLoop } from '../../reconcile-loop.ts'
+import type { RegistryChange } from '../../observed-cluster.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { type StoredGrant, summarizeGrant } from '../../registry/grant-store.ts'
 import { keyWakesWatcher } from '../../registry/keys.ts'
 import { type Grant, type GrantRefusal, grant as grantCodec } from '../../registry/secret-codecs.ts'
 import { livingKeepers } from '../../secrets/keepers.ts'
 import type { OpenedSecret, SecretProblem } from '../../secrets/vault.ts'
+import type { LeaderContext, LeaderLoop } from '../context.ts'
 import { grantId, type SecretSet, type WantedGrant, wantedGrants } from './grant-plan.ts'
 
 /** A round writes so many grants and then plans again, so that a failover never waits behind a thousand others. */
@@ -26,10 +26,9 @@ const auditEveryMs = 60_000
 /** The values of a set. The error is `undefined` while another keeper has yet to hand the key over. */
 type OpenedSet = Result<readonly (OpenedSecret & { readonly name: string })[], GrantRefusal | undefined>
 
-/** On the leader, keeps the grants until the signal fires. It does nothing in a cluster that never had a secret. */
-export function runGrantWriter(context: ControllerContext, signal: AbortSignal): Promise<void> {
-  const { observed, registry, here, policy, events, clock, random } = context
-  const trigger = createTrigger(clock)
+/** Keeps the grants. It does nothing in a cluster that never had a secret. */
+export const writeGrants: LeaderLoop = (context) => {
+  const { registry, here, policy, events, clock, signal } = context
   let stored = new Map<string, StoredGrant>()
   let wanted: ReadonlyMap<string, WantedGrant> | undefined
   let checkAtMs = 0
@@ -40,14 +39,14 @@ export function runGrantWriter(context: ControllerContext, signal: AbortSignal):
   const audited = new Set<string>()
   let auditAgainAtMs = 0
 
-  observed.onChange(({ keys, resync }) => {
-    if (resync || observed.view()?.lease?.machine !== here.machine) checkAtMs = 0
+  function onChange({ keys, resync }: RegistryChange): boolean {
+    if (resync) checkAtMs = 0
     const matters = (key: (typeof keys)[number]): boolean =>
       keyWakesWatcher(key, 'engine') || ['owner', 'machine-text', 'secrets-changed'].includes(key.kind)
-    if (!resync && !keys.some(matters)) return
+    if (!resync && !keys.some(matters)) return false
     wanted = undefined
-    trigger.notify()
-  })
+    return true
+  }
 
   async function swap(machine: string, sha256: string, grant: Grant | undefined): Promise<void> {
     const id = grantId(machine, sha256)
@@ -67,7 +66,7 @@ export function runGrantWriter(context: ControllerContext, signal: AbortSignal):
       await registry.grants.record(machine, { application, name, version }, signal)
     })
     audit(machine, set)
-    await swap(machine, sha256, { ...grant, application })
+    await swap(machine, sha256, grant)
   }
 
   function audit(machine: string, { sha256, application, secrets }: SecretSet): void {
@@ -82,24 +81,11 @@ export function runGrantWriter(context: ControllerContext, signal: AbortSignal):
     context.audit?.({ user: here.machine, method: 'PUT', path, change, status: 200, rule: 'the leader grants secrets' })
   }
 
-  /** Records some of the grants that a leader without a history has written. Returns whether there were any. */
-  async function recordOldGrants(plan: ReadonlyMap<string, WantedGrant>): Promise<boolean> {
-    const old = [...stored].flatMap(([id, { application, names, refusal }]) =>
-      application === undefined && refusal === undefined && names.length > 0 ? (plan.get(id) ?? []) : [],
-    )
-    await forEachLimited(old.slice(0, writesPerRound), writesAtOnce, async (one) => {
-      const grant = await registry.grants.read(one.machine, one.set.sha256, signal)
-      if (grant === undefined) checkAtMs = 0
-      else await give(one, grant)
-    })
-    return old.length > 0
-  }
-
   /** The grant for a machine, a refusal, or `undefined` if it is too early to say. */
   async function seal(view: ClusterView, { machine, set }: WantedGrant, recipient: string, opened: OpenedSet) {
     const refuse = (refusal: GrantRefusal | undefined): Grant | undefined =>
       refusal && { recipient, values: [], refusal }
-    if (!opened.ok || context.age === undefined) return refuse(opened.ok ? undefined : opened.error)
+    if (!opened.ok || context.vault === undefined) return refuse(opened.ok ? undefined : opened.error)
     const values: Grant['values'][number][] = []
     for (const { name, value, only } of opened.value) {
       // The text repeats `only`, but the secret's own record decides.
@@ -109,7 +95,7 @@ export function runGrantWriter(context: ControllerContext, signal: AbortSignal):
         return refuse({ text, hint: `fleetctl machine label ${machine} ${missing}` })
       }
       // A stolen agent may publish a recipient that is no key. That must not hold up the grants of other machines.
-      const sealed = await context.age.cipher.encrypt(value, [recipient]).catch(() => undefined)
+      const sealed = await context.vault.cipher.encrypt(value, [recipient]).catch(() => undefined)
       if (sealed === undefined) return refuse(invalidRecipient)
       values.push({ name, sealed })
     }
@@ -117,9 +103,8 @@ export function runGrantWriter(context: ControllerContext, signal: AbortSignal):
     return grantCodec.decode(grantCodec.encode(grant)).ok ? grant : refuse(notStored('it has more than 1 MiB'))
   }
 
-  async function round(): Promise<number> {
-    const view = observed.view()
-    if (view?.lease?.machine !== here.machine || view.records.secretsChanged.size === 0) return checkEveryMs
+  async function round(view: ClusterView): Promise<number> {
+    if (view.records.secretsChanged.size === 0) return checkEveryMs
     wanted ??= wantedGrants(view, policy)
     const plan = wanted
     if (clock.monotonicMs() >= checkAtMs) {
@@ -147,7 +132,7 @@ export function runGrantWriter(context: ControllerContext, signal: AbortSignal):
     const opened = new Map<string, Promise<OpenedSet>>()
     await forEachLimited(batch, writesAtOnce, async ([id, one]) => {
       const { machine, set, recipient = '' } = one
-      const values = await getOrCreate(opened, set.sha256, () => openSet(context, view, set, signal))
+      const values = await getOrCreate(opened, set.sha256, () => openSet(context, view, set))
       const [grant, before] = [await seal(view, one, recipient, values), stored.get(id)]
       if (grant === undefined || grant.refusal !== undefined) tried.add(id)
       const isRepeated = before?.recipient === recipient && before.refusal?.text === grant?.refusal?.text
@@ -161,17 +146,16 @@ export function runGrantWriter(context: ControllerContext, signal: AbortSignal):
       })
     })
     await forEachLimited(obsolete, writesAtOnce, ({ machine, sha256 }) => swap(machine, sha256, undefined))
-    if (batch.length + obsolete.length > 0 || (await recordOldGrants(plan))) return 1
+    if (batch.length + obsolete.length > 0) return 1
     return tried.size > 0 ? retryAtMs - clock.monotonicMs() : checkEveryMs
   }
-  return runReconcileLoop({ trigger, round, onFailure: events.grantsFailed, random }, signal)
+  return context.reconcile({ round, onChange, onFailure: events.grantsFailed })
 }
 
 async function openSet(
-  { vault, registry }: ControllerContext,
+  { vault, registry, signal }: LeaderContext,
   view: ClusterView,
   { application, secrets }: SecretSet,
-  signal: AbortSignal,
 ): Promise<OpenedSet> {
   const values: (OpenedSecret & { readonly name: string })[] = []
   for (const { name, version = 0 } of secrets) {

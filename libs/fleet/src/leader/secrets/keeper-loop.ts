@@ -1,10 +1,10 @@
 /**
- * The loop of a keeper. Each one registers itself, the living one with the smallest ID hands the cluster's key on, and the
- * leader deletes values that are no longer in use and encrypts the others to the newest key. Without `secret init`, it
- * neither reads nor writes.
+ * The loops of keepers. Each one registers itself, the living one with the smallest ID hands the cluster's key on, and the
+ * leader deletes values that are no longer in use and encrypts the others to the newest key. Without `secret init`, they
+ * neither read nor write.
  */
 import { createTrigger } from '@cluster/prelude/internal'
-import type { ControllerContext } from '../../controller.ts'
+import type { RegistryChange } from '../../observed-cluster.ts'
 import { runReconcileLoop } from '../../reconcile-loop.ts'
 import type { ClusterView } from '../../registry/cluster-view.ts'
 import { engineVersion } from '../../registry/codec.ts'
@@ -14,8 +14,9 @@ import { deleteVersions, listVersions, withSecret } from '../../registry/secret-
 import { livingKeepers, registerKeeper, removeAbsentKeepers, sealKey, withNewestKey } from '../../secrets/keepers.ts'
 import type { Vault } from '../../secrets/vault.ts'
 import { effectiveVersions, isSettled, secretsInUse } from '../../secrets/versions.ts'
+import type { CandidateContext, LeaderContext, LeaderLoop } from '../context.ts'
 
-type KeeperContext = ControllerContext & { readonly vault: Vault }
+type KeeperContext = Pick<CandidateContext, 'registry' | 'events'> & { readonly vault: Vault }
 
 /** Catches up on a change that a crash has kept from being announced, and on the loss of the keeper that hands on. */
 const checkEveryMs = 30_000
@@ -24,21 +25,14 @@ const recheckMs = 2000
 /** A value whose writer has not finished for this long is deleted. */
 const pendingMsMax = 10 * 60_000
 
-/** Runs until the signal fires. */
-export async function runKeeperLoop({ vault, ...rest }: ControllerContext, signal: AbortSignal): Promise<void> {
+/** Runs on every machine that may lead, until the signal fires. */
+export async function runKeeperLoop(context: CandidateContext, signal: AbortSignal): Promise<void> {
+  const { observed, registry, vault, events, clock, random } = context
   if (vault === undefined) return
-  const context = { ...rest, vault }
-  const { observed, registry, here, events, clock, random } = context
   const trigger = createTrigger(clock)
-  const isLeader = (): boolean => observed.view()?.lease?.machine === here.machine
-  let wasLeader = false
   observed.onChange(({ keys, resync }) => {
-    const has = (kind: string): boolean => keys.some((key) => key.kind === kind)
-    if (resync || has('secrets-changed') || (isLeader() && (!wasLeader || has('application')))) trigger.notify()
-    wasLeader = isLeader()
+    if (resync || keys.some(({ kind }) => kind === 'secrets-changed')) trigger.notify()
   })
-  const collect = createValueCollector(context)
-
   const round = async (): Promise<number> => {
     const view = observed.view()
     // A higher version also stands for a migration, whose copy must not miss a write.
@@ -47,12 +41,27 @@ export async function runKeeperLoop({ vault, ...rest }: ControllerContext, signa
     await registerKeeper({ store: registry.secrets, vault }, signal)
     const record = await registry.secrets.readKey(signal)
     // The write is announced, which starts the next round.
-    if (record !== undefined && (await handOver(context, record, view, signal))) return recheckMs
+    if (record !== undefined && (await handOver({ ...context, vault }, record, view, signal))) return recheckMs
+    return checkEveryMs
+  }
+  await runReconcileLoop({ trigger, round, onFailure: events.secretsFailed, random }, signal)
+}
+
+/** Deletes the values that are no longer in use, and encrypts the others to the newest key. */
+export const maintainSecretValues: LeaderLoop = async (leader) => {
+  const { registry, vault, events, signal } = leader
+  if (vault === undefined) return
+  const collect = createValueCollector(leader)
+  const onChange = ({ keys, resync }: RegistryChange): boolean =>
+    resync || keys.some(({ kind }) => kind === 'secrets-changed' || kind === 'application')
+  const round = async (view: ClusterView): Promise<number> => {
+    if (!view.records.secretsChanged.has('')) return checkEveryMs
+    const record = await registry.secrets.readKey(signal)
     let isDone = true
-    for (const application of isLeader() ? await registry.secrets.listApplications(signal) : []) {
+    for (const application of await registry.secrets.listApplications(signal)) {
       try {
         if (!(await collect(application, signal))) isDone = false
-        if (record !== undefined) await reencrypt(context, application, record, signal)
+        if (record !== undefined) await reencrypt({ ...leader, vault }, application, record, signal)
       } catch (error) {
         // A damaged index must not hold up the other applications.
         if (!signal.aborted) events.secretsFailed(error, { application })
@@ -60,7 +69,7 @@ export async function runKeeperLoop({ vault, ...rest }: ControllerContext, signa
     }
     return isDone ? checkEveryMs : recheckMs
   }
-  await runReconcileLoop({ trigger, round, onFailure: events.secretsFailed, random }, signal)
+  await leader.reconcile({ round, onChange, onFailure: events.secretsFailed })
 }
 
 /** Encrypts the key to the present keepers, and follows a new backup key. Returns whether `record` is out of date now. */
@@ -81,7 +90,7 @@ async function handOver(context: KeeperContext, record: SecretKeyEntry, view: Cl
 }
 
 /** The function deletes an application's values that are not in use, and returns false if it is worth calling again soon. */
-function createValueCollector({ registry, observed, events, eventWriter, clock }: KeeperContext) {
+function createValueCollector({ registry, observed, events, eventWriter, clock }: LeaderContext) {
   const pendingSinceMs = new Map<string, number>()
   return async (application: string, signal: AbortSignal): Promise<boolean> => {
     if ((await registry.secrets.readIndex(application, signal)).every(isSettled)) return true

@@ -1,0 +1,27 @@
+import type { HealthProber, UnitManager } from '@cluster/unit-manager'
+import type { DaemonContext, LocalMachineIdentity, MachineRebooter, MachineShutdown } from '../controller.ts'
+import type { ObservedCluster } from '../observed-cluster.ts'
+import type { Checkpointer, CheckpointStorage } from './checkpoint.ts'
+import type { MachineAndBootId } from './ended-runs.ts'
+import type { FileSetStorage } from './file-sets.ts'
+import type { Registration } from './registration.ts'
+import type { SystemdStateCache } from './runtime-cache.ts'
+import type { SecretSets } from './secret-sets.ts'
+
+/** The dependencies of the controllers that every machine runs. */
+export type AgentContext = DaemonContext & {
+  /** This machine. Its metadata can change at run time. */
+  readonly machine: () => LocalMachineIdentity & { readonly bootId: string; readonly publicIp: string }
+  readonly here: MachineAndBootId
+  readonly observed: Pick<ObservedCluster, 'view' | 'onChange' | 'wrote' | 'heardAtMs'>
+  readonly zoneFile?: CheckpointStorage | undefined
+  readonly registration: Registration
+  readonly units: UnitManager
+  readonly prober: HealthProber
+  readonly fileSetStorage?: FileSetStorage | undefined
+  readonly secretSets: SecretSets
+  readonly shutdown?: MachineShutdown | undefined
+  readonly rebooter: MachineRebooter
+  readonly runtimeCache: SystemdStateCache
+  readonly checkpointer: Checkpointer
+}
