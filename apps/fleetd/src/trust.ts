@@ -13,7 +13,7 @@ import { splitApiPrefix } from '@cluster/kv-client/internal'
 import type { StoreMembersApi } from '@cluster/kv-server'
 import { readCertificate } from '@cluster/pki'
 import { describeError } from '@cluster/prelude'
-import { ipAddressScope } from '@cluster/prelude/internal'
+import { hasCause, ipAddressScope } from '@cluster/prelude/internal'
 import { systemClock as clock, systemRandom as random } from '@cluster/prelude/system'
 import { defaultNetworkPrefix } from '@cluster/subnet/internal'
 import {
@@ -237,7 +237,7 @@ async function serveJoinPort(
 }
 
 function explainLostAddress(error: unknown): never {
-  if (!describeError(error).join().includes('EADDRNOTAVAIL')) throw error
+  if (!hasCause(error, 'EADDRNOTAVAIL')) throw error
   throw badConfigError(
     `this machine does not have the address with which it is a member: ${describeError(error)[0]}`,
     'if its address has changed permanently: fleetctl machine readdress',

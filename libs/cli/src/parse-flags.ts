@@ -132,7 +132,7 @@ function unknownFlag(flags: Flags, argument: string): FlagError {
 export function describeFlagError(error: FlagError): UsageError {
   switch (error.kind) {
     case 'unknown':
-      return { message: `unknown flag: ${error.typed}`, suggestions: error.suggestions }
+      return { message: `unknown flag: ${error.typed}`, unknownFlag: error.typed, suggestions: error.suggestions }
     case 'no-value':
       return { message: `--${error.flag} needs a value` }
     case 'bad-value':

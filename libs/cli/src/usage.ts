@@ -6,6 +6,8 @@ import type { Io } from './io.ts'
 export type UsageError = {
   /** For example `unknown flag: --nosuch`. */
   readonly message: string
+  /** The flag as it was typed, if the mistake is that no such flag exists. */
+  readonly unknownFlag?: string
   /** Words that the user may have meant, closest first. */
   readonly suggestions?: readonly string[]
 }

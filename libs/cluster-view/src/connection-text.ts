@@ -1,5 +1,3 @@
-/** The state of the connection in words. */
-import { storeReasonPrefix } from '@cluster/fleet-api/internal'
 import type { Connection } from './connection.ts'
 import { formatAge } from './format-age.ts'
 import { toSentence } from './text.ts'
@@ -27,7 +25,7 @@ export function describeConnectionProblem(connection: Extract<Connection, { line
     detail: lines
       .flatMap((text) => text.split('\n'))
       .filter(Boolean)
-      .map((line) => toSentence(line.replace(storeReasonPrefix, '')))
+      .map(toSentence)
       .join(' '),
   }
 }

@@ -3,9 +3,9 @@ import { expect, it } from 'vitest'
 import { describeReadError } from './read-error.ts'
 
 const id = 'a'.repeat(32)
-const answered = (code: FleetApiError['code'], status: number, message: string, hint?: string) =>
+const answered = (code: FleetApiError['code'], status: number, message: string, hint?: string, cause?: string) =>
   new FleetApiError(code, `GET /fleet/v1/x at m1: HTTP ${status}: ${message}`, {
-    answer: { status, message, body: '', reasons: hint?.split('\n') ?? [] },
+    answer: { status, message, body: '', code: cause, reasons: hint?.split('\n') ?? [] },
     hint,
   })
 
@@ -15,7 +15,7 @@ it.each([
     ['This cannot be read while the store is unavailable.'],
   ],
   [
-    answered('fleet-api/server-failed', 500, '', 'its store: no answer'),
+    answered('fleet-api/server-failed', 500, '', 'no answer', 'kv/timeout'),
     ['This cannot be read while the store is unavailable.'],
   ],
   [answered('fleet-api/refused', 409, `machine ${id} does not answer`), ['Machine m2 does not answer.']],

@@ -1,14 +1,12 @@
 /** Why a view could not read its data, for a person who did not make the request. */
 import { isFleetApiError } from '@cluster/fleet-api/browser'
-import { storeReasonPrefix } from '@cluster/fleet-api/internal'
 import { describeError } from '@cluster/prelude'
 import type { Cluster } from './cluster.ts'
 import { toSentence } from './text.ts'
 
 /** Whether fleetd answers and cannot use its store. Until it has given the store up, it says so in an HTTP 500. */
 export const isStoreAway = (error: unknown): boolean =>
-  isFleetApiError(error) &&
-  (error.code === 'fleet-api/unavailable' || error.answer?.reasons?.[0]?.startsWith(storeReasonPrefix) === true)
+  isFleetApiError(error) && (error.code === 'fleet-api/unavailable' || error.answer?.code?.startsWith('kv/') === true)
 
 /** Sentences with fleetd's own message in place of the method, path and status, and with machines by name. */
 export function describeReadError(error: unknown, cluster: Pick<Cluster, 'withLabels'> | undefined): readonly string[] {

@@ -61,6 +61,9 @@ export type {
   WhatIfQuestion,
   WhatIfResult,
 } from './schema.ts'
+
+import { errorCodeHeader } from './warning.ts'
+
 export type { FleetSecrets } from './secret-routes.ts'
 export {
   describeUnitStatus,
@@ -116,7 +119,12 @@ export function createFetchFleetClient({
         if (isStream && answer.status === 200 && answer.body !== null) {
           return { status: 200, body: '', stream: chunksOf(answer.body, signal), warnings }
         }
-        return { status: answer.status, body: await answer.text(), warnings }
+        return {
+          status: answer.status,
+          body: await answer.text(),
+          warnings,
+          errorCode: answer.headers.get(errorCodeHeader) ?? undefined,
+        }
       } catch (cause) {
         throw asApiError(cause, signal)
       }

@@ -1,6 +1,14 @@
 /** The client for Node: HTTP over unix sockets and TCP, with a timeout on every wait. */
 
-import { type ClientTls, createHttpClient, decodedBody, type HttpClient, HttpError, readText } from '@cluster/http'
+import {
+  type ClientTls,
+  createHttpClient,
+  decodedBody,
+  getHeader,
+  type HttpClient,
+  HttpError,
+  readText,
+} from '@cluster/http'
 import { systemErrorCode } from '@cluster/http/internal'
 import { createFleetClient, type FleetClient, type FleetClientOptions } from './client.ts'
 import { defaultEndpoint } from './defaults.ts'
@@ -8,7 +16,7 @@ import { type FleetEndpoint, parseEndpoint } from './endpoint.ts'
 import { FleetApiError, type FleetApiErrorCode, wrongPortHint, wrongServerHint } from './errors.ts'
 import { withRequestLog } from './request-log.ts'
 import type { FleetTransport } from './transport.ts'
-import { decodeWarningHeader } from './warning.ts'
+import { decodeWarningHeader, errorCodeHeader } from './warning.ts'
 
 /** The options of every client for Node. */
 export type ConnectionOptions = FleetClientOptions & {
@@ -114,6 +122,7 @@ const httpTransport =
       return {
         status: answer.status,
         body: await readText(decodedBody(answer), { sizeBytesMax: answerBytesMax }),
+        errorCode: getHeader(answer.headers, errorCodeHeader),
         warnings: answer.headers.flatMap(([name, value]) =>
           name.toLowerCase() === 'warning' ? decodeWarningHeader(value) : [],
         ),

@@ -36,6 +36,8 @@ export type FleetErrorResponse = {
   readonly message: string
   /** The daemon's diagnosis, from its `Warning` headers. An original fleetd sends none. */
   readonly reasons?: readonly string[]
+  /** The code of that diagnosis, such as `kv/timeout`. */
+  readonly code?: string | undefined
 }
 
 /** A request to a fleet daemon failed. `answer` is set if the daemon sent an error response. */

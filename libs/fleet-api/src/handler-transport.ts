@@ -1,7 +1,7 @@
 /** A transport without a network: it calls the API's HTTP handler in the same process. */
 import type { Handler, HttpBody } from '@cluster/http'
 import type { FleetTransport } from './transport.ts'
-import { decodeWarningHeader } from './warning.ts'
+import { decodeWarningHeader, errorCodeHeader } from './warning.ts'
 
 /** Creates a transport that calls the handler directly. Requests have full access, as if from the unix socket. */
 export const createInProcessTransport =
@@ -25,7 +25,7 @@ export const createInProcessTransport =
     const decoder = new TextDecoder()
     let text = ''
     for await (const chunk of stream) text += decoder.decode(chunk, { stream: true })
-    return { status, body: text, warnings }
+    return { status, body: text, warnings, errorCode: headers.find(([name]) => name === errorCodeHeader)?.[1] }
   }
 
 async function* chunksOf(body: HttpBody): AsyncGenerator<Uint8Array> {

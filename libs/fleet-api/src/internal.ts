@@ -38,6 +38,6 @@ export {
 export { agentUnitReportSchema, toApiUnitExplanation } from './schema.ts'
 export { decodeAgentUnitReport, encodeAgentUnitReport, renderError, renderServerSentEvent } from './server-codec.ts'
 export type { FleetTransport } from './transport.ts'
-export { encodeWarningHeader, storeReasonPrefix } from './warning.ts'
+export { encodeWarningHeader, errorCodeHeader } from './warning.ts'
 export type { ServerEvent } from './watch-schema.ts'
 export { decode as decodeWire, encode as encodeWire } from './wire.ts'

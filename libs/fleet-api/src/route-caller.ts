@@ -138,15 +138,22 @@ const invalidAnswer = (place: string, endpoint: string, found: string, cause?: u
 const isFromStore = ({ status, body }: Pick<FleetResponse, 'status' | 'body'>): boolean =>
   status === 404 && body.startsWith('404 page not found')
 
-function failure(place: string, endpoint: string, { status, body, warnings }: FleetResponse): FleetApiError {
+function failure(place: string, endpoint: string, { status, body, warnings, errorCode }: FleetResponse): FleetApiError {
   const message = messageOf(body)
-  const answer = { status, body: body.slice(0, 4096), message, reasons: warnings.flatMap((text) => text.split('\n')) }
+  const answer = {
+    status,
+    body: body.slice(0, 4096),
+    message,
+    code: errorCode,
+    reasons: warnings.flatMap((text) => text.split('\n')),
+  }
   const error = (code: FleetApiErrorCode, hint: string | undefined): FleetApiError =>
     new FleetApiError(code, `${place}: HTTP ${status}${message === '' ? '' : `: ${message}`}`, { answer, hint })
   const wrongServer = isFromStore({ status, body }) ? storeEndpointHint(endpoint) : wrongServerHint(endpoint)
   if (status < 400) return error('fleet-api/invalid-answer', wrongServer)
   // A listener that refuses a Host or an Origin answers in plain text, with the remedy in the second line.
-  if (body.startsWith('403 Forbidden: ')) return error('fleet-api/refused', body.split('\n')[1]?.slice(0, 500))
+  if (status === 403 && message === '' && body.startsWith('403 '))
+    return error('fleet-api/refused', body.split('\n')[1]?.slice(0, 500))
   // The proxy of `fleetctl console` cannot reach fleetd.
   if (status === 502 && message !== '')
     return new FleetApiError('fleet-api/unreachable', message, { answer, hint: warnings.join('\n') })

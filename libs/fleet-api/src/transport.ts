@@ -31,6 +31,8 @@ export type FleetResponse = {
   readonly raw?: { readonly endpoint: string; readonly headers: HttpHeaders } | undefined
   /** Texts of `Warning` headers with code 299, decoded. */
   readonly warnings: readonly string[]
+  /** The value of `Fleet-Error-Code`. */
+  readonly errorCode?: string | undefined
 }
 
 /**

@@ -3,8 +3,8 @@
  * original clients expect them.
  */
 
-/** Begins the reason of an HTTP 500 that the store has caused. */
-export const storeReasonPrefix = 'its store: '
+/** The header with the code of the error behind an HTTP 500 or 503, such as `kv/timeout`. */
+export const errorCodeHeader = 'Fleet-Error-Code'
 
 /** The header's value: `299 fleetd "TEXT"`, ASCII only. */
 export function encodeWarningHeader(text: string): string {

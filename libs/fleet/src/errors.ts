@@ -4,6 +4,8 @@ import { ClusterError } from '@cluster/prelude'
 export type FleetErrorCode =
   /** Another live machine uses the same machine ID. */
   | 'fleet/machine-id-in-use'
+  /** The registry has a key with this machine's ID, which may be from an earlier run. */
+  | 'fleet/machine-key-exists'
   /** The unit's object or text in the registry cannot be decoded. */
   | 'fleet/unreadable-unit'
   /** The key of an application cannot be decoded. */

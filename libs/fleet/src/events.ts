@@ -6,6 +6,7 @@ import { createLogLimiter } from '@cluster/prelude/internal'
 import type { RebootEvent, Step } from '@cluster/rollout'
 import { describeStepCause } from '@cluster/rollout'
 import type { EngineTask, MachineTask } from '@cluster/scheduler'
+import { describeTaskReason } from '@cluster/scheduler'
 import { migrationEngineVersion } from './registry/codec.ts'
 
 /** The audit record of a request that made a change or was denied, or of a grant of secrets. */
@@ -31,7 +32,9 @@ const unitLinesMax = 20
 const dataRightHint = "if the store has users, give fleetd's user the right to read and write PREFIX-data/"
 
 const errorFields = (error: unknown) => ({
-  error: describeError(error).join(': ').replaceAll('.: ', ': '),
+  error: describeError(error)
+    .map((line) => line.replace(/\.$/, ''))
+    .join(': '),
   ...(isClusterError(error) ? { code: error.code } : {}),
 })
 
@@ -151,7 +154,8 @@ export function createFleetEvents(log: Logger, meter: Meter, clock: Clock) {
     },
     engineTask(task: EngineTask): void {
       tasks.add({ type: task.kind })
-      const { unit, machine, reason } = task
+      const { unit, machine } = task
+      const reason = describeTaskReason(task.reason)
       log.info(task.kind === 'schedule' ? 'unit placed' : 'unit taken from its machine', { unit, machine, reason })
     },
     engineTaskConflicted(task: EngineTask): void {

@@ -53,3 +53,7 @@ function messageOf(error: unknown): string {
   if (error instanceof AggregateError && error.message === '') return error.errors.map(messageOf).join('; ')
   return error instanceof Error ? error.message : String(error)
 }
+
+/** Whether the error, or an error in its chain of causes, has one of these codes: ours, or those of the system. */
+export const hasCause = (error: unknown, ...codes: readonly string[]): boolean =>
+  error instanceof Error && (('code' in error && codes.includes(String(error.code))) || hasCause(error.cause, ...codes))

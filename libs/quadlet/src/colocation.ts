@@ -98,13 +98,13 @@ const areDifferentMachines = (one: string | undefined, other: string | undefined
  * in a `.volume` file says that the data in that volume may be left behind.
  */
 export function findStickyUnits(units: readonly FolderUnit[]): ReadonlySet<string> {
-  const volumes = new Map(units.map((unit) => [`volume ${createdResourceName(unit.options, 'volume')}`, unit]))
+  const volumes = new Map(units.map((unit) => [createdResourceName(unit.options, 'volume'), unit]))
   const sticky = new Set<string>()
   for (const unit of units) {
-    const data = findLocalData(unit.options).filter(({ text }) => stickyOf(volumes.get(text)) !== false)
-    if (!(stickyOf(unit) ?? data.some(({ text }) => volumes.get(text) !== unit))) continue
+    const data = findLocalData(unit.options).filter(({ source = '' }) => stickyOf(volumes.get(source)) !== false)
+    if (!(stickyOf(unit) ?? data.some(({ source = '' }) => volumes.get(source) !== unit))) continue
     sticky.add(unit.name)
-    for (const volume of data.flatMap(({ text }) => volumes.get(text) ?? [])) sticky.add(volume.name)
+    for (const volume of data.flatMap(({ source = '' }) => volumes.get(source) ?? [])) sticky.add(volume.name)
   }
   return sticky
 }

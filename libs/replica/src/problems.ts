@@ -59,7 +59,7 @@ export class HealthProblemTracker {
       problem.secondsLeft -= 1
       if (problem.secondsLeft > 0) continue
       this.#open.delete(topic)
-      this.#log.info('a problem is over', { problem: problem.text.replace(/: .*/, '') })
+      this.#log.info('a problem is over', { problem: problem.text })
     }
   }
 }

@@ -1,5 +1,6 @@
 /** The input and output types of the planners. They are plain values, which the caller builds from the registry. */
 import type { FleetRequirements } from '@cluster/unit-file'
+import type { TaskReason } from './rules/reason.ts'
 
 /** All valid target states. */
 export const targetStates = ['inactive', 'loaded', 'launched'] as const
@@ -128,7 +129,7 @@ export type EngineTask = {
   readonly kind: 'schedule' | 'unschedule'
   readonly unit: string
   readonly machine: string
-  readonly reason: string
+  readonly reason: TaskReason
 }
 
 /** The state that the agent has brought a unit to. systemd's own state may differ. */

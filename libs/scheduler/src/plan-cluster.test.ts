@@ -131,7 +131,9 @@ describe('checkPlan', () => {
     ],
   }
   const rules = (kind: 'schedule' | 'unschedule', name: string, on: string): readonly string[] =>
-    checkPlan(state, [{ kind, unit: name, machine: on, reason: '' }], defaultPolicy).map(({ rule }) => rule)
+    checkPlan(state, [{ kind, unit: name, machine: on, reason: { kind: 'inactive' } }], defaultPolicy).map(
+      ({ rule }) => rule,
+    )
 
   it.each([
     ['schedule', 'c.service', 'm1', []],

@@ -39,7 +39,7 @@ const task = (kind: EngineTask['kind'], unit: string, machine: string): EngineTa
   kind,
   unit,
   machine,
-  reason: '',
+  reason: { kind: 'inactive' },
 })
 const put = (state: ClusterState, ...units: readonly Unit[]): ClusterState => {
   const names = new Set(units.map(({ name }) => name))

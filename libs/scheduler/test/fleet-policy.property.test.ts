@@ -1,4 +1,11 @@
-import { applyTasks, type ClusterState, computeTargetUnits, fleetPolicy, planCluster } from '@cluster/scheduler'
+import {
+  applyTasks,
+  type ClusterState,
+  computeTargetUnits,
+  describeTaskReason,
+  fleetPolicy,
+  planCluster,
+} from '@cluster/scheduler'
 import { sampleSize } from '@cluster/testing/support/sample-size'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
@@ -18,7 +25,7 @@ it('plans what fleet plans, round after round', () => {
       let state = start
       for (let round = 0; round < 5; round++) {
         const { tasks } = planCluster(state, fleetPolicy)
-        expect(tasks).toEqual(naiveRound(state))
+        expect(tasks.map((task) => ({ ...task, reason: describeTaskReason(task.reason) }))).toEqual(naiveRound(state))
         state = applyTasks(state, tasks)
       }
     }),

@@ -5,17 +5,18 @@
 import type { ClusterState, EngineTask, Machine, Unit } from '@cluster/scheduler'
 import { matchGlob } from '@cluster/unit-file/internal'
 
+type LoggedTask = Omit<EngineTask, 'reason'> & { readonly reason: string }
 type Jobs = Map<string, { readonly unit: Unit; target: string | undefined }>
 type View = { readonly machine: Machine; readonly units: readonly Unit[] }
 type Ability = { readonly able: 'yes' | 'no' | 'replace'; readonly text: string; readonly other?: string }
 
-export function naiveRound(state: ClusterState): readonly EngineTask[] {
+export function naiveRound(state: ClusterState): readonly LoggedTask[] {
   const sorted = byName(state.units)
   const jobs: Jobs = new Map(
     sorted.flatMap((unit) => (unit.requirements.global ? [] : [[unit.name, { unit, target: unit.machine }]])),
   )
   const views = (): readonly View[] => machineViews(state, jobs)
-  const tasks: EngineTask[] = []
+  const tasks: LoggedTask[] = []
 
   for (const [name, job] of jobs) {
     if (job.target === undefined) continue

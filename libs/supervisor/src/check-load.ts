@@ -30,13 +30,17 @@ export function validateUnitForLoad(name: string, file: LoadableUnit, specifiers
     )
   }
   const isRunnable = evaluateUnit(file.text, { unitName: name, specifiers }).loadState === 'loaded'
-  const { refusals, warnings } = checkUnitOptionSupport(name, file.text, createUserGroupValidator(name, specifiers))
+  const { refusals, refusedLine, warnings } = checkUnitOptionSupport(
+    name,
+    file.text,
+    createUserGroupValidator(name, specifiers),
+  )
   // An invalid service is not refused here: as with systemd, the load succeeds and its LoadState shows the error.
   if (refusals.length > 0 && (isRunnable || unitTypeOf(name) !== 'service')) {
-    throw unitRefusedError(
-      `load of ${name}: ${refusals.join('; ')}`,
-      'fix the unit, or run it on a machine with systemd',
-    )
+    throw new SystemdError('systemd/refused', refusals.join('; '), {
+      hint: 'fix the unit, or run it on a machine with systemd',
+      unsupported: { line: refusedLine },
+    })
   }
   return warnings
 }

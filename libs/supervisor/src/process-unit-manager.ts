@@ -387,8 +387,8 @@ const codes: readonly SystemdErrorCode[] = [
   'systemd/host',
 ]
 
-const errorOf = ({ code, message, hint }: WireError): SystemdError =>
-  new SystemdError(codes.find((known) => known === code) ?? 'systemd/unavailable', message, { hint })
+const errorOf = ({ code, message, ...options }: WireError): SystemdError =>
+  new SystemdError(codes.find((known) => known === code) ?? 'systemd/unavailable', message, options)
 
 async function openSocket(directory: string): Promise<Socket | undefined> {
   const { path, close } = openSocketPath(directory)

@@ -164,7 +164,8 @@ function requireVersion(version: number, directory: string): void {
 function wireErrorOf(error: unknown): WireError {
   if (isClusterError(error)) {
     const message = describeError(error).filter((line) => line !== error.hint)
-    return { code: error.code, message: message.join(': '), hint: error.hint }
+    const unsupported = error instanceof SystemdError ? error.unsupported : undefined
+    return { code: error.code, message: message.join(': '), hint: error.hint, unsupported }
   }
   return { code: 'systemd/unavailable', message: error instanceof Error ? error.message : String(error) }
 }

@@ -114,6 +114,8 @@ const remedyFor = (key: string): string =>
 export type UnitOptionSupportReport = {
   /** Each message names an option, its line and the remedy. If there are none, the unit is accepted. */
   readonly refusals: readonly string[]
+  /** The number of the first line that is refused. */
+  readonly refusedLine?: number | undefined
   readonly warnings: readonly string[]
 }
 
@@ -136,6 +138,7 @@ export function checkUnitOptionSupport(
   }
   const refusals: string[] = []
   const warnings: string[] = []
+  let refusedLine: number | undefined
   for (const event of readSections({ text }, unitType).events) {
     if (event.kind !== 'assignment') continue
     const { section, key, value, line } = event.assignment
@@ -153,6 +156,7 @@ export function checkUnitOptionSupport(
     else if (!isHonoured && !silent[section]?.has(key) && refusedValues[`${section}.${key}`] === undefined) {
       refusals.push(`${place} is not supported without systemd: ${remedyFor(key)}`)
     }
+    if (refusals.length > 0) refusedLine ??= line
   }
-  return { refusals, warnings }
+  return { refusals, refusedLine, warnings }
 }

@@ -55,7 +55,14 @@ const replySchema = v.object({
   /** Why the command of a health check failed. */
   probeFailure: v.optional(v.string()),
   warnings: v.optional(v.pipe(v.array(v.string()), v.readonly())),
-  error: v.optional(v.object({ code: v.string(), message: v.string(), hint: v.optional(v.string()) })),
+  error: v.optional(
+    v.object({
+      code: v.string(),
+      message: v.string(),
+      hint: v.optional(v.string()),
+      unsupported: v.optional(v.object({ line: v.optional(v.number()) })),
+    }),
+  ),
 })
 
 /** The supervisor's unsolicited message that units have changed. */

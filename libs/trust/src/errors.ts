@@ -4,7 +4,7 @@ import { ClusterError } from '@cluster/prelude'
 export type TrustErrorCode =
   /** The machine has no certificate, or one that was issued for another machine ID. */
   | 'trust/not-joined'
-  /** The join endpoint is not the one that the token names, refused the request, or cannot be reached in both directions. */
+  /** The join endpoint is not the one that the token names, has failed, or cannot be reached in both directions. */
   | 'trust/join-failed'
   /** The CA does not do what was asked: the token is not valid, the machine is unknown, or its ID is taken. */
   | 'trust/refused'

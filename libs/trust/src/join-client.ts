@@ -4,6 +4,7 @@ import { createHttpClient, fetchServerCertificates, readText } from '@cluster/ht
 import { probeTcpPort, urlHostname } from '@cluster/http/internal'
 import { readCertificate } from '@cluster/pki'
 import { describeError, isClusterError } from '@cluster/prelude'
+import { hasCause } from '@cluster/prelude/internal'
 import type * as v from 'valibot'
 import { TrustError } from './errors.ts'
 import {
@@ -35,7 +36,7 @@ export type JoinTarget = Pick<JoinToken, 'url' | 'fingerprints'> & {
  * Exchanges a token and a certificate request for the machine's credentials. The secret is sent only to a server whose
  * certificate was issued by a CA that the token names.
  *
- * @throws `trust/join-failed`; `trust/key-refused` if a request with a new key may succeed
+ * @throws `trust/join-failed`; `trust/refused`; `trust/key-refused` if a request with a new key may succeed
  */
 export const joinCluster = (target: JoinTarget, request: Omit<JoinRequest, 'secret'>): Promise<JoinResponse> =>
   post(target, joinPath, request, joinResponseSchema)
@@ -44,7 +45,7 @@ export const joinCluster = (target: JoinTarget, request: Omit<JoinRequest, 'secr
  * Checks the network between this machine and every member that is up, without using up the token. The members' ports are
  * dialled from here, and each member dials `ports`, on which the caller must listen.
  *
- * @throws `trust/join-failed`, which names each blocked port and its direction
+ * @throws `trust/join-failed`, which names each blocked port and its direction; `trust/refused`
  */
 export async function checkJoinNetwork(target: JoinTarget, ports: readonly number[]): Promise<JoinCheck> {
   const first = await post(target, checkPath, { ports }, checkResponseSchema)
@@ -76,7 +77,7 @@ export async function checkJoinNetwork(target: JoinTarget, ports: readonly numbe
   )
 }
 
-/** The address from which this machine reaches the cluster, and the members. @throws `trust/join-failed` */
+/** The address from which this machine reaches the cluster, and the members. @throws `trust/join-failed`, `trust/refused` */
 export const askJoinEndpoint = (target: JoinTarget): Promise<JoinCheck> =>
   post(target, checkPath, { ports: [] }, checkResponseSchema)
 
@@ -84,13 +85,12 @@ async function post<Value>(target: JoinTarget, path: string, request: object, sc
   const { url } = target
   const { status, text } = await exchange(target, path, request).catch((cause: unknown) => {
     if (!isClusterError(cause) || !cause.code.startsWith('http/')) throw cause
-    const details = describeError(cause).join('; ')
-    if (/expired|not yet valid|valid from/.test(details))
+    if (hasCause(cause, 'CERT_HAS_EXPIRED', 'CERT_NOT_YET_VALID'))
       throw failure(
         `${url} cannot be reached: ${cause.message}`,
         `check the clock of this machine, which says ${new Date().toISOString()}: timedatectl set-ntp true`,
       )
-    if (cause.code === 'http/tls') throw failure(details, 'make a token on another member')
+    if (cause.code === 'http/tls') throw failure(describeError(cause).join('; '), 'make a token on another member')
     throw failure(
       `${url} cannot be reached: ${cause.message}`,
       `check that fleetd runs there, and that a firewall lets TCP port ${new URL(url).port} through; or make a token on another member`,
@@ -98,7 +98,8 @@ async function post<Value>(target: JoinTarget, path: string, request: object, sc
   })
   if (status >= 300) {
     const [reason = '', ...hints] = text.trim().split('\n')
-    const code = status === keyRefusedStatus ? 'trust/key-refused' : 'trust/join-failed'
+    const code =
+      status === keyRefusedStatus ? 'trust/key-refused' : status === 403 ? 'trust/refused' : 'trust/join-failed'
     throw new TrustError(code, `${url} refuses (HTTP ${status}): ${reason}`, { hint: hints.join('; ') || undefined })
   }
   const response = parseRecord(schema, text)

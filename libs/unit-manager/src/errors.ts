@@ -1,5 +1,5 @@
 /** Errors thrown by every implementation of `UnitManager`. */
-import { ClusterError } from '@cluster/prelude'
+import { ClusterError, type ClusterErrorOptions, isClusterError } from '@cluster/prelude'
 
 /** The codes of `SystemdError`. */
 export type SystemdErrorCode =
@@ -23,6 +23,17 @@ export type SystemdErrorCode =
 /** The error that every `UnitManager` throws, also one that does not use systemd. Recognise it by its code. */
 export class SystemdError extends ClusterError<SystemdErrorCode> {
   override readonly name = 'SystemdError'
+  /** Set if the unit was refused because it needs systemd, with the number of the first line that does. */
+  readonly unsupported: { readonly line?: number | undefined } | undefined
+
+  constructor(
+    code: SystemdErrorCode,
+    message: string,
+    options: ClusterErrorOptions & Partial<Pick<SystemdError, 'unsupported'>> = {},
+  ) {
+    super(code, message, options)
+    this.unsupported = options.unsupported
+  }
 }
 
 /**
@@ -43,3 +54,7 @@ export const unitNameTakenError = (name: string, path: string | undefined): Syst
           : `give your unit another name, or stop ${name} there, remove what generates it, and run "systemctl daemon-reload"`,
     },
   )
+
+/** Whether the error is a `SystemdError`, also one from another copy of this package. */
+export const isSystemdError = (error: unknown): error is SystemdError =>
+  isClusterError(error) && error.code.startsWith('systemd/')

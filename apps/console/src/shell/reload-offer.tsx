@@ -4,8 +4,6 @@ import { useEffect, useState } from 'react'
 import { Icon } from '../ui/icon.tsx'
 import { Headline, Page } from '../ui/page.tsx'
 
-const loadFailure = 'A part of the console could not be loaded'
-
 /** A banner that offers to reload, once fleetd has another version than at first, or a file could not be loaded. */
 export function ReloadOffer({ version }: { readonly version: string | undefined }) {
   const [first, setFirst] = useState(version)
@@ -15,7 +13,7 @@ export function ReloadOffer({ version }: { readonly version: string | undefined 
     const note = (event: VitePreloadErrorEvent): void => {
       // The router reloads the page without asking if it recognises the browser's message. While fleetd is down, that
       // would replace the last picture by an error page.
-      event.payload.message = loadFailure
+      event.payload.message = 'fleetd may have been upgraded, or may be down.'
       setHasFailed(true)
     }
     addEventListener('vite:preloadError', note)
@@ -28,7 +26,9 @@ export function ReloadOffer({ version }: { readonly version: string | undefined 
       <Icon name="progress" />
       <p>
         <b role="alert">
-          {isUpgraded ? `fleetd is now version ${version}, and this page is of ${first}.` : `${loadFailure}.`}
+          {isUpgraded
+            ? `fleetd is now version ${version}, and this page is of ${first}.`
+            : 'A part of the console could not be loaded.'}
         </b>{' '}
         Drafts in the editor are kept.
       </p>
@@ -40,15 +40,7 @@ export function ReloadOffer({ version }: { readonly version: string | undefined 
 /** Takes the place of a screen that could not be loaded, or has crashed. */
 export const ScreenError = ({ error }: ErrorComponentProps) => (
   <Page title="Error" command="fleetctl status">
-    <Headline
-      detail={
-        error instanceof Error && error.message !== loadFailure
-          ? error.message
-          : 'fleetd may have been upgraded, or may be down.'
-      }
-    >
-      This screen cannot be shown
-    </Headline>
+    <Headline detail={error instanceof Error ? error.message : String(error)}>This screen cannot be shown</Headline>
     <div>
       <ReloadButton />
     </div>

@@ -3,8 +3,9 @@
 import { exitCodes, isInterruption, renderLines } from '@cluster/cli'
 import { catchUnsupportedRoute, isFleetApiError } from '@cluster/fleet-api'
 import { ClusterError, describeError, err, isClusterError, ok, type Result } from '@cluster/prelude'
-import { escapeControlCharacters } from '@cluster/prelude/internal'
+import { escapeControlCharacters, hasCause } from '@cluster/prelude/internal'
 import type { SourceProblem } from '@cluster/rollout'
+
 import type { CommandContext } from '../context.ts'
 
 type FleetctlErrorCode =
@@ -52,10 +53,11 @@ type Failure = {
 export function describeFailure(error: unknown): Failure {
   if (isInterruption(error)) throw error
   if (isFleetApiError(error) && error.answer !== undefined) {
-    const { status, message, reasons = [] } = error.answer
+    const { status, message, code, reasons = [] } = error.answer
     if (status >= 500) {
       const [first = message] = reasons
-      const said = `fleetd cannot do it now (HTTP ${status})${first === '' ? '' : `: ${first}`}`
+      const source = code?.startsWith('kv/') ? 'its store: ' : ''
+      const said = `fleetd cannot do it now (HTTP ${status})${first === '' ? '' : `: ${source}${first}`}`
       return { message: said, more: reasons.length > 0 || error.hint === undefined ? reasons.slice(1) : [error.hint] }
     }
     const said =
@@ -63,12 +65,11 @@ export function describeFailure(error: unknown): Failure {
     return { message: said, more: error.hint === undefined ? [] : [error.hint] }
   }
   const [message = 'unknown error', ...more] = describeError(error)
-  return { message, more: more.filter((line, index) => !isSaid(line, more[index - 1])) }
+  return { message, more: hasCause(error, 'http/failed') ? more : more.filter((line) => !systemError.test(line)) }
 }
 
-/** Whether a raw system error (`connect ENOENT …`) only repeats the explanation on the previous line. */
-const isSaid = (line: string, before: string | undefined): boolean =>
-  /^(connect|read|write) E[A-Z]+\b/.test(line) && before?.endsWith(' failed') === false
+/** Node's own wording only repeats our explanation, which every code but `http/failed` has. */
+const systemError = /^(connect|read|write) E[A-Z]+\b/
 
 type Output = Pick<CommandContext, 'io'>
 

@@ -112,14 +112,14 @@ async function refuseOtherStore(machine: ThisMachine): Promise<void> {
 export async function refuseKeptOutClone({ fleetd }: ThisMachine, signal: AbortSignal): Promise<void> {
   // Without the check, this would start fleetd by its socket.
   if (!(await fleetd.succeeds('is-active', 'fleetd.service'))) return
-  const reasons = await fleetd.ask((fleet) =>
+  const answer = await fleetd.ask((fleet) =>
     fleet.engine(signal).then(
       () => undefined,
-      (error: unknown) => (isFleetApiError(error) ? error.answer?.reasons : undefined),
+      (error: unknown) => (isFleetApiError(error) ? error.answer : undefined),
     ),
   )
-  const [reason = '', ...remedy] = reasons ?? []
-  if (remedy.some((line) => line.includes(newMachineIdCommand))) throw nothingChanged(reason, remedy.join('; '))
+  const [reason = '', ...remedy] = answer?.reasons ?? []
+  if (answer?.code === 'fleet/machine-id-in-use') throw nothingChanged(reason, remedy.join('; '))
 }
 
 /** False on a new machine, and on a clone that has been given an ID of its own. */

@@ -56,7 +56,7 @@ async function recertify(
     try {
       return await obtainCertificate(machine, { url: joinUrlBeside(peer), fingerprints, localAddress })
     } catch (error) {
-      if (!isClusterError(error) || error.message.includes('HTTP 403')) throw error
+      if (!isClusterError(error) || error.code === 'trust/refused') throw error
       failures.push(describeError(error)[0] ?? '')
     }
   }

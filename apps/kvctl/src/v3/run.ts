@@ -27,7 +27,8 @@ export async function runV3(argv: readonly string[], system: SystemAdapters): Pr
   if (parsed.kind === 'help' && parsed.command !== undefined) return printHelp(parsed.command)
   if (parsed.kind === 'usage-error') {
     const { command, error } = parsed
-    const text = `Error: ${error.message.replace(/^unknown flag: -(\w)$/, "unknown shorthand flag: '$1' in -$1")}\n`
+    const [flag, letter] = /^-(\w)$/.exec(error.unknownFlag ?? '') ?? []
+    const text = `Error: ${flag ? `unknown shorthand flag: '${letter}' in ${flag}` : error.message}\n`
     if (command === undefined) return fail(`${text}Run 'etcdctl --help' for usage.\n${text}`)
     printHelp(command)
     // etcdctl treats an unknown subcommand as a request for help.

@@ -83,7 +83,7 @@ export async function readClusterFacts(context: OpsContext): Promise<ClusterFact
     secrets,
   ] = await Promise.all([
     Promise.all([fleet.listMachines(signal), fleet.listUnits(signal), fleet.listStates({}, signal)]).catch(
-      (error: unknown) => (store === undefined ? Promise.reject(error) : note(listsSubject, error)),
+      (error: unknown) => (store === undefined ? Promise.reject(error) : { error }),
     ),
     ask('the machines that are down', fleet.listKnownMachines(signal)),
     ask("the engine's leader", fleet.engine(signal)),
@@ -95,7 +95,10 @@ export async function readClusterFacts(context: OpsContext): Promise<ClusterFact
     ask('the steps', fleet.listSteps(signal)),
     ask('the secrets', fleet.listSecrets(signal)),
   ])
-  if (lists === undefined) return { store, unanswered: unanswered.filter(({ subject }) => subject === listsSubject) }
+  if ('error' in lists) {
+    note('the machines and units', lists.error)
+    return { store, unanswered: unanswered.slice(-1) }
+  }
   const [listed, units, states] = lists
   const machines = machinesById(listed)
   const nowMs = clock.nowMs()
@@ -117,8 +120,6 @@ export async function readClusterFacts(context: OpsContext): Promise<ClusterFact
     unanswered,
   }
 }
-
-const listsSubject = 'the machines and units'
 
 /** fleetd answers 404 for a store that has no members. */
 function undefinedIfNotFound(error: unknown): undefined {

@@ -255,7 +255,7 @@ function idInUse(ownId: string, found: KvEntry | undefined, expiresInMs: number 
     ? new FleetError('fleet/machine-id-in-use', `another live machine${at} uses the machine ID ${ownId}`, {
         hint: `if it is the copy, give this machine an ID of its own and reboot it: ${newMachineIdCommand}`,
       })
-    : new FleetError('fleet/machine-id-in-use', `a key of machine ${ownId}${at} exists in the registry`, {
+    : new FleetError('fleet/machine-key-exists', `a key of machine ${ownId}${at} exists in the registry`, {
         hint: `if it is from an earlier run of this daemon, it expires within ${Math.round(expiresInMs / 1000)} s`,
       })
 }

@@ -59,7 +59,7 @@ export function createUnitStateReporter(here: MachineAndBootId, logTails: LogTai
     const log = logTails.of(unit, invocationId, `${runtime.hash} ${order}`)
     if (log === undefined) return undefined
     if (log.length === 0) return { reason }
-    return { reason: { ...(diagnosed ? explainContainerError(unit, text, diagnosed, log) : reason), log } }
+    return { reason: { ...(diagnosed ? explainContainerError(unit, text, diagnosed, log, exit) : reason), log } }
   }
 
   /** The state to publish for a unit. As in fleet, there is none while its file cannot be read. */

@@ -60,7 +60,12 @@ export function createStepRunner(options: StepRunnerOptions) {
   }
   const backOffUnit = (step: AgentStep, error: unknown, view: ClusterView, nowMs: number): BackOff | undefined => {
     const { unit } = step
-    const reason = diagnoseError(unit, view.units.get(unit)?.text ?? '', error)
+    const reason = diagnoseError(
+      unit,
+      view.units.get(unit)?.text ?? '',
+      error,
+      step.kind === 'stop' || step.kind === 'unload' ? 'stop' : 'start',
+    )
     const target = unitHashAndTarget(view, unit)
     return managed.dispatch(unit, { type: 'step-failed', step, reason, target, nowMs, jitter: random.next() }).backOff
   }

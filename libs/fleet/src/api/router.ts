@@ -8,10 +8,10 @@ import {
   decodeWire,
   defaultBodyBytesMax,
   encodeWarningHeader,
+  errorCodeHeader,
   type Route,
   type RoutePermission,
   routes,
-  storeReasonPrefix,
 } from '@cluster/fleet-api/internal'
 import { cleanGoPath, renderGoRedirect } from '@cluster/go-text'
 import {
@@ -358,11 +358,13 @@ function failed(error: unknown, { method, path, signal }: HttpRequest, events: A
   return errorResponse(errorReply(500, '', reasonHeader(error)))
 }
 
-/** The bodies of 500 and 503 are those of the original, so the reason travels in a `Warning` header. */
+/** The bodies of 500 and 503 are those of the original, so the reason and its code travel in headers. */
 function reasonHeader(error: unknown): HttpHeaders {
   if (!isClusterError(error)) return []
-  const reason = describeError(error).join('\n')
-  return [['Warning', encodeWarningHeader(error.code.startsWith('kv/') ? storeReasonPrefix + reason : reason)]]
+  return [
+    ['Warning', encodeWarningHeader(describeError(error).join('\n'))],
+    [errorCodeHeader, error.code],
+  ]
 }
 
 function redirect({ method, query }: HttpRequest, clean: string): HttpResponse {

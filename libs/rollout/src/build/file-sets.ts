@@ -91,7 +91,9 @@ type FileContext = {
  */
 export function attachFiles(drafts: readonly Draft[], context: FileContext): readonly Draft[] {
   const data = drafts.flatMap(({ options }) =>
-    findLocalData(options).flatMap(({ text }) => localPathsOf({ text: text.replaceAll(' ', '\\x20') }, context.place)),
+    findLocalData(options).flatMap(({ source = '' }) =>
+      localPathsOf({ text: source.replaceAll(' ', '\\x20') }, context.place),
+    ),
   )
   const isData = (path: string): boolean => data.some((each) => isWithin(path, each))
   return drafts.map((draft) => withFileSet(draft, isData, context))

@@ -258,7 +258,7 @@ function sharedData(unit: Draft, all: readonly Draft[]): readonly string[] {
     !/%|^\/etc\//.test(source) && [` ${source}:`, ` ${source}/`, `=${source},`].some((word) => text.includes(word))
   return all
     .filter((other) => other !== unit && isQuadletFile(other.path) && findStickyUnits([other]).size > 0)
-    .filter(({ options }) => findLocalData(options).some(({ text }) => isMounted(text.replace(/^volume /, ''))))
+    .filter(({ options }) => findLocalData(options).some(({ source }) => source !== undefined && isMounted(source)))
     .map(({ name }) => name)
 }
 

@@ -185,9 +185,9 @@ function situationOf(planner: Planner, unit: Unit, { from, verdicts, drained }: 
     return { kind: 'waiting', lost: machine }
   }
   const planned = planner.firstPlan.tasks.find((task) => task.unit === unit.name)?.reason
-  const reason = from !== undefined && drained.includes(from) ? `${from} is drained` : planned
+  const reason = from !== undefined && drained.includes(from) ? ({ kind: 'drained', machine: from } as const) : planned
   if (machine === undefined) return { kind: 'waiting', from, reason: from === undefined ? undefined : reason }
-  return { kind: 'about-to-move', machine, from, reason: reason ?? '' }
+  return { kind: 'about-to-move', machine, from, reason }
 }
 
 function whyNotWanted(unit: Unit): 'inactive' | 'target-state-missing' | 'target-state-unknown' {

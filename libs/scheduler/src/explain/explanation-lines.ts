@@ -1,6 +1,7 @@
 /** Renders verdicts and explanations as text. */
 
 import type { MissingMetadata } from '../rules/metadata.ts'
+import { describeTaskReason, type TaskReason } from '../rules/reason.ts'
 import { shortageText, shortText } from '../rules/resources.ts'
 import type { PlacementVerdict } from '../rules/verdict.ts'
 import type { Explanation, MachineOfPeerState } from './explanation.ts'
@@ -133,14 +134,14 @@ function headLine({ unit, situation, targetState, machines, home }: Facts, reboo
     case 'about-to-move':
       return situation.from === undefined
         ? `${unit}: will be placed on ${situation.machine}`
-        : `${unit}: will move from ${situation.from} to ${situation.machine}: ${situation.reason}`
+        : `${unit}: will move from ${situation.from} to ${situation.machine}${because(situation.reason)}`
     case 'waiting': {
       const { from, reason, lost } = situation
       const goesOn =
         lost === undefined
           ? ''
           : `; it stays assigned to ${lost}, which is ${rebooting.includes(lost) ? 'rebooting' : 'gone'}`
-      const left = from === undefined ? goesOn : `; it leaves ${from}: ${reason ?? ''}`
+      const left = from === undefined ? goesOn : `; it leaves ${from}${because(reason)}`
       if (machineCount === 0) return `${unit}: waits, there is no machine${left}`
       const able = machines.filter(({ verdict }) => verdict.kind === 'fits' || verdict.kind === 'replace').length
       // A unit can be unplaced although a machine fits only under fleet's policy, which plans one round at a time.
@@ -169,3 +170,5 @@ function cycleLine(cycle: readonly string[] = []): readonly string[] {
   const path = [...cycle, cycle[0]].join(' -> ')
   return [`MachineOf forms a cycle, so none can be first: ${path}; take one of them out`]
 }
+
+const because = (reason: TaskReason | undefined): string => (reason ? `: ${describeTaskReason(reason)}` : '')

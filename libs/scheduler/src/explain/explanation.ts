@@ -1,5 +1,6 @@
 /** The types that `explain` returns. */
 import type { TargetState, UnitConstraints } from '../model.ts'
+import type { TaskReason } from '../rules/reason.ts'
 import type { PlannerOptions } from '../rules/rule.ts'
 import type { MachineVerdict, PlacementVerdict } from '../rules/verdict.ts'
 import type { DecidingUnitFileLine, UnitTextLookup } from './rule-line.ts'
@@ -25,7 +26,7 @@ export type PlacementStatus =
       readonly kind: 'about-to-move'
       readonly machine: string
       readonly from?: string | undefined
-      readonly reason: string
+      readonly reason?: TaskReason | undefined
     }
   /**
    * No machine can run the unit. `from`: the machine that the next plan takes it off. `lost`: the lost machine that it
@@ -34,7 +35,7 @@ export type PlacementStatus =
   | {
       readonly kind: 'waiting'
       readonly from?: string | undefined
-      readonly reason?: string | undefined
+      readonly reason?: TaskReason | undefined
       readonly lost?: string | undefined
     }
 

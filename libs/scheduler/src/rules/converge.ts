@@ -8,6 +8,7 @@ import { moveRequestedUnits } from './move.ts'
 import { selectMachine } from './place.ts'
 import { conflictVerdict, evictingConflict, findMissingMachineOfPeer, unmetRequirement } from './placement-rules.ts'
 import { displaceReplacedUnits, isPending, unscheduleReason } from './plan-round.ts'
+import type { TaskReason } from './reason.ts'
 import { scheduleReason, unableToRunReason } from './reason.ts'
 import { moveReplacedUnits } from './replace.ts'
 import { storedTargetState } from './target-state.ts'
@@ -54,10 +55,10 @@ function evictUnable(draft: DraftPlan): void {
   })
 }
 
-const reasonOf = (entry: UnitEntry, { machine }: MachineEntry, verdict: PlacementVerdict): string =>
+const reasonOf = (entry: UnitEntry, { machine }: MachineEntry, verdict: PlacementVerdict): TaskReason =>
   unableToRunReason(entry.unit.name, machine.id, verdict)
 
-function evict(draft: DraftPlan, first: UnitEntry, firstReason: string): void {
+function evict(draft: DraftPlan, first: UnitEntry, firstReason: TaskReason): void {
   const { model } = draft
   const leaving = [{ entry: first, reason: firstReason }]
   for (let next = leaving.pop(); next !== undefined; next = leaving.pop()) {

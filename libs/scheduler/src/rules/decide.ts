@@ -9,7 +9,6 @@ import { planUntilConverged } from './converge.ts'
 import { createDraftPlan, type PlanStep } from './draft.ts'
 import { verdictOnCurrentMachine } from './placement-rules.ts'
 import { planRound, unscheduleReason } from './plan-round.ts'
-import { unscheduleGlobalReason, unscheduleMissingUnitReason } from './reason.ts'
 
 /** Returns the engine's tasks. Afterwards the model shows the state in which they are done. */
 export const planTasks = (model: ClusterModel): readonly EngineTask[] => runSync(planTasksYielding(model))
@@ -90,10 +89,10 @@ function withoutFutileMoves(model: ClusterModel, steps: readonly PlanStep[]): re
 /** Tasks that delete the placements of units that are now global or gone, by name (docs/rules/fleet.md trap 58). */
 function clearStaleTargets({ stored }: ClusterModel): readonly EngineTask[] {
   const ofGlobals = [...stored.targetedGlobals].flatMap(({ unit, storedMachine: machine }): readonly EngineTask[] =>
-    machine === undefined ? [] : [{ kind: 'unschedule', unit: unit.name, machine, reason: unscheduleGlobalReason }],
+    machine === undefined ? [] : [{ kind: 'unschedule', unit: unit.name, machine, reason: { kind: 'global' } }],
   )
   const ofNobody = [...stored.orphans].map(
-    ([unit, machine]): EngineTask => ({ kind: 'unschedule', unit, machine, reason: unscheduleMissingUnitReason }),
+    ([unit, machine]): EngineTask => ({ kind: 'unschedule', unit, machine, reason: { kind: 'no-unit' } }),
   )
   return [...ofGlobals, ...ofNobody].sort((one, other) => compareUtf8(one.unit, other.unit))
 }

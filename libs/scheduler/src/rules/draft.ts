@@ -3,6 +3,7 @@
 import type { ClusterModel } from '../indexes/cluster-model.ts'
 import { compareByName, type MachineEntry, type UnitEntry } from '../indexes/entries.ts'
 import type { EngineTask } from '../model.ts'
+import type { TaskReason } from './reason.ts'
 import { unableToRunReason } from './reason.ts'
 
 export type PlanStep = {
@@ -30,7 +31,7 @@ export function createDraftPlan(model: ClusterModel) {
     /** Whether a unit was moved twice in this draft, or a task was recorded without changing the model. */
     hasDetours: (): boolean => hasDetours,
     /** Takes a unit off its machine. */
-    unschedule: (entry: UnitEntry, reason: string): void => {
+    unschedule: (entry: UnitEntry, reason: TaskReason): void => {
       const machine = entry.machine
       if (machine === undefined) return
       push({ kind: 'unschedule', unit: entry.unit.name, machine, reason }, entry)
@@ -38,7 +39,7 @@ export function createDraftPlan(model: ClusterModel) {
       if (machine !== entry.storedMachine) hasDetours = true
       model.move(entry, undefined)
     },
-    schedule: (entry: UnitEntry, to: MachineEntry, reason: string): void => {
+    schedule: (entry: UnitEntry, to: MachineEntry, reason: TaskReason): void => {
       const { machine } = to
       if (entry.machine === undefined && entry.storedMachine !== undefined && !left.has(entry)) lateLeaves.push(entry)
       push({ kind: 'schedule', unit: entry.unit.name, machine: machine.id, reason }, entry)

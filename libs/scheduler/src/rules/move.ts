@@ -4,6 +4,7 @@ import { compareByName, type MachineEntry, machineOfDependents, type UnitEntry }
 import type { DraftPlan } from './draft.ts'
 import { findMissingMachineOfPeer, placementPenalty } from './placement-rules.ts'
 import { preferencesOf, selectRanked } from './ranking.ts'
+import type { TaskReason } from './reason.ts'
 import { requestedMoveReason } from './reason.ts'
 
 /**
@@ -41,7 +42,7 @@ export function moveGroup(
   draft: DraftPlan,
   group: readonly UnitEntry[],
   from: string,
-  reasonOf: (member: UnitEntry) => string,
+  reasonOf: (member: UnitEntry) => TaskReason,
 ): boolean {
   const to = draft.model.dirty.untracked(() => destinationOf(draft.model, group, from))
   if (to === undefined) return false

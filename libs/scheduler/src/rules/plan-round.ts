@@ -7,7 +7,8 @@ import type { DraftPlan, PlanStep } from './draft.ts'
 import { moveRequestedUnits } from './move.ts'
 import { selectMachine } from './place.ts'
 import { admitsDisplaced, homeVerdict, verdictOnCurrentMachine } from './placement-rules.ts'
-import { scheduleReason, unableToRunReason, unscheduleInactiveReason } from './reason.ts'
+import type { TaskReason } from './reason.ts'
+import { scheduleReason, unableToRunReason } from './reason.ts'
 import { moveReplacedUnits } from './replace.ts'
 import { storedTargetState } from './target-state.ts'
 
@@ -33,10 +34,10 @@ export const isPending = ({ role, machine }: UnitEntry): boolean => role === 'sc
  * Why a unit must be unscheduled regardless of its requirements: it is inactive, it is not at its home, or its
  * machine is lost. `undefined` otherwise, and also while the loss is not confirmed or the unit is held.
  */
-export function unscheduleReason(model: ClusterModel, entry: UnitEntry): string | undefined {
+export function unscheduleReason(model: ClusterModel, entry: UnitEntry): TaskReason | undefined {
   const { machine: id } = entry
   if (entry.isGlobal || id === undefined) return undefined
-  if (!entry.isWanted) return unscheduleInactiveReason
+  if (!entry.isWanted) return { kind: 'inactive' }
   const away = isAwayFromHome(entry.unit, id) ? homeVerdict(entry.unit) : undefined
   if (away !== undefined) return unableToRunReason(entry.unit.name, id, away)
   if (entry.liveMachine !== undefined || entry.unit.constraints?.isHeld === true) return undefined
@@ -62,7 +63,7 @@ function reviewPlace(draft: DraftPlan, entry: UnitEntry): void {
  * `Replaces=` as in fleet 1.0: moves the named unit to the least loaded other machine without checking that it fits.
  * If there is none, the unit is unscheduled but stays on its machine in the model (docs/rules/fleet.md trap 9).
  */
-function displace(draft: DraftPlan, machine: MachineEntry, name: string, reason: string): void {
+function displace(draft: DraftPlan, machine: MachineEntry, name: string, reason: TaskReason): void {
   const { model } = draft
   const displaced = model.units.byName(name)
   if (displaced === undefined || displaced.unit.constraints?.home !== undefined) return

@@ -1,10 +1,57 @@
-/** The reason texts of tasks, worded exactly as fleet logs them (docs/rules/fleet.md §5.3, §5.4, §6.3). */
+/** The reasons of the engine's tasks. Those that fleet has are worded exactly as it logs them (docs/rules/fleet.md §5.3, §5.4, §6.3). */
 import { goQuote } from '@cluster/go-text'
 import { shortageText } from './resources.ts'
 import type { PlacementVerdict } from './verdict.ts'
 
-/** Why a unit cannot stay on its machine. `''` for the verdict that it fits. */
-export function unableToRunReason(unit: string, machine: string, verdict: PlacementVerdict): string {
+/**
+ * Why the engine schedules or unschedules a unit. `unable`: `unit` cannot stay on `machine`. `follows`: it moves with its
+ * `MachineOf=` peer. `global` and `no-unit` delete placements that fleet leaves behind (docs/rules/fleet.md trap 58).
+ */
+export type TaskReason =
+  | { readonly kind: 'unable'; readonly unit: string; readonly machine: string; readonly verdict: PlacementVerdict }
+  | { readonly kind: 'pending'; readonly targetState: string }
+  | { readonly kind: 'requested' | 'drained'; readonly machine: string }
+  | { readonly kind: 'follows'; readonly peer: string }
+  | { readonly kind: 'inactive' | 'global' | 'no-unit' }
+
+export const unableToRunReason = (unit: string, machine: string, verdict: PlacementVerdict): TaskReason => ({
+  kind: 'unable',
+  unit,
+  machine,
+  verdict,
+})
+export const requestedMoveReason = (machine: string): TaskReason => ({ kind: 'requested', machine })
+export const followMachineOfReason = (peer: string): TaskReason => ({ kind: 'follows', peer })
+
+const launched: TaskReason = { kind: 'pending', targetState: 'launched' }
+
+/** The common reason is a constant, because a million tasks may use it. */
+export const scheduleReason = (targetState: string): TaskReason =>
+  targetState === 'launched' ? launched : { kind: 'pending', targetState }
+
+/** The reason of a task as the engine logs it. */
+export function describeTaskReason(reason: TaskReason): string {
+  switch (reason.kind) {
+    case 'unable':
+      return describeInability(reason.unit, reason.machine, reason.verdict)
+    case 'pending':
+      return `target state ${reason.targetState} and unit not scheduled`
+    case 'requested':
+      return `unit is moved off Machine(${reason.machine})`
+    case 'drained':
+      return `${reason.machine} is drained`
+    case 'follows':
+      return `unit follows Unit(${reason.peer}) to another machine`
+    case 'inactive':
+      return 'target state inactive'
+    case 'global':
+      return 'global unit needs no target'
+    case 'no-unit':
+      return 'target of a unit that does not exist'
+  }
+}
+
+function describeInability(unit: string, machine: string, verdict: PlacementVerdict): string {
   const unable = (why: string): string => `target Machine(${machine}) unable to run unit: ${why}`
   switch (verdict.kind) {
     case 'fits':
@@ -15,7 +62,7 @@ export function unableToRunReason(unit: string, machine: string, verdict: Placem
     case 'cordoned':
       return unable('the machine is cordoned')
     case 'avoided':
-      return requestedMoveReason(machine)
+      return describeTaskReason(requestedMoveReason(machine))
     case 'home':
       return unable(`the data of Unit(${verdict.unit}) is on Machine(${verdict.machine})`)
     case 'port':
@@ -48,23 +95,3 @@ export function unableToRunReason(unit: string, machine: string, verdict: Placem
       return verdict satisfies never
   }
 }
-
-/** The logged reason for a move that `UnitConstraints.move` asks for. fleet never does that. */
-export const requestedMoveReason = (from: string): string => `unit is moved off Machine(${from})`
-
-export const unscheduleInactiveReason = 'target state inactive'
-
-const launchedReason = 'target state launched and unit not scheduled'
-
-/** The reason for scheduling a pending unit. The common text is a constant, because a million tasks may use it. */
-export const scheduleReason = (targetState: string): string =>
-  targetState === 'launched' ? launchedReason : `target state ${targetState} and unit not scheduled`
-
-/** The logged reason for moving a unit together with its `MachineOf=` peer. fleet never does that. */
-export const followMachineOfReason = (leader: string): string => `unit follows Unit(${leader}) to another machine`
-
-/** The logged reason for deleting a global unit's placement. fleet never does that (docs/rules/fleet.md trap 58). */
-export const unscheduleGlobalReason = 'global unit needs no target'
-
-/** The logged reason for deleting a missing unit's placement. fleet never does that (docs/rules/fleet.md trap 58). */
-export const unscheduleMissingUnitReason = 'target of a unit that does not exist'

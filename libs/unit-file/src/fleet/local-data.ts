@@ -10,6 +10,8 @@ export type LocalData = {
   readonly option: UnitOption
   /** For messages: `StateDirectory=shop`, `volume dbdata`, `/srv/db`. */
   readonly text: string
+  /** The path or the name of the volume, if the data is mounted. */
+  readonly source?: string
 }
 
 /**
@@ -18,7 +20,7 @@ export type LocalData = {
  */
 export function findLocalData(options: readonly UnitOption[]): readonly LocalData[] {
   const found = Object.entries(dataByKey).flatMap(([key, dataOf]) =>
-    serviceValues(options, key).flatMap(({ option, value }) => dataOf(value).map((text) => ({ option, text }))),
+    serviceValues(options, key).flatMap(({ option, value }) => dataOf(value).map((data) => ({ option, ...data }))),
   )
   const seen = new Set<string>()
   return [...found, ...kubeData(options)].filter(({ text }) => !seen.has(text) && seen.add(text))
@@ -32,8 +34,10 @@ function kubeData(options: readonly UnitOption[]): readonly LocalData[] {
   return plays.map(({ option }) => ({ option, text: 'volumes of its Kubernetes YAML' }))
 }
 
-const dataByKey: Readonly<Record<string, (value: string) => readonly string[]>> = {
-  StateDirectory: (value) => [`StateDirectory=${value}`],
+type Place = Omit<LocalData, 'option'>
+
+const dataByKey: Readonly<Record<string, (value: string) => readonly Place[]>> = {
+  StateDirectory: (value) => [{ text: `StateDirectory=${value}` }],
   BindPaths: (value) => pathsOf(value).flatMap((bind) => mountedData(bind.split(':')[0])),
   // Sandboxed units list their logs and caches here too.
   ReadWritePaths: (value) =>
@@ -46,7 +50,7 @@ const dataByKey: Readonly<Record<string, (value: string) => readonly string[]>> 
 const pathsOf = (value: string): readonly string[] =>
   wordsUntilError(value, quotedWordSyntax).words.map((word) => word.replace(/^[-+]+/, ''))
 
-function containerData(command: string): readonly string[] {
+function containerData(command: string): readonly Place[] {
   return findContainerRunCommands(command, ['run', 'create']).flatMap(({ options, image }) =>
     // After an unknown flag without a value, the value of `-v` is taken for the image.
     [...options, image].flatMap((word, at, words) => {
@@ -73,7 +77,7 @@ function writableMountSource(spec: string): string | undefined {
 const volatile =
   /^(?:%[tTd]|\$\{?(?:RUNTIME_DIRECTORY|CREDENTIALS_DIRECTORY|XDG_RUNTIME_DIR|FLEET_FILES|FLEET_SECRETS)\}?|\/+(?:var\/run|var\/lock|run|dev|proc|sys|tmp|var\/lib\/fleet\/files\/[0-9a-f]{64}))(?:\/|$)/
 
-function mountedData(source = ''): readonly string[] {
+function mountedData(source = ''): readonly Place[] {
   if (source === '' || (volatile.test(source) && !source.includes('/../'))) return []
-  return [/^(?:\w|%[nNpi])[^/]*$/.test(source) ? `volume ${source}` : source]
+  return [{ source, text: /^(?:\w|%[nNpi])[^/]*$/.test(source) ? `volume ${source}` : source }]
 }

@@ -33,7 +33,9 @@ it.each([
   ['something new', 2],
 ])('containers: the reason is podman’s "%s", at line %i of the Quadlet section', (words, line) => {
   const reason = { kind: 'exited', text: '/usr/bin/podman exited with status 125: a guess', line: 'line 11' } as const
-  expect(explainContainerError('web.service', quadlet, reason, [`Error: ${words}`])).toMatchObject({
+  expect(
+    explainContainerError('web.service', quadlet, reason, [`Error: ${words}`], { kind: 'exited', status: 125 }),
+  ).toMatchObject({
     text: `podman: ${words}`,
     line: `line ${line}: ${quadlet.split('\n')[line - 1]}`,
   })
@@ -48,7 +50,9 @@ it.each([
 
 it('containers: an error that the container printed is not taken for podman’s', () => {
   const reason = { kind: 'exited', text: '/usr/bin/podman exited with status 1' } as const
-  expect(explainContainerError('web.service', quadlet, reason, ['Error: no database'])).toEqual(reason)
+  expect(
+    explainContainerError('web.service', quadlet, reason, ['Error: no database'], { kind: 'exited', status: 1 }),
+  ).toEqual(reason)
 })
 
 it.each([

@@ -1,6 +1,7 @@
 /** Recognizes docker and podman errors in a unit's log tail. The exit status alone does not tell them apart. */
 import { parseUnitFile } from '@cluster/unit-file'
 import { findContainerRunCommands } from '@cluster/unit-file/internal'
+import type { UnitExit } from '../unit-manager.ts'
 import { readUnitLines, renderLine } from './unit-lines.ts'
 import type { UnitFailureReason } from './unit-reason.ts'
 
@@ -9,7 +10,7 @@ const causes: readonly (readonly [words: RegExp, text: string, hint: string])[] 
   [
     /no space left on device/i,
     'the disk for containers is full on this machine',
-    'free space there ("CLIENT system prune"), or move its units away with "fleetctl drain"',
+    'free space there ("{client} system prune"), or move its units away with "fleetctl drain"',
   ],
   [
     /connect to the docker (?:daemon|api)/i,
@@ -19,7 +20,7 @@ const causes: readonly (readonly [words: RegExp, text: string, hint: string])[] 
   [
     /container name .* is already in use|to be able to reuse that name/,
     'another container on this machine has its name',
-    'choose another --name, or remove the other one first: ExecStartPre=-CLIENT rm -f NAME',
+    'choose another --name, or remove the other one first: ExecStartPre=-{client} rm -f NAME',
   ],
   [
     /port is already allocated|address already in use|failed programming external connectivity/,
@@ -28,27 +29,27 @@ const causes: readonly (readonly [words: RegExp, text: string, hint: string])[] 
   ],
   [
     /no such secret|no secret with name/i,
-    'a secret that it needs is not on this machine',
-    'run "CLIENT secret create SECRET FILE" there as root, and start the unit again; MachineMetadata= in [X-Fleet] keeps it on machines that have the secret',
+    'a secret that it needs is not on this machine{which}',
+    'run "{client} secret create {secret} FILE" there as root, and start the unit again; MachineMetadata= in [X-Fleet] keeps it on machines that have the secret',
   ],
   [
     /unknown (?:shorthand )?flag/,
-    'CLIENT on this machine does not know one of its options',
-    'correct the option, or install a newer CLIENT',
+    '{client} on this machine does not know one of its options',
+    'correct the option, or install a newer {client}',
   ],
   [
     /manifest unknown|manifest for .* not found|image not known|did not resolve to an alias|invalid reference format/,
-    'its image does not exist',
+    '{image} does not exist',
     'check the registry, the name and the tag of the image',
   ],
   [
     /pull access denied|access to the resource is denied|unauthorized|no basic auth credentials/,
-    'its image does not exist, or its registry wants a login',
+    '{image} does not exist, or its registry wants a login',
     'check the name; a unit does not see the login of your shell: set DOCKER_CONFIG or REGISTRY_AUTH_FILE in Environment=',
   ],
   [
     /\/v2\/.*(?:dial tcp|Client\.Timeout|request canceled)|pinging container registry/,
-    'its image cannot be fetched: the registry does not answer',
+    '{image} cannot be fetched: the registry does not answer',
     'check the name of the image, and that this machine reaches the registry',
   ],
 ]
@@ -63,29 +64,36 @@ export function explainContainerError(
   text: string,
   reason: UnitFailureReason,
   log: readonly string[],
+  exit?: UnitExit,
 ): UnitFailureReason {
   const clientErrors = log.filter((line) => clientErrorPrefix.test(line))
   const [, cause, hint] = causes.find(([words]) => words.test(clientErrors.join('\n'))) ?? []
-  const start = readUnitLines(unit, text).find('ExecStart')
+  const lines = readUnitLines(unit, text)
+  const start = lines.find('ExecStart')
   const client = /\b(?:docker|podman)\b/.exec(start?.value ?? '')?.[0]
   const [error] = clientErrors
   if (client === undefined || error === undefined) return reason
   const line = findQuadletLine(text, clientErrors.join(' ')) ?? reason.line ?? start?.text
   if (cause === undefined || hint === undefined) {
     // With another status, the line may be output of the container.
-    const isOfClient = /\b(?:docker|podman) exited with status 12[567]\b/.test(reason.text)
+    const { key = 'ExecStart', index = 0 } = exit?.command ?? {}
+    const isOfClient =
+      exit?.kind === 'exited' &&
+      [125, 126, 127].includes(exit.status) &&
+      lines.command(key, index)?.path?.endsWith(client)
     const words = error.replace(/^(?:\S*docker: )?(?:Error(?: response from daemon)?: )?/, '').slice(0, 300)
     return isOfClient ? { ...reason, text: `${client}: ${words}`, line } : reason
   }
   const [run] = findContainerRunCommands(start?.value ?? '')
-  const named = cause.replace('CLIENT', client).replace('its image', (words) => `${words} ${run?.image ?? ''}`.trim())
   const [, secret] = /no secret with name or id "?(\w[\w.-]*)/i.exec(clientErrors.join('\n')) ?? []
-  return {
-    ...reason,
-    text: secret !== undefined && hint.includes('SECRET') ? `${named}: ${secret}` : named,
-    line,
-    hint: hint.replace('CLIENT', client).replace('SECRET', secret ?? 'NAME'),
+  const values: Readonly<Record<string, string>> = {
+    client,
+    image: `its image ${run?.image ?? ''}`.trim(),
+    secret: secret ?? 'NAME',
+    which: secret === undefined ? '' : `: ${secret}`,
   }
+  const fill = (template: string) => template.replaceAll(/\{(\w+)\}/g, (_, name: string) => values[name] ?? '')
+  return { ...reason, text: fill(cause), line, hint: fill(hint) }
 }
 
 /** The keys of a Quadlet file that an error is about, if the error quotes no value. */

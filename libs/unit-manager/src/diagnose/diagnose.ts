@@ -6,7 +6,7 @@
 import { describeError, isClusterError } from '@cluster/prelude'
 import { escapePath, evaluateUnit, type UnitFailureKind, type UnitMessage } from '@cluster/unit-file'
 import { parseBoolean, secretSetsDirectory, signalNames } from '@cluster/unit-file/internal'
-import { unitNameTakenError } from '../errors.ts'
+import { isSystemdError, unitNameTakenError } from '../errors.ts'
 import { unitTypeOf } from '../manageable-name.ts'
 import { classifyActiveState } from '../states.ts'
 import type { UnitExit, UnitRuntimeState } from '../unit-manager.ts'
@@ -35,16 +35,24 @@ function fencingReason({ atMostOne, job }: UnitRuntimeState): UnitFailureReason 
  * Explains an error that a `UnitManager` call threw.
  *
  * @param text the unit file that was being loaded or started
+ * @param verb the job that was asked for; default `start`
  */
-export function diagnoseError(unitName: string, text: string, error: unknown): UnitFailureReason {
+export function diagnoseError(
+  unitName: string,
+  text: string,
+  error: unknown,
+  verb?: 'start' | 'stop',
+): UnitFailureReason {
   const lines = readUnitLines(unitName, text)
   const { code = '', hint } = isClusterError(error) ? error : {}
   const message = describeError(error)
     .filter((line) => line !== hint)
     .join(': ')
+  const unsupported = isSystemdError(error) ? error.unsupported : undefined
+  if (unsupported !== undefined) return reason('unsupported', message, lines.at(unsupported.line ?? 0), hint)
   const known = codeKinds.get(code)
   if (known !== undefined) return reason(known, message, undefined, hint)
-  return refusalReason({ name: unitName, text, lines }, message) ?? reason('refused', message, undefined, hint)
+  return refusalReason({ name: unitName, text, lines }, message, verb) ?? reason('refused', message, undefined, hint)
 }
 
 type Unit = { readonly name: string; readonly text: string; readonly lines: UnitLineLookup }
@@ -67,8 +75,8 @@ const codeKinds: ReadonlyMap<string, UnitFailureKind> = new Map([
   ['systemd/timeout', 'no-answer'],
 ])
 
-/** Recognizes the messages with which systemd or the process supervisor rejects a job. */
-function refusalReason(unit: Unit, message: string): UnitFailureReason | undefined {
+/** Recognizes the messages with which systemd rejects a job. The process supervisor uses the same ones. */
+function refusalReason(unit: Unit, message: string, verb: 'start' | 'stop' = 'start'): UnitFailureReason | undefined {
   const { name, lines } = unit
   const missing = /Unit (\S+) not found\b/.exec(message)?.[1]
   if (missing !== undefined && missing !== name) return missingDependency(lines, missing)
@@ -82,9 +90,7 @@ function refusalReason(unit: Unit, message: string): UnitFailureReason | undefin
     return reason('dependency', `${bad}, which ${name} requires, cannot be loaded`, lines.mentioning(bad), hint)
   }
   if (/requested by dependency only/.test(message)) {
-    const [verb, key] = /\bstop of\b/.test(message)
-      ? (['stop', 'RefuseManualStop'] as const)
-      : (['start', 'RefuseManualStart'] as const)
+    const key = verb === 'stop' ? 'RefuseManualStop' : 'RefuseManualStart'
     const hint = `take out ${key}=, or ${verb} the unit that it belongs to`
     return reason(`${verb}-refused`, `the unit forbids to ${verb} it by itself`, lines.find(key), hint)
   }
@@ -97,23 +103,7 @@ function refusalReason(unit: Unit, message: string): UnitFailureReason | undefin
     const hint = 'give [Install] a WantedBy=, RequiredBy=, Also= or Alias=, or take the section out'
     return reason('bad-setting', 'the [Install] section does not say where the unit belongs', undefined, hint)
   }
-  return unsupportedReason(lines, message)
-}
-
-/** Recognizes the process supervisor's message for options and unit types that need systemd. */
-function unsupportedReason(lines: UnitLineLookup, message: string): UnitFailureReason | undefined {
-  const pattern = /(?:^|: )(\S+= in line (\d+)\b.*|units of type \S+ need systemd.*)/
-  const [, what, number] = pattern.exec(message) ?? []
-  if (what === undefined) return undefined
-  const line = lines.at(Number(number))
-  const options = [...what.matchAll(/(\S+=) in line \d+(?: \((.*?)\))? is not supported without systemd: ([^;]*)/g)]
-  const [first, ...others] = options
-  if (first === undefined) return reason('unsupported', what, line, 'fix the unit, or run it on a machine with systemd')
-  const [, key, value = '', remedy] = first
-  if (others.length === 0) return reason('unsupported', `${key}${value} is not supported without systemd`, line, remedy)
-  const keys = options.map(([, each]) => each).join(', ')
-  const hint = 'take them out, or run the unit on a machine with systemd'
-  return reason('unsupported', `${keys} are not supported without systemd`, line, hint)
+  return undefined
 }
 
 function missingDependency(lines: UnitLineLookup, missing: string): UnitFailureReason {

@@ -363,7 +363,7 @@ export class Member {
     const say = (message: string, fields: object = {}): void => {
       if (!this.process.isAlive) return
       this.#world.say(`${this.#machine.name} logs: ${message} ${JSON.stringify(fields)}`)
-      if (/snapshot.* cannot be/.test(message)) this.#world.reach(message)
+      if ('reason' in fields) this.#world.reach(message)
     }
     return { debug: () => undefined, info: say, warn: say, error: say }
   }

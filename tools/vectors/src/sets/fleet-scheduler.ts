@@ -7,6 +7,7 @@ import {
   type ClusterState,
   checkPlacement,
   computeTargetUnits,
+  describeTaskReason,
   type EngineTask,
   fleetPolicy,
   planCluster,
@@ -152,7 +153,7 @@ const recordedTask = ({ kind, unit, machine, reason }: EngineTask): RecordedCase
   type: kind === 'schedule' ? 'AttemptScheduleUnit' : 'UnscheduleUnit',
   unit,
   machine,
-  reason,
+  reason: describeTaskReason(reason),
 })
 
 /** Compares a field, if the case has it. */

@@ -4,6 +4,7 @@
  */
 import { createTrigger, groupBy } from '@cluster/prelude/internal'
 import type { EngineTask, Planner } from '@cluster/scheduler'
+import { describeTaskReason } from '@cluster/scheduler'
 import { createPlannerYielding, verdictText } from '@cluster/scheduler/internal'
 import { eventWritePauseMs } from '../../event-log/event-writer.ts'
 import { resyncOf } from '../../observed-cluster.ts'
@@ -80,7 +81,7 @@ export function startEventRecorder(context: CandidateContext, first: ClusterView
     onTask({ kind, unit, reason }: EngineTask): void {
       eventWriter.giveWay()
       if (kind === 'unschedule')
-        tracker.evicted(unit, reason.replace(/^target Machine\(.*?\) unable to run unit: /, ''))
+        tracker.evicted(unit, reason.kind === 'unable' ? verdictText(reason.verdict) : describeTaskReason(reason))
     },
   }
 }

@@ -54,7 +54,7 @@ function createModel(loads: readonly number[]) {
       kind: 'unschedule',
       unit: `${machine}-${at}`,
       machine,
-      reason: '',
+      reason: { kind: 'inactive' },
     }))
 
   function round(afterMs: number, isNewLeader = false) {

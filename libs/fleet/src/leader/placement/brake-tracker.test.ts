@@ -40,7 +40,7 @@ function scenario(policy: Parameters<typeof createRescheduleBrakeTracker>[0] = d
           kind: 'unschedule' as const,
           unit: `${id}-${index}.service`,
           machine: id,
-          reason: '',
+          reason: { kind: 'inactive' },
         }))
       const verdict = watch.evaluate({
         view,
