@@ -23,8 +23,8 @@ it('status names what waits and why, cordons and the brake, each with the next c
   expect(seen.stdout).toMatchSnapshot()
   const { troubles } = JSON.parse((await fleetctlIn(world, ['status', '--output', 'json'])).stdout)
   expect(troubles).toMatchObject([
-    { kind: 'machine', about: third, next: `fleetctl uncordon ${third}` },
-    { kind: 'waiting', about: 'needy.service', next: 'fleetctl why needy.service' },
+    { kind: 'machine', about: third, code: 'cordoned', remedy: { command: `fleetctl uncordon ${third}` } },
+    { kind: 'waiting', about: 'needy.service', code: 'unplaced', next: 'fleetctl why needy.service' },
   ])
 })
 
@@ -110,7 +110,7 @@ it('status shows complaints about a member that is away as its reasons, and keep
   world.api.overrides.store = async () => ({ mayFail: 0, members: complaining })
   const { troubles } = JSON.parse((await fleetctlIn(world, ['status', '--output', 'json'])).stdout)
   expect(troubles).toMatchObject([
-    { kind: 'store', about: 'a0', message: expect.stringContaining(unrelated) },
+    { kind: 'store', about: 'a0', code: 'member-report', detail: unrelated },
     { kind: 'store', about: 'a1', reasons: [lost] },
     { kind: 'store-tolerance' },
   ])

@@ -2,7 +2,7 @@ import { type ClusterDetails } from '@cluster/fleet-ops/internal'
 import { defaultPolicy } from '@cluster/scheduler'
 import { expect, it } from 'vitest'
 import { createClusterReader } from './cluster.ts'
-import { splitRemedy } from './remedy.ts'
+import { showRemedy } from './remedy.ts'
 
 const [up, missing] = ['a'.repeat(32), 'b'.repeat(32)]
 
@@ -40,7 +40,9 @@ it.each<[string, Partial<ClusterDetails>, string]>([
 })
 
 it('keeps the address that a machine reports out of the command of a remedy', () => {
-  expect(splitRemedy(`to go on: fleetctl machine replace ${up}`, clusterWith({}, '$(reboot)'))).toEqual({
+  expect(
+    showRemedy({ text: 'to go on', command: `fleetctl machine replace ${up}` }, clusterWith({}, '$(reboot)')),
+  ).toEqual({
     text: 'to go on',
     command: 'fleetctl machine replace aaaaaaaa',
   })

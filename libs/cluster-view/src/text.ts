@@ -12,12 +12,16 @@ export const countOf = (count: number, noun: string): string => `${formatCount(c
 /** The text with a capital first letter. */
 export const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)
 
-/** A line of an error message as a sentence. The name of a program keeps its case, and a command gets no full stop. */
+/** Capitalizes a first word. The names of programs, units and machines keep their case. */
+export const capitalizeProse = (line: string): string =>
+  /^(?!(?:fleetd|fleetctl|kvd|etcd|systemd|docker|podman|[a-f]{32})\b)[a-z]+ /.test(line) ? capitalize(line) : line
+
+/** A line of an error message as a sentence. A command gets no full stop. */
 export function toSentence(line: string): string {
-  const text = /^(?!(?:fleetd|fleetctl|kvd|etcd|systemd)\b)[a-z]+ /.test(line) ? capitalize(line) : line
+  const text = capitalizeProse(line)
   return /[.?!]$|(?:^|: )(?:fleetctl|journalctl) /.test(text) ? text : `${text}.`
 }
 
-/** Names keep their case: a message that begins with a machine's ID is not capitalized. */
+/** A message as a screen shows it: capitalized, and with machines by name. */
 export const sentence = (cluster: { readonly withLabels: (text: string) => string }, message: string): string =>
-  cluster.withLabels(/^[a-z]+ /.test(message) && !/^[\da-f]{32}/.test(message) ? capitalize(message) : message)
+  cluster.withLabels(capitalizeProse(message))

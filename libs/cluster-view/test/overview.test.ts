@@ -138,7 +138,7 @@ const overviewOf = (cluster: Cluster) => [...computeOverview(cluster, { limit: 5
 describe('the overview', () => {
   it.each(problemKinds)('shows a problem of the kind %s, and does not say that all is well', (kind) => {
     const cluster = syntheticCluster(2, 1)
-    const problem: ClusterProblem = { kind, message: 'something is wrong', next: 'fleetctl status' }
+    const problem: ClusterProblem = { kind, code: 'no-leader', message: 'wrong', reasons: [], remedy: {}, next: '' }
     const overview = overviewOf({ ...cluster, status: () => ({ ...cluster.status(), problems: [problem] }) })
     expect(overview?.headline).not.toBe('All is well')
     expect(overview?.rows).toHaveLength(kind === 'brake' ? 0 : 1)

@@ -55,6 +55,7 @@ export { assessCluster, type ClusterStatus } from './health/assess.ts'
 export { type ClusterFacts, readClusterFacts } from './health/facts.ts'
 export type { ClusterProblem, ProblemKind } from './health/problem.ts'
 export { readUnitStatuses } from './health/read-unit-statuses.ts'
+export type { Remedy } from './health/remedy.ts'
 export { readClusterStatus } from './health/status.ts'
 export type { UnitHealth } from './health/unit-health.ts'
 export {

@@ -2,7 +2,7 @@
 import { until } from '../src/until.ts'
 import type { GuideLab } from './guide.ts'
 
-type Problem = { readonly kind: string; readonly message: string; readonly next: string }
+type Problem = { readonly kind: string; readonly message: string; readonly remedy: { readonly command?: string } }
 
 /** The remedies that ask a person to confirm. The lab has no terminal. */
 const asking = /fleetctl (machine (revoke|replace|forget)|cluster (rotate-ca|rejoin|recover)|store remove)/g
@@ -17,7 +17,7 @@ export const untilProblems = (
   until(
     async (): Promise<readonly Problem[]> => {
       const { stdout, stderr } = await lab.exec(machine, ['fleetctl', 'status', '--output', 'json'])
-      return stdout === '' ? [{ kind: 'error', message: stderr, next: '' }] : JSON.parse(stdout).troubles
+      return stdout === '' ? [{ kind: 'error', message: stderr, remedy: {} }] : JSON.parse(stdout).troubles
     },
     { what, timeoutMs: 90_000, everyMs: 1000, is },
   )
@@ -33,6 +33,6 @@ export async function typeRemedy(guideLab: GuideLab, kind: string, asked: string
     isIt,
   )
   if (repair !== undefined) await guideLab.sh(typedOn, repair)
-  const command = problem?.next.split(': ').at(-1) ?? 'false'
+  const command = problem?.remedy.command ?? 'false'
   return { message: problem?.message, output: await guideLab.sh(typedOn, command.replace(asking, '$& --yes')) }
 }

@@ -13,6 +13,7 @@ import {
 import { type FleetReboot, isFleetApiError } from '@cluster/fleet-api'
 import { type MachineDetails, type MachinesById, runOperation } from '@cluster/fleet-ops'
 import {
+  describeRemedy,
   findMachines,
   findUpMachine,
   formatUtcMinute,
@@ -23,6 +24,7 @@ import {
   type RebootEvent,
   readKnownMachines,
   waitForReboots,
+  withMachineArguments,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
@@ -225,7 +227,7 @@ async function watch(call: Call, targets: readonly MachineDetails[], own: string
     if (flags.output === 'json') printJson(context.io, outcome)
     const rest = `Still in the queue: ${labelsOf(call, outcome.pending)}; "fleetctl reboot" shows the progress`
     if (problem !== undefined) {
-      const next = problem.next.replace(problem.about ?? '', (id) => machineArgument(id, machines))
+      const next = describeRemedy(withMachineArguments(problem.remedy, (id) => machineArgument(id, machines)))
       return printErrorLines(context, withMachineLabels(problem.message, machines), `  -> ${next}`, rest)
     }
     if (hasReached) printStderr(context, 'This machine reboots next, so the command ends here.', rest)

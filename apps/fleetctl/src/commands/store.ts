@@ -19,6 +19,7 @@ import type { MachinesById } from '@cluster/fleet-ops'
 import {
   derivePeerUrl,
   describeFaultTolerance,
+  describeRemedy,
   describeStoreMember,
   findStoreMembers,
   pollStoreMembership,
@@ -138,7 +139,12 @@ async function printStore(context: FleetContext, store: FleetStoreMembership, fo
 const problemLines = (member: FleetStoreMember): readonly string[] =>
   (member.problems ?? []).map((problem) => `${storeMemberAddress(member)} says: ${problem}\n`)
 
-const faultToleranceText = (store: FleetStoreMembership): string => renderLines(describeFaultTolerance(store))
+const faultToleranceText = (store: FleetStoreMembership): string => renderLines(faultToleranceLines(store))
+
+function faultToleranceLines(store: FleetStoreMembership): readonly string[] {
+  const [tolerance, ...advice] = describeFaultTolerance(store)
+  return [`${tolerance}.`, ...advice.map(describeRemedy)]
+}
 
 /** If the new member has not started after this time, print the settings that it needs. */
 const startMs = 5000
@@ -197,7 +203,7 @@ async function remove(
   const remaining = store.members.filter((other) => other !== member && other.votes)
   const mayFail = failureTolerance(remaining)
   const ended = await confirm(context, flags, {
-    effects: [`Without ${storeMemberAddress(member)}:`, ...describeFaultTolerance({ mayFail, members: remaining })],
+    effects: [`Without ${storeMemberAddress(member)}:`, ...faultToleranceLines({ mayFail, members: remaining })],
     question: 'Remove it from the store?',
   })
   if (ended !== undefined) return ended

@@ -3,8 +3,10 @@
 import { exitCodes, printJson, renderLines } from '@cluster/cli'
 import type { FleetStoreMembership } from '@cluster/fleet-api'
 import { type UnitStatusKind, unitStatusKinds } from '@cluster/fleet-api/browser'
+import type { Remedy } from '@cluster/fleet-ops'
 import { type ClusterStatus, type MachinesById, readClusterStatus } from '@cluster/fleet-ops'
 import {
+  describeRemedy,
   explainedUnitsMax,
   formatUtcMinute,
   joinTruncated,
@@ -12,6 +14,7 @@ import {
   machinesById,
   pluralize,
   problemKinds,
+  withMachineArguments,
   withMachineLabels,
 } from '@cluster/fleet-ops/internal'
 import type { FleetContext } from '../context.ts'
@@ -70,6 +73,7 @@ function summaryLines(status: ClusterStatus): readonly (string | undefined)[] {
     .sort()
     .at(-1)
   const all = machinesById([...machines.values(), ...status.knownMachines])
+  const work = status.inProgress.map(({ about, cause }) => `${about}: ${cause.message}`)
   const labelled = (text: string): string => withMachineLabels(text, all)
   return [
     `${pluralize(machines.size, 'machine')}${engine === undefined ? '' : `; ${machineLabel(engine, machines)} places units`}`,
@@ -77,9 +81,7 @@ function summaryLines(status: ClusterStatus): readonly (string | undefined)[] {
     expiry && `${pluralize(certificates.length, 'certificate')}: good until ${expiry} or longer`,
     backupAt && `last backup: ${formatUtcMinute(backupAt)}`,
     unitsLine(status.unitsByState),
-    status.inProgress.length > 0
-      ? labelled(`in progress: ${joinTruncated(status.inProgress, shownPerKindMax)}`)
-      : undefined,
+    work.length > 0 ? labelled(`in progress: ${joinTruncated(work, shownPerKindMax)}`) : undefined,
     ...status.notes.map(labelled),
   ]
 }
@@ -90,10 +92,10 @@ function storeLine({ mayFail, members }: FleetStoreMembership): string {
 }
 
 /** Labels the machine on which to type a command, and shortens a machine ID in the command itself. */
-const remedyText = (next: string, machines: MachinesById | undefined): string =>
-  next
-    .replace(/^on [\da-f]{32}:/, (place) => withMachineLabels(place, machines))
-    .replace(/(?<= )([\da-f]{8})[\da-f]{24}(?= |$)/, '$1')
+function remedyText(remedy: Remedy, machines: MachinesById | undefined): string {
+  const machine = remedy.machine && withMachineLabels(remedy.machine, machines)
+  return describeRemedy({ ...withMachineArguments(remedy, (id) => id.slice(0, 8)), machine })
+}
 
 function problemLines(status: ClusterStatus): readonly string[] {
   if (status.problems.length === 0) {
@@ -106,12 +108,12 @@ function problemLines(status: ClusterStatus): readonly string[] {
     const all = status.problems.filter((problem) => problem.kind === kind)
     const lines = all
       .slice(0, shownPerKindMax)
-      .flatMap(({ message, reasons = [], next }) => [
+      .flatMap(({ message, reasons, remedy }) => [
         '',
         ...[message, ...reasons.slice(0, reasonsMax).map((reason) => `  ${reason}`)].map((line) =>
           withMachineLabels(line, machines),
         ),
-        `  -> ${remedyText(next, machines)}`,
+        `  -> ${remedyText(remedy, machines)}`,
       ])
     const more = all.slice(shownPerKindMax)
     if (more.length === 0) return lines

@@ -1,6 +1,14 @@
 /** The applications, and how far the update of each has come. */
 import type { ApplicationStatus } from '@cluster/fleet-api/browser'
-import { compareNames, countReady, haltedRemedy, membersOf, pluralize, shellQuoted } from '@cluster/fleet-ops/internal'
+import {
+  compareNames,
+  countReady,
+  describeRemedy,
+  haltedRemedy,
+  membersOf,
+  pluralize,
+  shellQuoted,
+} from '@cluster/fleet-ops/internal'
 import { parseFleetName } from '@cluster/unit-file/internal'
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
@@ -200,5 +208,5 @@ function adviceOf(application: ApplicationStatus): string | undefined {
   const { state, good, wanted } = application
   if (state === 'paused') return `The update is paused. Promote it to give revision ${wanted} to the other members.`
   if (state === 'rolled-back') return `Apply a corrected version, or stay with revision ${good}.`
-  return state === 'halted' ? `To go on, ${haltedRemedy(application)}` : undefined
+  return state === 'halted' ? `To go on, ${describeRemedy(haltedRemedy(application))}` : undefined
 }

@@ -6,7 +6,7 @@ import type { ApplicationStatus } from '@cluster/fleet-api/browser'
 import type { ClusterProblem, ProblemKind } from '@cluster/fleet-ops'
 import { compareNames, countReady, joinTruncated, membersOf } from '@cluster/fleet-ops/internal'
 import { groupBy } from '@cluster/prelude/internal'
-import { parseFleetName } from '@cluster/unit-file/internal'
+import { groupOf } from '@cluster/rollout/internal'
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import { rebootText } from '../reboot-text.ts'
@@ -36,8 +36,8 @@ export type AttentionRow = {
   readonly age: string | undefined
   readonly progress?: RolloutProgress | undefined
   readonly next: { readonly text: string; readonly to: Destination } | undefined
-  /** A unit of the row that has no machine. The scheduler can tell why. */
-  readonly unplaced?: string | undefined
+  /** A unit of the row that has no machine. The scheduler can tell why, after `lead`. */
+  readonly unplaced?: { readonly unit: string; readonly lead: string } | undefined
 }
 
 type Category = 'unit' | 'machine' | 'application' | 'store' | 'cluster'
@@ -82,8 +82,7 @@ type Problems = readonly [ClusterProblem, ...ClusterProblem[]]
 
 /** The rows, worst first, without the brake. Each is computed at its call, because only the first ones are shown. */
 export function listAttention(cluster: Cluster): readonly (() => AttentionRow)[] {
-  const status = cluster.status()
-  const problems = status.problems.filter(({ kind }) => kind !== 'brake')
+  const problems = cluster.status().problems.filter(({ kind }) => kind !== 'brake')
   const groups = groupBy(problems, (problem) => `${problem.kind} ${causeOf(cluster, problem)}`)
   const rows = [...groups].flatMap(([key, [first, ...others]]) =>
     first === undefined
@@ -93,7 +92,7 @@ export function listAttention(cluster: Cluster): readonly (() => AttentionRow)[]
   const work = [
     ...updatesOf(cluster).map((application) => updateRow(cluster, application)),
     ...rebootRows(cluster),
-    ...transitionRows(cluster, status.kind === 'available' ? status.inProgress : []),
+    ...transitionRows(cluster),
   ]
   return [...rows, ...work.map((row) => ({ tone: row.tone, row: () => row }))]
     .sort((one, other) => toneOrder.indexOf(one.tone) - toneOrder.indexOf(other.tone))
@@ -104,20 +103,14 @@ export function listAttention(cluster: Cluster): readonly (() => AttentionRow)[]
 export const updatesOf = ({ details }: Cluster): readonly ApplicationStatus[] =>
   details.applications.filter(({ state, isStuck }) => !isStuck && ['rolling', 'paused', 'rolling-back'].includes(state))
 
-const plainMessages = [
-  ['lost', 'machine ID is away'],
-  ['shut-down', 'machine ID is shut down'],
-  ['shutting-down', 'ID is shutting down'],
-  ['cordoned', 'ID is cordoned'],
-  ['draining', 'ID is draining'],
-] as const
-
 /** The state of the machine, if the problem says no more than that. */
-export function plainMachineState({ machines }: Cluster, { about = '', message }: ClusterProblem) {
+export function plainMachineState({ machines }: Cluster, { code, about = '' }: ClusterProblem) {
   const machine = machines.get(about)
-  const state = machine && plainMessages.find(([, text]) => text.replace('ID', about) === message)?.[0]
-  return state === 'draining' && machine?.state === 'drained' ? machine.state : state
+  if (code === 'draining' && machine?.state === 'drained') return machine.state
+  return machine && plainStates.find((state) => state === code)
 }
+
+const plainStates = ['lost', 'shut-down', 'shutting-down', 'cordoned', 'draining'] as const
 
 function toneOf(cluster: Cluster, problem: ClusterProblem): Tone {
   const state = plainMachineState(cluster, problem)
@@ -125,28 +118,21 @@ function toneOf(cluster: Cluster, problem: ClusterProblem): Tone {
   return state === 'draining' || state === 'shutting-down' ? 'progress' : 'idle'
 }
 
-/** A problem's message without what differs between equal causes: the names of its unit and of its machine. */
+/** A key that is equal for problems of one kind with the same cause. */
 function causeOf(cluster: Cluster, problem: ClusterProblem): string {
-  const { about = '', message } = problem
+  const { about = '', message, reasons, remedy, next, ...fields } = problem
   const [category] = problemTraits[problem.kind]
-  if (category === 'machine') return plainMachineState(cluster, problem) ?? message.replaceAll(about, '')
-  if (category !== 'unit') return message
-  if (isUnplaced(problem)) return isHeld(cluster, about) ? 'brake' : `unplaced ${familyOf(about)}`
-  const reason = reasonOf(problem)?.replaceAll(about, '')
-  // Without a reason of its own, a state says nothing about a common cause.
-  return reason === undefined || reason.startsWith('systemd says') ? `${familyOf(about)} ${reason}` : reason
+  if (category === 'machine') return plainMachineState(cluster, problem) ?? JSON.stringify(fields)
+  if (!('machineId' in problem)) return message
+  const { code, reason } = problem
+  if (code === 'unplaced' && isHeld(cluster, about)) return 'brake'
+  // Without a diagnosis, a state says nothing about a common cause.
+  const scope = reason === undefined || reason.kind === 'unknown' ? groupOf(about) : ''
+  return `${scope} ${reason?.text.replaceAll(about, '')}`
 }
-
-const isUnplaced = ({ kind, about, message }: ClusterProblem): boolean =>
-  kind === 'waiting' && message === `${about} waits for a machine`
 
 const isHeld = ({ details: { brake }, units }: Cluster, unit: string): boolean =>
   brake?.kind === 'held' && brake.lostMachines.includes(units.get(unit)?.machineId ?? '')
-
-const reasonOf = ({ message }: ClusterProblem): string | undefined => /: (.*)$/s.exec(message)?.[1]
-
-/** The template of an instance, or else the unit itself. */
-const familyOf = (unit: string): string => parseFleetName(unit)?.template || unit
 
 function ageOf({ nowMs }: Cluster, times: readonly (number | undefined)[]): string | undefined {
   const oldest = times.reduce<number>((min, time) => Math.min(min, time ?? min), Number.POSITIVE_INFINITY)
@@ -156,12 +142,12 @@ function ageOf({ nowMs }: Cluster, times: readonly (number | undefined)[]): stri
 function problemRow(cluster: Cluster, key: string, problems: Problems): AttentionRow {
   const [first] = problems
   const [category] = problemTraits[first.kind]
-  const reasons = (first.reasons ?? []).slice(0, namedMax).map((reason) => cluster.withLabels(reason))
+  const reasons = first.reasons.slice(0, namedMax).map((reason) => cluster.withLabels(reason))
   const row = {
     key,
     tone: toneOf(cluster, first),
     subject: category === 'store' ? 'Store' : 'Cluster',
-    text: sentence(cluster, first.message),
+    text: sentence(cluster, first.summary ?? first.message),
     details: [...reasons, cluster.withLabels(`Next: ${first.next}`)],
     age: undefined,
     next: undefined,
@@ -171,13 +157,11 @@ function problemRow(cluster: Cluster, key: string, problems: Problems): Attentio
   if (first.kind === 'reboot')
     return { ...row, subject: cluster.label(first.about ?? ''), details: reasons, next: showReboots }
   if (category === 'machine' && first.about !== undefined) return { ...row, ...machineParts(cluster, problems) }
-  const application = cluster.details.applications.find(({ name }) => `${name}/` === first.about)
-  if (application === undefined) return row
-  const { name, newest } = application
+  if (!('application' in first)) return row
+  const { name, newest } = first.application
   return {
     ...row,
     subject: name,
-    text: sentence(cluster, first.message.replace(`application ${name}: `, '')),
     details: reasons,
     age: ageOf(cluster, [newest.atMs]),
     next: { text: 'Review', to: { screen: 'application', name } },
@@ -188,7 +172,7 @@ function unitParts(cluster: Cluster, problems: Problems): Partial<AttentionRow> 
   const [first] = problems
   const names = [...new Set(problems.map(({ about = '' }) => about))].sort(compareNames)
   const [name = ''] = names
-  const families = [...new Set(names.map(familyOf))]
+  const families = [...new Set(names.map(groupOf))]
   const family = families.length === 1 ? families[0] : undefined
   const times = names.flatMap((unit) =>
     cluster
@@ -197,34 +181,36 @@ function unitParts(cluster: Cluster, problems: Problems): Partial<AttentionRow> 
   )
   const hasLog = ['failed', 'restarting', 'not-ready'].includes(first.kind)
   // Problems with data and with damaged units need commands that no screen offers.
-  const hasOwnRemedy = first.kind === 'unreadable' || first.kind === 'data' || (first.reasons ?? []).length > 0
-  const isBraked = isUnplaced(first) && isHeld(cluster, name)
+  const hasOwnRemedy = first.kind === 'unreadable' || first.kind === 'data'
+  const isBraked = first.code === 'unplaced' && isHeld(cluster, name)
+  const isUnplaced = first.code === 'unplaced' && !isBraked
+  const unplaced = (lead: string) => (isUnplaced ? { unit: name, lead } : undefined)
   const common = {
     subject: names.length === 1 ? shortUnitName(name) : family ? shortUnitName(family) : countOf(names.length, 'unit'),
     ...(hasOwnRemedy ? {} : { details: [] }),
     age: ageOf(cluster, times),
     next: { text: hasLog ? 'Show log' : 'Why?', to: { screen: 'unit', name, tab: hasLog ? 'log' : undefined } },
-    unplaced: isUnplaced(first) && !isBraked ? name : undefined,
   } as const
   if (isBraked && names.length === 1) return { ...common, text: 'Waits: its machine is lost, and the brake holds' }
-  const predicate = first.message.startsWith(`${name} `) ? first.message.slice(name.length + 1) : first.message
-  if (problems.length === 1) return { ...common, text: sentence(cluster, predicate) }
+  if (problems.length === 1) return { ...common, unplaced: unplaced('Waits') }
 
   const total =
     names.length === 1
       ? cluster.unitStatuses(name).length
-      : family && [...cluster.units.keys()].filter((unit) => unit !== family && familyOf(unit) === family).length
+      : family && [...cluster.units.keys()].filter((unit) => unit !== family && groupOf(unit) === family).length
   const who = total
     ? `${formatCount(names.length === 1 ? problems.length : names.length)} of ${formatCount(total)}`
     : joinTruncated(names.map(shortUnitName), namedMax)
-  const reason = isBraked ? 'their machines are lost, and the brake holds' : reasonOf(first)
-  const cause = isUnplaced(first) && !isBraked ? ' for a machine' : reason ? ` for one reason: ${reason}` : ''
+  const reason = isBraked ? 'their machines are lost, and the brake holds' : 'reason' in first && first.reason?.text
+  const lead = `${who} ${problemTraits[first.kind][2]}`
+  const cause = isUnplaced ? ' for a machine' : reason ? ` for one reason: ${reason}` : ''
   const word = cluster.unitStatus(name)?.word.toLowerCase().replace(' ', '-')
   const filter = `${family === undefined ? '' : `${family.replace('@.', '@*.')} `}state:${word}`
   return {
     ...common,
     subjectLink: { screen: 'units', filter },
-    text: cluster.withLabels(`${who} ${problemTraits[first.kind][2]}${cause}`),
+    text: cluster.withLabels(`${lead}${cause}`),
+    unplaced: unplaced(lead),
   }
 }
 
@@ -248,7 +234,8 @@ function machineParts(cluster: Cluster, problems: Problems): Partial<AttentionRo
   const common = word === undefined ? {} : { details: [], age: ageOf(cluster, times) }
   const isKnown = cluster.machines.has(id)
   if (problems.length === 1) {
-    const by = first.next.includes('uncordon') && machines[0]?.cordonedBy ? ` by ${machines[0].cordonedBy}` : ''
+    const isCordon = first.code === 'cordoned' || first.code === 'draining'
+    const by = isCordon && machines[0]?.cordonedBy ? ` by ${machines[0].cordonedBy}` : ''
     return {
       ...common,
       ...(word && { text: `${word}${by}: ${meaning}` }),
@@ -328,11 +315,12 @@ function rebootRows(cluster: Cluster): readonly AttentionRow[] {
   ]
 }
 
-/** One row for the units that are in an orderly move or restart. @param lines `UNIT: CAUSE` */
-function transitionRows(cluster: Cluster, lines: readonly string[]): readonly AttentionRow[] {
-  const entries = lines.map((line) => line.split(/: (.*)/s)).filter(([name = '']) => !cluster.machines.has(name))
-  return [...groupBy(entries, ([, cause = '']) => cause)].map(([cause, found]) => {
-    const names = found.map(([name = '']) => name)
+/** One row for the units that are in an orderly move or restart. */
+function transitionRows(cluster: Cluster): readonly AttentionRow[] {
+  const status = cluster.status()
+  const units = status.kind === 'available' ? status.inProgress.filter(({ about }) => !cluster.machines.has(about)) : []
+  return [...groupBy(units, ({ cause }) => cause.message)].map(([cause, found]) => {
+    const names = found.map(({ about }) => about)
     const [name = ''] = names
     const text = sentence(cluster, cause)
     return {

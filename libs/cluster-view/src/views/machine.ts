@@ -17,7 +17,7 @@ import { formatAge } from '../format-age.ts'
 import { amountText, type Gauge, toGauges } from '../gauge.ts'
 import { storeEffect } from '../loss-effects.ts'
 import { rebootText } from '../reboot-text.ts'
-import { splitRemedy } from '../remedy.ts'
+import { showRemedy } from '../remedy.ts'
 import { holdsRebootSlot, machineStatus, type Status, type Tone, type UnitStatus } from '../status.ts'
 import { capitalize, countOf, sentence, shortUnitName } from '../text.ts'
 import type { View } from '../view.ts'
@@ -180,12 +180,12 @@ const noticesOf = (cluster: Cluster, id: string): readonly Notice[] =>
   cluster
     .status()
     // The headline tells of a cordon, and the button that ends it is beside it.
-    .problems.filter(({ about, next }) => about === id && !next.startsWith('fleetctl uncordon'))
-    .map(({ kind, message, reasons = [], next }) => {
-      const { text, command } = splitRemedy(next, cluster)
+    .problems.filter(({ about, code }) => about === id && code !== 'cordoned' && code !== 'draining')
+    .map(({ kind, code, message, reasons, remedy }) => {
+      const { text, command } = showRemedy(remedy, cluster)
       const advice = text === '' ? [] : [command === undefined ? text : `${text}:`]
       return {
-        tone: cluster.machines.get(id)?.state === 'shut-down' && kind === 'away' ? 'idle' : problemTraits[kind][1],
+        tone: code === 'shut-down' ? 'idle' : problemTraits[kind][1],
         lines: [message, ...reasons, ...advice].map((line) => sentence(cluster, line)),
         command,
       }

@@ -56,7 +56,7 @@ export function* computeOverview(cluster: Cluster, { limit, explains = true }: O
   const unplaced = rows.filter((row) => row.unplaced !== undefined).slice(0, isSmall ? 8 : 2)
   const planner = unplaced.length > 0 ? plannerWithBrake(cluster) : undefined
   for (const row of unplaced) {
-    const unit = row.unplaced ?? ''
+    const unit = row.unplaced?.unit ?? ''
     if (planner?.isUnplaced(unit) !== true) continue
     const { machines } = explain(planner, unit)
     const fitting = machines.filter(({ verdict }) => verdict.kind === 'fits').length
@@ -66,7 +66,7 @@ export function* computeOverview(cluster: Cluster, { limit, explains = true }: O
         ? `. What would help: ${waitForRebootText(remedy, cluster.machines) ?? remedyText(remedy)}`
         : ''
     const able = `${fitting} of ${countOf(machines.length, 'machine')} can run ${row.subjectLink ? 'them' : 'it'}`
-    const text = `${row.text.replace(/ for a machine$/, '')}: ${able}${help}`
+    const text = `${row.unplaced?.lead}: ${able}${help}`
     rows[rows.indexOf(row)] = { ...row, text: cluster.withLabels(text) }
     yield overview()
   }
@@ -76,10 +76,12 @@ export const overviewView = slicedView(computeOverview)
 
 const numberWords = ['no', 'one', 'two', 'three', 'four', 'five', 'six', 'seven', 'eight', 'nine']
 
+const counted = (count: number, noun: string): string =>
+  `${numberWords[count] ?? formatCount(count)} ${noun}${count === 1 ? '' : 's'}`
+
 /** `one unit needs you`, `12 units need you`; nothing for 0. */
 function clause(count: number, noun: string, singular: string, plural: string): readonly string[] {
-  const number = numberWords[count] ?? formatCount(count)
-  return count === 0 ? [] : [count === 1 ? `one ${noun} ${singular}` : `${number} ${noun}s ${plural}`]
+  return count === 0 ? [] : [`${counted(count, noun)} ${count === 1 ? singular : plural}`]
 }
 
 /** The two most urgent clauses, in lower case. Every problem falls under a clause, so none is reported as "all is well". */
@@ -99,11 +101,12 @@ function headlineOf(cluster: Cluster): string {
   const count = (topic: string): number => subjects.get(topic)?.size ?? 0
   const when = (topic: string, text: string) => (count(topic) > 0 ? [text] : [])
   const paused = updatesOf(cluster).filter(({ state }) => state === 'paused').length
+  const updates = count('application') + paused
   const urgent = [
     ...when('store-quorum', 'the store has no quorum'),
     ...when('brake', 'the brake holds'),
     ...clause(count('lost'), 'machine', 'is lost', 'are lost'),
-    ...clause(count('application') + paused, 'update', 'needs you', 'need you'),
+    ...clause(updates, 'update', 'needs you', 'need you'),
     ...clause(count('unit'), 'unit', 'needs you', 'need you'),
     ...when('store', 'the store is at risk'),
     ...clause(count('machine'), 'machine', 'has a problem', 'have problems'),
@@ -119,8 +122,11 @@ function headlineOf(cluster: Cluster): string {
     ...clause(count('cordoned'), 'machine', 'is cordoned', 'are cordoned'),
     ...clause(count('starting'), 'unit', 'is not ready yet', 'are not ready yet'),
   ]
+  const isOutage = count('store-quorum') + count('brake') + count('lost') > 0
+  if (!isOutage && updates > 0 && count('unit') > 0)
+    return `${counted(updates, 'update')} and ${counted(count('unit'), 'unit')} need you`
   const clauses = (urgent.length > 0 ? urgent : planned).slice(0, 2)
-  if (clauses.length > 0) return clauses.join(', and ').replace(/ needs? you, and (.*) needs? you$/, ' and $1 need you')
+  if (clauses.length > 0) return clauses.join(', and ')
   if (subjects.size > 0) return 'the cluster has a problem'
   return cluster.units.size === 0 ? 'the cluster is ready for its first unit' : 'all is well'
 }

@@ -5,7 +5,7 @@ import type { Action } from '../actions.ts'
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import { rebootStages, rebootText } from '../reboot-text.ts'
-import { splitRemedy } from '../remedy.ts'
+import { showRemedy } from '../remedy.ts'
 import type { Status } from '../status.ts'
 import { countOf, formatCount, sentence, shortUnitName } from '../text.ts'
 import { joinedView } from '../view.ts'
@@ -37,8 +37,8 @@ export function describeReboots(cluster: Cluster, queue: readonly FleetReboot[],
     headline: headlineOf(cluster, queue, stuck),
     detail:
       'Machines reboot in turn, the leader last. Each is drained first, and the next begins when all is ready again.',
-    problems: problems.map(({ message, reasons = [], next }) => {
-      const { text, command } = splitRemedy(next, cluster)
+    problems: problems.map(({ message, reasons, remedy }) => {
+      const { text, command } = showRemedy(remedy, cluster)
       return { lines: [message, ...reasons, `${text}:`].map((line) => sentence(cluster, line)), command }
     }),
     stages: Object.values(rebootStages),

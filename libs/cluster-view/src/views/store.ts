@@ -6,6 +6,7 @@ import {
   isFleetApiError,
 } from '@cluster/fleet-api/browser'
 import { canAcknowledge } from '@cluster/fleet-api/internal'
+import type { Remedy } from '@cluster/fleet-ops'
 import { assessCluster, type ProblemKind } from '@cluster/fleet-ops'
 import {
   describeFaultTolerance,
@@ -15,9 +16,9 @@ import {
 } from '@cluster/fleet-ops/internal'
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
-import { splitRemedy } from '../remedy.ts'
+import { showRemedy } from '../remedy.ts'
 import type { Status } from '../status.ts'
-import { capitalize, countOf, formatCount } from '../text.ts'
+import { capitalize, capitalizeProse, countOf, formatCount } from '../text.ts'
 import type { View } from '../view.ts'
 import { describeValidity } from './overview.ts'
 
@@ -44,9 +45,9 @@ export const storeView: View<undefined, ReturnType<typeof describeStore>> = asyn
 
 export function describeStore(store: FleetStoreMembership | undefined, cluster: Cluster | undefined) {
   const withLabels = cluster?.withLabels ?? ((text: string) => text)
-  const toRemedy = (line: string) => {
-    const { text, command } = splitRemedy(line, cluster)
-    return { text: withLabels(/^http/.test(text) ? text : capitalize(text)), command }
+  const toRemedy = (remedy: Remedy) => {
+    const { text, command } = showRemedy(remedy, cluster)
+    return { text: withLabels(capitalizeProse(text)), command }
   }
   const [headline, ...advice] = store === undefined ? aloneLines : describeFaultTolerance(store)
   const problems = [
@@ -60,17 +61,17 @@ export function describeStore(store: FleetStoreMembership | undefined, cluster: 
       ? 'It has a single voting member.'
       : `${working} can commit, and a change needs ${Math.floor(voters.length / 2) + 1}.`
   return {
-    headline: headline.replace(/\.$/, ''),
+    headline,
     detail:
       store === undefined
         ? 'One fleetd keeps the store by itself. Running units do not depend on it.'
         : `${quorum}${store.isExternal ? ' The store runs outside fleetd.' : ''}`,
     advice: advice.map(toRemedy),
-    problems: problems.slice(0, problemsMax).map(({ kind, message, reasons = [], next }) => ({
+    problems: problems.slice(0, problemsMax).map(({ kind, message, reasons, remedy }) => ({
       tone: kind === 'store-quorum' || kind === 'store' ? ('failed' as const) : ('waiting' as const),
       message: capitalize(withLabels(message)),
       reasons: reasons.map(withLabels),
-      remedy: next === command ? undefined : toRemedy(next),
+      remedy: remedy.command === command ? undefined : toRemedy(remedy),
     })),
     moreProblems: Math.max(0, problems.length - problemsMax),
     members: (store?.members ?? []).map((member) => ({

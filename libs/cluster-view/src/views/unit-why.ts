@@ -276,7 +276,7 @@ function notesOf(cluster: Cluster, { unit: name, situation, summary }: Explanati
   if (waitsFor !== undefined) note('progress', 'The next step of its group waits', waitsFor.message)
   const found = unit && findUnitsWithData({ ...snapshot, state: { machines: [], units: [unit] } }).get(name)
   const advice = found && adviseOnData(found, cluster.machines)
-  if (advice !== undefined) note('waiting', advice.message, ...(advice.reasons ?? []), advice.next)
+  if (advice !== undefined) note('waiting', advice.message, ...advice.reasons, advice.next)
   else if (found?.kind === 'unprotected') note('idle', unprotectedText(found), stickyRemedy)
   const remarks = situation.kind === 'unknown' ? [] : summary.slice(advice && found?.kind === 'sticky' ? 2 : 1)
   if (remarks.length > 0) note(situation.kind === 'waiting' ? 'waiting' : 'idle', ...remarks)

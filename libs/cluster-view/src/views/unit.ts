@@ -22,7 +22,7 @@ import {
 import type { Cluster } from '../cluster.ts'
 import { formatAge } from '../format-age.ts'
 import type { Status, UnitStatus } from '../status.ts'
-import { capitalize, countOf, formatCount, shortUnitName } from '../text.ts'
+import { countOf, formatCount, sentence, shortUnitName } from '../text.ts'
 import { computedView } from '../view.ts'
 import type { Fact } from './overview.ts'
 
@@ -212,8 +212,7 @@ function failuresOf(cluster: Cluster, statuses: readonly UnitStatus[], lines: re
       const { tone, reason } = group[0]
       return {
         tone,
-        // A reason may also begin with the name of a program, which keeps its case.
-        text: cluster.withLabels(reason.text.replace(/^(?:its?|the) /, capitalize)),
+        text: sentence(cluster, reason.text),
         line: reason.line === undefined ? undefined : locateLine(reason.line, lines),
         hint: reason.hint && !reason.text.includes(reason.hint) ? cluster.withLabels(reason.hint) : undefined,
         logTail: reason.log ?? [],

@@ -1,5 +1,6 @@
 /** The end of an update in words. Machines are named by their full ID, which printers replace by a label. */
 import { type ApplicationMember, type ApplicationStatus, describeUnitStatus } from '@cluster/fleet-api/browser'
+import { describeRemedy, type Remedy } from '../health/remedy.ts'
 import { joinTruncated } from '../text.ts'
 import { type ApplicationOutcome, isAbsent, membersOf } from './watch-application.ts'
 
@@ -12,13 +13,16 @@ export function renderUpdateFailure(failure: ApplicationStatus['rollbackFailure'
 }
 
 /** The command that ends a halted update. Without a good revision there is nothing to roll back to. */
-export const haltedRemedy = ({ name, newest, good, rollbackFailure }: ApplicationStatus): string => {
+export const haltedRemedy = ({ name, newest, good, rollbackFailure }: ApplicationStatus): Remedy => {
   // `rollback` keeps the secrets that hold now, so it cannot undo a new value.
   if (newest.cause.kind === 'secret')
-    return `set the earlier value again, or a correct one: fleetctl secret set --yes ${name}/${newest.cause.name} < FILE`
+    return {
+      text: 'set the earlier value again, or a correct one',
+      command: `fleetctl secret set --yes ${name}/${newest.cause.name} < FILE`,
+    }
   return good === undefined || rollbackFailure !== undefined
-    ? `correct the cause, then apply it again; if no file changes: fleetctl apply --retry ${name}/`
-    : `apply a corrected version, or go back to revision ${good}: fleetctl rollback ${name}/`
+    ? { text: 'correct the cause, then apply it again; if no file changes', command: `fleetctl apply --retry ${name}/` }
+    : { text: `apply a corrected version, or go back to revision ${good}`, command: `fleetctl rollback ${name}/` }
 }
 
 /** One sentence, then details and the next command. */
@@ -63,7 +67,7 @@ export function renderApplicationOutcome(name: string, outcome: ApplicationOutco
         `${revision} failed, and the update is halted`,
         ...renderUpdateFailure(newest.failure),
         ...again,
-        haltedRemedy(status),
+        describeRemedy(haltedRemedy(status)),
       ]
     }
     case 'superseded':

@@ -1,5 +1,6 @@
 /** The sentences about the store and its members. */
 import type { FleetStoreMember, FleetStoreMembership } from '@cluster/fleet-api/browser'
+import type { Remedy } from '../health/remedy.ts'
 import { pluralize } from '../text.ts'
 
 /** How messages and commands name a member: by its peer URL. */
@@ -14,24 +15,25 @@ export function describeStoreMember({ name, votes, leads, behind, stall }: Fleet
   return `${votes ? 'follows' : 'gets the data'}${distance}`
 }
 
-/** How many failures the store tolerates, and then how to improve that, one line each. */
-export function describeFaultTolerance({ isExternal, mayFail, members }: FleetStoreMembership): [string, ...string[]] {
+/** How many failures the store tolerates, and then how to improve that. */
+export function describeFaultTolerance({ isExternal, mayFail, members }: FleetStoreMembership): [string, ...Remedy[]] {
   if (mayFail < 0)
     return [
-      `The store takes no changes until ${pluralize(-mayFail, 'more member')} can be reached.`,
-      'If they are permanently lost, on a member that is left: fleetctl cluster recover',
+      `The store takes no changes until ${pluralize(-mayFail, 'more member')} can be reached`,
+      { text: 'If they are permanently lost, on a member that is left', command: 'fleetctl cluster recover' },
     ]
   const voters = members.filter(({ votes }) => votes).length
-  const lines = members.flatMap((member) => {
+  const advice = members.flatMap((member): readonly Remedy[] => {
     if (member.behind !== undefined) return []
     const place = storeMemberAddress(member)
-    if (isExternal) return [`Start the member at ${place}, or remove it with etcdctl or kvctl.`]
-    if (member.name === '') return [`${place} joins as soon as its fleetd runs.`]
-    return [`If ${place} does not come back: fleetctl store remove ${place}`]
+    if (isExternal) return [{ text: `Start the member at ${place}, or remove it with etcdctl or kvctl.` }]
+    if (member.name === '') return [{ text: `${place} joins as soon as its fleetd runs.` }]
+    return [{ text: `If ${place} does not come back`, command: `fleetctl store remove ${place}` }]
   })
   const may = mayFail === 0 ? 'No machine' : mayFail === 1 ? 'Any one machine' : `Any ${mayFail} machines`
-  if (mayFail === 0 && voters < 3 && lines.length === 0) {
-    lines.push(`With ${3 - voters} more, any one machine may fail${isExternal ? '.' : ': fleetctl store add MACHINE'}`)
+  if (mayFail === 0 && voters < 3 && advice.length === 0) {
+    const text = `With ${3 - voters} more, any one machine may fail`
+    advice.push(isExternal ? { text: `${text}.` } : { text, command: 'fleetctl store add MACHINE' })
   }
-  return [`${may} may fail without harm to the store.`, ...lines]
+  return [`${may} may fail without harm to the store`, ...advice]
 }

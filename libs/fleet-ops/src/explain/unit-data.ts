@@ -4,6 +4,9 @@ import type { UnitOption } from '@cluster/unit-file'
 import { findLocalData } from '@cluster/unit-file/internal'
 import type { ClusterSnapshot } from '../cluster/cluster-snapshot.ts'
 import { isMachineUp, type MachinesById, machineArgument } from '../cluster/machine-label.ts'
+import type { ProblemText } from '../health/problem.ts'
+import { subjectText } from '../health/problem.ts'
+import { describeRemedy } from '../health/remedy.ts'
 import { shellQuoted } from '../text.ts'
 
 /** A unit that runs at its home or nowhere. `owner` is the unit whose data that is: itself, or a companion. */
@@ -24,9 +27,6 @@ export type UnprotectedUnit = {
   /** IDs of the machines on which it has left data, oldest first. */
   readonly leftOn: readonly string[]
 }
-
-/** A text that names machines by their full ID, and the remedy as in `ClusterProblem.next`. */
-export type DataAdvice = { readonly message: string; readonly reasons?: readonly string[]; readonly next: string }
 
 /** The places in which a unit keeps data, for messages. */
 export const describeLocalData = (options: readonly UnitOption[]): string =>
@@ -73,48 +73,47 @@ export const unprotectedText = ({ unit, machine, data }: UnprotectedUnit): strin
  * Says that a unit is apart from its data, and what to do; `undefined` if it is not.
  * @param machines also those that are down
  */
-export const adviseOnData = (found: StickyUnit | UnprotectedUnit, machines: MachinesById): DataAdvice | undefined =>
+export const adviseOnData = (found: StickyUnit | UnprotectedUnit, machines: MachinesById): ProblemText | undefined =>
   found.kind === 'sticky' ? adviseOnAbsentHome(found, machines) : adviseOnLeftData(found, machines)
 
-function adviseOnAbsentHome({ unit, owner, home }: StickyUnit, machines: MachinesById): DataAdvice | undefined {
+function adviseOnAbsentHome({ unit, owner, home }: StickyUnit, machines: MachinesById): ProblemText | undefined {
   const known = machines.get(home)
   if (known !== undefined && isMachineUp(known)) return undefined
-  const waits = `${unit} waits: ${owner === unit ? 'its data' : `the data of ${owner}, to which it is tied,`}`
+  const waits = `waits: ${owner === unit ? 'its data' : `the data of ${owner}, to which it is tied,`}`
   const successor = [...machines.values()].find(({ id }) => replacedMachineId(id) === home)
   if (successor !== undefined) {
     const to = isMachineUp(successor) ? machineArgument(successor.id, machines) : undefined
-    return {
-      message: `${waits} was on ${successor.id} before that machine was replaced or restored`,
-      next: `restore the data${to === undefined ? ' on a machine and name that' : ' there'}, or give it up; then: ${leaveDataCommand(owner, to)}`,
-    }
+    const text = `restore the data${to === undefined ? ' on a machine and name that' : ' there'}, or give it up; then`
+    const summary = `${waits} was on ${successor.id} before that machine was replaced or restored`
+    return subjectText('waiting', unit, summary, { text, command: leaveDataCommand(owner, to) })
   }
+  const advise = (state: string, text: string, command = leaveDataCommand(owner)) =>
+    subjectText('waiting', unit, `${waits} is on ${home}, which ${state}`, { text, command })
   if (known?.reboot?.state === 'cleared')
-    return {
-      message: `${waits} is on ${home}, which reboots`,
-      next: 'it starts when that machine is back; see: fleetctl reboot',
-    }
-  const elsewhere = `start it without that data on another machine: ${leaveDataCommand(owner)}`
+    return advise('reboots', 'it starts when that machine is back; see', 'fleetctl reboot')
+  const elsewhere = 'start it without that data on another machine'
   return known === undefined
-    ? { message: `${waits} is on ${home}, which is no longer in the cluster`, next: elsewhere }
-    : { message: `${waits} is on ${home}, which is down`, next: `bring that machine back, or ${elsewhere}` }
+    ? advise('is no longer in the cluster', elsewhere)
+    : advise('is down', `bring that machine back, or ${elsewhere}`)
 }
 
 function adviseOnLeftData(
   { unit, machine, data, leftOn }: UnprotectedUnit,
   machines: MachinesById,
-): DataAdvice | undefined {
+): ProblemText | undefined {
   const [first] = leftOn
   if (first === undefined) return undefined
-  const message = `${unit} is on ${machine} without the data that it has left on ${leftOn.join(', ')} (${data})`
-  const giveUp = `to give that data up: ${leaveDataCommand(unit, machineArgument(machine, machines))}`
+  const summary = `is on ${machine} without the data that it has left on ${leftOn.join(', ')} (${data})`
+  const giveUp = { text: 'to give that data up', command: leaveDataCommand(unit, machineArgument(machine, machines)) }
   const afterwards = 'afterwards, add Sticky=yes to [X-Fleet] so that it stays with its data'
   const origin = machines.get(first)
-  if (origin === undefined) return { message, reasons: [afterwards], next: giveUp }
+  if (origin === undefined) return subjectText('data', unit, summary, giveUp, afterwards)
   const name = machineArgument(first, machines)
   const goBack = `fleetctl move ${shellQuoted(unit)} ${name}`
   if (!isMachineUp(origin)) {
-    return { message, reasons: [`${first} is down; when it is back: ${goBack}`, afterwards], next: giveUp }
+    return subjectText('data', unit, summary, giveUp, `${first} is down; when it is back: ${goBack}`, afterwards)
   }
   const uncordon = origin.cordon === undefined ? '' : `fleetctl uncordon ${name} && `
-  return { message, reasons: [giveUp, afterwards], next: `to go back to that data: ${uncordon}${goBack}` }
+  const remedy = { text: 'to go back to that data', command: `${uncordon}${goBack}` }
+  return subjectText('data', unit, summary, remedy, describeRemedy(giveUp), afterwards)
 }

@@ -1,9 +1,9 @@
 /** Tells an update that is under way from one that has failed or is stuck. Pure. */
 import type { ApplicationStatus, UnitStatusKind } from '@cluster/fleet-api/browser'
 import { groupOf } from '@cluster/rollout/internal'
-import { haltedRemedy, renderUpdateFailure } from '../applications/outcome-text.ts'
 import type { ClusterFacts } from './facts.ts'
 import type { ClusterProblem } from './problem.ts'
+import { applicationProblem } from './problem-text.ts'
 import type { UnitHealth } from './unit-health.ts'
 
 const isUpdating = ({ state, isStuck }: ApplicationStatus): boolean => state === 'rolling' && !isStuck
@@ -59,27 +59,8 @@ export function withoutPlannedOutages(
 
 /** A rolled-back application is reported until the next `apply`, because it does not run what was asked for. */
 export const applicationProblems = ({ applications }: ClusterFacts): readonly ClusterProblem[] =>
-  applications.flatMap((application) => problemOf(application) ?? [])
-
-function problemOf(application: ApplicationStatus): ClusterProblem | undefined {
-  const { name, state, newest, good, groups, rollbackFailure } = application
-  const problem = (text: string, reasons: readonly string[], next: string): ClusterProblem => ({
-    kind: 'application',
-    about: `${name}/`,
-    message: `application ${name}: ${text}`,
-    reasons,
-    next,
+  applications.flatMap((application) => {
+    const { name, state, isStuck } = application
+    const code = state === 'halted' || state === 'rolled-back' ? state : isStuck && 'stuck'
+    return code === undefined ? [] : applicationProblem({ code, about: `${name}/`, application })
   })
-  const reasons = [newest.failure, rollbackFailure].flatMap((failure) => renderUpdateFailure(failure).slice(0, 1))
-  if (state === 'halted')
-    return problem(`the update to revision ${newest.number} is halted`, reasons, haltedRemedy(application))
-  if (state === 'rolled-back') {
-    const next = `apply a corrected version, or stay with revision ${good}: fleetctl rollback ${name}/`
-    return problem(`revision ${newest.number} failed, and was rolled back`, reasons, next)
-  }
-  if (!application.isStuck) return undefined
-  const waits = groups.flatMap((group) =>
-    group.waitsFor === undefined ? [] : [`${group.name}: ${group.waitsFor.message}`],
-  )
-  return problem(`the update to revision ${application.wanted} is waiting`, waits, `fleetctl status ${name}/`)
-}

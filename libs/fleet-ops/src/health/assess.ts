@@ -24,10 +24,12 @@ import {
   shutdownProblems,
   staleMachineProblems,
 } from './machine-checks.ts'
-import { type ClusterProblem, problemKinds, readFleetdLog } from './problem.ts'
+import { type ClusterProblem, problemKinds } from './problem.ts'
+import { storeProblem } from './problem-text.ts'
 import { explainByReboots, rebootProblems } from './reboot-checks.ts'
 import { secretProblems } from './secret-checks.ts'
 import { localStoreProblems, storeMemberProblems, storeToleranceProblems } from './store-checks.ts'
+import type { WorkInProgress } from './transitions.ts'
 import { separateTransitions } from './transitions.ts'
 import { unitProblems } from './unit-checks.ts'
 import { classifyUnits, countUnits, type UnitHealth } from './unit-health.ts'
@@ -59,17 +61,13 @@ export type ClusterStatus =
       /** Updates that are under way, sticky units, and units that would leave data behind. They name machines by ID. */
       readonly notes: readonly string[]
       /** Units that are unavailable for an orderly move, restart or scale-up, and machines that reboot in turn, each with the cause. They are no problems. */
-      readonly inProgress: readonly string[]
+      readonly inProgress: readonly WorkInProgress[]
       /** Most urgent first. Empty if the cluster is healthy. */
       readonly problems: readonly ClusterProblem[]
     }
 
 const unansweredProblems = ({ unanswered }: StoreFacts): readonly ClusterProblem[] =>
-  unanswered.map(({ subject, error }) => ({
-    kind: 'unanswered',
-    message: `cannot read ${subject}: ${error}`,
-    next: readFleetdLog('the machine that was asked'),
-  }))
+  unanswered.map((question) => storeProblem({ code: 'unanswered', ...question }))
 
 /** The checks that also work while machines and units cannot be read. */
 const storeChecks: readonly ((facts: StoreFacts) => readonly ClusterProblem[])[] = [

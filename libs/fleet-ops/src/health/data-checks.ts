@@ -26,9 +26,8 @@ export function assessData(
   )
   const problems = found.flatMap((each): ClusterProblem | readonly [] => {
     const advice = adviseOnData(each, machines)
-    return advice === undefined
-      ? []
-      : { kind: each.kind === 'sticky' ? 'waiting' : 'data', about: each.unit, ...advice }
+    const dataOn = each.kind === 'sticky' ? [each.home] : each.leftOn
+    return advice === undefined ? [] : { code: 'apart-from-data', about: each.unit, dataOn, ...advice }
   })
   const homed = found.flatMap((each) =>
     each.kind === 'sticky' && each.owner === each.unit ? `${each.unit} on ${each.home}` : [],

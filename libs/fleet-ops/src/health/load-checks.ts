@@ -1,29 +1,17 @@
 /** The checks of how full machines are. Pure. */
 import { findExcesses } from '@cluster/scheduler/internal'
-import { renderAmount } from '@cluster/unit-file/internal'
 import { openRebalanceMoves } from '../cluster/rebalance.ts'
 import { stepWaitsOf } from '../cluster/step-progress.ts'
 import { pluralize } from '../text.ts'
 import type { ClusterFacts } from './facts.ts'
 import type { ClusterProblem } from './problem.ts'
+import { machineProblem } from './problem-text.ts'
 
 /** Machines whose units need more than they have. Nothing is evicted for that. CPU only ranks, so it is never too little. */
 export const overcommitProblems = ({ knownMachines }: ClusterFacts): readonly ClusterProblem[] =>
   knownMachines.flatMap(({ id, capacity, allocated }): readonly ClusterProblem[] => {
-    const shortages = findExcesses(capacity, allocated).map(({ resource, allocated: amount, capacity: has }) => {
-      const [needed, offered, short] = [amount, has, amount - has].map((each) => renderAmount(resource, each))
-      return `${resource} ${needed} of ${offered}, ${short} too much`
-    })
-    if (capacity === undefined || shortages.length === 0) return []
-    return [
-      {
-        kind: 'machine',
-        about: id,
-        message: `${id} is overcommitted: its units need ${shortages.join('; ')}`,
-        reasons: ['they keep running; if no other machine has room, add one, or lower Memory= or Resource= of a unit'],
-        next: 'fleetctl rebalance',
-      },
-    ]
+    const excesses = capacity === undefined ? [] : findExcesses(capacity, allocated)
+    return excesses.length === 0 ? [] : [machineProblem({ code: 'overcommitted', about: id, excesses })]
   })
 
 /** A note on the rebalance that is under way, if there is one. */

@@ -1,4 +1,7 @@
 /** The problems that `fleetctl status` and fleetd's metrics report. */
+import type { ApplicationStatus, FleetReboot, UnitFailureReason, UnitStatusKind } from '@cluster/fleet-api/browser'
+import type { Remedy } from './remedy.ts'
+import { describeRemedy } from './remedy.ts'
 
 /** The kinds of problems, most urgent first. Each has a scenario in apps/fleetctl/test/remedies.test.ts. */
 export const problemKinds = [
@@ -33,21 +36,82 @@ export const problemKinds = [
   'waiting',
 ] as const
 
-/** The kind of a `ClusterProblem`. Compare it instead of the text, which may change. */
+/** The kind of a `ClusterProblem`. It sets the urgency and the metric, and covers several codes. */
 export type ProblemKind = (typeof problemKinds)[number]
 
-/** Something that needs an operator's attention. The keys are part of the JSON output of `fleetctl status`. */
-export type ClusterProblem = {
+/** `about` is the name of a unit, an application or a secret, or the ID of a machine or a store member. */
+type About<Code, Fields = unknown> = Readonly<{ code: Code; about: string } & Fields>
+type General<Code, Fields = unknown> = Readonly<{ code: Code; about?: undefined } & Fields>
+type AboutMember<Code, Fields = unknown> = About<Code, { name: string; url: string } & Fields>
+
+export type StoreFinding =
+  | General<'no-quorum' | 'no-tolerance', { working: number; voters: number; isStalled: boolean }>
+  | AboutMember<'member-not-started' | 'member-learner'>
+  | AboutMember<'member-silent', { reports: readonly string[] }>
+  | AboutMember<'member-stalled', { stall: 'log' | 'no-leader' }>
+  | AboutMember<'member-report', { detail: string }>
+  | General<'local-store-down' | 'brake', { detail: string }>
+  | General<'unanswered', { subject: string; error: string }>
+  | General<'no-leader' | 'secret-key-lost'>
+  | About<'secret-unreadable'>
+
+export type MachineFinding =
+  | About<'lost' | 'shut-down', { isCertified: boolean }>
+  | About<'revoked' | 'cordoned' | 'draining' | 'shutting-down'>
+  | About<'overcommitted', { excesses: readonly { resource: string; allocated: number; capacity: number }[] }>
+  | About<'address-lost', { address: string | undefined }>
+  | About<'address-mismatch', { reportedIp: string; primaryIp: string; isPlausible: boolean; isAgent: boolean }>
+  | About<'host-name-taken', { hostName: string | undefined }>
+  | About<'stale', { units: readonly string[] }>
+  | About<'duplicate-id', { holderIp: string | undefined; otherIp: string }>
+  | About<'reboot-failed', { detail: string }>
+  | About<'reboot-overdue', Pick<FleetReboot, 'state' | 'waitsFor'>>
+
+export type CertificateFinding =
+  | About<'revocations-unconfirmed' | 'ca-key-missing'>
+  | About<'certificate-not-renewed' | 'certificate-expiring' | 'certificate-expired', { notAfter: string }>
+  | About<'rotation-waits', { isUp: boolean }>
+  | General<'ca-expiring', { notAfter: string }>
+  | About<'backup', { at: string | undefined; error: string | undefined }>
+
+export type ApplicationFinding = About<'halted' | 'rolled-back' | 'stuck', { application: ApplicationStatus }>
+
+export type UnitFinding = About<
+  Extract<UnitStatusKind, ProblemKind | 'stopping' | 'pulling'> | 'fetching' | 'unplaced',
+  { machineId: string | undefined; isGlobal: boolean | undefined; reason?: UnitFailureReason | undefined }
+>
+
+/** What a check has found: a `code` with its fields. */
+export type Finding =
+  | StoreFinding
+  | MachineFinding
+  | CertificateFinding
+  | ApplicationFinding
+  | UnitFinding
+  | About<'apart-from-data', { dataOn: readonly string[] }>
+
+/** What follows from a finding. The texts name machines by their full ID, which printers replace by a label. */
+export type ProblemText = {
   readonly kind: ProblemKind
-  /** The unit name, machine ID or store member ID. */
-  readonly about?: string
-  /** Names machines by their full ID, which printers replace by a label. */
   readonly message: string
+  /** The message without the name of its unit or application. */
+  readonly summary?: string
   /** Details, most important first: why a unit cannot be scheduled, or why a store member is not reached. */
-  readonly reasons?: readonly string[]
-  /** The remedy: a command that fixes or explains the problem, alone or after a text that ends in a colon. */
+  readonly reasons: readonly string[]
+  readonly remedy: Remedy
+  /** The remedy in one line. */
   readonly next: string
 }
 
-/** The remedy for a fleetd that does not do its work: its log has the cause. */
-export const readFleetdLog = (machine: string): string => `on ${machine}: journalctl -u fleetd -n 50`
+/** Something that needs an operator's attention. The keys are part of the JSON output of `fleetctl status`. */
+export type ClusterProblem = Finding & ProblemText
+
+/** The texts of a problem. */
+export function problemText(kind: ProblemKind, message: string, remedy: Remedy, ...reasons: string[]): ProblemText {
+  return { kind, message, reasons, remedy, next: describeRemedy(remedy) }
+}
+
+/** The texts of a problem whose message is a subject, followed by `summary`. */
+export function subjectText(kind: ProblemKind, subject: string, summary: string, remedy: Remedy, ...reasons: string[]) {
+  return { ...problemText(kind, `${subject} ${summary}`, remedy, ...reasons), summary }
+}

@@ -4,7 +4,9 @@ import { machinesById } from '../cluster/machine-label.ts'
 import { findStoreMembers } from '../cluster/store-members.ts'
 import { pluralize } from '../text.ts'
 import type { ClusterFacts } from './facts.ts'
-import { type ClusterProblem, readFleetdLog } from './problem.ts'
+import { type ClusterProblem } from './problem.ts'
+import { machineProblem } from './problem-text.ts'
+import type { WorkInProgress } from './transitions.ts'
 import type { UnitHealth } from './unit-health.ts'
 
 /** What is wrong with a machine's reboot; `undefined` while it takes its normal course. */
@@ -12,20 +14,8 @@ export function rebootProblem(
   id: string,
   { state, isOverdue, waitsFor, problem }: Pick<FleetReboot, 'state' | 'isOverdue' | 'waitsFor' | 'problem'>,
 ): ClusterProblem | undefined {
-  const about = { kind: 'reboot', about: id } as const
-  const cancel = `fleetctl reboot --cancel ${id}`
-  if (problem !== undefined) {
-    const message = `${id} is cleared for its reboot, but fleetd cannot reboot it: ${problem}`
-    return { ...about, message, reasons: [readFleetdLog(id)], next: `reboot it by hand, or free its slot: ${cancel}` }
-  }
-  if (!isOverdue) return undefined
-  const repair = state === 'cleared' ? 'start or reboot it' : 'remove that cause'
-  return {
-    ...about,
-    message: `${id} has held a reboot slot for over 30 minutes (${state}): ${waitsFor?.message ?? 'the leader makes no progress'}`,
-    reasons: ['no other machine gets this slot meanwhile'],
-    next: `${repair}, or free its slot: ${cancel}`,
-  }
+  if (problem !== undefined) return machineProblem({ code: 'reboot-failed', about: id, detail: problem })
+  return isOverdue ? machineProblem({ code: 'reboot-overdue', about: id, state, waitsFor }) : undefined
 }
 
 /** Reboots that are overdue, or that fleetd could not begin. */
@@ -43,7 +33,12 @@ export function explainByReboots({ knownMachines, store, engine }: ClusterFacts)
   const waiting = knownMachines.flatMap(({ id, reboot }) => (reboot?.state === 'wanted' ? { id, ...reboot } : []))
   const [next] = waiting.toSorted((one, other) => one.requestedAtMs - other.requestedAtMs)
   return {
-    inProgress: holders.map(({ id, state }) => `${id}: reboot (${state})`),
+    inProgress: holders.map(
+      ({ id, state }): WorkInProgress => ({
+        about: id,
+        cause: { kind: 'reboot', machine: id, message: `reboot (${state})` },
+      }),
+    ),
     notes:
       next === undefined
         ? []

@@ -15,7 +15,7 @@ export const explainedUnitsMax = 8
 export async function readClusterStatus(context: OpsContext): Promise<ClusterStatus> {
   const facts = await readClusterFacts(context)
   const status = assessCluster(facts)
-  const unscheduled = status.problems.filter(({ kind, reasons }) => kind === 'waiting' && reasons !== undefined)
+  const unscheduled = status.problems.filter(({ code }) => code === 'unplaced')
   const explained = new Set(unscheduled.slice(0, explainedUnitsMax))
   const problems = status.problems.map((problem) => (explained.has(problem) ? explain(context, problem) : problem))
   const [explainedProblems, hints] = await Promise.all([

@@ -18,6 +18,9 @@ const transientStates: readonly UnitStatusKind[] = [
 
 type Transition = NonNullable<NonNullable<ClusterFacts['steps']>['transitions']>[number]
 
+/** A unit or a machine that is unavailable on purpose. */
+export type WorkInProgress = { readonly about: string; readonly cause: Transition['cause'] }
+
 function isExplainedBy({ kind, state, machineId, isGlobal }: UnitHealth, transition: Transition): boolean {
   const isSameMachine = machineId === transition.machineId
   if (isGlobal && !isSameMachine) return false
@@ -29,17 +32,17 @@ function isExplainedBy({ kind, state, machineId, isGlobal }: UnitHealth, transit
   return transientStates.includes(kind) && (kind !== 'stopped' || state?.report?.reason === undefined)
 }
 
-/** Separates the units whose state is part of work in progress, and gives one line for each of them. */
+/** Separates the units whose state is part of work in progress, and gives one entry for each of them. */
 export function separateTransitions(
   { steps }: ClusterFacts,
   units: readonly UnitHealth[],
-): { readonly others: readonly UnitHealth[]; readonly inProgress: readonly string[] } {
+): { readonly others: readonly UnitHealth[]; readonly inProgress: readonly WorkInProgress[] } {
   const byUnit = groupBy(steps?.transitions ?? [], ({ unit }) => unit)
-  const lines = new Set<string>()
+  const work = new Map<string, WorkInProgress>()
   const others = units.filter((unit) => {
     const transition = byUnit.get(unit.name)?.find((each) => isExplainedBy(unit, each))
-    if (transition !== undefined) lines.add(`${unit.name}: ${transition.cause.message}`)
+    if (transition !== undefined) work.set(unit.name, { about: unit.name, cause: transition.cause })
     return transition === undefined
   })
-  return { others, inProgress: [...lines] }
+  return { others, inProgress: [...work.values()] }
 }

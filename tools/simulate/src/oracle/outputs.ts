@@ -1,18 +1,13 @@
 /** The parts of fleetctl's JSON output that the oracle reads, as apps/fleetctl/README.md documents them. */
 import type { ApplicationPlan, ApplicationStatus } from '@cluster/fleet-api'
+import type { ClusterProblem } from '@cluster/fleet-ops'
 import type { Observation } from './observation.ts'
 
-export type Trouble = {
-  readonly kind: string
-  readonly about?: string
-  readonly message: string
-  readonly next: string
-}
 export type Move = { readonly unit: string; readonly from: string | null; readonly to: string }
 
 export type Outputs = {
   readonly status: {
-    readonly troubles: readonly Trouble[]
+    readonly troubles: readonly ClusterProblem[]
     readonly inProgress: readonly unknown[]
     readonly unitsByState: Readonly<Record<string, number>>
   }

@@ -1,8 +1,10 @@
 /** Waits for the cluster to come to rest after the faults, and tries the remedies that `status` prints. */
+
+import type { ClusterProblem } from '@cluster/fleet-ops'
 import { splitWords } from '../operator/script.ts'
 import { checkAgreement } from './agreement.ts'
 import { isConnected, lastChangeMs, type Operator, readyTimeoutMs } from './observation.ts'
-import { isUpdating, queryJson, type Trouble } from './outputs.ts'
+import { isUpdating, queryJson } from './outputs.ts'
 
 const pollMs = 6000
 /** Longer than any update or series of reboots that a script can ask for. */
@@ -38,7 +40,7 @@ export async function waitForRest(operator: Operator, timeoutMs: number): Promis
 /** The problems that a cluster without faults has only between two steps. */
 const transientKinds = ['not-loaded', 'outdated', 'stray', 'stale', 'engine', 'away', 'unanswered', 'unreadable']
 
-const readTroubles = async (operator: Operator): Promise<readonly Trouble[]> =>
+const readTroubles = async (operator: Operator): Promise<readonly ClusterProblem[]> =>
   (await operator.wait(queryJson(operator, 'status')))?.troubles ?? []
 
 export async function checkSettles(operator: Operator): Promise<void> {
@@ -109,12 +111,11 @@ async function isRefusedForItsFiles(operator: Operator, line: string): Promise<b
 }
 
 /** Types the remedy of each problem. Gives the problems whose remedy was meant to end them. */
-export async function typeRemedies(operator: Operator): Promise<readonly Trouble[]> {
-  const treated: Trouble[] = []
+export async function typeRemedies(operator: Operator): Promise<readonly ClusterProblem[]> {
+  const treated: ClusterProblem[] = []
   const typed = new Set<string>()
   for (const trouble of (await readTroubles(operator)).slice(0, 4)) {
-    // ClusterProblem.next: a command, alone or after a text that ends in a colon.
-    for (const line of /(?:^|: )fleetctl (.*)/.exec(trouble.next)?.[1]?.split(' && fleetctl ') ?? []) {
+    for (const line of /^fleetctl (.*)/.exec(trouble.remedy.command ?? '')?.[1]?.split(' && fleetctl ') ?? []) {
       if (!explaining.test(line) && !(await isRefusedForItsFiles(operator, line))) treated.push(trouble)
       if (typed.has(line)) continue
       typed.add(line)

@@ -1,0 +1,275 @@
+/** Gives each finding its kind, its message and its remedy. Pure. */
+import { addressLabel, newMachineIdCommand } from '@cluster/fleet-api/internal'
+import { renderAmount } from '@cluster/unit-file/internal'
+import { haltedRemedy, renderUpdateFailure } from '../applications/outcome-text.ts'
+import { joinTruncated } from '../text.ts'
+import type {
+  ApplicationFinding,
+  CertificateFinding,
+  ClusterProblem,
+  Finding,
+  MachineFinding,
+  ProblemKind,
+  ProblemText,
+  StoreFinding,
+  UnitFinding,
+} from './problem.ts'
+import { problemText, subjectText } from './problem.ts'
+import { describeRemedy, type Remedy } from './remedy.ts'
+
+/** An RFC 3339 time in UTC, to the minute: `2030-01-01 12:00 UTC`. */
+export const formatUtcMinute = (time: string): string => `${time.slice(0, 16).replace('T', ' ')} UTC`
+
+const fleetctl = (words: string, text?: string): Remedy => ({ text, command: `fleetctl ${words}` })
+
+/** The remedy for a fleetd that does not do its work: its log has the cause. */
+const readLog = (machine?: string): Remedy => ({
+  ...(machine === undefined ? { text: 'on the machine that was asked' } : { machine }),
+  command: 'journalctl -u fleetd -n 50',
+})
+
+const renderedBy =
+  <Found extends Finding>(describe: (finding: Found) => ProblemText) =>
+  (finding: Found): ClusterProblem => ({ ...finding, ...describe(finding) })
+
+/** A problem of the store, or of the cluster as a whole. */
+export const storeProblem = renderedBy((found: StoreFinding) => {
+  const show = fleetctl('store')
+  const member = 'url' in found ? `the store member ${found.name && `${found.name} `}at ${found.url}` : ''
+  switch (found.code) {
+    case 'no-quorum':
+    case 'no-tolerance': {
+      const voters = `${found.working} of ${found.voters} voting members ${found.isStalled ? 'can commit' : 'answer'}`
+      if (found.code === 'no-quorum') return problemText('store-quorum', `the store has no quorum: ${voters}`, show)
+      const message = `the store has no failure tolerance: ${voters}, and it stops if one of them fails`
+      return problemText('store-tolerance', message, show)
+    }
+    case 'member-not-started': {
+      const remedy = fleetctl(`store remove ${found.url}`, 'start fleetd there, or take the member out')
+      return problemText('store', `${member} has never started`, remedy)
+    }
+    case 'member-silent':
+      return problemText('store', `${member} does not answer`, show, ...found.reports)
+    case 'member-learner':
+      return problemText('store', `${member} does not vote yet`, show)
+    case 'member-stalled':
+      return problemText('store', `${member} cannot commit: ${stallTexts[found.stall]}`, show)
+    case 'member-report':
+      return problemText('store', `${member} says: ${found.detail}`, show)
+    case 'local-store-down': {
+      const message = `the store of this machine is down, so it uses the other members: ${found.detail}`
+      return problemText('store', message, readLog())
+    }
+    case 'unanswered':
+      return problemText('unanswered', `cannot read ${found.subject}: ${found.error}`, readLog())
+    case 'no-leader': {
+      const message = 'no machine places units now; another one takes over within seconds'
+      return problemText('engine', message, fleetctl('engine'))
+    }
+    case 'brake':
+      return problemText('brake', `the brake holds: ${found.detail}`, fleetctl('brake'))
+    case 'secret-key-lost': {
+      const message =
+        'no machine that is up has the key for secrets: units that need one cannot start on another machine'
+      return problemText('secrets', message, fleetctl('secret recover < KEY_FILE'))
+    }
+    case 'secret-unreadable': {
+      const message = `the secret ${found.about} is encrypted to a key that the cluster no longer has`
+      return problemText('secrets', message, fleetctl(`secret set ${found.about} < FILE`))
+    }
+  }
+})
+
+const stallTexts = { log: 'it cannot write its log', 'no-leader': 'it reaches no leader' }
+const namedUnitsMax = 50
+
+/** A problem of one machine. */
+export const machineProblem = renderedBy((found: MachineFinding) => {
+  const { about: id } = found
+  const freeSlot = (repair: string) => fleetctl(`reboot --cancel ${id}`, `${repair}, or free its slot`)
+  switch (found.code) {
+    case 'lost':
+    case 'shut-down': {
+      const verb = found.isCertified ? 'revoke' : 'forget'
+      const remedy = fleetctl(`machine ${verb} ${id}`, 'start it; if it is permanently gone')
+      return problemText('away', `machine ${id} is ${found.code === 'lost' ? 'away' : 'shut down'}`, remedy)
+    }
+    case 'revoked': {
+      const remedy = fleetctl(`machine replace ${id}`, 'to print its line again')
+      const advice = 'if none will come, revoke it once more; its units then move'
+      return problemText('away', `machine ${id} is revoked, and waits for a successor`, remedy, advice)
+    }
+    case 'cordoned':
+    case 'draining':
+      return problemText('machine', `${id} is ${found.code}`, fleetctl(`uncordon ${id}`))
+    case 'shutting-down': {
+      const advice = 'if that does not end, a unit may be slow to stop or to move'
+      return problemText('machine', `${id} is shutting down`, readLog(id), advice)
+    }
+    case 'overcommitted': {
+      const shortages = found.excesses.map(({ resource, allocated, capacity }) => {
+        const amount = (value: number) => renderAmount(resource, value)
+        return `${resource} ${amount(allocated)} of ${amount(capacity)}, ${amount(allocated - capacity)} too much`
+      })
+      const message = `${id} is overcommitted: its units need ${shortages.join('; ')}`
+      const advice = 'they keep running; if no other machine has room, add one, or lower Memory= or Resource= of a unit'
+      return problemText('machine', message, fleetctl('rebalance'), advice)
+    }
+    case 'address-lost': {
+      const message = `${id} no longer has the address ${found.address}, which is in its certificate`
+      const effect = 'an agent gets no lease in the overlay network for another address'
+      return problemText('address', message, { ...fleetctl('machine readdress'), machine: id }, effect)
+    }
+    case 'address-mismatch':
+      return problemText(
+        found.code,
+        `${id} reports the address ${found.reportedIp}, but names and ssh use ${found.primaryIp || 'none'}`,
+        addressRemedy(found),
+        `only its certificate or the label ${addressLabel} gives a machine its address`,
+        'if the reported address is out of date, restart its fleetd',
+      )
+    case 'host-name-taken': {
+      const message = `the agent ${id} reports the host name of a member: ${found.hostName}`
+      const advice = 'give it another host name and restart its fleetd, or revoke it if it is not yours; see'
+      return problemText('machine', message, fleetctl('list-machines', advice))
+    }
+    case 'stale': {
+      const message = `${id} cannot report the states of its units: its fleetd cannot read systemd or use the store`
+      const units = found.units.length === 0 ? [] : [`may not run: ${joinTruncated(found.units, namedUnitsMax)}`]
+      return problemText(found.code, message, readLog(id), ...units)
+    }
+    case 'duplicate-id': {
+      const at = (ip: string | undefined) => `the one at ${ip || 'an unknown address'}`
+      return problemText(
+        found.code,
+        `two machines have the ID of ${id}: ${at(found.holderIp)} is in the cluster, and ${at(found.otherIp)} is kept out`,
+        { text: 'on the one that is the copy', command: newMachineIdCommand },
+        'after the remedy, reboot the copy; it can then join like a new machine',
+      )
+    }
+    case 'reboot-failed': {
+      const message = `${id} is cleared for its reboot, but fleetd cannot reboot it: ${found.detail}`
+      return problemText('reboot', message, freeSlot('reboot it by hand'), describeRemedy(readLog(id)))
+    }
+    case 'reboot-overdue': {
+      const why = found.waitsFor?.message ?? 'the leader makes no progress'
+      const message = `${id} has held a reboot slot for over 30 minutes (${found.state}): ${why}`
+      const remedy = freeSlot(found.state === 'cleared' ? 'start or reboot it' : 'remove that cause')
+      return problemText('reboot', message, remedy, 'no other machine gets this slot meanwhile')
+    }
+  }
+})
+
+function addressRemedy({ about, reportedIp, isPlausible, isAgent }: Finding & { code: 'address-mismatch' }): Remedy {
+  const label = `machine label ${about} ${addressLabel}=${reportedIp}`
+  if (isPlausible) return fleetctl(label, "if you know that the reported address is this machine's")
+  const correct = 'correct public_ip in its fleet.conf'
+  return isAgent
+    ? fleetctl(`machine revoke ${about}`, `${correct}; if that is not the cause, it may be stolen`)
+    : fleetctl('list-machines', `${correct}, and restart its fleetd; see`)
+}
+
+/** A problem of a certificate, of the CA, or of a backup. */
+export const certificateProblem = renderedBy((found: CertificateFinding) => {
+  const { about: id } = found
+  const end = 'notAfter' in found ? formatUtcMinute(found.notAfter) : ''
+  const ofCertificate = (text: string, remedy: Remedy) =>
+    problemText('certificate', `the certificate of ${id} ${text}`, remedy)
+  switch (found.code) {
+    case 'revocations-unconfirmed': {
+      const message = `${id} has not confirmed the latest revocations, so it may accept a revoked machine`
+      return problemText('certificate', message, readLog(id))
+    }
+    case 'certificate-not-renewed':
+      return ofCertificate(`was not renewed, and ends at ${end}`, readLog(id))
+    case 'certificate-expired': {
+      const remedy = fleetctl('token create', 'paste the line of this command on the machine')
+      return ofCertificate(`has expired at ${end}`, remedy)
+    }
+    case 'certificate-expiring': {
+      const remedy = fleetctl('machine certificates', 'start it before then; see')
+      return ofCertificate(`is not renewed while the machine is down, and ends at ${end}`, remedy)
+    }
+    case 'ca-key-missing': {
+      const message = `member ${id} does not have the key of the CA, so it can neither renew certificates nor make backups`
+      return problemText('authority', message, readLog(id))
+    }
+    case 'rotation-waits': {
+      const message = `the rotation of the CA waits for ${id}, and the old CA is still trusted`
+      const advice = `${found.isUp ? 'if that lasts, revoke' : 'start or revoke'} the machine, then`
+      return problemText('authority', message, fleetctl('cluster rotate-ca', advice))
+    }
+    case 'ca-expiring': {
+      const message = `the CA expires at ${end}, and no certificate is renewed beyond that`
+      return problemText('authority', message, fleetctl('cluster rotate-ca'))
+    }
+    case 'backup': {
+      const last = found.at === undefined ? 'has no backup' : `has made no backup since ${formatUtcMinute(found.at)}`
+      const remedy = { ...fleetctl('backup --nightly'), machine: id }
+      return problemText(found.code, `member ${id} ${last}`, remedy, ...(found.error ? [found.error] : []))
+    }
+  }
+})
+
+/** The problem of an update that has failed or is stuck. */
+export const applicationProblem = renderedBy(({ code, application }: ApplicationFinding) => {
+  const { name, newest, wanted, good, groups, rollbackFailure } = application
+  const text = (summary: string, remedy: Remedy, reasons: readonly string[]) =>
+    subjectText('application', `application ${name}:`, summary, remedy, ...reasons)
+  const failures = [newest.failure, rollbackFailure].flatMap((failure) => renderUpdateFailure(failure).slice(0, 1))
+  if (code === 'halted')
+    return text(`the update to revision ${newest.number} is halted`, haltedRemedy(application), failures)
+  if (code === 'rolled-back') {
+    const remedy = fleetctl(`rollback ${name}/`, `apply a corrected version, or stay with revision ${good}`)
+    return text(`revision ${newest.number} failed, and was rolled back`, remedy, failures)
+  }
+  const waits = groups.flatMap((group) => (group.waitsFor ? `${group.name}: ${group.waitsFor.message}` : []))
+  return text(`the update to revision ${wanted} is waiting`, fleetctl(`status ${name}/`), waits)
+})
+
+/** The problem of a unit on one machine, or on none. */
+export const unitProblem = renderedBy(({ code, about, machineId, isGlobal, reason }: UnitFinding) => {
+  // The escapes in the name of a mount unit must survive the shell.
+  const onUnit = (verb: string, text?: string) =>
+    fleetctl(`${verb} ${about.includes('\\') ? `'${about}'` : about}`, text)
+  const text = (kind: ProblemKind, state: string, remedy = onUnit('status')) => {
+    const summary = reason === undefined ? state : `${state}: ${reason.text}`
+    // An agent has written this hint, so programs must not take it for a command.
+    const hint = reason?.kind.startsWith('secret') ? reason.hint : undefined
+    return subjectText(kind, about, summary, hint ? { text: hint } : remedy)
+  }
+  const forIdleAgent = isGlobal
+    ? readLog(machineId)
+    : fleetctl(`drain ${machineId}`, 'if this lasts, move its units away')
+  switch (code) {
+    case 'unreadable':
+      return text(code, 'cannot be used', onUnit('destroy', 'remove it, then start it from its file'))
+    case 'failed':
+      return text(code, `failed on ${machineId}`)
+    case 'restarting':
+      return text(code, `keeps restarting on ${machineId}`)
+    case 'not-ready':
+      return text(code, `is not ready on ${machineId}`)
+    case 'stopping':
+    case 'stopped':
+      return text('stopped', `does not run on ${machineId}`, onUnit('start'))
+    case 'stray':
+      return text(code, `still runs on ${machineId}, which should not have it`, onUnit('list-units'))
+    case 'outdated':
+      return reason === undefined
+        ? text(code, `has an old unit file on ${machineId}`, forIdleAgent)
+        : text(code, `keeps its old unit file on ${machineId}`, onUnit('why'))
+    case 'not-loaded':
+      return text(code, `belongs on ${machineId}, which has not loaded it`, forIdleAgent)
+    case 'starting':
+      return text(code, `has not finished starting on ${machineId}`)
+    case 'pulling':
+      return text('starting', `is pulling its image on ${machineId}`)
+    case 'fetching':
+      return text('starting', `is fetching its secrets, files or image on ${machineId}`)
+    case 'waiting':
+      return text(code, `on ${machineId}`)
+    case 'unplaced':
+      return text('waiting', 'waits for a machine', onUnit('why'))
+  }
+})
