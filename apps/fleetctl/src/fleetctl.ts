@@ -15,16 +15,16 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   stop: ['down', 'kill', 'disable'],
   restart: ['try-restart', 'reload-or-restart'],
   status: ['describe', 'health', 'is-active', 'info', 'inspect'],
-  journal: ['log', 'logs', 'journalctl', 'tail'],
+  journal: ['log', 'journalctl', 'tail'],
   why: ['explain'],
-  'list-units': ['ls', 'ps', 'units', 'get'],
+  'list-units': ['ls', 'units', 'get'],
   'list-unit-files': ['files'],
   adopt: ['import', 'takeover'],
   cat: ['show', 'print'],
   submit: ['add', 'upload', 'push'],
   load: ['schedule'],
   unload: ['unschedule'],
-  destroy: ['delete', 'remove', 'rm', 'del'],
+  destroy: ['delete', 'remove', 'del'],
   'list-machines': ['machines', 'nodes', 'hosts', 'list-nodes'],
   ssh: ['exec', 'shell', 'connect'],
   drain: ['evacuate'],
@@ -40,6 +40,31 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   auth: ['access', 'rbac', 'roles', 'users'],
 }
 
+/** The regular spellings, beside those that follow fleet 1.0. */
+const aliases = {
+  logs: 'journal',
+  ps: 'list-units',
+  rm: 'destroy',
+  'machine list': 'list-machines',
+  'machine cordon': 'cordon',
+  'machine uncordon': 'uncordon',
+  'machine drain': 'drain',
+  'machine reboot': 'reboot',
+  'machine ssh': 'ssh',
+  'cluster status': 'status',
+  'cluster backup': 'backup',
+  'backup restore': 'cluster restore',
+  'store list': 'store status',
+  'token remove': 'token cancel',
+  'context remove': 'context delete',
+}
+
+/** Scripts for the original abbreviate its commands, such as `lo` for `load`. These must not make that ambiguous. */
+const unabbreviated = [
+  ...['apply', 'diff', 'list-apps', 'history', 'rollback', 'promote', 'scale', 'secret', 'names', 'reboot'],
+  ...['login', 'logout', 'context', 'console'],
+]
+
 type Row = readonly [
   name: string,
   summary: string,
@@ -47,16 +72,20 @@ type Row = readonly [
 ]
 
 const listed = (
-  listing: Pick<CommandSummary, 'section' | 'hidden' | 'needsFullName'>,
+  listing: Pick<CommandSummary, 'section' | 'hidden'>,
   rows: readonly Row[],
 ): CommandEntry<CommandContext>[] =>
-  rows.map(([name, summary, load]) => {
-    return { name, summary, ...listing, suggestFor: synonyms[name], load: async () => (await load()).command }
-  })
+  rows.map(([name, summary, load]) => ({
+    name,
+    summary,
+    ...listing,
+    needsFullName: unabbreviated.includes(name),
+    suggestFor: synonyms[name],
+    load: async () => (await load()).command,
+  }))
 
 const commands: readonly CommandEntry<CommandContext>[] = [
-  // Scripts for the original abbreviate its commands, such as `r` and `d`.
-  ...listed({ section: 'Applications', needsFullName: true }, [
+  ...listed({ section: 'Deploy applications' }, [
     ['apply', 'Deploy a directory of units and files with a rolling update', () => import('./commands/apply.ts')],
     ['diff', 'Show what "apply" would change', () => import('./commands/diff.ts')],
     ['list-apps', 'List the applications, with their state', () => import('./commands/list-apps.ts')],
@@ -65,60 +94,59 @@ const commands: readonly CommandEntry<CommandContext>[] = [
     ['promote', 'Continue an update that is paused for its canary', () => import('./commands/promote.ts')],
     ['scale', 'Set the number of instances of a template', () => import('./commands/scale.ts')],
     ['secret', 'Set, list and remove secrets; manage their key', () => import('./commands/secret.ts')],
-    ['names', 'List the DNS names of units, with their members', () => import('./commands/names.ts')],
   ]),
-  ...listed({ section: 'Units' }, [
+  ...listed({ section: 'Run units' }, [
     ['start', 'Run units somewhere in the cluster', () => import('./commands/start.ts')],
     ['stop', 'Stop units; they stay on their machines', () => import('./commands/stop.ts')],
     ['restart', 'Stop running units and start them again', () => import('./commands/restart.ts')],
     ['reload', 'Reload the configuration of running units', () => import('./commands/reload.ts')],
     ['move', 'Move a unit to another machine', () => import('./commands/move.ts')],
-    ['status', 'Show how units are doing, or the whole cluster', () => import('./commands/status.ts')],
-    ['journal', 'Show the log of a unit', () => import('./commands/journal.ts')],
-    ['events', 'Show what happened to units, applications and machines', () => import('./commands/events.ts')],
-    ['why', 'Explain why a unit runs where it runs, or nowhere', () => import('./commands/why.ts')],
-    ['list-units', 'List the units on machines, with their state', () => import('./commands/list-units.ts')],
-    ['list-unit-files', 'List all units of the cluster, running or not', () => import('./commands/list-unit-files.ts')],
-    ['list-timers', 'List timers, with their last and next runs', () => import('./commands/list-timers.ts')],
-    ['adopt', 'Take over services that run on this computer, without a restart', () => import('./commands/adopt.ts')],
-    ['cat', 'Print the text of a unit as the cluster has it', () => import('./commands/cat.ts')],
     ['submit', 'Send units to the cluster without starting them', () => import('./commands/submit.ts')],
     ['load', 'Put units on machines without starting them', () => import('./commands/load.ts')],
     ['unload', 'Take units off their machines; they stay in the cluster', () => import('./commands/unload.ts')],
     ['destroy', 'Stop units and remove them from the cluster', () => import('./commands/destroy.ts')],
+    ['adopt', 'Take over services that run on this computer, without a restart', () => import('./commands/adopt.ts')],
   ]),
-  ...listed({ section: 'Machines' }, [
+  ...listed({ section: 'Inspect and troubleshoot' }, [
+    ['status', 'Show how units are doing, or the whole cluster', () => import('./commands/status.ts')],
+    ['list-units', 'List the units on machines, with their state', () => import('./commands/list-units.ts')],
+    ['list-unit-files', 'List all units of the cluster, running or not', () => import('./commands/list-unit-files.ts')],
+    ['list-timers', 'List timers, with their last and next runs', () => import('./commands/list-timers.ts')],
+    ['names', 'List the DNS names of units, with their members', () => import('./commands/names.ts')],
+    ['journal', 'Show the log of a unit', () => import('./commands/journal.ts')],
+    ['events', 'Show what happened to units, applications and machines', () => import('./commands/events.ts')],
+    ['why', 'Explain why a unit runs where it runs, or nowhere', () => import('./commands/why.ts')],
+    ['cat', 'Print the text of a unit as the cluster has it', () => import('./commands/cat.ts')],
+    ['console', 'Open the cluster in a browser', () => import('./commands/console.ts')],
+    ['doctor', 'Find what is wrong with this machine, or with a connection', () => import('./commands/doctor.ts')],
+  ]),
+  ...listed({ section: 'Check a change before you make it' }, [
+    ['lint', 'Find mistakes in unit files', () => import('./commands/lint.ts')],
+    ['what-if', 'Show what a change would do, without making it', () => import('./commands/what-if.ts')],
+  ]),
+  ...listed({ section: 'Maintain machines' }, [
     ['list-machines', 'List the machines, with role, state and version', () => import('./commands/list-machines.ts')],
+    ['machine', 'List, label, revoke, replace or readdress machines', () => import('./commands/machine.ts')],
     ['ssh', 'Open a shell or run a command on a machine', () => import('./commands/ssh.ts')],
     ['cordon', 'Send no new units to machines; running units stay', () => import('./commands/cordon.ts')],
     ['uncordon', 'Send units to machines again; ends a drain', () => import('./commands/uncordon.ts')],
     ['drain', 'Move all units off machines', () => import('./commands/drain.ts')],
+    ['reboot', 'Reboot machines one at a time, or show the reboot queue', () => import('./commands/reboot.ts')],
     ['rebalance', 'Even out the load of machines with a few moves', () => import('./commands/rebalance.ts')],
     ['brake', 'Show or release units that wait after many machines were lost', () => import('./commands/brake.ts')],
-    ['engine', 'Show which machine places units now', () => import('./commands/engine.ts')],
-    ['store', 'Show and change which machines keep the store of the cluster', () => import('./commands/store.ts')],
-    ['doctor', 'Find what is wrong with this machine, or with a connection', () => import('./commands/doctor.ts')],
   ]),
-  ...listed({ section: 'Machines', needsFullName: true }, [
-    ['reboot', 'Reboot machines one at a time, or show the reboot queue', () => import('./commands/reboot.ts')],
-  ]),
-  ...listed({ section: 'Before you change something' }, [
-    ['lint', 'Find mistakes in unit files', () => import('./commands/lint.ts')],
-    ['what-if', 'Show what a change would do, without making it', () => import('./commands/what-if.ts')],
-  ]),
-  ...listed({ section: 'Access' }, [
+  ...listed({ section: 'Set up, back up and repair the cluster' }, [
     [
       'cluster',
       'Create, join, restore or repair a cluster; renew its certificates',
       () => import('./commands/cluster.ts'),
     ],
     ['token', 'Create, list and cancel join tokens', () => import('./commands/token.ts')],
-    ['machine', 'Label, revoke, replace or readdress a machine', () => import('./commands/machine.ts')],
+    ['store', 'Show and change which machines keep the store of the cluster', () => import('./commands/store.ts')],
+    ['engine', 'Show which machine places units now', () => import('./commands/engine.ts')],
     ['backup', 'Write the store and the CA to one encrypted file', () => import('./commands/backup.ts')],
-    ['auth', 'Show and change who may do what', () => import('./commands/auth.ts')],
   ]),
-  // In the original, `lo` is short for `load`.
-  ...listed({ section: 'Access', needsFullName: true }, [
+  ...listed({ section: 'Log in and manage access' }, [
     [
       'login',
       'Use a cluster from this computer, with a line from "auth login-line"',
@@ -126,9 +154,7 @@ const commands: readonly CommandEntry<CommandContext>[] = [
     ],
     ['logout', 'End a login', () => import('./commands/logout.ts')],
     ['context', 'List the clusters that you are logged in to, and choose one', () => import('./commands/context.ts')],
-  ]),
-  ...listed({ section: 'Other', needsFullName: true }, [
-    ['console', 'Open the cluster in a browser', () => import('./commands/console.ts')],
+    ['auth', 'Show and change who may do what', () => import('./commands/auth.ts')],
   ]),
   ...listed({ section: 'Other' }, [
     [
@@ -158,4 +184,5 @@ export const fleetctl: CommandLine<CommandContext, typeof globalFlags> = {
   flags: globalFlags,
   environmentPrefix: 'FLEETCTL_',
   commands,
+  aliases,
 }

@@ -124,13 +124,13 @@ export const isV3 = ([first = '', second]: readonly string[], env: KvctlContext[
 /** The commands that exist under the name `etcdctl`. */
 export const etcdctlCommands = commands.filter(({ name }) => !kvctlOnly.includes(name))
 
-const { short, placeholder, help } = globalFlags.output
+const { placeholder, help } = globalFlags.output
 
 /** etcdctl checks `--output` only when it prints the result; kvctl checks it before it changes anything. */
 const kvctlFlags = {
   ...globalFlags,
   version: { ...builtInFlags.version, short: 'v' },
-  output: choiceFlag({ short, placeholder, help, choices: ['simple', 'extended', 'json'], default: 'simple' }),
+  output: choiceFlag({ placeholder, help, choices: ['simple', 'extended', 'json'], default: 'simple' }),
 }
 
 /** Unlike etcdctl, kvctl accepts flags anywhere, drops no argument, and fails on a usage error. */

@@ -76,7 +76,6 @@ export type GlobalFlags = FlagValues<typeof globalFlags>
 export const afterIndexFlag = goIntegerFlag({ help: 'Begin with the first change after this index' })
 export const recursiveFlag = booleanFlag({ short: 'r', help: 'Also watch everything below the key' })
 export const reportFormatFlag = choiceFlag({
-  short: 'o',
   choices: ['simple', 'json'],
   default: 'simple',
   placeholder: 'FORM',

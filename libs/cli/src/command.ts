@@ -107,7 +107,18 @@ export type CommandLine<Context, Globals extends Flags = Flags> = {
   /** Exit code for usage errors. Default: 2. */
   readonly usageExitCode?: number | undefined
   readonly commands: readonly CommandEntry<Context>[]
+  readonly aliases?: Aliases | undefined
 }
+
+/** Other spellings of commands, in one or two words, each with the command that it runs: `'machine list': 'list-machines'`. */
+export type Aliases = Readonly<Record<string, string>>
+
+/** The aliases that look like subcommands of `parent`. */
+export const aliasesBelow = (parent: string, aliases: Aliases = {}): readonly CommandSummary[] =>
+  Object.entries(aliases).flatMap(([alias, target]) => {
+    const [group, name] = alias.split(' ')
+    return group === parent && name !== undefined ? { name, summary: `The same as "${target}"` } : []
+  })
 
 /** A loaded command or group. A subcommand's `name` includes its group: `cluster join`. */
 export type LoadedCommand<Context> = CommandSummary & (Command<Context> | CommandGroup<Context>)

@@ -1,6 +1,13 @@
 /** Generates bash, zsh and fish completion scripts from a program's declaration. */
-import { builtInFlags, type CommandLine, type LoadedCommand, loadAllCommands, visibleCommands } from './command.ts'
-import { type Flags, flagName } from './flags.ts'
+import {
+  aliasesBelow,
+  builtInFlags,
+  type CommandLine,
+  type LoadedCommand,
+  loadAllCommands,
+  visibleCommands,
+} from './command.ts'
+import { type Flags, flagSpellings, visibleFlags } from './flags.ts'
 
 /** The shells that a script can be made for. */
 export const completionShells = ['bash', 'zsh', 'fish'] as const
@@ -13,7 +20,14 @@ export const isCompletionShell = (name: string): name is CompletionShell =>
 
 /** Renders a script to source in that shell. Loads every command. */
 export async function renderCompletion<Context>(line: CommandLine<Context>, shell: CompletionShell): Promise<string> {
-  const commands = (await loadAllCommands(line)).map(completionOf)
+  const own = (await loadAllCommands(line)).map(completionOf)
+  const aliased = Object.entries(line.aliases ?? {}).flatMap(([name, target]) =>
+    own.flatMap((command) => (command.name === target ? { ...command, name } : [])),
+  )
+  const commands = [...own, ...aliased].map((command) => {
+    const below = aliasesBelow(command.name, line.aliases).map(({ name }) => name)
+    return { ...command, completions: [...command.completions, ...below] }
+  })
   return { bash, zsh, fish }[shell]({ program: line.program, flags: { ...line.flags, ...builtInFlags }, commands })
 }
 
@@ -44,9 +58,7 @@ const topLevel = ({ commands }: Program): readonly CommandCompletion[] =>
   commands.filter(({ name }) => !name.includes(' '))
 
 const shownFlags = (flags: Flags): readonly Named[] =>
-  Object.entries(flags)
-    .filter(([, flag]) => flag.hidden !== true)
-    .map(([key, { help }]) => ({ name: key.length === 1 ? `-${key}` : `--${flagName(key)}`, summary: help }))
+  visibleFlags(flags).map(({ name, help }) => ({ name: name.length === 1 ? `-${name}` : `--${name}`, summary: help }))
 
 function bash(line: Program): string {
   const name = identifier(line.program)
@@ -154,8 +166,8 @@ ${flagLines('', shownFlags(line.flags))}`
 
 /** The body of the bash and zsh loop that finds the command: it skips flags with their values, and goes on after a group. */
 function commandStep({ flags, commands }: Program): string {
-  const withValues = Object.entries(flags).flatMap(([key, { isSwitch, short }]) =>
-    isSwitch ? [] : [`--${flagName(key)}`, ...(short === undefined ? [] : [`-${short}`])],
+  const withValues = flagSpellings(flags).flatMap(({ name, isSwitch, short }) =>
+    isSwitch ? [] : [`--${name}`, ...(short === undefined ? [] : [`-${short}`])],
   )
   const groups = commands.filter(({ isGroup }) => isGroup).map(({ name }) => name)
   const operand = `command="\${command:+$command }$word"; case $command in ${groups.join('|') || '--'}) ;; *) break ;; esac`

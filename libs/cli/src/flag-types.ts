@@ -6,7 +6,7 @@ import { parseDuration, renderDuration } from './duration.ts'
 import type { Flag } from './flags.ts'
 
 /** The settings that every type of flag accepts. */
-export type FlagOptions<T> = Pick<Flag, 'help' | 'short' | 'hidden'> & {
+export type FlagOptions<T> = Pick<Flag, 'help' | 'short' | 'hidden' | 'isOutput'> & {
   /** If absent, the zero value of the type: `''`, `false`, `0` or `[]`. */
   readonly default?: T
   readonly placeholder?: string

@@ -21,6 +21,8 @@ export type Flag<T = unknown> = {
   readonly repeats: boolean
   /** One-letter alias: `-f`. */
   readonly short?: string | undefined
+  /** This is the program's `--output` under another name, and gets that flag's spellings too. */
+  readonly isOutput?: boolean | undefined
   /** Accepted, but left out of help and completion. */
   readonly hidden?: boolean | undefined
   /** All valid values, used to suggest a correction. */
@@ -93,6 +95,31 @@ export function describeFlagSource(source: FlagSource): string {
       return `flag ${source.flag}`
   }
 }
+
+/** One way to write a flag. `key` is that of the flag which it sets, and `fixedText` the value that it stands for. */
+export type FlagSpelling = Flag & { readonly name: string; readonly key: string; readonly fixedText?: string }
+
+/** Every flag by its name. Wherever `--output` exists, it is also `-o`, and `--json` is `--output json`. */
+export const flagSpellings = (flags: Flags): readonly FlagSpelling[] =>
+  Object.entries(flags).flatMap(([key, flag]): readonly FlagSpelling[] => {
+    const own = { ...flag, key, name: flagName(key) }
+    if (key !== 'output' && flag.isOutput !== true) return [own]
+    const output = { ...own, name: 'output', short: 'o' }
+    const json = {
+      ...own,
+      name: 'json',
+      short: undefined,
+      isSwitch: true,
+      fixedText: 'json',
+      defaultText: '',
+      help: 'The same as --output json',
+    }
+    return key === 'output' ? [output, json] : [own, output, json]
+  })
+
+/** The spellings that help, completion and suggestions show. */
+export const visibleFlags = (flags: Flags): readonly FlagSpelling[] =>
+  flagSpellings(flags).filter(({ hidden }) => hidden !== true)
 
 /** The name on the command line, without dashes: `agentTtl` → `agent-ttl`. */
 export const flagName = (key: string): string => key.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)

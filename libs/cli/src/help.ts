@@ -1,5 +1,6 @@
 /** Renders help pages: the summary first, then examples, then usage and flags. */
 import {
+  aliasesBelow,
   builtInFlags,
   type CommandLine,
   type CommandSummary,
@@ -7,7 +8,7 @@ import {
   type LoadedCommand,
   visibleCommands,
 } from './command.ts'
-import { type Flag, type Flags, flagName } from './flags.ts'
+import { type Flag, type Flags, visibleFlags } from './flags.ts'
 
 type HelpPage = {
   /** The help page's first line: one sentence about the program or command. */
@@ -31,7 +32,14 @@ const renderHelpPage = ({ summary, examples, paragraphs = [], lists, last }: Hel
   ].join('\n')
 
 /** Renders the help page of the whole program. */
-export function renderHelp<Context>({ program, summary, examples, commands, flags }: CommandLine<Context>): string {
+export function renderHelp<Context>({
+  program,
+  summary,
+  examples,
+  commands,
+  aliases,
+  flags,
+}: CommandLine<Context>): string {
   const shown = visibleCommands(commands)
   const width = Math.max(...shown.map(({ name }) => name.length))
   const titleOf = ({ section: title = 'Commands' }: CommandSummary): string => title
@@ -43,6 +51,7 @@ export function renderHelp<Context>({ program, summary, examples, commands, flag
         const members = shown.filter((command) => titleOf(command) === title)
         return [title, members.map(({ name, summary: does }) => [name.padEnd(width), does] as const)] as const
       }),
+      ['Aliases', Object.entries(aliases ?? {})],
       ['Global flags', flagHelpRows({ ...builtInFlags, ...flags })],
     ],
     last: `Help for one command: ${program} COMMAND --help`,
@@ -50,12 +59,17 @@ export function renderHelp<Context>({ program, summary, examples, commands, flag
 }
 
 /** Renders the help page of a command, a subcommand or a group. */
-export function renderCommandHelp<Context>(program: string, command: LoadedCommand<Context>): string {
+export function renderCommandHelp<Context>(
+  { program, aliases }: Pick<CommandLine<Context>, 'program' | 'aliases'>,
+  command: LoadedCommand<Context>,
+): string {
   const { name, summary, examples = [], description = '' } = command
   const page = { summary: `${summary}.`, examples }
   const paragraphs = description === '' ? [] : [description]
   if ('subcommands' in command) {
-    const rows = visibleCommands(command.subcommands).map((one) => [one.name, one.summary] as const)
+    const rows = [...aliasesBelow(name, aliases), ...visibleCommands(command.subcommands)].map(
+      (one) => [one.name, one.summary] as const,
+    )
     const last = `Help for one command: ${program} ${name} COMMAND --help`
     return renderHelpPage({ ...page, paragraphs, lists: [['Commands', rows]], last })
   }
@@ -88,11 +102,9 @@ function exampleLines(examples: readonly Example[]): readonly string[] {
 
 /** Returns the spelling and the description of each visible flag, sorted by name. */
 export const flagHelpRows = (flags: Flags): readonly (readonly [string, string])[] =>
-  Object.entries(flags)
-    .filter(([, { hidden }]) => hidden !== true)
-    .map(([key, flag]) => [flagName(key), flag] as const)
-    .sort(([one], [other]) => (one < other ? -1 : 1))
-    .map(([name, flag]) => [spelling(name, flag), `${flag.help}${defaultOf(flag)}`])
+  visibleFlags(flags)
+    .toSorted((one, other) => (one.name < other.name ? -1 : 1))
+    .map((flag) => [spelling(flag.name, flag), `${flag.help}${defaultOf(flag)}`])
 
 function spelling(name: string, flag: Flag): string {
   const short = flag.short === undefined ? '    ' : `-${flag.short}, `

@@ -16,6 +16,7 @@ export {
 } from './command.ts'
 export { completionShells, isCompletionShell, renderCompletion } from './completion.ts'
 export { type ConfirmationFlags, confirm, confirmationFlags, type Preview } from './confirm.ts'
+export { parseDuration, renderDuration } from './duration.ts'
 export { exitCodes, isInterruption } from './exit.ts'
 export {
   booleanFlag,

@@ -1,6 +1,7 @@
 /** Finds the command that the arguments name, loads it, and parses the flags. */
 import { nearestWords } from '@cluster/prelude/internal'
 import {
+  aliasesBelow,
   builtInFlags,
   type Command,
   type CommandGroup,
@@ -76,7 +77,9 @@ export async function parseCommandLine<Context, Globals extends Flags>(
     if (named === undefined || !('subcommands' in named) || named.defaultSubcommand === 'help') {
       return { kind: 'help', command: named }
     }
-    const names = visibleCommands(named.subcommands).map(({ name }) => name)
+    const names = [...aliasesBelow(named.name, line.aliases), ...visibleCommands(named.subcommands)].map(
+      ({ name }) => name,
+    )
     return usageError({ message: `${named.name} needs a command: ${names.join(', ')}` })
   }
   const own = convertFlagValues(ownFlags, occurrences, dialect)
@@ -107,22 +110,31 @@ async function resolveCommand<Context>(
   const globals = { ...builtInFlags, ...line.flags }
   let rest = argv
   let isHelp = false
+  const findOperand = async (loadCandidates: () => Promise<readonly Flags[]>): Promise<number> => {
+    // A flag before the name may be the command's own, and only its declaration says whether it takes a value.
+    // Loading every command is slow, so that happens only when such a flag is present.
+    const { index, followsUnknownFlag } = firstOperand(rest, [globals], dialect)
+    return followsUnknownFlag ? firstOperand(rest, [globals, ...(await loadCandidates())], dialect).index : index
+  }
   /** Removes the next operand that is not `help` from the arguments, and returns it. */
   const takeName = async (loadCandidates: () => Promise<readonly Flags[]>): Promise<string | undefined> => {
     for (;;) {
-      // A flag before the name may be the command's own, and only its declaration says whether it takes a value.
-      // Loading every command is slow, so that happens only when such a flag is present.
-      let operand = firstOperand(rest, [globals], dialect)
-      if (operand.followsUnknownFlag) operand = firstOperand(rest, [globals, ...(await loadCandidates())], dialect)
-      const name = rest[operand.index]
-      rest = rest.toSpliced(operand.index, 1)
+      const index = await findOperand(loadCandidates)
+      const name = rest[index]
+      rest = rest.toSpliced(index, 1)
       if (name === undefined || !dialect.helpCommands.includes(name)) return name
       isHelp = true
     }
   }
 
-  const name = await takeName(async () => (await Promise.all(line.commands.map(loadCommand))).flatMap(flagSetsOf))
-  if (name === undefined) return { rest, isHelp }
+  const loadAllFlags = async () => (await Promise.all(line.commands.map(loadCommand))).flatMap(flagSetsOf)
+  const typed = await takeName(loadAllFlags)
+  if (typed === undefined) return { rest, isHelp }
+  const aliases = new Map(Object.entries(line.aliases ?? {}))
+  const next = aliasesBelow(typed, line.aliases).length === 0 ? -1 : await findOperand(loadAllFlags)
+  const ofTwoWords = aliases.get(`${typed} ${rest[next]}`)
+  const [name = typed, ...below] = (ofTwoWords ?? aliases.get(typed))?.split(' ') ?? []
+  rest = [...below, ...(ofTwoWords === undefined ? rest : rest.toSpliced(next, 1))]
   const entry =
     line.commands.find((one) => one.name === name) ??
     byPrefix(dialect.abbreviations ? line.commands.filter((one) => one.needsFullName !== true) : [], name)
@@ -136,7 +148,8 @@ async function resolveCommand<Context>(
   const subcommand = subcommandOf(command, subcommandName)
   if (subcommand !== undefined) return { command: subcommand, rest, isHelp }
   if (!isHelp && defaultSubcommandOf(command)?.usage !== undefined) return { command, rest: operands, isHelp }
-  const error = unknownCommand(`${line.program} ${command.name}`, command.subcommands, subcommandName)
+  const known = [...command.subcommands, ...aliasesBelow(command.name, line.aliases)]
+  const error = unknownCommand(`${line.program} ${command.name}`, known, subcommandName)
   return { command, rest, isHelp, error }
 }
 

@@ -1,14 +1,17 @@
 /** Parses arguments against a set of flags, in two steps: collect the texts, then convert them to typed values. Pure. */
+import { parseGoBoolean } from '@cluster/go-text'
 import { err, ok, type Result } from '@cluster/prelude'
 import { nearestWords } from '@cluster/prelude/internal'
 import {
   accumulateFlag,
-  type Flag,
   type FlagSetting,
   type FlagSource,
+  type FlagSpelling,
   type Flags,
   flagName,
+  flagSpellings,
   type ParsedFlags,
+  visibleFlags,
   withFlagDefaults,
 } from './flags.ts'
 import { type FlagSyntax, scanArguments } from './scan.ts'
@@ -63,10 +66,9 @@ export function parseFlags<F extends Flags>(
 }
 
 /** Finds the flag with this long or one-letter name. */
-export function findFlag(flags: Flags, name: string): (Flag & { readonly key: string }) | undefined {
-  const entries = Object.entries(flags)
-  const found = entries.find(([key]) => flagName(key) === name) ?? entries.find(([, { short }]) => short === name)
-  return found && { ...found[1], key: found[0] }
+export function findFlag(flags: Flags, name: string): FlagSpelling | undefined {
+  const spellings = flagSpellings(flags)
+  return spellings.find((each) => each.name === name) ?? spellings.find(({ short }) => short === name)
 }
 
 /** Separates flags from operands, without checking the values yet. */
@@ -88,10 +90,11 @@ export function collectFlagOccurrences(
       continue
     }
     if (token.kind === 'malformed' || token.kind === 'unknown') return err(unknownFlag(flags, token.typed))
-    const key = findFlag(flags, token.name)?.key ?? token.name
+    const { key = token.name, fixedText } = findFlag(flags, token.name) ?? {}
     if (token.kind !== 'flag') return err({ kind: 'no-value', flag: flagName(key) })
     const source = { kind: 'flag', flag: `--${flagName(key)}` } as const
-    occurrences.push({ key, spelling: token.name, text: token.text, source })
+    if (fixedText !== undefined && parseGoBoolean(token.text) === false) continue
+    occurrences.push({ key, spelling: token.name, text: fixedText ?? token.text, source })
   }
   return ok({ occurrences, args })
 }
@@ -123,7 +126,7 @@ export function convertFlagValues<F extends Flags>(
 
 function unknownFlag(flags: Flags, argument: string): FlagError {
   const [typed = ''] = argument.split('=')
-  const visible = Object.entries(flags).flatMap(([key, { hidden }]) => (hidden === true ? [] : [flagName(key)]))
+  const visible = visibleFlags(flags).map(({ name }) => name)
   const suggestions = nearestWords(typed.replace(/^-+/, ''), visible).map((name) => `--${name}`)
   return { kind: 'unknown', typed, suggestions }
 }

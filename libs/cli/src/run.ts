@@ -24,7 +24,7 @@ export async function runCommandLine<Context, Globals extends Flags>(
   const parsed = await parseCommandLine(line, argv, io.env)
   switch (parsed.kind) {
     case 'help':
-      io.stdout.write(parsed.command === undefined ? renderHelp(line) : renderCommandHelp(line.program, parsed.command))
+      io.stdout.write(parsed.command === undefined ? renderHelp(line) : renderCommandHelp(line, parsed.command))
       return exitCodes.done
     case 'version':
       io.stdout.write(`${line.program} version ${line.version}\n`)

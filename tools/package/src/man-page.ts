@@ -52,6 +52,7 @@ export async function commandLinePage<Context>(
     sections: [
       ['examples', [{ kind: 'examples', examples: line.examples }]],
       ['commands', (await loadAllCommands(line)).map(commandBlock)],
+      ['aliases', line.aliases === undefined ? [] : [{ kind: 'flags', rows: Object.entries(line.aliases) }]],
       ['global flags', [{ kind: 'flags', rows: flagHelpRows(line.flags) }]],
       ['environment', environmentPrefix === undefined ? [] : [{ kind: 'paragraph', text: variables }]],
     ],

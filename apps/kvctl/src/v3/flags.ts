@@ -11,6 +11,7 @@ export const v3Flags = {
   }),
   writeOut: stringFlag({
     short: 'w',
+    isOutput: true,
     placeholder: 'FORM',
     default: 'simple',
     help: 'Output format: simple, json, fields, table or protobuf',

@@ -21,7 +21,7 @@ export async function runV3(argv: readonly string[], system: SystemAdapters): Pr
     return 1
   }
   const printHelp = (command: LoadedCommand<V3Context>): number => {
-    io.stdout.write(`NAME:\n\t${command.name} - ${command.summary}\n\n${renderCommandHelp(line.program, command)}`)
+    io.stdout.write(`NAME:\n\t${command.name} - ${command.summary}\n\n${renderCommandHelp(line, command)}`)
     return 0
   }
   if (parsed.kind === 'help' && parsed.command !== undefined) return printHelp(parsed.command)
